@@ -29,18 +29,21 @@ const recordings = text
   .split("\n")
   .map((line) => JSON.parse(line) as Recording);
 
-test.each(recordings.map((each, at) => [at + 1, each] as const))("matches recorded case %i", (_line, recording) => {
-  const { node, slices, allocated = [], claims, then } = recording;
-  const others = allocated.map((each, at): ResourceClaim => {
-    return { ...testClaim(`other-${at}`), status: { allocation: { devices: { results: [each] } } } };
-  });
-  const { lister } = testDevices(slices, classes as readonly DeviceClass[], others);
-  const found = allocateDevices(claims, node, lister);
-  if (then.results) expect(found).toEqual(then.results.map(plain));
-  // kubun's messages have more detail.
-  else if (then.error) expect(found).toContain(then.error.split(": ").at(-1)!);
-  else expect(found).toBe("cannot allocate all claims");
-});
+test.each(recordings.map((each, at) => [at + 1, each] as const))(
+  "device allocation matches recorded case %i",
+  (_line, recording) => {
+    const { node, slices, allocated = [], claims, then } = recording;
+    const others = allocated.map((each, at): ResourceClaim => {
+      return { ...testClaim(`other-${at}`), status: { allocation: { devices: { results: [each] } } } };
+    });
+    const { lister } = testDevices(slices, classes as readonly DeviceClass[], others);
+    const found = allocateDevices(claims, node, lister);
+    if (then.results) expect(found).toEqual(then.results.map(plain));
+    // kubun's messages have more detail.
+    else if (then.error) expect(found).toContain(then.error.split(": ").at(-1)!);
+    else expect(found).toBe("cannot allocate all claims");
+  },
+);
 
 /**
  * Normalizes a result: shares are named only when written, and a configuration shared by two requests is reported once.

@@ -12,7 +12,7 @@ import { cannotRun } from "./support/skip.ts";
 const directory = process.env["KUBUN_FIXTURES"] ?? "";
 
 test.skipIf(cannotRun(!existsSync(directory) && "only npm run upstream downloads the API samples of upstream"))(
-  "JSON, YAML and protobuf of each kind are the same object",
+  "each kind's JSON, YAML and protobuf fixtures decode to the same object",
   () => {
     const bytesOf = (name: string) => new Uint8Array(readFileSync(join(directory, name)));
     let checked = 0;

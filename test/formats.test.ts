@@ -24,7 +24,7 @@ test("docs/guides/upgrade.md lists every format with its versions", () => {
   expect(listed).toEqual(Object.entries(formatVersions).map(([name, each]) => [name, ...Object.values(each)]));
 });
 
-test("the code takes every version from the table", () => {
+test("the code reads every format version from the format table", () => {
   const files = [...new Bun.Glob("src/{app,apiserver,cluster,lib,node,store}/**/*.ts").scanSync()];
   const sources = files.filter((file) => !file.endsWith(".test.ts")).map((file) => readFileSync(file, "utf8"));
   const used = sources.flatMap((text) => [
@@ -38,7 +38,7 @@ test("the code takes every version from the table", () => {
   expect(sources.flatMap((text) => text.match(literals) ?? [])).toEqual([]);
 });
 
-describe("a newer version is refused", () => {
+describe("a newer format version is rejected", () => {
   const newer = { format: 99, version: 99 };
   const world = createSystemWorld({ level: "error" });
   const loadImages = (directory: string) => new ImageStore({ world, directory, inUse: () => new Set() }).load();
@@ -64,7 +64,7 @@ describe("a newer version is refused", () => {
   });
 });
 
-test("a data directory from before release 0.1.0 is refused, and left untouched", async () => {
+test("a data directory from before release 0.1.0 is rejected, and left untouched", async () => {
   const dataDir = testDirectory();
   const path = join(dataDir, "node.json");
   const text = JSON.stringify({ format: 1, nodeName: "m1" });
@@ -81,7 +81,7 @@ describe("a new binary is compatible", () => {
   const withLog = (writes: number, readsMin: number, readsMax: number) =>
     versionIncompatibility({ ...same, formats: { ...formatVersions, raftLog: { writes, readsMin, readsMax } } });
 
-  test("if it only learns to read a format, or adds a new format", () => {
+  test("if it only adds read support for a format, or adds a new format", () => {
     expect(withLog(1, 1, 2)).toBeUndefined();
     expect(
       versionIncompatibility({ ...same, formats: { ...formatVersions, other: formatVersions.backup } }),

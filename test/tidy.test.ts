@@ -469,7 +469,7 @@ const sources = await readSources();
 const production = sources.filter((file) => !isTest(file.path) && file.path.startsWith("src/"));
 
 describe("repository conventions", () => {
-  test("the layer table has all directories of src, and its rows only name rows above them", () => {
+  test("the layer table lists every src directory, and each layer depends only on earlier rows", () => {
     expect(production.filter((file) => !file.directory).map((file) => file.path)).toEqual([]);
     const directories = Object.keys(layers);
     const upwards = directories.flatMap((directory, row) =>
@@ -480,7 +480,7 @@ describe("repository conventions", () => {
     expect(upwards).toEqual([]);
   });
 
-  test("trees are removed with removeTree, which enters no mount, unless the code has just created them", () => {
+  test("directories are deleted with mount-safe removeTree, unless the code has just created them", () => {
     const withOwnTrees = [
       "cli/commands/{changes/diff,changes/edit,cluster/upgrade,other/bench/harness,other/chaos/harness}.ts",
       "lab/{chaos/component-faults,library/platforms/https-listener}.ts",
@@ -510,7 +510,7 @@ describe("repository conventions", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("every import goes down in the diagram of ARCHITECTURE.md", async () => {
+  test("imports follow the layer order in the ARCHITECTURE.md diagram", async () => {
     const [, diagram = ""] = /```text\n(cmd\b[^`]*)/.exec(await Bun.file("ARCHITECTURE.md").text()) ?? [];
     const rows = diagram.split("\n").map((line) => line.split("│")[0]!.trim().split(/ +/));
     const layerOf = (path: string) => path.replace(/^src\//, "").split("/")[0]!;
@@ -571,11 +571,11 @@ describe("repository conventions", () => {
     expect(wrong.map(({ path }) => path)).toEqual([]);
   });
 
-  test("there are no circular imports, also not of types or dynamic ones", () => {
+  test("there are no import cycles, including type-only and dynamic imports", () => {
     expect(circlesIn(new Map(production.map(({ path, imports }) => [path, imports])))).toEqual([]);
   });
 
-  test("the directories of src/app import only those that come before them", () => {
+  test("src/app directories import only earlier directories", () => {
     const rankOf = (path: string): number => {
       const [directory = "", ...below] = path.split("/").slice(2);
       return below.length === 0 ? appDirectories.length : appDirectories.indexOf(directory);
@@ -600,7 +600,7 @@ describe("repository conventions", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("every glob in the list of files with I/O matches a file that uses the system", () => {
+  test("every glob in the I/O allow list matches a file that performs I/O", () => {
     const patterns = filesWithIo.filter((pattern) => !pattern.startsWith("features/*/")).flatMap(alternatives);
     const wrong = patterns.filter((pattern) => {
       const files = production.filter((file) => new Glob(pattern).match(file.path.slice("src/".length)));
@@ -625,7 +625,7 @@ describe("repository conventions", () => {
     expect(wrong.map(({ path }) => path)).toEqual([]);
   });
 
-  test("local variables, types and comments do not count as use of the system", () => {
+  test("the I/O check ignores local variables, types and comments", () => {
     const effects = (text: string) => effectsOf({ text });
     expect(effects("export const pid = process.pid;")).toEqual(["process (use a file with I/O)"]);
     expect(effects("export const f = (fetch: () => void) => fetch();")).toEqual([]);
@@ -636,7 +636,7 @@ describe("repository conventions", () => {
     expect(effects("export const after = setTimeout;")).toEqual(["setTimeout (use world.clock.after)"]);
   });
 
-  test("a module's table that is indexed by any string is a Map or a `lookupTable`, which inherit no keys", () => {
+  test("module-level string-keyed tables use Map or `lookupTable` to avoid prototype keys", () => {
     const declaration =
       /^(export )?const (\w+): (?:Readonly<|Partial<|\s)*(?:Record<\s*string,|\{ (?:readonly )?\[\w+: string\])/gm;
     const wrong = production.flatMap(({ path, text }) =>
@@ -647,7 +647,7 @@ describe("repository conventions", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("no code depends on the text of an error", () => {
+  test("no code matches on error message text", () => {
     const pattern = /\.message\s*(?:\.(?:includes|startsWith|endsWith|match|search|indexOf)\(|[!=]==\s*["'`]\w)/;
     const wrong = production.filter((file) => pattern.test(stripComments(file.text)));
     expect(wrong.map((file) => file.path)).toEqual([]);
@@ -668,7 +668,7 @@ describe("repository conventions", () => {
     expect(wrong.map((file) => file.path).filter((path) => path !== "test/tidy.test.ts")).toEqual([]);
   });
 
-  test("expectations about promises are awaited", () => {
+  test("promise assertions are awaited", () => {
     const pattern = /^\s*expect\([^;]*?\)\s*\.(?:rejects|resolves)\b/m;
     const wrong = sources.filter((file) => isTest(file.path) && pattern.test(stripComments(file.text)));
     expect(wrong.map((file) => file.path)).toEqual([]);
@@ -685,12 +685,12 @@ describe("repository conventions", () => {
     expect(sources.filter((file) => pattern.test(stripComments(file.text))).map((file) => file.path)).toEqual([]);
   });
 
-  test("no declaration takes an array literal apart to declare several variables", () => {
+  test("no declaration destructures an array literal to declare several variables", () => {
     const pattern = /\b(?:const|let) \[\w+(?:, \w+)+\] = \[(?:[^[\]]|\[[^[\]]*\])*\](?:;| as )/;
     expect(sources.filter((file) => pattern.test(stripComments(file.text))).map((file) => file.path)).toEqual([]);
   });
 
-  test("links between documents lead to files and headings that exist", async () => {
+  test("documentation links point to existing files and headings", async () => {
     const directories = ["*", "docs/**/*", "src/**/*", "test/**/*", "bench/**/*"];
     const paths = directories.flatMap((directory) => [...new Glob(`${directory}.md`).scanSync()]);
     const broken: string[] = [];
@@ -725,7 +725,7 @@ describe("repository conventions", () => {
     expect(missing).toEqual([]);
   });
 
-  test("the index of decisions has every note, with its title", async () => {
+  test("the decision index lists every record with its title", async () => {
     const index = await Bun.file("docs/decisions/README.md").text();
     const missing: string[] = [];
     for (const name of new Glob("[0-9]*.md").scanSync("docs/decisions")) {

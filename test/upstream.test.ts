@@ -119,7 +119,7 @@ test("each kind allows create on update and unconditional updates exactly if ups
   expect(own).toEqual(own.map(([directory]) => [directory!, (upstream.updates as Notes)[directory!]!]));
 });
 
-test("each new field is dropped because its feature is off, or has a note", () => {
+test("each new upstream field is dropped by a disabled feature gate, or has a note", () => {
   const open = upstream.newFields.filter((name) => {
     const at = name.lastIndexOf(".");
     const type = typeData(name.slice(0, at));
@@ -136,7 +136,7 @@ test("each feature gate that is newly on by default has a note", () => {
 
 const { clusterRoles, clusterRoleBindings } = bootstrapPolicy(new Map());
 
-test("each role of a new cluster grants what upstream's grants", () => {
+test("bootstrap roles grant the same permissions as upstream", () => {
   const lacking = Object.entries<readonly string[]>(upstream.clusterRoles).flatMap(([role, lines]) => {
     const rules = clusterRoles.find(({ metadata }) => metadata.name === role)?.rules ?? [];
     const own = new Set(
@@ -165,7 +165,7 @@ const permissions = (verbs: readonly string[], groups: readonly string[], target
     groups.flatMap((group) => targets.map((target) => `${verb} ${target}${group && `.${group}`}`)),
   );
 
-test("each binding of a new cluster has upstream's subjects", () => {
+test("bootstrap role bindings have the same subjects as upstream", () => {
   const own = clusterRoleBindings.map(({ metadata, subjects = [] }) => [
     metadata.name,
     subjects.map(({ name }) => name).join(" "),

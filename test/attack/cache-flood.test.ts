@@ -18,7 +18,7 @@ function heapBytes(): number {
   return heapStats().heapSize;
 }
 
-test.each(floods)("refused requests for long %s do not fill the memory", async (_, pathOf) => {
+test.each(floods)("rejected requests with long %s do not exhaust memory", async (_, pathOf) => {
   await using api = await startServer();
   const before = heapBytes();
   for (let index = 0; index < requests; index++) {

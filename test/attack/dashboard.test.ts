@@ -85,7 +85,7 @@ describe("agent dashboard", () => {
     expect(arrived.map(({ headers }) => headers["authorization"])).toEqual([undefined]);
   });
 
-  test("the API server gets the credentials of the kubeconfig, and no identity from the browser", async () => {
+  test("the API server receives the kubeconfig credentials, never the browser's", async () => {
     const answer = await send("//evil.test/api", as(await signIn(), { "impersonate-user": "root", cookie: "a=b" }));
     expect(arrived).toMatchObject([{ headers: { authorization: "Bearer of-kubeconfig" } }]);
     expect(Object.keys(arrived[0]!.headers).filter((name) => /impersonate|cookie/.test(name))).toEqual([]);
@@ -172,7 +172,7 @@ describe("a tenant's pod behind pods/proxy", async () => {
     expect(received.at(-1)).not.toMatch(/bearer/i);
   });
 
-  test("a wrong, broken or second token is refused, and does not count as anonymous", async () => {
+  test("an invalid, malformed or duplicate token is rejected, not treated as anonymous", async () => {
     const offers = [
       [tokenProtocol("wrong")],
       [`${tokenProtocol("")}!`],

@@ -208,7 +208,7 @@ describe("issuing credentials", () => {
     expect([await codeFor(pair), await codeFor(pair), storage.revision]).toEqual([200, 200, revision]);
   });
 
-  test("an expiry is reported for a credential in use, until it is replaced", async () => {
+  test("an expiring credential in use is reported until it is replaced", async () => {
     const expiringIn = (days: number) =>
       expiringCredentials(users.records, { ...users.validity(), nowMs: world.clock.now() + days * 86_400_000 }).map(
         ({ name }) => name,
@@ -367,7 +367,7 @@ describe("a revoked user", () => {
     await until(async () => (await revoke("hook")).failures.length === 0);
   });
 
-  test("leaves no binding for everyone unreported", async () => {
+  test("cannot hide a system:unauthenticated binding from the revocation report", async () => {
     await add("ann");
     const subjects = [{ kind: "Group", name: "system:unauthenticated" }];
     const roleRef = { kind: "ClusterRole", name: "admin" };

@@ -105,7 +105,7 @@ test("a watch selector with a thousand requirements is rejected, because every w
 describe("a batch", () => {
   const batches = "/apis/kubun.dev/v1alpha1/batch";
 
-  test("of small patches of a large object is carried out, and its answer stays small", async () => {
+  test("of small patches to a large object succeeds with a small response", async () => {
     await using api = await startServer();
     await api.call("POST", defaultConfigMapsPath, large("large"));
     const item = {
@@ -119,7 +119,7 @@ describe("a batch", () => {
     expect(text.length).toBeWithin(16 * mebibyte, 18 * mebibyte);
   });
 
-  test("has one path, so that it adds no series to the metrics", async () => {
+  test("to an unknown path returns 404 and adds no metric series", async () => {
     await using api = await startServer();
     for (const path of [batches.replace("v1alpha1", "invented"), `${batches}/name/invented`]) {
       expect((await api.call("POST", path, { items: [] })).code).toBe(404);
@@ -128,7 +128,7 @@ describe("a batch", () => {
   });
 });
 
-test("a full store refuses new objects and growth, says so, and accepts them again after a deletion", async () => {
+test("a full store rejects creates and growing updates until a deletion frees space", async () => {
   await using api = await startServer({ limits: { storeBytesMax: 5 * mebibyte } });
   const create = (name: string, bytes?: number) => api.call("POST", defaultConfigMapsPath, large(name, bytes));
   await api.call("POST", defaultConfigMapsPath, configMap("held", { finalizers: ["example.com/hold"] }));

@@ -49,7 +49,7 @@ const webhook = {
 
 describe("admission", () => {
   test.each(["validatingwebhookconfigurations", "mutatingwebhookconfigurations"])(
-    "%s for everything, with a server that does not answer, can be deleted",
+    "match-all %s with an unresponsive backend can be deleted",
     async (plural) => {
       await using api = await startServer();
       await must(api, "POST", `${admission}/${plural}`, { metadata: { name: "all" }, webhooks: [webhook] });
@@ -78,7 +78,7 @@ describe("admission", () => {
     await must(again, "POST", defaultConfigMapsPath, configMap("x"));
   });
 
-  test("a policy that refuses everything can be deleted, and so can its binding", async () => {
+  test("a deny-all policy and its binding can be deleted", async () => {
     await using api = await startServer();
     const spec = {
       matchConstraints: { resourceRules: [everything] },
@@ -101,7 +101,7 @@ describe("admission", () => {
     await must(api, "POST", defaultConfigMapsPath, configMap("y"));
   });
 
-  test("a policy that changes everything to something invalid can be deleted", async () => {
+  test("a mutating policy that invalidates every object can be deleted", async () => {
     await using api = await startServer();
     const expression = 'Object{metadata: Object.metadata{labels: {"a b": "c"}}}';
     await must(api, "POST", `${admission}/mutatingadmissionpolicies`, {
@@ -122,7 +122,7 @@ describe("admission", () => {
   });
 });
 
-describe("extension servers", () => {
+describe("extension API servers", () => {
   const taking = (group: string, version: string) => ({
     metadata: { name: `${version}.${group}` },
     spec: {
@@ -141,7 +141,7 @@ describe("extension servers", () => {
     ["admissionregistration.k8s.io", "v1"],
     ["rbac.authorization.k8s.io", "v1"],
     ["apiregistration.k8s.io", "v1"],
-  ])("cannot take over the group %p of the API server", async (group, version) => {
+  ])("cannot take over the built-in API group %p", async (group, version) => {
     await using api = await startServer();
     const { metadata, spec } = taking(group, version);
     const created = await api.call("POST", services, { metadata, spec });
@@ -163,7 +163,7 @@ describe("extension servers", () => {
 describe("flow control", () => {
   const nobody = { type: "Limited", limited: { nominalConcurrencyShares: 0, limitResponse: { type: "Reject" } } };
 
-  test("a level without seats does not block the administrator", async () => {
+  test("a priority level without seats does not block the administrator", async () => {
     await using api = await startServer({ limits: { inFlightMax: 1 } });
     await must(api, "POST", `${flows}/prioritylevelconfigurations`, { metadata: { name: "none" }, spec: nobody });
     const subjects = [
@@ -188,7 +188,7 @@ describe("flow control", () => {
     ["flowschemas", "catch-all"],
     ["prioritylevelconfigurations", "exempt"],
     ["prioritylevelconfigurations", "catch-all"],
-  ])("the %s %s keep their rules, and work without an object", async (plural, name) => {
+  ])("the mandatory %s %s rejects spec changes, and deleting it blocks no request", async (plural, name) => {
     await using api = await startServer();
     const path = `${flows}/${plural}/${name}`;
     const change =
@@ -200,7 +200,7 @@ describe("flow control", () => {
 });
 
 describe("permissions", () => {
-  test("deleted built-in roles come back with a restart, and the administrator needs none", async () => {
+  test("deleted bootstrap roles are restored on restart, and administrators do not depend on them", async () => {
     const storage = createMemoryStorage(createSystemWorld({ level: "error" }));
     const api = await startServer({ storage });
     for (const kind of ["clusterrolebindings", "clusterroles", "rolebindings", "roles"]) {
@@ -232,7 +232,7 @@ describe("quotas and defaults", () => {
     await must(api, "POST", defaultConfigMapsPath, configMap("x"));
   });
 
-  test("limits that no pod can satisfy can be deleted", async () => {
+  test("an unsatisfiable LimitRange can be deleted", async () => {
     await using api = await startServer();
     await must(api, "POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
     const ranges = "/api/v1/namespaces/default/limitranges";
@@ -244,7 +244,7 @@ describe("quotas and defaults", () => {
     await must(api, "POST", defaultPodsPath, small);
   });
 
-  test("a default PriorityClass that is wrong can be deleted", async () => {
+  test("a misconfigured default PriorityClass can be deleted", async () => {
     await using api = await startServer();
     await must(api, "POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
     const classes = "/apis/scheduling.k8s.io/v1/priorityclasses";
@@ -255,7 +255,7 @@ describe("quotas and defaults", () => {
   });
 });
 
-describe("deletions that never end", () => {
+describe("stuck deletions", () => {
   test("a namespace can be finalized by hand", async () => {
     await using api = await startServer();
     await must(api, "POST", "/api/v1/namespaces", { metadata: { name: "stuck" } });
@@ -274,7 +274,7 @@ describe("deletions that never end", () => {
     expect((await api.call("GET", `${defaultConfigMapsPath}/x`)).code).toBe(404);
   });
 
-  test("custom resources whose conversion does not answer can be read after the conversion is removed", async () => {
+  test("custom resources are readable again once an unresponsive conversion webhook is removed", async () => {
     await using api = await startServer();
     const schema = { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } };
     const version = (name: string, storage: boolean) => ({ name, served: true, storage, schema });

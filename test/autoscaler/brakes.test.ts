@@ -156,14 +156,14 @@ describe("lost machines", () => {
     expect(site.run(10).log).toEqual(["Deleting m0", "Starting new"]);
   });
 
-  test("never take a pool below minNodes, and the pool says what it needs", () => {
+  test("are not deleted below minNodes, and the pool reports DeletionBlocked", () => {
     const site = Site.withLost(1, 3, { minNodes: 3, maxNodes: 3 }).run(3);
     expect([site.log, site.messageOf("DeletionBlocked")]).toEqual([[], expect.stringMatching(/^m0: .*no capacity/)]);
     site.pool = { ...site.pool, spec: { ...site.pool.spec, maxNodes: 4 } };
     expect([site.run(4).deleted, site.messageOf("DeletionBlocked")]).toEqual([["m0"], undefined]);
   });
 
-  test("are not removed earlier as idle nodes, and do not count for minNodes when idle nodes are", () => {
+  test("are excluded from idle scale-down, and do not count toward minNodes", () => {
     const machines = ["m0", "m1", "m2"].map((name) => machine(name, "Unneeded", 999));
     const site = new Site(pool("a", { minNodes: 2 }, machines), { nodes: [lost("m0", 0), node("m1"), node("m2")] });
     expect(site.run(11).deleted).toEqual([]);
@@ -260,7 +260,7 @@ test("a machine that has pods does not count as a failed start", () => {
   expect(changes.map(({ to, why }) => `${to}: ${why}`)).toEqual(["Running: it has pods"]);
 });
 
-test("a pool says that its provider cannot delete a machine", () => {
+test("a node pool reports a failed machine deletion", () => {
   const outcomes = new Map([["m", { verb: "delete", error: "denied" } as const]]);
   const site = new Site(pool("a", {}, [machine("m", "Deleting")]), { outcomes }).run(1);
   expect(site.messageOf("DeletionBlocked")).toBe("m: the provider failed to delete it: denied");

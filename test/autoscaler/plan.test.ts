@@ -33,7 +33,7 @@ describe("scale-up", () => {
     expect(added({ pools, pods: pods(20, "1") })).toEqual(["large:16", "small:4"]);
   });
 
-  test("follows selectors, taints and anti-affinity", () => {
+  test("honors node selectors, taints and anti-affinity", () => {
     const taints = [{ key: "gpu", effect: "NoSchedule" as const }];
     const pools = [pool("plain"), pool("gpu", { labels: { gpu: "yes" }, taints, price: 0 })];
     const wanting = { nodeSelector: { gpu: "yes" }, tolerations: [{ key: "gpu", operator: "Exists" as const }] };
@@ -53,7 +53,7 @@ describe("scale-up", () => {
     expect(added({ pools: [pool("a", {}, [machine("m", "Starting")])], pods: pods(5, "1") })).toEqual(["a:1"]);
   });
 
-  test("fills a pool up to its minimum, with hosts that no other pool uses", () => {
+  test("scales a pool up to minNodes, with hosts that no other pool uses", () => {
     const provider = { ssh: { user: "root", keyFile: "k", machines: [{ host: "h1" }, { host: "h2" }] } };
     const pools = [
       pool("a", { provider }, [{ ...machine("m", "Starting"), host: "h1" }]),
@@ -64,7 +64,7 @@ describe("scale-up", () => {
     ]);
   });
 
-  test("says why no pool helps", () => {
+  test("reports why no node pool fits the pod", () => {
     const plan = planScaling(
       scalingInputOf({ pools: [pool("small"), pool("full", { maxNodes: 0 })], pods: pods(1, "5") }),
     );
@@ -88,7 +88,7 @@ describe("a provider", () => {
   const cheap = (ageSeconds: number) => pool("cheap", { price: 0 }, [machine("m", "Starting", ageSeconds)]);
   const refused = new Map([["m", { verb: "create", error: "sold out" } as const]]);
 
-  test("that fails, or whose machine never joins, loses the pod to another pool", () => {
+  test("that fails, or whose machine never joins, causes a fallback to another pool", () => {
     const given = { pools: [cheap(0), pool("dear")], pods: pods(1, "1") };
     expect(changed({ ...given, outcomes: refused })[0]).toBe("m Deleting: the provider failed: sold out");
     expect(added({ ...given, outcomes: refused })).toEqual(["dear:1"]);
@@ -96,7 +96,7 @@ describe("a provider", () => {
     expect(added({ ...given, pools: [cheap(601), pool("dear")] })).toEqual(["dear:1"]);
   });
 
-  test("waits twice as long after each failure", () => {
+  test("backs off exponentially after failures", () => {
     const failing = { ...cheap(0), status: { ...cheap(0).status, failures: 2 } };
     const input = scalingInputOf({ pools: [failing], outcomes: refused });
     expect(poolStatusAfter(failing, planScaling(input).changes, input)).toMatchObject({
@@ -121,7 +121,7 @@ describe("scale-down", () => {
   });
   const cordoned: Node = { ...node("m"), spec: { unschedulable: true } };
 
-  test("marks, waits, drains and deletes", () => {
+  test("marks an unneeded node, waits, then drains and deletes it", () => {
     expect(changed(given("Running", 0))).toEqual(["m Unneeded: its pod fits on other nodes"]);
     expect(changed(given("Unneeded", 299))).toEqual([]);
     expect(changed(given("Unneeded", 300))).toEqual(["m Draining: its pod fits on other nodes"]);
@@ -155,7 +155,7 @@ describe("scale-down", () => {
     expect(changed(given("Draining", 601))).toEqual(["m Running: its pods were not evicted within 600 seconds"]);
   });
 
-  test("never counts on two nodes to take each other's pods, nor on a node that is starting", () => {
+  test("never plans to move pods to a node that is also being removed or is still starting", () => {
     const pools = [pool("a", {}, [machine("m"), machine("other"), machine("new", "Starting")])];
     const both = [onM, pod("q", "1", { nodeName: "other" })];
     expect(changed(given("Running", 0, { pools, pods: both }))).toEqual(["m Unneeded: its pod fits on other nodes"]);

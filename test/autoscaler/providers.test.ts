@@ -74,7 +74,7 @@ test("a webhook gets JSON and the bearer token, and no redirect is followed", as
   ]);
 });
 
-test("the scripts start one agent however often they run, and remove it", async () => {
+test("the provisioning scripts start one agent idempotently, and remove it", async () => {
   const script = `echo "$1 $KUBUN_TOKEN" >>"$0.out"; [ $1 = join ] || exec rm -r data; mkdir data; touch data/node.json; echo is ready; exec sleep 600`;
   const { directory, program, read } = start({ local: {} }, script);
   const agent = { agent: [program], directory: join(directory, "it's here") };
@@ -101,7 +101,7 @@ test("if the agent exits, the start fails with its final output", async () => {
   await expect(runProviderCommand(["sh", "-e"], { input })).rejects.toThrow("the token has expired");
 });
 
-test("the directory of a machine stays when the reset has kept something", async () => {
+test("a machine's directory is retained if agent reset leaves files in it", async () => {
   const { directory, program } = start({ local: {} }, "rm data/node.json");
   const agent = { agent: [program], directory: join(directory, "machine") };
   mkdirSync(join(agent.directory, "data/backups"), { recursive: true });

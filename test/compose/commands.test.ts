@@ -66,7 +66,7 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
     ["up --no-start", "does not support --no-start; use"],
     ["run -p 80:80 web", "does not support --publish; use"],
     ["--dry-run up", "does not support --dry-run; use"],
-  ])("%s is rejected by name", async (line, text) => {
+  ])("%s is rejected with an error that names it", async (line, text) => {
     expect(await project("none").attempt(line)).toMatchObject({ code: 1, stderr: expect.stringContaining(text) });
   });
 

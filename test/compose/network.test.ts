@@ -84,7 +84,7 @@ describe.skipIf(cannotRun(skipReason, noTool("applications")))("the network of a
     expect(await fromProxy("getent hosts bank.edge.svc.cluster.local. || echo unknown")).toBe("unknown\n");
   });
 
-  test("your own proxy gets port 80 although the Ingress has opened it, and status reports it", async () => {
+  test("a user's proxy takes over port 80 from the Ingress, and agent status reports it", async () => {
     await up("routed", nginx("web", "return 200 routed;", { "x-kubun": { host: "routed.localhost" } }));
     await eventually("the Ingress", () => get(`http://${nodeAddress}/`));
     const { warnings, compose } = await up("own", nginx("proxy", "return 200 own;", { ports: ["80:80"] }));
@@ -96,7 +96,7 @@ describe.skipIf(cannotRun(skipReason, noTool("applications")))("the network of a
     await eventually("the Ingress again", async () => (await get(`http://${nodeAddress}/`)) !== "own");
   });
 
-  test("agent deploy fails and says why if your own proxy already has port 443", async () => {
+  test("agent deploy fails with the cause if a user's proxy holds port 443", async () => {
     const { compose } = await up("first", nginx("proxy", "return 200 own;", { ports: ["443:80"] }));
     const { code, stderr } = await cluster.cli(["deploy", "second", "--image", "nginx:debian", "--port", "80"]);
     expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining("may have taken port 443") });
@@ -104,7 +104,7 @@ describe.skipIf(cannotRun(skipReason, noTool("applications")))("the network of a
     await compose("down");
   });
 
-  test("rollout undo refuses a revision whose environment up has deleted", async () => {
+  test("rollout undo rejects a revision whose environment was deleted by compose up", async () => {
     await up("undone", { services: { app: { ...tools, environment: { VERSION: "1" } } } });
     await up("undone", { services: { app: { ...tools, environment: { VERSION: "2" } } } });
     const { code, stderr } = await cluster.cli(["rollout", "undo", "deployment/app", "-n", "undone"]);

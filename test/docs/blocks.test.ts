@@ -13,7 +13,7 @@ const locations = (wrong: typeof blocks) => wrong.map(({ location }) => location
 const otherLanguages = ["text", "yaml", "json", "ts", "go", "diff", "dockerfile", "html", "ini"];
 const marks = ["not-run", "new-machine", "with", "file", "part-of", "causes"];
 
-describe("blocks", () => {
+describe("code blocks", () => {
   test("every block names a known language, so that no commands escape the tests", () => {
     expect(
       locations(blocks.filter((block) => !hasCommands(block) && !otherLanguages.includes(block.language))),
@@ -22,7 +22,7 @@ describe("blocks", () => {
     expect(locations(blocks.filter(hidesCommands))).toEqual([]);
   });
 
-  test("marks are known, and a block that is not run says why", () => {
+  test("every block attribute is known, and not-run has a reason", () => {
     expect(locations(blocks.filter((block) => block.marks.keys().some((name) => !marks.includes(name))))).toEqual([]);
     expect(locations(blocks.filter((block) => /^\S*$/.test(block.marks.get("not-run") ?? "is run")))).toEqual([]);
   });
@@ -35,11 +35,11 @@ describe("blocks", () => {
 
 const program = await createProgram(processIo());
 
-describe("commands of agent", () => {
+describe("documented agent commands", () => {
   const mistakes = (command: string) =>
     invocationsOf(command).flatMap(([name, ...words]) => (name === "agent" ? unknownWords(program, words) : []));
 
-  test("exist with their flags, in blocks and in the text", () => {
+  test("use only existing commands and flags, in code blocks and prose", () => {
     const inBlocks = blocks
       .filter(hasCommands)
       .flatMap((block) => shellCommandsOf(block).map(({ command }) => [block.location, command]));
@@ -84,7 +84,7 @@ function unknownWords(command: Command, [word, ...rest]: readonly string[], path
 }
 
 describe("Markdown parsing", () => {
-  test("fences have marks, also in lists, and comments have commands", () => {
+  test("parses code fence attributes, including in lists, and setup commands in comments", () => {
     const found = parseCodeBlocks(
       "a.md",
       '- a\n  ```sh not-run="no GPU" new-machine\n  ls\n  ```\n\n<!-- setup\nrun_web\n-->\n',
@@ -100,7 +100,7 @@ describe("Markdown parsing", () => {
     expect(parseShellScript(`# comment\n${commands.join("\n")}\n`).map(({ command }) => command)).toEqual(commands);
   });
 
-  test("a transcript has prompts and output", () => {
+  test("splits a transcript into commands and output", () => {
     expect(readTranscript("$ a\nb\nc\nm2$ d\n")).toEqual([
       { prompt: "$ ", command: "a", output: "b\nc" },
       { prompt: "m2$ ", command: "d", output: "" },
@@ -123,5 +123,7 @@ describe("Markdown parsing", () => {
     ["ready after 700 ms at 10.0.0.5", "ready after 1.2 s at 127.0.0.1", true],
     ["NAME\n…\nlast", "NAME\na\nb\nlast\n", true],
     ["created", "created\nWarning: something else", false],
-  ])("%j shows %j: %p", (shown, real, expected) => expect(matchesDocumentedOutput(shown, real)).toBe(expected));
+  ])("documented output %j matches actual output %j: %p", (shown, real, expected) =>
+    expect(matchesDocumentedOutput(shown, real)).toBe(expected),
+  );
 });

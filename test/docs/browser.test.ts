@@ -57,7 +57,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the documentation in a browser",
     }),
   );
 
-  test("the search works with the keyboard, and forgives a typing error", () =>
+  test("search works by keyboard and tolerates a typo", () =>
     visit({}, async (page) => {
       await page.goto("/docs/");
       await page.keyboard.press("/");
@@ -69,7 +69,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the documentation in a browser",
       await page.waitForURL("**/docs/guides/certificates/#replacing-a-certificate-authority");
     }));
 
-  test("a phone has a menu, and the chosen theme stays", () =>
+  test("the mobile layout has a menu, and the theme choice persists", () =>
     visit({ viewport: phone, colorScheme: "light" }, async (page) => {
       await page.goto("/docs/");
       await page.getByRole("button", { name: "Switch between light and dark" }).click();

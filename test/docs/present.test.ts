@@ -34,7 +34,7 @@ test("no page or README describes individual runs or past behavior", () => {
   );
 });
 
-test("history is found in prose, but not in code or in a recording", () => {
+test("findHistory flags dates and commit hashes in prose, but not in code blocks or recorded output", () => {
   const diary = "On 2026-01-31, 1cc64858 ran at a load of\n20. It is mended.";
   expect(findHistory(diary)).toEqual(["1cc64858", "2026-01-31", "load of 20", "mended"]);
   expect(

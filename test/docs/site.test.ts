@@ -32,7 +32,7 @@ test("every problem code has the anchor that the dashboard links to", () => {
   expect(addresses.filter((address) => !exists(address, ""))).toEqual([]);
 });
 
-test("links, also those of the search, lead to pages and headings that exist", () => {
+test("page links and search results point to existing pages and headings", () => {
   const isOwn = (address: string) => !/^(https?:|\/ui\/)/.test(address);
   const broken = pages.flatMap((path) =>
     valuesOf(path, "href")
@@ -51,7 +51,7 @@ test("links, also those of the search, lead to pages and headings that exist", (
   ]).toEqual([true, false, false]);
 });
 
-test("pages load only files of the site", () => {
+test("pages load no external resources", () => {
   expect(
     pages.flatMap((path) => valuesOf(path, "src").filter((address) => !address.startsWith("/docs/assets/"))),
   ).toEqual([]);
@@ -64,7 +64,7 @@ test("every page has one title, unique anchors, and alt text for each image", ()
   expect(pages.filter((path) => !hasOneTitle(path) || !isUnique(path) || !hasTexts(path))).toEqual([]);
 });
 
-test("a page shows code as text, and hides what only the tests need", () => {
+test("pages escape code and hide test-only markup", () => {
   const markdown =
     '# A `b` & c\n\n<!-- setup\nsecret\n-->\n\n```console not-run="no reason"\n$ echo "<i>"\n<i>\n```\n\n## D\n\n## D\n';
   const { title, html, parts } = renderPage(markdown, {

@@ -167,7 +167,7 @@ describe.skipIf(cannotRun(skipReason, !(pebble && knot) && "Pebble or Knot could
     await certified("b.example.com");
   });
 
-  test("an Event says why another namespace gets no wildcard, and that the name server refuses a key", async () => {
+  test("Events report a wildcard denied to another namespace, and a key that the DNS server rejects", async () => {
     await route("wildcard", "*.tenant.home.test", "kube-public");
     await route("wrong", "a.wrong.test");
     await hasEvent("wildcardsFor");

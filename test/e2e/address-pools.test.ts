@@ -61,7 +61,7 @@ describe.skipIf(cannotRun(skipReason))("address pools", () => {
       "jsonpath={.items[*].message}",
     ]);
 
-  test("a Service has an address that one node announces", async () => {
+  test("one node announces a LoadBalancer Service's address", async () => {
     const address = await eventually("an address", async () => (await addressOf("web")) || undefined);
     expect(address).toBe("192.168.78.200");
     const pod = await eventually("an answer", () =>

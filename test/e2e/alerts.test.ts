@@ -34,7 +34,7 @@ async function activeAlerts(): Promise<readonly string[]> {
 }
 
 test.skipIf(cannotRun(skipReason))(
-  "problems are sent once, through a proxy, across a lost majority and restarts",
+  "alerts are sent once through a proxy, despite quorum loss and restarts",
   async () => {
     using segment = new NetworkSegment(3);
     await using _alertmanager = startAlertmanager();

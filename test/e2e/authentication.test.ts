@@ -26,7 +26,7 @@ const builtIn = [
   { type: "RBAC", name: "rbac" },
 ];
 
-describe.skipIf(cannotRun(skipReason))("users and permissions by configuration", () => {
+describe.skipIf(cannotRun(skipReason))("authentication and authorization configuration", () => {
   const flags = ["--authentication-config", files.authentication, "--authorization-config", files.authorization];
   const cluster = new Cluster(["--runtime", "simulated", "--disable", "proxy,dns", ...flags]);
   let issuer: IssuerServer;

@@ -47,7 +47,7 @@ describe.skipIf(cannotRun(skipReason))("autoscaling", () => {
     await cluster?.[Symbol.asyncDispose]();
   });
 
-  test("without pods, a request to the Ingress and a connection to the Service each wait for the first one", async () => {
+  test("Ingress requests and Service connections are held while a workload scales from zero", async () => {
     await eventually(
       "requests are held",
       async () => (await get("servicetraffic/busy", ".spec.holdRequests")) === "true",
@@ -68,7 +68,7 @@ describe.skipIf(cannotRun(skipReason))("autoscaling", () => {
   });
 
   test.skipIf(cannotRun(skipReason, noIp))(
-    "a request waits for a new node, which leaves nothing behind when it is idle",
+    "a request waits for node scale-up, and the idle node is removed cleanly",
     async () => {
       await becomeIdle();
       const changePool = (spec: object) =>

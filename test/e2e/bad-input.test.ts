@@ -75,7 +75,7 @@ describe.skipIf(cannotRun(skipReason))("bad input", () => {
     });
   }
 
-  test("a duplicate field is refused (kubectl alone would use the last value)", async () => {
+  test("a duplicate field is rejected (kubectl alone would use the last value)", async () => {
     const body = '{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"x"},"data":{"a":"b"},"data":{"c":"d"}}';
     const path = "/api/v1/namespaces/default/configmaps?fieldValidation=Strict";
     const result = await cluster.kubectl(["create", "--raw", path, "-f", "-"], { stdin: body });
@@ -95,7 +95,7 @@ describe.skipIf(cannotRun(skipReason))("bad input", () => {
     expect((await post(huge)).stderr).toMatch(/TooLarge|too large/);
   });
 
-  test("a NodePort that is in use is refused", async () => {
+  test("a NodePort that is in use is rejected", async () => {
     await cluster.must(["create", "service", "nodeport", "one", "--tcp=80", "--node-port=30999"]);
     const second = await cluster.kubectl(["create", "service", "nodeport", "two", "--tcp=80", "--node-port=30999"]);
     expect(second.stderr).toContain("provided port is already allocated");
@@ -124,19 +124,19 @@ describe.skipIf(cannotRun(skipReason))("bad input", () => {
       ),
     );
 
-  test("an image that does not exist: ErrImagePull or ImagePullBackOff, and an Event", async () => {
+  test("a missing image causes ErrImagePull or ImagePullBackOff, and an Event", async () => {
     await cluster.must(["create", "-f", "-"], { stdin: pod("noimage", "localhost:5999/nothing:1", ["x"]) });
     await waitingReason("noimage", /ErrImagePull|ImagePullBackOff/);
     expect(await cluster.must(["describe", "pod", "noimage"])).toContain("Failed to pull image");
   });
 
-  test("a command that does not exist: the waiting or terminated reason says so, and an Event", async () => {
+  test("a missing command is reported in the container state and an Event", async () => {
     await cluster.must(["create", "-f", "-"], { stdin: pod("nocommand", selfImage, ["no-such-program"]) });
     await waitingReason("nocommand", /RunContainerError|StartError|CrashLoopBackOff/);
     expect(await cluster.must(["describe", "pod", "nocommand"])).toContain("executable file not found");
   });
 
-  test("a ConfigMap that does not exist: CreateContainerConfigError", async () => {
+  test("a missing ConfigMap causes CreateContainerConfigError", async () => {
     const spec = JSON.parse(pod("noconfig", selfImage, ["agent", "hello"]));
     spec.spec.containers[0].envFrom = [{ configMapRef: { name: "absent" } }];
     await cluster.must(["create", "-f", "-"], { stdin: JSON.stringify(spec) });

@@ -42,7 +42,7 @@ describe.skipIf(cannotRun(skipReason))("certificates of a running cluster", () =
     for (const each of nodes) await each[Symbol.asyncDispose]();
   });
 
-  test("are listed for all nodes, with a fitting exit code", async () => {
+  test("are listed for all nodes, with the matching exit code", async () => {
     await eventually("all nodes have reported", async () => {
       return new Set((await list()).certificates.map((each) => each.node)).size === 4;
     });
@@ -52,7 +52,7 @@ describe.skipIf(cannotRun(skipReason))("certificates of a running cluster", () =
     expect((await first.cli(["certs", "show", "--within", "400d", "--data-dir", worker.dataDirectory])).code).toBe(1);
   });
 
-  test("of one node are renewed on request, without a restart of a server", async () => {
+  test("are renewed on demand for one node without a server restart", async () => {
     const { pid } = first.agent!;
     const before = read(first, "peer.crt");
     const rotated = await first.cli(["certs", "rotate", "--data-dir", first.dataDirectory]);

@@ -46,7 +46,7 @@ describe.skipIf(cannotRun(skipReason))("chaos", () => {
     expect(report.faults.length).toBeGreaterThan(1);
   });
 
-  soakTest("faults of hosts break the application, and the status reports it", async () => {
+  soakTest("host faults break the application, and agent status reports them", async () => {
     const { faults, requests } = await chaosRun(["refuse pods", "power loss"], ["--for", "1s", "--seed", `${seed}`]);
     const seen = {
       node: expect.stringMatching(/^m\d$/),

@@ -67,7 +67,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
   describe("up", () => {
     const up = (args: readonly string[]) => run([agentPath, "up", ...args], { timeoutMs: 20_000 });
 
-    test("prints less than a screen, and at the end the next commands", () => {
+    test("prints under one screen of output, ending with next steps", () => {
       // Ignore the host check results that follow, which depend on the test machine.
       const lines = cluster.output.split(/^(?:WARNING|FAILED) /m)[0]!.split("\n");
       expect(lines.length).toBeLessThan(24);
@@ -99,7 +99,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
       ["a configuration file that is not there", () => ["--config", join(scratch, "none.yaml")], /does not exist/],
     ];
     for (const [name, args, words] of refusals) {
-      test(`refuses ${name} in one sentence, and leaves nothing behind`, async () => {
+      test(`rejects ${name} in one sentence, and leaves nothing behind`, async () => {
         const { code, stderr, stdout } = await up(args());
         expect({ code, stdout, lines: stderr.trimEnd().split("\n").length }).toEqual({ code: 1, stdout: "", lines: 1 });
         expect(stderr).toMatch(words);
@@ -119,7 +119,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
     });
   });
 
-  test("the binary needs no file of the repository", async () => {
+  test("the binary runs without the source tree", async () => {
     const repository = resolve(import.meta.dir, "../..");
     const copy = join(testDirectory(), "agent");
     copyFileSync(agentPath, copy);
@@ -192,7 +192,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
       expect(await variant(() => "a: [")).toContain("not valid YAML");
     });
 
-    test("a slow reader gets all of a long output", async () => {
+    test("long output is not truncated for a slow reader", async () => {
       const args = ["get", "clusterroles", "-o", "json"];
       const expected = await must(args);
       expect(expected.length).toBeGreaterThan(2 * 65_536);
@@ -200,7 +200,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
       expect(stdout.length).toBe(expected.length);
     });
 
-    test("the command ends without an error when the reader of its output has gone", async () => {
+    test("the command exits cleanly on a broken pipe", async () => {
       const { stderr, stdout } = await run(["sh", "-c", `${agentPath} get pods -o json -A | head -1`], {
         env: kubeconfigEnv(),
       });
@@ -209,7 +209,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
   });
 
   describe("status", () => {
-    test("shows what runs, and has exit code 0", async () => {
+    test("lists what is running and exits with 0", async () => {
       const data = JSON.parse(await must(["status", "-o", "json"]));
       expect(data).toMatchObject({
         healthy: true,
@@ -407,7 +407,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
       expect((await cli(["logs", "deploy/web"])).stderr).toMatch(/Found \d pods, using pod\/web-/);
     });
 
-    test("-f of several containers ends when the containers have ended", async () => {
+    test("-f exits when all followed containers have exited", async () => {
       await must(
         ["apply", "-f", "-"],
         boxManifest.replaceAll("box", "talk").replaceAll("kubun.local/busytalk", "kubun.local/busybox"),
@@ -424,7 +424,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
   });
 
   describe("exec", () => {
-    test("passes output, errors, the exit code and standard input", async () => {
+    test("forwards stdin, stdout, stderr and the exit code", async () => {
       expect(await must(["exec", "box", "-c", "side", "--", "hostname"])).toBe("box\n");
       const failing = await cli(["exec", "box", "-c", "main", "--", "sh", "-c", "echo out; echo err >&2; exit 7"]);
       expect(failing).toEqual({ code: 7, stdout: "out\n", stderr: "err\ncommand terminated with exit code 7\n" });
@@ -433,7 +433,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
       expect((await cli(["exec", "-it", "box", "-c", "main", "--", "true"], "")).stderr).toContain("not a terminal");
     });
 
-    test("passes 32 MiB in both directions, and a slow reader slows the sender down", async () => {
+    test("streams 32 MiB in both directions with backpressure", async () => {
       const file = join(scratch, "large");
       writeFileSync(file, Buffer.alloc(32 * 1024 * 1024, "0123456789abcdef\n"));
       const whole = await run(["sh", "-c", `${agentPath} exec -i box -c main -- md5sum < ${file}; md5sum < ${file}`], {
@@ -538,7 +538,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
     });
   });
 
-  test("kubeconfig: the API server knows the name of a user without permissions", async () => {
+  test("kubeconfig issues credentials that authenticate a user without permissions", async () => {
     const path = join(scratch, "jane.kubeconfig");
     writeFileSync(
       path,
@@ -574,7 +574,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
     for (const shell of ["zsh", "fish"]) expect(await must(["completion", shell])).toContain("__complete");
   });
 
-  test("hello answers, waits, ends with an exit code, and drains on SIGTERM", async () => {
+  test("the hello server responds, delays, exits with a given code, and drains on SIGTERM", async () => {
     const start = async (args: readonly string[]) => {
       const child = Bun.spawn([agentPath, "hello", "--port", "0", ...args], {
         stdout: "pipe",
@@ -599,7 +599,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
     expect(await ending.child.exited).toBe(5);
   });
 
-  test("reset refuses other directories, and a running node", async () => {
+  test("reset rejects a non-data directory and a running node", async () => {
     const foreign = join(scratch, "foreign");
     mkdirSync(foreign);
     writeFileSync(join(foreign, "precious"), "");

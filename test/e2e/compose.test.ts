@@ -124,7 +124,7 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
     expect(await names("deployments,services,networkpolicies")).toEqual(["service/db"]);
   });
 
-  test("the options of a container do not get around pod security", async () => {
+  test("container options cannot bypass Pod Security", async () => {
     const { write, attempt } = project("tenant");
     await cluster.must(["create", "namespace", "tenant"]);
     await cluster.must(["label", "namespace", "tenant", "pod-security.kubernetes.io/enforce=baseline"]);
@@ -135,7 +135,7 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
     });
   });
 
-  test("a tenant's port is not open at the loopback address of the node", async () => {
+  test("a tenant's port is not exposed on the node's loopback address", async () => {
     const { write, must } = project("guest");
     await cluster.must(["create", "namespace", "guest"]);
     await cluster.must(["label", "namespace", "guest", "pod-security.kubernetes.io/enforce=baseline"]);
@@ -146,7 +146,7 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
     await expect(fetch("http://127.0.0.1:5000/")).rejects.toThrow();
   });
 
-  test("a proxy that looks a name up once finds the new pod of its backend", async () => {
+  test("a proxy that resolves DNS only once still reaches a replaced backend pod", async () => {
     const { write, must } = project("proxied");
     const script = "ping -c 1 app | sed -n '1s/.*(\\(.*\\)).*/\\1/p' > /tmp/address; exec sleep 3600";
     const healthcheck = { test: "test -s /tmp/address" };
@@ -165,7 +165,7 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
     }
   });
 
-  test("a mistyped tag stops nothing, and a leftover volume is reported", async () => {
+  test("a mistyped image tag stops no pod, and an orphaned volume is reported", async () => {
     const { write, must, attempt, names } = project("careful");
     const database = (image: string, volume: string) =>
       write({ services: { db: { ...idle, image, volumes: [`${volume}:/data`] } }, volumes: { [volume]: null } });
@@ -184,7 +184,7 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
     expect((await must("up", "-d", "--remove-orphans")).stderr).toMatch(/db +Removed/);
   });
 
-  test("without -d it prints the logs, and can end with the code of a service", async () => {
+  test("up without -d streams logs, and can exit with a service's exit code", async () => {
     const { write, attempt } = project("job");
     write({ services: { tests: { ...idle, command: "sh -c 'echo 3 failed; exit 3'" }, db: idle } });
     expect(await attempt("up", "--exit-code-from", "tests")).toMatchObject({

@@ -56,7 +56,7 @@ describe.skipIf(cannotRun(skipReason, noTool("containerd")))("containerd", () =>
     await containerd?.[Symbol.asyncDispose]();
   });
 
-  test("a pod answers through its Service; logs, exec, port-forward and statistics", async () => {
+  test("a pod serves its Service, and supports logs, exec, port-forward and stats", async () => {
     await apply(webPod("web"));
     await cluster.must(["expose", "pod/web", "--port=80", "--target-port=8080"]);
     await untilReady("web");
@@ -119,7 +119,7 @@ describe.skipIf(cannotRun(skipReason, noTool("containerd")))("containerd", () =>
     rounds * 400_000,
   );
 
-  test("agent stop ends the pods of a dead agent, and they return with it", async () => {
+  test("agent stop terminates a dead agent's pods, and they restart with the agent", async () => {
     await cluster.crash();
     expect(await cluster.cli(["stop", "--data-dir", cluster.dataDirectory])).toMatchObject({ code: 0 });
     expect(await containerd.ctr("tasks", "ls", "-q")).toBe("");

@@ -50,7 +50,7 @@ function retireOldestKey({ dataDirectory }: Cluster): void {
 
 describe.skipIf(cannotRun(skipReason))("a single server", () => {
   test(
-    "with a flipped bit in its log refuses to start, and agent recover offers the state before it",
+    "with a flipped bit in its log refuses to start, and agent recover offers the last intact state",
     async () => {
       await using cluster = new Cluster(simulated);
       await cluster.start();
@@ -76,7 +76,7 @@ describe.skipIf(cannotRun(skipReason))("a single server", () => {
   );
 
   test.each(["crash", "stop"] as const)(
-    "that has lost the end of its log after a %s reports that until it is accepted",
+    "reports a truncated log after a %s until the loss is acknowledged",
     async (how) => {
       // In each case only one file can reveal the loss: the history after a crash, and store.json after a clean stop.
       await using cluster = new Cluster([...simulated, ...(how === "stop" ? ["--history-retention", "0"] : [])]);

@@ -69,7 +69,7 @@ describe.skipIf(cannotRun(skipReason, !driver && "the program device-driver is n
   const claims = async () => (await cluster.must(["get", "resourceclaims", "--no-headers"])).trim().split("\n");
   const described = () => readdirSync("/var/run/cdi").filter((name) => name.startsWith("zero.example.com-"));
 
-  test("are allocated to as many pods as possible, and to other pods when they are free again", async () => {
+  test("are allocated until exhausted, and reallocated when released", async () => {
     await cluster.must(["apply", "-f", "-"], { stdin: objects });
     await cluster.must(["wait", "--for=jsonpath={.status.availableReplicas}=2", "deploy/user", "--timeout=30s"]);
     expect(described()).toHaveLength(2);
@@ -88,7 +88,7 @@ describe.skipIf(cannotRun(skipReason, !driver && "the program device-driver is n
     await eventually("no claim is left", async () => (await claims()).join("") === "");
   });
 
-  test("can be requested like CPU and memory", async () => {
+  test("can be requested as extended resources", async () => {
     await cluster.must(["apply", "-f", "-"], { stdin: asResource });
     await cluster.must(["wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/plain", "--timeout=30s"]);
     expect(await cluster.must(["logs", "plain"])).toBe("/dev/zero-0\nhooked\n");

@@ -66,7 +66,7 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("disk changes", () => {
   });
   afterAll(() => machine[Symbol.asyncDispose]());
 
-  test("a data directory that was copied under running pods loses no row", async () => {
+  test("copying the data directory while pods run loses no database row", async () => {
     await sh(stopAndCopy.replace("agent stop", "systemctl stop kubun"));
     await expect(sh(installCopy)).rejects.toThrow("still run from /var/lib/kubun");
     await sh(mountCopy);
@@ -92,7 +92,7 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("disk changes", () => {
     await inPod("db", "timeout 3 nslookup -type=a kubernetes.default.svc.cluster.local");
   });
 
-  test("a pod waits for a disk that is late at boot", async () => {
+  test("a pod waits for a disk that is mounted late at boot", async () => {
     await sh("rm -r /var/lib/kubun.old");
     await machine.reboot();
     await write("db");
@@ -113,7 +113,7 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("disk changes", () => {
     await backUp();
   });
 
-  test("a shutdown notices a directory that was replaced under its pod", async () => {
+  test("shutdown detects a directory that was replaced while its pod ran", async () => {
     for (const before of ["true", "systemctl stop kubun"]) {
       await sh("cd /mnt/usb; rm -rf original files_stale; mv files original; cp -a original files");
       await write("files");

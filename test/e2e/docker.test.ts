@@ -35,7 +35,7 @@ describe.skipIf(cannotRun(why))("docker", () => {
     delete process.env.DOCKER_HOST;
   });
 
-  test("a Deployment answers through its Service, and execs, and logs", async () => {
+  test("a Deployment serves its Service, and supports exec and logs", async () => {
     const script = "mkdir -p /www; hostname > /www/index.html; echo serving; exec httpd -f -p 8080 -h /www";
     await cluster.must(["create", "deployment", "web", `--image=${image}`, "--replicas=2", "--", "sh", "-c", script]);
     await cluster.must(["rollout", "status", "deployment/web", "--timeout=90s"]);

@@ -51,7 +51,7 @@ describe.skipIf(cannotRun(skipReason))("the documentation", () => {
   test.concurrent("all manifests pass a strict dry run", () => machines.run(checkManifests), timeoutMs);
 
   test.concurrent(
-    "a command that fails, and output that differs, are noticed",
+    "failing commands and mismatched output are detected",
     () =>
       machines.run(async () => {
         const follow = (text: string) =>

@@ -27,7 +27,7 @@ describe.skipIf(cannotRun(skipReason))("encryption at rest", () => {
 
   const dataOf = async (cluster: Cluster) => (await node.ask(cluster, "GET", `${namespace}/secrets/s`)).body.data;
 
-  test("no file of the server and no backup shows a Secret, and a restored cluster can read it", async () => {
+  test("no server file or backup contains a plaintext Secret, and a restored cluster decrypts it", async () => {
     await node.ask(first, "POST", `${namespace}/secrets`, { metadata: { name: "s" }, data: { text: secretText } });
     const created = await node.ask(first, "POST", `${namespace}/configmaps`, {
       metadata: { name: "c" },
@@ -57,7 +57,7 @@ describe.skipIf(cannotRun(skipReason))("encryption at rest", () => {
     expect(directoriesContaining(directory, secretText)).toEqual([]);
   });
 
-  test("a server that joins can read it, also with the keys that come later", async () => {
+  test("a joining server decrypts Secrets, including after key rotation", async () => {
     const { stdout: token } = await first.cli(["token", "create"]);
     await using second = new Cluster([...flags, "--node-name", "m2"], { bind: "127.0.0.2" });
     await second.join("127.0.0.1", token.trim());
@@ -84,7 +84,7 @@ describe.skipIf(cannotRun(skipReason))("encryption at rest", () => {
     expect(keyFile(second)).toBe(keyFile(first));
   });
 
-  test("a worker has no keys", async () => {
+  test("a worker has no encryption keys", async () => {
     const { stdout: token } = await first.cli(["token", "create", "--role", "worker"]);
     await using worker = new Cluster([...flags, "--node-name", "w1"], { bind: "127.0.0.4" });
     await worker.join("127.0.0.1", token.trim());

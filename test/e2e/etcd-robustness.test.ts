@@ -128,7 +128,7 @@ describe.skipIf(cannotRun(skipReason, !checker && "etcd-robustness is not built"
   test.each([
     ["Kubernetes", planted],
     ["EtcdPutDeleteLease", { ...planted, "late revision of a revocation": illegal }],
-  ])("accepts the traffic %s, and finds planted errors", async (profile, expected) => {
+  ])("accepts the traffic %s, and detects injected errors", async (profile, expected) => {
     await healthyLeader();
     const endpoints = segment.machines.map(({ address }) => `https://${address}:2379`);
     await using traffic = Bun.spawn([checker!, profile, join(nodes[0]!.dataDirectory, "pki"), ...endpoints], {

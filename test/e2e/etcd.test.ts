@@ -30,7 +30,7 @@ describe.skipIf(cannotRun(skipReason, noTool("etcdctl")))("the etcd API of an ag
       },
     });
 
-  test("etcdctl can write its own keys, and only read those of Kubernetes", async () => {
+  test("etcdctl can write its own keys, but Kubernetes keys are read-only", async () => {
     expect(await ctl("put", "mine", "1")).toMatchObject({ code: 0, stdout: "OK\n" });
     expect(await ctl("get", "mine", "--print-value-only")).toMatchObject({ code: 0, stdout: "1\n" });
     const { stdout } = await ctl("get", "--prefix", "/registry/namespaces/", "--keys-only");
@@ -48,7 +48,7 @@ describe.skipIf(cannotRun(skipReason, noTool("etcdctl")))("the etcd API of an ag
     expect((await ctl("member", "list")).stdout).toContain("https://127.0.0.1:2379");
   });
 
-  test("refuses clients without a certificate from its CA", async () => {
+  test("rejects clients without a certificate from its CA", async () => {
     const other = await run([etcdctl!, "get", "mine", "--dial-timeout=1s", "--command-timeout=1s"], {
       env: {
         ETCDCTL_ENDPOINTS: "https://127.0.0.1:2379",
@@ -88,7 +88,7 @@ describe.skipIf(cannotRun(skipReason, noTool("etcd")))("an agent on an external 
     await certificates[Symbol.asyncDispose]();
   });
 
-  test("runs workloads, and finds everything again after a crash", async () => {
+  test("runs workloads, and recovers its state after a crash", async () => {
     await cluster.must(["create", "deployment", "web", "--image=example.com/web", "--replicas=3"]);
     await cluster.must(["wait", "deployment/web", "--for=condition=Available", "--timeout=60s"]);
     await cluster.crash();
@@ -133,7 +133,7 @@ describe.skipIf(cannotRun(skipReason, noTool("etcd")))("an agent on an external 
     await second.cli(["leave", "--yes", "--timeout", "20s", "--data-dir", second.dataDirectory]);
   });
 
-  test("has no log of its own, and reports it when it is started without the datastore flags", async () => {
+  test("has no local Raft log, and reports missing datastore flags at startup", async () => {
     await cluster.stop();
     const mistaken = new Cluster(withoutDataplane);
     const flags = ["up", "--data-dir", cluster.dataDirectory, "--bind", "127.0.0.1", ...withoutDataplane];

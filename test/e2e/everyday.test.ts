@@ -40,7 +40,7 @@ describe.skipIf(cannotRun(skipReason))("everyday commands", () => {
   }
 
   describe("deploy", () => {
-    test("ends with the commands that reach the application", async () => {
+    test("prints the commands for accessing the application", async () => {
       expect(deployed).toEndWith(
         "Next:\n  agent certs ingress-ca > kubun-ca.crt\n  curl --cacert kubun-ca.crt https://shop.localhost:8443/\n",
       );
@@ -51,11 +51,11 @@ describe.skipIf(cannotRun(skipReason))("everyday commands", () => {
       });
     });
 
-    test("the same command changes nothing", async () => {
+    test("is idempotent", async () => {
       expect((await deployShop("-e", "GREETING=hello", "--no-wait")).match(/ unchanged\n/g)).toHaveLength(3);
     });
 
-    test("explains a crash with the last output, status agrees, and a repaired version ends the problem", async () => {
+    test("reports a crash with its last logs, as status does, until a fixed version is deployed", async () => {
       const flags = ["deploy", "worker", "--image", busyboxImage];
       const failed = await cli(...flags, "--port", "80", "--", "sh", "-c", "echo no database; exit 3");
       expect(failed).toMatchObject({
@@ -91,7 +91,7 @@ describe.skipIf(cannotRun(skipReason))("everyday commands", () => {
     expect(await must("image", "list")).toContain(busyboxImage);
   });
 
-  test("label, annotate, patch, taint and cordon print what kubectl prints, and change the same", async () => {
+  test("label, annotate, patch, taint and cordon match kubectl's output and effects", async () => {
     const lines = [
       "label cm twin a=1 b=2",
       "label cm/twin a=3",
@@ -127,7 +127,7 @@ describe.skipIf(cannotRun(skipReason))("everyday commands", () => {
     expect(await transcript((args) => cli(...args))).toEqual(await transcript((args) => cluster.kubectl(args)));
   });
 
-  test("edit sends the difference, and opens the editor again with the error", async () => {
+  test("edit sends a patch, and reopens the editor on error", async () => {
     await cluster.must(["create", "configmap", "edited", "--from-literal=color=red"]);
     // The first run makes a mistake, while another user changes the object. The second run corrects the mistake.
     const editor = join(scratch, "editor");
@@ -205,7 +205,7 @@ describe.skipIf(cannotRun(skipReason))("everyday commands", () => {
     expect(answers.map((bytes) => content.equals(bytes))).toEqual([true, true, true]);
   });
 
-  test("debug sees the processes of its target, and attach talks to a process", async () => {
+  test("debug shares its target's process namespace, and attach connects to a process", async () => {
     const debug = ["debug", await shopPod(), "--image", busyboxImage];
     expect(await must(...debug, "--target", "shop", "--attach", "--", "ps")).toContain("httpd");
     await must(...debug, "-c", "echo", "-i", "--no-attach", "--", "sh", "-c", "read line; echo got $line");
@@ -220,7 +220,7 @@ describe.skipIf(cannotRun(skipReason))("everyday commands", () => {
     expect(await attached.stdout.text()).toBe("got it\n");
   });
 
-  test("check asks the node, and support packs none of the planted secrets", async () => {
+  test("check runs node diagnostics, and the support bundle contains no secrets", async () => {
     const planted = (name: string) => `planted-${name}-7f3a`;
     const container = {
       name: "c",
@@ -260,7 +260,7 @@ describe.skipIf(cannotRun(skipReason))("everyday commands", () => {
     expect(statSync(archive).mode & 0o077).toBe(0);
   });
 
-  test("drain refuses a pod without a controller, waits for a budget, and ends when the pods are gone", async () => {
+  test("drain rejects an unmanaged pod, honors a PDB, and exits when all pods are evicted", async () => {
     await cluster.must(["run", "bare", "--image", busyboxImage, "--", "sh", "-c", server]);
     await must("wait", "pod/bare", "--for", "condition=Ready", "--timeout=60s");
     await cluster.must(["create", "pdb", "shop", "--selector=app=shop", "--min-available=1"]);

@@ -86,7 +86,7 @@ describe.skipIf(cannotRun(skipReason)).each(clusters)("a pod extends the API %s"
     ];
   }
 
-  test("as a webhook that changes and refuses objects", async () => {
+  test("as a mutating and validating admission webhook", async () => {
     await apply({
       apiVersion: "admissionregistration.k8s.io/v1",
       kind: "MutatingWebhookConfiguration",
@@ -120,7 +120,7 @@ describe.skipIf(cannotRun(skipReason)).each(clusters)("a pod extends the API %s"
     await cluster.must(["delete", "mutatingwebhookconfiguration", "extension"]);
   });
 
-  test("as the server of an API group", async () => {
+  test("as an aggregated API server", async () => {
     await apply({
       apiVersion: "apiregistration.k8s.io/v1",
       kind: "APIService",

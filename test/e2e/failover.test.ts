@@ -26,7 +26,7 @@ describe.skipIf(cannotRun(skipReason))("when m1 cannot reach the pods on m3, whi
   const onM3 = (script: string) => mustRun(cluster.machines[2]!.inside(["nft", script]));
   const status = async () => (await cluster.first.cli(["status", "-o", "json"])).stdout;
 
-  test("its node port and Ingress avoid them, report it, and use them again afterwards", async () => {
+  test("m1's NodePort and Ingress skip and report those pods until they are reachable", async () => {
     const { address } = cluster.machines[0]!;
     await eventually("the Ingress", () => fetch(`http://${address}/`).then(({ ok }) => ok));
     const options = { address, perSecond: 20, timeoutMs: 60_000 };

@@ -150,7 +150,7 @@ describe.skipIf(cannotRun(skipReason))("component failures", () => {
     await eventually("the Service answers", serviceAnswers);
   };
 
-  test("a container's process is killed: it is restarted, and the status shows the exit", async () => {
+  test("a killed container is restarted, and its status records the exit", async () => {
     const before = await again();
     const [init] = node.descendants(monitorOf(pod).pid);
     process.kill(init!.pid, "SIGKILL");
@@ -160,7 +160,7 @@ describe.skipIf(cannotRun(skipReason))("component failures", () => {
     await once();
   });
 
-  test("a pause process is killed: its containers end, and the pod starts again", async () => {
+  test("killing the pause process stops the containers and restarts the pod", async () => {
     const before = await again();
     const left = node.descendants(monitorOf(pod).pid);
     process.kill(pausePidOf(pod), "SIGKILL");
@@ -171,7 +171,7 @@ describe.skipIf(cannotRun(skipReason))("component failures", () => {
     await once();
   });
 
-  test("a pod fails with its sandbox while the agent is down: the next pod gets its host port", async () => {
+  test("a pod whose sandbox fails while the agent is down releases its host port", async () => {
     const runWithPort = async (name: string) => {
       const manifest = sleeper(name);
       manifest.spec.restartPolicy = "Never";
@@ -194,7 +194,7 @@ describe.skipIf(cannotRun(skipReason))("component failures", () => {
     });
   });
 
-  test("the shim is killed, alone and together with the agent: no container ends", async () => {
+  test("containers survive a shim kill, with or without an agent kill", async () => {
     const ids = async () => (await node.settled(cluster)).map(containerIdOf).sort();
     const execs = () => cluster.must(["exec", pod.metadata.name, "--", "true"]);
     const before = await ids();
@@ -219,7 +219,7 @@ describe.skipIf(cannotRun(skipReason))("component failures", () => {
     await once();
   });
 
-  test("the network device of a pod is deleted: the pod becomes reachable again", async () => {
+  test("a pod becomes reachable again after its network interface is deleted", async () => {
     using route = new RouteSocket();
     const device = route.link(node.podDevices()[0]!)!;
     route.deleteLink(device.index);
@@ -236,7 +236,7 @@ describe.skipIf(cannotRun(skipReason))("component failures", () => {
     await once();
   });
 
-  test("all firewall rules are deleted: Services answer again", async () => {
+  test("Services recover after all firewall rules are flushed", async () => {
     using rules = new NftSocket();
     const [device = ""] = node.podDevices();
     const names = ["kubun-services", `kubun-pods-${device.slice(0, 8)}`].flatMap((name) => [`${name}-a`, `${name}-b`]);
@@ -253,7 +253,7 @@ describe.skipIf(cannotRun(skipReason))("component failures", () => {
     await once();
   });
 
-  test("the agent is stopped with SIGSTOP and continues: nothing restarts", async () => {
+  test("pausing and resuming the agent restarts nothing", async () => {
     const before = (await node.settled(cluster)).map((each) => containerOf(each).containerID).sort();
     process.kill(cluster.agent!.pid, "SIGSTOP");
     await Bun.sleep(8_000);
@@ -268,7 +268,7 @@ describe.skipIf(cannotRun(skipReason))("component failures", () => {
     await once();
   });
 
-  test("a pause process is killed whose pod shares process IDs: all processes of the pod end", async () => {
+  test("killing the pause process of a shareProcessNamespace pod kills all its processes", async () => {
     const { spec } = sleeper("shared");
     const command = ["sh", "-c", "sleep 4242 & sleep 4242"];
     const containers = [{ name: "main", image: busyboxImage, command }];
@@ -311,7 +311,7 @@ describe.skipIf(cannotRun(skipReason))("component failures", () => {
 });
 
 describe.skipIf(cannotRun(skipReason))("the disk", () => {
-  test("is full: writes are refused with a clear message, reads work, and writes work again when there is space", async () => {
+  test("is full: writes are rejected with a clear message, reads work, and writes work again when there is space", async () => {
     await using disk = await SmallDisk.create(40);
     const { cluster } = disk;
     await cluster.start();
@@ -382,7 +382,7 @@ describe.skipIf(cannotRun(skipReason))("the disk", () => {
   });
 });
 
-describe.skipIf(cannotRun(skipReason))("the log", () => {
+describe.skipIf(cannotRun(skipReason))("the write-ahead log", () => {
   const logs = (cluster: Cluster) => join(cluster.dataDirectory, "member");
   const newest = (cluster: Cluster) =>
     join(
@@ -405,7 +405,7 @@ describe.skipIf(cannotRun(skipReason))("the log", () => {
     }
   }
 
-  test("ends in the middle of a frame: all acknowledged writes exist", async () => {
+  test("keeps all acknowledged writes after a torn frame", async () => {
     await using cluster = new Cluster();
     await cluster.start();
     for (let index = 0; index < 20; index++)
@@ -425,7 +425,7 @@ describe.skipIf(cannotRun(skipReason))("the log", () => {
     );
   });
 
-  test("has a wrong byte in the middle: the start is refused and says what to do", async () => {
+  test("with a corrupt byte in the middle fails startup with recovery instructions", async () => {
     await using cluster = new Cluster();
     await cluster.start();
     for (let index = 0; index < 20; index++)

@@ -75,7 +75,7 @@ describe.skipIf(cannotRun(skipReason))("the Ingress proxy", () => {
     await cluster.must(["delete", "ingress", "admin"]);
   });
 
-  test("a class without a controller is reported as a problem, and its command makes kubun serve the class", async () => {
+  test("an IngressClass without a controller is reported, and the suggested command makes kubun serve it", async () => {
     expect((await create("moved", "--class=nginx")).stderr).toContain("there is no IngressClass nginx");
     const { command = "" } = await problemWith("IngressClassWithoutController");
     expect(await cluster.cli(command.split(" ").slice(1))).toMatchObject({ code: 0 });
@@ -83,7 +83,7 @@ describe.skipIf(cannotRun(skipReason))("the Ingress proxy", () => {
     await isWell();
   });
 
-  test("a load balancer gets port 80 only from an administrator, and the Ingresses then have a problem", async () => {
+  test("only an administrator can give port 80 to a LoadBalancer, and the Ingress conflict is reported", async () => {
     await cluster.must(["expose", "deployment/web", "--name=taker", "--type=LoadBalancer", "--port=80"]);
     const { detail = "" } = await problemWith("ServiceWithoutAddress");
     await answers("none.test", 404);
@@ -121,7 +121,7 @@ describe.skipIf(cannotRun(skipReason))("the Ingress proxy", () => {
     await isWell();
   });
 
-  test("the owner of a wildcard learns that another namespace has claimed a name below it, and can agree", async () => {
+  test("a wildcard host's owner is notified of another namespace's subdomain claim, and can share the host", async () => {
     await cluster.must(["create", "ingress", "all", "--rule=*.corp.test/*=web:80"]);
     await answers("login.corp.test", 200);
     await cluster.must(["-n", "kube-public", "create", "ingress", "login", "--rule=login.corp.test/*=none:80"]);
@@ -229,7 +229,7 @@ describe.skipIf(cannotRun(skipReason))("the Ingress proxy", () => {
     eventually("the old proxy has ended", async () => proxies().every((each) => each.pid !== pid), 60_000);
 
   test.each(["crash", "stop"] as const)(
-    "no request and no lookup fails during a %s and a start of the agent",
+    "no request and no DNS lookup fails during a %s and a start of the agent",
     async (end) => {
       const { pid } = proxies()[0]!;
       const outcomes = await underLoad(async () => {
@@ -262,7 +262,7 @@ describe.skipIf(cannotRun(skipReason))("the Ingress proxy", () => {
     timeoutMs,
   );
 
-  test("a reset ends the processes that have outlived the agent", async () => {
+  test("agent reset terminates orphaned processes", async () => {
     await cluster[Symbol.asyncDispose]();
     expect(processes().filter(({ command }) => / part \w+$/.test(command))).toEqual([]);
   });

@@ -37,7 +37,7 @@ describe.skipIf(cannotRun(skipReason))("Gateway", () => {
     await cluster?.[Symbol.asyncDispose]();
   });
 
-  test("a Gateway gets an address, and its routes lead to the pods", async () => {
+  test("a Gateway gets an address, and its routes forward to the pods", async () => {
     await cluster.must(["apply", "-f", "examples/gateway.yaml"]);
     await cluster.must(["wait", "gateway/public", "--for=condition=Programmed", "--timeout=30s"]);
     const address = ["get", "gateway", "public", "-o", "jsonpath={.status.addresses[0].value}"];
@@ -90,7 +90,7 @@ describe.skipIf(cannotRun(skipReason))("Gateway", () => {
     await eventually("an answer", async () => (await statusOf("shop.example.com", "/")) === 200);
   });
 
-  test("a route that is not served says why", async () => {
+  test("an unserved route reports the reason", async () => {
     const spec = { parentRefs: [{ name: "public", sectionName: "none" }] };
     const route = { apiVersion: "gateway.networking.k8s.io/v1", kind: "HTTPRoute", metadata: { name: "lost" }, spec };
     await cluster.must(["apply", "-f", "-"], { stdin: JSON.stringify(route) });
@@ -131,8 +131,8 @@ describe.skipIf(cannotRun(skipReason))("Gateway", () => {
   });
 });
 
-describe.skipIf(cannotRun(skipReason))("Gateways with addresses of their own", () => {
-  test("two of them serve a shared host on the same port, for clients beside the nodes", async () => {
+describe.skipIf(cannotRun(skipReason))("Gateways with dedicated addresses", () => {
+  test("two Gateways serve the same host and port to clients on the node network", async () => {
     using segment = new NetworkSegment(2);
     const [first, second] = segment.machines.map(({ name, inside }) => {
       return new Cluster(["--node-name", name], { bind: "0.0.0.0", wrap: inside });

@@ -60,7 +60,7 @@ describe.skipIf(cannotRun(skipReason))("Ingress", () => {
     await cluster?.[Symbol.asyncDispose]();
   });
 
-  test("an Ingress without a class gets an address, and its host leads to the pods", async () => {
+  test("an Ingress without a class gets an address, and its host routes to the pods", async () => {
     await cluster.must(["create", "ingress", "web", "--rule=shop.test/=web:80"]);
     await cluster.must(["wait", "ingress/web", "--for=jsonpath={.status.loadBalancer.ingress}", "--timeout=30s"]);
     const answer = await eventually("an answer", () => get("shop.test", "/").catch(() => undefined));
@@ -113,7 +113,7 @@ describe.skipIf(cannotRun(skipReason))("Ingress", () => {
     expect(await cluster.must(events)).toContain("the cluster signed a certificate for shop.test");
   });
 
-  test("a certificate of a Secret is used for its host, as soon as it is there and when it is replaced", async () => {
+  test("a TLS Secret's certificate is served as soon as it is created or updated", async () => {
     await cluster.must(["create", "ingress", "safe", "--rule=safe.test/*=web:80,tls=safe-tls"]);
     await eventually("a redirect", async () => (await get("safe.test", "/a?b")).status === 308);
     expect((await get("safe.test", "/a?b")).location).toBe("https://safe.test/a?b");

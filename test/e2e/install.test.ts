@@ -13,7 +13,7 @@ import { noSystemd, SystemdMachine } from "./systemd-machine.ts";
 
 const timeoutMs = 400_000;
 
-describe.skipIf(cannotRun(skipReason, noSystemd))("a node as a service", () => {
+describe.skipIf(cannotRun(skipReason, noSystemd))("a node installed as a system service", () => {
   const machine = new SystemdMachine();
   const directory = testDirectory();
   // The test machine's clock and disk can be in any state.

@@ -113,7 +113,7 @@ describe.skipIf(cannotRun(skipReason, noIpv6)).each([...clusters])("$name", ({ f
     await hasAnswer("-type=AAAA all.default.svc.cluster.local", (await ipsOf("web")).at(-1)!);
   });
 
-  test("a node announces the addresses of a load balancer, and the other one takes them over", async () => {
+  test("one node announces the LoadBalancer addresses, and they fail over to the other node", async () => {
     const addresses = families.map((family) => poolAddresses[family]);
     const pool = {
       apiVersion: "kubun.dev/v1alpha1",

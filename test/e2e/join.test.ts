@@ -83,7 +83,7 @@ describe.skipIf(cannotRun(skipReason))("a cluster of several nodes", () => {
     await watch.exited;
   });
 
-  test.skipIf(cannotRun(skipReason, noTool("etcdctl")))("etcdctl shows all members, through each of them", async () => {
+  test.skipIf(cannotRun(skipReason, noTool("etcdctl")))("etcdctl lists all members from every endpoint", async () => {
     const pki = (name: string) => join(third.dataDirectory, "pki", name);
     const env = {
       ETCDCTL_ENDPOINTS: "https://127.0.0.3:2379",
@@ -173,7 +173,7 @@ describe.skipIf(cannotRun(skipReason))("a cluster of several nodes", () => {
     await eventually("three voters", async () => isVoting(await roles(first), 3));
   });
 
-  test("without a quorum, writes fail, reads of old data work, and status shows the reason", async () => {
+  test("without a quorum, writes fail, stale reads succeed, and status shows the reason", async () => {
     const asked = first;
     await second.stop();
     await third.stop();
@@ -270,7 +270,7 @@ describe.skipIf(cannotRun(skipReason))("a joining node", () => {
     expect(listed.stdout).not.toContain(short.split(".")[3]!);
   });
 
-  test("can repeat a join that failed halfway with its token, which admits no other machine", async () => {
+  test("can retry a failed join with its token, which no other machine can use", async () => {
     await using failed = node(4);
     const secret = await token(cluster);
     const flags = ["--bind", "127.0.0.4", "--data-dir", failed.dataDirectory, ...failed.flags];
@@ -289,7 +289,7 @@ describe.skipIf(cannotRun(skipReason))("a joining node", () => {
     for (const each of [other, failed]) await each.cli(["leave", "--yes", "--data-dir", each.dataDirectory]);
   });
 
-  test("cannot have the name of a node that is ready", async () => {
+  test("cannot reuse the name of a Ready node", async () => {
     const secret = await token(cluster);
     await eventually("the node is ready", async () => (await cluster.must(["get", "nodes"])).includes(" Ready"));
     expect(await refused(4, secret, ["--node-name", "n1"])).toContain(
@@ -297,7 +297,7 @@ describe.skipIf(cannotRun(skipReason))("a joining node", () => {
     );
   });
 
-  test("becomes a worker with a worker's token: without a replica and CA keys, with the API at its own port", async () => {
+  test("becomes a worker with a worker token: no store replica or CA keys, but a local API port", async () => {
     await using worker = node(5, ["--label", "disk=ssd", "--taint", "only=x:NoSchedule"]);
     await worker.join("127.0.0.1", await token(cluster, "--role", "worker"));
     expect((await roles(cluster))["n5"]).toBe("worker");
@@ -341,7 +341,7 @@ describe.skipIf(cannotRun(skipReason))("a joining node", () => {
     await eventually("the old member is gone", async () => (await roles(cluster))["n6"] === undefined);
   });
 
-  test("leaves: its pods move, its vote goes to another server, its Node is deleted", async () => {
+  test("can leave: its pods move, another server becomes a voter, and its Node is deleted", async () => {
     const second = node(8);
     const third = node(9);
     const secret = await token(cluster, "--uses", "2");
@@ -383,7 +383,7 @@ describe.skipIf(cannotRun(skipReason))("a joining node", () => {
     await Promise.all([second[Symbol.asyncDispose](), third[Symbol.asyncDispose]()]);
   });
 
-  test("a copy of a node's data on another machine is refused", async () => {
+  test("a copy of a node's data on another machine is rejected", async () => {
     await using copied = node(7);
     await copied.join("127.0.0.1", await token(cluster, "--role", "worker"));
     await copied.stop();

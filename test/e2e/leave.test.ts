@@ -20,7 +20,7 @@ describe.skipIf(cannotRun(skipReason))("agent leave", () => {
     return members.flatMap(({ name, role }) => (role === "leader" || role === "voter" ? name : [])).join();
   }
 
-  test("fails, and keeps the node and its pod, if a disruption budget holds the pod", async () => {
+  test("fails, and keeps the node and its pod, if a PDB blocks the eviction", async () => {
     await n1.start();
     await n1.must(["create", "deployment", "web", "--image=example.com/web"]);
     await n1.must(["create", "pdb", "web", "--selector=app=web", "--min-available=1"]);
@@ -44,14 +44,14 @@ describe.skipIf(cannotRun(skipReason))("agent leave", () => {
     expect(await voters(n2)).toBe("n2");
   });
 
-  test("can be repeated, and tells systemd not to restart the node", async () => {
+  test("is idempotent, and tells systemd not to restart the node", async () => {
     expect(await leave(n1)).toMatchObject({ code: 0 });
     await expect(n1.start()).rejects.toThrow("this node has left its cluster");
     expect(await n1.agent!.exited).toBe(77);
     expect((await n1.cli(["status"])).stdout).toContain("it has left its cluster");
   });
 
-  test("changes nothing if the quorum needs the node, and names a remedy that works", async () => {
+  test("changes nothing if it would break quorum, and suggests a working remedy", async () => {
     for (const node of [n3, n4]) await node.join("127.0.0.2", await token(n2));
     await eventually("three voters", async () => (await voters(n2)) === "n2,n3,n4");
     await n4.crash();

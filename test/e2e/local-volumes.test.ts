@@ -135,7 +135,7 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
     segment[Symbol.dispose]();
   });
 
-  test("have snapshots for which the pod is frozen, and the pod is told", async () => {
+  test("freeze their pod during a snapshot, and emit a Frozen Event", async () => {
     const volume = await writesOn("m2");
     const spec = { source: { persistentVolumeClaimName: "data-db-0" } };
     await apply({ apiVersion: "snapshot.storage.k8s.io/v1", kind: "VolumeSnapshot", metadata: { name: "now" }, spec });
@@ -192,7 +192,7 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
     expect(directoriesOn("m2").toSorted()).toEqual([`.${old.directory}.label`, old.directory]);
   });
 
-  test("move with every write that their pod has made", async () => {
+  test("move between nodes without losing writes", async () => {
     const before = journalOf(await writesOn("m2")).length;
     expect(await agent("volume", "move", "data-db-0", "--to", "m3")).toContain("moved to m3");
     expect(readdirSync(pathOf(await writesOn("m3", before)))).toContain("mark");
@@ -292,7 +292,7 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
     await server.must(["uncordon", "m1"]);
   });
 
-  test("of a lost node are reported, and a reset of that node names and keeps them", async () => {
+  test("of a lost node are reported, and agent reset there lists and keeps them", async () => {
     const old = await writesOn("m2");
     const worker = nodes["m2"]!;
     await worker.stop();

@@ -98,7 +98,7 @@ describe.skipIf(cannotRun(skipReason, !Bun.which("dockerd") && "dockerd is not i
     await eventually("no problems", () => must("agent status"), 120_000);
   });
 
-  test("delete asks first, and leaves nothing but the shared directory", async () => {
+  test("delete asks for confirmation, and removes everything but the shared directory", async () => {
     expect((await attempt("agent local delete")).code).toBe(1);
     await must("agent local delete --yes");
     expect(await must("docker ps -a; docker volume ls; docker network ls; cat .kube/config")).not.toContain(

@@ -43,7 +43,7 @@ describe.skipIf(cannotRun(skipReason))("monitoring", () => {
     rmSync(logs, { recursive: true });
   });
 
-  test("kubelets are verified with the CA that pods have, and serve what RBAC allows", async () => {
+  test("kubelet certificates verify against the in-cluster CA, and kubelets enforce RBAC", async () => {
     await cluster.must(["create", "serviceaccount", "metrics"]);
     await cluster.must(["create", "clusterrole", "metrics", "--verb=get", "--resource=nodes/metrics,nodes/stats"]);
     await cluster.must([
@@ -82,7 +82,7 @@ describe.skipIf(cannotRun(skipReason))("monitoring", () => {
     expect((await get("/pods", "metrics")).status).toBe(403);
   });
 
-  test("every metric family of the server and of the node has a help text, and a type that fits its name", async () => {
+  test("every server and node metric has help text, and a type that matches its name", async () => {
     const ofServer = await scrape("/metrics");
     expect(ofServer.get("etcd_server_proposals_committed_total")).toMatchObject([{ type: "counter" }]);
     expect(ofServer.get("kubun_event_loop_lag_seconds_count")).toHaveLength(2);
@@ -93,7 +93,7 @@ describe.skipIf(cannotRun(skipReason))("monitoring", () => {
     }
   });
 
-  test("log collectors find the logs of containers, also just after their pod", async () => {
+  test("container logs remain available to log collectors shortly after pod deletion", async () => {
     const script = "echo first; echo problem >&2; sleep 1000";
     await cluster.must(["run", "talk", "--image", busyboxImage, "--restart=Never", "--", "sh", "-c", script]);
     await cluster.must(["wait", "pod/talk", "--for=condition=Ready", "--timeout=60s"]);
@@ -116,7 +116,7 @@ describe.skipIf(cannotRun(skipReason))("monitoring", () => {
     expect(readFileSync(link, "utf8")).toContain("problem");
   });
 
-  test("kubectl top shows what nodes and pods use", async () => {
+  test("kubectl top shows node and pod resource usage", async () => {
     const script = "while true; do :; done";
     await cluster.must(["run", "busy", "--image", busyboxImage, "--restart=Never", "--", "sh", "-c", script]);
     await cluster.must(["wait", "pod/busy", "--for=condition=Ready", "--timeout=60s"]);
@@ -148,7 +148,7 @@ describe.skipIf(cannotRun(skipReason))("monitoring", () => {
     }
   });
 
-  test("a Service in kube-system opens a component's port to readers of /metrics, alongside host processes and host ports", async () => {
+  test("a kube-system Service exposes a component's metrics port, alongside host processes and host ports", async () => {
     using _program = Bun.listen({ hostname: "0.0.0.0", port: 2381, socket: { data() {} } });
     const ports = [{ containerPort: 80, hostPort: 9153 }];
     const containers = [{ name: "app", image: busyboxImage, command: ["sleep", "1000"], ports }];

@@ -103,7 +103,7 @@ describe.skipIf(cannotRun(skipReason))("NetworkPolicies", () => {
     await eventually("both node ports are closed", async () => !(await get(server!)) && !(await get(other!)));
   });
 
-  test("new pods that connect immediately: the allowed peer's first packet passes, and no other pod's", async () => {
+  test("apply from a new pod's first packet, admitting only the allowed peer", async () => {
     const names = ["m1", "m2"].flatMap((node) => [1, 2].flatMap((n) => [`friend-${n}-${node}`, `other-${n}-${node}`]));
     const script = `timeout 5 wget -qO /dev/null http://${webIp}:8080/passwd && cat /proc/net/snmp`;
     const labelsOf = (name: string) => (name.includes("friend") ? friend : {});
@@ -135,7 +135,7 @@ describe.skipIf(cannotRun(skipReason))("NetworkPolicies", () => {
     await opens("friend", `${webIp}:8080`);
   });
 
-  test("the rules remain when their process exits, and its successor takes over", async () => {
+  test("rules persist when the enforcing process exits, and its replacement takes over", async () => {
     const { pid } = cluster.agent!;
     const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim().split(" ");
     const kubelet = children.find((child) => readFileSync(`/proc/${child}/cmdline`, "utf8").includes("part\0kubelet"));

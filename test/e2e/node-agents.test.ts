@@ -74,7 +74,7 @@ describe.skipIf(cannotRun(skipReason))("node agents", () => {
 
   afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-  test("are told if the kubelet is elsewhere or lacks a socket, and the remedies work", async () => {
+  test("a mismatched kubelet directory or missing socket is reported, and the remedies work", async () => {
     await startPods(backupAgent, claim, application);
     expect(await reported()).toMatch(/^The pod default\/backup mounts .* --driver-dir \/var\/lib\/kubelet/);
     await eventually("the Event", async () => /Warning +NotOnThisNode/.test(await cluster.must(["get", "events"])));
@@ -89,11 +89,11 @@ describe.skipIf(cannotRun(skipReason))("node agents", () => {
     expect(await reported()).toBe("");
   });
 
-  test("find a process with the name of the kubelet", () => {
+  test("can find the kubelet by process name", () => {
     expect(processes().filter(({ command }) => /^\S*\/kubelet /.test(command))).toHaveLength(1);
   });
 
-  test("read and restore the volumes of a pod at upstream's paths, which end with the pod", async () => {
+  test("can read and restore pod volumes at upstream's kubelet paths until the pod is deleted", async () => {
     const uid = await field("pod/app", ".metadata.uid");
     const volumes = `/pods/${uid}/volumes/kubernetes.io~`;
     const data = `${volumes}csi/${await field("pvc/data", ".spec.volumeName")}/mount`;
@@ -109,7 +109,7 @@ describe.skipIf(cannotRun(skipReason))("node agents", () => {
     expect(await shell("app", "cat /data/text")).toBe("restored\n");
   });
 
-  test("find nothing after agent reset, which keeps the files of the volumes", async () => {
+  test("agent reset removes the kubelet paths but keeps volume data", async () => {
     const directory = join(cluster.dataDirectory, "kubelet/volumes", await field("pvc/data", ".spec.volumeName"));
     await cluster.crash();
     expect(await cluster.cli(["reset", "--yes", "--data-dir", cluster.dataDirectory])).toMatchObject({ code: 0 });

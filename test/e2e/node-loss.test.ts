@@ -77,7 +77,7 @@ describe.skipIf(cannotRun(skipReason))("three machines", () => {
     expect(await running()).toEqual(before);
   });
 
-  test("a node that is cut off stops a pod with a fence before the pod starts on another node", async () => {
+  test("a partitioned node stops a fence-after pod before its replacement starts", async () => {
     await first.must(["apply", "-f", "-"], { stdin: fencedManifest });
     await first.must(["rollout", "status", "deployment/single", "--timeout=60s"]);
     const [old] = await cluster.pods("single");
@@ -108,7 +108,7 @@ describe.skipIf(cannotRun(skipReason))("three machines", () => {
 });
 
 describe.skipIf(cannotRun(skipReason))("a server with two workers", () => {
-  test("loses no pods when the server is cut off from both", async () => {
+  test("loses no pods when the server is partitioned from both workers", async () => {
     using segment = new NetworkSegment(3);
     const flags = ["--runtime", "simulated", "--disable", "proxy,dns", "--log-level", "warn"];
     await using stack = new AsyncDisposableStack();

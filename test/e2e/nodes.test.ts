@@ -24,7 +24,7 @@ describe.skipIf(cannotRun(skipReason))("three machines", () => {
   // Start each test with pods on every node, even if an earlier test moved them.
   beforeEach(() => cluster.spread());
 
-  test("every node has its own address range, and every pod its own address", async () => {
+  test("every node has a unique pod CIDR, and every pod a unique IP", async () => {
     const ranges = await first.must(["get", "nodes", "-o", "jsonpath={.items[*].spec.podCIDR}"]);
     expect(ranges.split(" ").sort()).toEqual(["10.42.0.0/24", "10.42.1.0/24", "10.42.2.0/24"]);
     const all = await cluster.pods();
@@ -32,7 +32,7 @@ describe.skipIf(cannotRun(skipReason))("three machines", () => {
     expect([...new Set(all.map(({ node }) => node))].sort()).toEqual(["m1", "m2", "m3"]);
   });
 
-  test("agent check sends full packets from every node to the pods of the others", async () => {
+  test("agent check sends full-size packets from every node to pods on other nodes", async () => {
     const delivered = "packets of 1500 bytes (the MTU) reach the pods of 2 nodes";
     await eventually(
       "all ways are open",
@@ -62,7 +62,7 @@ describe.skipIf(cannotRun(skipReason))("three machines", () => {
     }
   });
 
-  test("a Service answers at its ClusterIP and at the port of every node, with pods of all nodes", async () => {
+  test("a Service's ClusterIP and every NodePort route to pods on all nodes", async () => {
     const clusterIp = await first.must(["get", "service", "web", "-o", "jsonpath={.spec.clusterIP}"]);
     const names = (await cluster.pods()).map(({ name }) => name).sort();
     for (const machine of machines) {
@@ -92,7 +92,7 @@ describe.skipIf(cannotRun(skipReason))("three machines", () => {
     }
   });
 
-  test("the Service kubernetes has every server as an endpoint", async () => {
+  test("the kubernetes Service has every server as an endpoint", async () => {
     await eventually("three endpoints", async () => {
       const text = await first.must(["get", "endpoints", "kubernetes", "-o", "jsonpath={.subsets[*].addresses[*].ip}"]);
       return text.split(" ").sort().join() === machines.map(({ address }) => address).join();

@@ -155,7 +155,7 @@ describe.skipIf(cannotRun(skipReason)).each([false, true])("a driver with attach
   afterAll(() => stack.disposeAsync(), waitMs);
 
   test(
-    "a fence moves its volume away from a node that is cut off, and the other workloads wait",
+    "a fence-after pod's volume fails over from a partitioned node, while other workloads wait",
     async () => {
       const cutMs = performance.now();
       segment.machines[1]!.setConnected(false);
@@ -190,7 +190,7 @@ describe.skipIf(cannotRun(skipReason)).each([false, true])("a driver with attach
   );
 
   test(
-    "the command in the status moves the workloads once the machine is off, and the node can return",
+    "the command suggested by agent status fails over a powered-off node's workloads, and the node can return",
     async () => {
       await powerOffWorker();
       const releasedMs = performance.now();

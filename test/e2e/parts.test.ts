@@ -33,7 +33,7 @@ describe.skipIf(cannotRun(skipReason))("a failing component", () => {
     cluster.must(["get", "pod/web", "-o", "jsonpath={.status.containerStatuses[0].containerID}"]);
 
   for (const part of ["kubelet", "services"]) {
-    test(`the process of ${part} is replaced; the API answers all the time, and pods keep running`, async () => {
+    test(`the process of ${part} is replaced; the API stays available, and pods keep running`, async () => {
       const before = { process: processOf(part), container: await containerId() };
       let isReplaced = false;
       const requests = (async () => {

@@ -40,7 +40,7 @@ describe.skipIf(cannotRun(skipReason))("pods on a node", () => {
     await cluster?.[Symbol.asyncDispose]();
   });
 
-  test("a static pod and a resize outlast a crash of the agent", async () => {
+  test("a static pod and an in-place resize survive an agent crash", async () => {
     const size = (cpu: string, memory: string) => ({
       resources: { requests: { cpu, memory }, limits: { cpu, memory } },
     });

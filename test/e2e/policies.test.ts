@@ -13,7 +13,7 @@ spec:
   validations: [{ expression: object.spec.replica > 1 }]
 `;
 
-describe.skipIf(cannotRun(skipReason))("policies", () => {
+describe.skipIf(cannotRun(skipReason))("admission policies", () => {
   test("deny, warn and mutate starting with the next request", async () => {
     await using cluster = new Cluster();
     await cluster.start();
@@ -44,7 +44,7 @@ describe.skipIf(cannotRun(skipReason))("policies", () => {
     expect(environment.stdout).toBe('[{"name":"TZ","value":"UTC"}]');
   });
 
-  test("have their type errors in their status", async () => {
+  test("report type-checking errors in their status", async () => {
     await using cluster = new Cluster();
     await cluster.start();
     await cluster.must(["apply", "-f", "-"], { stdin: typo });

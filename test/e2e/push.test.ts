@@ -13,7 +13,7 @@ import { busyboxTar } from "./images.ts";
 const missing = ["dockerd", "skopeo"].find((program) => !Bun.which(program));
 const host = "127.0.0.1:6443";
 
-describe.skipIf(cannotRun(skipReason, missing && `${missing} is not installed`))("the registry of a server", () => {
+describe.skipIf(cannotRun(skipReason, missing && `${missing} is not installed`))("the built-in registry", () => {
   const directory = testDirectory();
   const laptop = join(directory, "laptop.yaml");
   const env: Record<string, string> = { KUBECONFIG: laptop, DOCKER_CONFIG: join(directory, "docker") };
@@ -73,7 +73,7 @@ describe.skipIf(cannotRun(skipReason, missing && `${missing} is not installed`))
     ).toContain(`host: ${host}`);
   });
 
-  test("a push and a pull need their permissions", async () => {
+  test("push and pull require authorization", async () => {
     const pusher = await tokenOf("ci");
     const other = await tokenOf("other");
     await cluster.must([
@@ -95,7 +95,7 @@ describe.skipIf(cannotRun(skipReason, missing && `${missing} is not installed`))
     ]);
   });
 
-  test("an image for another architecture is refused at the push", async () => {
+  test("an image for another architecture is rejected at the push", async () => {
     await shell(
       "mkdir other; cd other; tar -xf ../saved.tar; sed -i 's/a[mr][dm]64/s390x/' ./*.json; tar -cf ../other.tar *",
     );
@@ -120,7 +120,7 @@ describe.skipIf(cannotRun(skipReason, missing && `${missing} is not installed`))
     }
   });
 
-  test("an upload that breaks off, or has a wrong digest, leaves nothing behind", async () => {
+  test("an interrupted upload or a digest mismatch leaves no data behind", async () => {
     const headers = { authorization: `Bearer ${(await cluster.must(["create", "token", "ci"])).trim()}` };
     const url = `https://${host}/v2/a/blobs/uploads/?digest=sha256:${"0".repeat(64)}`;
     const options = { method: "POST", headers, tls: { rejectUnauthorized: false } };

@@ -99,13 +99,13 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a shutdown", () => {
     expect(await m1.must("cat", "/var/log/agent")).toContain("SIGTERM: shutting down");
   });
 
-  test("of one node that skips all units still completes no Job", async () => {
+  test("of one node that skips all systemd units marks no Job complete", async () => {
     await m1.run("systemctl", "reboot", "--force");
     await m1.untilOff();
     await expectSamePodsBack(() => m1.boot());
   });
 
-  test("of the leader loses no request, moves what fits elsewhere, and is reported", async () => {
+  test("of the leader loses no request, reschedules pods that fit elsewhere, and is reported", async () => {
     for (const machine of [m2, m3]) await cluster.install(machine);
     await cluster.apply(
       ...webServer("everywhere", { replicas: 3, node: "m1", nodePort: 30001 }),
@@ -128,7 +128,7 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a shutdown", () => {
     expect(uidsOf(onM1(await untilReady(m2, 5)))).toEqual(uidsOf(staying));
   });
 
-  test("of each node in turn follows the guide's loop", async () => {
+  test("of each node in turn works with the documented reboot loop", async () => {
     const [, loop] = /## Patch all nodes.*?```sh[^\n]*\n(.*?)```/s.exec(
       readFileSync("docs/guides/maintenance.md", "utf8"),
     )!;

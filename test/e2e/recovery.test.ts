@@ -84,7 +84,7 @@ describe.skipIf(cannotRun(skipReason))("a cluster after a disaster", () => {
   test.each([
     ["workers", []],
     ["workers without heartbeats", leaseOnly],
-  ])("the only server is restored at another address, and its %s return by themselves", async (_, flags) => {
+  ])("the only server is restored at another address, and its %s reconnect automatically", async (_, flags) => {
     await using lost = node(1);
     await using running = node(2, "n2", flags);
     await using rebooted = node(3, "n3", flags);
@@ -121,7 +121,7 @@ describe.skipIf(cannotRun(skipReason))("a cluster after a disaster", () => {
     expectVolumes(running, rebooted, removed, restored);
   });
 
-  test("two of three servers are lost, and the worker and a former server return to the recovered one", async () => {
+  test("after two of three servers are lost, the worker and a former server rejoin the recovered server", async () => {
     await using survivor = node(1);
     await using second = node(2);
     await using third = node(3);
@@ -289,7 +289,7 @@ describe.skipIf(cannotRun(skipReason))("a cluster after a disaster", () => {
     expect(readdirSync(join(third.dataDirectory, "runtime/images/records"))).toEqual(images);
   });
 
-  test("a practice restore takes no worker from a healthy cluster", async () => {
+  test("a restore drill does not take over a healthy cluster's workers", async () => {
     await using real = node(1);
     await using worker = node(2);
     await using practice = node(3, "n1");

@@ -80,7 +80,7 @@ configs: { "127.0.0.1:5002": { auth: { username: ${registryUser}, password: ${re
     expect(await finished("mirrored")).toBe("pulled and run\n");
   });
 
-  test("a tag that does not exist gives an error", async () => {
+  test("pulling a missing tag fails", async () => {
     await cluster.must(["create", "-f", "-"], { stdin: pod("no-tag", "127.0.0.1:5000/tools/busybox:2") });
     const path = "jsonpath={.status.containerStatuses[0].state.waiting}";
     const waiting = await eventually("the pull failed", async () => {
@@ -117,7 +117,7 @@ configs: { "127.0.0.1:5002": { auth: { username: ${registryUser}, password: ${re
     });
   });
 
-  test("a registry with a password needs imagePullSecrets", async () => {
+  test("a private registry requires imagePullSecrets", async () => {
     const image = "127.0.0.1:5001/tools/busybox:1";
     await cluster.must(["create", "-f", "-"], { stdin: pod("locked-out", image) });
     await eventually("the pull is refused", async () => {

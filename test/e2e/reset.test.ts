@@ -68,7 +68,7 @@ const reset = (cluster: Cluster, ...flags: string[]) =>
 
 describe.skipIf(cannotRun(skipReason))("agent reset", () => {
   test(
-    "knows every path that a running node creates",
+    "covers every path that a running node creates",
     async () => {
       await using cluster = new Cluster();
       await cluster.start();

@@ -31,7 +31,7 @@ describe.skipIf(cannotRun(skipReason))("Services", () => {
     return log;
   };
 
-  test("kube-dns names the address of DNS, which works while the Service is edited and deleted", async () => {
+  test("the kube-dns Service has the cluster DNS IP, and DNS survives its update and deletion", async () => {
     const address = () =>
       cluster.must(["get", "service/kube-dns", "-n", "kube-system", "-o", "jsonpath={.spec.clusterIP}"]);
     const ask = (name: string) =>
@@ -79,7 +79,7 @@ describe.skipIf(cannotRun(skipReason))("Services", () => {
     await cluster.must(["delete", "service/rival"]);
   });
 
-  test("with policy Local, the health check port tells whether the node has endpoints", async () => {
+  test("with externalTrafficPolicy Local, healthCheckNodePort reports whether the node has endpoints", async () => {
     await expose("local", 8089);
     await cluster.must(["patch", "service/local", "-p", JSON.stringify({ spec: { externalTrafficPolicy: "Local" } })]);
     const port = await cluster.must(["get", "service/local", "-o", "jsonpath={.spec.healthCheckNodePort}"]);

@@ -53,25 +53,32 @@ function demandsOn(directory: string): readonly object[] {
   ];
 }
 
-test.skipIf(cannotRun(skipReason))("a simulated node changes no rule, route, setting, mount or file", async () => {
-  const directory = testDirectory();
-  // Other tests use these directories too.
-  const covered = "/run /var/lib /var/log";
-  await mustRun(["sh", "-ec", `for path in ${covered}; do mount -t tmpfs tmpfs $path; done; mkdir ${directory}/disk`]);
-  const script = `
+test.skipIf(cannotRun(skipReason))(
+  "a simulated node changes no host firewall rule, route, setting, mount or file",
+  async () => {
+    const directory = testDirectory();
+    // Other tests use these directories too.
+    const covered = "/run /var/lib /var/log";
+    await mustRun([
+      "sh",
+      "-ec",
+      `for path in ${covered}; do mount -t tmpfs tmpfs $path; done; mkdir ${directory}/disk`,
+    ]);
+    const script = `
     cat /proc/self/mountinfo; nft list ruleset; ip address; ip route show table all
     grep -rs . /proc/sys/net/ipv4/conf /proc/sys/net/ipv4/ip_forward /proc/sys/net/netfilter/*timeout*
     find ${directory} ${covered} -printf '%p %m %g\\n'`;
-  const machine = () => mustRun(["sh", "-c", script]);
-  const before = await machine();
-  {
-    await using node = new Cluster(["--runtime", "simulated"]);
-    await node.start();
-    const stdin = JSON.stringify({ apiVersion: "v1", kind: "List", items: demandsOn(directory) });
-    await eventually("the objects", () => node.must(["apply", "-f", "-"], { stdin }));
-    await node.must(["wait", "--for=condition=Ready", "pod/app", "--timeout=2m"]);
-    await node.must(["wait", "--for=jsonpath={.status.readyToUse}=true", "volumesnapshot/local", "--timeout=2m"]);
+    const machine = () => mustRun(["sh", "-c", script]);
+    const before = await machine();
+    {
+      await using node = new Cluster(["--runtime", "simulated"]);
+      await node.start();
+      const stdin = JSON.stringify({ apiVersion: "v1", kind: "List", items: demandsOn(directory) });
+      await eventually("the objects", () => node.must(["apply", "-f", "-"], { stdin }));
+      await node.must(["wait", "--for=condition=Ready", "pod/app", "--timeout=2m"]);
+      await node.must(["wait", "--for=jsonpath={.status.readyToUse}=true", "volumesnapshot/local", "--timeout=2m"]);
+      expect(await machine()).toBe(before);
+    }
     expect(await machine()).toBe(before);
-  }
-  expect(await machine()).toBe(before);
-});
+  },
+);

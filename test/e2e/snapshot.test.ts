@@ -26,7 +26,7 @@ describe.skipIf(cannotRun(skipReason))("agent snapshot", () => {
   const snapshot = (...words: string[]) => cluster.cli(["snapshot", ...words]);
   const local = ["--data-dir", cluster.dataDirectory];
 
-  test("saves one moment during writes, and a restored cluster has exactly that state", async () => {
+  test("saves a consistent state during writes, and a restored cluster has exactly that state", async () => {
     let isDone = false;
     let acknowledged = 0;
     const writing = (async () => {
@@ -81,7 +81,7 @@ describe.skipIf(cannotRun(skipReason))("agent snapshot", () => {
     await cluster.start();
   });
 
-  test("refuses existing data directories and damaged backups", async () => {
+  test("rejects existing data directories and damaged backups", async () => {
     const file = join(directory, "good.db");
     await snapshot("save", file, ...local);
     const first = statSync(file).ino;
@@ -138,7 +138,7 @@ describe.skipIf(cannotRun(skipReason))("agent snapshot", () => {
     expect(denied.code).toBe(1);
   });
 
-  test("is made on a schedule, and a wrong schedule is refused", async () => {
+  test("runs on a schedule, and rejects an invalid schedule", async () => {
     await cluster.stop();
     await using scheduled = new Cluster([...flags, "--snapshot-schedule", "@every 2s", "--snapshot-retention", "1"]);
     await scheduled.start();
@@ -152,7 +152,7 @@ describe.skipIf(cannotRun(skipReason))("agent snapshot", () => {
     await cluster.start();
   });
 
-  test("that fails on its schedule is reported as a problem, an Event and a metric, until the target is repaired", async () => {
+  test("reports a failed scheduled run as a problem, an Event and a metric until the target is repaired", async () => {
     await cluster.stop();
     using s3 = serveS3();
     const wrap = (command: readonly string[]) => [

@@ -95,7 +95,7 @@ describe.skipIf(cannotRun(skipReason))("workloads other than Deployments", () =>
     await cluster.must(["delete", "ds/each"]);
   });
 
-  test("the status of a Job shows which indexes have failed", async () => {
+  test("a Job's status lists its failed indexes", async () => {
     await cluster.must(["apply", "-f", "-"], { stdin: job });
     await cluster.must(["wait", "job/parts", "--for=condition=Failed", "--timeout=60s"]);
     const fields = "{.status.completedIndexes} {.status.failedIndexes} {.status.failed}";

@@ -102,7 +102,7 @@ describe.skipIf(cannotRun(skipReason))("agent upgrade", () => {
     expect(await Promise.all(paths.map(sha256OfFile))).toEqual(paths.map(() => expected));
   }
 
-  test("a dry run shows the order, and a wrong checksum is refused", async () => {
+  test("a dry run shows the order, and a wrong checksum is rejected", async () => {
     const { code, stdout } = await upgrade(release, "--dry-run");
     expect({ code, stdout }).toMatchObject({ code: 0, stdout: expect.stringContaining(sha256.new) });
     expect([...stdout.matchAll(/^m\d +(\w+)/gm)].map(([, role]) => role)).toEqual([

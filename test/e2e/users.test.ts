@@ -68,7 +68,7 @@ describe.skipIf(cannotRun(skipReason))("agent user", () => {
     ]);
   });
 
-  test("revokes on every server and kubelet", async () => {
+  test("revokes a user on every server and kubelet", async () => {
     await agent(`snapshot save ${fileOf("before.db")}`);
     using watch = await open("bob", 2, 6443, "/api/v1/secrets?watch=1");
     using _ = await open("bob", 3, 10250);
@@ -79,7 +79,7 @@ describe.skipIf(cannotRun(skipReason))("agent user", () => {
     await eventually("the end of the watch", async () => watch.state === "aborted");
   });
 
-  test("ends kubectl's watch, attach and port-forward", async () => {
+  test("revocation closes kubectl watch, attach and port-forward streams", async () => {
     await agent("user add dave --role edit -n default", { saveAs: "dave" });
     await n1.must(["run", "web", "--image=example.com/web"]);
     await n1.must(["wait", "pod/web", "--for=condition=Ready", "--timeout=120s"]);

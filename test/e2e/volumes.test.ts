@@ -98,7 +98,7 @@ describe.skipIf(cannotRun(skipReason))("volumes", () => {
     await cluster?.[Symbol.asyncDispose]();
   });
 
-  test("of a driver are mounted, measured, mounted again after a reboot, and gone with their pod", async () => {
+  test("CSI volumes are mounted, report usage, are remounted after a reboot, and are removed with their pod", async () => {
     await apply(...disk("files"), pod("files", of("files")));
     await ready("files");
     await shell("files", "echo kept > /data/text");
@@ -119,7 +119,7 @@ describe.skipIf(cannotRun(skipReason))("volumes", () => {
   });
 
   test.skipIf(cannotRun(!existsSync("/dev/loop-control") && "this machine cannot make a loop device"))(
-    "can be raw devices",
+    "can be raw block devices",
     async () => {
       const image = join(disks, "image");
       writeFileSync(image, "");
@@ -140,7 +140,7 @@ describe.skipIf(cannotRun(skipReason))("volumes", () => {
     },
   );
 
-  test("that a privileged pod mounts reach the node", async () => {
+  test("mounts from a privileged pod propagate to the node", async () => {
     const volumeMounts = [{ name: "v", mountPath: "/node", mountPropagation: "Bidirectional" }];
     const hostPath = { path: join(root, "plugins/own"), type: "DirectoryOrCreate" };
     await apply(pod("driver", { hostPath }, { volumeMounts, securityContext: { privileged: true } }));
@@ -150,7 +150,7 @@ describe.skipIf(cannotRun(skipReason))("volumes", () => {
     await shell("driver", "umount /node/made");
   });
 
-  test("of the default class grow, and have snapshots and clones", async () => {
+  test("the default StorageClass supports expansion, snapshots and clones", async () => {
     await apply(claim("data"), pod("data", of("data")));
     await ready("data");
     await shell("data", "echo first > /data/text");
@@ -186,7 +186,7 @@ describe.skipIf(cannotRun(skipReason))("volumes", () => {
     await eventually("the disk is empty", async () => left().length === 0);
   });
 
-  test("of an NFS server that is missing are explained, and their pod can be deleted", async () => {
+  test("an unreachable NFS server is reported, and does not block pod deletion", async () => {
     await apply(pod("nfs", { nfs: { server: "nowhere.invalid", path: "/export" } }));
     await eventually("the event", async () =>
       (await cluster.must(["get", "events"])).includes("cannot resolve the NFS server"),

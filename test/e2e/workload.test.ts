@@ -48,13 +48,13 @@ describe.skipIf(cannotRun(skipReason))("workload", () => {
       expect(await cluster.must(["get", "--raw", site])).toContain("<html");
   });
 
-  test("ClusterIP answers from the host", async () => {
+  test("the ClusterIP is reachable from the host", async () => {
     const ip = await cluster.must(["get", "service", "web", "-o", "jsonpath={.spec.clusterIP}"]);
     expect(await answering(`http://${ip}/`, 3)).toEqual(await podNames());
     expect(await request(`http://${ip}/`)).toMatchObject({ message: "hello from kubun", version: "1" });
   });
 
-  test("the API server forwards requests to a Service, a pod and a node", async () => {
+  test("the API server proxies requests to a Service, a pod and a node", async () => {
     const [pod] = await podNames();
     const ask = (path: string) => cluster.must(["get", "--raw", path]);
     const namespace = "/api/v1/namespaces/default";
@@ -139,7 +139,7 @@ describe.skipIf(cannotRun(skipReason))("workload", () => {
     expect(await podNames()).toContain(name);
   });
 
-  test("after scaling to five, five pods answer", async () => {
+  test("all five pods serve traffic after a scale-up", async () => {
     await cluster.must(["scale", "deployment/web", "--replicas=5"]);
     await cluster.must(["rollout", "status", "deployment/web", "--timeout=60s"]);
     expect(await answering(url, 5)).toEqual(await podNames());
@@ -158,7 +158,7 @@ describe.skipIf(cannotRun(skipReason))("workload", () => {
     expect(await cluster.must(["rollout", "history", "deployment/web"])).toContain("3");
   });
 
-  test("deleting everything ends every container", async () => {
+  test("deleting all workloads stops every container", async () => {
     await cluster.must(["delete", "-f", "examples/web.yaml", "--timeout=60s"]);
     await eventually("no pod is left", async () => (await cluster.must(["get", "pods", "-o", "name"])) === "");
     await expect(request(url)).rejects.toThrow();

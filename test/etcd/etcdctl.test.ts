@@ -119,7 +119,7 @@ describe.skipIf(cannotRun(noTool("etcdctl")))("etcdctl", () => {
     expect(await run(["txn"], { input: twice })).toBe("exit 1: Error: etcdserver: duplicate key given in txn request");
   });
 
-  test("keys of the Kubernetes API can be read, not changed", async () => {
+  test("Kubernetes keys are read-only", async () => {
     await serve();
     await write(storage, put("/registry/pods/default/a", "pod"));
     expect(await run(["get", "/registry/", "--prefix"])).toBe("/registry/pods/default/a\npod");
@@ -249,45 +249,48 @@ describe.skipIf(cannotRun(noTool("etcdctl")))("etcdctl", () => {
     expect(await child.exited).toBe(0);
   });
 
-  test("clients without a certificate from the CA are refused", async () => {
+  test("clients without a certificate from the CA are rejected", async () => {
     await serve();
     const outsider = await run(["get", "a", "--command-timeout", "2s"], { as: "outsider" });
     expect(outsider).toStartWith("exit 1: Error: context deadline exceeded");
     expect(await run(["get", "a"])).toBe("");
   });
 
-  test.skipIf(cannotRun(noTool("etcd")))("snapshot save; etcd restores it and serves the same", async () => {
-    await serve();
-    await storage.leaseGrant({ id: 9, ttlSeconds: 3_600 });
-    const big: Uint8Array = new Uint8Array(20_000).fill(7);
-    await write(storage, put("big", ""), put("leased", "x", { lease: 9 }));
-    await write(storage, { type: "put", key: "big", value: big });
-    for (let i = 0; i < 2_000; i += 100) {
-      await write(storage, ...Array.from({ length: 100 }, (_, j) => put(`key/${i + j}`, `value ${i + j}`)));
-    }
-    await write(storage, { type: "delete", key: "key/1", rangeEnd: "key/2" });
-    await write(storage, put("b\xff\0", "binary"));
-    await write(storage, { type: "delete", key: "b\xff\0" });
-    const file = join(directory, "snapshot.db");
-    expect(await run(["snapshot", "save", file])).toContain(`Snapshot saved at ${file}`);
-    const etcdutl = join(dirname(etcd!), "etcdutl");
-    const state = Bun.spawnSync([etcdutl, "snapshot", "status", file, "-w", "json"]);
-    const newest = Math.max(...(await storage.range({ key: "\0", rangeEnd: "\0" })).kvs.map((kv) => kv.modRevision));
-    expect(JSON.parse(state.stdout.toString())).toMatchObject({ revision: newest });
-    const restored = join(directory, "restored");
-    const peerUrl = "http://127.0.0.1:2380";
-    const name = ["--name", "only", "--initial-cluster", `only=${peerUrl}`, "--initial-advertise-peer-urls", peerUrl];
-    const restore = Bun.spawnSync([etcdutl, "snapshot", "restore", file, "--data-dir", restored, ...name]);
-    expect(restore.exitCode).toBe(0);
-    await using peer = await EtcdProcess.start({ binary: etcd!, dataDirectory: restored });
-    const copy = await createEtcdStorage({ world, endpoints: [peer.endpoint] });
-    expect(await dumpStorage(copy)).toEqual(await dumpStorage(storage));
-    expect(copy.revision).toBe(storage.revision);
-    expect((await copy.range({ key: "big" })).kvs[0]?.value).toEqual(big);
-    expect((await copy.leaseTimeToLive(9))?.keys).toEqual(["leased"]);
-    expect((await write(copy, { type: "put", key: "more", value: bytes("1") })).revision).toBe(storage.revision + 1);
-    await copy.close();
-  });
+  test.skipIf(cannotRun(noTool("etcd")))(
+    "snapshot save writes a snapshot that etcd restores with the same data",
+    async () => {
+      await serve();
+      await storage.leaseGrant({ id: 9, ttlSeconds: 3_600 });
+      const big: Uint8Array = new Uint8Array(20_000).fill(7);
+      await write(storage, put("big", ""), put("leased", "x", { lease: 9 }));
+      await write(storage, { type: "put", key: "big", value: big });
+      for (let i = 0; i < 2_000; i += 100) {
+        await write(storage, ...Array.from({ length: 100 }, (_, j) => put(`key/${i + j}`, `value ${i + j}`)));
+      }
+      await write(storage, { type: "delete", key: "key/1", rangeEnd: "key/2" });
+      await write(storage, put("b\xff\0", "binary"));
+      await write(storage, { type: "delete", key: "b\xff\0" });
+      const file = join(directory, "snapshot.db");
+      expect(await run(["snapshot", "save", file])).toContain(`Snapshot saved at ${file}`);
+      const etcdutl = join(dirname(etcd!), "etcdutl");
+      const state = Bun.spawnSync([etcdutl, "snapshot", "status", file, "-w", "json"]);
+      const newest = Math.max(...(await storage.range({ key: "\0", rangeEnd: "\0" })).kvs.map((kv) => kv.modRevision));
+      expect(JSON.parse(state.stdout.toString())).toMatchObject({ revision: newest });
+      const restored = join(directory, "restored");
+      const peerUrl = "http://127.0.0.1:2380";
+      const name = ["--name", "only", "--initial-cluster", `only=${peerUrl}`, "--initial-advertise-peer-urls", peerUrl];
+      const restore = Bun.spawnSync([etcdutl, "snapshot", "restore", file, "--data-dir", restored, ...name]);
+      expect(restore.exitCode).toBe(0);
+      await using peer = await EtcdProcess.start({ binary: etcd!, dataDirectory: restored });
+      const copy = await createEtcdStorage({ world, endpoints: [peer.endpoint] });
+      expect(await dumpStorage(copy)).toEqual(await dumpStorage(storage));
+      expect(copy.revision).toBe(storage.revision);
+      expect((await copy.range({ key: "big" })).kvs[0]?.value).toEqual(big);
+      expect((await copy.leaseTimeToLive(9))?.keys).toEqual(["leased"]);
+      expect((await write(copy, { type: "put", key: "more", value: bytes("1") })).revision).toBe(storage.revision + 1);
+      await copy.close();
+    },
+  );
 });
 
 async function* readLines(stream: ReadableStream<Uint8Array>): AsyncGenerator<string> {

@@ -74,7 +74,7 @@ describe("TLS", () => {
     expectOnlyTheFirst(await reachByAllPaths(etcd.endpoint));
   });
 
-  test("kubun's server requires a client certificate; a server certificate for another name is refused", async () => {
+  test("kubun's server requires a client certificate; a server certificate for another name is rejected", async () => {
     const storage = createMemoryStorage(world);
     const serve = (pair: TestCertificates["server"], address: string) =>
       serveEtcd({
@@ -173,7 +173,7 @@ describe.skipIf(cannotRun(noTool("etcd")))("faults", () => {
     await storage.close();
   });
 
-  test("one of three members fails: the others are used", async () => {
+  test("the client fails over when one of three members fails", async () => {
     const members = await EtcdProcess.startCluster({ binary: binary! }, 3);
     try {
       const storage = await createEtcdStorage({ world, endpoints: members.map(({ endpoint }) => endpoint) });
@@ -221,7 +221,7 @@ describe.skipIf(cannotRun(noTool("etcd")))("faults", () => {
     }
   });
 
-  test("closing ends open calls and watches", async () => {
+  test("closing the client cancels pending calls and watches", async () => {
     await using etcd = await EtcdProcess.start({ binary: binary! });
     const storage = await createEtcdStorage({ world, endpoints: [etcd.endpoint] });
     const watch = new WatchRecorder(storage, { key: "a" });
@@ -235,7 +235,7 @@ describe.skipIf(cannotRun(noTool("etcd")))("faults", () => {
   });
 });
 
-test("an invalid endpoint is refused with an example", async () => {
+test("an invalid endpoint is rejected with an example", async () => {
   await expect(createEtcdStorage({ world, endpoints: ["localhost:2379"] })).rejects.toThrow(
     '"localhost:2379" is not a valid etcd endpoint; use the form https://host:2379',
   );

@@ -28,7 +28,7 @@ async function expectStable(api: TestServer, path: string): Promise<void> {
   expect([written.code, written.body.metadata?.resourceVersion]).toEqual([200, body.metadata.resourceVersion]);
 }
 
-test("a write with an unsupported Accept header does not happen (seed 1)", async () => {
+test("a write with an unsupported Accept header is not persisted (seed 1)", async () => {
   await using api = await start();
   await api.call("POST", defaultConfigMapsPath, configMap("old"));
   const { revision } = api.storage;
@@ -46,7 +46,7 @@ test("a write with an unsupported Accept header does not happen (seed 1)", async
   expect(api.storage.revision).toBe(revision);
 });
 
-test("a deletion with Accept for a Table is answered with a Status", async () => {
+test("a DELETE that accepts a Table returns a Status", async () => {
   await using api = await start();
   await api.call("POST", defaultConfigMapsPath, configMap("a"));
   const headers = { accept: "application/json;as=Table;v=v1;g=meta.k8s.io" };
@@ -54,7 +54,7 @@ test("a deletion with Accept for a Table is answered with a Status", async () =>
   expect([code, body.kind, body.status]).toEqual([200, "Status", "Success"]);
 });
 
-describe("invalid pods are refused as invalid, and not with 500", () => {
+describe("invalid pods fail validation instead of returning 500", () => {
   test.each([
     ["a volume without a name", { volumes: [{ emptyDir: {} }], automountServiceAccountToken: true }],
     ["no containers", { containers: null, automountServiceAccountToken: true }],
@@ -71,12 +71,12 @@ describe("invalid pods are refused as invalid, and not with 500", () => {
   });
 });
 
-test("unknown operators of selectors are refused", async () => {
+test("unknown selector operators are rejected", async () => {
   await using api = await start();
   expect((await api.call("GET", `${defaultConfigMapsPath}?labelSelector=a%20constructor%20(b)`)).code).toBe(400);
 });
 
-test("a binding to an invalid node name is refused (seed 36)", async () => {
+test("a binding to an invalid node name is rejected (seed 36)", async () => {
   await using api = await start();
   await api.call("POST", defaultPodsPath, pod("p"));
   const binding = { metadata: { name: "p" }, target: { kind: "Node", name: "a\0b" } };
@@ -85,7 +85,7 @@ test("a binding to an invalid node name is refused (seed 36)", async () => {
   await expectStable(api, `${defaultPodsPath}/p`);
 });
 
-test("a node with a duplicate address is refused (seed 48)", async () => {
+test("a node with a duplicate address is rejected (seed 48)", async () => {
   await using api = await start();
   const address = { type: "InternalIP", address: "192.0.2.7" };
   const { code } = await api.call("POST", "/api/v1/nodes", {
@@ -105,7 +105,7 @@ test.each([
 });
 
 describe("YAML", () => {
-  test("quotes texts that look like very large numbers (seed 23)", async () => {
+  test("quotes strings that look like very large numbers (seed 23)", async () => {
     await using api = await start();
     const annotations = { a: "1e9999", b: "-1e9999", c: "9".repeat(400), d: "1_0", e: "0x1f", f: ".inf" };
     await api.call("POST", defaultConfigMapsPath, configMap("a", { annotations }));
@@ -125,7 +125,7 @@ describe("YAML", () => {
     expect(read.text).toContain("constructor: z");
   });
 
-  test("with nested aliases does not take long", async () => {
+  test("handles nested aliases in bounded time", async () => {
     await using api = await start();
     const level = (name: string, of: string) => `${name}: &${name} [${Array(9).fill(of).join(",")}]`;
     const names = [..."abcdefghi"];
@@ -159,14 +159,14 @@ describe("exec, attach and port-forward over a WebSocket need more than permissi
   });
 });
 
-test("a user in the group of service accounts who is no service account sees no objects of others", async () => {
+test("membership in system:serviceaccounts alone does not allow listing pods", async () => {
   await using api = await start();
   const user: UserInfo = { username: "eve", groups: ["system:serviceaccounts"] };
   expect((await api.call("GET", "/api/v1/pods", undefined, { user })).code).toBe(403);
   expect((await api.call("GET", defaultPodsPath, undefined, { user })).code).toBe(403);
 });
 
-test("an object with only a name is accepted or refused with a message, for every kind", async () => {
+test("an object with only a name is accepted or rejected with a message, for every kind", async () => {
   await using api = await start();
   const codes = new Map<string, number>();
   for (const { group, version, plural, kind, namespaced, verbs } of resources) {
@@ -199,7 +199,7 @@ describe("values that a Go client cannot decode are not stored", () => {
   });
 });
 
-test("a patch can neither remove the metadata nor change the time of the creation", async () => {
+test("a patch cannot remove metadata or change creationTimestamp", async () => {
   await using api = await start();
   const { body: created } = await api.call("POST", defaultConfigMapsPath, configMap("c"));
   const patch = (metadata: object | null) => api.call("PATCH", `${defaultConfigMapsPath}/c`, { metadata }, mergePatch);
@@ -208,7 +208,7 @@ test("a patch can neither remove the metadata nor change the time of the creatio
 });
 
 test.each(["a\ud800", "a\0"])(
-  "the name %j is refused, because no URL could name it (seeds 4718, 146575842)",
+  "the name %j is rejected as an invalid path segment (seeds 4718, 146575842)",
   async (name) => {
     await using api = await start();
     const role = { metadata: { name } };

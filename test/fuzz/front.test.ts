@@ -182,7 +182,7 @@ describe("an ambiguous request", () => {
 });
 
 describe("large and many requests", () => {
-  test("a header of 100 MB is refused early", async () => {
+  test("a header of 100 MB is rejected early", async () => {
     const socket = await open();
     // The server stops reading, and then resets the connection.
     const gone = new Promise((resolve) => socket.on("error", () => undefined).once("close", resolve));

@@ -31,7 +31,7 @@ describe.skipIf(cannotRun(skipReason))("two hosts", () => {
   }
 
   test(
-    "with ufw and VXLAN on one segment get the commands that open the kubelet and the tunnel",
+    "with ufw and VXLAN on one segment report the commands that open the kubelet and tunnel ports",
     async () => {
       await using hosts = await twoHosts();
       const { first } = hosts;
@@ -84,7 +84,7 @@ describe.skipIf(cannotRun(skipReason))("two hosts", () => {
   );
 
   test(
-    "with firewalld on one of them are told how pods get through, and later find the smaller of two MTUs",
+    "report the firewalld fix for pod traffic, and then detect the smaller MTU",
     async () => {
       await using hosts = await twoHosts();
       const { first, second } = hosts;

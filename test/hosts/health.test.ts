@@ -80,7 +80,7 @@ describe.skipIf(cannotRun(skipReason))("agent status", () => {
     ["worker", ["node.json", "pki"]],
     ["voter", ["node.json", "pki", "member", "encryption.keys"]],
   ] as const)(
-    "a clone of a running %s is refused and reported",
+    "a clone of a running %s is rejected and reported",
     async (role, files) => {
       await using hosts = await startHosts(3);
       const { first, second: original, third: clone } = hosts;
@@ -121,7 +121,7 @@ describe.skipIf(cannotRun(skipReason))("agent status", () => {
   );
 
   test(
-    "a node with a read-only disk takes no new pods",
+    "a node with a read-only disk accepts no new pods",
     async () => {
       await using hosts = await startHosts(1);
       const { first } = hosts;

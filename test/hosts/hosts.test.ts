@@ -71,7 +71,7 @@ describe.skipIf(cannotRun(skipReason))("a host with", () => {
     expect(lines).toEqual(rulesBefore!.split("\n"));
   });
 
-  test("a LAN that overlaps the pod CIDR is refused before anything changes", async () => {
+  test("a LAN that overlaps the pod CIDR is rejected before anything changes", async () => {
     using segment = new NetworkSegment(1);
     await using host = new Host(segment.machines[0]!);
     await host.sh("ip address add 10.42.0.50/24 dev eth0");
@@ -79,7 +79,7 @@ describe.skipIf(cannotRun(skipReason))("a host with", () => {
     expect(await host.sh("ip address show lo")).not.toContain("10.42.");
   });
 
-  test("a data directory on overlayfs is refused", async () => {
+  test("a data directory on overlayfs is rejected", async () => {
     await using _settings = await overlayHostConfig();
     using segment = new NetworkSegment(1);
     await using host = new Host(segment.machines[0]!);

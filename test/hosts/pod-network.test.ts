@@ -15,40 +15,37 @@ const reachesFirst = (host: Host) =>
   host.sh("curl --silent --insecure --noproxy '*' --max-time 3 https://10.42.0.1:6443/version");
 
 describe.skipIf(cannotRun(skipReason))("the pod network", () => {
-  testWithSites(
-    "names the remedies for a closed port and a missing WireGuard, and sends nothing in the clear",
-    async (sites) => {
-      const server = sites.host(sites.internet.machine(), ...patient);
-      const home = await sites.internet.site("home");
-      const worker = sites.host(home.machines[0]!, ...patient, "--pod-network", "vxlan");
-      await server.sh("ufw --force enable; ufw allow 6443/tcp");
-      await server.node.start();
-      await sites.join(worker, server.address);
-      await server.sh(suggestedCommandIn((await waitForHostProblem(server, /no UDP passes.*On m1, run: ufw/)).remedy));
-      await eventually("the tunnel", () => reachesFirst(worker), waitMs);
-      await waitForPeerPath(worker, /home1 +m1 +vxlan, not encrypted +1450\n.*NOT ENCRYPTED/);
+  testWithSites("reports remedies for a blocked port and missing WireGuard, and sends no cleartext", async (sites) => {
+    const server = sites.host(sites.internet.machine(), ...patient);
+    const home = await sites.internet.site("home");
+    const worker = sites.host(home.machines[0]!, ...patient, "--pod-network", "vxlan");
+    await server.sh("ufw --force enable; ufw allow 6443/tcp");
+    await server.node.start();
+    await sites.join(worker, server.address);
+    await server.sh(suggestedCommandIn((await waitForHostProblem(server, /no UDP passes.*On m1, run: ufw/)).remedy));
+    await eventually("the tunnel", () => reachesFirst(worker), waitMs);
+    await waitForPeerPath(worker, /home1 +m1 +vxlan, not encrypted +1450\n.*NOT ENCRYPTED/);
 
-      await worker.node.stop();
-      worker.flags.splice(-1, 1, "wireguard");
-      const program = Bun.which("wireguard-go")!;
-      await worker.sh(`mount --bind /dev/null ${program}`);
-      await worker.node.join();
-      if (!kernelHasWireGuard()) {
-        await waitForHostProblem(server, /home1 has no WireGuard.*install the wireguard-go package/);
-        await expect(worker.sh("ip route get 10.42.0.1")).rejects.toThrow();
-      }
-      await worker.sh(`umount ${program}`);
-      await waitForPeerPath(server, /home1 +m1 +wireguard +1440/);
-      await waitForHealthyHost(server);
-      await eventually("the encrypted tunnel", () => reachesFirst(worker), waitMs);
+    await worker.node.stop();
+    worker.flags.splice(-1, 1, "wireguard");
+    const program = Bun.which("wireguard-go")!;
+    await worker.sh(`mount --bind /dev/null ${program}`);
+    await worker.node.join();
+    if (!kernelHasWireGuard()) {
+      await waitForHostProblem(server, /home1 has no WireGuard.*install the wireguard-go package/);
+      await expect(worker.sh("ip route get 10.42.0.1")).rejects.toThrow();
+    }
+    await worker.sh(`umount ${program}`);
+    await waitForPeerPath(server, /home1 +m1 +wireguard +1440/);
+    await waitForHealthyHost(server);
+    await eventually("the encrypted tunnel", () => reachesFirst(worker), waitMs);
 
-      // The first byte of every WireGuard message is less than 5.
-      await home.sh("nft add rule ip router through meta l4proto udp @th,64,8 lt 5 drop");
-      await waitForHostProblem(server, /WireGuard does not.*filters that protocol/);
-      await home.sh("nft flush chain ip router through");
-      await waitForHealthyHost(server);
-      await worker.node.stop();
-      await reachesFirst(worker);
-    },
-  );
+    // The first byte of every WireGuard message is less than 5.
+    await home.sh("nft add rule ip router through meta l4proto udp @th,64,8 lt 5 drop");
+    await waitForHostProblem(server, /WireGuard does not.*filters that protocol/);
+    await home.sh("nft flush chain ip router through");
+    await waitForHealthyHost(server);
+    await worker.node.stop();
+    await reachesFirst(worker);
+  });
 });

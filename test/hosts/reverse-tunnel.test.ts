@@ -97,7 +97,7 @@ describe.skipIf(cannotRun(skipReason))("reverse tunnels", () => {
     expect(await asThief("/streams/1?node=west1")).toContain("not waiting for this stream");
   });
 
-  testWithSites("tell a paused worker from a dead one", async (sites) => {
+  testWithSites("distinguish a paused worker from a dead one", async (sites) => {
     const server = sites.host(sites.internet.machine());
     await server.node.start();
     const homes = [await sites.internet.site("paused"), await sites.internet.site("dead")];
@@ -116,7 +116,7 @@ describe.skipIf(cannotRun(skipReason))("reverse tunnels", () => {
   });
 
   testWithSites(
-    "let a machine vote only when the servers reach it, and serve a worker that reaches only one",
+    "make a node a voter only if servers can reach it, and support a worker that reaches only one server",
     async (sites) => {
       const cloud = await sites.internet.site("cloud");
       const office = await sites.internet.site("office");

@@ -53,53 +53,50 @@ describe.skipIf(cannotRun(skipReason))("a cluster works across sites with", () =
     await expect(fromOutside("--tls-server-name", "api.example.org")).rejects.toThrow("certificate is valid for");
   });
 
-  testWithSites(
-    "a worker behind a masquerading router, which forgets its connections and changes its address",
-    async (sites) => {
-      const server = sites.host(sites.internet.machine());
-      const home = await sites.internet.site("home");
-      await server.node.start();
-      await sites.join(sites.host(home.machines[0]!), server.address);
-      await sites.deploy();
+  testWithSites("a worker behind a NAT router that drops connection state and changes its address", async (sites) => {
+    const server = sites.host(sites.internet.machine());
+    const home = await sites.internet.site("home");
+    await server.node.start();
+    await sites.join(sites.host(home.machines[0]!), server.address);
+    await sites.deploy();
+    await sites.expectAll();
+
+    const { stdout } = await server.agent("status");
+    expect(stdout).toMatch(/servers reach home1 through reverse tunnels[^]*home1\s+can\s+serve\s+only\s+when/);
+
+    const spec = { addresses: ["192.168.1.200"] };
+    await sites.apply({ apiVersion: "kubun.dev/v1alpha1", kind: "AddressPool", metadata: { name: "home" }, spec });
+    await sites.kubectl(
+      "expose",
+      "pod",
+      "m1",
+      "--name=at-home",
+      "--type=LoadBalancer",
+      "--load-balancer-ip=192.168.1.200",
+      "--port=8080",
+    );
+    const announcers = () =>
+      sites.kubectl("get", "service/at-home", "-o", "jsonpath={.metadata.annotations.kubun\\.dev/announced-by}");
+    await eventually("an announcer at home, and no other", async () => (await announcers()) === "home1", waitMs);
+    const setPolicy = (externalTrafficPolicy: string) =>
+      sites.kubectl("patch", "service/at-home", "-p", JSON.stringify({ spec: { externalTrafficPolicy } }));
+    await setPolicy("Local");
+    await waitForHostProblem(server, /no node in the network of its address/);
+    await setPolicy("Cluster");
+    await waitForHealthyHost(server);
+
+    const before = await identitiesOfPods(sites);
+    for (const [round, upset] of [home.forgetConnections, home.router.changeAddress].entries()) {
+      await upset();
+      // The worker learns about a new Service only through a watch, on which it sends nothing.
+      await sites.kubectl("expose", "pod", "m1", `--name=new${round}`, "--port=8080");
+      const fetchNew = () =>
+        sites.kubectl("exec", "home1", "--", "timeout", "5", "wget", "-qO-", `http://new${round}:8080`);
+      expect(await eventually("the new Service", fetchNew, waitMs)).toBe("m1\n");
       await sites.expectAll();
-
-      const { stdout } = await server.agent("status");
-      expect(stdout).toMatch(/servers reach home1 through reverse tunnels[^]*home1\s+can\s+serve\s+only\s+when/);
-
-      const spec = { addresses: ["192.168.1.200"] };
-      await sites.apply({ apiVersion: "kubun.dev/v1alpha1", kind: "AddressPool", metadata: { name: "home" }, spec });
-      await sites.kubectl(
-        "expose",
-        "pod",
-        "m1",
-        "--name=at-home",
-        "--type=LoadBalancer",
-        "--load-balancer-ip=192.168.1.200",
-        "--port=8080",
-      );
-      const announcers = () =>
-        sites.kubectl("get", "service/at-home", "-o", "jsonpath={.metadata.annotations.kubun\\.dev/announced-by}");
-      await eventually("an announcer at home, and no other", async () => (await announcers()) === "home1", waitMs);
-      const setPolicy = (externalTrafficPolicy: string) =>
-        sites.kubectl("patch", "service/at-home", "-p", JSON.stringify({ spec: { externalTrafficPolicy } }));
-      await setPolicy("Local");
-      await waitForHostProblem(server, /no node in the network of its address/);
-      await setPolicy("Cluster");
-      await waitForHealthyHost(server);
-
-      const before = await identitiesOfPods(sites);
-      for (const [round, upset] of [home.forgetConnections, home.router.changeAddress].entries()) {
-        await upset();
-        // The worker learns about a new Service only through a watch, on which it sends nothing.
-        await sites.kubectl("expose", "pod", "m1", `--name=new${round}`, "--port=8080");
-        const fetchNew = () =>
-          sites.kubectl("exec", "home1", "--", "timeout", "5", "wget", "-qO-", `http://new${round}:8080`);
-        expect(await eventually("the new Service", fetchNew, waitMs)).toBe("m1\n");
-        await sites.expectAll();
-      }
-      expect(await identitiesOfPods(sites)).toBe(before);
-    },
-  );
+    }
+    expect(await identitiesOfPods(sites)).toBe(before);
+  });
 
   testWithSites(
     "two workers behind different routers, and a server that does not know its public address",
@@ -138,7 +135,7 @@ describe.skipIf(cannotRun(skipReason))("a cluster works across sites with", () =
     expect(await sites.pathsOf(other)).toMatchObject([{ address: "10.77.45.1", reachableAddress: "10.77.45.2" }]);
   });
 
-  testWithSites("a link with 80 ms and 2 % loss", async (sites) => {
+  testWithSites("a link with 80 ms latency and 2 % packet loss", async (sites) => {
     const server = sites.host(sites.internet.machine());
     const far = await sites.internet.site("far", { link: { roundTripMs: 80, loss: 0.02 } });
     await server.node.start();

@@ -52,7 +52,7 @@ async function run(...command: readonly string[]): Promise<string> {
   return (await child.exited) === 0 ? "" : output.join("");
 }
 
-test("the examples are formatted and have the right types", async () => {
+test("the examples are formatted and type-check", async () => {
   expect(await run(bun, "fmt", "--no-script", "--check")).toBe("");
   expect(await run(bun, "check", "--no-script", "--no-follow-imports")).toBe("");
 });
@@ -63,7 +63,7 @@ const { resourceReferences }: typeof import("#api/client/index.ts") = await impo
   join(copy, "src/api/client/index.ts")
 );
 
-test("the kind is served with its columns, validated, and readable by the role view", async () => {
+test("the example kind is served with its columns, validated, and readable by the view role", async () => {
   await using cluster = await startCluster({ controllers: true });
   const path = "/api/v1/namespaces/default/rangeallocations";
   const object = { apiVersion: "v1", kind: "RangeAllocation", metadata: { name: "ports" } };
@@ -85,7 +85,7 @@ test("the kind is served with its columns, validated, and readable by the role v
   );
 });
 
-test("the controller runs with the permissions that it declares", async () => {
+test("the example controller runs with the permissions that it declares", async () => {
   await using cluster = await startCluster({ controllers: true });
   const annotations = { "example.com/expires-at": "2026-01-01T00:00:00Z" };
   const metadata = { name: "old", annotations };
@@ -96,13 +96,13 @@ test("the controller runs with the permissions that it declares", async () => {
   await cluster.until(() => informer.get("default/old") === undefined, informer);
 });
 
-test("the admission plugin changes new objects", async () => {
+test("the example admission plugin mutates new objects", async () => {
   await using cluster = await startCluster();
   const created = await cluster.client.create(resourceReferences.deployments, newDeployment("web", 1));
   expect(created.metadata.annotations).toMatchObject({ "example.com/created-by": "kubernetes-admin" });
 });
 
-test("the scheduler plugin refuses and prefers nodes, and its events wake pods", async () => {
+test("the example scheduler plugin filters and scores nodes, and its events requeue pods", async () => {
   await using cluster = await startCluster({ scheduler: true });
   const addLabelled = (name: string, value: string) =>
     addNode(cluster, newNode(name, {}, { "example.com/maintenance": value }));
@@ -119,14 +119,14 @@ test("the scheduler plugin refuses and prefers nodes, and its events wake pods",
   expect(await bound("second")).toBe("open");
 });
 
-test("the flag is part of the command line and of the configuration", async () => {
+test("the example flag appears in the CLI and the configuration", async () => {
   const child = Bun.spawnSync([bun, "cmd/agent/main.ts", "up", "--help"], { cwd: copy });
   expect(child.stdout.toString()).toContain("--pid-file <file>");
   const withFlag = await import(join(copy, "src/app/config/config.ts"));
   expect(withFlag.resolveConfig({ pidFile: "/run/agent.pid" })).toMatchObject({ pidFile: "/run/agent.pid" });
 });
 
-test("the component starts after its dependencies, and reports its health", async () => {
+test("the example component starts after its dependencies, and reports its health", async () => {
   const load = (path: string) => import(join(copy, "src/app", path));
   const { serverComponents } = await import(join(copy, "cmd/agent/server.ts"));
   const { revisionLog } = await load("server/store/revision-log.ts");

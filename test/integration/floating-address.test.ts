@@ -61,7 +61,7 @@ function startServers(states: Record<string, State>) {
 test.each<[State, number]>([
   ["without power", 1_000],
   ["without quorum", 4_000],
-])("a holder %s loses the address within %d simulated ms, and does not take it back", async (state, ms) => {
+])("a server %s loses the floating address within %d simulated ms, and does not take it back", async (state, ms) => {
   const { states, after } = startServers({ a: "healthy", b: "healthy", c: "healthy" });
   expect(await after(6_000)).toEqual({ holders: ["a"], problems: [] });
   states["a"] = state;
@@ -71,14 +71,14 @@ test.each<[State, number]>([
   expect(await after(6_000)).toEqual(moved);
 });
 
-test("a server that stops hands the address over, although its API still responds", async () => {
+test("a stopping server hands over the floating address while its API still responds", async () => {
   const { servers, after } = startServers({ a: "healthy", b: "healthy" });
   await after(1_000);
   await servers[0]!.stop();
   expect(await after(1_000)).toEqual({ holders: ["b"], problems: [] });
 });
 
-test("an address that another host uses is reported, and taken only when it is free", async () => {
+test("an address conflict is reported, and the floating address is claimed only once it is free", async () => {
   const { network, after } = startServers({ a: "healthy" });
   network.hasRival = true;
   expect(await after(6_000)).toEqual({ holders: [], problems: ["ApiAddressConflict"] });
@@ -99,7 +99,7 @@ test.each<[State, State, string[], number]>([
   expect(await startServers({ a, b }).after(6_000)).toEqual({ holders, problems });
 });
 
-test("a changed flag sets or removes the address, and a server without the flag leaves it alone", async () => {
+test("the flag sets or clears the floating address, and omitting the flag changes nothing", async () => {
   const lease = new ApiAddressLease(createMemoryStorage(createFakeWorld()));
   const startWith = async (node: string, value?: string) => {
     await lease.configure({ node, value, port: 6443 });

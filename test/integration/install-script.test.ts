@@ -47,7 +47,7 @@ describe("install.sh", () => {
   const install = (...words: string[]) =>
     run(["sh", "scripts/install.sh", ...words], { env: { TMPDIR: root, no_proxy: "127.0.0.1" } });
 
-  test("passes all other flags on, unchanged", async () => {
+  test("forwards all other flags unchanged", async () => {
     const { stdout } = await install("--label", "a=b c", `--from=${good.directory}/`, "*", "--sha256", good.sha256, "");
     expect(stdout).toBe("[install][--label][a=b c][*][]");
   });
@@ -70,7 +70,7 @@ describe("install.sh", () => {
     expect(result).toEqual({ code: 1, stdout: "", stderr: expect.stringContaining("knows no key") });
   });
 
-  test("explains a CPU on which the binary dies of an illegal instruction", async () => {
+  test("reports an unsupported CPU when the binary dies of SIGILL", async () => {
     const { directory } = makeRelease("old-processor", { [architecture]: "#!/bin/sh\nulimit -c 0; kill -ILL $$\n" });
     const stderr = expect.stringMatching(
       /^No signature was verified.*\nerror: this processor lacks .*SSE 4\.2.*"host".*\n$/,
@@ -90,14 +90,14 @@ describe("install.sh", () => {
     ["--sha256 needs a value", ["--from", binary, "--sha256", ""]],
     ["too large", ["--from", `${server.url.origin}/endless`, "--sha256", sumOf("")]],
     ["use --token-file", ["--from", good.directory, "--token", "secret"]],
-  ])("installs nothing, and says: %s", async (message, words) => {
+  ])("fails without installing, with the error: %s", async (message, words) => {
     expect(await install(...words)).toEqual({ code: 1, stdout: "", stderr: expect.stringContaining(message) });
   });
 });
 
 const elf = (machine: number) => Uint8Array.of(0x7f, ...Buffer.from("ELF"), ...new Uint8Array(14), machine, 0);
 
-describe("the release of agent upgrade", () => {
+describe("the release that agent upgrade downloads", () => {
   const both = makeRelease("both", { amd64: elf(62), arm64: elf(183) });
   const binaryUrl = `${both.url}/agent-linux-arm64`;
   const read = async (release: string, sha256?: string, architectures?: ReadonlySet<string>) => {
@@ -123,7 +123,7 @@ describe("the release of agent upgrade", () => {
     ["is not a release", root, undefined],
     ["too large for a release file", `${server.url.origin}/endless`, sumOf("")],
     ["does not exist", join(root, "none"), undefined],
-  ])("is refused: %s", async (message, release, sha256) => {
+  ])("is rejected: %s", async (message, release, sha256) => {
     await expect(read(release, sha256)).rejects.toThrow(message);
   });
 });
@@ -195,7 +195,7 @@ describe.skipIf(cannotRun(...noTools)).each([...verifiers])("the signature for $
     await expect(accept(single, { publicKey: formatPublicKey(owner) })).rejects.toThrow("needs a release directory");
   });
 
-  test("of another key is refused, until the user names that key or the checksum", async () => {
+  test("by another key is rejected, unless the user specifies that key or the checksum", async () => {
     const { directory, url, sha256 } = await make("forged", forger);
     for (const source of [directory, url]) await expect(accept(source, {})).rejects.toThrow("may be forged");
     await accept(url, { publicKey: formatPublicKey(forger) });
@@ -203,7 +203,7 @@ describe.skipIf(cannotRun(...noTools)).each([...verifiers])("the signature for $
     await expect(accept(url, { sha256, publicKey: formatPublicKey(owner) })).rejects.toThrow("may be forged");
   });
 
-  test("cannot be stripped, cut, or kept for other checksums", async () => {
+  test("cannot be stripped, truncated, or reused for other checksums", async () => {
     await expect(accept((await make("stripped", undefined)).url, {})).rejects.toThrow("is not signed.");
     const cut = await make("cut", owner);
     writeFileSync(join(cut.directory, "SHA256SUMS.sig"), "");

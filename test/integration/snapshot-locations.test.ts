@@ -11,8 +11,8 @@ const bytes = (text: string) => Buffer.from(text);
 const newFile = () => join(mkdtempSync(join(root, "f")), "a.db");
 const filesBeside = (path: string) => readdirSync(join(path, "..")).sort();
 
-describe("a file", () => {
-  test("is replaced only on request, and only by a complete one", async () => {
+describe("a snapshot file", () => {
+  test("is overwritten only on request, and only by a complete snapshot", async () => {
     const path = newFile();
     writeFileSync(path, "old");
     writeFileSync(`${path}.tmp`, "mine");
@@ -49,7 +49,7 @@ describe("an S3 store", () => {
   writeFileSync(source, "new");
   const keys = { accessKeyId: "backup-key", secretAccessKey: "secret" };
 
-  test("keeps a file whose name is used again", async () => {
+  test("does not overwrite an existing snapshot", async () => {
     using s3 = serveS3();
     s3.objects.set("b/x/a.db", bytes("older"));
     const location = openSnapshotLocation("s3://b/x", { ...keys, endpoint: s3.endpoint });
@@ -58,7 +58,7 @@ describe("an S3 store", () => {
     expect([await location.sizeOf("a.db"), await location.sizeOf("a")]).toEqual([5, 3]);
   });
 
-  test("names the cause of a failure", async () => {
+  test("reports the cause of a failure", async () => {
     using s3 = serveS3();
     using other = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response("<html>", { status: 502 }) });
     for (const [settings, cause] of [

@@ -52,18 +52,18 @@ describe("certs rotate --ca", () => {
       "GET nodes": states,
     });
 
-  test("refuses while a node is down, unless that node is skipped", async () => {
+  test("refuses to run while a node is down, unless that node is skipped", async () => {
     expect(await rotate([none], "is not ready")).toEqual(outcome(1, "pass --without m2"));
     expect(await rotate([none], "is not ready", " --without m2")).toEqual(
       outcome(0, "ca was replaced", "POST certificate-authorities", "PATCH certificate-authorities"),
     );
   });
 
-  test("fails with the state if a node never follows", async () => {
+  test("fails and names the pending node if the rotation stalls", async () => {
     expect(await rotate([none, signing(["m2"])])).toEqual(outcome(1, "waiting for m2", "POST certificate-authorities"));
   });
 
-  test("continues an interrupted run, until only the overlap is left", async () => {
+  test("resumes an interrupted rotation, up to the CA overlap period", async () => {
     expect(await rotate([signing(["m2"]), signing(["m2"]), signing([])])).toEqual(
       outcome(0, "until 2030-01-01T00:00:00Z\n"),
     );
@@ -90,13 +90,13 @@ describe("volumes", () => {
   };
 
   test.each(["move data --to m2", "restore data --node m2 --yes"])(
-    "volume %s refuses a node that is down",
+    "volume %s rejects a node that is down",
     async (line) => {
       expect(await run(`volume ${line}`, cluster)).toEqual(outcome(1, "m2 is not ready"));
     },
   );
 
-  test("a refused move leaves no VolumeMove behind", async () => {
+  test("a rejected move leaves no VolumeMove behind", async () => {
     const refused = { metadata: { name: "pv" }, status: { phase: "Failed", message: "no space" } };
     expect(await run("volume move data", { ...cluster, "GET pv": [volume, null, refused] })).toEqual(
       outcome(1, "no space", "POST volumemoves", "DELETE pv"),
@@ -120,7 +120,7 @@ describe("volumes", () => {
   });
 });
 
-test("a repeated namespace restore follows the running one, and fails if an object was not restored", async () => {
+test("a repeated namespace restore waits for the restore in progress, and fails if an object was not restored", async () => {
   const status = { phase: "Completed", objects: [{ location: "/b", snapshotId: "1" }] };
   const backup = { metadata: { name: "b" }, spec: { target: { location: "/b" } }, status };
   const restore = { metadata: { name: "r" }, spec: { backupName: "b", namespace: { source: "shop", name: "shop" } } };

@@ -23,9 +23,12 @@ test("checksums, hashes and compression agree between the server and browser imp
   expect(Bun.gunzipSync(new Uint8Array(await gzip(bytes)))).toEqual(bytes);
 });
 
-test.each(["web-1", "한글 이름", "日本語", "e\u0301", "🚀"])("server and browser agree on the width of %s", (text) => {
-  expect(portableWidth.widthOf(text)).toBe(widthOf(text));
-});
+test.each(["web-1", "한글 이름", "日本語", "e\u0301", "🚀"])(
+  "server and browser agree on the display width of %s",
+  (text) => {
+    expect(portableWidth.widthOf(text)).toBe(widthOf(text));
+  },
+);
 
 const nativeKey = createKey();
 

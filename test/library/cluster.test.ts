@@ -18,7 +18,7 @@ const web: Image = ({ serve, pod }) => serve(8080, async (request) => new Respon
 const inDefault = (name: string) => ({ namespace: "default", name });
 
 describe("objects", () => {
-  test("a document waits for the kind and the namespace before it, even if the controllers are slow", async () => {
+  test("apply waits for preceding CRDs and namespaces, even if controllers are slow", async () => {
     let delay = (): Promise<void> | undefined => undefined;
     await using cluster = await start({
       onMessage: ({ from }) => (from.component === "controller" ? delay() : undefined),
@@ -39,7 +39,7 @@ describe("objects", () => {
     expect(await cluster.apply(manifests, { namespace: "team" })).toHaveLength(4);
   });
 
-  test("a Deployment runs on all nodes, its garbage is collected, and a namespace is deleted", async () => {
+  test("a Deployment runs on all nodes, its dependents are garbage-collected, and a namespace is deleted", async () => {
     const complaints: unknown[] = [];
     await using cluster = await start({
       nodes: 3,
@@ -75,7 +75,7 @@ describe("objects", () => {
     await expect(missing()).rejects.toThrow("has been stopped");
   });
 
-  test("a corrected image does not wait for the backoff of the wrong one", async () => {
+  test("a corrected image skips the previous image's pull backoff", async () => {
     await using cluster = await start({ images: { wbe: "missing" } });
     await cluster.apply(podOf("web", { image: "wbe" }));
     await cluster.clock.advance("6m");
@@ -93,7 +93,7 @@ describe("objects", () => {
     expect((await cluster.client.get(resources.configMaps, inDefault("a"))).data).toEqual({ a: "1", b: "1" });
   });
 
-  test("the same seed gives the same objects", async () => {
+  test("the same seed produces the same objects", async () => {
     const run = async (seed: number) => {
       await using cluster = await start({ nodes: 3, servers: 3, seed, startTime: new Date(2030, 0) });
       await cluster.apply(deploymentOf(3, "web"));
@@ -105,8 +105,8 @@ describe("objects", () => {
   });
 });
 
-describe("the clock", () => {
-  test("jumps through each run of a CronJob", async () => {
+describe("the simulated clock", () => {
+  test("triggers every CronJob run when advanced", async () => {
     const runs: string[] = [];
     const tick: Image = ({ now }) => void runs.push(now().toISOString().slice(11, 16));
     await using cluster = await start({ images: { tick }, startTime: new Date("2030-01-01T00:00:10Z") });
@@ -123,7 +123,7 @@ describe("the clock", () => {
     expect(runs).toEqual(["00:03", "00:06", "00:09"]);
   });
 
-  test("runs by itself", async () => {
+  test("advances automatically after run()", async () => {
     await using cluster = await start({ images: { slow: ({ sleep }) => sleep("20s") } });
     await cluster.apply(podOf("slow", {}, { restartPolicy: "Never" }));
     cluster.clock.run(100);
@@ -132,7 +132,7 @@ describe("the clock", () => {
 });
 
 describe("containers", () => {
-  test("log, crash, back off, and run out of memory", async () => {
+  test("can log, crash, back off and be OOM-killed", async () => {
     const images: Record<string, Image> = {
       crash({ log, env }) {
         log(`I am ${env["HOSTNAME"]}`);
@@ -156,7 +156,7 @@ describe("containers", () => {
     expect(await fetchPodLog(cluster, "crash")).toStartWith("I am crash\nError: no database");
   });
 
-  test("keep only the end of a long log", async () => {
+  test("keep only the tail of a long log", async () => {
     const loud: Image = ({ log }) =>
       Array.from({ length: 3_000 }).forEach((_, line) => log(String(line).padStart(1_000)));
     await using cluster = await start({ images: { loud } });
@@ -167,7 +167,7 @@ describe("containers", () => {
     expect(text.length).toBeLessThan(2 ** 20);
   });
 
-  test("get their grace period, and no more", async () => {
+  test("are killed when their grace period expires", async () => {
     let seconds = 0;
     const stubborn: Image = ({ onTerminate, sleep }) => {
       onTerminate(async () => {
@@ -194,7 +194,7 @@ describe("containers", () => {
     expect(await fetchPodLog(cluster, "curious")).toMatch(/system:serviceaccount:default:default.* cannot list/);
   });
 
-  test("are scaled by their load", async () => {
+  test("the HPA scales on CPU usage", async () => {
     const busy: Image = ({ use, sleep }) => {
       use({ cpus: 0.5 });
       return sleep(Infinity);
@@ -250,21 +250,24 @@ describe("the network", () => {
 });
 
 describe("nodes", () => {
-  test.each(["kill", "partition"] as const)("after %s of the leader, another one moves its pods", async (fault) => {
-    await using cluster = await start({ nodes: 4, servers: 3 });
-    await cluster.apply(deploymentOf(4, "web"));
-    await waitForReadyPods(cluster, 4);
-    const former = cluster.leader!;
-    former[fault]();
-    await waitForReadyPods(cluster, 4, ({ spec }) => spec!.nodeName !== former.name);
-    expect(cluster.leader!.name).not.toBe(former.name);
-    former.start();
-    former.reconnect();
-    await cluster.apply(podOf("back", {}, { nodeSelector: { "kubernetes.io/hostname": former.name } }));
-    await waitForReadyPods(cluster, 5);
-  });
+  test.each(["kill", "partition"] as const)(
+    "after %s of the leader, a new leader reschedules its pods",
+    async (fault) => {
+      await using cluster = await start({ nodes: 4, servers: 3 });
+      await cluster.apply(deploymentOf(4, "web"));
+      await waitForReadyPods(cluster, 4);
+      const former = cluster.leader!;
+      former[fault]();
+      await waitForReadyPods(cluster, 4, ({ spec }) => spec!.nodeName !== former.name);
+      expect(cluster.leader!.name).not.toBe(former.name);
+      former.start();
+      former.reconnect();
+      await cluster.apply(podOf("back", {}, { nodeSelector: { "kubernetes.io/hostname": former.name } }));
+      await waitForReadyPods(cluster, 5);
+    },
+  );
 
-  test("objects and volumes outlive a loss of power, and watches do not", async () => {
+  test("objects and volumes survive a power loss, but watches close", async () => {
     const counter: Image = ({ readFile, writeFile, serve }) => {
       for (const path of ["/data/starts", "/tmp/starts"]) writeFile(path, `${readFile(path) ?? ""}x`);
       serve(8080, () => new Response(`${readFile("/data/starts")} ${readFile("/tmp/starts")}`));
@@ -289,7 +292,7 @@ describe("nodes", () => {
     expect(await cluster.waitFor(() => responseTextOf(cluster.visit("http://counter")))).toBe("xx x");
   });
 
-  test("a leader that reaches only a worker is replaced, and the pods of both move", async () => {
+  test("a leader that reaches only a worker is replaced, and both nodes' pods are rescheduled", async () => {
     await using cluster = await start({ nodes: 4, servers: 3 });
     await cluster.apply(deploymentOf(4, "web"));
     await waitForReadyPods(cluster, 4);
@@ -324,7 +327,7 @@ describe("nodes", () => {
     ]);
   });
 
-  test("after a reboot, the pod of a Job is not ready while its init container runs again, and its failure shows", async () => {
+  test("after a reboot, a Job pod is unready while its init container reruns, and its failure is reported", async () => {
     let prepare: Image = () => 0;
     await using cluster = await start({ images: { prepare: (container) => prepare(container) } });
     const initContainers = [{ name: "prepare", image: "prepare" }];

@@ -6,7 +6,7 @@ import { deploymentOf, podOf, listClusterPods, waitForReadyPods } from "./object
 const start = (options: ClusterOptions) => startCluster({ paused: true, seed: 1, ...options });
 const lineOf = ({ from, to, verb, resource }: Message) => `${from.component} → ${to.component}: ${verb} ${resource}`;
 
-test("the messages trace the steps from a Deployment to a running container", async () => {
+test("onMessage traces each step from a Deployment to a running container", async () => {
   const lines: string[] = [];
   await using cluster = await start({ nodes: 2, onMessage: (message) => void lines.push(lineOf(message)) });
   await cluster.apply(deploymentOf(1, "web"));
@@ -25,7 +25,7 @@ test("the messages trace the steps from a Deployment to a running container", as
   expect([...new Set(lines)].filter((line) => story.includes(line))).toEqual(story);
 });
 
-test("a message that is held has no effect until it is released", async () => {
+test("a request paused by onMessage has no effect until it is resumed", async () => {
   const arrived = Promise.withResolvers<void>();
   const released = Promise.withResolvers<void>();
   await using cluster = await start({
@@ -43,7 +43,7 @@ test("a message that is held has no effect until it is released", async () => {
   await waitForReadyPods(cluster, 1);
 });
 
-test("a socket runs a command that takes time, and a refusal is an ApiError", async () => {
+test("openSocket runs a slow exec command, and throws an ApiError on rejection", async () => {
   await using cluster = await start({
     images: {
       web({ onExec, serve, sleep }) {
@@ -67,7 +67,7 @@ test("a socket runs a command that takes time, and a refusal is an ApiError", as
   await expect(open("other")).rejects.toMatchObject({ name: "ApiError", code: 404 });
 });
 
-test("a socket ends when it is closed, and breaks with its server", async () => {
+test("a socket ends cleanly on close, and fails when its server goes down", async () => {
   await using cluster = await start({});
   const watch = () => cluster.openSocket("/api/v1/pods?watch=true", { protocol: "binary.k8s.io" });
   const closed = await watch();
@@ -79,7 +79,7 @@ test("a socket ends when it is closed, and breaks with its server", async () => 
   await expect(Array.fromAsync(broken.messages)).rejects.toThrow("connection reset");
 });
 
-test("one image can be missing, and only servers that are up have a member of Raft", async () => {
+test("an image marked missing fails to pull, and only running servers report a Raft role", async () => {
   await using cluster = await start({ nodes: 4, servers: 3, images: { "web:broken": "missing" } });
   await cluster.apply([podOf("a", { image: "web:broken" }), podOf("b", { image: "web:1" })]);
   await waitForReadyPods(cluster, 1, ({ metadata }) => metadata.name === "b");

@@ -46,7 +46,7 @@ test.each([
 );
 
 test(
-  "Chromium runs a cluster, and sends no request for it",
+  "Chromium runs a cluster without network requests",
   async () => {
     const requested: string[] = [];
     await using server = Bun.serve({
@@ -82,7 +82,7 @@ test(
 );
 
 test(
-  "the example tests its operator",
+  "the example operator's tests pass",
   async () => {
     expect(await mustRun([await ensureRuntime("node"), "--test", "--test-reporter=tap"], { cwd })).toContain(
       "# pass 1",

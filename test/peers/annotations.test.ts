@@ -171,7 +171,7 @@ describe.skipIf(cannotRun(noNginx))("kubun agrees with nginx", () => {
   test.each(Object.entries(annotationCases))("on %s", (_, given) => compare(given));
 });
 
-test("each honored annotation has a case", () => {
+test("each supported annotation has a test case", () => {
   const compared = Object.values(annotationCases).flatMap(({ annotations, canary }) =>
     Object.keys({ ...annotations, ...canary, ...(canary && { canary }) }),
   );

@@ -53,8 +53,8 @@ const targets = fc
 
 const isBelow = (prefix: string, path: string): boolean => `${path}/`.startsWith(`${prefix}/`);
 
-describe.skipIf(cannotRun(noNginx))("the path that a backend understands", () => {
-  test.each(Object.entries(backends))("is one that its route allows, with %s", async (_, start) => {
+describe.skipIf(cannotRun(noNginx))("the path as parsed by the backend", () => {
+  test.each(Object.entries(backends))("is allowed by its route, with %s", async (_, start) => {
     const port = freePort();
     await using _backend = await start(port);
     await using front = await startTestProxy();

@@ -18,7 +18,7 @@ const clock: Clock = { ...system, after: (ms, action) => system.after(ms / 5, ac
 const delay = "16s";
 const timeoutMs = 600_000;
 
-describe.skipIf(cannotRun(!binary && "slow-server is not built"))("a call that takes 80 s", () => {
+describe.skipIf(cannotRun(!binary && "slow-server is not built"))("an 80 s gRPC call", () => {
   const path = join(testDirectory(), "slow.sock");
   let server: Bun.Subprocess<"ignore", "pipe">;
   let port: number;
@@ -30,7 +30,7 @@ describe.skipIf(cannotRun(!binary && "slow-server is not built"))("a call that t
   afterAll(() => server.kill());
 
   test.concurrent(
-    "is canceled on a connection with pings, which shows that the server enforces its limit",
+    "is canceled if keepalive pings exceed the server's limit",
     async () => {
       const address = { hostname: "127.0.0.1", port, tls: undefined };
       const connection = await connectGrpc({ world: { clock }, ...address, onClosed: () => undefined });
@@ -42,7 +42,7 @@ describe.skipIf(cannotRun(!binary && "slow-server is not built"))("a call that t
   );
 
   test.concurrent(
-    "is answered by a CSI driver, a device plugin or a KMS plugin",
+    "succeeds against a CSI driver, a device plugin or a KMS plugin",
     async () => {
       expect(await callSocket({ clock }, { path, timeoutMs }, method, {})).toEqual({});
     },
@@ -50,7 +50,7 @@ describe.skipIf(cannotRun(!binary && "slow-server is not built"))("a call that t
   );
 
   test.concurrent(
-    "is answered by a CRI runtime",
+    "succeeds against a CRI runtime",
     async () => {
       const connection = new CriConnection(clock, path);
       expect(await connection.call(method, {}, { timeoutMs })).toEqual({});

@@ -5,7 +5,7 @@ import { HeadlessLearner } from "./headless.ts";
 
 const app = "kubernetes-bootcamp";
 
-test("the commands of Kubernetes Basics work in the terminal", async () => {
+test("the Kubernetes Basics tutorial commands work in the terminal", async () => {
   await using learner = await HeadlessLearner.open({ lesson: "free-play" });
   const type = (line: string) => learner.type(line);
   const awaitOutput = (line: string, text: string) =>

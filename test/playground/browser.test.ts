@@ -33,7 +33,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {
 
   describe.each(["en", "ko"] as const)("in %s", (locale) => {
     test.each(lessons.map((lesson) => [lesson.id, lesson] as const))(
-      "the page %s refuses a wrong solution, and accepts the right one",
+      "the page %s rejects a wrong solution, and accepts the right one",
       async (id, { title, goals }) => {
         await using tab = await open(`#${id}`, { locale });
         await tab.page.getByRole("heading", { name: title[locale], exact: true }).waitFor();
@@ -118,7 +118,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {
   );
 
   test(
-    "a link carries files, objects and nodes, also over plain HTTP",
+    "a share link restores files, objects and nodes, even over plain HTTP",
     async () => {
       await using first = await PlaygroundTab.open(
         browser,
@@ -200,7 +200,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {
   );
 
   test(
-    "the keyboard alone solves a lesson",
+    "a lesson can be solved with only the keyboard",
     async () => {
       await using tab = await open("#why");
       const { keyboard } = tab.page;
@@ -225,7 +225,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {
   );
 
   test(
-    "each view fits a phone, in the dark theme",
+    "each view fits a mobile viewport in the dark theme",
     async () => {
       const phone = { viewport: { width: 360, height: 740 }, isMobile: true, hasTouch: true };
       await using tab = await open("#ingress", { ...phone, colorScheme: "dark", locale: "ko" });
@@ -243,7 +243,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {
   );
 
   test(
-    "the cluster continues while the page gets no timers and no frames, as in a hidden tab",
+    "the cluster keeps running without timers or animation frames, as in a background tab",
     async () => {
       await using tab = await open("#leader");
       const leader = await tab.leader();

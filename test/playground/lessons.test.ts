@@ -6,7 +6,7 @@ import { solutions } from "./solutions.ts";
 const withTask = lessons.filter(({ goals }) => goals.length > 0);
 
 test.each(withTask.map((lesson) => [lesson.id, lesson] as const))(
-  "the lesson %s refuses a wrong solution, and accepts the right one",
+  "the lesson %s rejects a wrong solution, and accepts the right one",
   async (id, { goals }) => {
     await using learner = await HeadlessLearner.open({ lesson: id });
     await learner.stayAt(0);
@@ -15,7 +15,7 @@ test.each(withTask.map((lesson) => [lesson.id, lesson] as const))(
   },
 );
 
-describe("texts", () => {
+describe("lesson text", () => {
   const commandsOf = (text: string) =>
     parseMarkdownBlocks(text).flatMap((block) => (block.type === "commands" ? block.lines : []));
   const codeOf = (text: string) => parseMarkdownSpans(text).flatMap((span) => (span.type === "code" ? span.text : []));

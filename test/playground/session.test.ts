@@ -5,7 +5,7 @@ import { playgroundLimits } from "#playground/scenario.ts";
 import { eventually, until } from "../support/eventually.ts";
 import { HeadlessLearner } from "./headless.ts";
 
-test("the terminal is outside of the cluster, and says what to do about each mistake", async () => {
+test("the terminal runs outside the cluster, and prints hints for common mistakes", async () => {
   await using learner = await HeadlessLearner.open({ lesson: "real-cluster" });
   await learner.type("kubectl rollout status deployment/shop");
   expect(await learner.type("curl shop.localhost")).toContain("I am shop-");
@@ -24,7 +24,7 @@ test("the terminal is outside of the cluster, and says what to do about each mis
   expect((await learner.run("kubectl get pods")).text).toContain("switch on a control plane node");
 });
 
-test("output becomes a file, ages follow the clock of the cluster, and a watch can be interrupted", async () => {
+test("the terminal redirects output to files, computes ages from the cluster clock, and can interrupt a watch", async () => {
   await using learner = await HeadlessLearner.open({ lesson: "config" });
   await learner.type("kubectl get configmap page -o yaml > page.yaml");
   expect(learner.files["page.yaml"]).toContain("Closed");
@@ -37,7 +37,7 @@ test("output becomes a file, ages follow the clock of the cluster, and a watch c
   expect((await watch).code).toBe(130);
 });
 
-test("the pods of a tab are limited, and an Event reports it", async () => {
+test("the per-tab pod limit is enforced and reported in an Event", async () => {
   await using learner = await HeadlessLearner.open({ lesson: "real-cluster" });
   await learner.type("kubectl cordon node-1 node-2 node-3; kubectl scale deployment shop --replicas 100000");
   const isLimited = async () => (await learner.type("kubectl get replicasets -o yaml")).includes("is limited to");

@@ -21,7 +21,7 @@ const leastPerHistory: Partial<RaftEventCounts> = {
   copies: 0.5,
 };
 
-test(`${count} random histories are safe, and all members agree at the end`, () => {
+test(`${count} random histories satisfy Raft safety, and all members converge`, () => {
   const total = zeroEventCounts();
   for (let seed = first; seed < first + count; seed++) {
     try {

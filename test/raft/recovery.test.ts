@@ -14,14 +14,14 @@ function play(...commands: readonly string[]): readonly string[] {
 const replicated = ["led 3", "propose 1 a", "stabilize"];
 const election = ["tick 3 14", "stabilize", "tick 3 14", "stabilize"];
 
-test("a member that lost nothing votes in the end, although a voter is gone permanently", () => {
+test("a recovering member with an intact log eventually votes, even if a voter is permanently down", () => {
   const restarted = [...replicated, "forget 2 3", "partition 1 | 2 3", "tick 2 1", "stabilize"];
   expect(play(...restarted, "tick 2 49", ...election, "status 2")).toEqual([expect.stringContaining("recovering")]);
   const later = [...restarted, "tick 2 50", "tick 2 50", ...election];
   expect(play(...later, "status 3")[0]).toStartWith("3: leader");
 });
 
-test("a member that knows of a loss never votes for a log without the lost entries", () => {
+test("a member with known log loss never votes for a candidate that lacks the lost entries", () => {
   const lost = ["led 3", "partition 1 2 | 3", "propose 1 a", "stabilize", "forget 2 2", "stabilize"];
   const later = [...lost, "partition 1 | 2 3", "tick 2 1", "stabilize", "tick 2 50", "tick 2 500", ...election];
   expect(play(...later, "status 2 3")).toEqual([
@@ -32,7 +32,7 @@ test("a member that knows of a loss never votes for a log without the lost entri
   expect(play(...healed, "status 2")).toEqual(["2: follower term 1 leader 1 committed 2 last 2/1"]);
 });
 
-test("a member recovers although all voters that it knows left while it was off", () => {
+test("a member recovers even if all its known voters left while it was offline", () => {
   const off = ["led 3", "change 1 1 + 2 3", "stabilize", "partition 1 2 | 3"];
   const replaced = [...off, "change 1 2 + 3", "stabilize", "partition 1 | 2 3", "forget 3 99"];
   const heartbeat = ["tick 2 1", "stabilize"];

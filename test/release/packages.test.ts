@@ -43,7 +43,7 @@ test("the license notices list every library in the binary, and no test tool", (
 });
 
 test(
-  "the package of the library has its bundles, its types and the notices",
+  "the library package contains its bundles, types and license notices",
   async () => {
     const plan = planRelease();
     await makeLibraryPackage(plan);
@@ -123,7 +123,7 @@ describe("the npm packages", () => {
     }
   });
 
-  test("say what to do if the binary is not installed", async () => {
+  test("print instructions if the binary is not installed", async () => {
     const bin = await install(["npm", "install", "--no-audit", "--omit=optional"]);
     expect(await run([join(bin, "agent")])).toMatchObject({
       code: 1,

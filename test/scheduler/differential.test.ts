@@ -11,7 +11,7 @@ const turnsMax = 30;
 const timeoutMs = 120_000;
 
 test(
-  "the engine and the reference implementation agree on random clusters",
+  "the scheduler and the reference implementation agree on random clusters",
   () => {
     fc.assert(
       fc.property(randomSchedulerCase(turnsMax), (example) => {

@@ -19,7 +19,7 @@ const mayBe = (first: number): number => first * 1.1 + 32;
 const fillsSlowly = (location: string): boolean => location.startsWith("src/lib/metrics/native-histogram.ts:");
 
 test(
-  "no collection is larger after a week than after its first day",
+  "no in-memory collection grows between day one and day seven of simulated churn",
   async () => {
     using collections = trackCollectionSizes();
     await using life = await ClusterChurnSimulation.begin(1, 1);

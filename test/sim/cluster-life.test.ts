@@ -115,7 +115,7 @@ function unsettled({ cluster }: ClusterChurnSimulation, replicas: number): reado
 }
 
 describe("a cluster after many faults", () => {
-  test.each(seeds)("reaches the desired state and then changes nothing (seed %d)", async (seed) => {
+  test.each(seeds)("converges to the desired state and stays stable (seed %d)", async (seed) => {
     await using life = await ClusterChurnSimulation.begin(seed, nodeCount);
     const { cluster, nodes, nodeNames, random } = life;
     await life.during(createWorkloads(life));

@@ -8,13 +8,13 @@ import { membershipMutations } from "./membership-mutations.ts";
 const seedsMax = 100;
 
 test.each(clusterMutations.slice(0, isLongRun ? undefined : 1))(
-  "the simulation of a cluster finds: $name",
+  "the cluster simulation detects the mutation: $name",
   async (mutation) => {
     expect((await findFailingSeed(mutation, seedsMax, ["--cluster"]))?.error).toMatch(mutation.finding);
   },
   1_200_000,
 );
 
-test.each([...membershipMutations])("the simulation of membership changes finds: $name", async (mutation) => {
+test.each([...membershipMutations])("the membership simulation detects the mutation: $name", async (mutation) => {
   expect((await findFailingSeed(mutation, seedsMax, ["--membership"]))?.error).toMatch(mutation.finding);
 });

@@ -8,11 +8,11 @@ import { mutations } from "./mutations.ts";
 const seedsMax = 300;
 const planted = mutations.filter(({ isFoundEarly }) => isFoundEarly).slice(0, isLongRun ? undefined : 2);
 
-test("the unchanged copy passes, so that a failure below is caused by the mutation", async () => {
+test("the unmutated source passes as a control", async () => {
   expect(await findFailingSeed(undefined, 2)).toBeUndefined();
 });
 
-test.each(planted)("the simulator finds: $name", async (mutation) => {
+test.each(planted)("the simulator detects the mutation: $name", async (mutation) => {
   const failure = await findFailingSeed(mutation, seedsMax);
   expect(failure).toBeDefined();
   expect(failure!.error).not.toMatch(/SyntaxError|ReferenceError|Cannot find/);

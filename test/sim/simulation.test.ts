@@ -8,7 +8,7 @@ import { firstSeed } from "../support/seed.ts";
 const { SEEDS, FROM } = process.env;
 const seeds = Number(SEEDS ?? (isLongRun ? 500 : 30));
 
-test("the same seed gives exactly the same run", () => {
+test("a simulation is deterministic for a given seed", () => {
   const runs = [1, 2].map(() => {
     const lines: string[] = [];
     const trace = (atMs: number, text: string): void => void lines.push(`${atMs} ${text}`);
@@ -71,11 +71,11 @@ test(`${seeds} random runs with faults violate no invariant`, async () => {
   expect(tooFew.map(([name, least]) => `${name}: ${count(name)} of ${leastOf(least)}`)).toEqual([]);
 });
 
-test("a run continues while its few clients wait for a hanging disk", () => {
+test("a simulation continues while its clients are blocked on a hung disk", () => {
   expect(simulate({ seed: 109_815_446, seconds: 6 }).counts["writes"]).toBeGreaterThanOrEqual(3);
 });
 
-test("a run without answers fails", () => {
+test("a simulation without client responses fails as vacuous", () => {
   const run = (): unknown =>
     simulate({ seed: 1, seconds: 1, adjust: (profile) => ({ ...profile, clients: 0, leaseholders: 0 }) });
   expect(run).toThrow("vacuous");

@@ -21,7 +21,7 @@ const pod = {
 };
 
 test.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-docker")))(
-  "a pod of a local cluster has its memory limit",
+  "a local cluster applies pod memory limits",
   async () => {
     const image = join(testDirectory(), "busybox.tar");
     writeFileSync(image, await busyboxTar());

@@ -93,7 +93,7 @@ describe.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-nfs")))(
   afterAll(() => machine?.[Symbol.asyncDispose]());
 
   test(
-    "pods share files through an inline volume, and through PVCs with versions 3 and 4",
+    "pods share files through an inline volume, and through PVCs with NFS versions 3 and 4",
     async () => {
       await apply(podOf("inline", { nfs: share }), ...claimed("v3", "3"), ...claimed("v4", "4.1"));
       await until("status explains that version 3 needs nolock", "{ agent status || true; } | grep -q nolock");
@@ -125,7 +125,7 @@ describe.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-nfs")))(
   );
 
   test(
-    "a node reboots with dead mounts, and its pods start when the server is back",
+    "a node reboots with stale mounts, and its pods start when the server is back",
     async () => {
       await setServer("down");
       await machine.reboot();

@@ -11,7 +11,7 @@ import { testDirectory } from "../support/test-directory.ts";
 import { emulationMsMax, noVirtualMachine, VirtualMachine } from "./virtual-machine.ts";
 
 test.skipIf(cannotRun(skipReason, noVirtualMachine()))(
-  "a reboot stops a pod with its hook, leaves nothing for the final kill, and resumes the pod",
+  "a reboot runs a pod's preStop hook, leaves no process to force-kill, and restarts the pod",
   async () => {
     const directory = testDirectory();
     const spec = { ...lifecycleLoggingPodSpec("work", "/root"), restartPolicy: "OnFailure" };

@@ -25,7 +25,7 @@ describe.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-network"
     afterAll(() => machine?.[Symbol.asyncDispose]());
 
     test(
-      "the tests of encrypted paths pass",
+      "the pod network encryption tests pass",
       async () => {
         const command = "unshare --net node_modules/.bin/bun test --bail ./test/hosts/mesh/wireguard.test.ts";
         const output = await machine.sh(`modprobe tun; cd /kubun; ${command} 2>&1`);
@@ -35,7 +35,7 @@ describe.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-network"
     );
 
     test(
-      "a worker behind the NAT of QEMU reaches the pod network of a server outside",
+      "a worker behind QEMU's NAT reaches an external server's pod network",
       async () => {
         await using sites = new Sites();
         const server = sites.host(sites.internet.machine(), "--pod-network", "wireguard");

@@ -94,7 +94,7 @@ describe.skipIf(cannotRun(skipReason))("CIS benchmark", () => {
     }
   });
 
-  test("1.2.15, 1.3.2, 1.4.1 nothing serves profiles", async () => {
+  test("1.2.15, 1.3.2, 1.4.1 profiling is disabled", async () => {
     const tls = administrator();
     for (const path of ["/debug/pprof/", "/debug/pprof/heap", "/debug/flags/v"]) {
       expect((await cluster.fetch(path, { tls })).status).toBe(404);
@@ -152,7 +152,7 @@ describe.skipIf(cannotRun(skipReason))("CIS benchmark", () => {
     expect(kubeletconfig.podPidsLimit).toBeGreaterThan(0);
   });
 
-  test("4.2.13, 4.2.14, 5.6.2 a plain pod has a seccomp filter and a limit of processes", async () => {
+  test("4.2.13, 4.2.14, 5.6.2 a plain pod has a seccomp filter and a PID limit", async () => {
     const command = ["sh", "-c", "grep Seccomp: /proc/self/status; exec sleep 1000"];
     await node.must(["run", "plain", `--image=${busyboxImage}`, "--", ...command]);
     await node.must(["wait", "pod/plain", "--for=condition=Ready", "--timeout=60s"]);

@@ -49,7 +49,7 @@ describe.skipIf(cannotRun(skipReason))("a tenant", () => {
 
   afterAll(() => it?.[Symbol.asyncDispose]());
 
-  test("pulls from loopback only what the administrator lists, while an unrestricted namespace needs no entry", async () => {
+  test("can pull only from allow-listed loopback registries, unless its namespace is unrestricted", async () => {
     const podFor = (name: string) => webPod(name, { image: `localhost:${privatePort}/${name}:1` });
     await it.apply(tenantNamespace, podFor("unlisted"));
     const message = await pullErrorOf(tenantNamespace, "unlisted");

@@ -45,7 +45,7 @@ describe.skipIf(cannotRun(skipReason))("a tenant", () => {
     await it.answers(atNode(5000), "program");
   });
 
-  test("gets no loopback port through a NodePort or a load balancer, while the administrator does", async () => {
+  test("cannot expose a NodePort or LoadBalancer on loopback, but an administrator can", async () => {
     const service = webService("doors", "evil", "LoadBalancer", { port: 5001, nodePort: 30501 });
     const metadata = { name: "doors", annotations: { "kubun.dev/publish-on-loopback": "true" } };
     await it.apply(tenantNamespace, { ...service, metadata });
@@ -89,7 +89,7 @@ describe.skipIf(cannotRun(skipReason))("a tenant", () => {
     await it.hasEvent(tenantNamespace, "is the host port of a pod");
   });
 
-  test("does not avoid a quota through a Gateway, unless the administrator shares the port", async () => {
+  test("cannot bypass a quota through a Gateway, unless the administrator shares the port", async () => {
     await it.node.must(["-n", tenantNamespace, "create", "quota", "none", "--hard=services.loadbalancers=0"]);
     await it.node.must(["-n", tenantNamespace, "wait", "quota/none", "--for=jsonpath={.status.used}"]);
     await it.apply(tenantNamespace, ...gatewayOn(5004));

@@ -133,7 +133,7 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
   const signer = "kube-apiserver-client-kubelet";
   const ownSubject = [{ O: ["system:nodes"] }, { CN: ["system:node:stolen"] }] as Subject;
 
-  test("gets no certificate of a component by a second common name", async () => {
+  test("cannot obtain a component certificate with a second common name", async () => {
     const subject = [{ CN: ["system:kube-controller-manager"] }, ...ownSubject];
     expect(await outcomeOf(await newCsr({ name: "two-names", subject, signer }))).toBe("Failed");
   });

@@ -168,7 +168,7 @@ describe.skipIf(cannotRun(skipReason))("an attacker with a stolen server", () =>
     segment[Symbol.dispose]();
   });
 
-  test("finds only known kinds of secrets, and they open every port", async () => {
+  test("finds only the known credential types, which authenticate on every port", async () => {
     await restic("_cluster", oldPassword, "restore", "latest", "--tag", "part=state", "--target", outside);
     const disks = ["m2", "m3", "m4"].flatMap((name) => scanDirectoryForSecrets(nodes[name]!.dataDirectory));
     const backup = scanDirectoryForSecrets(join(outside, "state"));
@@ -350,7 +350,7 @@ describe.skipIf(cannotRun(skipReason))("an attacker with a stolen server", () =>
     });
   });
 
-  test("does not keep the recovered server from joining with a new token", async () => {
+  test("cannot prevent the recovered server from joining with a new token", async () => {
     await nodes["m1"]!.must(["wait", "node/m3", "--for=condition=Ready=Unknown", "--timeout=170s"]);
     await joinAs("m3", "server");
     const isAboutKeys = ({ code }: { readonly code: string }) => /Keys|Credential|Certificate|Node|Network/.test(code);

@@ -61,7 +61,7 @@ describe.skipIf(cannotRun(skipReason))("an upgrade", () => {
     );
   });
 
-  test("gives a node no other file of the server", async () => {
+  test("lets a node download no other server file", async () => {
     for (const name of ["..%2F..%2Fpki%2Fca.key", "..%2Fstate.json", sha256]) {
       expect((await fetchAs(cluster, stolen, `${upgradeBinaries}/${name}?offset=0`)).status).toBe(404);
     }
@@ -80,7 +80,7 @@ describe.skipIf(cannotRun(skipReason))("an upgrade", () => {
       { ...request, binaries: [{ architecture: "s390x", sha256, sizeBytes }] },
       `no binary for ${architecture}, the architecture of n1`,
     ],
-  ])("refuses %s, also from an administrator", async (_, method, path, body, message) => {
+  ])("rejects %s, also from an administrator", async (_, method, path, body, message) => {
     expect(await ask(server, method, path, body)).toMatchObject({
       code: 400,
       body: { message: expect.stringContaining(message) },
@@ -108,7 +108,7 @@ describe.skipIf(cannotRun(skipReason))("an upgrade", () => {
     expect(server.output).not.toContain("upgrade: starting another binary");
   });
 
-  test("can be given a binary, started, seen and aborted by an administrator", async () => {
+  test("lets an administrator upload a binary, start, inspect and abort", async () => {
     await cluster.acceptsFromAdministrator(uploadPath, { method: "PUT", body: content });
     await cluster.acceptsFromAdministrator(upgrade, { method: "POST", body: { ...request, without: ["n1"] } });
     await cluster.acceptsFromAdministrator(upgrade);

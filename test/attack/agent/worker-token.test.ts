@@ -92,7 +92,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
   });
 
   // In test/e2e/join.test.ts, a node that joined with a server token is promoted, and gets them.
-  test("does not get the keys of the cluster", () =>
+  test("cannot obtain the cluster keys", () =>
     cluster.refuses([409, "joined is a worker and has not been promoted"], () =>
       fetchAs(cluster, outsider, clusterApiPaths.promotion, { method: "POST" }),
     ));

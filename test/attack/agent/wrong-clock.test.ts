@@ -36,7 +36,7 @@ describe.skipIf(!canRun).each([
   beforeAll(() => cluster.start());
   afterAll(() => cluster[Symbol.asyncDispose]());
 
-  test("locks nobody out when the clock is right again", async () => {
+  test("locks nobody out when the clock is corrected", async () => {
     const created = await cluster.cli(["apply", "-f", "-"], {
       stdin: JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name: "early" }, spec: podSpec }),
     });

@@ -204,7 +204,7 @@ describe.skipIf(cannotRun(containersSkipReason(), noTool("containerd")))("compar
     });
   }
 
-  test("both runtimes started most of them, and the probe notices a missing protection", async () => {
+  test("both runtimes started most containers, and the probe detects a missing protection", async () => {
     console.log(`both runtimes started ${startedByBoth.length} of ${containers.length} containers`);
     expect(startedByBoth.length).toBeGreaterThan(containers.length / 2);
     const plain = { ...containers[0]!, mounts: [], workingDirectory: "", security: {} };

@@ -42,7 +42,7 @@ const own = enabledPlugins(
   },
 ).map(({ name }) => name);
 
-test("each plugin that upstream has on by default is on, or absent for a reason", () => {
+test("each upstream default plugin is enabled, or has a documented exception", () => {
   const missing = upstream.admissionPlugins.filter((name) => !own.includes(name));
   expect(missing.sort()).toEqual(Object.keys(absent).sort());
 });

@@ -32,7 +32,7 @@ test.each<[string, string, (object: UntypedJson) => void]>([
     "a toleration without operator",
     ({ spec }) => (spec.devices.requests[0].exactly.tolerations = [{ key: "k" }]),
   ],
-])("%s can have %s", (kind, _, change) => expect(checkOf(kind).create(change)).toEqual([]));
+])("%s validation accepts %s", (kind, _, change) => expect(checkOf(kind).create(change)).toEqual([]));
 
 test.each<[string, (pod: UntypedJson) => void]>([
   ["spec.securityContext.runAsGroup", ({ spec }) => (spec.securityContext = { runAsGroup: 2 ** 31 })],
@@ -49,7 +49,7 @@ test.each<[string, (pod: UntypedJson) => void]>([
       pod.spec.containers[0].volumeDevices = [{ name: "v", devicePath: "/dev/v" }];
     },
   ],
-])("a pod is refused for %s", (field, change) => {
+])("pod validation rejects %s", (field, change) => {
   expect(
     checkOf("Pod")
       .create(change)
@@ -63,7 +63,7 @@ test("a Go client can update a pod with an ephemeral volume", () => {
   expect(check.update(({ spec }) => (spec.volumes[0].ephemeral.volumeClaimTemplate.metadata = {}), pod)).toEqual([]);
 });
 
-test("a Job without labels gets the generated ones of its template", () => {
+test("an unlabeled Job inherits its template's generated labels", () => {
   expect(checkOf("Job").created().metadata.labels).toMatchObject({ "job-name": "sample" });
 });
 
@@ -72,7 +72,7 @@ test("a NetworkPolicy without a spec denies all ingress", () => {
   expect(spec).toEqual({ podSelector: {}, policyTypes: ["Ingress"] });
 });
 
-test("an autoscaler with an average value of an object's metric can be written as v1", () => {
+test("an HPA with an Object metric averageValue can be written as autoscaling/v1", () => {
   const { resource } = checkOf("HorizontalPodAutoscaler");
   const stored = checkOf("HorizontalPodAutoscaler", "v2").created();
   const objectMetric = ({ spec }: UntypedJson) => spec.metrics.find(({ type }: UntypedJson) => type === "Object");
@@ -91,7 +91,7 @@ test.each([
   expect(errors).toEqual([expect.stringContaining(`spec.${field}: Unsupported value: ""`)]);
 });
 
-test("an autoscaler gets no default for an empty list of policies", () => {
+test("an HPA's empty scaling policy list is not defaulted", () => {
   const check = checkOf("HorizontalPodAutoscaler", "v2");
   const errors = check.create((autoscaler) => {
     autoscaler.spec.behavior = { scaleDown: { policies: [] } };
@@ -110,7 +110,7 @@ test.each<[string, string, (object: UntypedJson) => void]>([
   ["ResourceClaim", "distinctAttribute", ({ spec }) => (spec.devices.constraints[0].distinctAttribute = "x")],
   ["MutatingAdmissionPolicy", '"DELETE"', ({ spec }) => (spec.matchConstraints = deletions)],
   ["MutatingAdmissionPolicyBinding", '"DELETE"', ({ spec }) => (spec.matchResources = deletions)],
-])("a %s is refused with %s, unless it was already stored with that value", (kind, message, change) => {
+])("a %s is rejected with %s, unless it was already stored with that value", (kind, message, change) => {
   const check = checkOf(kind);
   expect(check.create(change)).toEqual([expect.stringContaining(message)]);
   expect(check.update(change)).toEqual([expect.stringContaining(message)]);
@@ -124,12 +124,12 @@ test.each([
   ["../x", "IfNotPresent"],
   ["team/Tools/web", "IfNotPresent"],
   ["[::1]:5000/team/web", "Always"],
-])("only a valid name of an image counts as the tag latest (%#)", (image, policy) => {
+])("imagePullPolicy defaults to Always only if an untagged image name is valid (%#)", (image, policy) => {
   const pod = checkOf("Pod").created(({ spec }) => (spec.containers[0].image = image));
   expect(pod.spec.containers[0].imagePullPolicy).toBe(policy);
 });
 
-test("an EndpointSlice loses its deprecated topology", () => {
+test("an EndpointSlice's deprecatedTopology is dropped", () => {
   const slice = checkOf("EndpointSlice").created(({ endpoints }) => (endpoints[0].deprecatedTopology = { a: "b" }));
   expect(slice.endpoints[0]).not.toHaveProperty("deprecatedTopology");
 });

@@ -18,7 +18,7 @@ describe.each(resources.map((each) => [`${each.plural}.${each.version}.${each.gr
       expect(typeOfKind(resource)).toBe(resolveStructType(resource.type));
     });
 
-    test("applying defaults twice has no effect, also for a nearly empty object", () => {
+    test("defaulting is idempotent, even for a minimal object", () => {
       const object = empty();
       resource.defaults?.(object);
       const once = structuredClone(object);
@@ -36,7 +36,7 @@ describe.each(resources.map((each) => [`${each.plural}.${each.version}.${each.gr
       for (const value of Object.values(resource.selectableFields?.(object) ?? {})) expect(value).toBeString();
     });
 
-    test("the first column is the name. For events it is the last one", () => {
+    test("prints the name in the first column, or in the last for Events", () => {
       const names = resource.columns.map((column) => column.name);
       expect(resource.kind === "Event" ? names.at(-1) : names[0]).toBe("Name");
       expect(new Set(names).size).toBe(names.length);

@@ -60,7 +60,7 @@ describe.each(kindSamples.map((each) => [`${each.resource.plural}.${groupVersion
       expect([again.code, again.body.reason]).toEqual([409, "AlreadyExists"]);
     });
 
-    test("is the same after a Go client has written it back", async () => {
+    test("is unchanged by a Go client round trip", async () => {
       if (resource.custom) return;
       const { body: stored } = await server.get(server.first);
       // Protobuf includes Go's empty structs and zero values.
@@ -74,7 +74,7 @@ describe.each(kindSamples.map((each) => [`${each.resource.plural}.${groupVersion
       expect(response.ok ? metadata.generation : message).toBe(stored.metadata.generation);
     });
 
-    test("causes no error of the server if a field is missing", async () => {
+    test("causes no server error if a field is missing", async () => {
       for (const object of withoutOneField(server.second)) {
         const { code, body } = await server.create(object, "?dryRun=All");
         expect(code < 500 ? undefined : [body.message, object]).toBeUndefined();
@@ -194,7 +194,7 @@ describe.each(kindSamples.map((each) => [`${each.resource.plural}.${groupVersion
       expect((await server.api.call("GET", path)).body.status).toEqual(written.body.status);
     });
 
-    test("can be deleted alone and as a collection, and watchers see it", async () => {
+    test("supports delete and deletecollection, and emits watch events", async () => {
       const { resourceVersion } = (await server.api.call("GET", server.path)).body.metadata;
       const watch = await server.api.watch(
         `${server.path}?resourceVersion=${resourceVersion}&fieldSelector=metadata.name=${server.first.metadata.name}`,

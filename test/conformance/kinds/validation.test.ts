@@ -27,7 +27,7 @@ describe.each(
     expect(check.statusUpdate(change)).toEqual(errors as string[]);
   });
 
-  test("can be converted to the stored form and back", () => {
+  test("round-trips through the storage version", () => {
     if (!resource.storedAs) return;
     const object = check.created();
     const { resourceVersion: _, ...metadata } = object.metadata;

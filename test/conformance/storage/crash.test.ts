@@ -177,7 +177,7 @@ describe("other disk faults", () => {
     await reopened.close();
   });
 
-  test("a full disk refuses writes and loses nothing; space freed is used again", async () => {
+  test("a full disk rejects writes and loses nothing; space freed is used again", async () => {
     const disk = new FaultyDisk({ random: seededRandom(1) });
     const member = await open(disk, { segmentSizeBytes: 1_000_000, snapshotLogBytes: 1e9 });
     const big = "x".repeat(100_000);
@@ -198,7 +198,7 @@ describe("other disk faults", () => {
     await reopened.close();
   });
 
-  test("a second member on the same directory is refused", async () => {
+  test("a second member on the same directory is rejected", async () => {
     const disk = new FaultyDisk({ random: seededRandom(1) });
     const member = await open(disk);
     await expect(open(disk)).rejects.toThrow("the data directory data is in use");
@@ -206,7 +206,7 @@ describe("other disk faults", () => {
     await (await open(disk)).close();
   });
 
-  test("a log with a changed bit is refused, unless the bit is in the last write, which is cut off as unfinished", async () => {
+  test("a log with a flipped bit is rejected, unless the bit is in the last write, which is truncated", async () => {
     const log = `${directory}/0000000000000001.log`;
     const fresh = async (): Promise<FaultyDisk> => {
       const disk = new FaultyDisk({ random: seededRandom(1) });
@@ -238,7 +238,7 @@ describe("other disk faults", () => {
     expect(harmless).toBeGreaterThan(0);
   });
 
-  test("a damaged snapshot is refused, and so is a log that does not continue it", async () => {
+  test("a corrupt snapshot, or a log that is not contiguous with it, is rejected", async () => {
     const disk = new FaultyDisk({ random: seededRandom(1) });
     const member = await open(disk, { segmentSizeBytes: 500, snapshotLogBytes: 1_000 });
     for (let i = 0; i < 100; i++) {

@@ -102,7 +102,7 @@ function ranges(open: Open): void {
     await expect(write(storage, put("", ""))).rejects.toThrow("empty key");
   });
 
-  test("a request that is too large is refused", async () => {
+  test("a request that is too large is rejected", async () => {
     await using harness = await open();
     const { storage } = harness;
     const half: Uint8Array = new Uint8Array(2 * 1024 * 1024);
@@ -146,7 +146,7 @@ function transactions(open: Open): void {
     expect(holding).toEqual(expected === "=" ? ["="] : ["!=", expected]);
   });
 
-  test("a comparison with an absent value is false; one with an interval must be true for every key", async () => {
+  test("a value comparison fails for a missing key; a range comparison must hold for every key", async () => {
     await using harness = await open();
     const { storage } = harness;
     await write(storage, put("a", "1"), put("b", "2"));
@@ -160,7 +160,7 @@ function transactions(open: Open): void {
     expect(await succeeds({ key: "a", rangeEnd: "c", target: "value", value: bytes("0"), result: ">" })).toBe(true);
   });
 
-  test("one branch runs, as one revision, and sees its own changes", async () => {
+  test("a transaction runs one branch in one revision, and reads its own writes", async () => {
     await using harness = await open();
     const { storage } = harness;
     const isAbsent: Compare = { key: "a", target: "version", value: 0, result: "=" };
@@ -186,7 +186,7 @@ function transactions(open: Open): void {
     expect(past?.type === "range" && past.count).toBe(2);
   });
 
-  test("a request that changes nothing makes no revision", async () => {
+  test("a no-op request does not increment the revision", async () => {
     await using harness = await open();
     const { storage } = harness;
     expect((await write(storage, remove("a", "\0"))).revision).toBe(1);
@@ -196,7 +196,7 @@ function transactions(open: Open): void {
     ]);
   });
 
-  test("all comparisons of nested transactions are decided before the first change", async () => {
+  test("nested transactions evaluate all comparisons before the first write", async () => {
     await using harness = await open();
     const { storage } = harness;
     const isAbsent = (key: string): Compare => ({ key, target: "version", value: 0, result: "=" });
@@ -214,7 +214,7 @@ function transactions(open: Open): void {
     ]);
   });
 
-  test("a key is changed once per transaction", async () => {
+  test("a transaction cannot modify a key twice", async () => {
     await using harness = await open();
     const { storage } = harness;
     const nested = (...success: readonly ReturnType<typeof put>[]) =>
@@ -229,7 +229,7 @@ function transactions(open: Open): void {
     expect(storage.revision).toBe(2);
   });
 
-  test("a refused operation refuses the whole transaction", async () => {
+  test("a rejected operation aborts the whole transaction", async () => {
     await using harness = await open();
     const { storage } = harness;
     await write(storage, put("a", "1"));
@@ -269,7 +269,7 @@ function leases(open: Open): void {
     expect(storage.revision).toBe(1);
   });
 
-  test("revoking deletes exactly the keys still attached, as one revision", async () => {
+  test("revoking a lease deletes only its attached keys, in one revision", async () => {
     await using harness = await open();
     const { storage } = harness;
     await storage.leaseGrant({ id: 5, ttlSeconds: 60 });
@@ -291,7 +291,7 @@ function leases(open: Open): void {
     ]);
   });
 
-  test("a grant, a revocation and a compaction return their own revision, not that of a later write", async () => {
+  test("lease grant, lease revoke and compaction return their own revision, not a later write's", async () => {
     await using harness = await open();
     const { storage } = harness;
     expect((await storage.leaseGrant({ id: 5, ttlSeconds: 60 })).revision).toBe(1);
@@ -359,7 +359,7 @@ function compaction(open: Open): void {
 }
 
 function watches(open: Open): void {
-  test("a watch gets the events of its interval in order, revision by revision", async () => {
+  test("a watch receives its key range's events in revision order", async () => {
     await using harness = await open();
     const { storage } = harness;
     await write(storage, put("a/0", "before"));
@@ -433,7 +433,7 @@ function watches(open: Open): void {
     expect(watch.lines).toEqual(["4 put a=4", "5 put a=5"]);
   });
 
-  test("a compacted start ends the watch with the revision to resume after; the compact revision itself is watchable", async () => {
+  test("a watch from before the compact revision is canceled with that revision; a watch from it succeeds", async () => {
     await using harness = await open();
     const { storage } = harness;
     await write(storage, put("a", "1"));
@@ -537,7 +537,7 @@ function watches(open: Open): void {
     expect(await reason.promise).toMatchObject({ type: "Closed" });
   });
 
-  test("a watch sink may write and watch; all events stay in order", async () => {
+  test("a watch callback can write and start watches without reordering events", async () => {
     await using harness = await open();
     const { storage } = harness;
     const inner: WatchRecorder[] = [];
@@ -577,7 +577,7 @@ function watches(open: Open): void {
 }
 
 function restarts(open: Open): void {
-  test("closing ends watches; a durable storage is the same after a restart", async () => {
+  test("closing the store cancels watches, and durable data survives a restart", async () => {
     await using harness = await open();
     const { storage, restart } = harness;
     if (restart === undefined) return;

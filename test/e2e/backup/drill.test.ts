@@ -154,7 +154,7 @@ describe.skipIf(cannotRun(skipReason))("disaster recovery drill", () => {
     expect(readdirSync(join(nodes["m3"]!.dataDirectory, "kubelet/snapshots"))).toEqual([]);
   });
 
-  test("a node with a volume is lost: one command starts the pod elsewhere, and the old files are set aside", async () => {
+  test("after node loss, one command restores the pod elsewhere, and the old volume data is preserved", async () => {
     const old = await takesOrders(shopClaim);
     await agent("backup", "create");
     machineOf("m4").setConnected(false);
@@ -220,7 +220,7 @@ describe.skipIf(cannotRun(skipReason))("disaster recovery drill", () => {
     await problem("BackupScheduleSuspended");
   });
 
-  test("everything is lost: one command and one join bring it back", async () => {
+  test("after total cluster loss, one restore and one join recover the cluster", async () => {
     await allReady();
     const before = await counts();
     const disk = join(outside, "disk");
@@ -232,7 +232,7 @@ describe.skipIf(cannotRun(skipReason))("disaster recovery drill", () => {
     expect((await volume(shopClaim)).node).toBe("m4");
   });
 
-  test("a restore onto fewer machines asks about the others, and then starts all applications", async () => {
+  test("a restore onto fewer machines prompts about the missing nodes, and then starts all applications", async () => {
     await Promise.all([wipe("m1"), wipe("m4")]);
     const from = ["--from", join(outside, "disk"), ...password()];
     await expect(nodes["m1"]!.restore(from)).rejects.toThrow("--missing-nodes remove");

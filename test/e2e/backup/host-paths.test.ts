@@ -81,7 +81,7 @@ describe.skipIf(cannotRun(skipReason))("host paths", () => {
     rmSync(outside, { recursive: true, force: true });
   });
 
-  test("a backup saves a project's bind mounts, and names the user's disk until the user decides", async () => {
+  test("a backup saves a project's bind mounts, and reports a hostPath PV until it is excluded", async () => {
     await Promise.all([writesTo(pgdata()), writesTo(onMachine("disk")), takesOrders("shop/wiki")]);
     expect(await codes()).not.toContain("VolumeNotInBackup");
     const { code, stderr } = await cluster.cli(["backup", "create", "--to", `node:m1:${target()}`, ...password()]);
@@ -97,7 +97,7 @@ describe.skipIf(cannotRun(skipReason))("host paths", () => {
     expect(await codes()).not.toContain("VolumeNotInBackup");
   });
 
-  test.each(["m1", "n2"])("one command brings back every row on an empty machine named %s", async (name) => {
+  test.each(["m1", "n2"])("one command restores every database row on an empty machine named %s", async (name) => {
     const before = [await writesTo(pgdata()), await writesTo(onMachine("disk"))];
     const { orders } = await takesOrders("shop/wiki");
     await agent("backup", "create");
@@ -116,7 +116,7 @@ describe.skipIf(cannotRun(skipReason))("host paths", () => {
     await eventually("no problem of the restore is left", isCalm, waitMs, 1000);
   });
 
-  test("pods wait for a saved path that a node with a new disk lacks, until the user restores it", async () => {
+  test("after a disk replacement, pods wait until their backed-up host path is restored", async () => {
     await agent("backup", "create");
     await agent("scale", "deployment", "db", "-n", "shop", "--replicas=0");
     await cluster.must([
@@ -139,7 +139,7 @@ describe.skipIf(cannotRun(skipReason))("host paths", () => {
     expect(await writesTo(pgdata())).toBeGreaterThan(0);
   });
 
-  test("a path that the user names is replaced, and its files are set aside", async () => {
+  test("restoring an explicit path replaces it and preserves the old files", async () => {
     writeFileSync(join(pgdata(), "mistake"), "");
     expect(await agent("volume", "restore", `n2:${pgdata()}`, "--yes")).toContain("the previous files are in");
     await writesTo(pgdata());

@@ -171,7 +171,7 @@ describe.skipIf(cannotRun(skipReason))("backups", () => {
     await agent("delete", "namespace", "tenant");
   });
 
-  test("a node's repository cannot pass for the cluster's, even if the user's password opens it", async () => {
+  test("a node's repository cannot impersonate the cluster's, even if the user's password opens it", async () => {
     for (const { metadata } of await backups()) await agent("delete", "backup", metadata.name!);
     disk = join(outside, "careless");
     await agent("backup", "create", "--to", disk, ...passwordFlag());

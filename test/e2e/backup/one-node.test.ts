@@ -68,7 +68,7 @@ describe.skipIf(cannotRun(skipReason))("backups to a directory", () => {
     rmSync(outside, { recursive: true, force: true });
   });
 
-  test("print a password, with which restic itself checks and restores them", async () => {
+  test("print a password that works with restic check and restic restore", async () => {
     const running = await takesOrders(claim);
     await volume("shop/dumps-db-0");
     chmodSync(pathOf(running), 0o710);
@@ -119,7 +119,7 @@ describe.skipIf(cannotRun(skipReason))("backups to a directory", () => {
     await takesOrders(claim, 1);
   });
 
-  test("leave a volume out when its hook fails, say so, and still run the hook after it", async () => {
+  test("skip and report a volume whose pre-hook fails, and still run its post-hook", async () => {
     const path = pathOf(await volume(claim));
     writeFileSync(join(path, "refuse"), "");
     expect(await failureOf("backup", "create")).toContain("the pre hook of the pod shop/db-0 failed: exit code 1");
@@ -128,7 +128,7 @@ describe.skipIf(cannotRun(skipReason))("backups to a directory", () => {
     rmSync(join(path, "refuse"));
   });
 
-  test("refuse another password, and make no new repository where the disk is missing", async () => {
+  test("reject a wrong password, and create no repository on a missing disk", async () => {
     const wrong = join(outside, "wrong");
     writeFileSync(wrong, "guess\n");
     expect(await failureOf("backup", "create", "--password-file", wrong)).toContain("use a different password");
@@ -144,7 +144,7 @@ describe.skipIf(cannotRun(skipReason))("backups to a directory", () => {
     renameSync(`${disk}.away`, disk);
   });
 
-  test("remove the lock of a restic that was killed", async () => {
+  test("remove the stale lock of a killed restic process", async () => {
     const locks = join(disk, "m1/locks");
     const nodePassword = await passwordOf("m1");
     await eventually("a killed restic has left its lock", async () => {
@@ -165,7 +165,7 @@ describe.skipIf(cannotRun(skipReason))("backups to a directory", () => {
     expect([readdirSync(locks), await codes()]).toEqual([[], expect.not.arrayContaining(["BackupFailed"])]);
   });
 
-  test("say that a target is full, and leave the older backup in it intact", async () => {
+  test("report a full target, and keep its older backup intact", async () => {
     const small = join(outside, "small");
     mkdirSync(small);
     await mustRun(["mount", "-t", "tmpfs", "-o", "size=12m", "tmpfs", small]);
@@ -184,7 +184,7 @@ describe.skipIf(cannotRun(skipReason))("backups to a directory", () => {
     }
   });
 
-  test("are discarded by their schedule only, and their data with them", async () => {
+  test("are pruned with their data only by their own schedule", async () => {
     const byHand = (await backups()).map(({ metadata }) => metadata.name);
     const keep = ["--keep-last", "1", "--keep-daily", "0", "--keep-weekly", "0", "--keep-monthly", "0"];
     await agent("backup", "schedule", "@every 1s", "--to", disk, ...keep);

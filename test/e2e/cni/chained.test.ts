@@ -23,7 +23,7 @@ import {
 
 const ownFile = "01-kubun.conflist";
 
-describe.skipIf(cannotRun(skipReason, noTool("cni-plugins")))("plugins after the built-in network", () => {
+describe.skipIf(cannotRun(skipReason, noTool("cni-plugins")))("chained CNI plugins", () => {
   let cluster: Cluster;
   const limited = webPod("limited", { annotations: { "kubernetes.io/ingress-bandwidth": "4M" } });
   const addressOf = (pod: string) => cluster.must(["get", "pod", pod, "-o", "jsonpath={.status.podIP}"]);
@@ -40,7 +40,7 @@ describe.skipIf(cannotRun(skipReason, noTool("cni-plugins")))("plugins after the
 
   afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-  test("a leftover of flannel is reported and left alone, and pods use the built-in network", async () => {
+  test("leftover flannel configuration is reported but not modified, and pods use the built-in network", async () => {
     writeConfigList("00-flannel.conflist", [{ type: "flannel" }]);
     await apply(cluster, webPod("plain"));
     await untilReady(cluster, "pod/plain");
@@ -63,7 +63,7 @@ describe.skipIf(cannotRun(skipReason, noTool("cni-plugins")))("plugins after the
     await untilHealthy(cluster);
   });
 
-  test("after its interface is deleted, a pod gets back its address and what the plugins had added", async () => {
+  test("a pod's IP and chained plugin settings are restored after its interface is deleted", async () => {
     const address = await addressOf("limited");
     await mustRun(["ip", "link", "delete", await deviceOf("limited")]);
     await eventually("the limit is back", async () => (await queueOf("limited")).includes("rate 4Mbit"), 120_000, 500);
@@ -85,7 +85,7 @@ describe.skipIf(cannotRun(skipReason, noTool("cni-plugins")))("plugins after the
     await mustRun(["ip", "address", "delete", "192.0.2.1/32", "dev", "lo"]);
   });
 
-  test("a plugin that prints garbage fails the pod with an event and a problem, until it is removed", async () => {
+  test("a plugin that returns invalid output fails the pod with an event and a problem, until it is removed", async () => {
     writeFileSync(join(pluginDirectory, "garbage"), "#!/bin/sh\necho garbage\n", { mode: 0o755 });
     writeConfigList(ownFile, [{ type: "kubun" }, { type: "garbage" }]);
     await apply(cluster, webPod("unlucky"));

@@ -65,7 +65,7 @@ describe.skipIf(cannotRun(skipReason))("a service mesh that exempts the node's s
       await cluster.must(["create", "ingress", name, `--rule=${name}.test/*=${name}:8080`]);
     });
 
-    test("an Ingress request does not pass for a kubelet probe", async () => {
+    test("an Ingress request is not treated as a kubelet probe", async () => {
       expect(await sourceSeenAt("127.0.0.1", 80)).toBe(gateway);
     });
 

@@ -280,7 +280,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
     });
   });
 
-  test("a tenant sees what it may not read as unknown, and cannot change anything", async () => {
+  test("a tenant sees forbidden data as unknown, and cannot make changes", async () => {
     const path = "/api/v1/namespaces/default/serviceaccounts/viewer/token";
     const response = await cluster.fetch(path, {
       method: "POST",
@@ -306,7 +306,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
     expect(faults).toEqual([]);
   });
 
-  test("a service on a dead node is not healthy, and the node makes one card on the overview", async () => {
+  test("a service on a dead node is unhealthy, and the overview shows one card for the node", async () => {
     const { page, faults } = await openBrowserPage(browser, `${server.url}applications/default/helm/wiki`);
     const state = page.locator(".page-title .status");
     await state.getByText("Ready").waitFor();

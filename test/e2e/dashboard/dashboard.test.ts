@@ -85,7 +85,7 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
 
   // Pages alternate between light and dark. Each component appears on several pages.
   test.each(Object.entries(pages).map(([path, text], at) => [path, at % 2 === 0 ? "light" : "dark", text] as const))(
-    "/ui/%s in %s colors passes axe, and fits a phone",
+    "/ui/%s in the %s theme passes axe and fits a mobile viewport",
     async (path, colorScheme, text) => {
       await page.emulateMedia({ colorScheme });
       await page.locator(`html[data-theme=${colorScheme}]`).waitFor();
@@ -117,17 +117,14 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
     expect((await cluster.cli(["get", "pods", "--kubeconfig", kubeconfig])).stderr).toContain("Unauthorized");
   });
 
-  test.each(Object.keys(usabilityTasks))(
-    "a person can %s, with the clicks that the documentation names",
-    async (name) => {
-      await person.begin();
-      await usabilityTasks[name]!(person);
-      const row = (await Bun.file("docs/guides/dashboard.md").text())
-        .split("\n")
-        .find((line) => line.startsWith(`| ${name} `));
-      expect(Number(row?.split("|")[2])).toBe(person.clicks);
-    },
-  );
+  test.each(Object.keys(usabilityTasks))("a user can %s in the documented number of clicks", async (name) => {
+    await person.begin();
+    await usabilityTasks[name]!(person);
+    const row = (await Bun.file("docs/guides/dashboard.md").text())
+      .split("\n")
+      .find((line) => line.startsWith(`| ${name} `));
+    expect(Number(row?.split("|")[2])).toBe(person.clicks);
+  });
 
   test("a pasted Compose file runs, is shown as one application, and keeps its volume when it is removed", async () => {
     const paste = async (keys: string) => {
@@ -178,7 +175,7 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
       throw new Error(`Tab does not reach ${name}`);
     };
 
-    test("the search leads to the terminal of a pod, and Shift+Tab out of it", async () => {
+    test("search opens a pod terminal, and Shift+Tab moves focus out of it", async () => {
       await person.begin();
       await page.keyboard.press("Control+k");
       await page.keyboard.type("exec database-0");
@@ -231,7 +228,7 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
       await person.finds("coupon/spring", ".spec.percent", "15");
     });
 
-    test("the editor completes fields and marks unknown ones, and the dry run refuses them", async () => {
+    test("the editor completes fields and marks unknown ones, and the dry run rejects them", async () => {
       await goTo(page, "create");
       await page.getByRole("textbox", { name: "YAML" }).waitFor();
       await tabTo("YAML");
@@ -248,7 +245,7 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
     });
   });
 
-  test("a phone in Korean has the menu and the problems in Korean", async () => {
+  test("the mobile menu and problem messages are localized in Korean", async () => {
     await using second = await startDashboardCommand(cluster.kubeconfig);
     const phone = await openBrowserPage(browser, second.link, {
       locale: "ko-KR",
@@ -265,7 +262,7 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
     expect(phone.faults).toEqual([]);
   });
 
-  test("the link of agent dashboard leaves no code in the address, and signs in no second browser", async () => {
+  test("the sign-in link is single-use, and its code is removed from the URL", async () => {
     await using second = await startDashboardCommand(cluster.kubeconfig);
     const owner = await openBrowserPage(browser, second.link);
     await owner.page.getByRole("heading", { name: "Overview" }).waitFor();
@@ -277,7 +274,7 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
     await Promise.all([owner.page.close(), late.page.close()]);
   });
 
-  describe("at the port of the API server", () => {
+  describe("on the API server port", () => {
     let viewer: OpenedPage;
     afterAll(() => viewer?.page.close());
 
@@ -330,7 +327,7 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
     });
   });
 
-  test("lists continue after the server was killed", async () => {
+  test("lists resume updating after the server is killed", async () => {
     await goTo(page, "objects/pods");
     await person.sees("database-0");
     await cluster.crash();

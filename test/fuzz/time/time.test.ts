@@ -39,7 +39,7 @@ const collections = kindSamples
   .filter(({ sample }) => sample.resource.plural.startsWith(chosen ?? ""))
   .filter((_, index) => index % stride === 0);
 
-describe("lists and maps of the kinds", () => {
+describe("list and map fields of API kinds", () => {
   test.each(collections.map((of) => [`${of.sample.resource.plural} ${of.each.path.join(".")}`, of] as const))(
     "processing time grows at most linearly: %s",
     async (_, { sample, each }) => {

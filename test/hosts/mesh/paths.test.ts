@@ -18,7 +18,7 @@ const lose = (machine: SegmentMachine, match: string) =>
 
 describe.skipIf(cannotRun(noRoot))("the pod network", () => {
   test(
-    "uses plain routes on a segment, but not to a machine whose NIC checks source addresses",
+    "uses direct routes within an L2 segment, but not to a machine whose NIC checks source addresses",
     async () => {
       using segment = new NetworkSegment(3, { families: ["IPv4", "IPv6"] });
       await using lab = new MeshLab();

@@ -20,7 +20,7 @@ test.each<[string, AdmissionTestRequest, PartialObject, string]>([
   ["an update that uses nothing more", { object: withGpu, old: withGpu }, {}, admitted],
   ["a scope without a quota", { object: urgent }, gpuQuota, "insufficient quota to match these scopes"],
   ["a scope with a quota", { object: urgent }, { spec: { scopeSelector: { matchExpressions: [scope] } } }, admitted],
-])("limitedResources allows or denies %s", async (_, write, quota, verdict) => {
+])("limitedResources decides whether a covering quota is required for %s", async (_, write, quota, verdict) => {
   expect(
     await admissionResultOf("ResourceQuota", {
       ...write,

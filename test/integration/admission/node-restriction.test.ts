@@ -25,7 +25,7 @@ const projecting = (...sources: object[]) => ({
 const asKubelet = (write: AdmissionTestRequest & AdmissionTestSetup) =>
   admissionResultOf("NodeRestriction", { user: kubelet, stored: [[kinds.nodes, "n1"]], ...write });
 
-describe("a kubelet's pod requests", () => {
+describe("NodeRestriction on pod requests", () => {
   const owner = { apiVersion: "v1", kind: "Node", name: "n1", uid: "uid-n1", controller: true };
   const mirror = (spec: object = {}, metadata: object = {}) => ({
     object: { metadata: { ...mirrored, ownerReferences: [owner], ...metadata }, spec: { nodeName: "n1", ...spec } },
@@ -54,7 +54,7 @@ describe("a kubelet's pod requests", () => {
     ["an empty list of claims", status({ status: { resourceClaimStatuses: [] } })],
     ["a new phase", status({ status: { phase: "Running" } })],
     ["unchanged labels, annotations and claims", status(described, described)],
-  ])("allow %s", async (_, write) => {
+  ])("allows %s", async (_, write) => {
     expect(await asKubelet(write)).toBe(admitted);
   });
 
@@ -101,7 +101,7 @@ describe("a kubelet's pod requests", () => {
     ],
     ['unexpected operation "UPDATE"', { ...mirror(), old: on("n1") }],
     ['unexpected operation "CREATE"', { ...mirror(), subresource: "binding" }],
-  ])("are denied: %s (%#)", async (why, write) => {
+  ])("denies: %s (%#)", async (why, write) => {
     expect(await asKubelet(write)).toEndWith(why);
   });
 });
@@ -138,7 +138,7 @@ describe("a kubelet's Node", () => {
       "k8s.io/a, k8s.io/b",
     ],
   ])(
-    "can keep %j, which is checked on registration, addition and removal",
+    "may keep %j unchanged, but registering, adding and removing it are checked",
     async (fields, registered, added, removed) => {
       expect(await writeNode({ object: fields, old: fields })).toBe(admitted);
       expect(await writeNode({ object: fields })).toEndWith(registered);
@@ -147,7 +147,7 @@ describe("a kubelet's Node", () => {
     },
   );
 
-  test("is the only Node that it can write, and it cannot delete it", async () => {
+  test("is the only Node that the kubelet can update, and the kubelet cannot delete it", async () => {
     expect(await writeNode({ name: "n2", object: {} })).toEndWith(`${allowedTo} modify node "n2"`);
     expect(await writeNode({ old: {} })).toEndWith(`${allowedTo} delete nodes`);
   });
@@ -174,7 +174,7 @@ describe("a kubelet's Node", () => {
     expect(await writeNode({ user: server, object: labeled("k8s.io/a") })).toEndWith("k8s.io/a");
   });
 
-  test("restricts a worker's other components only in finalizers, and other users not at all", async () => {
+  test("is protected from finalizer changes by other worker components, but not by other users", async () => {
     const user = { username: "system:kube-proxy", groups: ["kubun:node:n1"] };
     expect(await writeNode({ user, object: routed })).toBe(admitted);
     expect(await writeNode({ user, object: finalized })).toEndWith("cannot change finalizers");
@@ -322,7 +322,7 @@ describe("a kubelet's PodCertificateRequest", () => {
   });
 });
 
-test("a node is related only to what its regular pods and their bound volumes use", async () => {
+test("a node is authorized only for objects that its regular pods and their bound volumes reference", async () => {
   const ref = (name: string) => ({ namespace: "csi", name });
   const volumes = ["data", "local", "stolen", "missing"].map((claimName) => ({ persistentVolumeClaim: { claimName } }));
   const { cache } = await startCache([

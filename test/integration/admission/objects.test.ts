@@ -170,7 +170,7 @@ test.each([
   ["crd.projectcalico.org", true, 1],
   ["cilium.io", false, 0],
 ])(
-  "a %s policy for CoreDNS, where DNS is subject to policies (%p), causes %d warnings",
+  "a %s policy that selects CoreDNS, with isSubjectToPolicies=%p, causes %d warnings",
   async (group, isSubjectToPolicies, count) => {
     const warningsOf = async (app: string) =>
       (

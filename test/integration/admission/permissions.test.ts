@@ -115,18 +115,21 @@ describe("RBACEscalation", () => {
     ["shop", "Role", kinds.roles],
     ["shop", "ClusterRole", kinds.clusterRoles],
     ["cluster", "ClusterRole", kinds.clusterRoles],
-  ] as const)("a binding in the %s scope needs the %s's permissions, or bind", async (scope, kind, definition) => {
-    const write = {
-      definition: scope === "shop" ? kinds.roleBindings : kinds.clusterRoleBindings,
-      object: { roleRef: { kind, name: "reader" } },
-    };
-    const holding = (held: PolicyRule) =>
-      check({ ...write, stored: [[definition, "reader", role], ...rbacObjectsGranting(scope, held)] });
-    expect(await holding(secrets)).toBe(admitted);
-    expect(await holding(rule("bind", rbac, definition.plural, "reader"))).toBe(admitted);
-    expect(await holding(rule("bind", rbac, definition.plural, "x"))).toEndWith(notHeld);
-    expect(await check(write)).toBe(`404 ${definition.plural}.${rbac} "reader" not found`);
-  });
+  ] as const)(
+    "a binding in the %s scope needs the %s's permissions, or the bind verb",
+    async (scope, kind, definition) => {
+      const write = {
+        definition: scope === "shop" ? kinds.roleBindings : kinds.clusterRoleBindings,
+        object: { roleRef: { kind, name: "reader" } },
+      };
+      const holding = (held: PolicyRule) =>
+        check({ ...write, stored: [[definition, "reader", role], ...rbacObjectsGranting(scope, held)] });
+      expect(await holding(secrets)).toBe(admitted);
+      expect(await holding(rule("bind", rbac, definition.plural, "reader"))).toBe(admitted);
+      expect(await holding(rule("bind", rbac, definition.plural, "x"))).toEndWith(notHeld);
+      expect(await check(write)).toBe(`404 ${definition.plural}.${rbac} "reader" not found`);
+    },
+  );
 });
 
 describe("a signer", () => {
@@ -182,7 +185,7 @@ describe("a signer", () => {
     ["PodCertificateChecks", podStatus(issued, issued)],
     ["ClusterTrustBundleAttest", bundle({ spec, metadata: collected })],
     ["ClusterTrustBundleAttest", { ...bundle(), object: {} }],
-  ])("is not needed by %s for a write that does not affect it (%#)", async (plugin, write) => {
+  ])("permission is not required by %s for an unrelated write (%#)", async (plugin, write) => {
     expect(await admissionResultOf(plugin, write)).toBe(admitted);
   });
 
@@ -201,7 +204,7 @@ describe("a signer", () => {
     ["kube-apiserver-client", "kubun:servers", false],
     ["kube-apiserver-client", "ops", true],
     ["other", "system:masters", true],
-  ])("named %s can be asked for the group %s: %p", async (signer, group, isAllowed) => {
+  ])("named %s accepts a CSR for the group %s: %p", async (signer, group, isAllowed) => {
     const request = await newCsr({ name: "x", signer, subject: [{ CN: ["a"] }, { O: ["dev"] }, { O: [group] }] });
     expect(
       await admissionResultOf("CertificateSubjectRestriction", {
@@ -268,7 +271,7 @@ describe.each([
     ["v1", "Secret", rule("get", "", "secrets")],
     ["apps/v1", "Deployment", rule("get", "apps", "deployments")],
     ["a.io/v1", "Unknown", rule("get", "a.io", "*")],
-  ])("can be of %s %s only for a user who can read all of them", async (apiVersion, kind, needed) => {
+  ])("can reference %s %s only for a user who can read all of them", async (apiVersion, kind, needed) => {
     const object = policy(apiVersion, kind);
     expect(await check({ object, stored: rbacObjectsGranting("cluster", needed) })).toBe(admitted);
     expect(await check({ object, old: object })).toBe(admitted);
@@ -300,7 +303,7 @@ describe.each([
     expect(await check({ definition: bindings, object: binding("p"), old: binding("p") })).toBe(admitted);
   });
 
-  test("are denied with the user in upstream's format", async () => {
+  test("produce a denial that formats the user as upstream does", async () => {
     const user = { username: "u", uid: "1", groups: ["a", "b"], extra: { z: ["1", "2"], y: [] } };
     expect(await check({ user, object: policy("v1", "Secret") })).toContain("&{u 1 [a b] map[y:[] z:[1 2]]}");
   });

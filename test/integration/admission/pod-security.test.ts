@@ -79,7 +79,7 @@ test.each([
   expect((await check(exempting("other"))).verdict).toBe(denied);
 });
 
-test("an update is checked only if it can affect security", async () => {
+test("a pod update is evaluated only if it changes security-relevant fields", async () => {
   const annotated = (...keys: string[]) => ({
     ...hostPod,
     metadata: { annotations: Object.fromEntries(keys.map((key) => [key, ""])) },
@@ -100,7 +100,7 @@ test.each([
   ["deployments", { spec: { template } }],
   ["cronJobs", { spec: { jobTemplate: { spec: { template } } } }],
   ["podTemplates", { template }],
-] as const)("templates in %s cause only warnings", async (kind, object) => {
+] as const)("pod templates in %s cause only warnings", async (kind, object) => {
   const write = {
     definition: kinds[kind],
     stored: inNamespace({ enforce: "baseline", warn: "baseline", audit: "baseline" }),
@@ -129,7 +129,7 @@ describe("a namespace", () => {
     [1, "p0"],
     [2, "p0 (and 1 other pod)"],
     [3, "p0 (and 2 other pods)"],
-  ])("that becomes stricter reports %d violating pods", async (count, who) => {
+  ])("with a stricter level warns about %d violating pods", async (count, who) => {
     expect(
       (await relabel(baseline, {}, { stored: [...pods(count), [kinds.pods, "good", { spec: {} }]] })).warnings,
     ).toEqual([
@@ -170,17 +170,14 @@ test.each<
   ["services", {}, { [onLoopbackAnnotation]: "true" }, offLoopback, "allows no port at 127.0.0.1"],
   ["services", {}, { [networkNamesAnnotation]: "db" }, {}, "allows no names in other namespaces"],
   ["deployments", { type: "NodePort" }, { [networkNamesAnnotation]: "db" }, { [networkNamesAnnotation]: "db" }, ""],
-])(
-  "a tenant's %s with %j and the annotations %j end up with %j",
-  async (kind, spec, annotations, expected, warning) => {
-    const write = { definition: kinds[kind], object: { metadata: { annotations }, spec } };
-    const { object, warnings } = await check(write);
-    expect<unknown>(object!.metadata.annotations).toEqual(expected);
-    expect(warnings).toEqual(warning ? [expect.stringContaining(`PodSecurity "baseline:latest" ${warning}`)] : []);
-    for (const trusted of [{ stored: [] }, configured({ exemptions: { usernames: ["jane"] } })])
-      expect<unknown>((await check({ ...write, ...trusted })).object!.metadata.annotations).toEqual(annotations);
-  },
-);
+])("a tenant's %s with %j and the annotations %j result in %j", async (kind, spec, annotations, expected, warning) => {
+  const write = { definition: kinds[kind], object: { metadata: { annotations }, spec } };
+  const { object, warnings } = await check(write);
+  expect<unknown>(object!.metadata.annotations).toEqual(expected);
+  expect(warnings).toEqual(warning ? [expect.stringContaining(`PodSecurity "baseline:latest" ${warning}`)] : []);
+  for (const trusted of [{ stored: [] }, configured({ exemptions: { usernames: ["jane"] } })])
+    expect<unknown>((await check({ ...write, ...trusted })).object!.metadata.annotations).toEqual(annotations);
+});
 
 test("other subresources, and custom resources named pods, are not checked", async () => {
   expect(await outcomeOf({ subresource: "status" })).toEqual(silent);
@@ -230,7 +227,7 @@ test("a stricter level does not warn about pods of an exempt RuntimeClass", asyn
   ).toEqual(silent);
 });
 
-test("a pod that has outlived its namespace gets no new containers, but can lose its finalizers", async () => {
+test("a pod in a deleted namespace allows finalizer removal, but no new containers", async () => {
   const update = { stored: [], old: hostPod };
   expect((await check({ ...update, subresource: "ephemeralcontainers" })).verdict).toStartWith("404");
   expect((await check(update)).verdict).toBe(admitted);

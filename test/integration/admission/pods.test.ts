@@ -27,7 +27,7 @@ test.each([
   "AlwaysPullImages",
   "PodSecurity",
   "LimitRanger",
-])("%s leaves a pod without a spec to validation", async (plugin) => {
+])("%s skips a pod without a spec, so that validation rejects it", async (plugin) => {
   const stored: SeededObject[] = [
     [kinds.limitRanges, "a"],
     [kinds.limitRanges, "b", { spec: { limits: [{ type: "Container" }] } }],
@@ -96,7 +96,7 @@ describe("ServiceAccount", () => {
   });
 
   test.each<object>([{ serviceAccount: "a" }, { serviceAccountName: "a", serviceAccount: "b" }])(
-    "requires the account of %j, except for a mirror pod",
+    "requires the ServiceAccount named by %j, except for a mirror pod",
     async (spec) => {
       expect(await admissionResultOf("ServiceAccount", { object: { spec } })).toBe(
         forbidden('error looking up service account shop/a: serviceaccount "a" not found'),
@@ -133,7 +133,7 @@ describe("Priority", () => {
     [{ priorityClassName: "zero" }, { priority: 0 }],
     [{ priorityClassName: "system-node-critical" }, { priority: 2_000_001_000 }],
     [{ priorityClassName: "system-cluster-critical" }, { priority: 2_000_000_000 }],
-  ])("completes %j with %j", async (spec, added) => {
+  ])("defaults %j with %j", async (spec, added) => {
     expect(await mutatedBy("Priority", { stored, object: { spec } })).toEqual(
       withDefaultMetadata({ spec: { preemptionPolicy: "PreemptLowerPriority", ...spec, ...added } }),
     );
@@ -145,7 +145,7 @@ describe("Priority", () => {
       "the integer value of priority (1) must not be provided in pod spec; priority admission controller computed 0",
     ],
     [{ preemptionPolicy: "Never" }, "the string value of PreemptionPolicy (Never)"],
-  ])("denies %j without such a class", async (spec, why) => {
+  ])("denies %j if no PriorityClass matches", async (spec, why) => {
     expect(await admissionResultOf("Priority", { object: { spec } })).toStartWith(forbidden(why));
   });
   test("restores only the fields that an update omits", async () => {
@@ -153,7 +153,7 @@ describe("Priority", () => {
     expect(await mutatedBy("Priority", { object: { spec: {} }, old })).toEqual(withDefaultMetadata(old));
     expect(await mutatedBy("Priority", { object: { spec: ofB }, old })).toEqual(withDefaultMetadata({ spec: ofB }));
   });
-  test("allows one default class", async () => {
+  test("allows only one globalDefault PriorityClass", async () => {
     const write = { definition: kinds.priorityClasses, object: { globalDefault: true }, stored };
     expect(await admissionResultOf("Priority", write)).toContain("PriorityClass b is already marked as default");
     for (const changes of [{ name: "b" }, { object: {} }, { stored: [] }])
@@ -217,7 +217,7 @@ describe("DefaultTolerationSeconds", () => {
     ["a controller's pod", controlled, {}, undefined, 5],
     ["a pod that its controller pinned", controlled, { nodeName: "n1" }, undefined, undefined],
     ["a scheduled pod", controlled, { nodeName: "n1" }, {}, 5],
-  ])("chooses the toleration period for %s", async (_, metadata, spec, old, seconds) => {
+  ])("sets tolerationSeconds for %s", async (_, metadata, spec, old, seconds) => {
     const expected = (tolerations: object[]) => withDefaultMetadata({ metadata, spec: { ...spec, tolerations } });
     expect(await admit({ object: { metadata, spec }, old })).toEqual(expected(both(seconds)));
     expect(
@@ -234,7 +234,7 @@ describe("DefaultTolerationSeconds", () => {
     [toleration(notReady), [toleration(unreachable, 300)]],
     [{ key: notReady, effect: "NoSchedule" }, both(300)],
     [{ operator: "Equal" }, both(300)],
-  ])("adds only what %j does not tolerate", async (own, added) => {
+  ])("adds only the tolerations missing from %j", async (own, added) => {
     const tolerations = [{ key: "a" }, own];
     expect(await admit({ object: { spec: { tolerations } } })).toEqual(
       withDefaultMetadata({ spec: { tolerations: [...tolerations, ...added] } }),
@@ -270,7 +270,7 @@ describe("DefaultTolerationSeconds", () => {
     [{ object: complete }, ""],
     [{ object: complete, old: {} }, undefined],
     [{ object: { ...complete, metadata: { annotations: { [annotation]: "copied" } } } }, "copied"],
-  ])("lists the added limits if the pod may need one node (%#)", async (write, value) => {
+  ])("records default tolerations in an annotation if the pod may be pinned to a node (%#)", async (write, value) => {
     expect<unknown>((await admit(write))!.metadata.annotations?.[annotation]).toBe(value);
   });
 });
@@ -302,7 +302,7 @@ describe("AlwaysPullImages", () => {
     const object = { spec: { containers: [{ image: "b" }] } };
     expect(await mutatedBy("AlwaysPullImages", { object, old: pod() })).toEqual(withDefaultMetadata(object));
   });
-  test("denies a policy that a webhook changed", async () => {
+  test("denies an imagePullPolicy that a webhook changed", async () => {
     const { chain } = await startPlugin("AlwaysPullImages");
     await expect(chain.validate(admissionRequestOf({ object: pod("Never") }))).rejects.toThrow(
       /^Pod "x" is invalid: \[spec.initContainers\[0].imagePullPolicy: Unsupported value: "Never": supported values: "Always".*spec.volumes\[1].image.pullPolicy/,
@@ -330,7 +330,7 @@ test("PodTopologyLabels copies only the zone and region of the pod's node", asyn
     expect(await labelsOf({ target }, "binding")).toBeUndefined();
 });
 
-test("PodResizeValidator denies a resize that exceeds the node", async () => {
+test("PodResizeValidator denies a resize that exceeds node allocatable", async () => {
   const stored: SeededObject[] = [
     [kinds.nodes, "n1", { status: { allocatable: { cpu: "1", memory: "1Ki" } } }],
     [kinds.nodes, "new"],
@@ -491,7 +491,7 @@ test.each<[string, object]>([
     "use ServiceAccountToken volume projections",
     { volumes: [{ projected: { sources: [{ serviceAccountToken: {} }] } }] },
   ],
-])("no user's mirror pod may %s", async (what, spec) => {
+])("a mirror pod may not %s, regardless of the user", async (what, spec) => {
   const object = { metadata: { annotations: { [mirrorAnnotation]: "a" } }, spec };
   expect(await admissionResultOf("ServiceAccount", { object })).toBe(forbidden(`a mirror pod may not ${what}`));
 });

@@ -96,7 +96,7 @@ test.each<[object, AdmissionTestRequest & AdmissionTestSetup, AdmissionTestReque
   }
 });
 
-test("expressions see the empty structs that upstream always writes", async () => {
+test("CEL expressions see the empty structs that upstream always serializes", async () => {
   const job = { spec: { template: { spec: { volumes: [{ ephemeral: { volumeClaimTemplate: {} } }] } } } };
   const policy = checking(
     "!has(object.spec.template.metadata.annotations)",
@@ -107,13 +107,13 @@ test("expressions see the empty structs that upstream always writes", async () =
   expect([verdict, object]).toEqual([admitted, withDefaultMetadata(job)]);
 });
 
-test("a namespace selector needs the namespace", async () => {
+test("a namespaceSelector requires the namespace to exist", async () => {
   expect((await validate({ matchConstraints: { namespaceSelector: selector } })).verdict).toBe(
     '404 namespaces "shop" not found',
   );
 });
 
-test("a policy for one name prevents reuse of the results for other names", async () => {
+test("a policy with resourceNames disables admission result caching for its resource", async () => {
   const { chain } = await startPlugin("ValidatingAdmissionPolicy", {
     stored: [policyOf({ matchConstraints: rules({ resources: ["pods"], resourceNames: ["y"] }) }), bindingOf("b")],
   });
@@ -123,7 +123,7 @@ test("a policy for one name prevents reuse of the results for other names", asyn
 });
 
 describe("a validating policy", () => {
-  test("follows changes to its bindings and its spec", async () => {
+  test("applies changes to its bindings and its spec", async () => {
     const plugin = await startPlugin("ValidatingAdmissionPolicy");
     for (const [change, verdict] of [
       [policyOf(), admitted],
@@ -240,7 +240,7 @@ describe("a validating policy", () => {
     ).rejects.toThrow("store down");
   });
 
-  test("can read the request, both objects and the namespace", async () => {
+  test("can read request, object, oldObject and namespaceObject", async () => {
     const policy = checking(
       "object.a == 2 && oldObject.a == 1 && params == null",
       "request.userInfo.username == 'jane'",
@@ -320,7 +320,7 @@ describe("a mutating policy", () => {
       expect(await mutate(specs, { operation })).toMatchObject({ verdict: admitted, object: { data: { log } } });
   });
 
-  test("ignores a connection without an object", async () => {
+  test("ignores a CONNECT request without an object", async () => {
     expect((await mutate([appending("a")], { operation: "CONNECT", object: undefined })).verdict).toBe(admitted);
   });
 
@@ -342,7 +342,7 @@ describe("a mutating policy", () => {
     });
   });
 
-  test("is invoked again if a later plugin changed the object", () => {
+  test("is reinvoked if a later plugin changed the object", () => {
     const reinvocation = new Reinvocation();
     const plugin = {};
     const object = withDefaultMetadata({});

@@ -209,7 +209,7 @@ test.each<[string, unknown, boolean]>([
   ["but not response.patchType", responding({ patch: "W10=" }), true],
   ["but not response.patch", responding({ patchType: "JSONPatch" }), true],
   ['invalid response.patchType of "Merge"', responding({ patch: "W10=", patchType: "Merge" }), true],
-])("a response is invalid: %s", (why, answer, mayPatch) => {
+])("an invalid webhook response is rejected: %s", (why, answer, mayPatch) => {
   expect(() => parseAdmissionResponse(answer, { uid: "1", mayPatch })).toThrow(new RegExp(`${why}$`));
 });
 
@@ -237,7 +237,7 @@ test.each(["[]", "null"])("the patch %s is allowed for every operation", async (
   expect([(await review({ object })).verdict, (await review({ old: object })).verdict]).toEqual([admitted, admitted]);
 });
 
-test("failurePolicy: Ignore covers a malformed patch, but not a denial that has one", async () => {
+test("failurePolicy: Ignore ignores a malformed patch, but not an accompanying denial", async () => {
   const reviewWith = async (response: object) =>
     (await start("Mutating", { a: { failurePolicy: "Ignore", response } })).review({ object });
   expect(await reviewWith({ patchType: "JSONPatch", patch: btoa("{") })).toMatchObject({

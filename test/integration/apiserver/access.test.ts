@@ -39,7 +39,7 @@ describe("authentication", () => {
   );
 
   test.each(["Bearer wrong", "Basic YTpi"])(
-    "invalid credentials (%s) are refused, not treated as anonymous",
+    "invalid credentials (%s) are rejected, not treated as anonymous",
     async (value) => {
       await using api = await startServer();
       const { code, body } = await api.call("GET", "/version", undefined, {
@@ -58,7 +58,7 @@ describe("authentication", () => {
   });
 });
 
-test("each health check has a path of its own, also with a slash in its name", async () => {
+test("each health check has its own endpoint, even if its name contains a slash", async () => {
   await using api = await startServer();
   for (const path of ["/livez/ping", "/readyz/poststarthook/bootstrap"]) {
     expect([path, (await api.call("GET", path)).text]).toEqual([path, "ok"]);
@@ -306,7 +306,7 @@ describe("service account tokens", () => {
     expect(await works(ofSecret)).toBe(401);
   });
 
-  test("that were changed are refused", async () => {
+  test("are rejected if tampered with", async () => {
     await using api = await startServer();
     await api.call("POST", accounts, serviceAccount);
     const token = await tokenFor(api);
@@ -382,8 +382,8 @@ describe("service account tokens", () => {
   });
 });
 
-describe("admission of pods", () => {
-  test("adds a ServiceAccount, its token and tolerations for lost nodes", async () => {
+describe("pod admission", () => {
+  test("adds a ServiceAccount, its token, and not-ready and unreachable tolerations", async () => {
     await using api = await startServer();
     await api.call("POST", accounts, serviceAccount);
     const { body } = await api.call("POST", defaultPodsPath, pod("p", { automountServiceAccountToken: undefined }));
@@ -406,17 +406,22 @@ describe("admission of pods", () => {
   test.each([
     [{}, [5, 5]],
     [{ notReady: 60, unreachable: 0 }, [60, 0]],
-  ])("with a controller and the settings %j tolerates %j seconds", async (defaultTolerationSeconds, seconds) => {
-    await using api = await startServer({ defaultTolerationSeconds });
-    await api.call("POST", accounts, serviceAccount);
-    const ownerReferences = [{ apiVersion: "apps/v1", kind: "ReplicaSet", name: "r", uid: "r", controller: true }];
-    const sent = { ...pod("p", { nodeSelector: { disk: "ssd" } }), metadata: { name: "p", ownerReferences } };
-    const { body } = await api.call("POST", defaultPodsPath, sent);
-    expect(body.spec.tolerations.map((each: { tolerationSeconds: number }) => each.tolerationSeconds)).toEqual(seconds);
-    expect(body.metadata.annotations).toEqual({
-      "kubun.dev/default-tolerations": `node.kubernetes.io/not-ready=${seconds[0]},node.kubernetes.io/unreachable=${seconds[1]}`,
-    });
-  });
+  ])(
+    "with the defaults %j sets a controller-owned pod's tolerationSeconds to %j",
+    async (defaultTolerationSeconds, seconds) => {
+      await using api = await startServer({ defaultTolerationSeconds });
+      await api.call("POST", accounts, serviceAccount);
+      const ownerReferences = [{ apiVersion: "apps/v1", kind: "ReplicaSet", name: "r", uid: "r", controller: true }];
+      const sent = { ...pod("p", { nodeSelector: { disk: "ssd" } }), metadata: { name: "p", ownerReferences } };
+      const { body } = await api.call("POST", defaultPodsPath, sent);
+      expect(body.spec.tolerations.map((each: { tolerationSeconds: number }) => each.tolerationSeconds)).toEqual(
+        seconds,
+      );
+      expect(body.metadata.annotations).toEqual({
+        "kubun.dev/default-tolerations": `node.kubernetes.io/not-ready=${seconds[0]},node.kubernetes.io/unreachable=${seconds[1]}`,
+      });
+    },
+  );
 
   test("fails without the ServiceAccount", async () => {
     await using api = await startServer();

@@ -65,7 +65,7 @@ describe("priority", () => {
       { preemptionPolicy: "Never" },
       "the string value of PreemptionPolicy (Never) must not be provided in pod spec; priority admission controller computed PreemptLowerPriority from the given PriorityClass name",
     ],
-  ])("%p is refused", async (spec, why) => {
+  ])("%p is rejected", async (spec, why) => {
     await using api = await start();
     expect(await refusal(api, defaultPodsPath, pod("p", spec))).toBe(`403 pods "p" is forbidden: ${why}`);
   });
@@ -92,7 +92,7 @@ describe("pod security", () => {
   });
   const privileged = { containers: [{ name: "c", image: "i", securityContext: { privileged: true } }] };
 
-  test("enforces the level of the namespace", async () => {
+  test("enforces the namespace's enforce level", async () => {
     await using api = await start();
     await api.call("PATCH", `${namespaces}/default`, label({ enforce: "baseline" }), mergePatch);
     expect(await refusal(api, defaultPodsPath, pod("p", privileged))).toBe(
@@ -140,7 +140,7 @@ describe("pod security", () => {
     ).toBe(200);
   });
 
-  test("refuses invalid labels", async () => {
+  test("rejects invalid labels", async () => {
     await using api = await start();
     const { code, body } = await api.call("PATCH", `${namespaces}/default`, label({ enforce: "strict" }), mergePatch);
     expect([code, body.message]).toEqual([
@@ -331,7 +331,7 @@ describe("default classes", () => {
     expect(made.spec.ingressClassName).toBe("usual");
   });
 
-  test("a PVC can grow only if its class allows it", async () => {
+  test("a PVC can be expanded only if its StorageClass sets allowVolumeExpansion", async () => {
     await using api = await start();
     await create(api, storageClasses, { metadata: { name: "rigid" }, provisioner: "p" });
     await create(api, storageClasses, { metadata: { name: "elastic" }, provisioner: "p", allowVolumeExpansion: true });
@@ -350,7 +350,7 @@ describe("nodes", () => {
   const nodes = "/api/v1/nodes";
   const notReady = { key: "node.kubernetes.io/not-ready", effect: "NoSchedule" };
 
-  test("a new node has the taint for nodes that are not ready, once", async () => {
+  test("a new Node gets exactly one not-ready taint", async () => {
     await using api = await start();
     const other = { key: "dedicated", effect: "NoSchedule" };
     expect((await create(api, nodes, { metadata: { name: "a" } })).spec.taints).toEqual([notReady]);

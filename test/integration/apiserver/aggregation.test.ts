@@ -86,7 +86,7 @@ async function available(name: string, status: string): Promise<string> {
   }
 }
 
-describe("the server's own groups", () => {
+describe("built-in API groups", () => {
   test("have APIServices, with upstream's priorities", async () => {
     await available("v1.", "True");
     const { body } = await api.call("GET", apiServices);
@@ -99,7 +99,7 @@ describe("the server's own groups", () => {
     expect(own.every(({ status }) => status!.conditions![0]!.reason === "Local")).toBe(true);
   });
 
-  test("the ConfigMap for extension servers is written, even after its deletion", async () => {
+  test("the extension-apiserver-authentication ConfigMap is published, and recreated if deleted", async () => {
     const path = "/api/v1/namespaces/kube-system/configmaps";
     const watch = await api.watch(`${path}?fieldSelector=metadata.name%3Dextension-apiserver-authentication`);
     const { data } = (await watch.next())!.object;
@@ -119,7 +119,7 @@ describe("the server's own groups", () => {
   });
 });
 
-describe("the group of an extension server", () => {
+describe("an aggregated API group", () => {
   test("can be read, written and watched", async () => {
     const watch = await api.watch(flunders);
     const created = await api.call("POST", flunders, { metadata: { name: "a" }, spec: { reference: "b" } });
@@ -134,7 +134,7 @@ describe("the group of an extension server", () => {
     expect((await api.call("GET", `${flunders}/a`)).code).toBe(404);
   });
 
-  test("gets the user from this server only, not from headers of the client", async () => {
+  test("receives the authenticated user, never client-supplied identity headers", async () => {
     const user = {
       username: "jane",
       uid: "7",
@@ -154,14 +154,14 @@ describe("the group of an extension server", () => {
     expect(body.headers).not.toHaveProperty("authorization");
   });
 
-  test("accepts larger bodies than this server", async () => {
+  test("is exempt from the request body size limit", async () => {
     const reference = "x".repeat(5 * 1024 * 1024);
     const { code, body } = await api.call("POST", flunders, { metadata: { name: "large" }, spec: { reference } });
     expect([code, body.spec.reference.length]).toEqual([201, reference.length]);
     await api.call("DELETE", `${flunders}/large`);
   });
 
-  test("gets no paths that it could read differently", async () => {
+  test("rejects paths with encoded slashes", async () => {
     for (const path of [
       `${wardle}/namespaces/default%2Fother/flunders`,
       `${wardle}/namespaces/default/flunders%2Fecho/a`,
@@ -237,7 +237,7 @@ describe("the group of an extension server", () => {
 });
 
 test.skipIf(cannotRun(kubectls.length === 0 && "kubectl is not downloaded")).each(kubectls)(
-  "%s uses the group like a built-in one",
+  "%s uses an aggregated API group like a built-in group",
   async (kubectl) => {
     await register("metrics.k8s.io", "v1beta1");
     await available("v1beta1.metrics.k8s.io", "True");
@@ -259,10 +259,10 @@ test.skipIf(cannotRun(kubectls.length === 0 && "kubectl is not downloaded")).eac
   },
 );
 
-describe("an extension server that is not available", () => {
+describe("an unavailable extension API server", () => {
   const later = { name: "none", port: 443 };
 
-  test("has upstream's reasons, returns 503, and does not affect other groups", async () => {
+  test("reports upstream's condition reasons, returns 503, and does not affect other groups", async () => {
     await register("none.example.com", "v1", later);
     const name = "v1.none.example.com";
     expect(await available(name, "False")).toBe('ServiceNotFound: service/none in "default" is not present');
@@ -278,7 +278,7 @@ describe("an extension server that is not available", () => {
     expect((await api.call("GET", "/apis/none.example.com/v1/things")).code).toBe(404);
   });
 
-  test("becomes available with its endpoints", async () => {
+  test("becomes Available once its Service has endpoints", async () => {
     await register("late.example.com", "v1", { name: "late", port: 443 });
     const name = "v1.late.example.com";
     await available(name, "False");

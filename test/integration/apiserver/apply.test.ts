@@ -37,7 +37,7 @@ const ownersOf = ({ body }: TestResponse): string[] =>
     .sort();
 
 describe("managedFields", () => {
-  test("name the manager by fieldManager or the user agent", async () => {
+  test("take the manager name from fieldManager or User-Agent", async () => {
     await using api = await startServer();
     const headers = { "user-agent": "kubectl/v1.36.0 (linux/amd64) kubernetes/abcdef" };
     await api.call("POST", defaultConfigMapsPath, configMap("a"), { headers });
@@ -119,7 +119,7 @@ describe("managedFields", () => {
     }
   });
 
-  test("names of managers are validated", async () => {
+  test("field manager names are validated", async () => {
     await using api = await startServer();
     const { code, body } = await api.call(
       "POST",
@@ -181,7 +181,7 @@ describe("managedFields", () => {
   });
 });
 
-describe("apply", () => {
+describe("server-side apply", () => {
   test("creates or changes an object, and writes nothing when nothing changes", async () => {
     await using api = await startServer();
     const yaml = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata: {x: '1', z: '2'}\n";
@@ -194,7 +194,7 @@ describe("apply", () => {
     expect([less.code, less.body.data]).toEqual([200, { x: "3" }]);
   });
 
-  test("conflicts with fields of other managers, names these, and takes the fields with force", async () => {
+  test("reports conflicting field managers, and takes ownership with force", async () => {
     await using api = await startServer();
     await applyTo(api, `${defaultDeploymentsPath}/web`, deployment("web", 1));
     await api.call("PATCH", `${defaultDeploymentsPath}/web?fieldManager=scaler`, { spec: { replicas: 5 } }, mergePatch);
@@ -228,7 +228,7 @@ describe("apply", () => {
     expect([left.code, left.body.spec.replicas]).toEqual([200, 1]);
   });
 
-  test("a field that two managers apply is removed with the last of them", async () => {
+  test("removes a co-owned field only when its last manager drops it", async () => {
     await using api = await startServer();
     const both = configMap("a", {}, { shared: "1" });
     await applyTo(api, `${defaultConfigMapsPath}/a`, both, { manager: "a" });
@@ -336,14 +336,14 @@ describe("apply", () => {
       400,
       'error strict decoding YAML: error converting YAML to JSON: yaml: unmarshal errors:\n  line 6: key "x" already set in map',
     ],
-  ])("a configuration %s is refused", async (_what, body, query, code, message) => {
+  ])("a configuration %s is rejected", async (_what, body, query, code, message) => {
     await using api = await startServer();
     const answer = await api.call("PATCH", `${defaultConfigMapsPath}/a?${query}`, body, applyPatch);
     expect([answer.code, answer.body.message]).toEqual([code, expect.stringContaining(message)]);
     expect((await api.call("GET", `${defaultConfigMapsPath}/a`)).code).toBe(404);
   });
 
-  test("force is for apply only", async () => {
+  test("force is rejected for other patch types", async () => {
     await using api = await startServer();
     await api.call("POST", defaultConfigMapsPath, configMap("a"));
     const { code, body } = await api.call("PATCH", `${defaultConfigMapsPath}/a?force=true`, {}, mergePatch);
@@ -395,7 +395,7 @@ describe("with two versions of a kind", () => {
     spec: { scaleTargetRef: { apiVersion: "apps/v1", kind: "Deployment", name: "web" }, maxReplicas: 5, ...spec },
   });
 
-  test("managedFields have the version of the write", async () => {
+  test("managedFields record each write's apiVersion", async () => {
     await using api = await startServer();
     await applyTo(api, `${v1}/web`, scaler("v1", { targetCPUUtilizationPercentage: 50 }), { manager: "old" });
     const refused = await applyTo(api, `${v2}/web`, scaler("v2", { maxReplicas: 7 }), { manager: "new" });

@@ -26,7 +26,7 @@ const secrets = "/api/v1/namespaces/default/secrets";
 const certificateRequests = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
 
 describe("audit events", () => {
-  test("have the fields of upstream", async () => {
+  test("match upstream's fields", async () => {
     await using api = await startAuditedServer(everything("Metadata"));
     api.events();
     const headers = { "user-agent": "kubectl/v1.36.0", "audit-id": "my-id", "x-forwarded-for": "192.0.2.7, junk" };
@@ -73,7 +73,7 @@ describe("audit events", () => {
     expect(complete.stageTimestamp >= received.stageTimestamp).toBe(true);
   });
 
-  test("name the user who impersonates and the impersonated one", async () => {
+  test("record both the user and the impersonated user", async () => {
     await using api = await startAuditedServer(lastStage);
     api.events();
     await api.call("GET", defaultPodsPath, undefined, { headers: { "impersonate-user": "jane" } });
@@ -82,7 +82,7 @@ describe("audit events", () => {
     ]);
   });
 
-  test("name created, also generated, and deleted objects", async () => {
+  test("record the names of created and deleted objects, including generated names", async () => {
     await using api = await startAuditedServer(lastStage);
     await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
     api.events();
@@ -151,10 +151,10 @@ describe("audit events", () => {
   });
 });
 
-describe("refused requests", () => {
+describe("rejected requests", () => {
   const bearer = { authorization: "Bearer s3cr3t-token" };
 
-  test("are in the log, whoever has refused them", async () => {
+  test("are audited regardless of which stage rejects them", async () => {
     await using api = await startAuditedServer(lastStage, { limits: { bodyBytesMax: 1_000 } });
     api.events();
     await api.call("GET", defaultPodsPath, undefined, { headers: bearer, user: null });
@@ -174,7 +174,7 @@ describe("refused requests", () => {
     expect(api.text()).not.toContain("s3cr3t");
   });
 
-  test("are in the log by default even if they only wanted to read, but a flood of them is not", async () => {
+  test("are audited by default even for reads, with rate limiting", async () => {
     await using api = await startAuditedServer();
     api.events();
     await api.call("GET", defaultPodsPath);
@@ -206,7 +206,7 @@ describe("refused requests", () => {
     }
   });
 
-  test("an event that cannot be stored refuses the request in the strict mode only", async () => {
+  test("an audit backend failure rejects the request only in strict mode", async () => {
     let isStored = true;
     await using api = await startAuditedServer(everything("Metadata"), {}, () => Promise.resolve(isStored));
     isStored = false;
@@ -219,7 +219,7 @@ describe("secrets", () => {
   const value = "hunter2";
   const encoded = btoa(value);
 
-  test("are never in the log, whatever the policy says", async () => {
+  test("are never logged, regardless of the audit policy", async () => {
     await using api = await startAuditedServer(everything("RequestResponse"));
     const secret = { metadata: { name: "db" }, type: "Opaque", data: { password: encoded }, immutable: true };
     await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
@@ -295,7 +295,7 @@ test("neither a full disk nor a webhook that hangs stops requests, and lost even
   await closed;
 });
 
-test("the metrics of upstream count events and levels", async () => {
+test("upstream's audit metrics count events and levels", async () => {
   await using api = await startAuditedServer({ rules: [{ level: "Metadata", verbs: ["list"] }] });
   await api.call("GET", defaultPodsPath);
   const { text } = await api.call("GET", "/metrics");

@@ -68,7 +68,7 @@ test("a webhook receives the whole request, and its decision is cached", async (
   ]);
 });
 
-test("a webhook can deny what RBAC would allow, and leave a request to RBAC", async () => {
+test("a webhook can deny what RBAC would allow, or defer to RBAC", async () => {
   using webhook = await startReviewWebhook(({ nonResourceAttributes: of }) =>
     of?.path === "/apis" ? { allowed: false, denied: true, reason: "not today" } : { allowed: false, reason: "pass" },
   );

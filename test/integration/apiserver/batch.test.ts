@@ -31,12 +31,12 @@ const create = (name: string, extra: object = {}): Item => ({
 const reader = { username: "anna", groups: ["system:authenticated"] };
 
 describe("batch", () => {
-  test("writes as the user who sends it", async () => {
+  test("writes as the requesting user", async () => {
     const { body } = await batch([create("named")], { headers: { "user-agent": "kubelet/v1.36.0" } });
     expect(body.items[0].body.metadata.managedFields).toEqual([expect.objectContaining({ manager: "kubelet" })]);
   });
 
-  test("the responses are in order, and equal those of single requests", async () => {
+  test("responses are ordered and match individual requests", async () => {
     await api.call("POST", defaultConfigMapsPath, configMap("old"));
     const items: Item[] = [
       create("new"),
@@ -92,7 +92,7 @@ describe("batch", () => {
     expect((await batch([create("nobody")], { user: null })).code).toBe(403);
   });
 
-  test("warnings and field validation belong to the item", async () => {
+  test("warnings and field validation are per item", async () => {
     const odd = { ...configMap("odd"), dta: {} };
     const { body } = await batch([
       { method: "POST", path: defaultConfigMapsPath, body: odd },
@@ -134,7 +134,7 @@ describe("batch", () => {
       'strict decoding error: duplicate field "items[0].body.data.a"',
     ],
   ];
-  test.each(refused)("a batch with %s is refused as a whole", async (_, body, message) => {
+  test.each(refused)("a batch with %s is rejected as a whole", async (_, body, message) => {
     const answer = await api.call("POST", batches, body);
     expect([answer.code, answer.body.message]).toEqual([400, message]);
   });

@@ -163,7 +163,7 @@ describe.skipIf(cannotRun(kubectls.length === 0 && "kubectl is not downloaded"))
     expect([actual.code, ...linesOf(actual.out)]).toEqual([expected.code, ...linesOf(expected.out)]);
   });
 
-  test("auth can-i --list has the same rows", async () => {
+  test("auth can-i --list prints the same rows as kubectl", async () => {
     const line = "auth can-i --list --as ann";
     const rowsOf = ({ out }: { out: string }) => new Set(out.split("\n").map((row) => row.split(/\s+/).join(" ")));
     expect(rowsOf(await runOurs(line))).toEqual(rowsOf(await runTheirs(line)));

@@ -62,7 +62,7 @@ test.each([
   },
 );
 
-test("EventRateLimit also holds for events.k8s.io and for updates, not for dry runs or other objects", async () => {
+test("EventRateLimit applies to events.k8s.io and updates, but not to dry runs or other kinds", async () => {
   await using api = await startServer(rateLimit({ type: "Namespace", qps: 1, burst: 1 }));
   expect((await api.call("POST", events, event("a"))).code).toBe(201);
   const now = "2026-12-22T08:00:00.000000Z";
@@ -90,11 +90,11 @@ test.each([
   [plugins({ ImagePolicyWebhook: [{ imagePolicy: { kubeConfigFile: "x" } }] }), "no kubeconfig in this test"],
   [plugins({ AlwaysPullImages: [{}] }), "the admission plugin AlwaysPullImages has no configuration"],
   [plugins({ PodSecurity: [{}] }), "PodSecurity: expected apiVersion: pod-security.admission.config.k8s.io/v1"],
-])("a wrong configuration prevents the start", async (settings, message) => {
+])("an invalid admission configuration fails startup", async (settings, message) => {
   await expect(startServer(settings)).rejects.toThrow(message);
 });
 
-test("AlwaysPullImages sets the policy of all images of new pods", async () => {
+test("AlwaysPullImages sets imagePullPolicy on every container of a new pod", async () => {
   await using api = await startServer(plugins({ AlwaysPullImages: undefined }));
   await withAccount(api);
   const { body } = await api.call(
@@ -121,7 +121,7 @@ const imagePolicy = (webhook: Awaited<ReturnType<typeof startReviewWebhook>>, mo
     ],
   });
 
-test("ImagePolicyWebhook asks a server about the images of a pod", async () => {
+test("ImagePolicyWebhook sends a pod's images to its backend for review", async () => {
   using webhook = await startReviewWebhook(({ containers }) => ({
     allowed: containers.every(({ image }: { image: string }) => image.startsWith("good/")),
     reason: "not signed",
@@ -152,7 +152,7 @@ test("ImagePolicyWebhook asks a server about the images of a pod", async () => {
   );
 });
 
-test("when the server of ImagePolicyWebhook fails, its configuration decides", async () => {
+test("ImagePolicyWebhook applies defaultAllow when its backend fails", async () => {
   using webhook = await startReviewWebhook(() => new Response("down", { status: 500 }));
   for (const [defaultAllow, expected] of [
     [false, 403],
@@ -176,7 +176,7 @@ const podSecurity = (defaults: object, exemptions: object = {}) =>
     ],
   });
 
-test("PodSecurity has levels for namespaces without labels, and exemptions", async () => {
+test("PodSecurity applies default levels to unlabeled namespaces, and honors exemptions", async () => {
   await using api = await startAuditedServer(
     { rules: [{ level: "Metadata", verbs: ["create"] }], omitStages: ["RequestReceived"] },
     podSecurity({ enforce: "baseline", audit: "restricted" }, { usernames: ["admin"], runtimeClasses: ["vm"] }),

@@ -56,7 +56,7 @@ describe("a bootstrap token", () => {
     ["has a non-bootstrap group", { "auth-extra-groups": "system:masters" }, {}],
     ["has another id than its Secret", { "token-id": "abcdeg" }, {}],
     ["is in a Secret of another type", {}, { type: "Opaque" }],
-  ])("is refused when it %s", async (_, data, more) => {
+  ])("is rejected when it %s", async (_, data, more) => {
     await using api = await startServer();
     expect((await create(api, data, more)).code).toBe(201);
     expect(await whoIs(api, token)).toBe(401);
@@ -96,7 +96,7 @@ describe("a token webhook", () => {
     expect(status).toEqual({ authenticated: false, error: "never seen" });
   });
 
-  test("never sees tokens of the cluster", async () => {
+  test("never receives cluster-issued tokens", async () => {
     using webhook = await startReviewWebhook(() => known);
     await using api = await startServer({
       access: accessWith({ webhook: { server: webhook.server, version: "v1", cacheMs: 0 } }),
@@ -115,7 +115,7 @@ describe("a token webhook", () => {
     ["gets an answer of another kind", () => Response.json({ apiVersion: "v1", kind: "Pod", status: known })],
     ["gets an answer with wrong types", () => ({ authenticated: true, user: { username: 5 } })],
     ["gets an error", () => new Response("", { status: 403 })],
-  ])("refuses a token that %s", async (_, answer) => {
+  ])("rejects a token that %s", async (_, answer) => {
     using webhook = await startReviewWebhook(answer);
     await using api = await startServer({
       access: accessWith({ webhook: { server: webhook.server, version: "v1", cacheMs: 0 } }),
@@ -123,7 +123,7 @@ describe("a token webhook", () => {
     expect(await whoIs(api, "token")).toBe(401);
   });
 
-  test("that hangs does not stop other users", async () => {
+  test("that hangs does not block other users", async () => {
     const { promise, resolve } = Promise.withResolvers<object>();
     using webhook = await startReviewWebhook(() => promise);
     await using api = await startServer({
@@ -136,17 +136,17 @@ describe("a token webhook", () => {
   });
 });
 
-describe("requests without credentials", () => {
+describe("anonymous requests", () => {
   const codes = async (api: TestServer, ...paths: readonly string[]) =>
     Promise.all(paths.map(async (path) => (await api.call("GET", path, undefined, { user: null })).code));
 
-  test("can be refused, except for the paths that nodes need to stay in the cluster", async () => {
+  test("can be rejected, except for the paths that nodes need to stay in the cluster", async () => {
     const extension = () => () => Promise.resolve(new Response("ca"));
     await using api = await startServer({ extension, access: accessWith({ anonymous: { enabled: false } }) });
     expect(await codes(api, "/version", "/readyz", "/kubun/v1/ca")).toEqual([401, 401, 200]);
   });
 
-  test("can be limited to paths", async () => {
+  test("can be restricted to configured paths", async () => {
     const anonymous = { enabled: true, conditions: [{ path: "/readyz" }] };
     await using api = await startServer({ access: accessWith({ anonymous }) });
     expect(await codes(api, "/version", "/readyz", "/readyz/ping")).toEqual([401, 200, 401]);

@@ -23,14 +23,14 @@ async function requested(): Promise<TestServer> {
 
 const approval = { status: { conditions: [{ type: "Approved", status: "True", reason: "Ok", message: "fine" }] } };
 
-test("a request has the user that created it, and its spec is immutable", async () => {
+test("a CSR records its requester, and its spec is immutable", async () => {
   await using api = await requested();
   const { body } = await api.call("PATCH", `${path}/sample`, { spec: { username: "eve" }, ...approval }, mergePatch);
   expect(body.spec.username).toBe("ada");
   expect(body.status).toEqual({});
 });
 
-test("an approval sets conditions and their times, and no certificate", async () => {
+test("the approval subresource sets conditions and timestamps, but not the certificate", async () => {
   await using api = await requested();
   const patch = { status: { ...approval.status, certificate } };
   const { code, body } = await api.call("PATCH", `${path}/sample/approval`, patch, mergePatch);

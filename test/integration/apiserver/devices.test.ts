@@ -11,7 +11,7 @@ const claim = (exactly: object) => ({
   spec: { devices: { requests: [{ name: "gpu", exactly: { deviceClassName: "gpu", ...exactly } }] } },
 });
 
-test("selectors are CEL expressions with a boolean result and a limited cost", async () => {
+test("device selectors must be boolean CEL expressions within the cost limit", async () => {
   await using api = await startServer();
   const select = (expression: string) =>
     api.call("POST", `${claims}?dryRun=All`, claim({ selectors: [{ cel: { expression } }] }));
@@ -32,7 +32,7 @@ test("selectors are CEL expressions with a boolean result and a limited cost", a
   expect((await select(nested(4))).body.message).toEndWith("Forbidden: too complex, exceeds cost limit");
 });
 
-test("admin access needs a label on the namespace", async () => {
+test("adminAccess requires a namespace label", async () => {
   await using api = await startServer();
   const refused = await api.call("POST", claims, claim({ adminAccess: true }));
   expect(refused.body.message).toContain("requires the `resource.kubernetes.io/admin-access: true` label");
@@ -41,7 +41,7 @@ test("admin access needs a label on the namespace", async () => {
   expect((await api.call("POST", claims, claim({ adminAccess: true }))).code).toBe(201);
 });
 
-describe("a claim's status", () => {
+describe("ResourceClaim status", () => {
   const account = "system:serviceaccount:default:driver";
   const onNode = (node: string): UserInfo => ({
     username: account,
@@ -85,7 +85,7 @@ describe("a claim's status", () => {
     expect(await write(other, allocated, onNode("n1"))).toBe(200);
   });
 
-  test("accepts device status only from their driver on their node", async () => {
+  test("accepts device status only from the device's driver and node", async () => {
     await using api = await startServer();
     await api.call("POST", claims, claim({}));
     expect((await api.call("PATCH", `${claims}/gpu/status`, allocated, mergePatch)).code).toBe(200);
@@ -99,7 +99,7 @@ describe("a claim's status", () => {
   });
 });
 
-test("a node can write only its own slices", async () => {
+test("a node can write only its own ResourceSlices", async () => {
   await using api = await startServer();
   const slices = "/apis/resource.k8s.io/v1/resourceslices";
   const as = { user: { username: "system:node:n1", groups: ["system:nodes"] } };

@@ -22,7 +22,7 @@ const forward = (zone: string, ...servers: string[]) => ({ forward: [{ zone, ser
 const host = (name: string, ...addresses: string[]) => ({ hosts: [{ name, addresses }] });
 const rewrite = (from: string, to: string) => ({ rewrites: [{ from, to }] });
 
-test("every form of entry is accepted", async () => {
+test("DNSConfig accepts every entry format", async () => {
   const { code } = await create({
     ...forward(".", "192.0.2.1:5353", "2001:db8::1", "[2001:db8::1]:53"),
     ...host("*.Home.arpa.", "192.0.2.7", "2001:db8::7"),
@@ -44,15 +44,15 @@ test.each([
   [rewrite("a.example", "*.example"), "requires a wildcard"],
   [rewrite("a.example", "web.shop.svc"), ".svc.k8s.example"],
   [{ ...host("NAS.", "192.0.2.1"), ...rewrite("nas", "b.example") }, "Duplicate value"],
-])("%j is refused", async (spec, text) => {
+])("DNSConfig validation rejects %j", async (spec, text) => {
   expect(await create(spec)).toMatchObject({ code: 422, body: { message: expect.stringContaining(text) } });
 });
 
-test("a second DNSConfig, which no node would read, is refused", async () => {
+test("a second DNSConfig, which no node would read, is rejected", async () => {
   expect((await create({}, "more")).body.message).toContain('whose name is "default"');
 });
 
-test("the administrator of a namespace cannot change it", async () => {
+test("a namespace administrator cannot modify the DNSConfig", async () => {
   const roles = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings";
   const roleRef = { kind: "ClusterRole", name: "cluster-admin" };
   await api.call("POST", roles, {

@@ -6,7 +6,7 @@ import { configMap, defaultConfigMapsPath, mergePatch } from "./fixtures.ts";
 import { createFaultyStorage } from "./faulty-storage.ts";
 import { startServer } from "./harness.ts";
 
-describe("the store", () => {
+describe("storage faults", () => {
   test.each([
     ["OutcomeUnknown", 504, "Timeout"],
     ["NotLeader", 500, "ServerTimeout"],
@@ -36,7 +36,7 @@ describe("the store", () => {
     expect((await api.call("POST", defaultConfigMapsPath, configMap("a"))).code).toBe(201);
   });
 
-  test("that ends the watch of the cache ends the watches of clients, which then list again", async () => {
+  test("a closed storage watch terminates client watches, so clients relist", async () => {
     const { storage, watches } = createFaultyStorage();
     await using api = await startServer({ storage });
     await api.call("POST", defaultConfigMapsPath, configMap("a"));
@@ -53,7 +53,7 @@ describe("the store", () => {
     expect((await late.next())?.object.reason).toBe("Expired");
   });
 
-  test("without a quorum fails /readyz, and only one that cannot be read at all fails /livez", async () => {
+  test("quorum loss fails /readyz, and only an unreadable store fails /livez", async () => {
     const { storage, faults } = createFaultyStorage();
     await using api = await startServer({ storage });
     const refuse = () => Promise.reject(new StorageError("NotLeader", "planted"));
@@ -81,8 +81,8 @@ describe("the store", () => {
   });
 });
 
-describe("load", () => {
-  test("beyond the limit gets 429 with Retry-After", async () => {
+describe("overload", () => {
+  test("requests over the limit get 429 with Retry-After", async () => {
     await using api = await startServer({ limits: { inFlightMax: 0, queueWaitMs: 0 } });
     const { code, body, headers } = await api.call("GET", defaultConfigMapsPath, undefined, {
       user: { username: "x", groups: [] },
@@ -107,8 +107,8 @@ describe("events", () => {
   });
 });
 
-describe("a watch is complete", () => {
-  test.each([1, 2, 3, 4, 5])("seed %d: replaying the events gives the list", async (seed) => {
+describe("watch consistency", () => {
+  test.each([1, 2, 3, 4, 5])("seed %d: replaying the events reproduces the list", async (seed) => {
     const random = mulberry32(seed);
     const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)]!;
     await using api = await startServer();

@@ -58,7 +58,7 @@ test("clients with TLS 1.2 must offer a strong cipher", async () => {
   expect(await handshake("ECDHE-ECDSA-AES128-SHA")).toBe("refused");
 });
 
-describe("identity", () => {
+describe("client identity", () => {
   test.each(["HTTP/1.1", "HTTP/2"])("has one impersonated group per header line, with %s", async (protocol) => {
     const groups = ["oidc:x,system:masters", "CN=devs, OU=eng", "개발"];
     const path = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
@@ -102,12 +102,12 @@ describe("identity", () => {
     });
   });
 
-  test("of a certificate from another CA is refused", async () => {
+  test("of a certificate from another CA is rejected", async () => {
     expect((await whoAmI(pki.rogue)).code).toBe(401);
     expect((await request("/version", pki.rogue)).status).toBe(401);
   });
 
-  test("of a server certificate is refused, even from the same CA", async () => {
+  test("of a server certificate is rejected, even from the same CA", async () => {
     expect((await whoAmI(pki.server)).code).toBe(401);
   });
 
@@ -130,7 +130,7 @@ describe("identity", () => {
     expect(names).toEqual(rounds.map((index) => `user-${index}`));
   });
 
-  test("holds for every request of a connection, on h2 too", async () => {
+  test("applies to every request on a connection, including HTTP/2", async () => {
     const session = connectHttp2(`https://127.0.0.1:${listener.port}`, {
       ca: pki.ca.certificate,
       cert: pki.admin.certificate,
@@ -147,7 +147,7 @@ describe("identity", () => {
 });
 
 describe("connections", () => {
-  test("a silent watch stays open and then delivers events at once", async () => {
+  test("an idle watch stays open and then delivers events at once", async () => {
     const abort = new AbortController();
     const watch = readWatch(
       await request(`${defaultConfigMapsPath}?watch=1`, pki.admin, { signal: abort.signal }),
@@ -164,7 +164,7 @@ describe("connections", () => {
   });
 
   test.each(["application/json", "application/vnd.kubernetes.protobuf;stream=watch"])(
-    "a quiet watch over HTTP/2 sends its headers immediately (%s)",
+    "an idle watch over HTTP/2 sends its headers immediately (%s)",
     async (accept) => {
       const { certificate: cert, key } = pki.admin;
       const session = connectHttp2(`https://127.0.0.1:${listener.port}`, { ca: pki.ca.certificate, cert, key });
@@ -205,7 +205,7 @@ describe("connections", () => {
     await until(async () => (await gauge()) === 0);
   });
 
-  test("clients that are silent or slow lose their connections, and those with a request keep them", async () => {
+  test("idle and slow connections are closed, unless a request is in flight", async () => {
     const own = await listenLocally(api, { firstRequestMs: 3_000 });
     const { port } = own;
     const { certificate: cert, key } = pki.admin;
@@ -264,7 +264,7 @@ describe("connections", () => {
     expect(await readAll(client)).toMatch(/^HTTP\/1\.[01] 200 OK\r\n.*\r\n\r\nok$/s);
   });
 
-  test("a refused upgrade has the usual reason phrase, which clients show", async () => {
+  test("a rejected upgrade has the usual reason phrase, which clients show", async () => {
     const client = await openTls(pki.admin);
     client.write(
       `GET ${defaultPodsPath}/none/exec?command=x&stdout=1 HTTP/1.1\r\nHost: x\r\nConnection: Upgrade, close\r\nUpgrade: websocket\r\n\r\n`,
@@ -325,7 +325,7 @@ describe("upgraded connections", () => {
     await once(client, "close");
   });
 
-  test("may begin after other requests of the connection, but not in a body", async () => {
+  test("can follow other requests on a connection, but cannot start inside a request body", async () => {
     const client = await openTls(pki.admin);
     const answer = async () => ((await once(client, "data")) as [Buffer])[0].toString();
     client.write("GET /version HTTP/1.1\r\nHost: x\r\n\r\n");
@@ -365,7 +365,7 @@ describe("upgraded connections", () => {
     await until(async () => (await watchers()) === before);
   });
 
-  test("a watch that asks for another upgrade is served without one", async () => {
+  test("a watch ignores an unsupported Upgrade header", async () => {
     const client = await openTls(pki.admin);
     client.write(
       `GET ${defaultConfigMapsPath}?watch=true HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n`,
@@ -424,7 +424,7 @@ describe("upgraded connections", () => {
     [`${defaultPodsPath}/shell/exec?stdout=1`, 400, "you must specify at least 1 command for the container"],
     [`${defaultPodsPath}/shell/exec?command=refuse&stdout=1`, 404, "container not running"],
     ["/api/v1/namespaces", 200, "NamespaceList"],
-  ])("that are refused get an ordinary response: %s", async (path, code, message) => {
+  ])("that are rejected get an ordinary response: %s", async (path, code, message) => {
     const client = await openTls(pki.admin);
     client.write(handshake(path));
     const text = await readAll(client);

@@ -55,7 +55,7 @@ describe("get and list", () => {
     expect((await api.call("GET", `${defaultConfigMapsPath}/a`)).code).toBe(404);
   });
 
-  test("return old lists: by label, in pages, as tables with the ages of that time", async () => {
+  test("return historical lists with label selectors, pagination and point-in-time Table ages", async () => {
     for (const name of ["p1", "p2", "p3"])
       await api.call("POST", defaultPodsPath, pod(name, {}, { labels: { set: "p" } }));
     const time = encodeURIComponent(new Date().toISOString());
@@ -124,13 +124,13 @@ test.each([
   [`${defaultConfigMapsPath}?at=2&watch=1`, 400, "history can be read only by get and list with at"],
   [`${defaultConfigMapsPath}?at=2&resourceVersion=1`, 400, "at and resourceVersion cannot both be given"],
   ["/apis/coordination.k8s.io/v1/leases?at=2", 400, "the history has no leases"],
-])("GET %s is refused", async (path, code, message) => {
+])("GET %s is rejected", async (path, code, message) => {
   const answer = await api.call("GET", path);
   expect(answer.code).toBe(code);
   expect(answer.body.message).toStartWith(message);
 });
 
-test("a server without a history refuses such requests", async () => {
+test("a server with history disabled rejects history requests", async () => {
   await using plain = await startServer();
   const { code, body } = await plain.call("GET", `${defaultConfigMapsPath}?at=2`);
   expect([code, body.message]).toEqual([503, "this server keeps no history"]);

@@ -10,7 +10,7 @@ async function as(api: TestServer, headers: Record<string, string>, user?: UserI
   return code === 201 ? body.status.userInfo : body.message;
 }
 
-test("an administrator can act as another user", async () => {
+test("an administrator can impersonate another user", async () => {
   await using api = await startServer();
   expect(await as(api, { "impersonate-user": "jane", "impersonate-group": "developers, testers" })).toEqual({
     username: "jane",
@@ -29,7 +29,7 @@ test("an administrator can act as another user", async () => {
   });
 });
 
-test("the request then has only that user's permissions", async () => {
+test("an impersonated request has only the impersonated user's permissions", async () => {
   await using api = await startServer();
   const { code, body } = await api.call("GET", "/api/v1/nodes", undefined, { headers: { "impersonate-user": "jane" } });
   expect([code, body.message]).toEqual([
@@ -51,7 +51,7 @@ test.each([
   expect(await as(api, headers, jane)).toStartWith(message);
 });
 
-test("groups without a user are an error", async () => {
+test("impersonating groups without a user is an error", async () => {
   await using api = await startServer();
   expect(await as(api, { "impersonate-group": "system:masters" }, jane)).toContain("without a user name");
 });

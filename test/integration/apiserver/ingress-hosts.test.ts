@@ -19,7 +19,7 @@ const ingress = (host: string) => ({
   rules: [{ host }],
 });
 
-test("no change of a route, a Gateway or an Ingress takes a host from another namespace", async () => {
+test("no route, Gateway or Ingress update can take over another namespace's host", async () => {
   await using cluster = await startCustomCluster();
   const { api } = cluster;
   for (const each of gatewayDefinitions()) await createCrd(cluster, each);

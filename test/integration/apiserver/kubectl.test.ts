@@ -23,7 +23,7 @@ afterAll(async () => {
 });
 
 test.skipIf(cannotRun(kubectls.length === 0 && "kubectl is not downloaded")).each(kubectls)(
-  "%s creates, changes, reads and deletes",
+  "%s creates, updates, gets and deletes objects",
   async (kubectl) => {
     const run = (...args: string[]) => client.run(kubectl, ...args);
     expect(await run("apply", "-f", "web.json")).toEqual({ code: 0, out: "deployment.apps/web created" });

@@ -52,7 +52,7 @@ test("a renewal keeps the previous keys valid for a while, but a CSR from anothe
   expect([await codeFor(api, other), await codeFor(api, last)]).toEqual([401, 404]);
 });
 
-test("a renewal that is signed after the Node was deleted does not bring the node back", async () => {
+test("a renewal that is signed after the Node was deleted does not restore its access", async () => {
   await using api = await startServer();
   const first = await issue(api, { username: "system:bootstrap:abcdef", groups: [] });
   expect((await api.call("POST", "/api/v1/nodes", { metadata: { name: "n1" } }, { user: first })).code).toBe(201);
@@ -60,7 +60,7 @@ test("a renewal that is signed after the Node was deleted does not bring the nod
   expect(await codeFor(api, await issue(api, kubelet))).toBe(401);
 });
 
-test("a certificate for a node that was made without a request is not accepted", async () => {
+test("a node certificate that was not issued through a client CSR is rejected", async () => {
   await using api = await startServer();
   const user = { ...kubelet, publicKey: "-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----\n" } as UserInfo;
   expect(await codeFor(api, user)).toBe(401);

@@ -125,12 +125,12 @@ function open(path: string, protocol = "v5.channel.k8s.io"): WebSocket {
   } as never);
 }
 
-test("a binding does not raise the generation of a pod", async () => {
+test("binding a pod does not increment its generation", async () => {
   const { body } = await api.call("GET", `${defaultPodsPath}/app`);
   expect([body.spec.nodeName !== undefined, body.metadata.generation]).toEqual([true, 1]);
 });
 
-test("the proxy of a node reaches its kubelet, even if the port is named", async () => {
+test("nodes/proxy reaches the kubelet, even with an explicit port", async () => {
   const { nodeName } = (await api.call("GET", `${defaultPodsPath}/app`)).body.spec;
   const { Port } = (await api.call("GET", `/api/v1/nodes/${nodeName}`)).body.status.daemonEndpoints.kubeletEndpoint;
   for (const name of [nodeName, `${nodeName}:${Port}`]) {
@@ -139,7 +139,7 @@ test("the proxy of a node reaches its kubelet, even if the port is named", async
   }
 });
 
-describe("log", () => {
+describe("pods/log", () => {
   test("passes the client's parameters to the kubelet", async () => {
     const path = `${defaultPodsPath}/app/log?tailLines=5&timestamps=true&limitBytes=100&sinceSeconds=9&previous=true`;
     const { code, text, headers } = await api.call("GET", path);
@@ -156,7 +156,7 @@ describe("log", () => {
     });
   });
 
-  test("reads booleans as Python writes them", async () => {
+  test("accepts Python-style booleans", async () => {
     const { text } = await api.call("GET", `${defaultPodsPath}/app/log?timestamps=True&previous=1&follow=False`);
     expect(text).toContain("?previous=true&timestamps=true&uid=");
   });
@@ -167,7 +167,7 @@ describe("log", () => {
     ["sinceSeconds=1&sinceTime=2026-01-01T00:00:00Z", 422],
     ["tailLines=many", 400],
     ["sinceTime=yesterday", 400],
-  ])("refuses %s", async (query, code) => {
+  ])("rejects %s", async (query, code) => {
     expect((await api.call("GET", `${defaultPodsPath}/app/log?${query}`)).code).toBe(code);
   });
 
@@ -193,7 +193,7 @@ describe("log", () => {
   test.each([
     ["binary.k8s.io", (data: unknown) => String(data)],
     ["base64.binary.k8s.io", (data: unknown) => atob(data as string)],
-  ])("comes over a WebSocket with %s", async (protocol, decode) => {
+  ])("streams over a WebSocket with %s", async (protocol, decode) => {
     const socket = open(`${defaultPodsPath}/app/log`, protocol);
     const { data } = await new Promise<MessageEvent>((resolve) => socket.addEventListener("message", resolve));
     expect([socket.protocol, decode(data)]).toEqual([
@@ -203,12 +203,12 @@ describe("log", () => {
     socket.close();
   });
 
-  test("of a pod without a node is empty", async () => {
+  test("is empty for an unscheduled pod", async () => {
     const { code, text } = await api.call("GET", `${defaultPodsPath}/unplaced/log`);
     expect([code, text]).toEqual([200, ""]);
   });
 
-  test("is refused when the kubelet has the certificate of another node", async () => {
+  test("is rejected when the kubelet has the certificate of another node", async () => {
     const { code, body } = await api.call("GET", `${defaultPodsPath}/lost/log`);
     expect([code, body.reason]).toEqual([503, "ServiceUnavailable"]);
     expect(body.message).toStartWith("error dialing backend: node elsewhere at 127.0.0.1");
@@ -235,7 +235,7 @@ describe("exec", () => {
     expect(await closed).toBe(1000);
   });
 
-  test("the kubelet's refusal is the response", async () => {
+  test("relays the kubelet's error response", async () => {
     const headers = {
       connection: "Upgrade",
       upgrade: "websocket",
@@ -248,7 +248,7 @@ describe("exec", () => {
     expect([code, body.message]).toEqual([400, "container is not running"]);
   });
 
-  test("a kubelet with a wrong certificate gets no bytes", async () => {
+  test("sends no data to a kubelet with the wrong certificate", async () => {
     const request = new Request(`https://api.test${exec("lost", "command=cat")}`, {
       headers: { upgrade: "websocket" },
     });

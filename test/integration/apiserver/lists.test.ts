@@ -28,13 +28,13 @@ describe("list", () => {
     expect(namesOf(await api.call("GET", "/api/v1/namespaces/nowhere/configmaps"))).toEqual([]);
   });
 
-  test.each(["", "?pretty=true"])("%s has items of built-in kinds without apiVersion and kind", async (query) => {
+  test.each(["", "?pretty=true"])("%s omits apiVersion and kind from items of built-in kinds", async (query) => {
     await using api = await withConfigMaps(["a"]);
     const { apiVersion: _version, kind: _kind, ...item } = (await api.call("GET", `${defaultConfigMapsPath}/a`)).body;
     expect((await api.call("GET", `${defaultConfigMapsPath}${query}`)).body.items).toEqual([item]);
   });
 
-  test("contains every write that was answered before", async () => {
+  test("reflects every acknowledged write", async () => {
     await using api = await startServer();
     for (let index = 0; index < 20; index++) {
       await api.call("POST", defaultConfigMapsPath, configMap(`n${index}`));
@@ -56,7 +56,7 @@ describe("list", () => {
   });
 
   test.each(["labelSelector=a%3D%3D%3D", "fieldSelector=spec.nodeName%3Dx", "resourceVersion=banana", "limit=x"])(
-    "?%s is refused",
+    "?%s is rejected",
     async (query) => {
       await using api = await startServer();
       const { code, body } = await api.call("GET", `${defaultConfigMapsPath}?${query}`);
@@ -81,7 +81,7 @@ describe("list", () => {
     expect(await find("/api/v1/configmaps", `,metadata.namespace%3Dkube-public${then}`)).toEqual(["kube-public"]);
   });
 
-  test("kinds have field selectors of their own", async () => {
+  test("supports kind-specific field selectors", async () => {
     await using api = await startServer();
     await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
     for (const name of ["p", "q"]) await api.call("POST", defaultPodsPath, pod(name));
@@ -96,7 +96,7 @@ describe("list", () => {
   });
 });
 
-describe("pages", () => {
+describe("paginated lists", () => {
   const names = ["a", "b", "c", "d", "e"];
 
   test("come from one consistent snapshot", async () => {
@@ -122,7 +122,7 @@ describe("pages", () => {
     expect([namesOf(rest), rest.body.metadata.continue]).toEqual([["e"], undefined]);
   });
 
-  test("with a selector are full, and have no remainingItemCount", async () => {
+  test("with a selector fill each page and omit remainingItemCount", async () => {
     await using api = await startServer({ limits: { listPageKeys: 2 } });
     for (const name of [...names, "f", "g"]) {
       await api.call(
@@ -143,7 +143,7 @@ describe("pages", () => {
     expect(seen).toEqual(["a", "c", "e", "g"]);
   });
 
-  test("end with 410 after compaction, with a token to continue inconsistently", async () => {
+  test("return 410 after compaction, with an inconsistent continue token", async () => {
     await using api = await withConfigMaps(names);
     const first = await api.call("GET", `${defaultConfigMapsPath}?limit=2`);
     await api.call("POST", defaultConfigMapsPath, configMap("bb"));
@@ -156,7 +156,7 @@ describe("pages", () => {
     expect(namesOf(next)).toEqual(["bb", "c"]);
   });
 
-  test("invalid tokens are refused", async () => {
+  test("reject invalid continue tokens", async () => {
     await using api = await withConfigMaps(names);
     for (const token of ["x", btoa('{"v":"meta.k8s.io/v1","rv":0,"start":""}'), btoa("{}")]) {
       const { code, body } = await api.call(
@@ -196,7 +196,7 @@ describe("resourceVersion", () => {
     "resourceVersionMatch=Exact",
     "resourceVersionMatch=Exact&resourceVersion=0",
     "resourceVersionMatch=Sometimes&resourceVersion=1",
-  ])("?%s is refused", async (query) => {
+  ])("?%s is rejected", async (query) => {
     await using api = await startServer();
     const { code, body } = await api.call("GET", `${defaultConfigMapsPath}?${query}`);
     expect([code, body.reason]).toEqual([422, "Invalid"]);
@@ -250,7 +250,7 @@ describe("response formats", () => {
     expect(body.data).toEqual({ mode: "0644" });
   });
 
-  test("a body of an unknown type is 415", async () => {
+  test("an unknown Content-Type returns 415", async () => {
     await using api = await startServer();
     const { code, body } = await api.call("POST", defaultConfigMapsPath, "x", {
       headers: { "content-type": "text/plain" },
@@ -277,7 +277,7 @@ describe("response formats", () => {
     );
   });
 
-  test("a watch that begins with all objects is compressed, and each event can be read when it arrives", async () => {
+  test("a watch with initial events is compressed, and flushes each event", async () => {
     await using api = await startServer();
     const large = { metadata: { name: "large" }, data: { text: "x".repeat(100_000) } };
     await api.call("POST", defaultConfigMapsPath, large);
@@ -312,7 +312,7 @@ describe("response formats", () => {
 });
 
 describe("two versions of one resource", () => {
-  test("an event written in one group is read in the other", async () => {
+  test("an Event written in one API group is readable in the other", async () => {
     await using api = await startServer();
     const involvedObject = { kind: "Pod", namespace: "default", name: "p" };
     const event = { metadata: { name: "e" }, involvedObject, reason: "Started", message: "hello", type: "Normal" };

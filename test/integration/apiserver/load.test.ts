@@ -56,8 +56,8 @@ const tally = (answers: readonly TestResponse[]) => {
 const gauge = (text: string, name: string, level: string): number =>
   Number(new RegExp(`apiserver_flowcontrol_${name}\\{priority_level="${level}"\\} (\\d+)`).exec(text)?.[1]);
 
-describe("a client that floods", () => {
-  test("is refused, while other clients, nodes and administrators are served", async () => {
+describe("a client that floods the API server", () => {
+  test("is rejected, while other clients, nodes and administrators are served", async () => {
     const world = createSystemWorld({ level: "error" });
     const gate = gated(world);
     await using api = await startServer({ world, storage: gate.storage, limits: { inFlightMax: 40 } });
@@ -88,7 +88,7 @@ describe("a client that floods", () => {
 });
 
 describe("a request that takes too long", () => {
-  test("gets a timeout, except a watch", async () => {
+  test("times out, unless it is a watch", async () => {
     const world = createFakeWorld();
     const gate = gated(world);
     await using api = await startServer({ world, storage: gate.storage });
@@ -109,7 +109,7 @@ describe("a request that takes too long", () => {
   });
 });
 
-test("a request that is refused leaves no timer behind", async () => {
+test("a rejected request leaks no timer", async () => {
   const world = createFakeWorld();
   await using api = await startServer({ world, storage: createMemoryStorage(world) });
   const before = world.pendingTimers;
@@ -120,8 +120,8 @@ test("a request that is refused leaves no timer behind", async () => {
   expect(world.pendingTimers).toBe(before);
 });
 
-describe("a server that closes", () => {
-  test("finishes requests in flight and refuses new ones", async () => {
+describe("graceful shutdown", () => {
+  test("finishes requests in flight and rejects new ones", async () => {
     const world = createSystemWorld({ level: "error" });
     const gate = gated(world);
     await using api = await startServer({ world, storage: gate.storage });
@@ -140,7 +140,7 @@ describe("a server that closes", () => {
     await closing;
   });
 
-  test("waits only for a limited time", async () => {
+  test("stops waiting after a timeout", async () => {
     const world = createFakeWorld();
     const gate = gated(world);
     await using api = await startServer({ world, storage: gate.storage });

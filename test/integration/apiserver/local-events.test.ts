@@ -65,7 +65,7 @@ test("a metadata-only event matches what remote clients receive", async () => {
   }
 });
 
-test("lists share objects with events for clients that do not change them", async () => {
+test("lists and watch events share objects for read-only clients", async () => {
   await using api = await startServer();
   const client = createClient({ transport: (request) => api.server.handle(request, admin), userAgent: "test" });
   const watch = take(client.watch(resource, {}), 1);
@@ -96,7 +96,7 @@ test("a client can shorten its request timeout", async () => {
   expect([await codeWith("10ms"), await codeWith("soon")]).toEqual([504, 400]);
 });
 
-test("writes of one batch are answered one by one, or with a timeout", async () => {
+test("each batched write completes or times out independently", async () => {
   const { storage, faults } = createFaultyStorage();
   const txn = storage.txn;
   const world = createFakeWorld();
@@ -119,7 +119,7 @@ test("writes of one batch are answered one by one, or with a timeout", async () 
   release.resolve();
 });
 
-test("objects that clients of this process share are frozen in tests", async () => {
+test("objects shared by in-process clients are frozen in tests", async () => {
   await using api = await startServer();
   const client = createClient({ transport: (request) => api.server.handle(request, admin), userAgent: "test" });
   await api.call("POST", defaultConfigMapsPath, configMap("a"));

@@ -19,7 +19,7 @@ async function requests(): Promise<readonly string[]> {
   return all.map(({ labels: { verb, resource, scope, code } }) => [verb, resource, scope, code].join(" "));
 }
 
-test("requests have upstream's verbs and scopes", async () => {
+test("request metrics use upstream's verb and scope labels", async () => {
   await api.call("POST", defaultConfigMapsPath, configMap("one"));
   await api.call("GET", `${defaultConfigMapsPath}/one`);
   await api.call("GET", defaultConfigMapsPath);
@@ -38,7 +38,7 @@ test("requests have upstream's verbs and scopes", async () => {
   expect(new Set(buckets.map(({ labels }) => labels["le"]))).toContain("30");
 });
 
-test("clients without permissions cannot add labels, or make the metrics unreadable", async () => {
+test("unauthorized clients cannot add label values or corrupt the metrics output", async () => {
   const before = new Set(await requests());
   for (const path of ["po%22%0Ads", "made-up", "made-up/x/y", "pods/x/made%5Cup"]) {
     const { code } = await api.call("GET", `/api/v1/namespaces/default/${path}`, undefined, { user: null });
@@ -49,7 +49,7 @@ test("clients without permissions cannot add labels, or make the metrics unreada
   expect(added.filter((each) => !/^(GET|LIST|OTHER) {2}/.test(each))).toEqual([]);
 });
 
-test("/metrics/slis has the health checks", async () => {
+test("/metrics/slis reports the health checks", async () => {
   await api.call("GET", "/readyz/ping");
   const checks = await scrape("/metrics/slis");
   expect(checks.get("kubernetes_healthcheck")).toContainEqual(
@@ -60,7 +60,7 @@ test("/metrics/slis has the health checks", async () => {
   );
 });
 
-test("caches report their bytes by their names", async () => {
+test("cache metrics report bytes per cache name", async () => {
   await api.call("GET", defaultConfigMapsPath, undefined, { user: { username: "jane", groups: [] } });
   const caches = (await scrape()).get("kubun_cache_bytes") ?? [];
   expect(caches.find(({ labels }) => labels["name"] === "rbac-rules")?.value).toBeGreaterThan(0);

@@ -44,8 +44,8 @@ const create = (api: TestServer, data: Record<string, string> = {}) =>
 const dataOf = ({ code, body }: TestResponse) => (code < 300 ? (body.data ?? {}) : body.message);
 const denied = (message: string) => `policy 'p' with binding 'b' denied request: ${message}`;
 
-describe("a patch", () => {
-  test("changes the object, operation by operation", async () => {
+describe("a JSONPatch mutation", () => {
+  test("applies its operations in order", async () => {
     await using api = await startServer();
     const label = "'/metadata/labels/' + jsonpatch.escapeKey('example.com/by')";
     await bind(api, [
@@ -76,7 +76,7 @@ describe("a patch", () => {
     );
   });
 
-  test("that cannot be applied refuses the request, unless failures are ignored", async () => {
+  test("that fails rejects the request, unless failurePolicy is Ignore", async () => {
     const fail = async (expression: string, policy: object = {}) => {
       await using api = await startServer();
       await bind(api, [jsonPatch(expression)], { policy });
@@ -96,7 +96,7 @@ describe("a patch", () => {
   });
 });
 
-describe("an apply configuration", () => {
+describe("an ApplyConfiguration mutation", () => {
   const podWith = async (mutations: readonly object[], spec: object = {}) => {
     await using api = await startServer();
     await bind(api, mutations, { policy: { matchConstraints: { resourceRules: [rule("pods")] } } });
@@ -111,7 +111,7 @@ describe("an apply configuration", () => {
   const containers = (fields: string) =>
     `Object{spec: Object.spec{containers: object.spec.containers.map(c, Object.spec.containers{name: c.name, ${fields}})}}`;
 
-  test("is merged by the keys of lists and maps, then defaults are set", async () => {
+  test("is merged by list and map keys, then defaulted", async () => {
     const { code, body } = await podWith(
       [
         apply('Object{metadata: Object.metadata{labels: {"size": string(object.spec.containers.size())}}}'),
@@ -134,7 +134,7 @@ describe("an apply configuration", () => {
     ]);
   });
 
-  test("can change only a status", async () => {
+  test("can target only the status subresource", async () => {
     await using api = await startServer();
     const ofType = (fields: string) => `Object.status.conditions{type: "NamespaceDeletionContentFailure", ${fields}}`;
     await bind(api, [apply(`Object{status: Object.status{conditions: [${ofType('message: "seen"')}]}}`)], {
@@ -148,7 +148,7 @@ describe("an apply configuration", () => {
     expect(body.status).toEqual({ phase: "Active", conditions: [{ ...condition, message: "seen" }] });
   });
 
-  test("that does not match the schema is refused", async () => {
+  test("that does not match the schema is rejected", async () => {
     const refusal = async (expression: string) => {
       const { body } = await podWith([apply(expression)]);
       return body.message.split("denied request: ")[1];
@@ -171,7 +171,7 @@ describe("an apply configuration", () => {
 
 const note = (key: string, value: string) => apply(`Object{data: {"${key}": ${value}}}`);
 
-test("policies run in the order of their names and see earlier changes, twice with IfNeeded", async () => {
+test("policies run in name order, see earlier mutations, and are reinvoked with IfNeeded", async () => {
   const made = async (reinvocationPolicy: string) => {
     await using api = await startServer();
     const seen = 'object.data.map(k, k).sort().join("")';
@@ -205,7 +205,7 @@ test("parameters, variables and conditions work as in validating policies", asyn
   expect(dataOf(unchanged)).toEqual({ greeting: "hello", a: "b" });
 });
 
-test("an expression that does not compile or has another type is refused when it is written", async () => {
+test("a policy whose expression fails to compile or has the wrong type is rejected", async () => {
   await using api = await startServer();
   const spec = {
     reinvocationPolicy: "Never",

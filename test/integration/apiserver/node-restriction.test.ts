@@ -137,7 +137,7 @@ describe("a node cannot", () => {
   });
 });
 
-test("a node can do what its kubelet needs", async () => {
+test("NodeRestriction allows normal kubelet requests", async () => {
   await using api = await start();
   const status = { status: { phase: "Running" } };
   const patched = await api.call("PATCH", `${defaultPodsPath}/pod-on-n1/status`, status, { ...as, ...mergePatch });

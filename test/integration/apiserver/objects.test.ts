@@ -55,7 +55,7 @@ describe("create", () => {
     expect(body.metadata.uid).not.toBe("mine");
   });
 
-  test("an existing name is AlreadyExists", async () => {
+  test("returns AlreadyExists for a duplicate name", async () => {
     await using api = await startServer();
     await api.call("POST", defaultConfigMapsPath, configMap("a"));
     const { code, body } = await api.call("POST", defaultConfigMapsPath, configMap("a"));
@@ -93,7 +93,7 @@ describe("create", () => {
     ["of another kind", { ...configMap("a"), kind: "Secret" }, 400, "BadRequest", "cannot be handled as a ConfigMap"],
     ["that is not JSON", "{", 400, "BadRequest", ""],
     ["that is empty", "", 400, "BadRequest", ""],
-  ])("an object %s is refused", async (_what, body, code, reason, message) => {
+  ])("an object %s is rejected", async (_what, body, code, reason, message) => {
     await using api = await startServer();
     const answer = await api.call("POST", defaultConfigMapsPath, body);
     expect([answer.code, answer.body.reason]).toEqual([code, reason]);
@@ -116,7 +116,7 @@ describe("create", () => {
     ]);
   });
 
-  test("a body over the limit is refused", async () => {
+  test("a body over the limit is rejected", async () => {
     await using api = await startServer({ limits: { bodyBytesMax: 1000 } });
     const { code, body } = await api.call("POST", defaultConfigMapsPath, configMap("a", {}, { key: "x".repeat(2000) }));
     expect([code, body.reason, body.message]).toEqual([
@@ -139,7 +139,7 @@ describe("unknown and duplicate fields", () => {
     expect(answer.body.message).toContain('duplicate field "data.x"');
   });
 
-  test("Warn, the default, adds warnings", async () => {
+  test("produce warnings with fieldValidation=Warn, the default", async () => {
     await using api = await startServer();
     const answer = await api.call("POST", defaultConfigMapsPath, body);
     expect([answer.code, answer.body.data]).toEqual([201, { x: "2" }]);
@@ -148,7 +148,7 @@ describe("unknown and duplicate fields", () => {
     expect(warnings).toContain(String.raw`299 - "duplicate field \"data.x\""`);
   });
 
-  test("Ignore adds no warnings", async () => {
+  test("produce no warnings with fieldValidation=Ignore", async () => {
     await using api = await startServer();
     const answer = await api.call("POST", `${defaultConfigMapsPath}?fieldValidation=Ignore`, body);
     expect([answer.code, answer.headers.get("warning")]).toEqual([201, null]);
@@ -165,7 +165,7 @@ describe("unknown and duplicate fields", () => {
 });
 
 describe("update", () => {
-  test("with a stale resourceVersion is a conflict, without one it succeeds", async () => {
+  test("conflicts on a stale resourceVersion, and succeeds without one", async () => {
     await using api = await startServer();
     const { body: first } = await api.call("POST", defaultConfigMapsPath, configMap("a"));
     const second = await api.call("PUT", `${defaultConfigMapsPath}/a`, { ...first, data: { key: "second" } });
@@ -181,7 +181,7 @@ describe("update", () => {
     expect([unconditional.code, unconditional.body.metadata.uid]).toEqual([200, first.metadata.uid]);
   });
 
-  test("without a change writes nothing", async () => {
+  test("skips the write for a no-op", async () => {
     await using api = await startServer();
     const { body } = await api.call("POST", defaultConfigMapsPath, configMap("a"));
     const again = await api.call("PUT", `${defaultConfigMapsPath}/a`, body);
@@ -190,7 +190,7 @@ describe("update", () => {
     expect([again.body, patched.body, read.body]).toEqual([body, body, body]);
   });
 
-  test("must have the name and namespace of the path", async () => {
+  test("requires the name and namespace to match the URL", async () => {
     await using api = await startServer();
     await api.call("POST", defaultConfigMapsPath, configMap("a"));
     const { code, body } = await api.call("PUT", `${defaultConfigMapsPath}/a`, configMap("b"));
@@ -204,7 +204,7 @@ describe("update", () => {
     expect([code, body.reason, body.details]).toEqual([404, "NotFound", { name: "a", kind: "configmaps" }]);
   });
 
-  test("many patches at the same time all succeed", async () => {
+  test("concurrent patches all succeed", async () => {
     await using api = await startServer();
     await api.call("POST", defaultConfigMapsPath, configMap("a", {}, {}));
     const keys = Array.from({ length: 15 }, (_, index) => `k${index}`);
@@ -299,7 +299,7 @@ describe("patch", () => {
 });
 
 describe("dry run", () => {
-  test("has the usual response, and writes nothing", async () => {
+  test("returns the normal response without persisting", async () => {
     await using api = await startServer();
     const created = await api.call("POST", `${defaultConfigMapsPath}?dryRun=All`, configMap("a"));
     expect([created.code, created.body.metadata.resourceVersion]).toEqual([201, undefined]);
@@ -372,7 +372,7 @@ describe("delete", () => {
     expect((await api.call("GET", `${defaultConfigMapsPath}/a`)).code).toBe(404);
   });
 
-  test("orphanDependents=True, as Python writes it, keeps the dependents", async () => {
+  test("accepts Python-style orphanDependents=True, and orphans the dependents", async () => {
     await using api = await startServer();
     await api.call("POST", defaultDeploymentsPath, deployment("web"));
     const { body } = await api.call("DELETE", `${defaultDeploymentsPath}/web?orphanDependents=True`);
@@ -414,7 +414,7 @@ describe("delete", () => {
     expect([now.code, now.body.kind, (await api.call("GET", `${defaultPodsPath}/p`)).code]).toEqual([200, "Pod", 404]);
   });
 
-  test("of a pod without a node is immediate", async () => {
+  test("of an unscheduled pod is immediate", async () => {
     await using api = await withAccount();
     await api.call("POST", defaultPodsPath, pod("p"));
     await api.call("DELETE", `${defaultPodsPath}/p`);
@@ -443,13 +443,13 @@ describe("delete", () => {
     ]);
   });
 
-  test("refuses to delete namespaces that every cluster needs", async () => {
+  test("refuses to delete system namespaces", async () => {
     await using api = await startServer();
     const { code, body } = await api.call("DELETE", "/api/v1/namespaces/default");
     expect([code, body.message]).toEqual([403, 'namespaces "default" is forbidden: this namespace may not be deleted']);
   });
 
-  test("of a namespace ends when its finalizer is removed", async () => {
+  test("of a namespace completes when its finalizer is removed", async () => {
     await using api = await startServer();
     await api.call("POST", "/api/v1/namespaces", { metadata: { name: "gone" } });
     const { body } = await api.call("DELETE", "/api/v1/namespaces/gone");
@@ -461,7 +461,7 @@ describe("delete", () => {
 });
 
 describe("binding", () => {
-  test("sets the node of a pod once", async () => {
+  test("sets a pod's nodeName only once", async () => {
     await using api = await withAccount();
     await api.call("POST", defaultPodsPath, pod("p"));
     const bind = (name: string, node: string, extra: object = {}) =>

@@ -30,7 +30,7 @@ async function whoIs(api: TestServer, token: string) {
 const problemOf = async (api: TestServer, token: string): Promise<string> =>
   (await api.call("POST", tokenReviews, { spec: { token } })).body.status.error;
 
-describe("a token of an OpenID Connect issuer", () => {
+describe("an OIDC token", () => {
   test("authenticates a user with a prefix, groups and a credential ID", async () => {
     using issuer = await startIssuer();
     await using api = await startWith(issuer.configuration());
@@ -53,7 +53,7 @@ describe("a token of an OpenID Connect issuer", () => {
     expect(await whoIs(api, await issuer.sign())).toMatchObject({ username: "oidc:ada" });
   });
 
-  test("is accepted when the issuer has new keys, and keys without ids", async () => {
+  test("is accepted after issuer key rotation, and with keys that have no kid", async () => {
     using issuer = await startIssuer();
     await using api = await startWith(issuer.configuration());
     expect(await whoIs(api, await issuer.sign())).toMatchObject({ username: "oidc:ada" });
@@ -112,7 +112,7 @@ describe("a token of an OpenID Connect issuer", () => {
     expect(await whoIs(api, good)).toMatchObject({ username: "oidc:ada" });
   });
 
-  test("with a claim that occurs twice has the value that was signed last, for every check", async () => {
+  test("with a duplicate claim uses the last value in every check", async () => {
     using issuer = await startIssuer();
     await using api = await startWith(issuer.configuration());
     const key = issuer.keys[0]!;
@@ -129,7 +129,7 @@ describe("a token of an OpenID Connect issuer", () => {
     expect(await whoIs(api, await twice("kubun", "other"))).toBe(401);
   });
 
-  test("with huge claims is served or refused, and others are not blocked", async () => {
+  test("with huge claims is served or rejected, and others are not blocked", async () => {
     using issuer = await startIssuer();
     const slow = issuer.configuration({
       claimValidationRules: [
@@ -146,7 +146,7 @@ describe("a token of an OpenID Connect issuer", () => {
 });
 
 describe("an issuer that", () => {
-  test("hangs stops neither the start nor users of other issuers", async () => {
+  test("hangs blocks neither startup nor other issuers' users", async () => {
     using hanging = await startIssuer();
     using issuer = await startIssuer();
     const { promise, resolve } = Promise.withResolvers<Response>();
@@ -165,14 +165,14 @@ describe("an issuer that", () => {
     ["serves its keys without TLS", ({ url }) => Response.json({ issuer: url, jwks_uri: "http://x/keys" }), "https://"],
     ["is broken", () => new Response("oops", { status: 500 }), "oops"],
     ["does not return JSON", () => new Response("<html>"), "json parse error"],
-  ])("%s is named in the review of its tokens", async (_, answer, why) => {
+  ])("%s causes a descriptive TokenReview error", async (_, answer, why) => {
     using issuer = await startIssuer();
     issuer.answer = () => answer(issuer);
     await using api = await startWith(issuer.configuration());
     expect(await problemOf(api, await issuer.sign())).toContain(why);
   });
 
-  test("is named by tokens with unknown keys is not flooded with key requests", async () => {
+  test("is referenced by tokens with unknown keys is not flooded with JWKS requests", async () => {
     using issuer = await startIssuer();
     await using api = await startWith(issuer.configuration());
     await whoIs(api, await issuer.sign());
@@ -185,7 +185,7 @@ describe("an issuer that", () => {
   });
 });
 
-describe("expressions of an issuer", () => {
+describe("an issuer's CEL expressions", () => {
   const mapped = {
     claimMappings: {
       username: { expression: 'claims.email_verified ? claims.email : "nobody:" + claims.sub' },
@@ -228,7 +228,7 @@ describe("expressions of an issuer", () => {
     ["a rule on claims fails", { exp: nowUnixSeconds() + 100_000 }, "valid for a day at most"],
     ["a rule on the user fails", { email: "system:admin" }, "reserved"],
     ["an expression fails", { roles: 5 }, "no such overload"],
-  ])("refuse a user when %s", async (_, changes, why) => {
+  ])("reject a user when %s", async (_, changes, why) => {
     using issuer = await startIssuer();
     await using api = await startWith(issuer.configuration(mapped));
     const token = await issuer.sign({ ...claims, ...changes });

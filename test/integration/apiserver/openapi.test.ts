@@ -7,7 +7,7 @@ const answered = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf";
 const get = (api: TestServer, headers: Record<string, string>): Promise<Response> =>
   api.server.handle(new Request("https://api.test/openapi/v2", { headers }), admin);
 
-test("v2 is JSON or protobuf, as the client accepts", async () => {
+test("OpenAPI v2 is served as JSON or protobuf according to Accept", async () => {
   await using api = await startServer();
   const type = async (accept: string) => {
     const { headers, status } = await get(api, { accept });
@@ -20,7 +20,7 @@ test("v2 is JSON or protobuf, as the client accepts", async () => {
   expect(await type("text/html")).toEqual([406, "application/json"]);
 });
 
-test.each(["application/json", asked])("v2 as %s is sent again only when it changed, and gzipped", async (accept) => {
+test.each(["application/json", asked])("OpenAPI v2 as %s supports conditional requests and gzip", async (accept) => {
   await using api = await startServer();
   const first = await get(api, { accept });
   const etag = first.headers.get("etag")!;
@@ -32,14 +32,14 @@ test.each(["application/json", asked])("v2 as %s is sent again only when it chan
   expect(Bun.gunzipSync(new Uint8Array(await zipped.arrayBuffer()))).toEqual(new Uint8Array(await first.arrayBuffer()));
 });
 
-test("JSON and protobuf of v2 have different ETags", async () => {
+test("OpenAPI v2 JSON and protobuf have different ETags", async () => {
   await using api = await startServer();
   const json = await get(api, { accept: "application/json" });
   const protobuf = await get(api, { accept: asked });
   expect(json.headers.get("etag")).not.toBe(protobuf.headers.get("etag"));
 });
 
-test("discovery has upstream's hash of the storage version, also for kinds that are stored as another", async () => {
+test("discovery matches upstream's storageVersionHash, including for kinds stored as another kind", async () => {
   await using api = await startServer();
   const hashOf = async (path: string, plural: string) =>
     (await api.call("GET", path)).body.resources.find(({ name }: { name: string }) => name === plural)

@@ -55,7 +55,7 @@ beforeAll(async () => {
 });
 afterAll(() => api[Symbol.asyncDispose]());
 
-test("a node requests only what a pod on it mounts", async () => {
+test("a node can request only certificates that its pods mount", async () => {
   expect((await request()).code).toBe(201);
   const nodeUID = await uidOf("/api/v1/nodes", "b");
   const serviceAccountUID = await uidOf("/api/v1/namespaces/default/serviceaccounts", "admin");
@@ -72,7 +72,7 @@ test("a node requests only what a pod on it mounts", async () => {
   expect([(await list("a")).code, (await list("b")).code]).toEqual([200, 403]);
 });
 
-test("a request must prove the possession of its key", async () => {
+test("a PodCertificateRequest requires proof of key possession", async () => {
   const der = Uint8Array.fromBase64(spec.stubPKCS10Request);
   der[der.length - 10]! ^= 1;
   expect((await request({ stubPKCS10Request: der.toBase64() })).body.message).toEndWith("invalid signature");
@@ -96,7 +96,7 @@ test("issuing a certificate requires the sign permission, the requested key and 
   expect(await refusalOf(withDeniedCondition(accepted.body, Date.now()))).toContain("immutable after");
 });
 
-test("a bundle of a signer needs permission to attest for it", async () => {
+test("a signer-linked ClusterTrustBundle requires the attest permission", async () => {
   const publish = async (signer: string) => {
     const bundle = {
       metadata: { name: `${signer.replace("/", ":")}:a` },

@@ -52,7 +52,7 @@ describe.each([
     templateCache = isOn;
   });
 
-  test("pods share their spec only when it is on", async () => {
+  test("pods share their spec only when the cache is enabled", async () => {
     await using api = await start();
     const transport = (request: Request) => api.server.handle(request, admin);
     const client = createClient({ transport, userAgent: "test", batches: queueMicrotask });
@@ -103,7 +103,7 @@ describe.each([
       ]);
     });
 
-    test("is refused for an invalid or used name, and gets warnings about its name", async () => {
+    test("is rejected for an invalid or used name, and gets warnings about its name", async () => {
       await using api = await start();
       const names = ["a", "a", "A", "a.b"];
       const [first, again, wrong, dotted] = await make(
@@ -117,7 +117,7 @@ describe.each([
       expect((await api.call("GET", `${defaultPodsPath}/dry`)).code).toBe(404);
     });
 
-    test("is decoded as `fieldValidation` says", async () => {
+    test("is decoded according to `fieldValidation`", async () => {
       await using api = await start();
       const odd = ["a", "b", "c"].map((name) => pod(name, { colour: "red" }));
       const [ignored] = await make(api, [odd[0]!], `${defaultPodsPath}?fieldValidation=Ignore`);
@@ -128,7 +128,7 @@ describe.each([
       expect((await make(api, [{ ...pod("d"), metadata: "d" }]))[0].code).toBe(400);
     });
 
-    test("gets the warnings of the first one", async () => {
+    test("gets the same warnings", async () => {
       await using api = await start();
       const like = { nodeSelector: { "beta.kubernetes.io/os": "linux" } };
       const [first, second] = await make(api, [pod("a", like), pod("b", like)]);
@@ -155,7 +155,7 @@ describe.each([
       expect((await make(api, [pod("b")]))[0].body.message).toContain("violates PodSecurity");
     });
 
-    test("a policy, also one for a single name", async () => {
+    test("an admission policy, even one with resourceNames", async () => {
       await using api = await start();
       await make(api, [pod("a")]);
       const group = "/apis/admissionregistration.k8s.io/v1";

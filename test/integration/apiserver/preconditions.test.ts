@@ -92,7 +92,7 @@ describe("an eviction", () => {
     }),
   };
 
-  test.each(Object.entries(named))("%s succeeds and spends its budget once", async (_, options) => {
+  test.each(Object.entries(named))("%s succeeds and decrements the disruption budget once", async (_, options) => {
     await using api = await startWithPod({});
     const { answer, ...after } = await evict(api, options(await metadataOf(api)));
     expect(answer.code).toBe(201);
@@ -116,7 +116,7 @@ describe("an eviction", () => {
     ["a stale resourceVersion", 409, { preconditions: { resourceVersion: "1" } }],
     ["the uid of another pod", 409, { preconditions: { uid: "other" } }],
     ["an unknown propagation policy", 422, { propagationPolicy: "Sideways" }],
-  ])("with %s fails and spends nothing", async (_, code, options) => {
+  ])("with %s fails and leaves the disruption budget unchanged", async (_, code, options) => {
     await using api = await startWithPod({});
     for (const each of [options, { ...options, dryRun: ["All"] }]) {
       expect(await evict(api, each)).toMatchObject({ answer: { code }, budget: [1, []], pod: "untouched" });
@@ -156,7 +156,7 @@ describe("an eviction", () => {
     return api;
   }
 
-  test("of an unready pod that becomes ready meanwhile needs the budget", async () => {
+  test("of an unready pod that concurrently becomes ready is checked against the PDB", async () => {
     const setup = { ready: false, policy: "AlwaysAllow" };
     await using api = await startWithRace(setup, (server) => setStatus(server, { ready: true }));
     expect(await evict(api)).toMatchObject({ answer: { code: 201 }, budget: [0, ["a"]], pod: "evicted" });
@@ -166,7 +166,7 @@ describe("an eviction", () => {
     expect(await evict(full)).toMatchObject({ answer: { code: 429 }, budget: [0, []], pod: "untouched" });
   });
 
-  test("of a pod that changes meanwhile is retried, unless it names the resourceVersion", async () => {
+  test("is retried after a concurrent pod update, unless it has a resourceVersion precondition", async () => {
     const label = (api: TestServer) =>
       api.call("PATCH", `${defaultPodsPath}/a`, { metadata: { labels: { y: "1" } } }, mergePatch);
     await using api = await startWithRace({}, label);
@@ -206,7 +206,7 @@ describe("a binding", () => {
     expect((await bind({ uid: () => "other" }))[0]).toBe(409);
   });
 
-  test("gives the pod its labels and annotations", async () => {
+  test("copies its labels and annotations to the pod", async () => {
     const [code, { metadata }] = await bind({ labels: () => ({ zone: "z1" }), annotations: () => ({ node: "n1" }) });
     expect(code).toBe(201);
     expect(metadata).toMatchObject({ labels: { app: "x", zone: "z1" }, annotations: { kept: "1", node: "n1" } });
@@ -313,7 +313,7 @@ describe("a stale resourceVersion or a wrong uid causes a conflict, and current 
   });
 });
 
-test("where a lost update would do harm, an update must name the resourceVersion", async () => {
+test("a Lease update requires a resourceVersion, but a patch does not", async () => {
   await using api = await startServer();
   const leases = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
   const lease = { metadata: { name: "a" }, spec: { holderIdentity: "me" } };

@@ -58,7 +58,7 @@ describe("a protobuf response", () => {
     },
   );
 
-  test("a list is the same as in JSON", async () => {
+  test("for a list matches the JSON response", async () => {
     const { object } = await ask("GET", `${defaultPodsPath}?limit=1&labelSelector=app`);
     expect(object).toEqual(await asJson(`${defaultPodsPath}?limit=1&labelSelector=app`));
   });
@@ -75,7 +75,7 @@ describe("a protobuf response", () => {
     expect([deleted.contentType, deleted.object]).toMatchObject([protobuf, { kind: "Status", status: "Success" }]);
   });
 
-  test("errors are Statuses in the accepted encoding, else in JSON", async () => {
+  test("for an error is a Status in the accepted encoding, with a JSON fallback", async () => {
     const missing = await ask("GET", `${defaultPodsPath}/none`);
     expect(missing).toMatchObject({ code: 404, contentType: protobuf, object: { kind: "Status", reason: "NotFound" } });
     const refused = await ask("GET", `${defaultPodsPath}/web`, { accept: "image/png" });

@@ -24,8 +24,8 @@ const asking = (requests: object, limits: object = {}) => ({
   containers: [{ name: "main", image: "example/app:1", resources: { requests, limits } }],
 });
 
-describe("a quota", () => {
-  test("counts new objects, and refuses those that exceed it", async () => {
+describe("a ResourceQuota", () => {
+  test("counts new objects, and rejects those that exceed it", async () => {
     await using api = await start();
     await limit(api, { pods: "2", "requests.cpu": "1" });
     expect((await api.call("POST", defaultPodsPath, pod("a", asking({ cpu: "600m" })))).code).toBe(201);
@@ -52,7 +52,7 @@ describe("a quota", () => {
     expect(await used(api)).toEqual({ pods: "1" });
   });
 
-  test("does not count objects that were refused", async () => {
+  test("does not count objects that were rejected", async () => {
     await using api = await start();
     await limit(api, { pods: "5" });
     await api.call("POST", defaultPodsPath, pod("a"));
@@ -89,7 +89,7 @@ describe("a quota", () => {
     expect(await used(api)).toEqual({ pods: "7" });
   });
 
-  test("of node ports counts those that an update adds", async () => {
+  test("counts node ports added by an update", async () => {
     await using api = await start();
     await limit(api, { "services.nodeports": "1", "count/services": "3" });
     expect((await api.call("POST", defaultServicesPath, service("a"))).code).toBe(201);
@@ -121,7 +121,7 @@ describe("a LimitRange", () => {
     defaultRequest: { cpu: "100m" },
   };
 
-  test("sets defaults and refuses pods out of range", async () => {
+  test("sets defaults and rejects pods out of range", async () => {
     await using api = await start();
     const made = await api.call("POST", limitRanges, { metadata: { name: "l" }, spec: { limits: [container] } });
     expect(made.code).toBe(201);

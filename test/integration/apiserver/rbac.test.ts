@@ -65,7 +65,7 @@ describe("a user cannot grant permissions that the user does not hold", () => {
     ]);
   });
 
-  test("unless they may escalate", async () => {
+  test("unless they have the escalate verb", async () => {
     await using api = await startServer();
     await give(api, "manager", manageRoles, { ...manageRoles, verbs: ["escalate"] });
     expect(outcome(await api.call("POST", clusterRoles, role("all", { ...readPods, verbs: ["*"] }), as))).toBe(201);
@@ -89,7 +89,7 @@ describe("a user cannot grant permissions that the user does not hold", () => {
     );
   });
 
-  test("unless they may bind that role", async () => {
+  test("unless they have the bind verb on that role", async () => {
     await using api = await startServer();
     const bindView = { ...manageRoles, resources: ["clusterroles"], verbs: ["bind"], resourceNames: ["cluster-admin"] };
     await give(api, "manager", manageRoles, bindView);
@@ -120,7 +120,7 @@ describe("a user cannot grant permissions that the user does not hold", () => {
   });
 });
 
-test("a built-in role that was deleted or reduced is restored at the next start", async () => {
+test("a deleted or reduced bootstrap role is reconciled at startup", async () => {
   await using first = await startServer();
   const { storage } = first;
   await first.call("DELETE", `${clusterRoles}/system:discovery`);
@@ -139,12 +139,12 @@ test("a built-in role that was deleted or reduced is restored at the next start"
   }
 });
 
-describe("a SubjectAccessReview has the reason", () => {
+describe("SubjectAccessReview", () => {
   const path = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
   const local = "/apis/authorization.k8s.io/v1/namespaces/default/localsubjectaccessreviews";
   const resourceAttributes = { verb: "get", resource: "pods", namespace: "default", name: "p" };
 
-  test("for a user, groups, a path", async () => {
+  test("returns a reason for users, groups and non-resource URLs", async () => {
     await using api = await startServer();
     await give(api, "reader", readPods);
     const ask = async (spec: object, at = path) => (await api.call("POST", at, { spec })).body;
@@ -170,14 +170,14 @@ describe("a SubjectAccessReview has the reason", () => {
       "must match metadata.namespace",
     ],
     [local, { user: "jane", nonResourceAttributes: {} }, "disallowed on this kind of request"],
-  ])("%s %p is refused", async (at, spec, message) => {
+  ])("%s %p is rejected", async (at, spec, message) => {
     await using api = await startServer();
     const { code, body } = await api.call("POST", at, { spec });
     expect([code, body.message]).toEqual([422, expect.stringContaining(message)]);
   });
 });
 
-test("a policy's parameters need permission to read them", async () => {
+test("an admission policy's author needs read access to its params", async () => {
   await using api = await startServer();
   const group = "admissionregistration.k8s.io";
   await give(api, "manager", { apiGroups: [group], resources: ["*"], verbs: ["*"] });

@@ -70,7 +70,7 @@ test("usage is reported for ready nodes and for selected pods", async () => {
   expect((await api.call("GET", `${metrics}/namespaces/other/pods`)).body.items).toEqual([]);
 });
 
-test("serves single objects and tables, and rejects invalid requests", async () => {
+test("the metrics API serves single objects and Tables, and rejects invalid requests", async () => {
   const one = await api.call("GET", `${metrics}/namespaces/default/pods/other`);
   expect(one.body).toMatchObject({ kind: "PodMetrics", metadata: { name: "other" } });
   const accept = "application/json;as=Table;g=meta.k8s.io;v=v1";

@@ -49,7 +49,7 @@ describe("IP families", () => {
     }
   });
 
-  test("the policy adds and releases the second address, and the first one stays", async () => {
+  test("ipFamilyPolicy allocates and releases the secondary ClusterIP, and keeps the primary", async () => {
     await using api = await startServer(dualStack);
     await api.call("POST", defaultServicesPath, service("web", { clusterIP: "10.43.0.80" }));
     const change = async (spec: object) => outcomeOf(await patch(api, "web", spec));
@@ -105,7 +105,7 @@ describe("ClusterIPs", () => {
     expect(kubernetes.body.spec.clusterIP).toBe("10.43.0.1");
   });
 
-  test("are released with their Service, and by the type ExternalName", async () => {
+  test("are released when the Service is deleted or becomes ExternalName", async () => {
     await using api = await startServer();
     await api.call("POST", defaultServicesPath, service("a", { clusterIP: "10.43.0.99" }));
     await api.call("DELETE", `${defaultServicesPath}/a`);
@@ -121,7 +121,7 @@ describe("ClusterIPs", () => {
     expect((await api.call("POST", defaultServicesPath, service("c", { clusterIP: "10.43.0.99" }))).code).toBe(201);
   });
 
-  test("None is not allocated", async () => {
+  test("are not allocated for headless Services", async () => {
     await using api = await startServer();
     for (const name of ["a", "b"]) {
       const { body } = await api.call("POST", defaultServicesPath, service(name, { clusterIP: "None" }));
@@ -136,7 +136,7 @@ describe("ClusterIPs", () => {
     expect([replaced.code, replaced.body.spec.clusterIP]).toEqual([200, body.spec.clusterIP]);
   });
 
-  test("only one of two Services gets the same address", async () => {
+  test("are never assigned to two Services", async () => {
     await using api = await startServer();
     const codes = await Promise.all(
       Array.from(
@@ -148,7 +148,7 @@ describe("ClusterIPs", () => {
     expect(codes.sort()).toEqual([201, ...Array.from({ length: 9 }, () => 422)]);
   });
 
-  test("of a small range are allocated to the last one, then creation fails", async () => {
+  test("are allocated until the range is exhausted, then creation fails", async () => {
     await using api = await startServer({ serviceCidr: "10.43.0.0/28" });
     // 16 addresses, minus network, broadcast, the `kubernetes` Service and DNS.
     const made = await Promise.all(
@@ -175,7 +175,7 @@ describe("node ports", () => {
     expect(body.spec.ports[0].nodePort).toBeLessThanOrEqual(32767);
   });
 
-  test("can be requested once", async () => {
+  test("can be requested explicitly, unless already allocated", async () => {
     await using api = await startServer();
     expect((await api.call("POST", defaultServicesPath, nodePort("a", 30080))).code).toBe(201);
     const taken = await api.call("POST", defaultServicesPath, nodePort("b", 30080));
@@ -189,7 +189,7 @@ describe("node ports", () => {
     );
   });
 
-  test("are not allocated for a refused Service", async () => {
+  test("are not allocated for a rejected Service", async () => {
     await using api = await startServer();
     await api.call("POST", defaultServicesPath, nodePort("a", 30080));
     await api.call("POST", defaultServicesPath, {
@@ -226,7 +226,7 @@ describe("node ports", () => {
     expect((await api.call("POST", `${defaultServicesPath}?dryRun=All`, nodePort("b", 30080))).code).toBe(422);
   });
 
-  test("can be a range of one port", async () => {
+  test("can be allocated from a single-port range", async () => {
     await using api = await startServer({ nodePortRange: { first: 30500, last: 30501 } });
     for (const name of ["a", "b"]) expect((await api.call("POST", defaultServicesPath, nodePort(name))).code).toBe(201);
     expect((await api.call("POST", defaultServicesPath, nodePort("c"))).code).toBe(500);

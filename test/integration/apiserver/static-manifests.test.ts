@@ -51,7 +51,7 @@ function directoryFor(plugin: string, ...documents: readonly object[]) {
   return { path: staticManifestsDir, write, admission: admissionSettings(flags as unknown as NodeConfig) };
 }
 
-test("a policy from a file applies from the first request, also for the policies of the API", async () => {
+test("a static policy applies from the first request, including to admission policy objects", async () => {
   const list = { apiVersion, kind: "ValidatingAdmissionPolicyBindingList", items: [{ ...binding, kind: undefined }] };
   const guard = policy("request.operation != 'DELETE'", "validatingadmissionpolicies");
   const { admission } = directoryFor("ValidatingAdmissionPolicy", guard, list);
@@ -63,7 +63,7 @@ test("a policy from a file applies from the first request, also for the policies
   expect((await api.call("DELETE", `${path}/kept`)).body.message).toContain(`'${name}' denied request`);
 });
 
-test("changed files take effect, also for pods of a known template, and an invalid file changes nothing", async () => {
+test("manifest changes apply even to cached pod templates, and invalid manifests are ignored", async () => {
   const world = createFakeWorld();
   const directory = directoryFor("ValidatingAdmissionPolicy", policy("false"), binding);
   await using api = await startServer({ world, admission: directory.admission });
@@ -94,7 +94,7 @@ test("changed files take effect, also for pods of a known template, and an inval
   expect(await codes()).toEqual([201, 201]);
 });
 
-test("webhooks of files are called before those of the API, and for their configurations", async () => {
+test("static webhooks run before API-defined webhooks, and also intercept webhook configurations", async () => {
   using server = await startWebhookServer();
   const label = (value: string) =>
     server.serve(`/${value}`, () => patchWith({ op: "add", path: "/metadata/labels", value: { last: value } }));
@@ -122,6 +122,6 @@ test.each([
   ],
   ["expected MutatingAdmissionPolicy or", "MutatingAdmissionPolicy", [policy("true")]],
   ["cannot have clientConfig.service", "MutatingAdmissionWebhook", [hooks({ service: { namespace: "a", name: "b" } })]],
-])("a server does not start with wrong manifests: %s", async (message, plugin, documents) => {
+])("invalid manifests fail server startup: %s", async (message, plugin, documents) => {
   await expect(startServer({ admission: directoryFor(plugin, ...documents).admission })).rejects.toThrow(message);
 });

@@ -47,7 +47,7 @@ test("a strategic merge patch may name another kind, as Ansible's k8s_scale does
   });
 });
 
-test("a body may have an empty apiVersion, and repeat an owner", async () => {
+test("a request body may have an empty apiVersion and duplicate ownerReferences", async () => {
   const owner = { apiVersion: "v1", kind: "Pod", name: "a", uid: "u1", controller: true };
   const { body, headers } = await api.call("POST", defaultConfigMapsPath, {
     ...configMap("owned", { ownerReferences: [owner, owner] }),
@@ -91,7 +91,7 @@ test("a shorter grace period counts from the first deletion", async () => {
   ]);
 });
 
-test("a policy for the resource bindings applies to it", async () => {
+test("an admission policy can match the bindings resource", async () => {
   await warnAbout("bindings", "'bound to ' + object.target.name");
   await api.call("POST", defaultPodsPath, pod("pending"));
   const { headers } = await api.call("POST", "/api/v1/namespaces/default/bindings", {
@@ -101,7 +101,7 @@ test("a policy for the resource bindings applies to it", async () => {
   expect(headers.get("warning")).toContain("bound to n1");
 });
 
-test("a policy sees the defaults of a TokenRequest", async () => {
+test("an admission policy receives a defaulted TokenRequest", async () => {
   await warnAbout("serviceaccounts/token", "string(object.spec.expirationSeconds) + ' ' + object.spec.audiences[0]");
   const { body, headers } = await api.call("POST", `${accounts}/default/token`, {});
   expect(headers.get("warning")).toContain("3600 https://kubernetes.default.svc");
@@ -118,7 +118,7 @@ test.each<[object, object]>([
   ],
   [{ fieldSelector: { ...onNodes("n2"), rawSelector: "spec.nodeName=n1" } }, { code: 422 }],
   [{ labelSelector: {} }, { code: 422 }],
-])("the review of a node that lists pods with %j returns %j", async (selectors, expected) => {
+])("an access review for a node that lists pods with %j returns %j", async (selectors, expected) => {
   const resourceAttributes = { verb: "list", resource: "pods", ...selectors };
   const spec = { user: "system:node:n1", groups: ["system:nodes"], resourceAttributes };
   expect((await api.call("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", { spec })).body).toMatchObject(

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { createKey } from "#lib/pki/index.ts";
 import { startServer } from "./harness.ts";
 
-test("tokens of the former key are valid as long as it is trusted, and never longer", async () => {
+test("tokens signed with the previous key are valid only while that key is trusted", async () => {
   const old = createKey();
   const next = createKey();
   const keys = {

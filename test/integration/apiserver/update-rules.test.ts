@@ -12,16 +12,16 @@ const leases = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
 const put = async (path: string, name: string, own = {}, options = {}) =>
   (await api.call("PUT", `${path}/${name}`, { metadata: { name, ...own } }, options)).code;
 
-test("a PUT creates a Lease but no ConfigMap, and does not take a Lease without its resourceVersion", async () => {
+test("PUT can create a Lease but not a ConfigMap, and needs a resourceVersion to update the Lease", async () => {
   expect([await put(leases, "lock"), await put(leases, "lock")]).toEqual([201, 422]);
   expect(await put("/api/v1/namespaces/default/configmaps", "new")).toBe(404);
 });
 
-test("a PUT does not bring back a deleted object that it names by uid", async () => {
+test("a PUT with a uid does not recreate a deleted object", async () => {
   expect(await put(leases, "gone", { uid: "1", resourceVersion: "1" })).toBe(404);
 });
 
-test("a PUT that creates needs permission to create", async () => {
+test("create-on-update requires the create permission", async () => {
   const rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
   const metadata = { name: "updater" };
   const rules = [{ apiGroups: ["coordination.k8s.io"], resources: ["leases"], verbs: ["update"] }];
@@ -41,13 +41,13 @@ test("a PUT that creates needs permission to create", async () => {
   expect(body.message).toContain('cannot create resource "leases"');
 });
 
-test("a creation with a resourceVersion is refused, unless it is a dry run", async () => {
+test("a creation with a resourceVersion is rejected, unless it is a dry run", async () => {
   const copy = { metadata: { name: "copy", resourceVersion: "7" } };
   expect((await api.call("POST", leases, copy)).code).toBe(400);
   expect((await api.call("POST", `${leases}?dryRun=All`, copy)).code).toBe(201);
 });
 
-test("a field whose feature is off is dropped with a warning", async () => {
+test("a field behind a disabled feature gate is dropped with a warning", async () => {
   const volumeMounts = [{ name: "v", mountPath: "/v", bindMountOptions: ["noexec"] }];
   const spec = { containers: [{ name: "c", image: "i", volumeMounts }], volumes: [{ name: "v", emptyDir: {} }] };
   const { body, headers } = await api.call("POST", "/api/v1/namespaces/default/podtemplates", {
@@ -92,7 +92,7 @@ test("a CSINode's driver can gain a volume limit", async () => {
   expect((await api.call("PUT", `${path}/n1`, limited)).code).toBe(200);
 });
 
-test("a StatefulSet that names its update strategy gets no rollingUpdate", async () => {
+test("rollingUpdate is not defaulted for a StatefulSet with an explicit updateStrategy", async () => {
   const labels = { app: "db" };
   const spec = {
     selector: { matchLabels: labels },
@@ -106,7 +106,7 @@ test("a StatefulSet that names its update strategy gets no rollingUpdate", async
   expect(body.spec.updateStrategy).toEqual({ type: "RollingUpdate" });
 });
 
-test("status.podIPs is a field selector, and a misspelled fieldValidation is refused", async () => {
+test("status.podIPs is a field selector, and a misspelled fieldValidation is rejected", async () => {
   expect((await api.call("GET", `${pods}?fieldSelector=status.podIPs!%3Dx`)).code).toBe(200);
   expect((await api.call("POST", `${leases}?fieldValidation=strict`, { metadata: { name: "valid" } })).code).toBe(422);
 });

@@ -52,7 +52,7 @@ const denied = (message: string, what = 'configmaps "a"'): string =>
 const create = (api: TestServer, data?: Record<string, string>, options?: CallOptions) =>
   api.call("POST", defaultConfigMapsPath, configMap("a", { labels: { app: "x" } }, data), options);
 
-describe("a policy", () => {
+describe("a ValidatingAdmissionPolicy", () => {
   test("denies requests while it has a binding", async () => {
     await using api = await startServer();
     await bind(api, [{ expression: "object.data.key != 'bad'" }]);
@@ -104,7 +104,7 @@ describe("a policy", () => {
     expect(await say({ messageExpression: "'a\\nb'" })).toEqual([422, "Invalid", "failed expression: false"]);
   });
 
-  test("can only warn, or only write an audit annotation", async () => {
+  test("supports the Warn and Audit validationActions", async () => {
     await using api = await startAuditedServer();
     await bind(api, [{ expression: "true" }, { expression: "false", message: "not nice" }], {
       binding: { validationActions: ["Warn", "Audit"] },
@@ -122,7 +122,7 @@ describe("a policy", () => {
     ]);
   });
 
-  test("computes variables when they are read, each from earlier ones", async () => {
+  test("evaluates variables lazily, and lets them reference earlier variables", async () => {
     await using api = await startServer();
     const variables = [
       { name: "keys", expression: "object.data.map(k, k)" },
@@ -138,7 +138,7 @@ describe("a policy", () => {
     expect(outcome(await create(api, { b: "" }))).toBe(201);
   });
 
-  test("that cannot be evaluated denies the request, unless failures are ignored", async () => {
+  test("that cannot be evaluated denies the request, unless failurePolicy is Ignore", async () => {
     const fail = async (policy: object) => {
       await using api = await startServer();
       await bind(api, [{ expression: "object.data.missing == 'x'" }], { policy });
@@ -188,7 +188,7 @@ describe("a policy matches", () => {
     ).toBe(true);
   });
 
-  test("deletions and connections to pods", async () => {
+  test("DELETE and pod CONNECT requests", async () => {
     const remove = async (api: TestServer) => api.call("DELETE", "/api/v1/namespaces/default/serviceaccounts/x");
     const make = async (api: TestServer, call: () => Promise<TestResponse>) => {
       await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "x" } });
@@ -253,7 +253,7 @@ describe("parameters", () => {
     api.call("POST", defaultDeploymentsPath, deployment("a", replicas));
   const refused = (message: string) => denied(message, 'deployments.apps "a"');
 
-  test("by name have their newest state", async () => {
+  test("referenced by name use the latest object", async () => {
     await using api = await startServer();
     await bindWith(api, { name: "limits", parameterNotFoundAction: "Deny" });
     expect(outcome(await scale(api, 1))).toBe(
@@ -264,7 +264,7 @@ describe("parameters", () => {
     expect(outcome(await scale(api, 2))).toBe(201);
   });
 
-  test("by selector are all evaluated", async () => {
+  test("matched by a selector are all evaluated", async () => {
     await using api = await startServer();
     const selector = { matchLabels: { limits: "yes" } };
     await bindWith(api, { selector, parameterNotFoundAction: "Allow" });
@@ -304,7 +304,7 @@ describe("parameters", () => {
   });
 });
 
-test("an expression that does not compile is refused when it is written", async () => {
+test("a policy whose expression fails to compile is rejected", async () => {
   await using api = await startServer();
   const spec = {
     paramKind: { apiVersion: "v1", kind: "ConfigMap" },

@@ -8,7 +8,7 @@ const label = (api: TestServer, name: string, value: string | null) =>
   api.call("PATCH", `${defaultConfigMapsPath}/${name}`, { metadata: { labels: { on: value } } }, mergePatch);
 
 describe("watch", () => {
-  test("without a resourceVersion sends the state, then changes", async () => {
+  test("without a resourceVersion sends initial events, then changes", async () => {
     await using api = await startServer();
     await api.call("POST", defaultConfigMapsPath, configMap("a"));
     const watch = await api.watch(defaultConfigMapsPath);
@@ -49,7 +49,7 @@ describe("watch", () => {
     watch.close();
   });
 
-  test("with a selector reports objects that begin or cease to match", async () => {
+  test("with a selector reports objects that start or stop matching", async () => {
     await using api = await startServer();
     await api.call("POST", defaultConfigMapsPath, configMap("a"));
     const watch = await api.watch(`${defaultConfigMapsPath}?labelSelector=on%3Dyes`);
@@ -69,7 +69,7 @@ describe("watch", () => {
     watch.close();
   });
 
-  test("by node reports a pod when it is bound to the node", async () => {
+  test("by spec.nodeName reports a pod when it is bound to the node", async () => {
     await using api = await startServer();
     await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
     const mine = await api.watch("/api/v1/pods?fieldSelector=spec.nodeName%3Dn1");
@@ -100,7 +100,7 @@ describe("watch", () => {
     byPath.close();
   });
 
-  test("of one object with a label selector reports when it begins or ceases to match", async () => {
+  test("of one object with a label selector reports when it starts or stops matching", async () => {
     await using api = await startServer();
     for (const name of ["a", "b"]) await api.call("POST", defaultConfigMapsPath, configMap(name));
     const from = (await api.call("GET", defaultConfigMapsPath)).body.metadata.resourceVersion;
@@ -163,7 +163,7 @@ describe("watch", () => {
     expect(seen.slice(gone)).toEqual(Array.from({ length: 29 - gone }, (_, index) => `n${gone + index + 1}`));
   });
 
-  test("can resume with more events than the buffer of a watch holds", async () => {
+  test("can resume with a backlog larger than the watch buffer", async () => {
     await using api = await startServer({ limits: { watchBufferBytesMax: 100_000 } });
     const from = (await api.call("GET", defaultConfigMapsPath)).body.metadata.resourceVersion;
     const big = { x: "y".repeat(20_000) };
@@ -176,7 +176,7 @@ describe("watch", () => {
     watch.close();
   });
 
-  test("that is refused is not counted in the metrics", async () => {
+  test("that is rejected is not counted in the metrics", async () => {
     await using api = await startServer();
     await api.call("GET", `${defaultConfigMapsPath}?watch=1&sendInitialEvents=true`);
     const { text } = await api.call("GET", "/metrics");
@@ -225,10 +225,10 @@ describe("watch", () => {
   });
 });
 
-describe("watch list", () => {
+describe("WatchList", () => {
   const query = "?sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true";
 
-  test("sends the state, a bookmark at its end, then changes", async () => {
+  test("sends initial events, the initial-events-end bookmark, then changes", async () => {
     await using api = await startServer();
     for (const name of ["a", "b"]) await api.call("POST", defaultConfigMapsPath, configMap(name));
     const { revision } = api.storage;
@@ -248,7 +248,7 @@ describe("watch list", () => {
     watch.close();
   });
 
-  test("sends changes that happen meanwhile after the bookmark", async () => {
+  test("sends concurrent changes after the bookmark", async () => {
     await using api = await startServer();
     for (let index = 0; index < 50; index++)
       await api.call("POST", defaultConfigMapsPath, configMap(`n${index}`, {}, { x: "y".repeat(20_000) }));
@@ -264,14 +264,14 @@ describe("watch list", () => {
     "sendInitialEvents=true",
     "resourceVersionMatch=NotOlderThan",
     "sendInitialEvents=true&resourceVersionMatch=Exact",
-  ])("?%s is refused", async (wrong) => {
+  ])("?%s is rejected", async (wrong) => {
     await using api = await startServer();
     const { code, body } = await api.call("GET", `${defaultConfigMapsPath}?watch=1&${wrong}`);
     expect([code, body.reason]).toEqual([422, "Invalid"]);
   });
 });
 
-describe("formats of a watch", () => {
+describe("watch formats", () => {
   test("Table: columns once, one row per event", async () => {
     await using api = await startServer();
     const accept = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json";
@@ -322,7 +322,7 @@ describe("formats of a watch", () => {
 });
 
 describe("a watch", () => {
-  test("ends after timeoutSeconds, with bookmarks before", async () => {
+  test("sends bookmarks, then closes after timeoutSeconds", async () => {
     const world = createFakeWorld();
     await using api = await startServer({ world, limits: { bookmarkIntervalMs: 1_000 } });
     const watch = await api.watch(`${defaultConfigMapsPath}?allowWatchBookmarks=true&timeoutSeconds=5`);
@@ -339,7 +339,7 @@ describe("a watch", () => {
     expect(new Set(rest)).toEqual(new Set(["BOOKMARK"]));
   });
 
-  test("ends with the server", async () => {
+  test("closes on server shutdown", async () => {
     await using api = await startServer();
     const watch = await api.watch(defaultConfigMapsPath);
     await api.call("POST", defaultConfigMapsPath, configMap("a"));
@@ -349,7 +349,7 @@ describe("a watch", () => {
     expect((await api.call("GET", defaultConfigMapsPath)).code).toBe(429);
   });
 
-  test("ends when its client does not read, and others continue", async () => {
+  test("is closed if its client stops reading, without affecting other watches", async () => {
     await using api = await startServer({ limits: { watchBufferBytesMax: 200_000 } });
     const stuck = await api.watch(defaultConfigMapsPath);
     const healthy = await api.watch(defaultConfigMapsPath);
@@ -364,7 +364,7 @@ describe("a watch", () => {
     healthy.close();
   });
 
-  test("is removed when its client is gone", async () => {
+  test("is removed when its client disconnects", async () => {
     await using api = await startServer();
     const watch = await api.watch(defaultConfigMapsPath);
     const gauge = async () =>

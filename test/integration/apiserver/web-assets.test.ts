@@ -47,7 +47,7 @@ test.each([
   ["/book//etc/passwd", 404, "no such page"],
   ["/book/constructor", 404, "no such page"],
   ["/book/%00", 404, "no such page"],
-])("%s is answered without credentials", async (path, status, text) => {
+])("%s is served without credentials", async (path, status, text) => {
   const response = await send(path);
   expect([response.status, await response.text()]).toEqual([status, text]);
   expect(response.headers.toJSON()).toMatchObject({
@@ -69,7 +69,7 @@ test.each([
   expect((await send(path, { headers: { accept: "text/html" } })).headers.get("location")).toBe(location);
 });
 
-test("a user who asks for / gets the list of paths", async () => {
+test("an authenticated GET / returns the path list", async () => {
   expect((await api.call("GET", "/", undefined, { headers: { accept: "text/html, */*" } })).body.paths).toContain(
     "/api",
   );
@@ -87,7 +87,7 @@ test("files are compressed for clients that accept Brotli", async () => {
   for (const encodings of ["gzip", "br;q=0", ""]) expect(await (await get(encodings)).text()).toBe(script);
 });
 
-test("a page is sent again only if it has changed", async () => {
+test("pages support conditional requests", async () => {
   const { headers } = await send("/app/");
   expect(headers.get("cache-control")).toBe("no-cache");
   const conditional = { headers: { "if-none-match": headers.get("etag")! } };
@@ -95,7 +95,7 @@ test("a page is sent again only if it has changed", async () => {
   expect((await send("/app/guide/", conditional)).status).toBe(200);
 });
 
-test("sites cannot be written to", async () => {
+test("static assets reject write requests", async () => {
   const response = await send("/app/", { method: "POST", body: "x" });
   expect([response.status, response.headers.get("allow")]).toEqual([405, "GET, HEAD"]);
 });

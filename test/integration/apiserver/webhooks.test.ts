@@ -66,7 +66,7 @@ describe("validating webhooks", () => {
     expect(outcome(created)).toEqual(expect.stringMatching(/^403 .* because it is being terminated$/));
   });
 
-  test("are called as envtest configures them: with the server's certificate as bundle, and two slashes", async () => {
+  test("work with envtest's configuration: a leaf certificate as caBundle, and a double slash in the URL", async () => {
     await using api = await startServer();
     const url = hooks.serve("/envtest", denies("no")).url.replace("/envtest", "//envtest");
     await configure(api, validating, "deny", webhook("deny", { url, caBundle: btoa(hooks.certificate) }));
@@ -133,7 +133,7 @@ describe("validating webhooks", () => {
     });
   });
 
-  test("are called for each object of a deleted collection", async () => {
+  test("are called for each object in a deletecollection", async () => {
     await using api = await startServer();
     for (const name of ["a", "b", "c"]) await api.call("POST", defaultConfigMapsPath, configMap(name));
     const rules = [{ operations: ["DELETE"], apiGroups: [""], apiVersions: ["v1"], resources: ["configmaps"] }];
@@ -148,7 +148,7 @@ describe("validating webhooks", () => {
     expect(left.map(({ metadata }) => metadata.name)).toEqual(["b"]);
   });
 
-  test("can refuse connections to pods, scales, evictions and bindings", async () => {
+  test("can deny pod CONNECT, scale, eviction and binding requests", async () => {
     await using api = await startServer();
     await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
     await api.call("POST", defaultPodsPath, pod("p"));
@@ -215,7 +215,7 @@ describe("validating webhooks", () => {
 describe("a webhook matches", () => {
   const seenBy = (path: string) => hooks.asked.get(path)!.map(({ name, namespace }) => `${namespace ?? ""}/${name}`);
 
-  test("by labels of the namespace and of the object", async () => {
+  test("by namespaceSelector and objectSelector", async () => {
     await using api = await startServer();
     const watched = { matchLabels: { watched: "yes" } };
     const skips = { matchExpressions: [{ key: "skip", operator: "DoesNotExist" }] };
@@ -301,7 +301,7 @@ describe("a webhook matches", () => {
 });
 
 describe("mutating webhooks", () => {
-  test("are called one after the other, in the order of names", async () => {
+  test("are called serially in name order", async () => {
     await using api = await startServer();
     const start: WebhookHandler = ({ object }) =>
       (object as { data: object }).data && "start" in (object as { data: object }).data
@@ -339,7 +339,7 @@ describe("mutating webhooks", () => {
     expect(sidecar).not.toHaveProperty("unknown");
   });
 
-  test("cannot set fields of the server, nor move the object", async () => {
+  test("cannot set server-managed fields or change the object's identity", async () => {
     await using api = await startServer();
     await configure(api, mutating, "uid", webhook("uid", hooks.serve("/uid", adds("/metadata/uid", "mine"))));
     const { body } = await api.call("POST", defaultConfigMapsPath, configMap("c"));
@@ -356,7 +356,7 @@ describe("mutating webhooks", () => {
     );
   });
 
-  test("are called once more after a change, with `reinvocationPolicy: IfNeeded`", async () => {
+  test("are reinvoked once after a mutation, with `reinvocationPolicy: IfNeeded`", async () => {
     await using api = await startServer();
     const count: WebhookHandler = ({ object }) => {
       const seen = Object.keys((object as { data: object }).data).length;
@@ -405,7 +405,7 @@ describe("webhooks that fail", () => {
   const failure = (name: string, why: string) =>
     `500 InternalError Internal error occurred: failed calling webhook "${name}.example.com": ${why}`;
 
-  test("refuse requests with `failurePolicy: Fail`", async () => {
+  test("reject requests with `failurePolicy: Fail`", async () => {
     await using api = await startServer();
     const service = { namespace: "default", name: "gone", path: "/x" };
     await configure(api, validating, "closed", failing("closed", { service }));
@@ -457,7 +457,7 @@ describe("webhooks that fail", () => {
       () => patchWith({ op: "add", path: "/x", value: 1 }),
       "validating webhook may not return response.patch",
     ],
-  ])("have failed when the response is %s", async (_, answer, why) => {
+  ])("count as failed if the response is %s", async (_, answer, why) => {
     await using api = await startServer();
     await configure(api, validating, "odd", webhook("odd", hooks.serve("/odd", answer)));
     const text = outcome(await api.call("POST", defaultConfigMapsPath, configMap("c")));
@@ -465,7 +465,7 @@ describe("webhooks that fail", () => {
   });
 });
 
-test("configurations can be changed and listed, and apply at once", async () => {
+test("webhook configurations can be updated and listed, and take effect immediately", async () => {
   await using api = await startServer();
   const deny = hooks.serve("/change", denies("no"));
   await configure(api, validating, "c", webhook("c", deny));
@@ -490,7 +490,7 @@ describe("match conditions", () => {
   };
   const asked = '400 - admission webhook "c.example.com" denied the request: asked';
 
-  test("must all hold for a call", async () => {
+  test("must all be true for the webhook to be called", async () => {
     expect(await create({ a: "object.metadata.labels.app == 'x'", b: "request.operation == 'CREATE'" })).toBe(asked);
     expect(await create({ a: "true", b: "oldObject != null" })).toBe(201);
     expect(
@@ -506,7 +506,7 @@ describe("match conditions", () => {
     expect(await create({ a: breakGlass })).toBe(asked);
   });
 
-  test("refuse the request when one fails, unless failures are ignored or another condition is false", async () => {
+  test("reject the request on error, unless failurePolicy is Ignore or another condition is false", async () => {
     const failing = { a: "object.data.missing == 'x'" };
     expect(await create(failing)).toBe(
       `403 Forbidden configmaps "a" is forbidden: expression 'object.data.missing == 'x'' resulted in error: no such key: missing`,

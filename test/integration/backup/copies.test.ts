@@ -92,18 +92,21 @@ describe("a lost backup copy", () => {
   });
 });
 
-test.each([directory, bucket])("copies in %s that cannot be checked are reported until they can", async (location) => {
-  await cluster.backUp(location);
-  cluster.unreachable.add(location);
-  cluster.refuses = (nodeName) => nodeName === "m2";
-  expect((await cluster.untilProblem("BackupCopyUnchecked")).detail).toContain("connection refused");
-  cluster.unreachable.clear();
-  cluster.refuses = () => false;
-  await cluster.untilHealthy(30_000);
-  expect(await states()).toEqual(["Completed"]);
-});
+test.each([directory, bucket])(
+  "unverifiable backup copies in %s are reported until a check succeeds",
+  async (location) => {
+    await cluster.backUp(location);
+    cluster.unreachable.add(location);
+    cluster.refuses = (nodeName) => nodeName === "m2";
+    expect((await cluster.untilProblem("BackupCopyUnchecked")).detail).toContain("connection refused");
+    cluster.unreachable.clear();
+    cluster.refuses = () => false;
+    await cluster.untilHealthy(30_000);
+    expect(await states()).toEqual(["Completed"]);
+  },
+);
 
-test("a failover prefers a backup that can be read to a newer one that cannot", async () => {
+test("failover prefers a readable backup to a newer unreadable backup", async () => {
   const older = await cluster.backUp(directory);
   await cluster.backUp(bucket);
   cluster.unreachable.add(bucket);
@@ -114,7 +117,7 @@ test("a failover prefers a backup that can be read to a newer one that cannot", 
   );
 });
 
-test("a repository from which data files vanish is verified", async () => {
+test("missing data files trigger a repository verification", async () => {
   const name = (await cluster.backUp(directory)).metadata.name!;
   const repository = cluster.restic.repositories.get(`${directory} m1`)!;
   repository.dataFileCount = 1_000;

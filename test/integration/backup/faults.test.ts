@@ -57,7 +57,7 @@ test("a new leader completes an interrupted backup, and waits for the nodes that
   expect(volumeCopyLocations(backup)).toEqual({ "default/db": ["node:m2", "node:m3"] });
 });
 
-test("a backup outlasts several changes of the leader", async () => {
+test("a backup survives several leader changes", async () => {
   cluster.refuses = (_nodeName, route) => route === "save";
   const name = await cluster.beginBackup();
   for (const attempts of [1, 2, 3]) {
@@ -68,7 +68,7 @@ test("a backup outlasts several changes of the leader", async () => {
   expect((await cluster.untilBackup(name, isBackupFinished)).status).toMatchObject({ phase: "Completed", attempts: 4 });
 });
 
-test("a restore takes the second copy when the first cannot be read", async () => {
+test("a restore falls back to the second copy when the first cannot be read", async () => {
   const { metadata } = await cluster.backUp();
   cluster.files.set("m1/db", "damaged");
   cluster.refuses = (nodeName, route) => nodeName === "m2" && route === "grant";

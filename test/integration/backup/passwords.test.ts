@@ -38,7 +38,7 @@ test("a backup waits for the new password, and older backups are still checked, 
   expect(snapshotCounts()["node:m2 _cluster.0123abcd"]).toBeGreaterThan(0);
 });
 
-test("the first backup with a new password does not go to the mount point of a missing disk", async () => {
+test("the first backup with a new password is not written to the mount point of a missing disk", async () => {
   await using cluster = await BackupCluster.start("m1", "m2");
   const { repositories } = cluster.restic;
   const disk = "node:m2:/mnt/disk";

@@ -168,7 +168,7 @@ describe("a restore", () => {
     expect(controller.events).toHaveLength(1);
   });
 
-  test("passes neither its status nor its backoff to a successor with the same name", async () => {
+  test("recreated with the same name inherits neither status nor backoff", async () => {
     const { controller, step } = await start(ofData);
     const successor = { metadata: { name: "r" }, spec: { backupName: "b", images: true } };
     controller.intercept = (line) =>
@@ -240,7 +240,7 @@ describe("a volume restore", () => {
     await api.add(pods, podOf("web", ["other"]));
   });
 
-  test("fills a new directory, switches to it, and then restarts the pods that have the old files", async () => {
+  test("populates a new directory, switches to it, and restarts the pods that use the old files", async () => {
     await api.add(pods, podOf("waiting", ["data"], { status: { phase: "Pending" } }));
     const { controller, step, kubelet, unique, uid } = await start(ofData);
     const directory = `data.${unique}`;
@@ -267,7 +267,7 @@ describe("a volume restore", () => {
     expect(controller.events).toEqual([]);
   });
 
-  test("leaves a node that is down, and force-deletes the pods there", async () => {
+  test("moves the volume off a NotReady node, and force-deletes the pods there", async () => {
     await setReady("m1", false);
     const { step, choices, unique } = await start(ofData);
     await step(2);
@@ -309,7 +309,7 @@ describe("a volume restore", () => {
     expect(await step()).toEqual({ phase, error });
   });
 
-  test("reports why no node can take the volume", async () => {
+  test("reports why no node can host the volume", async () => {
     await setReady("m1", false);
     await api.add(restores, { metadata: { name: "r" }, spec: { backupName: "b", ...ofData } });
     const { engine } = await createEngine(api);
@@ -321,7 +321,7 @@ describe("a volume restore", () => {
     expect(controller.events).toEqual(["Warning RestoreFailed r: no node can take the volume: no space"]);
   });
 
-  test("plans again if its node goes down before the switch", async () => {
+  test("is replanned if its node goes down before the switch", async () => {
     const { step } = await start({ ...ofData, node: "m2" });
     await step();
     await setReady("m2", false);
@@ -467,7 +467,7 @@ describe("a host path restore", () => {
     await addPod("web");
   });
 
-  test("sets the old files aside, and restarts only the node's running pods that mount them", async () => {
+  test("preserves the old files, and restarts only the node's running pods that mount them", async () => {
     await addPod("elsewhere", { nodeName: "m2" });
     await addPod("failed", {}, "Failed");
     await addPod("succeeded", {}, "Succeeded");
@@ -495,13 +495,13 @@ describe("a host path restore", () => {
     expect(await api.names(pods)).toContain("web (terminating)");
   });
 
-  test("fails at once if the node refuses the snapshot", async () => {
+  test("fails at once if the node rejects the snapshot", async () => {
     const { step, kubelet } = await start({ hostPath, policy: "Missing" });
     kubelet.answer = ({ snapshot }) => ({ result: snapshot ? { refusal: "forged" } : { needsSnapshot: true } });
     expect(await step(2)).toMatchObject({ phase: "Failed", error: "forged" });
   });
 
-  test("that nobody requested waits for the node, and replaces neither files nor pods", async () => {
+  test("with policy=Missing waits for the node, and replaces neither files nor pods", async () => {
     await savePath({ singleFile: true });
     const { step, kubelet, uid } = await start({ hostPath, policy: "Missing" });
     kubelet.answer = () => ({ result: { isKept: true } });
@@ -550,7 +550,7 @@ describe("a host path restore", () => {
     expect(await api.names(pods)).toEqual([]);
   });
 
-  test("on another node moves the workloads, then the rules, and replaces the pods that are stuck", async () => {
+  test("on another node moves the workloads, then the BackupRules, and replaces the pods that are stuck", async () => {
     await addDeployment("default", "companion", mounting());
     await addDeployment("default", "other-path", mounting("/opt"));
     await addDeployment("kube-public", "foreign", mounting());

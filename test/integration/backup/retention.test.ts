@@ -41,7 +41,7 @@ describe("a schedule that keeps one backup", () => {
     expect(await discarded()).toEqual(["old"]);
   });
 
-  test("keeps a backup until the restore that reads it has ended", async () => {
+  test("keeps a backup until the restore that reads it has finished", async () => {
     await addMade("new", 1);
     for (const phase of [undefined, "Pending", "Restoring", "Succeeded", "Failed"] as const) {
       const backupName = phase?.toLowerCase() ?? "unseen";
@@ -65,7 +65,7 @@ describe("a schedule that keeps one backup", () => {
     expect(await discarded()).toEqual(["deleted", "excluded"]);
   });
 
-  test("keeps a backup that the user takes out of the schedule at the last moment", async () => {
+  test("keeps a backup that is concurrently detached from the schedule", async () => {
     await addMade("new", 1);
     await addMade("old", 2);
     const controller = await start();
@@ -75,7 +75,7 @@ describe("a schedule that keeps one backup", () => {
     expect(await discarded()).toEqual([]);
   });
 
-  test("creates its first backup at once, and waits until it sees its own status", async () => {
+  test("creates its first backup immediately, and waits to observe its own status update", async () => {
     const controller = await start({ schedule: "5 * * * *" });
     expect(await controller.reconcile("daily")).toEqual({ requeueAfterMs: 5 * 60_000 });
     const { spec } = await api.get(backups, "daily-20260610-120000");
@@ -98,7 +98,7 @@ describe("a schedule that keeps one backup", () => {
     });
   });
 
-  test("warns from the moment that a backup is overdue", async () => {
+  test("warns as soon as a backup is overdue", async () => {
     const controller = await start();
     await controller.world.advance(24 * hourMs - 1);
     expect(await controller.reconcile("daily")).toEqual({ requeueAfterMs: 1 });
@@ -295,7 +295,7 @@ describe("a verification", () => {
     expect(controller.events).toEqual([`Warning BackupVerificationFailed b: ${result.error}`]);
   });
 
-  test("blames no repository if the credentials are missing", async () => {
+  test("marks no repository as failed if the credentials are missing", async () => {
     const { controller } = await startBackupController();
     await removeSecret();
     await addBackup(api, "b", { spec: requested, status: storedIn(bucket) });

@@ -62,7 +62,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster[Symbol.asyncDispose]());
 
-test("once backups exist, data that they omit is reported as a problem until the user includes or excludes it", async () => {
+test("data omitted from backups is reported until the user includes or excludes it", async () => {
   expect(await commands()).toEqual([]);
   const { status } = await cluster.backUp(bucket);
   expect([status!.phase, status!.volumes]).toEqual(["Completed", []]);

@@ -146,7 +146,7 @@ test("the real worker can contest an attacker's approved keys, which stops the r
   expect(await runUntil("tokens")).toBe("tokens");
 });
 
-test("a report needs the worker's key, and the approval covers only the keys that were shown", async () => {
+test("a key report requires the worker's key, and approval covers only the displayed keys", async () => {
   const { coordinator, first, second, worker, progress, follow, start, approve, copyOf } = await setUp();
   const impersonator = copyOf(worker);
   impersonator.directory.write("kubelet.key", createKey().key);
@@ -170,7 +170,7 @@ test("a canceled rotation's keys are not used again", async () => {
   expect(new Set([...fingerprints, ...(await progress()).fingerprints].map((each) => each.fingerprint)).size).toBe(6);
 });
 
-test("kubelets admit only the new CAs' clients, from before the first new key until the last old one is dropped", async () => {
+test("kubelets accept only new-CA clients throughout the key replacement", async () => {
   const { first, worker, follow, runUntil, start, approve } = await setUp();
   const old = first.pki;
   const quarantined = () =>
@@ -197,7 +197,7 @@ test("a node generates no key until its kubelet has closed the quarantined strea
   expect((await progress()).fingerprints).toEqual([]);
 });
 
-test("a rotation that nobody approves is canceled, and stays a problem", async () => {
+test("an unapproved rotation is canceled, and is still reported as a problem", async () => {
   const { cluster, storage, coordinator, start } = await setUp();
   await start();
   await cluster.world.advance(16 * 60_000);
@@ -213,7 +213,7 @@ test("a rotation that nobody approves is canceled, and stays a problem", async (
   ]);
 });
 
-test("pods get time to use their new tokens, and those that do not are named", async () => {
+test("pods get time to reload their tokens, and pods with stale tokens are reported", async () => {
   const { first, pods, progress, runUntil, start, approve } = await setUp();
   Object.assign(pods, { unrefreshed: ["a/stuck"], old: ["a/reads-once", "a/reloads"], new: ["a/reloads"] });
   await approve(await start());
@@ -223,7 +223,7 @@ test("pods get time to use their new tokens, and those that do not are named", a
   expect((await progress()).stalePods).toEqual(["a/reads-once", "a/stuck"]);
 });
 
-test("a credential rotation supersedes a CA rotation, and clears only the advice that is older than its keys", async () => {
+test("a credential rotation supersedes a CA rotation, and clears only rotation warnings that predate its keys", async () => {
   const { cluster, storage, coordinator, first, runUntil, start, approve } = await setUp();
   const removeServer = (name: string) => storage.txn({ compare: [], success: [putRemovedServerOp(name)], failure: [] });
   await cluster.replace("ca");

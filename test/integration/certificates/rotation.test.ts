@@ -55,7 +55,7 @@ test("a CA rotation waits for a node that is down", async () => {
   await untilReplaced(cluster);
 });
 
-test("a worker that was off during two rotations renews its certificates with its keys", async () => {
+test("a worker that was offline during two rotations renews its certificates with its keys", async () => {
   const cluster = await startCluster(5);
   const [worker] = cluster.workers;
   worker!.isOff = true;
@@ -94,7 +94,7 @@ test("a server keeps its CA when its store is recovered from before the last rot
   expect(server.pki).toEqual(before);
 });
 
-test("a requested renewal that fails is an error", async () => {
+test("a failed on-demand renewal returns an error", async () => {
   const cluster = new CertificateCluster(1);
   const { world, name: nodeName, directory, pki } = await cluster.addServer();
   const fail = (): never => {

@@ -10,7 +10,7 @@ const stepMs = 20 * dayMs;
 
 /** The first server's clock is wrong when it creates the cluster, because of a board without a battery or a typo. */
 test.each([-56 * yearMs, 30 * yearMs])(
-  "no node is locked out permanently (first clock wrong by %d ms)",
+  "no node is locked out permanently (initial clock skew of %d ms)",
   async (offsetMs) => {
     const cluster = new CertificateCluster(Math.abs(offsetMs) / dayMs);
     const { random, clock } = cluster.world;

@@ -73,7 +73,7 @@ async function setUp(role = "worker") {
   return { ...cluster, token, join };
 }
 
-test.each(["deleted", "replaced"])("a %s token stays invalid when a restore brings its record back", async (how) => {
+test.each(["deleted", "replaced"])("a %s token stays invalid when a restore recreates its record", async (how) => {
   const { call, join, storage, token } = await setUp();
   const { id } = parseToken(token)!;
   const saved = await readRecord(storage, tokenKey(id));
@@ -88,7 +88,7 @@ test.each([
   ["the same machine with a worker token", "worker", other, 1],
   ["another machine", "server", createKey(), 1],
 ])(
-  "the advice to rotate ends only if a removed server's disk returns as a server: %s",
+  "the credential exposure warning clears only if the removed server rejoins as a server: %s",
   async (_, role, former, exposures) => {
     const { join, storage, token, world } = await setUp(role);
     await putRecord(storage, formerMemberKey("w1"), { keys: [other.publicKey] });
@@ -99,7 +99,7 @@ test.each([
   },
 );
 
-test("no node joins while the credentials are being replaced", async () => {
+test("nodes cannot join during a credential rotation", async () => {
   const { join, storage, world } = await setUp("server");
   const coordinator = new RotationCoordinator({ world, storage, pki });
   const id = await coordinator.start();
@@ -126,7 +126,7 @@ describe("a join request", () => {
     expect(storage.revision).toBe(revision);
   });
 
-  test("is throttled after twenty wrong tokens", async () => {
+  test("is throttled after twenty invalid tokens", async () => {
     const { join } = await setUp();
     const guess = () => join({ token: { id: "a", secret: "b" } });
     for (let count = 0; count < 20; count++) await guess();
@@ -158,7 +158,7 @@ test("anyone can read the CA certificates", async () => {
   });
 });
 
-test("only a member can contest the machine that runs under its name", async () => {
+test("disputing a node name held by another instance requires proof of membership", async () => {
   const { call, storage } = await newCluster();
   const ask = (change: object) => call("POST", "membership", { ...membership, ...change }, null);
   await putNodeRecord(storage, workerRecord("w1", { keys }));
@@ -201,7 +201,7 @@ describe("renewing certificates", () => {
     );
   });
 
-  test("requires a proof of this request", async () => {
+  test("rejects a missing proof, or a proof made for another request", async () => {
     const record = workerRecord("w1", { keys });
     expect(formatErrorResponse(await renew(record, null))).toBe("400 name and proof must be strings");
     expect(formatErrorResponse(await renew(record, membership.proofs[0]))).toEndWith(rejoinAdvice);
@@ -310,7 +310,7 @@ describe("a joining node", () => {
     expect(await ask({ trusted: foreignCa, token })).toEqual({ ...member, isRelated: false });
   });
 
-  test("reclaims its name and its pod CIDRs with a former key", async () => {
+  test("reclaims its name and its pod CIDRs with a previous key", async () => {
     await using cluster = await listen();
     const podCIDRs = ["10.42.7.0/24", "fd00::/64"];
     await cluster.addNode(workerRecord("w1", { nodeKey: other.publicKey }), {

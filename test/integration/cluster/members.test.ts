@@ -105,7 +105,7 @@ describe("members", () => {
     }
   });
 
-  test("report a role change that the leader does not make as a timeout", async () => {
+  test("return a timeout if the leader does not apply a role change", async () => {
     const { call, storage, update, tick } = await newCluster();
     await putNodeRecord(storage, serverRecord(2));
     update({ configuration: { voters: [[1]], learners: [2] }, followers: [acknowledging(2)] });
@@ -178,11 +178,11 @@ describe("members", () => {
   });
 });
 
-describe("leaving", () => {
+describe("leaving the cluster", () => {
   test.each([
     ["forget", 1],
     ["forgetAndWipe", 0],
-  ])("with the step %s, a server leaves %d reasons to rotate the credentials", async (step, count) => {
+  ])("with the step %s records %d credential exposures for a server", async (step, count) => {
     const { call, storage, addNode } = await newCluster({ member: undefined });
     await addNode(serverRecord(2));
     expect((await call("POST", "leave", { step }, nodeUser("m2"))).code).toBe(200);
@@ -303,7 +303,7 @@ describe("leaving", () => {
     await expect(findNode(client, "web")).rejects.toThrow("InternalError");
   });
 
-  test("spares a pod that was replaced on another node in the meantime", async () => {
+  test("does not evict a pod that was recreated on another node", async () => {
     const { client, clientOf, addPod, podNames } = await newCluster();
     for (const name of ["gone", "replaced"]) await addPod(name, "w1");
     const slow = clientOf(admin, async ({ url }) => {
@@ -436,7 +436,7 @@ test("a new node creates a tainted Node, and waits for its pod CIDRs", async () 
   expect(await requests).toEqual([podCIDRs.join(), podCIDRs.join()]);
 });
 
-test("a joining node repeats a broken request for its pod CIDR, but neither forever nor after a refusal", async () => {
+test("a joining node retries its pod CIDR request a limited number of times, but not after a rejection", async () => {
   const { world, clientOf, addNode, tick } = await newCluster();
   await addNode(workerRecord("w1"), { spec: { podCIDR: "10.42.1.0/24" } });
   const request = (intercept: () => Promise<Response | undefined>) =>
@@ -448,7 +448,7 @@ test("a joining node repeats a broken request for its pod CIDR, but neither fore
   expect(await request(async () => statusResponse(403, "Forbidden"))).toContain("Forbidden");
 });
 
-test("each loss of log entries is reported in one Event, as soon as the Node exists", async () => {
+test("each loss of Raft log entries is reported in one Event, as soon as the Node exists", async () => {
   const cluster = await newCluster();
   const { world, api, update, addNode } = cluster;
   const events = async () => {

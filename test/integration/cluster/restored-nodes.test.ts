@@ -69,7 +69,7 @@ test("a cluster that was not restored does not poll", async () => {
   expect([world.pendingTimers, task.problem]).toEqual([0, undefined]);
 });
 
-test("an excluded node loses its Node and pods, but not its volumes", async () => {
+test("an excluded node's Node and pods are deleted, but its volumes are kept", async () => {
   const { task, world, storage, client, addRestored, restore, addPod, podNames, recordOf } = await setUp();
   const {
     metadata: { uid = "" },
@@ -128,7 +128,7 @@ test("a Node is annotated until it sends a heartbeat to the new cluster", async 
   ]);
 });
 
-test("only workers with a record are offered the new servers, with backoff", async () => {
+test("the new server list is sent only to registered workers, with backoff", async () => {
   const { task, world, storage, addRestored, rounds, offers, annotationOf } = await setUp();
   await addRestored("w1");
   await addRestored("w2");
@@ -145,7 +145,7 @@ test("only workers with a record are offered the new servers, with backoff", asy
   expect(world.pendingTimers).toBe(0);
 });
 
-test("a worker that stays with the original cluster gets no further offer", async () => {
+test("the server list is not resent to a worker that stays with the original cluster", async () => {
   const { task, world, addRestored, rounds, offers, annotationOf } = await setUp(async () => Response.json("taken"));
   await addRestored("w1");
   await task.start();
@@ -156,7 +156,7 @@ test("a worker that stays with the original cluster gets no further offer", asyn
   ]);
 });
 
-test("an unanswered offer is aborted after 15 seconds, or when the task stops", async () => {
+test("an unanswered server list request is aborted after 15 seconds, or when the task stops", async () => {
   const { task, world, addRestored, rounds, offers } = await setUp(({ signal }) =>
     untilAborted(Promise.withResolvers<Response>().promise, signal),
   );

@@ -94,7 +94,7 @@ test("an expired token stays listed for a week", async () => {
   expect(await ids()).toEqual(new Set([permanent.id, latest.id]));
 });
 
-test("replacing or deleting a token leaves the other tokens", async () => {
+test("replacing or deleting a token does not affect other tokens", async () => {
   const { call, create, ids } = await setUp();
   const other = await create();
   const { id, maxUses } = await create({ replaces: (await create()).id, maxUses: 3 });

@@ -57,7 +57,7 @@ async function setUp() {
 }
 
 describe("starting an upgrade", () => {
-  test("stores it, and removes earlier reports and unused uploads", async () => {
+  test("persists the upgrade, and removes earlier reports and unused uploads", async () => {
     const { call, upload, store, stored, storage, directory } = await setUp();
     await store({ phase: "failed" });
     await putRecord(storage, `${upgradeReportRange.key}m1`, prepared);
@@ -207,7 +207,7 @@ test("aborting rolls back the latest state of the upgrade, once", async () => {
 });
 
 describe("binaries", () => {
-  test("an upload ignores repeated, early and surplus chunks", async () => {
+  test("an upload ignores duplicate, out-of-order and excess chunks", async () => {
     const { upload, directory } = await setUp();
     for (const [text, offset, receivedBytes] of [
       ["ary", 3, 0],
@@ -278,7 +278,7 @@ describe("a node's report", () => {
     expect((await report(undefined)).body.order.pollIntervalMs).toBe(300);
   });
 
-  test("is completed with defaults, shortened, and stripped of control characters", async () => {
+  test("is defaulted, truncated, and stripped of control characters", async () => {
     const { report, store, storage } = await setUp();
     await store();
     await report({
@@ -339,7 +339,7 @@ describe("the leader", () => {
     stop();
   });
 
-  test("writes nothing after it was deposed, and retries until it is stopped", async () => {
+  test("writes nothing after losing leadership, and retries until it is stopped", async () => {
     const cluster = await setUp();
     const { world, storage, store, stored, faults } = cluster;
     await store();

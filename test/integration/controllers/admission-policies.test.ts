@@ -21,7 +21,7 @@ function statusOf({ informers, until }: TestCluster, name: string, generation: n
   }, policies);
 }
 
-test("the status of a policy has the type errors of its expressions", async () => {
+test("a policy's status reports type-checking errors in its expressions", async () => {
   await using cluster = await startCustomCluster();
   const schema = specSchema({ size: { type: "integer" } });
   await createCrd(cluster, thingCrd("example.com", [crdVersion("v1", schema)]));

@@ -42,7 +42,7 @@ test("a quota is enforced although one of its kinds cannot be listed", async () 
   expect((await api.get(resourceQuotas, "q")).status).toEqual({ hard, used: { pods: "0" } });
 });
 
-test("a pod that leaves a quota's scope no longer counts", async () => {
+test("a pod that leaves a quota's scope is removed from its usage", async () => {
   await api.add(pods, pod("a"));
   await api.add(resourceQuotas, { metadata: { name: "q" }, spec: { hard: { pods: "1" }, scopes: ["NotTerminating"] } });
   const stepper = quotaStepper();
@@ -114,7 +114,7 @@ test("a custom resource without replicas can be scaled", async () => {
   expect(await api.get(things, "a")).toMatchObject({ spec: { size: 0 } });
 });
 
-test("a kubelet's CSR is checked again, because its requester may get the permission later", async () => {
+test("a kubelet CSR is requeued, because its requester may be authorized later", async () => {
   const subject: Subject = [{ O: ["system:nodes"] }, { CN: ["system:node:n1"] }];
   await api.add(
     certificateSigningRequests,
@@ -127,7 +127,7 @@ test("a kubelet's CSR is checked again, because its requester may get the permis
   expect(await stepper.reconcile("a")).toEqual({ requeueAfterMs: 300_000 });
 });
 
-test("the root CA's ConfigMap gets its description back", async () => {
+test("the root CA ConfigMap's description annotation is restored", async () => {
   await api.add(configMaps, { metadata: { name: "kube-root-ca.crt" }, data: { "ca.crt": "ca" } });
   await new ControllerStepper(api, rootCaPublisher, { rootCa: "ca" }).reconcile("default");
   expect((await api.get(configMaps, "kube-root-ca.crt")).metadata.annotations).toContainKey(
@@ -135,7 +135,7 @@ test("the root CA's ConfigMap gets its description back", async () => {
   );
 });
 
-test("aggregated rules are in the order of the selectors", () => {
+test("aggregated ClusterRole rules follow selector order", () => {
   const parts = ["a", "b"].map((name) => ({ metadata: { name, labels: { name } }, rules: [{ verbs: [name] }] }));
   const clusterRoleSelectors = ["b", "a"].map((name) => ({ matchLabels: { name } }));
   expect(planAggregatedRules({ metadata: { name: "all" }, aggregationRule: { clusterRoleSelectors } }, parts)).toEqual([

@@ -83,7 +83,7 @@ test("an exclusive volume moves to another node only after the first one has unm
   await cluster.until(() => !cluster.nodes.get("n1")?.status?.volumesAttached?.length);
 });
 
-test("the successor of a pod with a ReadWriteOnce PVC goes to another node only when that pod is gone", async () => {
+test("a replacement pod with a ReadWriteOnce PVC moves to another node only after the old pod is gone", async () => {
   await using cluster = await startCluster({ controllers: true, scheduler: true });
   const { client } = cluster;
   for (const name of ["n1", "n2"]) await addNode(cluster, newNode(name));
@@ -124,7 +124,7 @@ test("a shared volume is attached to all its nodes, and detached from a dead nod
   await attached.become("n2");
 });
 
-test("a node reads the volumes of its pods and their Secrets, and no volume that a PVC only names", async () => {
+test("a node can read its pods' PVs and their Secrets, but not a PV that a PVC references without being bound", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const key = (name: string) => ({ namespace: "kube-system", name });
@@ -159,7 +159,7 @@ test("a node reads the volumes of its pods and their Secrets, and no volume that
   await attachedNodes(cluster).become("n1");
 });
 
-test("a PVC keeps its capacity until the node has grown the volume, and its attributes class while it uses it", async () => {
+test("a PVC's capacity changes only after node expansion, and its VolumeAttributesClass is kept while in use", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const classes = cluster.informers.informer(volumeAttributesClasses);
@@ -185,7 +185,7 @@ test("a PVC keeps its capacity until the node has grown the volume, and its attr
   await cluster.until(() => classes.hasSynced && !classes.get("fast"), classes);
 });
 
-test("a pod is scheduled again when the provisioner refuses its node, or puts the volume elsewhere", async () => {
+test("a pod is rescheduled when the provisioner rejects its node, or puts the volume elsewhere", async () => {
   await using cluster = await startCluster({ controllers: true, scheduler: true });
   const { client } = cluster;
   const claims = cluster.informers.informer(persistentVolumeClaims);
@@ -226,7 +226,7 @@ test("a pod is scheduled again when the provisioner refuses its node, or puts th
   expect(await cluster.until(() => cluster.pods.get("default/user")?.spec?.nodeName, cluster.pods, claims)).toBe(other);
 });
 
-test("a pod waits for a node that has the driver, if the driver asks for that", async () => {
+test("a pod waits for a node with its CSI driver if the CSIDriver requires it", async () => {
   await using cluster = await startCluster({ controllers: true, scheduler: true });
   const { client } = cluster;
   await client.create(resourceReferences.csiDrivers, {

@@ -42,7 +42,7 @@ async function start() {
   return Object.assign(cluster, { hasReason, hasReplicas });
 }
 
-test("replicas follow the requests, to zero and back, even under a new leader", async () => {
+test("the HPA scales to and from zero on request load, even after a leader change", async () => {
   await using cluster = await start();
   const web = await exposeWeb(cluster);
   await autoscale(cluster, "web", { minReplicas: 0, behavior: { scaleDown: { stabilizationWindowSeconds: 0 } } });
@@ -58,7 +58,7 @@ test("replicas follow the requests, to zero and back, even under a new leader", 
   await cluster.until(() => web.spec() === undefined, web.informer);
 });
 
-test("the replica range is enforced without any metric, and errors appear in the conditions", async () => {
+test("the HPA enforces minReplicas and maxReplicas without metrics, and reports errors in conditions", async () => {
   await using cluster = await start();
   await autoscale(cluster, "web", { minReplicas: 2 });
   await cluster.hasReplicas(2);

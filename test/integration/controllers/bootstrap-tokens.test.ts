@@ -16,7 +16,7 @@ function tokenSecret(id: string, data: Record<string, string> = {}): Secret {
   };
 }
 
-test("cluster-info names the cluster, signed with each token, for everyone", async () => {
+test("the cluster-info ConfigMap is public and signed with each bootstrap token", async () => {
   await using cluster = await startCluster({ controllers: true });
   const informer = cluster.informers.informer(configMaps);
   const find = (isWanted: (data: Record<string, string>) => boolean) =>
@@ -44,7 +44,7 @@ test("cluster-info names the cluster, signed with each token, for everyone", asy
   await find((data) => !("jws-kubeconfig-abcdef" in data));
 });
 
-test("a token is deleted when it expires", async () => {
+test("an expired bootstrap token is deleted", async () => {
   await using cluster = await startCluster({ controllers: true });
   const informer = cluster.informers.informer(secrets);
   const end = (ms: number) => ({ expiration: formatTime(Date.now() + ms) });

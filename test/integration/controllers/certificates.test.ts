@@ -39,7 +39,7 @@ async function becomes<T>(
 const conditionOf = ({ status }: CertificateSigningRequest, type: string) =>
   status?.conditions?.find((each) => each.type === type);
 
-test("a kubelet renews its certificate by itself", async () => {
+test("a kubelet renews its certificate automatically", async () => {
   await using cluster = await start();
   const made = await cluster
     .clientAs(node)
@@ -58,7 +58,7 @@ test("a kubelet renews its certificate by itself", async () => {
   expect(certificate.verify(new X509Certificate(ca.certificate).publicKey)).toBe(true);
 });
 
-test("other users need permission to get the certificate of a node", async () => {
+test("other users need permission to obtain a node certificate", async () => {
   await using cluster = await start();
   const jane: UserInfo = { username: "jane", groups: ["joiners", "system:authenticated"] };
   const group = { kind: "Group", apiGroup: "rbac.authorization.k8s.io", name: "joiners" };
@@ -77,7 +77,7 @@ test("other users need permission to get the certificate of a node", async () =>
   expect((await cluster.client.get(resource, { name: "without" })).status).toEqual({});
 });
 
-test("an approved request is signed if the signer allows it", async () => {
+test("an approved CSR is signed if the signer allows it", async () => {
   await using cluster = await start();
   const approve = async (name: string) => {
     const request = await cluster.client.get(resource, { name });
@@ -104,7 +104,7 @@ test("an approved request is signed if the signer allows it", async () => {
   });
 });
 
-test("approval and signing need permissions on the signer, and system:masters is refused", async () => {
+test("approval and signing need permissions on the signer, and system:masters is rejected", async () => {
   await using cluster = await start();
   const masters = await newRequest("masters", [{ O: ["system:masters"] }, { CN: ["me"] }], "kube-apiserver-client");
   await expect(cluster.client.create(resource, masters)).rejects.toThrow(

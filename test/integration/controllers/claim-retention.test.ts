@@ -43,12 +43,12 @@ test.each([
   expect(await owners()).toEqual([]);
 });
 
-test("a PVC gets the finalizers of its template", async () => {
+test("a PVC inherits finalizers from its volumeClaimTemplate", async () => {
   await start();
   expect((await api.get(claims, "data-db-0")).metadata.finalizers).toContain(finalizers[0]!);
 });
 
-test("a surplus pod does not own its PVC while the scale-down is blocked", async () => {
+test("a condemned pod does not own its PVC while the scale-down is blocked", async () => {
   const controller = await start();
   await api.patch(statefulSets, "db", { spec: { ordinals: { start: 1 } } });
   await controller.settle();

@@ -58,7 +58,7 @@ const slicesOf = (cluster: TestCluster, service: string): EndpointSlice[] =>
     (each) => each.metadata.labels?.["kubernetes.io/service-name"] === service,
   );
 
-test("a service's slices and endpoints follow its pods", async () => {
+test("a Service's EndpointSlices and Endpoints track its pods", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const slices = cluster.informers.informer(resources.endpointSlices);
@@ -131,7 +131,7 @@ test.each([
   await cluster.until(() => !hasAddress(), slices);
 });
 
-test("a Service cannot keep the address of a finished pod by blocking the deletion of its slice", async () => {
+test("a Service cannot keep the address of a finished pod by blocking the deletion of its EndpointSlice", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const slices = cluster.informers.informer(resources.endpointSlices);
@@ -152,7 +152,7 @@ test("a Service cannot keep the address of a finished pod by blocking the deleti
   await cluster.until(() => !hasAddress(), slices);
 });
 
-test("a deleted Service cannot leave its slices to the next Service with its name", async () => {
+test("a recreated Service does not inherit the deleted Service's EndpointSlices", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const slices = cluster.informers.informer(resources.endpointSlices);
@@ -162,7 +162,7 @@ test("a deleted Service cannot leave its slices to the next Service with its nam
   await cluster.until(() => slicesOf(cluster, "web").length === 0, slices);
 });
 
-test("each namespace gets a service account and the root CA; they come back when deleted", async () => {
+test("each namespace's default ServiceAccount and root CA ConfigMap are created, and recreated if deleted", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const accounts = cluster.informers.informer(resources.serviceAccounts);
@@ -286,7 +286,7 @@ test("garbage collection handles background, orphan and foreground deletion, two
   await until(() => !get("x") && !get("y"));
 });
 
-test("nodes get pod ranges that do not overlap, also with delayed informers", async () => {
+test("nodes get non-overlapping pod CIDRs, even with stale informers", async () => {
   await using cluster = await startCluster({ controllers: true, watchDelayMs: 15 });
   await Promise.all(["n1", "n2", "n3"].map((name) => addNode(cluster, newNode(name))));
   const ranges = await cluster.until(() => {
@@ -296,7 +296,7 @@ test("nodes get pod ranges that do not overlap, also with delayed informers", as
   expect([...ranges].sort()).toEqual(["10.42.0.0/24", "10.42.1.0/24", "10.42.2.0/24"]);
 });
 
-test("a silent node gets conditions and taints and loses its pods; a cordon becomes a taint", async () => {
+test("an unresponsive node gets conditions and taints, and its pods are evicted; a cordoned node is tainted", async () => {
   // Missed heartbeats are measured with this clock. It advances with the heartbeats, so a process pause cannot make a
   // node look dead.
   let passedMs = 0;
@@ -366,7 +366,7 @@ test("a silent node gets conditions and taints and loses its pods; a cordon beco
   }
 });
 
-test("only pods of missing nodes are deleted", async () => {
+test("pod GC deletes only pods bound to missing nodes", async () => {
   await using cluster = await startCluster({ controllers: true, controllerOptions: { orphanedPodQuarantineMs: 0 } });
   const { client } = cluster;
   await addNode(cluster, newNode("here"));
@@ -383,7 +383,7 @@ test("only pods of missing nodes are deleted", async () => {
   expect(cluster.pods.get("default/stays")).toBeDefined();
 });
 
-test("the Service kube-dns comes back when it is deleted, unless another one has the address", async () => {
+test("the kube-dns Service is recreated if deleted, unless its ClusterIP is taken", async () => {
   const dnsAddress = "10.43.0.10";
   await using cluster = await startCluster({ controllers: true, controllerOptions: { dnsAddress } });
   const { client } = cluster;

@@ -26,13 +26,13 @@ async function addUsersOfTaintedDevice(...wanted: Pod[]): Promise<void> {
   });
 }
 
-test("a pod that is not bound yet is left to the scheduler", async () => {
+test("device taint eviction skips unscheduled pods", async () => {
   await addUsersOfTaintedDevice(newPod("bound", { nodeName: "n1" }), newPod("waiting"));
   await new ControllerStepper(api, deviceTaintController).reconcile("default/gpu");
   expect(await api.names(pods)).toEqual(["bound (terminating)", "waiting"]);
 });
 
-test("a pod that cannot be deleted does not keep other pods on the device", async () => {
+test("a failed pod deletion does not block other evictions from the device", async () => {
   await addUsersOfTaintedDevice(newPod("a", { nodeName: "n1" }), newPod("b", { nodeName: "n1" }));
   const controller = new ControllerStepper(api, deviceTaintController);
   controller.intercept = (line) => line === "DELETE pods/a" && new Response("denied", { status: 403 });

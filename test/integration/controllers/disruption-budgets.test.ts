@@ -22,7 +22,7 @@ test.each([
   ["the ReplicaSet is gone", one, [missingSet], apiErrorResponse(404, "NotFound"), "0 SyncFailed"],
   ["they have no owner", one, [], undefined, "0 InsufficientPods"],
   ["the budget needs no scale", { minAvailable: 1 }, [database], apiErrorResponse(404, "NotFound"), "1 SufficientPods"],
-])("computes the allowed disruptions of two ready pods if %s", async (_, spec, ownerReferences, response, expected) => {
+])("computes disruptionsAllowed for two ready pods if %s", async (_, spec, ownerReferences, response, expected) => {
   const status = { phase: "Running", ...readiness(true).status };
   for (const name of ["a", "b"]) await api.add(pods, podOf(name, [], { metadata: { ownerReferences }, status }));
   await api.add(budgets, { metadata: { name: "db" }, spec: { ...spec, selector: {} } });

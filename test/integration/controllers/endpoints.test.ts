@@ -19,7 +19,7 @@ const slices = async () =>
 const addresses = async () =>
   (await slices()).flatMap((slice) => slice.endpoints ?? []).flatMap((each) => each.addresses);
 
-test("a pod is an endpoint without the named port, but not without its node", async () => {
+test("an EndpointSlice includes a pod that lacks the named port, but not a pod whose Node is missing", async () => {
   await api.add(nodes, nodeOf("m1"));
   await addService({ selector, ports: [{ port: 80, targetPort: "missing" }] });
   await addPod();
@@ -30,7 +30,7 @@ test("a pod is an endpoint without the named port, but not without its node", as
   expect(await addresses()).toEqual([]);
 });
 
-test("a recreated Service gets its own slices", async () => {
+test("a recreated Service gets its own EndpointSlices", async () => {
   await addService({ selector });
   await new ControllerStepper(api, endpointSliceController).settle();
   await api.remove(services, "web");
@@ -39,7 +39,7 @@ test("a recreated Service gets its own slices", async () => {
   expect(await slices()).toMatchObject([{ metadata: { ownerReferences: [{ uid }] } }]);
 });
 
-test("the Endpoints of a terminating Service follow its pods", async () => {
+test("the Endpoints of a terminating Service still track its pods", async () => {
   await addService({ selector }, { ...terminating, finalizers: ["example.com/hold"] });
   await addPod();
   await new ControllerStepper(api, endpointsController).settle();

@@ -17,7 +17,7 @@ async function evict(cluster: TestCluster, name: string): Promise<string> {
   }
 }
 
-test("a budget allows further evictions when the evicted pods are replaced", async () => {
+test("a PDB allows further evictions when the evicted pods are replaced", async () => {
   await using cluster = await startCluster({ controllers: true });
   let isQuick = true;
   startFakeKubelet(cluster, { anyPod: true, becomesReady: () => isQuick });

@@ -59,7 +59,7 @@ describe("the garbage collector", () => {
     expect([await api.names(secrets), await ownersOf("shared")]).toEqual([["b", "shared"], [other]]);
   });
 
-  test("begins with the objects that lost their owners before it started", async () => {
+  test("collects objects whose owners were deleted before it started", async () => {
     const owner = await add("a");
     await add("child", [owner]);
     const orphan = await add("orphan", [owner, gone]);
@@ -112,7 +112,7 @@ describe("the garbage collector", () => {
     expect((await api.get(secrets, "owner")).metadata).toMatchObject(held);
   });
 
-  test("deletes from the bottom up in the foreground, and ignores dependents in other namespaces", async () => {
+  test("deletes dependents first in foreground deletion, and ignores other namespaces", async () => {
     const owner = await add("owner");
     await add("grandchild", [await add("child", [owner])], held);
     await add("foreign", [owner], { namespace: "kube-public", ...held });
@@ -149,7 +149,7 @@ describe("the garbage collector", () => {
     },
   );
 
-  test("keeps the dependents of a terminating owner until it waits for them", async () => {
+  test("keeps the dependents of a terminating owner until foreground deletion starts", async () => {
     await add("child", [await add("owner", [], { ...held, ...terminating })]);
     const { collector } = await start();
     expect(await collector.settle()).toEqual([]);
@@ -157,7 +157,7 @@ describe("the garbage collector", () => {
     expect(await collector.settle()).toContain("DELETE secrets/child");
   });
 
-  test("identifies an owner by its UID and kind, and keeps what it cannot decide", async () => {
+  test("identifies an owner by its UID and kind, and keeps objects with unresolvable owners", async () => {
     const owner = await add("owner");
     await add("old-uid", [{ ...owner, uid: "old" }]);
     await add("wrong-kind", [{ ...owner, kind: "Node" }]);
@@ -198,7 +198,7 @@ describe("the garbage collector", () => {
     expect(await collector.reconcile(third.uid)).toEqual({ requeueAfterMs: 30_000 });
   });
 
-  test("keeps an object that is adopted before its informer knows", async () => {
+  test("keeps an adopted object despite a stale informer", async () => {
     const { uid } = await add("child", [gone]);
     const { collector } = await start();
     await collector.sync();
@@ -209,7 +209,7 @@ describe("the garbage collector", () => {
   test.each<[string, () => Promise<unknown>]>([
     ["adopted", async () => api.patch(secrets, "child", { metadata: { ownerReferences: [await add("owner")] } })],
     ["deleted", () => remove("child", "Background")],
-  ])("leaves an object alone that it sees %s during the lookup", async (_, change) => {
+  ])("skips an object that is %s during the owner lookup", async (_, change) => {
     const { uid } = await add("child", [gone]);
     const { collector } = await start();
     collector.intercept = () => change().then(() => collector.sync());
@@ -233,7 +233,7 @@ describe("the garbage collector", () => {
     expect((await collector.settle()).sort()).toEqual(["DELETE secrets/orphan", "PATCH secrets/shared"]);
   });
 
-  test("forgets the objects of a kind that is no longer served", async () => {
+  test("stops tracking the objects of a kind that is no longer served", async () => {
     const { metadata } = await api.add(deployments, {
       ...newDeployment("app", 1),
       metadata: { name: "app", ownerReferences: [gone] },
@@ -328,7 +328,7 @@ describe("the namespace controller", () => {
     expect(controller.writes).toEqual(expect.arrayContaining(["DELETE secrets", "PUT namespaces/shop/finalize"]));
   });
 
-  test("deletes objects singly without deletecollection, and waits for a stale API group", async () => {
+  test("deletes objects individually if deletecollection is unsupported, and waits for a stale API group", async () => {
     const controller = await start();
     const resources = [
       { resource: "secrets", responseKind: { kind: "Secret" }, scope: "Namespaced", verbs: ["delete", "list"] },
@@ -445,7 +445,7 @@ describe("the pod garbage collector", () => {
     expect((await api.get(pods, "pending")).status!.phase).toBe("Failed");
   });
 
-  test("deletes finished pods beyond the threshold, but never a successor with the same name", async () => {
+  test("deletes terminated pods over the threshold, but never a recreated pod with the same name", async () => {
     await api.add(nodes, nodeOf("m1"));
     for (const name of ["a", "b", "c"]) await api.add(pods, podOf(name, [], { status: { phase: "Failed" } }));
     expect(await new ControllerStepper(api, podGarbageCollector, { terminatedPodThreshold: 4 }).settle()).toEqual([]);

@@ -86,7 +86,7 @@ test("a certificate that cannot be stored does not block other certificates", as
   expect((await cluster.event("CertificateFailed")).involvedObject.name).toBe("a");
 });
 
-test("a tenant that changes its Ingress while the CA is busy gets no wildcard for the host of another namespace", async () => {
+test("a tenant cannot get a wildcard certificate for another namespace's host by editing its Ingress during issuance", async () => {
   const busy = Promise.withResolvers<void>();
   const resume = Promise.withResolvers<void>();
   const replanned = Promise.withResolvers<void>();

@@ -42,7 +42,7 @@ test("a Job completes, and its pods are kept", async () => {
   await cluster.until(() => [...cluster.pods.list()].length === 0);
 });
 
-test("a Job that has run can be suspended and resumed, and then has a new start time", async () => {
+test("resuming a suspended Job resets its startTime", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const all = cluster.informers.informer(jobs);
@@ -60,7 +60,7 @@ test("a Job that has run can be suspended and resumed, and then has a new start 
   expect(status()!.startTime).toBeDefined();
 });
 
-test("failed indexes are in the status; a deleted Job releases its pods", async () => {
+test("a Job's status lists failedIndexes, and deleting the Job releases its pods", async () => {
   await using cluster = await startCluster({ controllers: true });
   endPods(cluster, (index) => (index === "1" ? "Failed" : "Succeeded"));
   const all = cluster.informers.informer(jobs);
@@ -76,7 +76,7 @@ test("failed indexes are in the status; a deleted Job releases its pods", async 
   await cluster.until(() => !all.get("default/long") && ofLong().length === 0, all, cluster.pods);
 });
 
-test("a finished Job is deleted after its time to live", async () => {
+test("a finished Job is deleted after ttlSecondsAfterFinished", async () => {
   await using cluster = await startCluster({ controllers: true });
   endPods(cluster, () => "Succeeded");
   const all = cluster.informers.informer(jobs);
@@ -85,7 +85,7 @@ test("a finished Job is deleted after its time to live", async () => {
   await cluster.until(() => !all.get("default/brief") && [...cluster.pods.list()].length === 0, all, cluster.pods);
 });
 
-test("a CronJob creates one Job for each due time", async () => {
+test("a CronJob creates one Job for each scheduled time", async () => {
   await using cluster = await startCluster({ controllers: true });
   endPods(cluster, () => "Succeeded");
   const crons = cluster.informers.informer(cronJobs);

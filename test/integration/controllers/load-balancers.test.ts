@@ -27,7 +27,7 @@ async function addNodes(cluster: TestCluster, ...addresses: readonly string[]): 
   }
 }
 
-test("Services get the nodes' addresses, and the newer Service is pending after a port conflict", async () => {
+test("LoadBalancer Services get the nodes' addresses, and the newer Service is pending after a port conflict", async () => {
   await using cluster = await startCluster({ controllers: true, controllerOptions: { loadBalancer } });
   const { client } = cluster;
   const services = cluster.informers.informer(resources.services);

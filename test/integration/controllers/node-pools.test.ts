@@ -162,7 +162,7 @@ test.each([
   [{ provider: { webhook: { url: "http://example.com/" } } }, "spec.provider.webhook.url"],
   [{ taints: [{ key: "a b", effect: "NoSchedule" }] }, "spec.taints[0].key"],
   [{ capacity: { cpu: "many", memory: "1Gi" } }, "spec.capacity"],
-])("a pool with %j is refused", async (spec, message) => {
+])("a pool with %j is rejected", async (spec, message) => {
   await using cluster = await startCluster({ controllers: true });
   await eventually("the kind is served", () => cluster.client.list(nodePools));
   await expect(createPool(cluster, "p", spec)).rejects.toThrow(message);

@@ -83,7 +83,7 @@ test("a shutdown replaces the pods that fit elsewhere, exclusive ones only after
   ).toBe(300_000);
 });
 
-test("the taint of a node that has just returned does not evict the pods that waited for it", () => {
+test("a rebooted node's stale taint does not evict its pods", () => {
   expect(effectiveTaints(newNode("a", { taints: [{ key: unreachableTaint, effect: "NoExecute" }] }))).toEqual([]);
 });
 

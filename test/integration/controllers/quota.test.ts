@@ -39,7 +39,7 @@ test("existing objects are counted, and deletions free quota", async () => {
   await usedBecomes(cluster, { pods: "0", cpu: "0" });
 });
 
-test("a quota follows changed limits, and counts objects by kind", async () => {
+test("a quota applies updated hard limits, and counts objects by kind", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const made = await client.create(resourceQuotas, quota({ pods: "2" }));
@@ -62,7 +62,7 @@ test("a quota follows changed limits, and counts objects by kind", async () => {
   await usedBecomes(cluster, { configmaps: "1", "count/deployments.apps": "0" });
 });
 
-test("devices are counted by their class", async () => {
+test("a quota counts devices per DeviceClass", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const devices = "gpu.deviceclass.resource.k8s.io/devices";

@@ -44,7 +44,7 @@ async function start(replicas: number) {
   return Object.assign(cluster, { add, all, drain });
 }
 
-test("each replica waits until the previous one's replacement is ready", async () => {
+test("a drain evicts each replica only after the previous replacement is ready", async () => {
   await using cluster = await start(3);
   await cluster.add("slow");
   expect(await cluster.drain()).toBe(2);
@@ -85,7 +85,7 @@ test("a user's own PodDisruptionBudget takes precedence", async () => {
   expect(await cluster.drain()).toBe(1);
 });
 
-test("a rollout spreads the replicas, wherever the old ones and the image are", async () => {
+test("a rollout spreads replicas regardless of old pod placement and image locality", async () => {
   await using cluster = await start(2);
   await cluster.add("new");
   await cluster.client.patch(deployments, web, { spec: { template: { metadata: { labels: { v: "2" } } } } }, merge);
@@ -108,7 +108,7 @@ test.each([
   ["is available", false, ready, 3],
   ["crashes", false, waiting("CrashLoopBackOff"), 1],
   ["has been starting for minutes", false, waiting("ContainerCreating"), 120],
-])("a replacement that %s is awaited: %p", (_, expected, status, seconds) => {
+])("a drain waits for a replacement that %s: %p", (_, expected, status, seconds) => {
   const podOn = (nodeName: string, of: object): Pod => ({
     metadata: { creationTimestamp: epoch },
     spec: { nodeName, containers: [] },

@@ -27,7 +27,7 @@ const resourceClaims = [{ name: "gpu", resourceClaimTemplateName: "one-gpu" }];
 
 const claimOf = (pod: Pod | undefined) => pod?.status?.resourceClaimStatuses?.[0]?.resourceClaimName;
 
-test("a pod gets a claim of its own, which is deleted when the pod has finished", async () => {
+test("a pod gets its own ResourceClaim, which is deleted when the pod has finished", async () => {
   await using cluster = await startWithDevices(1);
   const { client, claims, pods } = cluster;
   await client.create(resources.resourceClaimTemplates, template);
@@ -46,7 +46,7 @@ test("a pod gets a claim of its own, which is deleted when the pod has finished"
   await cluster.until(() => [...claims.list()].length === 0, claims);
 });
 
-test("a rollout waits for free devices, and leaves no claims behind", async () => {
+test("a rollout waits for free devices, and leaks no ResourceClaims", async () => {
   await using cluster = await startWithDevices(3);
   startFakeKubelet(cluster);
   const { client, claims, pods } = cluster;
@@ -69,7 +69,7 @@ test("a rollout waits for free devices, and leaves no claims behind", async () =
   expect(taken.map(({ device }) => device).sort()).toEqual(["gpu-0", "gpu-1", "gpu-2"]);
 });
 
-test("a shared claim is released when its last pod is gone", async () => {
+test("a shared ResourceClaim is released when its last pod is gone", async () => {
   await using cluster = await startWithDevices(1);
   startFakeKubelet(cluster);
   const { client, claims } = cluster;
@@ -93,7 +93,7 @@ test("a shared claim is released when its last pod is gone", async () => {
   await cluster.until(() => !claims.get("default/shared"), claims);
 });
 
-test("an event says that the template is missing", async () => {
+test("a missing ResourceClaimTemplate is reported in an Event", async () => {
   await using cluster = await startWithDevices(1);
   const { client } = cluster;
   const events = cluster.informers.informer(resources.events);
@@ -131,7 +131,7 @@ test("pods are evicted from a tainted device when the toleration of their claim 
   expect(running().toSorted()).toEqual(["calm", "patient"]);
 });
 
-test("a DeviceTaintRule previews its effect, evicts pods, and keeps new ones away until it is deleted", async () => {
+test("a DeviceTaintRule previews its effect, evicts pods, and blocks new pods until it is deleted", async () => {
   await using cluster = await startWithDevices(1);
   startFakeKubelet(cluster);
   const { client, pods } = cluster;
@@ -159,7 +159,7 @@ test("a DeviceTaintRule previews its effect, evicts pods, and keeps new ones awa
   await cluster.until(() => pods.get("default/second")?.status?.phase === "Running");
 });
 
-test("a device never has two claims, and all devices are free in the end", async () => {
+test("a device is never allocated twice, and all devices are eventually released", async () => {
   await using cluster = await startWithDevices(5);
   startFakeKubelet(cluster);
   const { client, claims, pods } = cluster;

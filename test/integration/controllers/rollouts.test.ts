@@ -49,7 +49,7 @@ async function start(annotations: Record<string, string>, replicas: number, spec
 
 const first = "example.test/app:1";
 
-test("a canary grows step by step beside all old pods, and its revision then counts as good", async () => {
+test("a canary scales up in steps alongside all old pods, and its revision is then marked good", async () => {
   await using cluster = await start({ "kubun.dev/canary": "10%,50%", "kubun.dev/observe-for": "1h" }, 4);
   const { web, until } = cluster;
   await cluster.setImage("two");
@@ -93,7 +93,7 @@ test("a canary with more errors than the old version is rolled back, and can be 
 });
 
 test.each(["RollingUpdate", "Recreate"] as const)(
-  "%s: a version that misses its deadline is rolled back",
+  "%s: a revision that exceeds its progress deadline is rolled back",
   async (type) => {
     const spec = { strategy: { type }, revisionHistoryLimit: 0 };
     await using cluster = await start({ "kubun.dev/auto-rollback": "true" }, 2, spec);
@@ -105,7 +105,7 @@ test.each(["RollingUpdate", "Recreate"] as const)(
   },
 );
 
-test("a misspelled annotation is refused", async () => {
+test("a misspelled annotation is rejected", async () => {
   await using cluster = await startCluster();
   const create = cluster.client.create(
     deployments,

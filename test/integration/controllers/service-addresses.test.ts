@@ -49,7 +49,7 @@ test("an additional ServiceCIDR allocates addresses, and cannot be deleted while
   );
 });
 
-test("Endpoints of a Service without selector are mirrored into a slice", async () => {
+test("a selectorless Service's Endpoints are mirrored to an EndpointSlice", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const slices = cluster.informers.informer(endpointSlices);

@@ -279,37 +279,40 @@ class TestSite implements AsyncDisposable {
 const { SEED, SEEDS } = process.env;
 const seeds = Array.from({ length: SEED === undefined ? Number(SEEDS ?? 2) : 1 }, (_, i) => Number(SEED ?? 1) + i);
 
-test.each(seeds)("only dead nodes lose pods, and these are replaced within ten seconds (seed %i)", async (seed) => {
-  const replicas = 12;
-  await using site = await TestSite.open(seed, 7, replicas);
-  const random = mulberry32(seed + 1_000);
-  const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)]!;
-  const ends = new Map<TestNode, number>();
-  const healthyNodes = (): readonly TestNode[] => site.nodes.filter(({ fault }) => fault === "none");
-  const disturb = (healthyMin: number) => (): void => {
-    const nowMs = site.world.clock.monotonicMs();
-    for (const [node, atMs] of ends) {
-      if (atMs > nowMs) continue;
-      ends.delete(node);
-      if (node.fault !== "dead") node.suffer("none");
+test.each(seeds)(
+  "pods are evicted only from dead nodes, and are replaced within ten seconds (seed %i)",
+  async (seed) => {
+    const replicas = 12;
+    await using site = await TestSite.open(seed, 7, replicas);
+    const random = mulberry32(seed + 1_000);
+    const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)]!;
+    const ends = new Map<TestNode, number>();
+    const healthyNodes = (): readonly TestNode[] => site.nodes.filter(({ fault }) => fault === "none");
+    const disturb = (healthyMin: number) => (): void => {
+      const nowMs = site.world.clock.monotonicMs();
+      for (const [node, atMs] of ends) {
+        if (atMs > nowMs) continue;
+        ends.delete(node);
+        if (node.fault !== "dead") node.suffer("none");
+      }
+      const healthy = healthyNodes();
+      if (random() > 0.02 || healthy.length <= healthyMin) return;
+      const victim = pick(healthy);
+      victim.suffer(pick(["slow", "paused", "cut off from the leader"] as const));
+      ends.set(victim, nowMs + 5_000 + random() * 25_000);
+    };
+    await site.run(60, disturb(0));
+    expect([...site.wrong]).toEqual([]);
+    for (let deaths = 0; deaths < 2; deaths++) {
+      // A dead node's pods need healthy nodes to move to.
+      while (healthyNodes().length < 5) await site.run(1, disturb(site.nodes.length));
+      await site.kill(pick(site.nodes.filter(({ fault }) => fault !== "dead")), replicas);
+      await site.run(10, disturb(4));
     }
-    const healthy = healthyNodes();
-    if (random() > 0.02 || healthy.length <= healthyMin) return;
-    const victim = pick(healthy);
-    victim.suffer(pick(["slow", "paused", "cut off from the leader"] as const));
-    ends.set(victim, nowMs + 5_000 + random() * 25_000);
-  };
-  await site.run(60, disturb(0));
-  expect([...site.wrong]).toEqual([]);
-  for (let deaths = 0; deaths < 2; deaths++) {
-    // A dead node's pods need healthy nodes to move to.
-    while (healthyNodes().length < 5) await site.run(1, disturb(site.nodes.length));
-    await site.kill(pick(site.nodes.filter(({ fault }) => fault !== "dead")), replicas);
-    await site.run(10, disturb(4));
-  }
-  expect([...site.wrong]).toEqual([]);
-  expect(site.longestReplacementMs).toBeLessThanOrEqual(replacedWithinMs);
-});
+    expect([...site.wrong]).toEqual([]);
+    expect(site.longestReplacementMs).toBeLessThanOrEqual(replacedWithinMs);
+  },
+);
 
 test("an idle node writes its Lease twice a minute, and nothing else", async () => {
   await using site = await TestSite.open(1, 3, 3);
@@ -334,7 +337,7 @@ test("when most nodes become unresponsive together, none is declared lost", asyn
   expect([...site.cluster.pods.list()].filter(({ metadata }) => metadata.deletionTimestamp)).toEqual([]);
 });
 
-test("a node without network keeps the pods that cannot move, unless their author or an administrator objects", async () => {
+test("pods pinned to an unreachable node are not evicted, unless their author or an administrator opts in", async () => {
   await using site = await TestSite.open(1, 3, 0);
   const { client, pods } = site.cluster;
   const victim = site.nodes[0]!;

@@ -52,7 +52,7 @@ async function boundClaim(name: string, driver: string): Promise<ObjectName> {
 const snapshotOf = (metadata: ObjectName, source: VolumeSnapshot["spec"]["source"]) =>
   cluster.client.create(snapshots, { metadata, spec: { source } });
 
-test("a VolumeSnapshot is bound to a content, protects its PVC until it is taken, and remains until its data is deleted", async () => {
+test("a VolumeSnapshot is bound to a VolumeSnapshotContent, protects its PVC until it is taken, and remains until its data is deleted", async () => {
   const { client } = cluster;
   await client.create(classes, {
     metadata: { name: "disks", annotations: { "snapshot.storage.kubernetes.io/is-default-class": "true" } },

@@ -29,7 +29,7 @@ function newStatefulSet(spec: Partial<StatefulSetSpec> = {}): StatefulSet {
 const imageOf = (cluster: TestCluster, name: string) =>
   cluster.pods.get(`default/${name}`)?.spec?.containers[0]?.image?.slice(-1);
 
-test("pods are created in order, with their names and PVCs; rollout, undo and scaling", async () => {
+test("a StatefulSet creates pods in order with stable names and PVCs, and supports rollout, undo and scaling", async () => {
   await using cluster = await startCluster({ controllers: true });
   startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;
@@ -84,7 +84,7 @@ test("pods are created in order, with their names and PVCs; rollout, undo and sc
   expect(claims.items.map((each) => each.metadata.name)).toEqual(["data-db-0", "data-db-1", "data-db-2"]);
 });
 
-test("PVCs are deleted as the retention policy says", async () => {
+test("PVCs are deleted according to persistentVolumeClaimRetentionPolicy", async () => {
   await using cluster = await startCluster({ controllers: true });
   startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;
@@ -111,7 +111,7 @@ test("PVCs are deleted as the retention policy says", async () => {
   await cluster.until(() => names().length === 0, claims);
 });
 
-test("a ReplicationController keeps its pods, as a ReplicaSet does", async () => {
+test("a ReplicationController maintains its replicas like a ReplicaSet", async () => {
   await using cluster = await startCluster({ controllers: true });
   startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;

@@ -14,7 +14,7 @@ const taint = { key: "maintenance", effect: "NoExecute" } as const;
 test.each([
   ["has no time", undefined],
   ["is older than the pod", "2020-01-01T00:00:00Z"],
-])("a pod stays as long as its first toleration allows, if the taint %s", async (_, timeAdded) => {
+])("a pod's first toleration determines its eviction time if the taint %s", async (_, timeAdded) => {
   await api.add(nodes, { ...nodeOf("m1"), spec: { taints: [{ ...taint, timeAdded }] } });
   const tolerations = [60, 1].map((tolerationSeconds) => ({ ...taint, tolerationSeconds }));
   await api.add(pods, podOf("web", [], { spec: { tolerations } }));

@@ -48,7 +48,7 @@ const addClass = (name: string, more: object = {}) =>
   api.add(storageClasses, { metadata: { name }, provisioner: localVolumeDriver, ...more });
 const reclaimFinalizer = "external-provisioner.volume.kubernetes.io/finalizer";
 
-describe("the binder", () => {
+describe("the PV binder", () => {
   const addFree = ({ metadata, spec }: FixtureOverrides = {}) =>
     api.add(
       volumes,
@@ -63,7 +63,7 @@ describe("the binder", () => {
     ["a free volume", {}, {}, byController, byController],
     ["a named volume", { volumeName: "v" }, {}, {}, byController],
     ["a reserved volume", {}, reservedFor("c"), byController, {}],
-  ])("binds %s when it appears, and writes the volume first", async (_, spec, volumeSpec, onClaim, onVolume) => {
+  ])("binds %s when it appears, and updates the PV first", async (_, spec, volumeSpec, onClaim, onVolume) => {
     const { metadata } = await api.add(claims, claimOf("c", { spec }));
     const binder = new ControllerStepper(api, claimBinder);
     expect(await binder.settle()).toEqual([]);
@@ -125,7 +125,7 @@ describe("the binder", () => {
     expect([await binder.settle(), binder.events]).toEqual([[], events]);
   });
 
-  test("takes no free volume after the scheduler has asked for a new one", async () => {
+  test("binds no existing PV after the scheduler has requested provisioning", async () => {
     await addClass("late", { volumeBindingMode: "WaitForFirstConsumer" });
     const spec = { storageClassName: "late" };
     await api.add(claims, claimOf("c", { metadata: { annotations: { [selectedNodeAnnotation]: "m2" } }, spec }));
@@ -152,7 +152,7 @@ describe("the binder", () => {
   });
 
   test.each([{}, { volumeName: "v" }, { volumeName: "gone" }])(
-    "a PVC that was bound and has %j is lost",
+    "marks a previously bound PVC with %j as Lost",
     async (spec) => {
       await api.add(claims, claimOf("c", { metadata: { annotations: { [bindCompletedAnnotation]: "yes" } }, spec }));
       await addFree({ spec: reservedFor("other", "other") });
@@ -161,7 +161,7 @@ describe("the binder", () => {
     },
   );
 
-  test("prefers a matching volume to a new default class, and saves shared volumes for PVCs that need them", async () => {
+  test("prefers a matching PV to a new default StorageClass, and reserves shared PVs for PVCs that need them", async () => {
     await api.add(claims, claimOf("c", { spec: { storageClassName: undefined } }));
     const annotations = { "storageclass.kubernetes.io/is-default-class": "true" };
     await addClass("fast", { metadata: { name: "fast", annotations } });
@@ -171,7 +171,7 @@ describe("the binder", () => {
     expect((await api.get(claims, "c")).spec!.volumeName).toBe("v");
   });
 
-  test("gives a new default class only to PVCs without a class, and asks its provisioner once", async () => {
+  test("assigns a new default StorageClass only to classless PVCs, and requests provisioning once", async () => {
     const spec = { storageClassName: undefined };
     await api.add(claims, claimOf("c", { spec }));
     await api.add(claims, claimOf("empty"));
@@ -191,13 +191,13 @@ describe("the binder", () => {
   });
 });
 
-describe("the releaser", () => {
+describe("the PV release controller", () => {
   const phases = async () =>
     Object.fromEntries(
       (await api.client.list(volumes, {})).items.map(({ metadata, status }) => [metadata.name, status!.phase]),
     );
 
-  test("releases a volume only if its PVC is gone or was recreated, or if it was provisioned in vain", async () => {
+  test("releases a PV only if its PVC was deleted or recreated, or was bound elsewhere after provisioning", async () => {
     const { uid } = (await api.add(claims, claimOf("c", { spec: { volumeName: "own" } }))).metadata;
     const unbound = await api.add(claims, claimOf("unbound"));
     const deleted = { persistentVolumeReclaimPolicy: "Delete" };
@@ -231,7 +231,7 @@ describe("the releaser", () => {
     expect(await phases()).toEqual({ ...expected, own: "Released" });
   });
 
-  test("asks the API server before it releases a volume whose PVC it has not seen", async () => {
+  test("does a live lookup before releasing a PV whose PVC is not in the cache", async () => {
     await api.add(volumes, volumeOf("v", { spec: reservedFor("c", "new") }));
     const releaser = new ControllerStepper(api, volumeReleaser);
     releaser.intercept = (line) =>
@@ -242,7 +242,7 @@ describe("the releaser", () => {
   });
 });
 
-describe("protection", () => {
+describe("storage object in-use protection", () => {
   test("keeps a deleted PVC only while a scheduled pod uses it", async () => {
     await api.add(claims, claimOf("live"));
     const users = {
@@ -310,7 +310,7 @@ describe("an ephemeral volume", () => {
   const metadata = { labels: { app: "db" }, annotations: { note: "scratch" } };
   const spec = { volumes: [{ name: "tmp", ephemeral: { volumeClaimTemplate: { metadata, spec: claimOf("").spec } } }] };
 
-  test("gets a PVC that its pod owns, unless the pod has ended", async () => {
+  test("gets a PVC that its pod owns, unless the pod has terminated", async () => {
     const { uid } = (await api.add(pods, podOf("db", [], { spec }))).metadata;
     await api.add(pods, podOf("leaving", [], { spec, metadata: terminating }));
     await api.add(pods, podOf("done", [], { spec, status: { phase: "Succeeded" } }));
@@ -351,21 +351,24 @@ describe("the local provisioner", () => {
   test.each([
     ["Delete", [reclaimFinalizer]],
     ["Retain", []],
-  ] as const)("creates one volume with the policy %s on the selected node", async (reclaimPolicy, finalizers) => {
-    const { controller, name } = await provision({}, { reclaimPolicy });
-    const volume = await api.get(volumes, name);
-    expect([localVolumeLocation(volume), volume.spec!.persistentVolumeReclaimPolicy]).toEqual([
-      `m2/${name}`,
-      reclaimPolicy,
-    ]);
-    expect(volume.metadata.finalizers).toEqual([...finalizers, "kubernetes.io/pv-protection"]);
-    await controller.reconcileStale("default/c");
-    await controller.reconcile("default/c");
-    expect([controller.writes, controller.events]).toEqual([
-      [],
-      [`Normal ProvisioningSucceeded c: Successfully provisioned volume ${name}`],
-    ]);
-  });
+  ] as const)(
+    "creates one volume with the reclaim policy %s on the selected node",
+    async (reclaimPolicy, finalizers) => {
+      const { controller, name } = await provision({}, { reclaimPolicy });
+      const volume = await api.get(volumes, name);
+      expect([localVolumeLocation(volume), volume.spec!.persistentVolumeReclaimPolicy]).toEqual([
+        `m2/${name}`,
+        reclaimPolicy,
+      ]);
+      expect(volume.metadata.finalizers).toEqual([...finalizers, "kubernetes.io/pv-protection"]);
+      await controller.reconcileStale("default/c");
+      await controller.reconcile("default/c");
+      expect([controller.writes, controller.events]).toEqual([
+        [],
+        [`Normal ProvisioningSucceeded c: Successfully provisioned volume ${name}`],
+      ]);
+    },
+  );
 
   test.each<[string, FixtureOverrides, string?]>([
     ["another provisioner's class", { spec: { storageClassName: "other" } }],
@@ -444,13 +447,16 @@ describe("a local volume", () => {
     ["Retain", "Released", {}, [], false],
     ["Retain", "Released", { metadata: { ...held, ...terminating } }, [patch], false],
     ["Retain", "Released", { metadata: copying("localVolumes/a") }, [removal, "DELETE persistentvolumes/v"], false],
-  ])("with the policy %s, the phase %s and %j causes %j", async (policy, phase, changes, writes, hasFinalizer) => {
-    await add("v", policy, phase, changes);
-    const { controller } = start();
-    expect(await controller.reconcile("v")).toBeUndefined();
-    expect(controller.writes).toEqual(writes);
-    expect((await api.get(volumes, "v")).metadata.finalizers!.includes(reclaimFinalizer)).toBe(hasFinalizer);
-  });
+  ])(
+    "with reclaim policy %s, phase %s and %j triggers the requests %j",
+    async (policy, phase, changes, writes, hasFinalizer) => {
+      await add("v", policy, phase, changes);
+      const { controller } = start();
+      expect(await controller.reconcile("v")).toBeUndefined();
+      expect(controller.writes).toEqual(writes);
+      expect((await api.get(volumes, "v")).metadata.finalizers!.includes(reclaimFinalizer)).toBe(hasFinalizer);
+    },
+  );
 
   test("is deleted only after its copy is complete", async () => {
     await add("v", "Delete", "Released");
@@ -465,7 +471,7 @@ describe("a local volume", () => {
     expect(await controller.settle()).toContain(removal);
   });
 
-  test("is filled from a snapshot on its node, which does not block a volume of the same name", async () => {
+  test("is populated from a snapshot on its node, which does not block a volume of the same name", async () => {
     await add("v", "Delete", "Released");
     await add("copy", "Delete", "Bound", { metadata: copying("localSnapshots/v") });
     const { controller, kubelet } = start();
@@ -475,7 +481,7 @@ describe("a local volume", () => {
     expect(kubelet.query).toBe("?kind=localSnapshots&handle=v&sizeBytes=1024&used=true");
   });
 
-  test("remains if its files cannot be deleted, but is no longer a source of copies", async () => {
+  test("remains if its files cannot be deleted, but can no longer be cloned", async () => {
     await add("v", "Delete", "Released");
     const { controller, kubelet } = start();
     kubelet.status = 500;
@@ -496,7 +502,7 @@ describe("a local volume", () => {
   });
 });
 
-test("protection returns after an update has dropped the finalizer", async () => {
+test("the protection finalizer is restored after an update removes it", async () => {
   await api.add(claims, claimOf("c"));
   await api.add(volumes, volumeOf("c"));
   await api.patch(claims, "c", { metadata: { finalizers: null } });

@@ -76,7 +76,7 @@ describe("a volume move", () => {
     await api.add(pods, podOf("web", []));
   });
 
-  test("deletes the old directory only after the pod has stopped and the last pass is complete", async () => {
+  test("deletes the old directory only after the pod has stopped and the final sync is complete", async () => {
     const { controller, step, kubelet, unique } = await start();
     const targetDirectory = `data.${unique}`;
     kubelet.isInUse = true;
@@ -166,7 +166,7 @@ describe("a volume move", () => {
     expect(controller.events).toEqual([`Warning MoveFailed move: ${message}`]);
   });
 
-  test.each([{ sourceNodeName: "m2" }, { targetNodeName: "m1" }])("with %j has nothing to do", async (changes) => {
+  test.each([{ sourceNodeName: "m2" }, { targetNodeName: "m1" }])("with %j is a no-op", async (changes) => {
     expect(await (await start(undefined, changes)).step()).toMatchObject({ phase: "Succeeded", targetNodeName: "m1" });
   });
 
@@ -206,7 +206,7 @@ describe("a volume move", () => {
     expect(await step()).toMatchObject({ phase: "Failed", message });
   });
 
-  test("that is canceled returns to the old directory, and deletes the pods that wait on the new node", async () => {
+  test("that is canceled rolls back to the old directory, and deletes the pods that wait on the new node", async () => {
     await place("m2", "data.new", "move");
     await api.add(pods, podOf("waiting", ["data"], { spec: { nodeName: "m2" } }));
     await api.add(pods, podOf("unrelated", [], { spec: { nodeName: "m2" } }));
@@ -243,7 +243,7 @@ describe("a volume move", () => {
       () => api.patch(volumes, "data", { status: { phase: "Released" } }),
       [removeNew],
     ],
-  ])("in %s touches nothing in use if %s", async (phase, _, prepare, writes) => {
+  ])("in phase %s deletes no data in use if %s", async (phase, _, prepare, writes) => {
     await prepare();
     const { controller, step } = await start(inPhase(phase));
     expect((await step()).phase).toBe(phase === "Finishing" ? "Succeeded" : "Failed");

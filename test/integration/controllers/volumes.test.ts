@@ -25,7 +25,7 @@ function newVolume(name: string): PersistentVolume {
   };
 }
 
-test("a PVC gets a volume, is protected while a pod uses it, and then releases the volume", async () => {
+test("a PVC is bound, is protected while in use, and releases its PV when deleted", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const claims = cluster.informers.informer(persistentVolumeClaims);
@@ -55,7 +55,7 @@ test("a PVC gets a volume, is protected while a pod uses it, and then releases t
   expect(claims.get("default/late")!.status!.phase).toBe("Pending");
 });
 
-test("a PVC of the default class gets a directory on the node of its pod", async () => {
+test("a default-StorageClass PVC is provisioned as a directory on its pod's node", async () => {
   await using cluster = await startCluster({ controllers: true });
   startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;
@@ -87,7 +87,7 @@ test("an ephemeral PVC is created and deleted with its pod", async () => {
   await cluster.until(() => !claims.get("default/user-scratch"), claims);
 });
 
-test("a PVC of a volume whose file system has not grown yet has the former size", async () => {
+test("a PVC reports the old capacity until the file system is resized", async () => {
   await using cluster = await startCluster({ controllers: true });
   const claims = cluster.informers.informer(persistentVolumeClaims);
   const annotations = { "volume.alpha.kubernetes.io/pre-resize-capacity": "512Mi" };

@@ -38,7 +38,7 @@ async function startDaemonSet(): Promise<ControllerStepper> {
   return controller;
 }
 
-test("a DaemonSet does not replace a pod before it has seen what became of the deletion", async () => {
+test("a DaemonSet does not replace a pod until it observes the deletion", async () => {
   const controller = await startDaemonSet();
   await api.patch(pods, (await api.names(pods))[0]!, { status: { phase: "Failed" } });
   await controller.reconcile("default/w");
@@ -47,7 +47,7 @@ test("a DaemonSet does not replace a pod before it has seen what became of the d
   expect(await controller.settle()).toContain("POST pods");
 });
 
-test("a deleted revision is recreated", async () => {
+test("a deleted ControllerRevision is recreated", async () => {
   const controller = await startDaemonSet();
   await api.remove(controllerRevisions, (await api.names(controllerRevisions))[0]!);
   expect(await controller.settle()).toEqual(["POST controllerrevisions"]);
@@ -82,7 +82,7 @@ test("a CronJob runs even if it cannot delete an old Job", async () => {
   expect(controller.writes).toEqual(["DELETE jobs/old", "POST jobs", "PUT cronjobs/w/status"]);
 });
 
-test("a Deployment's generation covers the user's annotations, but not its revision", async () => {
+test("a Deployment's generation increments for user annotations, but not the revision annotation", async () => {
   await api.add(deployments, newDeployment("w", 1));
   await new ControllerStepper(api, deploymentController).settle();
   const annotated = await api.patch(deployments, "w", { metadata: { annotations: { a: "b" } } });
@@ -130,14 +130,14 @@ test("a Deployment ignores ReplicaSets in other namespaces", async () => {
   expect(await new ControllerStepper(api, deploymentController).settle()).toContain("POST replicasets");
 });
 
-test("revisions in other namespaces are not part of a workload's history", async () => {
+test("ControllerRevisions in other namespaces are not part of a workload's history", async () => {
   const controller = await startDaemonSet();
   await api.add(controllerRevisions, { metadata: impostorOf(await api.get(daemonSets, "w")), revision: 9, data: {} });
   await controller.reconcile("default/w");
   expect(controller.writes).toEqual([]);
 });
 
-test("a Job stops at its deadline even if a pod's finalizer cannot be removed", async () => {
+test("a Job stops at activeDeadlineSeconds even if a pod's finalizer cannot be removed", async () => {
   await api.add(jobs, { metadata, spec: { ...jobSpec, parallelism: 2, activeDeadlineSeconds: 10 } });
   const controller = new ControllerStepper(api, jobController);
   await controller.settle();

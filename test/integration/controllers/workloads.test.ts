@@ -37,7 +37,7 @@ const untilRolledOut = (cluster: TestCluster, name: string, replicas: number) =>
 
 const runningPods = (cluster: TestCluster) => [...cluster.pods.list()].filter((pod) => !pod.metadata.deletionTimestamp);
 
-test("controllers do not become owners of fields that a user applies", async () => {
+test("controllers do not take ownership of user-applied fields", async () => {
   await using cluster = await startCluster({ controllers: true });
   const { client } = cluster;
   const apply = (replicas: number) =>
@@ -59,7 +59,7 @@ test("controllers do not become owners of fields that a user applies", async () 
   expect((await apply(2)).spec?.replicas).toBe(2);
 });
 
-test("a deployment comes up, is scaled, rolled out, rolled back and deleted", async () => {
+test("a Deployment is created, scaled, rolled out, rolled back and deleted", async () => {
   await using cluster = await startCluster({ controllers: true });
   startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;
@@ -99,7 +99,7 @@ test("a deployment comes up, is scaled, rolled out, rolled back and deleted", as
   await cluster.until(() => [...cluster.pods.list()].length === 0 && [...cluster.replicaSets.list()].length === 0);
 });
 
-test("a rollout respects its limits, even when pods fail", async () => {
+test("a rollout respects maxSurge and maxUnavailable, even when pods fail", async () => {
   await using cluster = await startCluster({ controllers: true });
   startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;
@@ -130,7 +130,7 @@ test("a rollout respects its limits, even when pods fail", async () => {
   expect(fewestSpecified).toBeGreaterThanOrEqual(5);
 });
 
-test("Recreate waits until the last old pod is gone", async () => {
+test("the Recreate strategy waits until all old pods are gone", async () => {
   await using cluster = await startCluster({ controllers: true });
   startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;
@@ -172,7 +172,7 @@ test("a paused Deployment creates no pods of a new template", async () => {
   expect([...cluster.replicaSets.list()].length).toBe(2);
 });
 
-test("a ReplicaSet replaces failed and deleted pods, and adopts and releases by its selector", async () => {
+test("a ReplicaSet replaces failed and deleted pods, and adopts and releases pods by selector", async () => {
   await using cluster = await startCluster({ controllers: true });
   startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;
@@ -212,7 +212,7 @@ test("a ReplicaSet replaces failed and deleted pods, and adopts and releases by 
   expect(cluster.pods.get("default/orphan")!.metadata.ownerReferences ?? []).toEqual([]);
 });
 
-test("a hundred replicas are created once each, and the status counts them", async () => {
+test("100 replicas are created without duplicates, and reported in the status", async () => {
   await using cluster = await startCluster({ controllers: true });
   startFakeKubelet(cluster, { anyPod: true });
   let made = 0;
@@ -226,7 +226,7 @@ test("a hundred replicas are created once each, and the status counts them", asy
   expect(made).toBe(100);
 });
 
-test("delayed informers do not cause duplicates", async () => {
+test("stale informers cause no duplicate objects", async () => {
   await using cluster = await startCluster({ controllers: true, watchDelayMs: 15 });
   startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;

@@ -97,7 +97,7 @@ test("fields applied in one version are also owned in others", async () => {
   expect(moved.body.spec).toEqual({ replicas: 3 });
 });
 
-test("an atomic list can become a map", async () => {
+test("an atomic list can be changed to a map-type list", async () => {
   const group = "changes.example.com";
   const list = (own: object) => specSchema({ list: { type: "array", items: stringJsonSchema, ...own } });
   const made = await createCrd(cluster, thingCrd(group, [crdVersion("v1", list({}))]));

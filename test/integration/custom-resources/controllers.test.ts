@@ -157,7 +157,7 @@ test("ResourceQuota should create a ResourceQuota and capture the life of a cust
   await usedBecomes("0");
 });
 
-test("roles work for custom resources and their subresources", async () => {
+test("RBAC applies to custom resources and their subresources", async () => {
   const group = "roles.example.com";
   const schema = {
     ...preserveUnknownSchema,
@@ -192,7 +192,7 @@ test("roles work for custom resources and their subresources", async () => {
 test.each([
   ["another version", true],
   ["no version", false],
-])("a CRD that serves %s instead of the stored one is deleted with its objects", async (_name, served) => {
+])("a CRD that serves %s instead of its storage version is deleted with its objects", async (_name, served) => {
   const group = `unserved-${served}.example.com`;
   const name = `things.${group}`;
   await createCrd(cluster, thingCrd(group, [crdVersion("v1", preserveUnknownSchema)]));

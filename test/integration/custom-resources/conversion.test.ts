@@ -126,7 +126,7 @@ describe("CustomResourceConversionWebhook", () => {
   });
 });
 
-test("a watch has all changes in its version and in order", async () => {
+test("a watch delivers all events in order, converted to the requested version", async () => {
   const group = "watched.example.com";
   await defineConverted(group);
   await cluster.api.call("POST", thingsPath(group), thing(group, "a", first));
@@ -151,7 +151,7 @@ test("a watch has all changes in its version and in order", async () => {
   expect(new Set(seen.map(([, apiVersion]) => apiVersion))).toEqual(new Set([`${group}/v2`]));
 });
 
-describe("the webhook", () => {
+describe("the conversion webhook", () => {
   test.each<[why: string, convert: typeof split, expected: string]>([
     ["reports a failure", () => ({ result: { status: "Failed", message: "not today" } }), "failed: not today"],
     [
@@ -198,7 +198,7 @@ describe("the webhook", () => {
   });
 });
 
-test("without a webhook, each version has the fields of its schema", async () => {
+test("without a conversion webhook, each version is pruned to its own schema", async () => {
   const group = "none.example.com";
   await createCrd(cluster, thingCrd(group, [crdVersion("v1", preserveUnknownSchema), v2]));
   const both = { spec: { hostPort: "a:1", host: "h" } };

@@ -17,7 +17,7 @@ import upstream from "../../testdata/custom-resources/upstream-costs.json";
 /** A cost that depends on an unknown size has more digits than a double holds. */
 const formatCost = (cost: number) => (cost > 1e15 ? "unlimited" : cost);
 
-test("rules have upstream's estimate, cost and result", () => {
+test("CEL validation rules match upstream's estimated cost, runtime cost and result", () => {
   const type = celTypeOf(upstream.schema, "self")!;
   const self = fromJson(upstream.value, type);
   const found = upstream.rules.map(({ rule }) => {
@@ -30,7 +30,7 @@ test("rules have upstream's estimate, cost and result", () => {
   expect<unknown>(found).toEqual(upstream.rules);
 });
 
-test("selectors of devices have upstream's estimate", () => {
+test("device selectors match upstream's CEL cost estimate", () => {
   const found = upstream.selectors.map(({ selector }) => ({
     selector,
     estimate: formatCost(estimateCost(selector, deviceEnvironment, deviceSizeAt)),

@@ -122,8 +122,8 @@ describe("CustomResourceDefinition Watch", () => {
   });
 });
 
-describe("names", () => {
-  test("the first CRD is assigned the names, and the next CRD once they are free", async () => {
+describe("CRD name conflicts", () => {
+  test("a conflicting CRD's names are accepted only once the first CRD releases them", async () => {
     const group = "names.example.com";
     const named = (plural: string, kind: string, shortNames: string[]) =>
       thingCrd(group, [crdVersion("v1", preserveUnknownSchema)], { names: { plural, kind, shortNames } });
@@ -154,7 +154,7 @@ describe("names", () => {
   });
 });
 
-describe("deletion", () => {
+describe("CRD deletion", () => {
   test("deletes the objects first and waits for their finalizers", async () => {
     const group = "cleanup.example.com";
     const { metadata } = await createCrd(cluster, thingCrd(group, [crdVersion("v1", preserveUnknownSchema)]));
@@ -192,8 +192,8 @@ describe("deletion", () => {
   });
 });
 
-describe("changes", () => {
-  test("a change ends watches, and a version that is no longer served is not found", async () => {
+describe("CRD updates", () => {
+  test("an update closes watches, and an unserved version returns 404", async () => {
     const group = "served.example.com";
     const { metadata } = await createCrd(
       cluster,
@@ -210,7 +210,7 @@ describe("changes", () => {
     expect((await cluster.api.call("GET", thingsPath(group))).code).toBe(200);
   });
 
-  test("stored objects stay readable, and storedVersions has their version", async () => {
+  test("stored objects stay readable, and storedVersions lists their version", async () => {
     const group = "stored.example.com";
     const { metadata } = await createCrd(
       cluster,
@@ -238,7 +238,7 @@ describe("changes", () => {
     );
   });
 
-  test("rejects changes of fixed names and invalid values", async () => {
+  test("immutable field changes and invalid values are rejected", async () => {
     const { metadata } = await createCrd(
       cluster,
       thingCrd("fixed.example.com", [crdVersion("v1", preserveUnknownSchema)]),

@@ -195,14 +195,14 @@ describe("AggregatedDiscovery", () => {
 });
 
 test.each([{ $schema: "x" }, { dependencies: {} }])(
-  "a schema with %j cannot be published, and is refused",
+  "a schema with %j cannot be published, and is rejected",
   async (own) => {
     const sent = thingCrd("refused.example.com", [crdVersion("v1", specSchema({}, own))]);
     expect((await cluster.api.call("POST", crdCollectionPath, sent)).body.message).toEndWith("is not supported");
   },
 );
 
-test("the deletion of a StorageClass returns the object, as its document says", async () => {
+test("deleting a StorageClass returns the object, as its OpenAPI spec declares", async () => {
   const path = "/apis/storage.k8s.io/v1/storageclasses";
   await cluster.api.call("POST", path, { metadata: { name: "gone" }, provisioner: "example.com/disk" });
   expect((await cluster.api.call("DELETE", `${path}/gone`)).body.kind).toBe("StorageClass");

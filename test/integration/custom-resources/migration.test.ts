@@ -26,7 +26,7 @@ async function migrate(cluster: TestCluster, resource: string, ofGroup = group):
   return (await cluster.until(outcome, migrations)).type;
 }
 
-test("a migration writes all objects in the new storage version, so that the old one can be removed", async () => {
+test("a StorageVersionMigration rewrites all objects in the new storage version, so that the old one can be removed", async () => {
   await using cluster = await startCustomCluster();
   const { api, client } = cluster;
   await createCrd(

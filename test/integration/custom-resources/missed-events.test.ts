@@ -63,7 +63,7 @@ async function defineWithThing(cluster: TestCluster): Promise<KubeObject> {
   return body;
 }
 
-describe("a quota frees the share of an object", () => {
+describe("quota usage is released for an object", () => {
   const counted = `count/things.${group}`;
 
   async function usedBecomes(cluster: TestCluster, used: string): Promise<void> {
@@ -83,7 +83,7 @@ describe("a quota frees the share of an object", () => {
     return firstList;
   }
 
-  test("that was deleted before the first list of the informer", async () => {
+  test("that was deleted before the informer's initial list", async () => {
     await using cluster = await start();
     const firstList = await countThing(cluster);
     await cluster.api.call("DELETE", paths.ofThing);
@@ -91,7 +91,7 @@ describe("a quota frees the share of an object", () => {
     await usedBecomes(cluster, "0");
   });
 
-  test("whose kind went away before the first list of the informer", async () => {
+  test("whose kind was removed before the informer's initial list", async () => {
     await using cluster = await start();
     const firstList = await countThing(cluster);
     await deleteCrd(cluster, `things.${group}`);
@@ -99,7 +99,7 @@ describe("a quota frees the share of an object", () => {
     await usedBecomes(cluster, "0");
   });
 
-  test("whose kind went away during the count", async () => {
+  test("whose kind was removed during usage calculation", async () => {
     await using cluster = await start();
     const firstList = await countThing(cluster);
     const count = cluster.hold(paths.ofCount);
@@ -132,14 +132,14 @@ describe("the dependent of an owner that no informer has seen is collected", () 
     return { firstList, collected: cluster.until(() => !copies.get(`${namespace}/dependent`), copies) };
   }
 
-  test("when the first list arrives", async () => {
+  test("when the initial list completes", async () => {
     await using cluster = await start();
     const { firstList, collected } = await loseOwner(cluster);
     firstList.release();
     await collected;
   });
 
-  test("after half a minute without any list", async () => {
+  test("after 30 s if no list completes", async () => {
     await using cluster = await start();
     const { collected } = await loseOwner(cluster);
     cluster.runChecksWithin(30_000);

@@ -67,7 +67,7 @@ test.each(Object.entries({ create, patch, apply }))(
   },
 );
 
-test("after a client-side apply, the cluster owns no field", async () => {
+test("after a client-side apply, the cluster's field manager owns no CRD field", async () => {
   const group = "owners.example.com";
   await createCrd(cluster, placeholder(group));
   await patch(older(group));
@@ -112,7 +112,7 @@ test("Helm can neither find nor delete a placeholder", async () => {
   expect([await helm("GET"), await helm("DELETE")]).toEqual([200, 200]);
 });
 
-test("a placeholder that is refused does not block the others", async () => {
+test("a rejected placeholder CRD does not block other placeholders", async () => {
   await keep(placeholder("unapproved.k8s.io"), placeholder("next.example.com"));
   expect((await stored("unapproved.k8s.io")).reason).toBe("NotFound");
   expect(isPlaceholder(await stored("next.example.com"))).toBe(true);

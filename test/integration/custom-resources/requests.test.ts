@@ -166,7 +166,7 @@ describe("subresources", () => {
     );
   });
 
-  test("scale uses the paths in the CRD", async () => {
+  test("the scale subresource uses the CRD's JSON paths", async () => {
     const path = `${thingsPath(group)}/a/scale`;
     const { body } = await cluster.api.call("GET", path);
     expect([body.kind, body.spec, body.status]).toEqual(["Scale", { replicas: 3 }, { replicas: 1, selector: "app=a" }]);
@@ -213,7 +213,7 @@ test("tables and partial metadata are served, and unsupported formats are reject
   expect((await cluster.api.call("PATCH", `${thingsPath(group)}/a`, {}, strategicPatch)).code).toBe(415);
 });
 
-test("requests for a deprecated version have a warning", async () => {
+test("requests for a deprecated version return a warning", async () => {
   const group = "old.example.com";
   const versions = [
     crdVersion("v1", preserveUnknownSchema),

@@ -55,7 +55,7 @@ test("other servers start and stop serving a kind at the same time", async () =>
   expect((await other.call("GET", thingsPath(group))).code).toBe(404);
 });
 
-test("a server that lost its connection notices changes afterwards", async () => {
+test("a server catches up on CRD changes after reconnecting", async () => {
   const kept = "kept.example.com";
   const gone = "gone.example.com";
   const come = "come.example.com";

@@ -58,7 +58,7 @@ async function withHook<T>(
 
 const denies: WebhookHandler = () => ({ allowed: false, status: { message: "no" } });
 
-test("creation, update and deletion can be denied", async () => {
+test("a webhook can deny custom resource create, update and delete", async () => {
   const { api } = cluster;
   await api.call("POST", thingsPath(group), thing(group, "there"));
   await withHook("validating", "deny", {}, denies, async () => {
@@ -78,7 +78,7 @@ test("a mutation that only sets an empty value is kept", async () => {
   expect(body.spec).toEqual({ color: "", size: "small" });
 });
 
-test("mutated objects are pruned and get defaults", async () => {
+test("mutated objects are pruned and defaulted", async () => {
   const value = { color: "red", unknown: true };
   const adds: WebhookHandler = () => patchWith({ op: "add", path: "/spec", value });
   await withHook("mutating", "prune", {}, adds, async () => {
@@ -109,7 +109,7 @@ test("a webhook can deny CRDs", async () => {
   });
 });
 
-test("a group of custom resources has APIServices while it is served", async () => {
+test("a CRD group has APIServices while it is served", async () => {
   const path = "/apis/apiregistration.k8s.io/v1/apiservices";
   const events = await cluster.api.watch(`${path}?fieldSelector=metadata.name=v2.${group}`);
   const { object } = (await events.next())!;

@@ -5,12 +5,12 @@ const { files } = await buildDashboard();
 const compressedBytes = (names: readonly string[]) =>
   names.reduce((sum, name) => sum + Bun.gzipSync(files.get(name) as string).length, 0);
 
-test("the whole dashboard is below 1 MB with gzip, and its first download below 114 kB", () => {
+test("the gzipped dashboard is under 1 MB, and its initial load under 114 kB", () => {
   const first = (files.get("index.html") as string).match(/(?<=\/ui\/)assets\/[^"]+/g)!;
   expect(compressedBytes([...files.keys()])).toBeLessThan(1_000_000);
   expect(compressedBytes(["index.html", ...first])).toBeLessThan(114_000);
 });
 
-test("no file needs a module of the server", () => {
+test("the dashboard bundle imports no server module", () => {
   expect([...files].filter(([, text]) => /["'](node|bun):\w+/.test(text as string)).map(([name]) => name)).toEqual([]);
 });

@@ -47,13 +47,13 @@ const start = (
     configuration: { reloads: file.reloads ?? false, read: async () => file.text },
   });
 
-describe("the providers of upstream", () => {
+describe("upstream encryption providers", () => {
   for (const [type, prefix] of [
     ["aesgcm", "k8s:enc:aesgcm:v1:k1:"],
     ["aescbc", "k8s:enc:aescbc:v1:k1:"],
     ["secretbox", "k8s:enc:secretbox:v1:k1:"],
   ] as const) {
-    test(`${type} writes upstream's form and reads it again`, async () => {
+    test(`${type} round-trips values in upstream's format`, async () => {
       using cluster = createTestCluster();
       const text = head + rule("secrets", keys(type, ["k1", key], ["k2", other]), "{ identity: {} }");
       await using api = await startEncryptedServer(await start(cluster, { text }));
@@ -63,7 +63,7 @@ describe("the providers of upstream", () => {
     });
   }
 
-  test("values that upstream has written are read", async () => {
+  test("decrypt values written by upstream", async () => {
     using cluster = createTestCluster();
     // Generated with Go's crypto/aes and crypto/cipher: AES-GCM with the key's path as additional data.
     const { createCipheriv } = await import("node:crypto");
@@ -78,7 +78,7 @@ describe("the providers of upstream", () => {
     expect((await api.call("GET", `${secrets}/a`)).body.metadata.name).toBe("a");
   });
 
-  test("a wildcard encrypts all kinds, and leaves claims and leases of the cluster alone", async () => {
+  test("a wildcard encrypts all resources, but not internal allocation records", async () => {
     using cluster = createTestCluster();
     const text =
       head +
@@ -100,7 +100,7 @@ describe("the providers of upstream", () => {
     expect([...forms].sort()).toEqual(["claim plain", "other k8s:enc:aesgcm", "secret k8s:enc:secretbox"]);
   });
 
-  test("without identity, a plain value is refused, as upstream does", async () => {
+  test("without the identity provider, plaintext values are rejected, as upstream does", async () => {
     using cluster = createTestCluster();
     await using plain = await startEncryptedServer({ storage: cluster.storage });
     await plain.call("POST", secrets, secret("a"));
@@ -112,7 +112,7 @@ describe("the providers of upstream", () => {
   });
 });
 
-test("a change of the file takes effect without a restart, and an invalid file changes nothing", async () => {
+test("the EncryptionConfiguration is hot-reloaded, and an invalid file is ignored", async () => {
   using cluster = createTestCluster(["m1"]);
   const time = impatientWorld();
   const file = { text: head + rule("secrets", keys("aesgcm", ["k1", key]), "{ identity: {} }"), reloads: true };
@@ -139,7 +139,7 @@ test("a change of the file takes effect without a restart, and an invalid file c
   stop();
 });
 
-test("values are re-encrypted only when all servers have the new settings, so none is left behind", async () => {
+test("re-encryption starts only when all servers have the new configuration", async () => {
   using cluster = createTestCluster(["m1", "m2"]);
   const k1 = keys("aesgcm", ["k1", key]);
   const k2 = keys("aesgcm", ["k2", other]);

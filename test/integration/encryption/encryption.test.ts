@@ -16,8 +16,8 @@ const secret = (name: string, value = "hunter2") => ({
 const keyOf = (name: string, namespace = "default") => `/registry/secrets/${namespace}/${name}`;
 const encoded = Buffer.from("hunter2").toString("base64");
 
-describe("the keys of the cluster", () => {
-  test("encrypt Secrets from the first one on, and nothing else", async () => {
+describe("cluster-managed encryption keys", () => {
+  test("encrypt all Secrets and no other resources", async () => {
     using cluster = createTestCluster();
     await using api = await startEncryptedServer(await cluster.start("m1"));
     expect((await api.call("POST", secrets, secret("a"))).code).toBe(201);
@@ -37,7 +37,7 @@ describe("the keys of the cluster", () => {
     expect((await watch.next())?.type).toBe("DELETED");
   });
 
-  test("two equal values differ in the store, and each belongs to its key", async () => {
+  test("bind each ciphertext to its storage key", async () => {
     using cluster = createTestCluster();
     await using api = await startEncryptedServer(await cluster.start("m1"));
     await api.call("POST", secrets, secret("admin", "strong"));

@@ -50,8 +50,8 @@ describe("an upgrade from a version without encryption", () => {
   });
 });
 
-describe("a new key", () => {
-  test("replaces the old one under load, on two servers, through changes of the leader; no update is lost", async () => {
+describe("a new encryption key", () => {
+  test("replaces the old key on two servers under load and leader changes, without lost updates", async () => {
     using cluster = createTestCluster(["m1", "m2"]);
     const encryptions = [await cluster.start("m1"), await cluster.start("m2")] as const;
     const [first, second] = encryptions;
@@ -100,7 +100,7 @@ describe("a new key", () => {
     stop();
   });
 
-  test("is not used before an absent server has it, and goes to that server when it is back", async () => {
+  test("is not used until an offline server returns and receives it", async () => {
     using cluster = createTestCluster(["m1", "m2"]);
     const first = await cluster.start("m1");
     const file = memoryKeyFile();
@@ -136,7 +136,7 @@ describe("a new key", () => {
     stop();
   });
 
-  test("replaces one that all servers have lost; the old values are readable again when it is brought back", async () => {
+  test("replaces a key that all servers lost; restoring the lost key makes old values readable", async () => {
     using cluster = createTestCluster(["m1", "m2"]);
     const lost = memoryKeyFile();
     const before = await cluster.start("m1", { file: lost });

@@ -118,7 +118,7 @@ test("a retired key that is imported stays on the disk, even if the file names i
   expect((await encryption.status()).keys.map(({ name }) => name)).toEqual(names);
 });
 
-test("rotations on several servers at once all enter the ring, and the last one encrypts", async () => {
+test("concurrent rotations all add their keys to the keyring, and the last becomes the write key", async () => {
   using cluster = createTestCluster(["m1", "m2", "m3"]);
   const servers = await Promise.all(cluster.servers.map((name) => cluster.start(name)));
   const leader = servers[0]!;
@@ -132,7 +132,7 @@ test("rotations on several servers at once all enter the ring, and the last one 
   stop();
 });
 
-test("a late answer of the store does not bring the former write key back", async () => {
+test("a stale store response does not restore the previous write key", async () => {
   using cluster = createTestCluster(["m1"]);
   const { server, encryption } = await beforeRetirement(cluster);
   const rotating = server.during("after reading /kubun/encryption/", async () => {

@@ -7,7 +7,7 @@ import { buildImage, expectImageError, fakeRegistry, serveImage, sha256, tarOf }
 import { cannotRun, noRoot } from "../../support/skip.ts";
 import { type ImageCluster, startCluster } from "./cluster.ts";
 
-describe.skipIf(cannotRun(noRoot))("images of the cluster", () => {
+describe.skipIf(cannotRun(noRoot))("cluster images", () => {
   let cluster: ImageCluster;
   let nodes: ImageCluster["nodes"];
   let lies: ImageCluster["lies"];
@@ -18,7 +18,7 @@ describe.skipIf(cannotRun(noRoot))("images of the cluster", () => {
   });
   afterAll(() => cluster[Symbol.asyncDispose]());
 
-  test("a name is copied when it is needed, follows the last load, and is removed everywhere when it is removed at its source", async () => {
+  test("an image is copied on demand, tracks the latest load, and is removed everywhere with its source", async () => {
     const { result: id, warnings } = await node("s1").load("web:1", "one");
     expect([warnings, await node("w1").shared.stateOf("web:1")]).toEqual([[], "missing"]);
     expect(await node("w1").shared.pull("web:1", {})).toBe(id);
@@ -52,7 +52,7 @@ describe.skipIf(cannotRun(noRoot))("images of the cluster", () => {
     lies.clear();
   });
 
-  test("a worker shares only free names below kubun.local", async () => {
+  test("a worker can share only unclaimed image names under kubun.local", async () => {
     expect((await node("w1").load("nginx:1", "evil")).warnings).toEqual([
       expect.stringMatching(/nginx:1 is only on this node: .*only share images below kubun.local/),
     ]);
@@ -72,7 +72,7 @@ describe.skipIf(cannotRun(noRoot))("images of the cluster", () => {
     });
   });
 
-  test("a stolen worker cannot forge or delete entries", async () => {
+  test("a stolen worker cannot forge or delete ClusterImages", async () => {
     await node("s1").load("kubun.local/base:1", "base");
     const { client, images } = node("w1");
     const name = clusterImageNameOf("kubun.local/base:1", images.architecture);
@@ -96,7 +96,7 @@ describe.skipIf(cannotRun(noRoot))("images of the cluster", () => {
     expect(await node("s2").shared.stateOf("redis:1")).toBe("other");
   });
 
-  test("an image from a registry is not given to others, and its layers cannot be named", async () => {
+  test("a pulled image is not shared with peers, and a forged manifest cannot reference its layers", async () => {
     const secret = buildImage([tarOf("printf secret > file")]);
     const { content, manifest } = serveImage(secret);
     using registry = fakeRegistry(content);

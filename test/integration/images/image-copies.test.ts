@@ -46,8 +46,8 @@ async function fileOf(bytes: AsyncIterable<Uint8Array>): Promise<string> {
   return path;
 }
 
-describe.skipIf(cannotRun(noRoot))("copies of a loaded image", () => {
-  test("are made at once, and again after a wiped disk, a dead node and a deleted node", async () => {
+describe.skipIf(cannotRun(noRoot))("replicas of a loaded image", () => {
+  test("are created immediately, and recreated after a disk wipe, node failure or node deletion", async () => {
     await using cluster = await startCluster(["s1", "s2", "s3", "w1"]);
     await cluster.setReady("s3", "Unknown");
     await cluster.node("s1").load("web:1", "one");
@@ -156,7 +156,7 @@ describe.skipIf(cannotRun(noRoot))("copies of a loaded image", () => {
     await until(() => textOf("web:1") === "one" && readdirSync(join(path, "blobs")).length === 3);
   });
 
-  test("are not begun if they would fill the disk", async () => {
+  test("are not created if they would fill the disk", async () => {
     await using cluster = await startCluster(["s1"]);
     const manifest = JSON.stringify({ config: { digest: sha256("c") }, layers: [{ digest: sha256("l"), size: 1e15 }] });
     const sources = [{ name: "peer", open: async () => new Blob([manifest]).stream() }];
@@ -167,7 +167,7 @@ describe.skipIf(cannotRun(noRoot))("copies of a loaded image", () => {
 });
 
 describe.skipIf(cannotRun(noRoot))("a loaded image", () => {
-  test("keeps its name and its files, whatever a registry has", async () => {
+  test("is never replaced by a registry image", async () => {
     await using cluster = await startCluster(["w1"]);
     const { images, shared, load, textOf } = cluster.node("w1");
     using registry = fakeRegistry(serveImage(buildImage([tarOf("printf pulled > file")])).content);
@@ -177,7 +177,7 @@ describe.skipIf(cannotRun(noRoot))("a loaded image", () => {
     await expect(imageCommands(images, shared, async () => undefined).pull(name)).rejects.toThrow("remove it first");
   });
 
-  test("is not collected although a registry has the same image", async () => {
+  test("is not garbage-collected even if a registry has the same image", async () => {
     await using cluster = await startCluster(["w1"]);
     const { images, textOf } = cluster.node("w1");
     const built = buildImage([tarOf("printf both > file")]);

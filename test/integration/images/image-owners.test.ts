@@ -12,7 +12,7 @@ import { type ImageCluster, startCluster } from "./cluster.ts";
 const worker: UserInfo = { username: "system:node:w1", groups: ["system:nodes", "kubun:node:w1"] };
 const pusher: UserInfo = { username: "ci", groups: [] };
 
-describe.skipIf(cannotRun(noRoot))("owners of images", () => {
+describe.skipIf(cannotRun(noRoot))("image ownership", () => {
   let cluster: ImageCluster;
   const node = (name: string) => cluster.node(name);
   const nameOf = (reference: string) => clusterImageNameOf(reference, node("s1").images.architecture);
@@ -60,7 +60,7 @@ describe.skipIf(cannotRun(noRoot))("owners of images", () => {
     expect([node("s1").textOf("kubun.local/shop:1"), node("s1").textOf("nginx:alpine")]).toEqual(["good", undefined]);
   });
 
-  test("admission sees the user who pushes, and a refused push changes no name", async () => {
+  test("admission receives the pushing user, and a denied push changes no tag", async () => {
     const policies = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolic";
     const resourceRules = [{ apiGroups: ["*"], apiVersions: ["*"], operations: ["*"], resources: ["clusterimages"] }];
     const expression = "request.userInfo.username != 'ci' || !request.name.contains('guarded')";

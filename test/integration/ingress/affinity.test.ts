@@ -25,7 +25,7 @@ async function start(annotations: NonNullable<RouteOptions["annotations"]>) {
   };
 }
 
-test("a cookie binds a client to a pod for as long as that exists", async () => {
+test("an affinity cookie pins a client to a pod while the pod exists", async () => {
   await using front = await start({ affinity: "cookie" });
   const { text: pod, headers } = await front.ask();
   expect(headers["set-cookie"]).toMatch(/^INGRESSCOOKIE=\w+; Path=\/shop; HttpOnly$/);
@@ -39,7 +39,7 @@ test("a cookie binds a client to a pod for as long as that exists", async () => 
   expect(moved.headers["set-cookie"]).toStartWith("INGRESSCOOKIE=");
 });
 
-test("the annotations give the cookie its attributes", async () => {
+test("annotations set the affinity cookie's attributes", async () => {
   await using front = await start({
     affinity: "cookie",
     "session-cookie-name": "route",
@@ -63,7 +63,7 @@ test("the annotations give the cookie its attributes", async () => {
   ]);
 });
 
-test("requests with one key of upstream-hash-by reach one pod, and other keys other pods", async () => {
+test("upstream-hash-by routes equal keys to the same pod, and spreads different keys", async () => {
   await using front = await start({ "upstream-hash-by": "$http_x_user" });
   const of = (user: string) => ({ headers: { "x-user": user } });
   expect(await front.podsOf(() => of("ada"))).toHaveLength(1);

@@ -30,7 +30,7 @@ function handshake(options: ConnectionOptions): Promise<string> {
 }
 
 test.each(["TLSv1.2", "TLSv1.3"] as const)(
-  "only an ACME server gets the certificate of a challenge: %s",
+  "the challenge certificate is served only to an ACME server: %s",
   async (maxVersion) => {
     const ask = (servername: string, ...ALPNProtocols: string[]) =>
       handshake({ maxVersion, servername, ALPNProtocols });

@@ -43,7 +43,7 @@ async function closed(socket: Socket): Promise<void> {
   await new Promise<void>((resolve) => socket.on("close", () => resolve()).on("error", () => undefined));
 }
 
-test("a client that cancels its requests at once loses its connection (CVE-2023-44487)", async () => {
+test("an HTTP/2 rapid reset closes the client's connection (CVE-2023-44487)", async () => {
   const client = connectHttp2(`http://${address}:${server.port}`);
   client.on("error", () => undefined);
   const isOver = new Promise<void>((resolve) => client.on("close", () => resolve()));
@@ -59,7 +59,7 @@ test("a client that cancels its requests at once loses its connection (CVE-2023-
   expect([running, await isServed()]).toEqual([0, true]);
 });
 
-test("the streams of a client are counted over all its connections, and a finished stream frees its slot", async () => {
+test("the per-client stream limit spans connections, and a finished stream frees its slot", async () => {
   const waiting: (() => void)[] = [];
   const limited = listenHttp({
     at: { hostname: address, port: 0 },
@@ -89,7 +89,7 @@ test("the streams of a client are counted over all its connections, and a finish
   await limited.close(0);
 });
 
-test("a client that begins TLS on a plain port gets an error, and is not left waiting", async () => {
+test("a TLS handshake on a plaintext port fails instead of hanging", async () => {
   const socket = connect(server.port, address);
   socket.write(Uint8Array.of(22, 3, 1, 0, 200));
   expect(await text(socket)).toMatch(/^HTTP\/1.1 400 .*without TLS/s);
@@ -129,7 +129,7 @@ test("endless headers and unread requests use bounded memory", async () => {
   await isGreedyOver;
 });
 
-test("a client that lets too many responses wait loses its connection, and gives their memory back", async () => {
+test("a client with too many unread responses is disconnected, and their memory is freed", async () => {
   const limits = new ClientLimits({ connectionsMax: 100, heldBytesMax: 2_000_000 });
   const limited = listenHttp({
     at: { hostname: address, port: 0 },

@@ -60,7 +60,7 @@ async function start(spec: ServiceTrafficSpec) {
   };
 }
 
-test("a request waits with its body for the first pod, and is reported at once and as long as it waits", async () => {
+test("a request and its body are held during scale from zero, and reported until a pod is ready", async () => {
   await using proxy = await start({ holdRequests: true });
   const body = new Uint8Array(3_000_000).map((_, at) => at * 31);
   const response = proxy.post(body);
@@ -73,7 +73,7 @@ test("a request waits with its body for the first pod, and is reported at once a
   expect(proxy.reports.slice(3)).toMatchObject([{ responses: 1, errors: 0 }, null]);
 });
 
-test.each(["the time is over", "the autoscaler is gone"])("a waiting request is refused when %s", async (why) => {
+test.each(["the time is over", "the autoscaler is gone"])("a held request is rejected when %s", async (why) => {
   await using proxy = await start({ holdRequests: true });
   const response = proxy.post();
   await proxy.isReported();
@@ -82,7 +82,7 @@ test.each(["the time is over", "the autoscaler is gone"])("a waiting request is 
   expect((await response).status).toBe(503);
 });
 
-test("a canary gets its share, however many pods it has, and its errors are counted apart", async () => {
+test("a canary receives its traffic weight regardless of pod count, and its errors are counted separately", async () => {
   await using proxy = await start({ canary: { addresses: ["127.0.0.2"], percent: 10 } });
   for (const each of [proxy.good, proxy.bad]) proxy.addEndpoint(each);
   let failed = 0;

@@ -87,7 +87,7 @@ test.each<Readonly<Record<string, string>>>([
   { "traefik.ingress.kubernetes.io/router.entrypoints": "internal" },
   { "haproxy.org/allow-list": "10.0.0.0/8" },
   { "nginx.org/basic-auth-secret": "users" },
-])("%j returns 503, and the open route does not get the request", async (annotations) => {
+])("%j returns 503 instead of falling back to an unprotected route", async (annotations) => {
   await using front = await start(annotations);
   expect([await front.status(), await front.status({ tls: {} }), front.backend.seen]).toEqual([503, 503, []]);
 });
@@ -103,7 +103,7 @@ test("an invalid regular expression keeps at least its own paths blocked", async
   expect([await front.status({ target: "/ADMIN/x" }), await front.status({ target: "/x" })]).toEqual([503, 200]);
 });
 
-test("no spelling of a path or of its host gets past the protected route", async () => {
+test("no path or host variant bypasses the protected route", async () => {
   await using front = await start({ "allowlist-source-range": "192.0.2.0/24" });
   for (const target of [
     "//admin/x",
@@ -131,7 +131,7 @@ test("no spelling of a path or of its host gets past the protected route", async
   expect(front.backend.seen.map(({ target }) => target)).toEqual(seen);
 });
 
-test("a client cannot spoof the proxy's headers, in any spelling", async () => {
+test("a client cannot spoof proxy headers with any header name variant", async () => {
   await using front = await start({});
   const forged = [
     "x-forwarded-for",
@@ -149,7 +149,7 @@ test("a client cannot spoof the proxy's headers, in any spelling", async () => {
 });
 
 describe("basic authentication", () => {
-  test("a line of the file may have a plain password, and a comment after a second colon", async () => {
+  test("an htpasswd line may have a plaintext password and a trailing comment field", async () => {
     await using front = await start(basicAuth);
     front.data("Secret", "users", { auth: "ada:{PLAIN}sécret:Ada Lovelace" });
     const tries = ["ada:sécret", "ada:sécret:Ada Lovelace"].map((each) =>
@@ -189,7 +189,7 @@ describe("basic authentication", () => {
   });
 });
 
-test("a host with two trailing dots gets no route, and a rewrite keeps parameters that change nothing", async () => {
+test("a host with two trailing dots returns 400, and rewrite-target preserves safe path parameters", async () => {
   await using front = await start({ "allowlist-source-range": "192.0.2.1" });
   front.route("all", { service: "app" });
   front.route("moved", {
@@ -204,7 +204,7 @@ test("a host with two trailing dots gets no route, and a rewrite keeps parameter
 });
 
 describe("forward authentication", () => {
-  test("the backend gets the user from the service, and never from the client", async () => {
+  test("the backend gets the user from the auth service, and never from the client", async () => {
     using auth = await startBackend(({ headers }) => ({
       status: 202,
       ...(headers["cookie"] && { headers: { "x-user": "ada" } }),
@@ -245,7 +245,7 @@ describe("forward authentication", () => {
     expect(await front.status()).toBe(200);
   });
 
-  test("a service that fails is reported as a problem until it answers again", async () => {
+  test("a failing auth service is reported until it recovers", async () => {
     await using front = await start({ "auth-url": authUrl });
     expect(await front.status()).toBe(503);
     expect(front.proxy.problems()).toMatchObject([
@@ -342,7 +342,7 @@ describe("behind another proxy", () => {
     expect(await Promise.all(others)).toEqual([403, 400, 308]);
   });
 
-  test("the PROXY protocol is required from its senders, and refused from others", async () => {
+  test("the PROXY protocol is required from configured senders, and rejected from others", async () => {
     await using front = await start(onlyOne);
     front.settings({ "kubun.dev/proxy-protocol-trusted-cidrs": "127.0.0.2" });
     const text = "PROXY TCP4 192.0.2.7 10.0.0.1 5000 443\r\n";
@@ -363,7 +363,7 @@ describe("behind another proxy", () => {
   });
 });
 
-test("a connection limit counts the running requests of each client", async () => {
+test("a connection limit counts the in-flight requests of each client", async () => {
   await using front = await start({ "limit-connections": "1" }, ({ target }) =>
     target === "/admin/slow" ? undefined : {},
   );
@@ -374,8 +374,8 @@ test("a connection limit counts the running requests of each client", async () =
   expect([await slow, await front.status()]).toEqual([502, 200]);
 });
 
-describe("TLS up to the backend", () => {
-  test("its certificate is verified if the Ingress says so, and a refusal is reported as a problem", async () => {
+describe("backend TLS", () => {
+  test("the backend certificate is verified if the Ingress requests it, and failures are reported", async () => {
     const authority = await createTestCa();
     using backend = await startBackend(undefined, await createTestKeyPair("inner.test", authority));
     await using front = await startTestProxy();
@@ -403,7 +403,7 @@ describe("TLS up to the backend", () => {
     ]);
   });
 
-  test("passthrough leaves the handshake to the backend, and keeps the allow list", async () => {
+  test("TLS passthrough forwards the handshake, and still enforces the allow list", async () => {
     using backend = await startBackend(undefined, await createTestKeyPair("backend"));
     await using front = await startTestProxy();
     front.service("app", [backend.port]);
@@ -421,7 +421,7 @@ describe("TLS up to the backend", () => {
   });
 });
 
-describe("the host of one namespace", () => {
+describe("a host claimed by a namespace", () => {
   const orders = ["before", "after"] as const;
   test.each(orders.flatMap((order) => ["shop.example.com", "*.example.com", ""].map((host) => [host, order] as const)))(
     'sends no request or handshake to a rule for "%s" that another namespace created %s it',

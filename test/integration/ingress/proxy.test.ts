@@ -57,7 +57,7 @@ afterAll(async () => {
 });
 
 describe("the proxy forwards", () => {
-  test("a large body in both directions, and the address of the client", async () => {
+  test("large bodies in both directions, and the client address", async () => {
     const echo = Bun.serve({
       hostname: address,
       port: 0,
@@ -81,7 +81,7 @@ describe("the proxy forwards", () => {
     ]);
   });
 
-  test("the path without the prefix of the Ingress, if an annotation says so", async () => {
+  test("the path with its Ingress prefix stripped, if annotated", async () => {
     const echo = Bun.serve({
       hostname: address,
       port: 0,
@@ -92,7 +92,7 @@ describe("the proxy forwards", () => {
     expect(await (await fetch(`${url}/inner/a?b`)).text()).toBe("/a");
   });
 
-  test("server-sent events one by one", async () => {
+  test("server-sent events without buffering", async () => {
     const next = Promise.withResolvers<void>();
     const events = Bun.serve({
       hostname: address,
@@ -286,13 +286,13 @@ describe("a body size limit", () => {
   });
 });
 
-describe("endpoints that fail", () => {
+describe("failing endpoints", () => {
   // The kernel never assigns these ports, so no parallel test can get one.
   const closedPorts = [2, 3, 4] as const;
   const answerOk = (socket: Socket) =>
     socket.on("data", () => socket.write("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok"));
 
-  test("a request goes to another endpoint when the first does not accept it, also with a body", async () => {
+  test("a request is retried with its body on another endpoint if the first does not accept it", async () => {
     const ports = [await rawServer(answerOk), closedPorts[0], closedPorts[1]];
     serve("partly", ports);
     const post = async () => (await fetch(`${url}/partly`, { method: "POST", body: "x".repeat(1000) })).status;
@@ -316,7 +316,7 @@ describe("endpoints that fail", () => {
     expect((await fetch(`${url}/draining`)).status).toBe(204);
   });
 
-  test("without any endpoint the answer is 503", async () => {
+  test("a Service without endpoints returns 503", async () => {
     serve("gone", [closedPorts[2]]);
     serve("empty", []);
     const [gone, empty] = await Promise.all([fetch(`${url}/gone`), fetch(`${url}/empty`)]);
@@ -333,7 +333,7 @@ describe("endpoints that fail", () => {
     expect((await fetch(`${url}/silent`)).status).toBe(504);
   });
 
-  test("a response that breaks off does not look complete", async () => {
+  test("a truncated response is not delivered as complete", async () => {
     const port = await rawServer((socket) => {
       socket.once("data", () => socket.end("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n5\r\nhello\r\n"));
     });
@@ -342,7 +342,7 @@ describe("endpoints that fail", () => {
     await expect(response.text()).rejects.toThrow();
   });
 
-  test("a request that may have had an effect is not repeated", async () => {
+  test("a request that may have had side effects is not retried", async () => {
     let posts = 0;
     const port = await rawServer((socket) => {
       // Responds to the first request on each connection, and closes it at the second.

@@ -110,7 +110,7 @@ describe("authentication", () => {
     t.isLost = () => false;
   });
 
-  test("refuses clients without valid credentials", async () => {
+  test("rejects clients without valid credentials", async () => {
     const other = await createCa({ commonName: "kubelets", ...validity });
     const outsider = await issue(other, "kube-apiserver", "system:masters");
     const forged = `${(await tokenOf("metrics")).slice(0, -8)}AAAAAAAA`;
@@ -122,7 +122,7 @@ describe("authentication", () => {
     }
   });
 
-  test("a certificate from the user CA that names the API server is an ordinary user", async () => {
+  test("a user-CA certificate with the API server's name authenticates as an ordinary user", async () => {
     const pair = await issue(usersAuthority, "kube-apiserver");
     expect(await call("/healthz", { pair })).toStartWith("403 Forbidden (user=kube-apiserver, verb=get");
   });
@@ -163,7 +163,7 @@ describe("authentication", () => {
 });
 
 describe("authorization", () => {
-  test("a pod's default ServiceAccount may do nothing", async () => {
+  test("a pod's default ServiceAccount has no permissions", async () => {
     const token = await tokenOf("default");
     const user = "user=system:serviceaccount:default:default";
     expect(await call("/pods", { token })).toBe(
@@ -192,7 +192,7 @@ describe("authorization", () => {
     }
   });
 
-  test("no spelling of a path grants the permissions of another path", async () => {
+  test("no path variant is authorized with another path's permissions", async () => {
     const token = await tokenOf("metrics");
     const paths = [
       "//exec/default/web/app",
@@ -215,7 +215,7 @@ describe("authorization", () => {
     }
   });
 
-  test("a web page cannot use the certificate in its reader's browser", async () => {
+  test("a web page cannot use the browser's client certificate", async () => {
     const pair = await issue(usersAuthority, "kubernetes-admin", "system:masters");
     const handshake = "Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Key: x\r\nSec-WebSocket-Version: 13";
     const requests = [`GET ${exec} HTTP/1.1\r\n${handshake}`, "POST /run/default/web/app?cmd=id HTTP/1.1"];
@@ -227,7 +227,7 @@ describe("authorization", () => {
     }
   });
 
-  test("fails closed while the API server does not answer", async () => {
+  test("fails closed while the API server is unavailable", async () => {
     const pair = await issue(usersAuthority, "late-admin", "system:masters");
     const token = await tokenOf("metrics");
     t.isLost = () => true;
@@ -395,7 +395,7 @@ describe("connections", () => {
     await ended;
   });
 
-  test("an unauthenticated client whose long heads never end loses its connections at 12 MiB", async () => {
+  test("an unauthenticated client is disconnected at 12 MiB of unfinished headers", async () => {
     let closed = 0;
     const sockets = Array.from({ length: 100 }, () => {
       const socket = connectTls({ host: "127.0.0.1", port: server.port, ca: authority.certificate });

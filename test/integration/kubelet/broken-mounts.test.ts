@@ -66,7 +66,7 @@ test("a broken mount is replaced before a crashed container restarts", async () 
   expect(t.kubelet.problems()).toEqual([]);
 });
 
-test("a volume that hangs is reported as a problem until it answers, and other volumes are not blamed", async () => {
+test("only the hung volume is reported as a problem, until it responds", async () => {
   await using s = await startOnFuse();
   const { t, driver } = s;
   await t.createPod("other", { ...podSpecWithClaim, volumes: [{ name: "v", nfs: { server: "files", path: "/" } }] });

@@ -69,7 +69,7 @@ test("a certificate is renewed, and a denied renewal leaves the old one in place
   await t.until("p", () => fileOf(t, pod, "chain") === second.status!.certificateChain);
 });
 
-test("a pod waits for its trust bundle, and its file follows the bundles of the signer", async () => {
+test("a pod waits for its ClusterTrustBundle, and the projected file tracks the signer's bundles", async () => {
   await using t = await startKubelet();
   const labels = { live: "yes" };
   const publish = (name: string, trustBundle: string, own: Record<string, string> = labels) =>

@@ -77,7 +77,7 @@ test.each([
   expect(s.codes()).toEqual([]);
 });
 
-test("a new path waits for a known disk too, until the change is accepted", async () => {
+test("a new hostPath on a missing disk blocks its pod until agent volume accept", async () => {
   await using s = await start();
   s.disk.mount = root;
   await s.t.createPod("new", mounting("/mnt/usb/new"));
@@ -110,26 +110,29 @@ test("local volumes are neither moved nor cloned while their separate disk is mi
   await localVolumes.check("a");
 });
 
-test.each(["copied again", "accepted"])("no container starts on a stale copy until it is %s", async (remedy) => {
-  await using s = await start();
-  s.disk.inode = "2";
-  await s.t.restart();
-  await s.t.eventually(() => s.codes().length > 0);
-  expect(s.t.kubelet.problems()).toMatchObject([
-    { code: "VolumeReplaced", remedy: expect.stringContaining(`cp -aT /old/db ${path}`) },
-  ]);
-  await s.crash();
-  await s.t.restart();
-  await s.untilProblem();
-  await expect(s.parts().paths.check("/mnt/usb")).rejects.toThrow("was replaced");
+test.each(["copied again", "accepted"])(
+  "no container starts on a replaced directory until it is %s",
+  async (remedy) => {
+    await using s = await start();
+    s.disk.inode = "2";
+    await s.t.restart();
+    await s.t.eventually(() => s.codes().length > 0);
+    expect(s.t.kubelet.problems()).toMatchObject([
+      { code: "VolumeReplaced", remedy: expect.stringContaining(`cp -aT /old/db ${path}`) },
+    ]);
+    await s.crash();
+    await s.t.restart();
+    await s.untilProblem();
+    await expect(s.parts().paths.check("/mnt/usb")).rejects.toThrow("was replaced");
 
-  if (remedy === "accepted") await s.parts().paths.accept(path);
-  else s.disk.inode = "3";
-  await s.untilRestarted();
-  expect(s.codes()).toEqual([]);
-});
+    if (remedy === "accepted") await s.parts().paths.accept(path);
+    else s.disk.inode = "3";
+    await s.untilRestarted();
+    expect(s.codes()).toEqual([]);
+  },
+);
 
-test("a backup notices a replaced directory, and a restart is enough if the original is deleted", async () => {
+test("a backup detects a replaced directory, and a restart is enough if the original is deleted", async () => {
   await using s = await start();
   s.disk.inode = "2";
   s.t.host.storage.findMountSource = async () => ({ isDeleted: true, candidates: [] });

@@ -12,8 +12,8 @@ import {
   waitingReason,
 } from "./pods.ts";
 
-describe("configuration", () => {
-  test("reaches the container: environment, arguments, resources, user", async () => {
+describe("container configuration", () => {
+  test("passes env, args, resources and the user to the runtime", async () => {
     await using t = await startKubelet();
     await t.client.create(resourceReferences.configMaps, {
       metadata: { name: "c", namespace: "default" },
@@ -106,7 +106,7 @@ describe("configuration", () => {
     expect(t.world.clock.now()).toBe(beganMs);
   });
 
-  test("that contradicts itself is refused", async () => {
+  test("with runAsNonRoot and a root image causes CreateContainerConfigError", async () => {
     await using t = await startKubelet();
     await t.createPod("p", { containers: [container("app", { securityContext: { runAsNonRoot: true } })] });
     const pod = await t.until("p", (each) => waitingReason(each) === "CreateContainerConfigError");
@@ -134,7 +134,7 @@ describe("configuration", () => {
 });
 
 describe("volumes", () => {
-  test("contain their sources, and change with them", async () => {
+  test("are populated from their sources, and updated when the sources change", async () => {
     await using t = await startKubelet();
     const configMap = await t.client.create(resourceReferences.configMaps, {
       metadata: { name: "c", namespace: "default" },
@@ -232,7 +232,7 @@ describe("volumes", () => {
   });
 });
 
-test("a volume is set up only when a container uses it, which may be an ephemeral one", async () => {
+test("a volume is set up only when a container mounts it, including an ephemeral container", async () => {
   await using t = await startKubelet();
   await t.createPod("p", {
     containers: [container("app")],
@@ -254,7 +254,7 @@ test("a volume is set up only when a container uses it, which may be an ephemera
   await t.until("p", (pod) => pod?.status?.ephemeralContainerStatuses?.[0]?.state?.running !== undefined);
 });
 
-describe("the node", () => {
+describe("the kubelet", () => {
   test("rejects a pod that exceeds its free capacity", async () => {
     await using t = await startKubelet();
     const big = (cpu: string) => [container("app", { resources: { requests: { cpu } } })];
@@ -290,7 +290,7 @@ describe("the node", () => {
   test.each([
     ["fails", () => Promise.reject(new Error("down"))],
     ["hangs", () => new Promise<never>(() => undefined)],
-  ])("updates its status while listing images %s", async (_, list) => {
+  ])("updates the node status while listing images %s", async (_, list) => {
     await using t = await startKubelet();
     const { images } = t.kubelet.node!.status!;
     spyOn(t.runtime.images, "list").mockImplementation(list);
@@ -301,7 +301,7 @@ describe("the node", () => {
     expect(t.kubelet.node!.status!.images).toEqual(images);
   });
 
-  test("stops the dead sandbox of a pod that has failed with it, so that its address and host ports are free", async () => {
+  test("stops a failed pod's dead sandbox to release its IP and host ports", async () => {
     await using t = await startKubelet();
     await t.createPod("p", { restartPolicy: "Never" });
     await t.until("p", isReady);
@@ -315,7 +315,7 @@ describe("the node", () => {
     await t.until("p", () => stopSandbox.mock.calls.length === 2);
   });
 
-  test("replaces a dead sandbox, and restart counts continue", async () => {
+  test("replaces a dead sandbox, and preserves restart counts", async () => {
     await using t = await startKubelet();
     await t.createPod("p", {});
     await t.until("p", isReady);
@@ -345,7 +345,7 @@ describe("the node", () => {
     expect(await t.events("p")).toContain("Killing: Container app definition changed, will be restarted");
   });
 
-  test("finds its containers after a restart of the kubelet, dead ones included", async () => {
+  test("recovers running and exited containers after a restart", async () => {
     await using t = await startKubelet({ simulation: { script: () => ({}) } });
     await t.createPod("p", {});
     await t.until("p", isReady);

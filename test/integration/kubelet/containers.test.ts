@@ -12,7 +12,7 @@ import {
 } from "./pods.ts";
 
 describe("init containers", () => {
-  test("run one after another, before app containers", async () => {
+  test("run sequentially, before app containers", async () => {
     await using t = await startKubelet({
       simulation: scriptsByContainer({ first: { exitAfterMs: 1000 }, second: { exitAfterMs: 1000 } }),
     });
@@ -39,7 +39,7 @@ describe("init containers", () => {
     expect(containerStatusByName(done, "first")).toMatchObject({ ready: true, state: { terminated: { exitCode: 0 } } });
   });
 
-  test("fail the pod if they fail and are not restarted", async () => {
+  test("fail the pod on error if restartPolicy is Never", async () => {
     await using t = await startKubelet({
       simulation: scriptsByContainer({ first: { exitAfterMs: 100, exitCode: 1 } }),
     });
@@ -54,7 +54,7 @@ describe("init containers", () => {
     expect(t.runtime.calls.createContainer).toBe(1);
   });
 
-  test("are restarted after a failure otherwise", async () => {
+  test("are restarted on failure if restartPolicy allows it", async () => {
     let runs = 0;
     await using t = await startKubelet({
       simulation: {
@@ -89,7 +89,7 @@ describe("sidecars", () => {
     expect(ends).toEqual(["app", "b", "a"]);
   });
 
-  test("are restarted after a crash, but not when the app containers have ended", async () => {
+  test("are restarted after a crash, but not when the app containers have exited", async () => {
     await using t = await startKubelet({ simulation: scriptsByContainer({ app: { exitAfterMs: 60_000 }, a: {} }) });
     await t.createPod("p", { restartPolicy: "Never", initContainers: [sidecar("a")], containers: [container("app")] });
     await t.until("p", isReady);
@@ -113,7 +113,7 @@ describe("sidecars", () => {
 });
 
 describe("probes", () => {
-  test("the readiness probe decides whether the pod is ready, with its thresholds", async () => {
+  test("the readiness probe sets pod readiness according to its thresholds", async () => {
     await using t = await startKubelet();
     let status = 503;
     t.host.onHttp = () => ({ status, body: "" });
@@ -268,7 +268,7 @@ describe("images", () => {
     expect(events.some((event) => event.startsWith("Pulled: Successfully pulled image"))).toBe(true);
   });
 
-  test("are refused if they may not be pulled, or have an invalid name", async () => {
+  test("are rejected if they may not be pulled, or have an invalid name", async () => {
     await using t = await startKubelet();
     await t.createPod("never", { containers: [{ name: "app", image: "absent:1", imagePullPolicy: "Never" }] });
     await t.createPod("invalid", { containers: [{ name: "app", image: "Not:A:Name" }] });
@@ -276,7 +276,7 @@ describe("images", () => {
     await t.until("invalid", (pod) => waitingReason(pod) === "InvalidImageName");
   });
 
-  test("are pulled with the credentials of the pod's secrets", async () => {
+  test("are pulled with the pod's imagePullSecrets", async () => {
     let seen: string | undefined;
     await using t = await startKubelet({
       simulation: {
@@ -302,7 +302,7 @@ describe("images", () => {
     expect(seen).toBe("ann:secret");
   });
 
-  test("that were pulled with a secret are not given to pods without it, even after a restart", async () => {
+  test("pulled with a pull secret are denied to pods without it, even after a restart", async () => {
     let isPublic = false;
     let pulls = 0;
     const registry = (_: string, auth: string | undefined) => {
@@ -333,8 +333,8 @@ describe("images", () => {
   });
 });
 
-describe("hooks", () => {
-  test("run after the start and before the stop of a container", async () => {
+describe("lifecycle hooks", () => {
+  test("run at postStart and preStop", async () => {
     const commands: string[] = [];
     await using t = await startKubelet({
       simulation: {
@@ -363,7 +363,7 @@ describe("hooks", () => {
     expect(await t.events("p")).toContain("FailedPostStartHook: PostStartHook failed");
   });
 
-  test("may run for the grace period before the stop, no longer", async () => {
+  test("limit preStop to the grace period", async () => {
     await using t = await startKubelet({
       simulation: { script: () => ({ exec: () => ({ exitCode: 0, delayMs: 3_600_000 }) }) },
     });
@@ -390,7 +390,7 @@ describe("termination", () => {
     await t.until("p", (each) => each === undefined, { seconds: 10 });
   });
 
-  test("can be shortened by another deletion", async () => {
+  test("can be shortened by a second delete with a shorter grace period", async () => {
     await using t = await startKubelet({ simulation: { script: () => ({ stopDelayMs: Infinity }) } });
     await t.createPod("p", { terminationGracePeriodSeconds: 3600 });
     await t.until("p", isReady);
@@ -433,7 +433,7 @@ describe("termination", () => {
   });
 });
 
-test("no container starts before the network of the pod is ready", async () => {
+test("no container starts before the pod network is ready", async () => {
   const asked: (readonly string[])[] = [];
   let refusal: string | undefined = "its rules are not in force yet";
   await using t = await startKubelet({

@@ -20,7 +20,7 @@ import { diagnosesText } from "../../support/problems.ts";
 const { csiDrivers, csiNodes, nodes, persistentVolumeClaims, persistentVolumes, pods, secrets, volumeAttachments } =
   resourceReferences;
 
-test("the directories that the manifests of drivers mount exist before the first volume", async () => {
+test("the host directories that CSI drivers mount exist before any volume is used", async () => {
   await using t = await startKubelet({ driverDirectory: "/drivers" });
   expect([...t.host.directories]).toEqual(
     expect.arrayContaining(["pods", "plugins", "plugins_registry"].map((name) => `/drivers/${name}`)),
@@ -46,7 +46,7 @@ test("a driver appears in the CSINode and on the Node while it is registered", a
   expect(driver.registrations[1]).toContain("detected topology value collision");
 });
 
-test("a volume is reported, attached, staged once and published for each pod, and all is undone in reverse", async () => {
+test("a volume is marked in use, attached, staged once, published per pod, and torn down in reverse", async () => {
   await using s = await startCsiKubelet({ podInfoOnMount: true });
   const { t, client, driver } = s;
   await client.create(secrets, { metadata: { namespace: "default", name: "key" }, stringData: { password: "sésame" } });
@@ -113,7 +113,7 @@ test("a volume is not mounted while the controller is about to detach it", async
   await s.t.untilPhase("user", "Running");
 });
 
-test("a pod stops waiting for its attachment when the CSIDriver no longer asks for one", async () => {
+test("a pod stops waiting for its attachment when the CSIDriver no longer sets attachRequired", async () => {
   await using s = await startCsiKubelet({ attachRequired: true });
   await s.bind();
   await s.t.createPod("user", podSpecWithClaim);
@@ -125,7 +125,7 @@ test("a pod stops waiting for its attachment when the CSIDriver no longer asks f
   await s.pass(async () => (await s.inUse()).length === 0);
 });
 
-test("a pod fails if the node can attach no further volume, and its driver reports changing limits", async () => {
+test("a pod fails at the node's attach limit if its driver reports mutable limits", async () => {
   await using s = await startCsiKubelet({ nodeAllocatableUpdatePeriodSeconds: 600 });
   await s.bind();
   const name = await attachmentName(csiVolumeSource, nodeName);
@@ -171,7 +171,7 @@ test("the volumes of a pod that was deleted while the kubelet was down are unmou
 test.each([
   ["InvalidArgument", []],
   ["DeadlineExceeded", ["unstage"]],
-] as const)("after a stage that fails with %s, the driver is asked to undo %p", async (code, undone) => {
+] as const)("after NodeStageVolume fails with %s, the cleanup calls are %p", async (code, undone) => {
   await using s = await startCsiKubelet();
   s.driver.onCall.stage = () => Promise.reject(new RpcError(code, "no luck"));
   await s.bind();
@@ -181,7 +181,7 @@ test.each([
   expect(s.driver.order.filter((each) => each !== "stage")).toEqual([...undone]);
 });
 
-test("an unstage that fails blocks no pod, is reported as a problem, and is retried even after a restart", async () => {
+test("a failed NodeUnstageVolume blocks no pod, is reported as a problem, and is retried even after a restart", async () => {
   await using s = await startCsiKubelet();
   const { t, driver } = s;
   driver.onCall.unstage = () => Promise.reject(new RpcError("Internal", "the device is busy"));
@@ -225,7 +225,7 @@ test("an inline volume gets tokens and its Secret, and is republished periodical
   expect(tokens.vault.token).toBeString();
 });
 
-test.each([driverName, "local.kubun.dev"])("a pod cannot name a volume of %s inline", async (driver) => {
+test.each([driverName, "local.kubun.dev"])("a pod cannot use an inline volume of %s", async (driver) => {
   await using s = await startCsiKubelet();
   await s.t.createPod("thief", {
     ...podSpecWithClaim,
@@ -235,7 +235,7 @@ test.each([driverName, "local.kubun.dev"])("a pod cannot name a volume of %s inl
   expect(s.driver.order).toEqual([]);
 });
 
-test("a PVC that only names a volume does not get it", async () => {
+test("a PV is not mounted for a PVC that references it without being bound", async () => {
   await using s = await startCsiKubelet();
   await s.bind({ csi: csiVolumeSource, claimRef: { namespace: "other", name: "data", uid: "of-another-tenant" } });
   await s.t.createPod("thief", podSpecWithClaim);
@@ -292,7 +292,7 @@ test("fsGroup is applied again after a reboot", async () => {
   expect(groups).toEqual([2000, 2000]);
 });
 
-test("a local volume passes its group annotation and its ro option to the container", async () => {
+test("a local volume passes its GID annotation and ro mount option to the container", async () => {
   await using s = await startCsiKubelet();
   await s.bind({
     csi: undefined,
@@ -350,7 +350,7 @@ test("a mounted volume is expanded when its PVC requests it, and a rejection is 
   });
 });
 
-test("a volume grows for an older resizer, which only sets a condition", async () => {
+test("a volume is expanded for a legacy resizer that only sets a PVC condition", async () => {
   await using s = await startCsiKubelet();
   const { t, client, driver } = s;
   await s.bind();
@@ -368,7 +368,7 @@ test("a volume grows for an older resizer, which only sets a condition", async (
   expect(await claim()).toEqual({ phase: "Bound", capacity });
 });
 
-test("an expansion that keeps failing is given up when the PVC asks for less", async () => {
+test("a failing expansion is abandoned when the PVC request is reduced", async () => {
   await using s = await startCsiKubelet();
   const { t, client, driver } = s;
   await s.bind();
@@ -435,7 +435,7 @@ test("an NFS volume is mounted with its options, and a server that hangs blocks 
   expect(t.host.mounts.size).toBe(0);
 });
 
-test("a device of a local volume is mounted for each pod, and for one pod at a time", async () => {
+test("a local volume's block device is mounted per pod, for one pod at a time", async () => {
   await using s = await startCsiKubelet();
   const { t } = s;
   const { mountDisk } = t.host.storage;
@@ -459,7 +459,7 @@ test("a device of a local volume is mounted for each pod, and for one pod at a t
   expect(t.host.mounts.size).toBe(0);
 });
 
-test("a local directory is refused until its host mount has the restrictions in mountOptions", async () => {
+test("a local directory is rejected until its host mount has the restrictions in mountOptions", async () => {
   await using s = await startCsiKubelet();
   const { t } = s;
   await t.host.makeDirectory("/data", 0o755);
@@ -475,7 +475,7 @@ test("a local directory is refused until its host mount has the restrictions in 
   expect(mounts).toContainEqual(expect.objectContaining({ hostPath: "/data", readOnly: true }));
 });
 
-test("a deleted PVC that has lost its protection is not mounted", async () => {
+test("a terminating PVC without its protection finalizer is not mounted", async () => {
   await using s = await startCsiKubelet();
   const { t, client } = s;
   await s.bind({ nfs: { server: "files", path: "/export" } });

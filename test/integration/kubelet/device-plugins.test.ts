@@ -99,7 +99,7 @@ const healthIn = (pod: Pod | undefined) =>
     ?.map(({ resourceID, health }) => `${resourceID} ${health}`)
     .join();
 
-test("a pod gets the device that the plugin prefers, and the node and the pod show its health", async () => {
+test("a pod gets the plugin's preferred allocation, and node and pod status report device health", async () => {
   await using t = await startWithPlugin();
   await t.startPlugin();
   await t.untilNodeHas("2/2");
@@ -134,7 +134,7 @@ test("a pod gets the device that the plugin prefers, and the node and the pod sh
   expect(t.kubelet.problems()).toEqual([]);
 });
 
-test("a damaged record of devices is reported as a problem until its pod is deleted", async () => {
+test("a corrupt device checkpoint is reported as a problem until its pod is deleted", async () => {
   await using t = await startWithPlugin();
   await t.startPlugin();
   const { metadata } = await t.podWith("user", 1);
@@ -170,7 +170,7 @@ test("no device is allocated twice, even after a restart, and a pod waits until 
   expect(healthIn(await t.untilPhase("second", "Running"))).toBe("b Healthy,a Healthy");
 });
 
-test("a pod on a reinstalled node waits for the plugin of its device", async () => {
+test("a pod on a reinstalled node waits for its device plugin", async () => {
   await using t = await startWithPlugin();
   const reset = { status: { capacity: { [resource]: "0" } } };
   await t.client.patch(resourceReferences.nodes, { name: nodeName }, reset, { type: "merge", subresource: "status" });

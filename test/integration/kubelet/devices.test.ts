@@ -111,7 +111,7 @@ test("a pod starts with its devices when its claim is reserved for it and the dr
   expect((await t.configOf("other")).devices).toEqual([]);
 });
 
-test("a claim that pods share is prepared once, and unprepared after the last pod", async () => {
+test("a shared ResourceClaim is prepared once, and unprepared after the last pod", async () => {
   await using t = await startWithDriver();
   t.register("1");
   const a = await t.podOn("a", "shared");
@@ -128,7 +128,7 @@ test("a claim that pods share is prepared once, and unprepared after the last po
   expect(t.said).toEqual(["prepare shared", "prepare shared", "unprepare shared"]);
 });
 
-test("a pod gets its final phase only after its devices are released", async () => {
+test("a pod reaches a terminal phase only after its devices are released", async () => {
   await using t = await startWithDriver();
   t.register("1");
   const pod = await t.podOn("p", "gpus");
@@ -166,7 +166,7 @@ test.each(["timeout", "skip"])(
   },
 );
 
-test("the ResourceSlices of a driver that does not return are deleted", async () => {
+test("the ResourceSlices of a driver that does not re-register are deleted", async () => {
   await using t = await startWithDriver();
   t.register("1");
   const slice = (name: string, of: string) =>
@@ -198,7 +198,7 @@ test("the ResourceSlices of a driver that does not return are deleted", async ()
   await becomes([]);
 });
 
-test("unresponsive sockets are retried with backoff, and delay no other driver", async () => {
+test("unresponsive plugin sockets are retried with backoff, and delay no other driver", async () => {
   await using t = await startWithDriver();
   for (const name of ["silent-1", "silent-2"]) t.host.putSocket(`/var/lib/kubelet/plugins_registry/${name}`, "1");
   for (let second = 0; second < 120; second++) await t.world.advance(1000);
@@ -209,7 +209,7 @@ test("unresponsive sockets are retried with backoff, and delay no other driver",
   await t.untilPhase("p", "Running");
 });
 
-test("after a crash of the machine, the devices of deleted pods are released", async () => {
+test("after a node crash, the devices of deleted pods are released", async () => {
   await using t = await startWithDriver();
   t.register("1");
   const claimFile = (uid: string, content: string) =>

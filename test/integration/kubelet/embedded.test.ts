@@ -172,7 +172,7 @@ test.skipIf(!canRun)("configuration, volumes, names and user reach the container
   expect(pod.status!.containerStatuses![0]!.state!.terminated!.message).toBe("bye\n");
 });
 
-test.skipIf(!canRun)("a changed ConfigMap changes its files in a running container, and no others", async () => {
+test.skipIf(!canRun)("a ConfigMap update changes only its own files in a running container", async () => {
   const configMap = await client.create(resourceReferences.configMaps, {
     metadata: { name: "live", namespace: "default" },
     data: { value: "old" },
@@ -202,7 +202,7 @@ test.skipIf(!canRun)("a changed ConfigMap changes its files in a running contain
   await reader.cancel();
 });
 
-test.skipIf(!canRun)("probes and hooks run in the container, which ends within its grace period", async () => {
+test.skipIf(!canRun)("probes and hooks run in the container, which exits within its grace period", async () => {
   const shared = join(harness.directory, "hooks");
   mkdirSync(shared);
   const probe = { exec: { command: ["test", "-e", "/tmp/ready"] }, periodSeconds: 1 };
@@ -228,7 +228,7 @@ test.skipIf(!canRun)("probes and hooks run in the container, which ends within i
   expect(readFileSync(join(shared, "log"), "utf8")).toBe("started\nstopping\nterminated\n");
 });
 
-test.skipIf(!canRun)("another kubelet takes over running containers", async () => {
+test.skipIf(!canRun)("a new kubelet adopts running containers", async () => {
   await create("survivor", { terminationGracePeriodSeconds: 1, containers: [shell("sleep 1000")] });
   const before = await phase("survivor", "Running");
   const id = before.status!.containerStatuses![0]!.containerID;
@@ -293,7 +293,7 @@ test.skipIf(!canRun)("a pod's written bytes include those of its exited children
   await eventually("the writes are counted", async () => (await host.writtenBytes(uid)) >= 8_000_000);
 });
 
-test.skipIf(!canRun)("an emptyDir hides no data behind a subPath or an unknown medium", async () => {
+test.skipIf(!canRun)("neither a subPath nor an unknown medium bypasses emptyDir usage accounting", async () => {
   const whole = { name: "v", mountPath: "/v" };
   await create("unknown-medium", {
     volumes: [{ name: "v", emptyDir: { medium: "Disk" } }],

@@ -24,7 +24,7 @@ describe("eviction", () => {
   test.each([
     ["imagefs.available", 0.16, "below 16.11 GB"],
     ["nodefs.inodesFree", 0.08, "inodes"],
-  ] as const)("is announced when %s falls to %d, until space is freed", async (signal, share, text) => {
+  ] as const)("DiskNearlyFull is reported when %s falls to %d, until space is freed", async (signal, share, text) => {
     await using node = await startKubelet();
     node.runtime.setAvailable(signal, share);
     await node.world.advance(5_000);
@@ -35,7 +35,7 @@ describe("eviction", () => {
     expect(node.kubelet.problems()).toEqual([]);
   });
 
-  test("a full disk: unused images are removed first, then the pod that uses most; new pods are refused", async () => {
+  test("disk pressure removes unused images, then evicts the largest consumer, and rejects new pods", async () => {
     await using node = await startKubelet({ simulation: { images: ["busybox:1.36", "unused:1"] } });
     const { runtime, world } = node;
     const quiet = await node.createPod("quiet", {});
@@ -84,7 +84,7 @@ describe("eviction", () => {
     expect((await node.pod("quiet"))?.status?.phase).toBe("Running");
   });
 
-  test("removing images is enough: no pod is evicted, and a pod that waits keeps its image", async () => {
+  test("no pod is evicted if image GC frees enough space, and a pending pod's image is kept", async () => {
     await using node = await startKubelet({ simulation: { images: ["busybox:1.36", "unused:1", "later:1"] } });
     await node.createPod("web", {});
     await node.untilPhase("web", "Running");
@@ -130,7 +130,7 @@ describe("eviction", () => {
     expect((await node.pod("job"))?.status?.phase).toBe("Succeeded");
   });
 
-  test("memory pressure refuses pods without requests only", async () => {
+  test("memory pressure rejects only BestEffort pods", async () => {
     await using node = await startKubelet();
     node.runtime.setAvailable("memory.available", 0.001);
     await node.world.advance(5_000);
@@ -143,7 +143,7 @@ describe("eviction", () => {
     await node.untilPhase("burstable", "Running");
   });
 
-  test("a pod above the limit of an emptyDir or of its own storage is evicted, without a disruption", async () => {
+  test("a pod over its emptyDir or ephemeral-storage limit is evicted without a DisruptionTarget condition", async () => {
     await using node = await startKubelet();
     const resources = { limits: { "ephemeral-storage": "1Mi" } };
     const writes = await node.createPod("writes", { containers: [{ name: "app", image: "busybox:1.36", resources }] });
@@ -164,7 +164,7 @@ describe("eviction", () => {
     expect((await node.pod("free"))?.status?.phase).toBe("Running");
   });
 
-  test("a restarted container gets its whole storage limit again", async () => {
+  test("a container's ephemeral-storage usage resets on restart", async () => {
     await using node = await startKubelet();
     const { runtime } = node;
     const resources = { limits: { "ephemeral-storage": "10Mi" } };

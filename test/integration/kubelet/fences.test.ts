@@ -26,7 +26,7 @@ async function pass(t: TestKubelet, seconds: number): Promise<void> {
   }
 }
 
-test("heartbeats extend the fence, and without them the pod is stopped", async () => {
+test("heartbeats extend a pod's fence-after deadline, and the pod is stopped when it expires", async () => {
   await using t = await startKubelet();
   await t.createPod("db", {}, { annotations });
   await t.untilPhase("db", "Running");
@@ -50,7 +50,7 @@ test("heartbeats extend the fence, and without them the pod is stopped", async (
   ]);
 });
 
-test("a new container waits for its fence, and does not fail for the lack of it", async () => {
+test("a new container waits without failing until its fence-after deadline is set", async () => {
   await using t = await startKubelet();
   // The kubelet reads the pod before it sets the fence.
   t.isLost = ({ url }) => new URL(url).pathname.endsWith("/pods/job");

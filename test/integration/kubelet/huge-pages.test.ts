@@ -16,7 +16,7 @@ const app = (limits: Record<string, string>) => ({
 });
 const volumes = [{ name: "pages", emptyDir: { medium: "HugePages" } }];
 
-test("pods get the huge pages that they ask for, and no others", async () => {
+test("pods get only the huge pages that they request", async () => {
   const host = createMemoryHost({ machine: { ...testMachine, memoryBytes: 1024 * mebibyte, hugePages } });
   const mounted: object[] = [];
   host.mountTmpfs = async (_path, options) => mounted.push(options) > 0;

@@ -3,7 +3,7 @@ import { resourceReferences } from "#api/client/index.ts";
 import { nodeName, startKubelet } from "./harness.ts";
 import { diagnosesText } from "../../support/problems.ts";
 
-test("a status that the API refuses is reported as a problem of the node, until the policy is gone", async () => {
+test("a status update denied by an admission policy is reported until the policy is deleted", async () => {
   await using t = await startKubelet();
   const { validatingAdmissionPolicies: policies, validatingAdmissionPolicyBindings: bindings } = resourceReferences;
   const metadata = { name: "frozen" };
@@ -58,7 +58,7 @@ describe("a pod", () => {
     expect(await t.runtime.listContainers()).toEqual([]);
   });
 
-  test("reports no address while it waits for a new sandbox", async () => {
+  test("reports no pod IP while it waits for a new sandbox", async () => {
     await using t = await startKubelet();
     await t.client.create(resourceReferences.runtimeClasses, { metadata: { name: "own" }, handler: "runc" });
     await t.createPod("web", { runtimeClassName: "own" });
@@ -68,7 +68,7 @@ describe("a pod", () => {
     await t.until("web", (pod) => pod !== undefined && pod.status?.podIPs === undefined);
   });
 
-  test("runs without any waiting time after it is bound", async () => {
+  test("starts immediately after it is bound", async () => {
     await using t = await startKubelet();
     const beganMs = t.world.clock.now();
     await t.createPod("web", {});
@@ -76,7 +76,7 @@ describe("a pod", () => {
     expect(t.world.clock.now()).toBe(beganMs);
   });
 
-  test("gets its phase from the exit codes of its containers", async () => {
+  test("derives its phase from container exit codes", async () => {
     await using t = await startKubelet({
       simulation: { script: ({ args }) => ({ exitAfterMs: 1000, exitCode: Number(args[0]) }) },
     });
@@ -153,7 +153,7 @@ describe("a pod", () => {
   });
 });
 
-test("the node registers, is ready and keeps its lease", async () => {
+test("the node registers, becomes Ready and renews its Lease", async () => {
   await using t = await startKubelet({ labels: { "node-role.kubernetes.io/control-plane": "" } });
   const node = await t.client.get(resourceReferences.nodes, { name: nodeName });
   expect(node.metadata.labels).toMatchObject({
@@ -175,7 +175,7 @@ test("the node registers, is ready and keeps its lease", async () => {
   await t.eventually(async () => (await leaseOf()) !== before);
 });
 
-test("the longest grace period reaches the runtime as weeks, which overflow no timer", async () => {
+test("the maximum terminationGracePeriodSeconds is clamped to avoid timer overflow", async () => {
   await using t = await startKubelet();
   const graces: number[] = [];
   const stop = t.runtime.stopContainer.bind(t.runtime);

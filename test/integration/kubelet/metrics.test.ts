@@ -57,7 +57,7 @@ test("/metrics/resource serves the series that metrics-server reads", async () =
   expect(found.get("container_memory_working_set_bytes")![0]!.value).toBe(64 * 2 ** 20);
 });
 
-test("/metrics/cadvisor has the series of the usual dashboards, with the labels that they select by", async () => {
+test("/metrics/cadvisor serves the series and labels that common dashboards query", async () => {
   const found = await scrape("/metrics/cadvisor");
   const { id } = (await t.runtime.listContainers())[0]!;
   const labels = { container: "app", image: "busybox:1.36", name: id, namespace: "default", pod: "web" };
@@ -88,7 +88,7 @@ test("/metrics serves the kubelet's own metrics", async () => {
   expect(created?.value).toBe(1);
 });
 
-test("/metrics counts each container termination once, and a new kubelet begins at zero", async () => {
+test("/metrics counts each container termination once, and resets on kubelet restart", async () => {
   const script = () => ({ exitAfterMs: 1000, exitCode: 139 });
   await using own = await startKubelet({ simulation: { script } });
   const counts = async ({ api }: Pick<Kubelet, "api">) => {
@@ -118,7 +118,7 @@ test("/metrics/probes counts the probes of pods that exist", async () => {
   expect(series!.value).toBeGreaterThan(3);
 });
 
-test("/stats/summary has the node, its pods, and averages since the last sample", async () => {
+test("/stats/summary reports node and pod stats, and averages since the last sample", async () => {
   const summary = async (query = "") => (await (await get(`/stats/summary${query}`)).json()) as Summary;
   await summary();
   await t.world.advance(10_000);
@@ -136,7 +136,7 @@ interface Summary {
   readonly pods: readonly { readonly containers: readonly { readonly cpu: { readonly usageNanoCores: number } }[] }[];
 }
 
-test("scrapes that come close together share one measurement", async () => {
+test("back-to-back scrapes share one cached sample", async () => {
   let readings = 0;
   const { usage } = t.host;
   t.host.usage = () => {

@@ -9,7 +9,7 @@ import { NodeAgent } from "#node/kubelet/node/node-agent.ts";
 import { admin, startServer } from "../apiserver/harness.ts";
 import { nodeName, startKubelet } from "./harness.ts";
 
-test("an extended resource is allocatable as soon as, and as long as, it is in the capacity", async () => {
+test("an extended resource is allocatable exactly while it is in the node's capacity", async () => {
   await using t = await startKubelet();
   const { nodes } = resourceReferences;
   const name = { name: nodeName };
@@ -49,39 +49,36 @@ async function createAgent(world: World, client: Client, address: string): Promi
   });
 }
 
-test.each([3, 10])(
-  "a node that was marked as unknown while it was cut off for %i s reports Ready again",
-  async (seconds) => {
-    const world = createFakeWorld({ startMs: Date.UTC(2026, 0, 1) });
-    await using api = await startServer({ world });
-    let isCutOff = false;
-    const client = createClient({
-      transport: (request) => (isCutOff ? Promise.reject(new Error("cut off")) : api.server.handle(request, admin)),
-      userAgent: "node-agent-test",
-    });
-    const agent = await createAgent(world, client, "192.0.2.1");
-    const ready = async () => {
-      const { body } = await api.call("GET", "/api/v1/nodes/n1");
-      return body.status.conditions.find((each: { type: string }) => each.type === "Ready").status;
-    };
-    await agent.start();
-    expect(await ready()).toBe("True");
+test.each([3, 10])("a node marked Unknown during a %i s partition reports Ready again", async (seconds) => {
+  const world = createFakeWorld({ startMs: Date.UTC(2026, 0, 1) });
+  await using api = await startServer({ world });
+  let isCutOff = false;
+  const client = createClient({
+    transport: (request) => (isCutOff ? Promise.reject(new Error("cut off")) : api.server.handle(request, admin)),
+    userAgent: "node-agent-test",
+  });
+  const agent = await createAgent(world, client, "192.0.2.1");
+  const ready = async () => {
+    const { body } = await api.call("GET", "/api/v1/nodes/n1");
+    return body.status.conditions.find((each: { type: string }) => each.type === "Ready").status;
+  };
+  await agent.start();
+  expect(await ready()).toBe("True");
 
-    isCutOff = true;
-    await world.advance(seconds * 1_000);
-    const { body: node } = await api.call("GET", "/api/v1/nodes/n1");
-    const conditions = node.status.conditions.map((each: object) => ({ ...each, status: "Unknown" }));
-    await api.call("PUT", "/api/v1/nodes/n1/status", { ...node, status: { ...node.status, conditions } });
-    expect(await ready()).toBe("Unknown");
+  isCutOff = true;
+  await world.advance(seconds * 1_000);
+  const { body: node } = await api.call("GET", "/api/v1/nodes/n1");
+  const conditions = node.status.conditions.map((each: object) => ({ ...each, status: "Unknown" }));
+  await api.call("PUT", "/api/v1/nodes/n1/status", { ...node, status: { ...node.status, conditions } });
+  expect(await ready()).toBe("Unknown");
 
-    isCutOff = false;
-    for (let second = 0; second < 10 && (await ready()) !== "True"; second++) await world.advance(1_000);
-    expect(await ready()).toBe("True");
-    agent.stop();
-  },
-);
+  isCutOff = false;
+  for (let second = 0; second < 10 && (await ready()) !== "True"; second++) await world.advance(1_000);
+  expect(await ready()).toBe("True");
+  agent.stop();
+});
 
-test("a node registers its new address although other clients write to the Node at the same time", async () => {
+test("a node registers its new address despite concurrent Node updates", async () => {
   const world = createFakeWorld({ startMs: Date.UTC(2026, 0, 1) });
   await using api = await startServer({ world });
   const status = { addresses: [{ type: "InternalIP", address: "192.0.2.1" }] };
@@ -103,7 +100,7 @@ test("a node registers its new address although other clients write to the Node 
   expect([conflictsLeft, body.status.addresses]).toEqual([0, [{ type: "InternalIP", address: "192.0.2.2" }]]);
 });
 
-test("a node whose registration is refused backs off", async () => {
+test("a node whose registration is rejected backs off", async () => {
   const world = createFakeWorld();
   let requests = 0;
   async function transport(): Promise<Response> {

@@ -64,7 +64,7 @@ async function startNode() {
   };
 }
 
-test("a stale cache stops no pod that it lacks, and no container that is newer", async () => {
+test("a stale offline cache does not stop newer pods or containers", async () => {
   await using node = await startNode();
   const { t } = node;
   await node.run("old", {});
@@ -86,7 +86,7 @@ test("a stale cache stops no pod that it lacks, and no container that is newer",
   expect(await t.runtime.listContainers()).toEqual(before.filter(({ name }) => name === "old"));
 });
 
-test("a stale cache starts no pod that was deleted, or has finished unseen by the API", async () => {
+test("a stale offline cache restarts neither deleted pods nor pods whose completion was not reported", async () => {
   await using node = await startNode();
   const { t } = node;
   await node.run("job", { restartPolicy: "Never" });
@@ -116,7 +116,7 @@ test.each([
   expect(await node.running()).toEqual(expected);
 });
 
-test("an idle node writes nothing, and a Secret and a token leave the disk with their pod", async () => {
+test("an idle node writes nothing, and cached Secrets and tokens are deleted with their pod", async () => {
   await using node = await startNode();
   const { t, disk } = node;
   await t.client.create(secrets, { metadata: { namespace: "default", name: "key" }, data: { key: "c2VzYW1l" } });

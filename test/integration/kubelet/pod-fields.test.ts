@@ -24,7 +24,7 @@ describe("an ephemeral container", () => {
   const debug = (t: TestKubelet, extra: object = {}) =>
     patchSpec(t, { ephemeralContainers: [{ name: "debug", image, ...extra }] }, "ephemeralcontainers");
 
-  test("joins its target, runs once, and does not count for readiness", async () => {
+  test("joins its target container, runs once, and does not affect readiness", async () => {
     await using t = await startKubelet();
     await t.createPod("p", {});
     await t.until("p", isReady);
@@ -67,7 +67,7 @@ describe("an ephemeral container", () => {
   });
 });
 
-describe("the node", () => {
+describe("the kubelet", () => {
   const onPort = (hostIP?: string) => ({
     containers: [container("app", { ports: [{ containerPort: 1, hostPort: 80, hostIP }] })],
   });
@@ -80,7 +80,7 @@ describe("the node", () => {
       { containers: [container("app", { resources: { limits: { "hugepages-2Mi": "2Mi", cpu: "1" } } })] },
     ],
     ["AppArmor", { securityContext: { appArmorProfile: { type: "Localhost", localhostProfile: "own" } } }],
-  ])("refuses a pod for %s", async (reason, spec) => {
+  ])("rejects a pod for %s", async (reason, spec) => {
     await using t = await startKubelet();
     await t.createPod("first", onPort("192.0.2.1"));
     await t.createPod("beside", onPort("192.0.2.2"));
@@ -89,7 +89,7 @@ describe("the node", () => {
     await t.until("beside", isReady);
   });
 
-  test("reads its labels and taints again before it refuses", async () => {
+  test("refetches node labels and taints before rejecting a pod", async () => {
     await using t = await startKubelet();
     const change = { metadata: { labels: { disk: "fast" } }, spec: { taints: [{ key: "k", effect: "NoExecute" }] } };
     await t.client.patch(nodes, { name: nodeName }, change, { type: "merge" });
@@ -99,7 +99,7 @@ describe("the node", () => {
     expect((await t.untilPhase("intolerant", "Failed")).status!.reason).toBe("TaintToleration");
   });
 
-  test("does not run a pod whose RuntimeClass has a handler that the runtime lacks", async () => {
+  test("does not run a pod with an unsupported RuntimeClass handler", async () => {
     await using t = await startKubelet();
     await t.client.create(resourceReferences.runtimeClasses, { metadata: { name: "gvisor" }, handler: "runsc" });
     await t.createPod("p", { runtimeClassName: "gvisor" });
@@ -108,7 +108,7 @@ describe("the node", () => {
     expect(await t.runtime.listSandboxes()).toEqual([]);
   });
 
-  test("has seccomp profiles in its directory", async () => {
+  test("resolves Localhost seccomp profiles under its root directory", async () => {
     await using t = await startKubelet();
     await t.createPod("p", {
       securityContext: { seccompProfile: { type: "Localhost", localhostProfile: "a/b.json" } },
@@ -141,7 +141,7 @@ test("a pod without probes is ready whenever it is Running, even while its image
   expect(new Set(later.map(isReady))).toEqual(new Set([true]));
 });
 
-test("RestartAllContainers begins again with the init containers, in the same sandbox", async () => {
+test("RestartAllContainers reruns the init containers, in the same sandbox", async () => {
   await using t = await startKubelet({ simulation: scriptsByContainer({ setup: { exitAfterMs: 500 } }) });
   const restartPolicyRules = [{ action: "RestartAllContainers", exitCodes: { operator: "In", values: [42] } }];
   await t.createPod("p", {
@@ -164,7 +164,7 @@ test("RestartAllContainers begins again with the init containers, in the same sa
   await t.untilPhase("p", "Succeeded");
 });
 
-test("the image of a volume is pulled and mounted, and the container waits for it", async () => {
+test("an image volume is pulled and mounted before the container starts", async () => {
   let error: string | undefined = "no such host";
   await using t = await startKubelet({ simulation: { registry: () => ({ error }) } });
   await t.createPod("p", {
@@ -179,7 +179,7 @@ test("the image of a volume is pulled and mounted, and the container waits for i
   ]);
 });
 
-test("a variable comes from the file that an init container has written", async () => {
+test("an env var is read from a file written by an init container", async () => {
   await using t = await startKubelet({ simulation: scriptsByContainer({ setup: { exitAfterMs: 1000 } }) });
   const from = (name: string, optional: boolean) => ({
     name,
@@ -201,13 +201,13 @@ test("a variable comes from the file that an init container has written", async 
 test.each([
   [[], "Not found"],
   [[{ name: "config", hostPath: { path: "/etc" } }], "must be of type emptyDir"],
-])("an env file in the volumes %j is refused", async (volumes, message) => {
+])("an env file in the volumes %j is rejected", async (volumes, message) => {
   await using t = await startKubelet();
   const env = [{ name: "A", valueFrom: { fileKeyRef: { volumeName: "config", path: "env", key: "A" } } }];
   await expect(t.createPod("p", { volumes, containers: [container("app", { env })] })).rejects.toThrow(message);
 });
 
-test("stop signal, strict groups and recursive read-only mounts reach the runtime and the status", async () => {
+test("stopSignal, supplementalGroupsPolicy and recursiveReadOnly are passed to the runtime and reported in status", async () => {
   await using t = await startKubelet();
   const volumeMounts = [{ name: "v", mountPath: "/v", readOnly: true, recursiveReadOnly: "IfPossible" }];
   await t.createPod("p", {

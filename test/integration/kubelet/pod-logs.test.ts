@@ -34,7 +34,7 @@ test("log symlinks name the pod, namespace and container, and are kept with the 
   expect(t.host.files.has(logOfOther)).toBe(true);
 });
 
-test("a container that crashes repeatedly leaves the logs of its last two runs", async () => {
+test("logs are retained for a crash-looping container's last two runs", async () => {
   await using t = await startKubelet({
     logDirectory: logs,
     simulation: { script: () => ({ exitCode: 1, exitAfterMs: 0 }) },

@@ -22,7 +22,7 @@ function summaryOf(encoded: Uint8Array): string {
   return `${metadata?.name} ${status?.phase}`;
 }
 
-test("host processes read and watch pods, even while no API server answers", async () => {
+test("host processes read and watch pods, even while the API server is unavailable", async () => {
   await using node = await startKubelet({ simulation: { script: () => ({ exitAfterMs: 600_000 }) } });
   await using stack = new AsyncDisposableStack();
   const root = testDirectory();

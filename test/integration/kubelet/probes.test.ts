@@ -5,7 +5,7 @@ import { container, isReady, containerStatusByName } from "./pods.ts";
 
 const httpGet = { port: 80 };
 
-test.each(["livenessProbe", "startupProbe"])("a %s leaves a new container one period to start", async (kind) => {
+test.each(["livenessProbe", "startupProbe"])("a %s gives a new container one probe period to start", async (kind) => {
   await using t = await startKubelet();
   const beganMs = t.world.clock.now();
   await t.createPod("p", {

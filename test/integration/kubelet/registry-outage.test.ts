@@ -26,7 +26,7 @@ async function start() {
   });
 }
 
-test("during an outage, a container restarts from its image, but no other pod or image name may use it", async () => {
+test("during a registry outage, a container restarts from its cached image, which other pods and image names cannot use", async () => {
   await using t = await start();
   t.registry.error = outage;
   t.crash();
@@ -44,7 +44,7 @@ test("during an outage, a container restarts from its image, but no other pod or
   await t.untilPullFails("web", outage);
 });
 
-test("a container that the registry refuses does not restart, not even during a later outage", async () => {
+test("a container whose image pull was denied does not restart, even during a later outage", async () => {
   await using t = await start();
   t.registry.error = "unexpected status: 401 Unauthorized";
   t.crash();

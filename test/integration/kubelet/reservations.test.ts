@@ -40,11 +40,11 @@ test("reserved resources are not allocatable, and are enforced by limits and evi
   expect(written).toEqual([{}]);
 });
 
-test("a node cannot reserve more than it has", () => {
+test("a node cannot reserve more than its capacity", () => {
   expect(() => allocatableOf({ cpu: "1" }, [], { kubeReserved: { cpu: "2" } })).toThrow("more cpu than the node has");
 });
 
-test("a failure to lift old reservations is reported as a problem until a retry succeeds", async () => {
+test("a failure to remove old reservations is reported as a problem until a retry succeeds", async () => {
   let reservations: Reservations = { kubeReserved: { memory: "1Gi" } };
   await using t = await startKubelet({ atEachStart: async () => reservations });
   const allPodsCgroup: AllPodsCgroup = {

@@ -39,8 +39,8 @@ async function limitsOf(t: TestKubelet, name: string): Promise<readonly string[]
   return all.map(({ cpuQuotaUs, memoryLimitBytes }) => `${cpuQuotaUs}/${memoryLimitBytes / mebibyte}`);
 }
 
-describe("a resize", () => {
-  test("changes the limits of container and pod without a restart", async () => {
+describe("an in-place resize", () => {
+  test("updates container and pod limits without a restart", async () => {
     await using t = await startKubelet();
     await t.createPod("p", app(size("100m", "64Mi")));
     await t.until("p", isReady);
@@ -57,7 +57,7 @@ describe("a resize", () => {
     expect(reasons.slice(-2)).toEqual(["ResizeStarted", "ResizeCompleted"]);
   });
 
-  test("restarts a container whose policy says so, at once and whatever its exit code", async () => {
+  test("restarts a container immediately if its resizePolicy requires it, regardless of exit code", async () => {
     await using t = await startKubelet({ simulation: { script: () => ({ stopExitCode: 0 }) } });
     const resizePolicy = [{ resourceName: "memory", restartPolicy: "RestartContainer" as const }];
     await t.createPod("p", { ...app(size("100m", "64Mi"), { resizePolicy }), restartPolicy: "OnFailure" });
@@ -72,7 +72,7 @@ describe("a resize", () => {
     expect(await limitsOf(t, "p")).toEqual(["20000/32", "20000/32"]);
   });
 
-  test("waits for free capacity, even across a restart of the kubelet", async () => {
+  test("is deferred until capacity is free, even across a kubelet restart", async () => {
     await using t = await startKubelet();
     await t.createPod("big", app(size("2", "64Mi")));
     await t.createPod("p", app(size("500m", "64Mi")));
@@ -96,7 +96,7 @@ describe("a resize", () => {
     expect(await limitsOf(t, "p")).toEqual(["300000/64", "300000/64"]);
   });
 
-  test("that was asked for while the kubelet was down is carried out", async () => {
+  test("requested while the kubelet was down is applied", async () => {
     await using t = await startKubelet();
     await t.createPod("p", app(size("100m", "64Mi")));
     await t.until("p", isReady);
@@ -107,7 +107,7 @@ describe("a resize", () => {
     expect(await limitsOf(t, "p")).toEqual(["20000/64", "20000/64"]);
   });
 
-  test("does not lower the memory limit below what is in use", async () => {
+  test("does not lower the memory limit below current usage", async () => {
     await using t = await startKubelet({
       simulation: { script: () => ({ usage: { cpus: 0, memoryBytes: 40 * mebibyte } }) },
     });
@@ -125,7 +125,7 @@ describe("a resize", () => {
     expect(await limitsOf(t, "p")).toEqual(["10000/32", "10000/32"]);
   });
 
-  test("of pod-level resources reaches the containers that have no limits of their own", async () => {
+  test("of pod-level resources applies to containers without their own limits", async () => {
     await using t = await startKubelet();
     const containers = [container("app"), container("own", { resources: size("100m", "16Mi") })];
     await t.createPod("p", { containers, resources: size("500m", "64Mi") });
@@ -151,7 +151,7 @@ describe("a resize", () => {
     ],
     ["another container", { containers: [container("more")] }, "containers may not be added or removed on resize"],
     ["more than the quota", app(size("2", "64Mi")), "exceeded quota"],
-  ])("is refused for %s", async (_, spec, message) => {
+  ])("is rejected for %s", async (_, spec, message) => {
     await using t = await startKubelet();
     await t.createPod("p", app(size("100m", "64Mi")));
     const quota = await t.client.create(resourceReferences.resourceQuotas, {
@@ -164,7 +164,7 @@ describe("a resize", () => {
     await expect(resize(t, "p", spec)).rejects.toThrow(message);
   });
 
-  test("changes nothing else of the pod", async () => {
+  test("changes no other pod fields", async () => {
     await using t = await startKubelet();
     await t.createPod("p", app(size("100m", "64Mi")));
     const patch = { metadata: { labels: { a: "b" } }, spec: app(size("200m", "64Mi"), { image: "other" }) };

@@ -116,7 +116,7 @@ describe("logs", () => {
     aborter.abort();
   });
 
-  test("that do not exist give an error with the cause", async () => {
+  test("return a descriptive error if missing", async () => {
     const missing = await get("/containerLogs/default/nope/app");
     expect([missing.status, await missing.text()]).toEqual([404, 'pod "nope" not found in namespace "default"\n']);
     expect((await get("/containerLogs/default/web/app?uid=former")).status).toBe(404);
@@ -138,7 +138,7 @@ describe("logs", () => {
   });
 });
 
-test("run answers with the output, and with an error when the command fails", async () => {
+test("/run returns the command's output, or an error if it fails", async () => {
   const run = async (command: string) => {
     const path = `/run/default/web/app?cmd=${encodeURIComponent(command)}`;
     const answer = await createKubeletConnector(identity).request(target(), path, { method: "POST" });
@@ -153,7 +153,7 @@ describe("exec", () => {
   const path = (command: readonly string[], options = "output=1&error=1") =>
     `/exec/default/web/app?${options}${command.map((each) => `&command=${encodeURIComponent(each)}`).join("")}`;
 
-  test("answers with output and success, in each protocol", async () => {
+  test("returns output and a success status in each protocol", async () => {
     for (const protocol of ["v5.channel.k8s.io", "v4.channel.k8s.io"]) {
       const client = await open(path(["echo", "a b"]), [protocol, "channel.k8s.io"]);
       expect(client.socket.protocol).toBe(protocol);
@@ -172,13 +172,13 @@ describe("exec", () => {
     },
   );
 
-  test("speaks text with base64.channel.k8s.io", async () => {
+  test("supports the base64.channel.k8s.io subprotocol", async () => {
     const client = await open(path(["echo", "a"]), ["base64.channel.k8s.io"]);
     await client.closed;
     expect(client.messages.map((each) => new TextDecoder().decode(each))).toEqual(["1", `1${btoa("echo a\n")}`]);
   });
 
-  test("takes a long command", async () => {
+  test("accepts a long command", async () => {
     const word = "a".repeat(50_000);
     const client = await open(path(["echo", word]), ["v5.channel.k8s.io"]);
     await client.closed;
@@ -198,7 +198,7 @@ describe("exec", () => {
     });
   });
 
-  test("passes all input to the process", async () => {
+  test("forwards all of stdin to the process", async () => {
     const client = await open(path(["cat"], "stdin=true&stdout=true"), ["v5.channel.k8s.io"]);
     client.socket.send(Uint8Array.of(0, ...new TextEncoder().encode("hello ")));
     client.socket.send(Uint8Array.of(4, ...new TextEncoder().encode('{"Width":80,"Height":24}')));
@@ -208,7 +208,7 @@ describe("exec", () => {
     expect(channel(client, 1)).toBe("hello world");
   });
 
-  test("is refused for an unknown container, a missing command or an unknown protocol", async () => {
+  test("is rejected for an unknown container, a missing command or an unknown protocol", async () => {
     const refusal = async (where: string, protocol = "v5.channel.k8s.io") => {
       const headers = new Headers({
         Upgrade: "websocket",
@@ -263,7 +263,7 @@ test("exec and port-forward work over SPDY without WebSocket, as with older vers
   await forward.close();
 });
 
-test.each(["resize", "stderr"])("exec with a terminal starts when the last stream of SPDY is %s", async (last) => {
+test.each(["resize", "stderr"])("exec with a TTY starts when the last SPDY stream is %s", async (last) => {
   const exec = await upgrade("/exec/default/web/app?output=1&error=1&tty=1&command=hello", "v4.channel.k8s.io");
   const error = await exec.open({ streamtype: "error" });
   const stdout = await exec.open({ streamtype: "stdout" });
@@ -286,7 +286,7 @@ test("attach streams the output of the container", async () => {
   expect(JSON.parse(channel(client, 3))).toEqual({ metadata: {}, status: "Success" });
 });
 
-test("attach ends with the input of the client, if the container keeps its input open", async () => {
+test("attach closes on client stdin EOF if the container keeps stdin open", async () => {
   const client = await open("/attach/default/web/app?stdin=true&stdout=true", ["v5.channel.k8s.io"]);
   client.socket.send(Uint8Array.of(255, 0));
   expect(await client.closed).toBe(1000);
@@ -349,7 +349,7 @@ describe("port-forward", () => {
     };
   }
 
-  test("carries several connections at the same time", async () => {
+  test("forwards concurrent connections", async () => {
     const forward = await connect();
     const answers = await Promise.all(
       ["a", "b", "c"].map(async (word) => {
@@ -367,7 +367,7 @@ describe("port-forward", () => {
     await forward.close();
   });
 
-  test("works over channels of a WebSocket, with a port for each pair", async () => {
+  test("works over WebSocket, with one channel pair per port", async () => {
     const client = await open("/portForward/default/web?port=8080&port=1234", [
       "v5.channel.k8s.io",
       "v4.channel.k8s.io",
@@ -394,7 +394,7 @@ describe("port-forward", () => {
     await forward.close();
   });
 
-  test("transfers much data without an error", async () => {
+  test("transfers large payloads", async () => {
     const forward = await connect();
     const { data } = await forward.dial(9090);
     await data.write(Uint8Array.of(1));

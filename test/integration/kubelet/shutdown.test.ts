@@ -31,7 +31,7 @@ async function run(t: TestKubelet, name: string, spec: object = {}, metadata: ob
   return t.until(name, isReady);
 }
 
-test("pods leave their Services, stop by priority in bounded time, and return with the node", async () => {
+test("node shutdown removes pods from Services and stops them by priority in bounded time; they restart with the node", async () => {
   const simulation = scriptsByContainer({ low: { stopDelayMs: Infinity }, high: { stopDelayMs: 1000 } });
   await using t = await startKubelet({ manifestDirectory: "/manifests", simulation });
   await t.client.create(priorityClasses, { metadata: { name: "high" }, value: 1000 });
@@ -61,7 +61,7 @@ test("pods leave their Services, stop by priority in bounded time, and return wi
   for (const name of ["low", "high", "late", `static-${nodeName}`]) await t.until(name, isReady, { seconds: 3 });
 });
 
-test("a deleted pod serves until its endpoint is withdrawn, and a pod that is told to move fails", async () => {
+test("a deleted pod serves until its endpoint is withdrawn, and a pod with DisruptionTarget becomes Failed", async () => {
   await using t = await startKubelet();
   for (const name of ["deleted", "told"]) await run(t, name);
   const done = t.kubelet.shutDown(periods);
@@ -93,23 +93,20 @@ const methods: Readonly<Record<string, (t: TestKubelet) => Promise<void>>> = {
   },
 };
 
-test.each(Object.keys(methods))(
-  "work that is interrupted %s is not complete, although it exits with 0",
-  async (method) => {
-    await using t = await startKubelet({ simulation: { script: () => ({ stopExitCode: 0 }) } });
-    await run(t, "never", { restartPolicy: "Never" });
-    await run(t, "retried", { restartPolicy: "OnFailure" });
-    await run(t, "compose", {}, { annotations: { "container.kubun.dev/compose": '{"restart":"no"}' } });
-    expect(await finish(t, methods[method]!(t))).toBeLessThan(3000);
-    expect((await t.runtime.listContainers()).map(({ state, exitCode }) => `${state} ${exitCode}`)).toEqual(
-      Array(3).fill("exited 0"),
-    );
-    await t.kubelet.stop();
-    t.isLost = () => false;
-    await t.restart();
-    const { status } = await t.untilPhase("never", "Failed");
-    expect(status!.conditions).toContainEqual(expect.objectContaining({ type: "DisruptionTarget", status: "True" }));
-    for (const name of ["retried", "compose"])
-      await t.until(name, (pod) => isReady(pod) && containerStatusByName(pod, name)?.restartCount === 1);
-  },
-);
+test.each(Object.keys(methods))("a pod interrupted %s is not marked Succeeded, despite exit code 0", async (method) => {
+  await using t = await startKubelet({ simulation: { script: () => ({ stopExitCode: 0 }) } });
+  await run(t, "never", { restartPolicy: "Never" });
+  await run(t, "retried", { restartPolicy: "OnFailure" });
+  await run(t, "compose", {}, { annotations: { "container.kubun.dev/compose": '{"restart":"no"}' } });
+  expect(await finish(t, methods[method]!(t))).toBeLessThan(3000);
+  expect((await t.runtime.listContainers()).map(({ state, exitCode }) => `${state} ${exitCode}`)).toEqual(
+    Array(3).fill("exited 0"),
+  );
+  await t.kubelet.stop();
+  t.isLost = () => false;
+  await t.restart();
+  const { status } = await t.untilPhase("never", "Failed");
+  expect(status!.conditions).toContainEqual(expect.objectContaining({ type: "DisruptionTarget", status: "True" }));
+  for (const name of ["retried", "compose"])
+    await t.until(name, (pod) => isReady(pod) && containerStatusByName(pod, name)?.restartCount === 1);
+});

@@ -3,7 +3,7 @@ import { expect, spyOn, test } from "bun:test";
 import { startKubelet } from "./harness.ts";
 import { isReady } from "./pods.ts";
 
-test("a container whose start finishes during a slow listing is not replaced", async () => {
+test("a container that starts during a slow relist is not replaced", async () => {
   await using t = await startKubelet();
   const start = t.runtime.startContainer.bind(t.runtime);
   const list = t.runtime.listContainers.bind(t.runtime);

@@ -16,7 +16,7 @@ const untilRunning = (t: TestKubelet, ...names: string[]) =>
   t.eventually(async () => (await containerNamesInState(t, "running")).join() === names.join());
 
 describe("a static pod", () => {
-  test("is shown by a mirror pod, whose deletion does not touch it", async () => {
+  test("has a mirror pod, and is unaffected by the mirror pod's deletion", async () => {
     await using t = await startKubelet({ manifestDirectory });
     t.host.put(file, manifest("app"));
     const first = await t.until(mirror, isReady);
@@ -30,7 +30,7 @@ describe("a static pod", () => {
     expect(await t.runtime.listSandboxes()).toEqual([]);
   });
 
-  test("starts and is replaced without an API server, the old one first", async () => {
+  test("starts and is replaced without an API server, stopping the old pod first", async () => {
     await using t = await startKubelet({ manifestDirectory, simulation: { script: () => ({ stopDelayMs: 5000 }) } });
     t.isLost = () => true;
     t.host.put(file, manifest("one"));
@@ -52,7 +52,7 @@ describe("a static pod", () => {
     [manifest("app", { containerz: [] }), 'unknown field "spec.containerz"'],
     [manifest("APP"), "spec.containers[0].name: Invalid value"],
     [manifest("app", { imagePullSecrets: [{ name: "s" }] }), "cannot have the Secret s"],
-  ])("keeps running when its file becomes %j", async (text, message) => {
+  ])("keeps running when its manifest becomes %j", async (text, message) => {
     await using t = await startKubelet({ manifestDirectory });
     t.host.put(file, manifest("app"));
     await t.until(mirror, isReady);
@@ -61,7 +61,7 @@ describe("a static pod", () => {
     expect(t.runtime.calls["stopContainer"]).toBeUndefined();
   });
 
-  test("cannot be made through the API", async () => {
+  test("cannot be created through the API", async () => {
     await using t = await startKubelet();
     const annotations = { "kubernetes.io/config.mirror": "x", "kubernetes.io/config.source": "file" };
     await t.createPod("forged", {}, { annotations });

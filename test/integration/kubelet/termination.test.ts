@@ -44,7 +44,7 @@ test("the grace period starts when the kubelet learns of the deletion", async ()
   expect(t.calls).toEqual(["drain app", "stop app 15"]);
 });
 
-test("the hooks of sidecars start at once, and their signals follow in order under one deadline", async () => {
+test("sidecar preStop hooks start immediately, and stop signals follow in order within one grace period", async () => {
   await using t = await start({ app: { exitAfterMs: 1000 }, second: { stopDelayMs: 4000 } });
   await t.createPod("p", { restartPolicy: "Never", initContainers: [sidecar("first"), sidecar("second")] });
   await t.untilPhase("p", "Succeeded");
@@ -52,7 +52,7 @@ test("the hooks of sidecars start at once, and their signals follow in order und
   expect(t.calls.slice(2)).toEqual(["stop second 30", "stop first 26"]);
 });
 
-test("a failed stop is retried with backoff, and without repeating the hook", async () => {
+test("a failed container stop is retried with backoff, without rerunning preStop", async () => {
   await using t = await start();
   await t.createPod("p", { containers: [hooked("app")] });
   await t.until("p", isReady);
@@ -65,7 +65,7 @@ test("a failed stop is retried with backoff, and without repeating the hook", as
   expect((await t.events("p")).join()).toContain("FailedKillPod");
 });
 
-test("a container whose postStart hook fails gets its preStop hook", async () => {
+test("a container whose postStart hook fails still runs its preStop hook", async () => {
   await using t = await start();
   const lifecycle = { preStop, postStart: { exec: { command: ["false"] } } };
   await t.createPod("p", { restartPolicy: "Never", containers: [container("app", { lifecycle })] });
@@ -73,7 +73,7 @@ test("a container whose postStart hook fails gets its preStop hook", async () =>
   expect(t.calls).toEqual(["false app", "drain app", "stop app 30"]);
 });
 
-test("a termination message is the end of its file, and the containers of a pod share 12 KiB", async () => {
+test("a termination message is truncated to its tail, with a 12 KiB limit per pod", async () => {
   await using t = await start({ a: { exitAfterMs: 1000 } });
   const containers = ["a", "b", "c", "d"].map((name) => container(name));
   await t.createPod("p", { restartPolicy: "Never", containers });

@@ -27,7 +27,7 @@ test("an optional trust bundle keeps its content while a restarted kubelet canno
   expect(contentOf(t, "ca")).toBe(testCaCertificate);
 });
 
-test("neither a refresh nor a container restart creates a host path again", async () => {
+test("neither a volume refresh nor a container restart recreates a hostPath", async () => {
   await using t = await startKubelet();
   const items = [{ path: "labels", fieldRef: { fieldPath: "metadata.labels" } }];
   const socket = { name: "socket", hostPath: { path: "/run/daemon.sock" } };

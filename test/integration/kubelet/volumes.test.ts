@@ -6,7 +6,7 @@ import { container, isReady, waitingReason } from "./pods.ts";
 
 const { configMaps } = resourceReferences;
 
-test("a volume that fails to refresh does not keep the others from refreshing", async () => {
+test("one volume's refresh failure does not block other volumes", async () => {
   await using t = await startKubelet();
   const names = ["deleted", "updated"];
   const metadataOf = (name: string) => ({ name, namespace: "default" });
@@ -27,7 +27,7 @@ test("an empty variable in subPathExpr does not mount the whole volume", async (
   await t.until("p", (pod) => waitingReason(pod) === "CreateContainerConfigError", { seconds: 5 });
 });
 
-test("an emptyDir in memory is as large as the allocatable memory by default", async () => {
+test("a memory-backed emptyDir's size defaults to allocatable memory", async () => {
   await using t = await startKubelet({ allocatable: { memory: "1Gi" } });
   const mount = spyOn(t.host, "mountTmpfs");
   await t.createPod("p", { volumes: [{ name: "data", emptyDir: { medium: "Memory" } }] });

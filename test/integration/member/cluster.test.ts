@@ -82,7 +82,7 @@ test("all members detect which member is unresponsive", async () => {
   await eventually("the silence is known", async () => (await isVictimActive()) === false);
 });
 
-test("a leader stays the leader while its main thread is blocked for longer than an election timeout", async () => {
+test("the leader keeps leadership while its main thread is blocked for longer than an election timeout", async () => {
   await using cluster = await MemberCluster.start({ count: 3 });
   const leader = await cluster.leader();
   const { term } = await leader.status();
@@ -117,7 +117,7 @@ test("a member that was stopped for a long time receives a snapshot", async () =
   expect((await away.status()).snapshotIndex).toBeGreaterThan(0);
 });
 
-test("after all members were stopped and started, no write is lost and there is a leader", async () => {
+test("a full cluster restart loses no write and elects a leader", async () => {
   await using cluster = await MemberCluster.start({ count: 3 });
   {
     await using client = await clientOf(...cluster.members);

@@ -89,7 +89,7 @@ async function pair(): Promise<readonly [End, End]> {
 }
 
 describe("peer messages", () => {
-  test("arrive complete and in order, with the id of the sender; many small ones and few large ones", async () => {
+  test("arrive intact and in order with the sender ID, whether small or large", async () => {
     const [a, b] = await pair();
     const sizes = Array.from({ length: 2_000 }, (_, i) => (i % 500 === 0 ? 3_500_000 : (i * 37) % 700));
     const payloads = sizes.map((size, i) => new Uint8Array(size).fill(i));
@@ -101,7 +101,7 @@ describe("peer messages", () => {
     expect(b.messages.map(({ message }) => Bun.hash(message))).toEqual(payloads.map((payload) => Bun.hash(payload)));
   });
 
-  test("connect all of three members", async () => {
+  test("are exchanged among all three members", async () => {
     const all = await Promise.all([1, 2, 3].map((id) => End.open(id)));
     const addresses = all.map(({ address }, i) => [i + 1, address] as const);
     for (const [i, end] of all.entries()) end.knows(...addresses.filter(([id]) => id !== i + 1));
@@ -113,7 +113,7 @@ describe("peer messages", () => {
     expect(all.flatMap(({ unreachable }) => unreachable)).toEqual([]);
   });
 
-  test("reach a member that has no address of the sender: it answers on the same connection", async () => {
+  test("get replies on the same connection if the sender's address is unknown", async () => {
     const a = await End.open(1);
     const b = await End.open(2);
     a.knows([2, b.address]);
@@ -151,7 +151,7 @@ describe("a broken connection", () => {
     await again.reach(a, 1);
   });
 
-  test("is detected even if it stays open but silent", async () => {
+  test("is detected even if it stays open but unresponsive", async () => {
     const clock = new ManualClock();
     const a = await End.open(1, { clock });
     using silent = await rawMember(2);
@@ -269,7 +269,7 @@ describe("a connection is refused", () => {
     expect(a.reasons()).toHaveLength(2);
   });
 
-  test("when unauthenticated clients fill the port, but a member still gets in", async () => {
+  test("when unauthenticated clients reach the connection limit, but members can still connect", async () => {
     const clock = new ManualClock();
     const a = await End.open(1);
     const b = await End.open(2, { clock });
@@ -299,7 +299,7 @@ describe("a connection is refused", () => {
   });
 });
 
-test("the messages that wait for a blocked member are limited; further ones are dropped until it reads again", async () => {
+test("a blocked member's send queue is bounded, and drops messages until the member reads again", async () => {
   const a = await End.open(1, { clock: new ManualClock() });
   using slow = await rawMember(2);
   a.knows([2, slow.address]);
@@ -355,7 +355,7 @@ describe("a Raft snapshot", () => {
     expect(received).toEqual(Array.from({ length: 50 }, (_, i) => 1_000 + i));
   });
 
-  test("is sent as fast as the receiver processes it", async () => {
+  test("is sent with backpressure from the receiver", async () => {
     const [a, b] = await pair();
     let produced = 0;
     let taken = 0;
@@ -375,7 +375,7 @@ describe("a Raft snapshot", () => {
     expect(most).toBeLessThanOrEqual(6);
   });
 
-  test("is refused with a reason", async () => {
+  test("can be rejected with a reason", async () => {
     const [a, b] = await pair();
     b.onSnapshot = async (_from, chunks) => {
       for await (const _ of chunks) throw new Error("the third of May");
@@ -425,7 +425,7 @@ describe("a Raft snapshot", () => {
     await until(() => ending instanceof Error);
   });
 
-  test("is replaced by a newer one of the same member", async () => {
+  test("is superseded by a newer snapshot from the same member", async () => {
     const [a, b] = await pair();
     let begun = 0;
     b.onSnapshot = async (_from, chunks) => {

@@ -14,7 +14,7 @@ const address = "10.42.0.2";
 /** Left over from an earlier run. */
 const leftover = "10.42.0.9";
 
-describe("the network policies of a node", () => {
+describe("a node's NetworkPolicy controller", () => {
   let world: FakeWorld;
   let api: TestServer;
   let paths: string[];
@@ -110,7 +110,7 @@ describe("the network policies of a node", () => {
   const setAddress = (pod: Pod, podIp: string) =>
     client.update(pods, { ...pod, status: { podIP: podIp, podIPs: [{ ip: podIp }] } }, { subresource: "status" });
 
-  test("watch no pods until there is a policy, and remove everything after the last one", async () => {
+  test("watches pods only once a policy exists, and cleans up after the last policy is deleted", async () => {
     const pod = await createPod("a", address);
     expect(await policies.admit(pod, [address])).toBeUndefined();
     await becomes(() => table.isolated === undefined);
@@ -121,7 +121,7 @@ describe("the network policies of a node", () => {
     await becomes(() => table.isolated === undefined);
   });
 
-  test("keep the rules of an earlier run while their offline cache may be older, and hold pods back without one", async () => {
+  test("keeps existing rules while the offline cache may be stale, and delays pod startup without a cache", async () => {
     const texts = new Map<string, string | undefined>();
     const start = async (type: "connected" | "offline"): Promise<OfflineCache> => {
       policies.stop();
@@ -153,7 +153,7 @@ describe("the network policies of a node", () => {
     await becomes(() => table.isolated === undefined);
   });
 
-  test("hold a new pod back until its address is known and its rules are in force", async () => {
+  test("delays a new pod until its IP is known and its rules are applied", async () => {
     await deny();
     const pod = await createPod("a");
     let admitted: string | undefined = "waiting";
@@ -165,7 +165,7 @@ describe("the network policies of a node", () => {
     expect(table.isolated).toEqual(new Set([address]));
   });
 
-  test("refuse a pod that a policy selects while rules fail, and no other", async () => {
+  test("rejects only policy-selected pods while rules cannot be applied", async () => {
     table.isBroken = true;
     await client.create(resourceReferences.namespaces, { metadata: { name: "other" } });
     await deny("other");
@@ -184,7 +184,7 @@ describe("the network policies of a node", () => {
     expect(table.isolated).toEqual(new Set([address]));
   });
 
-  test("keep the last known state while the API is unavailable", async () => {
+  test("keeps the last known state while the API is unavailable", async () => {
     await deny();
     const pod = await createPod("a", address);
     expect(await policies.admit(pod, [address])).toBeUndefined();
@@ -192,7 +192,7 @@ describe("the network policies of a node", () => {
     expect(await policies.admit(pod, [address])).toBeUndefined();
   });
 
-  test("restore rules that other software has removed", async () => {
+  test("restores rules that other software has removed", async () => {
     await deny();
     await createPod("a", address);
     await becomes(() => table.isolated?.has(address) === true);
@@ -201,7 +201,7 @@ describe("the network policies of a node", () => {
     await becomes(() => table.isolated?.has(address) === true);
   });
 
-  test("warn at each policy when the kernel has no nf_tables, and hold no pod back", async () => {
+  test("warns on each policy if the kernel lacks nf_tables, and delays no pod", async () => {
     table.describeBlocker = "no nf_tables";
     await deny();
     await becomes(() => events.length > 0);

@@ -56,7 +56,7 @@ test("a pod is scheduled where its claim can be allocated, and the allocation is
   ]);
 });
 
-test("a selector that fails on one node keeps the pod off the others, until that device is gone", async () => {
+test("a device selector error on one node makes the pod unschedulable until that device is removed", async () => {
   await using cluster = await startWithDevices({ n1: 1 });
   const { client } = cluster;
   await addNode(cluster, newNode("n2"));
@@ -73,7 +73,7 @@ test("a selector that fails on one node keeps the pod off the others, until that
   expect(await nodeOf(cluster, "p")).toBe("n2");
 });
 
-test("each device goes to one pod; a waiting pod gets the next device", async () => {
+test("each device is allocated to one pod, and a pending pod gets the next available device", async () => {
   await using cluster = await startWithDevices({ n1: 3, n2: 3 });
   const { client } = cluster;
   const names = Array.from({ length: 7 }, (_, at) => `p${at}`);
@@ -110,7 +110,7 @@ test("pods that share a claim share its node, and the claim is reserved for all 
   expect(reservedFor.map((each) => each.name).sort()).toEqual(names);
 });
 
-test("a pod waits for its claim and for the device class", async () => {
+test("a pod stays pending until its ResourceClaim and DeviceClass exist", async () => {
   await using cluster = await startWithDevices({ n1: 1 });
   const { client } = cluster;
   await client.create(resources.pods, using("p", "late"));
@@ -139,7 +139,7 @@ test("an unused claim is deallocated if the pod cannot reach its devices", async
   expect((await getClaim(cluster, "gpu")).status?.allocation?.devices?.results?.[0]?.pool).toBe("n2");
 });
 
-test("binding waits until the devices are ready, even if the allocation is not seen yet", async () => {
+test("binding waits until the devices are ready, even if the allocation is not yet observed", async () => {
   await using cluster = await startWithDevices({ n1: 0 }, 20);
   const { client } = cluster;
   const device = {

@@ -34,7 +34,7 @@ test("extenders receive node names, and their responses are honored", async () =
   expect(asked).toEqual(["http://extender.test/v1/filter n1,n2,n3", "http://extender.test/v1/prioritize n2,n3"]);
 });
 
-test("reasons of extenders are in the pod's status, and changes during their answer are noticed", async () => {
+test("extender failure reasons appear in pod status, and cluster changes during an extender call are detected", async () => {
   const thinking = Promise.withResolvers<void>();
   let isHot = true;
   await using cluster = await startCluster({
@@ -71,7 +71,7 @@ const greedy = {
   containers: [{ name: "c", image: "example.test/app:1", resources: { requests: { cpu: "3" } } }],
 };
 
-test("extenders choose among preemptions", async () => {
+test("extenders select among preemption candidates", async () => {
   await using cluster = await startCluster({
     scheduler: {
       options: configuration({ preemptVerb: "preempt" }),

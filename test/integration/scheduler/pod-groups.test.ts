@@ -15,7 +15,7 @@ const message = ({ pods }: TestCluster, name: string) =>
   findCondition(pods.get(`default/${name}`)?.status?.conditions, "PodScheduled")?.message ?? "";
 const placed = ({ pods }: TestCluster) => [...pods.list()].filter((pod) => pod.spec?.nodeName).length;
 
-test("a gang waits for its group, its members, and capacity for its minimum size", async () => {
+test("a gang waits for its PodGroup, its pods, and capacity for minCount", async () => {
   await using cluster = await startCluster({ scheduler: true });
   const { client } = cluster;
   for (const name of ["n1", "n2"]) await addNode(cluster, newNode(name));
@@ -44,7 +44,7 @@ test("a gang waits for its group, its members, and capacity for its minimum size
   await cluster.until(() => cluster.pods.get("default/d")?.spec?.nodeName);
 });
 
-test("a bound pod has no condition from an earlier refusal", async () => {
+test("a bound pod has no stale Unschedulable condition", async () => {
   await using cluster = await startCluster({ scheduler: true });
   const { client } = cluster;
   await addNode(cluster, newNode("n1"));

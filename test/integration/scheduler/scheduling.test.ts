@@ -27,7 +27,7 @@ const refused = (cluster: TestCluster, name: string, reason = "Unschedulable") =
     return condition?.status === "False" && condition.reason === reason && condition;
   });
 
-test("a bound pod has its condition and an Event", async () => {
+test("a bound pod gets the PodScheduled condition and an Event", async () => {
   await using cluster = await startCluster({ scheduler: true });
   await addNode(cluster, newNode("n1"));
   await cluster.client.create(resources.pods, asking("p", "100m"));
@@ -61,7 +61,7 @@ test("an unschedulable pod has the reason in its status, and is bound when capac
   expect(await bound(cluster, "late")).toBe("n1");
 });
 
-test("a pod waits for the first node", async () => {
+test("a pod stays pending until a node exists", async () => {
   await using cluster = await startCluster({ scheduler: true });
   await cluster.client.create(resources.pods, newPod("early"));
   expect((await refused(cluster, "early")).message).toBe("no nodes available to schedule pods");
@@ -69,7 +69,7 @@ test("a pod waits for the first node", async () => {
   expect(await bound(cluster, "early")).toBe("n1");
 });
 
-test("gates hold a pod back until they are removed", async () => {
+test("schedulingGates block scheduling until they are removed", async () => {
   await using cluster = await startCluster({ scheduler: true });
   await addNode(cluster, newNode("n1"));
   await cluster.client.create(resources.pods, newPod("gated", { schedulingGates: [{ name: "example.test/wait" }] }));
@@ -83,7 +83,7 @@ test("gates hold a pod back until they are removed", async () => {
   expect(await bound(cluster, "gated")).toBe("n1");
 });
 
-test("a new label, a freed port and an uncordoned node wake the pods that waited for them", async () => {
+test("a new node label, a freed host port and an uncordon requeue unschedulable pods", async () => {
   await using cluster = await startCluster({ scheduler: true });
   const { client } = cluster;
   await addNode(cluster, newNode("n1"));
@@ -171,7 +171,7 @@ test("a finished pod frees its resources", async () => {
   expect(await bound(cluster, "next")).toBe("n1");
 });
 
-test("no node is over-committed, and equal nodes share the load", async () => {
+test("no node is overcommitted, and pods spread across identical nodes", async () => {
   await using cluster = await startCluster({ controllers: true, scheduler: true });
   startFakeKubelet(cluster);
   for (const name of ["n1", "n2", "n3"]) await addNode(cluster, newNode(name));
@@ -187,7 +187,7 @@ test("no node is over-committed, and equal nodes share the load", async () => {
   expect(["n1", "n2", "n3"].map((name) => perNode.get(name)?.length)).toEqual([4, 4, 4]);
 });
 
-test("from creation to binding takes a few milliseconds on an idle cluster", async () => {
+test("scheduling latency is a few milliseconds on an idle cluster", async () => {
   await using cluster = await startCluster({ scheduler: true });
   await addNode(cluster, newNode("n1"));
   const times: number[] = [];
