@@ -19,12 +19,12 @@ test("every server and worker component comes after its dependencies", () => {
   expect(validateComponentList(workerComponents, "agent", given)).toEqual([]);
 });
 
-test("leader components depend only on what starts before the election", () => {
+test("leader components depend only on components that start before leader election", () => {
   const before = valuesOf(serverComponents.slice(0, serverComponents.indexOf(leadership)));
   expect(validateComponentList(leaderComponents, "leader", [...given, ...before, leaderKey, onSettled])).toEqual([]);
 });
 
-test("the names of the components in the agent's process are unique", () => {
+test("component names are unique within the agent process", () => {
   for (const list of [[...serverComponents, ...leaderComponents], workerComponents]) {
     const names = list.flat().map(({ name }) => name);
     expect(names.filter((name, at) => names.indexOf(name) !== at)).toEqual([]);

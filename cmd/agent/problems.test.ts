@@ -461,7 +461,7 @@ describe("component problems", () => {
     ],
   });
 
-  test.each(Object.keys(componentProblemDefinitions))("%s is the same through a Node as locally", (code) => {
+  test.each(Object.keys(componentProblemDefinitions))("%s is reported the same locally and via Node status", (code) => {
     const problems = [
       { code, detail: "the cause", remedy: "On n1, run: true" },
       { code, detail: "another cause" },
@@ -473,7 +473,7 @@ describe("component problems", () => {
     expect(Object.values(problemCatalog.explain(remote[1]!)).join()).not.toContain("{");
   });
 
-  test("a tenant's text in a detail cannot add a remedy or a problem", () => {
+  test("tenant-controlled detail text cannot inject a remedy or a problem", () => {
     const problems = find(published({ code: "NodeAgentDegraded", detail: "a\n  run: evil\nNodeRemoved: b" }));
     expect(problems).toMatchObject([{ code: "NodeAgentDegraded", remedy: undefined }]);
   });
@@ -489,7 +489,7 @@ describe("a pod on an unreachable node", () => {
   const codes = (state: object) => find(state).map(({ code }) => code);
   const state = writerOnSilentNode({});
 
-  test("needs no release if its fence protects the volume, or if the volume is shared", () => {
+  test("needs no manual volume release if pod fencing is enabled or the PVC is ReadWriteMany", () => {
     const shared = [claim("Bound", { accessModes: ["ReadWriteMany"], volumeName: "pv" })];
     expect(codes(writerOnSilentNode(fence))).toEqual(["NodeNotReporting"]);
     expect(codes({ ...state, persistentVolumeClaims: shared })).toEqual(["NodeNotReporting"]);
@@ -504,7 +504,7 @@ describe("a pod on an unreachable node", () => {
   });
 });
 
-describe("causes", () => {
+describe("root causes", () => {
   test("problems depend only on declared problems, without cycles", () => {
     const visit = (code: string, path: readonly string[]): void => {
       expect(problemDefinitions).toContainKey(code as ProblemCode);
@@ -515,7 +515,7 @@ describe("causes", () => {
     for (const code of Object.keys(problemDefinitions)) visit(code, []);
   });
 
-  test("one dead node is one problem, with its consequences under it", () => {
+  test("a dead node is reported once, as the root cause of its dependent problems", () => {
     const pinned = { nodeName: undefined, nodeSelector: { "kubernetes.io/hostname": "n1" } };
     const roots = problemCatalog.groupByCause(
       find({
@@ -619,7 +619,7 @@ test("pods of a workload with the same cause are one problem, which is critical 
   expect(find({ pods: [...pods, healthy("ok")] })).toMatchObject([{ severity: "warning" }]);
 });
 
-test("a container terminated by a reboot is not crashing, however often the node reboots", () => {
+test("a container terminated by a reboot is not reported as crash looping, however often the node reboots", () => {
   const codesAfter = (reason: string) =>
     find({ pods: [pod("a", { ...running, ...ended(255, reason) }, { ready: true })] }).map(({ code }) => code);
   expect([codesAfter("Unknown"), codesAfter("Error")]).toEqual([[], ["PodCrashing"]]);
@@ -639,7 +639,7 @@ test("a crash loop dates from its first backoff, even if the pod was ready after
   expect([sinceWith("sidecar", 200), sinceWith("app", 2000)]).toEqual([ago(5), ago(5)]);
 });
 
-test("critical problems come first, and the newest Warning explains a state", () => {
+test("critical problems sort first, and the newest Warning event supplies the detail", () => {
   const events = [event("a", "Unhealthy", 5), event("a", "FailedMount", 50), event("a", "Started", 1, "Normal")];
   expect(find({ ...examples.NodeDiskPressure, ...examples.PodNotReady, events })).toMatchObject([
     { code: "PodNotReady", detail: "Unhealthy of a" },
@@ -654,7 +654,7 @@ test.each([
   ["Never", 1, true, ["PodNotReady"]],
   ["Always", 0, true, ["PodNotReady"]],
 ])(
-  "a pod with steps: restart policy %s, first exited with %d, second ready: %p",
+  "PodNotReady detection with restartPolicy %s, one container exited with %d, the other ready: %p",
   (restartPolicy, exitCode, ready, codes) => {
     const spec = { restartPolicy, containers: [{ name: "app" }, { name: "next" }] };
     const task = pod("a", { state: { terminated: { exitCode } } }, { spec });
@@ -663,7 +663,7 @@ test.each([
   },
 );
 
-test("a pod that initializes again after a reboot blames neither its probe nor its node", () => {
+test("a pod that reruns its init containers after a reboot is not reported as a probe or node failure", () => {
   const rebooted = pod("a", waiting("PodInitializing"));
   const message = "init container migrate is still running";
   rebooted.status.conditions.push(condition("Initialized", "True"));
@@ -675,7 +675,7 @@ test("a pod that initializes again after a reboot blames neither its probe nor i
   ]);
 });
 
-test("a pod whose sandbox fails after a reboot does not blame its probe", () => {
+test("a sandbox failure after a reboot is not reported as a probe failure", () => {
   const rebooted = pod("a", { state: { terminated: { exitCode: 255, reason: "Unknown" } } });
   rebooted.status.conditions.push(condition("PodReadyToStartContainers", "False"));
   expect(find({ pods: [rebooted], events: [event("a", "FailedCreatePodSandBox")] })).toMatchObject([
@@ -683,7 +683,7 @@ test("a pod whose sandbox fails after a reboot does not blame its probe", () => 
   ]);
 });
 
-test("a container that waits for its volume before a restart does not blame its probe", () => {
+test("a container that waits for its volume before a restart is not reported as a probe failure", () => {
   const pods = [pod("a", waiting("ContainerCreating"))];
   expect(find({ pods, events: [event("a", "FailedMount")] })).toMatchObject([
     { code: "PodNotStarted", detail: "FailedMount of a" },
@@ -703,7 +703,7 @@ test("directories owned by a volume, a snapshot or a move are not reported, and 
   expect(states.flatMap(find)).toEqual([]);
 });
 
-test("a pod that waits for the volume of a lost node gets no advice about its requests", () => {
+test("a pod whose volume is on a failed node gets no advice about resource requests", () => {
   const spec = { nodeName: undefined, volumes: [{ name: "v", persistentVolumeClaim: { claimName: "data" } }] };
   const problems = find({ ...examples.VolumeNodeLost, pods: [pod("a", {}, { phase: "Pending", spec })] });
   expect(problems.map((each) => problemCatalog.explain(each).remedy)).toEqual([
@@ -733,13 +733,13 @@ test("the browser bundle is small", async () => {
   expect(outputs[0]!.size).toBeLessThan(110_000);
 });
 
-test.each(["jobs", "daemonSets"])("the Service of one of the %s needs no running pods", (kind) => {
+test.each(["jobs", "daemonSets"])("a Service for %s is not reported when no pod is running", (kind) => {
   const workload = { ...meta("migrate"), spec: { template: { metadata: { labels: { app: "web" } } } } };
   const pods = [pod("a", {}, { phase: "Succeeded" })];
   expect(find({ services: [service({ selector: { app: "web" } })], pods, [kind]: [workload] })).toEqual([]);
 });
 
-test("a Service for component metrics needs no pods", () => {
+test("a component metrics Service without pods is not reported", () => {
   const spec = { selector: { component: "etcd" }, ports: [{ port: 2381, targetPort: 2381, protocol: "TCP" as const }] };
   const services = ["kube-system", "shop"].map((namespace) => ({ ...meta("etcd", { namespace }), spec }));
   expect(problemCatalog.find({ services, pods: [] }, { nowMs }).map(({ object }) => object.namespace)).toEqual([
@@ -747,7 +747,7 @@ test("a Service for component metrics needs no pods", () => {
   ]);
 });
 
-test("each list is read from a path that the API serves", () => {
+test("every resource that problem detection lists is served by the API", () => {
   const custom = [...kubunCrds, ...snapshotCrds()].map(({ spec }) => ({
     group: spec.group,
     version: spec.versions[0]!.name,

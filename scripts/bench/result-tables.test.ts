@@ -44,7 +44,7 @@ test("displays selected metrics and lists under readable names", () => {
   ]);
 });
 
-test("a goal is met, missed or not measured", () => {
+test("a benchmark goal is shown as met, missed or not measured", () => {
   const rate = (name: string) => ["servers", { name }, "perSecond"];
   const table = formatGoals(results, [
     { title: "puts", metric: ["kubun", "puts"], atLeast: 3 },

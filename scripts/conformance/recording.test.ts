@@ -24,7 +24,7 @@ test("a conformance recording counts specs by area, lists the failures, and desc
   ]);
 });
 
-test("the conformance page has a section for each suite, and one for the specs beyond conformance", () => {
+test("the conformance page has a section for each suite, and one for non-conformance specs", () => {
   const page = readFileSync(conformanceReportPath, "utf8");
   const runs = [...Object.keys(suites).map((suite) => ({ suite })), { suite: "kubernetes", beyond: true }];
   expect(runs.map(sectionMarkerOf).filter((writer) => readSection(page, writer) === undefined)).toEqual([]);

@@ -3,13 +3,13 @@ import { formatSection, markdownTable, readSection, replaceSection, withoutGener
 
 const page = (first: string) => `a\n${formatSection("run", first)}\nb\n${formatSection("run --all", "two")}\nc`;
 
-test("a writer replaces only its own section, and its text is inserted literally", () => {
+test("updating a generated section leaves other sections unchanged, and inserts the text literally", () => {
   expect(replaceSection(page("one"), "run", "costs $& more")).toBe(page("costs $& more"));
   expect(readSection(page("one"), "run --all")).toBe("two");
   expect(withoutGeneratedSections(page("one"))).toBe("a\n\nb\n\nc");
 });
 
-test("a document without the writer's markers is rejected", () => {
+test("a document without section markers is rejected", () => {
   expect(readSection(page("one"), "other")).toBeUndefined();
   expect(() => replaceSection(page("one"), "other", "")).toThrow("<!-- written by other -->");
 });

@@ -27,7 +27,7 @@ test("an end-to-end file waits for the build and for its tools", () => {
   expect(jobs.at(-1)!.needs.toSorted()).toEqual(before.toSorted());
 });
 
-test("without root, a file is loaded without namespaces and downloads", () => {
+test("without root, an end-to-end file is planned without Linux namespaces or downloads", () => {
   const jobs = plan({ files: ["test/e2e/cri.test.ts"], isRoot: false });
   expect(jobs.map(({ work }) => work)).toEqual([
     { type: "tests", files: ["test/e2e/cri.test.ts"], environment: "shared" },

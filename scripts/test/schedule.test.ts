@@ -10,7 +10,7 @@ const ended = new Set<string>();
 const unit = job("unit", "in process");
 const cluster = job("cluster", "end to end");
 
-test("a full lane of test jobs does not block the other lanes", () => {
+test("a job lane at its concurrency limit does not block other lanes", () => {
   const running = [job("types", "checks")];
   expect(nextJob({ waiting: [unit, cluster], running, ended }, 1)).toBe(cluster);
   expect(nextJob({ waiting: [unit], running, ended }, 1)).toBeUndefined();

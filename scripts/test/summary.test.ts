@@ -49,7 +49,7 @@ test("the last line omits the skip count if it is zero", () => {
   expect(lastLine(summarizeJobs([result("build", 0, 1, passedOutcome)], options))).toBe("1 passed, 0 failed");
 });
 
-test("a skip that is not accepted fails only in CI", () => {
+test("an unexpected skip fails the run only in CI", () => {
   const results = [result("end to end", 0, 1, skippedOutcome("pods.test.ts", "the tests need root"))];
   expect(summarizeJobs(results, options).hasPassed).toBe(true);
   const inCi = summarizeJobs(results, { ...options, isCi: true });

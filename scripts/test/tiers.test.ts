@@ -25,7 +25,7 @@ test.each([
   expect<readonly string[]>(tiers.filter((tier) => isInTier(file, tier))).toEqual(expected);
 });
 
-test("every name in the table matches a file, so that a moved file does not silently lose its row", () => {
+test("every path in the tier table matches an existing file", () => {
   const unused = tierRules.flatMap(([glob], row) => {
     const own = files.filter((file) => tierRuleIndexOf(file) === row);
     return alternativesOf(glob).filter((each) => !own.some((file) => new Bun.Glob(`${each}.test.ts`).match(file)));
@@ -40,7 +40,7 @@ test("the unit tier needs no downloads or namespaces", () => {
   );
 });
 
-test("a file's row lists the tools that it needs", () => {
+test("the tier table lists each test file's required tools", () => {
   const missing = files.flatMap((file) =>
     [...readFileSync(file, "utf8").matchAll(/\b(?:cachedTool|noTool)\("(\w+)"\)/g)]
       .filter(([, tool]) => !(testFileConfigOf(file).downloads as readonly string[]).includes(tool!))

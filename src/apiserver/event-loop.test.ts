@@ -70,7 +70,7 @@ test("expensive requests share their event loop turn with few other requests", a
   }
 });
 
-test("many waiting users get full event loop turns, even if other work makes each turn long", async () => {
+test("a full batch of queued requests starts in each event loop turn, even if the turn is slow", async () => {
   const loop = createLoop();
   const eventLoop = new EventLoop(loop.clock);
   let begun = 0;
@@ -80,7 +80,7 @@ test("many waiting users get full event loop turns, even if other work makes eac
   expect(begun).toBe(16);
 });
 
-test("each user starts one urgent request in a full event loop turn", () => {
+test("each user can start one urgent request even when the event loop turn is at capacity", () => {
   const eventLoop = new EventLoop(createLoop().clock);
   for (let count = 0; count < 20; count++) void eventLoop.begin("busy");
   const isWaiting = (username: string) => eventLoop.begin(username, true) !== undefined;
@@ -98,7 +98,7 @@ test("a request does not wait behind all of another user's requests", async () =
   expect(begun.indexOf("modest")).toBe(3);
 });
 
-test("loops that start together share the first turn, then get one turn each", async () => {
+test("concurrent list operations share the first event loop turn, then run one per turn", async () => {
   const loop = createLoop();
   const eventLoop = new EventLoop(loop.clock);
   let objects = 0;

@@ -5,13 +5,13 @@ import { scenarioToFragment, playgroundLimits, scenarioFromFragment } from "./sc
 const packed = (value: unknown) =>
   `#shared=${deflateSync(new TextEncoder().encode(JSON.stringify(value))).toBase64({ alphabet: "base64url" })}`;
 
-test("a link carries its scenario, and a plain fragment names a lesson", () => {
+test("a share link encodes its scenario, and a plain URL fragment selects a lesson", () => {
   const scenario = { lesson: "pod", nodeCount: 4, files: { "가게.yaml": "a: 한글" }, objects: [{ kind: "Pod" }] };
   expect(scenarioFromFragment(scenarioToFragment(scenario)!)).toEqual(scenario);
   expect(scenarioFromFragment("#dns")).toEqual({ lesson: "dns" });
 });
 
-test("a scenario that is too large has no link", () => {
+test("an oversized scenario gets no share link", () => {
   expect(
     scenarioToFragment({ lesson: "pod", files: { a: "x".repeat(playgroundLimits.scenarioBytes) } }),
   ).toBeUndefined();
@@ -26,6 +26,6 @@ test.each([
   ["has a command in the name of a file", packed({ lesson: "pod", files: { "a; node b.js": "" } })],
   ["has a file that is not text", packed({ lesson: "pod", files: { a: {} } })],
   ["has YAML in the place of objects", packed({ lesson: "pod", objects: "a: b" })],
-])("a link that %s is rejected", (_, fragment) => {
+])("a share link that %s is rejected", (_, fragment) => {
   expect(scenarioFromFragment(fragment)).toBeUndefined();
 });

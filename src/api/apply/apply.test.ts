@@ -68,8 +68,8 @@ const configurations = fc.record({
   ),
 });
 
-describe("random configurations", () => {
-  test("applying the same configuration again changes nothing", () => {
+describe("server-side apply of random configurations", () => {
+  test("is idempotent", () => {
     fc.assert(
       fc.property(configurations, configurations, (others, mine) => {
         const once = applied(applied(nothing, others, { by: "b" }), mine);
@@ -78,7 +78,7 @@ describe("random configurations", () => {
     );
   });
 
-  test("removes a field when its only applier omits it", () => {
+  test("removes a field when its only field manager omits it", () => {
     fc.assert(
       fc.property(configurations, configurations, (before, after) => {
         expect(applied(applied(nothing, before), after)).toEqual(applied(nothing, after));
@@ -86,7 +86,7 @@ describe("random configurations", () => {
     );
   });
 
-  test("keeps a field that another applier also has, until both omit it", () => {
+  test("keeps a co-owned field until both field managers omit it", () => {
     fc.assert(
       fc.property(configurations, configurations, (mine, others) => {
         const both = applied(applied(nothing, mine), others, { by: "b" });
@@ -153,7 +153,7 @@ describe("custom resources", () => {
     expect(after).toMatchObject({ items: [{ size: "1" }, { name: "y" }, { name: "x", size: "2" }] });
   });
 
-  test("owners of elements own the list after it became atomic", () => {
+  test("element ownership becomes list ownership when a list becomes atomic", () => {
     const before = applied(nothing, { items: [{ name: "x", size: "1" }] }, { type: typeWith("map") });
     expect(fieldsOf(before)).toEqual([{ "f:items": { 'k:{"name":"x"}': { ".": {}, "f:name": {}, "f:size": {} } } }]);
     const type = typeWith("atomic");

@@ -34,7 +34,7 @@ const ask = (expression: string): unknown => {
   );
 };
 
-describe("with the schema of the API", () => {
+describe("CEL with the API schema", () => {
   test("fields have their declared types", () => {
     expect(ask("pod.metadata.creationTimestamp.getFullYear()")).toBe(2024);
     expect(ask("type(any.metadata.creationTimestamp) == string")).toBe(true);
@@ -79,7 +79,7 @@ test("a string that does not fit its type makes the expression fail", () => {
   expect(() => evaluateCel(program!, { x }, new CostBudget(10))).toThrow(EvaluationError);
 });
 
-describe("lists that are sets or maps", () => {
+describe("lists with x-kubernetes-list-type set or map", () => {
   const port = objectType("Port", { name: stringType, port: intType });
   const type = objectType("Spec", {
     tags: listType(stringType, []),
@@ -125,7 +125,7 @@ describe("lists that are sets or maps", () => {
   });
 });
 
-test("undeclared fields are not visible, but matter to ==", () => {
+test("undeclared fields cannot be selected, but are compared by ==", () => {
   const type = objectType("T", { known: intType });
   const { program } = compileCel("a == b", { ...environment, variables: { a: type, b: type } });
   const same = (a: unknown, b: unknown) =>

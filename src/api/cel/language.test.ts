@@ -112,7 +112,7 @@ describe("CEL operators", () => {
     `),
     ).toEqual([]);
   });
-  test("fails if no operand decides", () => {
+  test("an operand's error propagates if no other operand determines the result", () => {
     expect(
       failingExamples(`
     1 / 0 > 1 || false → error: division by zero

@@ -118,7 +118,7 @@ test.each([
   expect(cpuMs()).toBeLessThan(1000);
 });
 
-test("matches texts that need more states than the table can hold", () => {
+test("matches input that overflows the DFA state table", () => {
   const regex = new Regex("(?:a|b)*a(?:a|b){300}[^ab]");
   const text = Array.from({ length: 5_000 }, (_, index) => ((index * index) % 7 < 3 ? "a" : "b")).join("");
   expect(regex.test(text, plenty())).toBe(false);

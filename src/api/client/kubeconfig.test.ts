@@ -71,7 +71,7 @@ describe("parseKubeconfig", () => {
 
 const directory = testDirectory();
 
-test("loadKubeconfig reads files beside the kubeconfig, and names the one it cannot read", async () => {
+test("loadKubeconfig resolves relative file paths, and reports an unreadable file by name", async () => {
   const path = join(directory, "config");
   await writeFile(path, text);
   await expect(loadKubeconfig(path, { context: "other" })).rejects.toThrow(/cannot read .*(ca\.crt|token)/);

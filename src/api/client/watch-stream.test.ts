@@ -12,7 +12,7 @@ function decode(chunks: readonly Uint8Array[]) {
 const event = (name: string) => ({ type: "ADDED" as const, object: { metadata: { name } } });
 
 describe("createWatchDecoder", () => {
-  test("the events do not depend on where chunks end", () => {
+  test("decoded events do not depend on chunk boundaries", () => {
     const input = fc.record({
       names: fc.array(fc.string({ unit: "grapheme", maxLength: 8 }), { maxLength: 8 }),
       blanks: fc.array(fc.constantFrom("", "\n", "\n\n", " \r\n"), { minLength: 9, maxLength: 9 }),

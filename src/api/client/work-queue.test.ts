@@ -21,7 +21,7 @@ function setUp(reconcile: (key: string, run: number) => Promise<ReconcileResult>
 }
 
 describe("createWorkQueue", () => {
-  test("a queued key runs once, however often it is added; a key that is added while it runs, runs again", async () => {
+  test("queued keys are deduplicated, and a key added during processing is requeued", async () => {
     const gate = Promise.withResolvers<void>();
     const { world, queue, runs } = setUp((_, run) => (run === 1 ? gate.promise : undefined));
     for (let i = 0; i < 5; i++) queue.add("a");
@@ -33,7 +33,7 @@ describe("createWorkQueue", () => {
     expect(runs).toEqual(["a", "a"]);
   });
 
-  test("the earliest of several delays counts, and one run replaces them all", async () => {
+  test("a key with several delayed adds is processed once, at the earliest time", async () => {
     const { world, queue, runs } = setUp(() => undefined);
     queue.addAfter("a", 5000);
     queue.addAfter("a", 1000);
@@ -72,7 +72,7 @@ describe("createWorkQueue", () => {
     expect(queue.stats).toEqual({ queued: 0, processing: 0, delayed: 0, runs: 7, errors: 6 });
   });
 
-  test("a conflict is not logged as a warning, and a delay that the server requests is respected", async () => {
+  test("a conflict is not logged as a warning, and Retry-After is honored", async () => {
     const of = { group: "", resource: "pods" };
     const { world, queue, runs } = setUp((key, run) => {
       if (run > 1) return;
@@ -144,7 +144,7 @@ describe("createWorkQueue", () => {
   });
 });
 
-test("metrics report how many keys wait, and for how long", async () => {
+test("metrics report queue depth and queue latency", async () => {
   const world = createFakeWorld();
   const metrics = new QueueMetrics();
   const gate = Promise.withResolvers<void>();

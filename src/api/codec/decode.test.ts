@@ -25,7 +25,7 @@ function refusal(run: () => unknown): { code: number; message: string } {
 const pod = (spec: Loose, metadata: Loose = {}): Loose => ({ apiVersion: "v1", kind: "Pod", metadata, spec });
 const deployment = (spec: Loose): Loose => ({ apiVersion: "apps/v1", kind: "Deployment", spec });
 
-describe("problems that strict field validation reports", () => {
+describe("strict field validation", () => {
   test("removes and reports unknown fields at any depth", () => {
     const { object, problems } = decode(
       pod({ containers: [{ name: "a" }, { name: "b", imge: "x", env: [{ nme: 1 }] }], x: { y: 1 } }),
@@ -70,7 +70,7 @@ describe("problems that strict field validation reports", () => {
     expect(decode(pod(many)).problems).toHaveLength(100);
   });
 
-  test("reports duplicates in YAML with the messages for YAML", () => {
+  test("reports duplicate YAML keys with YAML-specific messages", () => {
     const text = "apiVersion: v1\nkind: ConfigMap\ndata:\n  a: x\n  a: z\n";
     const { object, problems } = decode(text, { contentType: "application/yaml" });
     expect(object["data"]).toEqual({ a: "z" });
@@ -106,7 +106,7 @@ const definition: Loose = {
   },
 };
 
-describe("the stored form", () => {
+describe("normalization for storage", () => {
   const cases: [name: string, given: Loose, stored: Loose][] = [
     ["null is absent", pod({ nodeName: null, containers: null }), pod({})],
     ["null in a map is the zero value", pod({ nodeSelector: { a: null } }), pod({ nodeSelector: { a: "" } })],

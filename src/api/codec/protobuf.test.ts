@@ -25,7 +25,7 @@ test("decodes a hand-encoded body", () => {
   expect(object).toEqual({ apiVersion: "v1", kind: "Namespace", metadata: { name: "a" } });
 });
 
-test("omits values that Go always writes: empty strings, zeros and the zero time", () => {
+test("omits Go zero values: empty strings, zeros and the zero time", () => {
   const written = encodeBody({ apiVersion: "v1", kind: "Namespace", metadata: { name: "a" } }, protobufMediaType);
   expect(written.length).toBeGreaterThan(NAMESPACE.length / 2 + 10);
   expect(decodeBody({ bytes: written, contentType: protobufMediaType }).object).toEqual({

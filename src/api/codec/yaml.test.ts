@@ -71,7 +71,7 @@ describe("syntax that only Go's parser accepts", () => {
   });
 });
 
-test("a body is the first document; a manifest is all documents that are not empty", () => {
+test("a request body uses the first YAML document, and a manifest uses all non-empty documents", () => {
   const text = "a: 1\n---\n---\n# nothing\n---\nb: 2\n";
   expect(parseYaml(text).value).toEqual({ a: 1 });
   expect(parseYamlDocuments(text)).toEqual([{ a: 1 }, { b: 2 }]);
@@ -120,7 +120,7 @@ describe("YAML errors", () => {
 });
 
 describe("YAML output", () => {
-  test("has the format of kubectl", () => {
+  test("matches kubectl's format", () => {
     const value = {
       kind: "X",
       apiVersion: "v1",
@@ -135,7 +135,7 @@ describe("YAML output", () => {
     );
   });
 
-  test("can be parsed back", () => {
+  test("round-trips", () => {
     const tricky = fc.constantFrom(
       "0644",
       "1:30",

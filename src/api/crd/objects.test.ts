@@ -177,11 +177,11 @@ describe("values", () => {
     ],
   ])("validates a value: %s", (_, schema, value, expected) => expect(problems(schema, value)).toEqual(expected));
 
-  test("a pattern cannot cause a long match", () => {
+  test("a pattern cannot cause catastrophic backtracking", () => {
     expect(problems({ type: "string", pattern: "^(a+)+$" }, `${"a".repeat(5000)}!`)).toHaveLength(1);
   });
 
-  test("all pattern matches for an object share a budget", () => {
+  test("all pattern matches for an object share a cost budget", () => {
     const schema: Schema = { type: "array", items: { type: "string", pattern: "^(?:a?b?){400}c$" } };
     const texts = Array.from({ length: 3000 }, () => "a".repeat(400));
     const budget = new ValidationBudget();
@@ -197,7 +197,7 @@ describe("CEL validation rules", () => {
   });
   const range: Schema = { type: "object", properties: { min: { type: "integer" }, max: { type: "integer" } } };
 
-  test("report their message for their field", () => {
+  test("report their message with the field path", () => {
     const rules = [
       { rule: "self.min <= self.max" },
       {
@@ -278,7 +278,7 @@ describe("updates", () => {
     },
   };
 
-  test("ignore errors in values that did not change", () => {
+  test("ignore validation errors in unchanged values (ratcheting)", () => {
     const old = { a: "too long", b: "old", list: [{ n: "x", v: 9 }] };
     expect(problems(strict, { ...old, list: [{ n: "y" }, { n: "x", v: 9 }] }, old)).toEqual([]);
     expect(problems(strict, { a: "still too long" }, old)).toHaveLength(2);
@@ -294,7 +294,7 @@ describe("VersionSchema", () => {
     return object.spec;
   };
 
-  test("removes unknown fields unless the schema preserves them", () => {
+  test("prunes unknown fields unless the schema preserves them", () => {
     const open: Schema = {
       type: "object",
       "x-kubernetes-preserve-unknown-fields": true,

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type { NodeCondition } from "../types/core.v1.ts";
 import { planComponentConditions, probeComponent } from "./node-health.ts";
 
-test("a Node is written only when the health of a component changes, and keeps the time at which a problem began", () => {
+test("a Node is updated only when component health changes, and problem start times are preserved", () => {
   const healthy = [{ name: probeComponent }, { name: "http-proxy" }];
   const failing = (detail: string) => [
     { name: probeComponent },

@@ -10,7 +10,7 @@ test.each([
   ["kube-system", { component: "etcd", app: "mine" }, 2381, undefined],
   ["kube-system", { "k8s-app": "kube-dns" }, 53, undefined],
   ["kube-system", {}, 9153, undefined],
-] as const)("a Service in %s that selects %j at port %d scrapes %p", (namespace, selector, targetPort, component) => {
+] as const)("a Service in %s with selector %j and port %d scrapes %p", (namespace, selector, targetPort, component) => {
   const spec = { selector, ports: [{ port: 80, protocol: "TCP" as const, targetPort }] };
   expect<unknown>(scrapeTargetOf({ metadata: { namespace }, spec })?.component).toBe(component);
 });

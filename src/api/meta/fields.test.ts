@@ -8,7 +8,7 @@ const requirement = fc.record({
   value: fc.string({ unit: fc.constantFrom("a", "b", "=", ",", "\\", "!", " ") }),
 });
 
-test("formatted selectors parse back with any values", () => {
+test("field selectors round-trip with arbitrary values", () => {
   fc.assert(
     fc.property(fc.array(requirement, { maxLength: 3 }), (list) => {
       const sorted = list.sort((a, b) => (a.field < b.field ? -1 : a.field > b.field ? 1 : 0));

@@ -59,7 +59,7 @@ function holds({ key, operator, values }: Requirement, of: Record<string, string
 }
 
 describe("properties", () => {
-  test("formatted selectors parse back", () => {
+  test("label selectors round-trip through formatting and parsing", () => {
     fc.assert(fc.property(selector, (each) => expect(parseLabelSelector(formatSelector(each))).toEqual(each)));
   });
   test("matching agrees with the definition of each operator", () => {
@@ -110,7 +110,7 @@ test.each([
   expect(() => parseLabelSelector(text)).toThrow(message);
 });
 
-test("keys and values must be valid for labels", () => {
+test("selector keys and values must be valid label keys and values", () => {
   expect(() => parseLabelSelector("-a=b")).toThrow(
     'unable to parse requirement: <nil>: Invalid value: "-a": name part',
   );

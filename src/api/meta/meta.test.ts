@@ -31,7 +31,7 @@ test("builds keys for objects with and without namespace", () => {
   for (const key of ["n/a", "a"]) expect(formatKey(parseKey(key))).toBe(key);
 });
 
-test("the time of a condition changes only with its status", () => {
+test("a condition's lastTransitionTime changes only when its status changes", () => {
   const first = setCondition<ConditionLike>([], { type: "Ready", status: "False", reason: "A" }, "t1");
   const second = setCondition(first, { type: "Ready", status: "False", reason: "B" }, "t2");
   const third = setCondition(second, { type: "Ready", status: "True" }, "t3");
@@ -42,7 +42,7 @@ test("the time of a condition changes only with its status", () => {
   expect(first[0]?.status).toBe("False");
 });
 
-test("compares controllers by uid", () => {
+test("compares controller references by UID", () => {
   const owner = { metadata: { name: "web", uid: "u1" } };
   const child = {
     metadata: { ownerReferences: [newControllerRef(owner, { apiVersion: "apps/v1", kind: "ReplicaSet" })] },
@@ -90,7 +90,7 @@ test.each([
   expect(semanticallyEqual(b, a)).toBe(equal);
 });
 
-test("equality is an equivalence", () => {
+test("object equality is an equivalence relation", () => {
   const value = fc.letrec((tie) => ({
     value: fc.oneof(
       fc.constantFrom<unknown>(null, false, true, 0, 1, "", "x"),

@@ -50,13 +50,13 @@ test("the error for a qualified name with two slashes explains the format", () =
   ]);
 });
 
-test("numbers must be in their range", () => {
+test("range validation rejects out-of-range numbers", () => {
   expect(names.checkPortNumber(0)).toEqual(["must be between 1 and 65535, inclusive"]);
   expect(names.checkPortNumber(65535)).toEqual([]);
   expect(names.checkUserId(-1)).toEqual(["must be between 0 and 2147483647, inclusive"]);
 });
 
-test("lengths are measured in UTF-8", () => {
+test("lengths are measured in UTF-8 bytes", () => {
   fc.assert(
     fc.property(fc.string({ unit: "binary" }), (text) =>
       expect(names.byteLength(text)).toBe(Buffer.byteLength(text, "utf8")),

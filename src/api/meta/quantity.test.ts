@@ -66,7 +66,7 @@ test.each(["", ".", "-", "+", "1x", "1 k", "1KiB", "Ki", "1e", "1e1.5", "--1", "
   },
 );
 
-test("rounds away from zero to units and thousandths", () => {
+test("rounds away from zero to units and milli-units", () => {
   expect(quantityValue(parseQuantity("1.1"))).toBe(2n);
   expect(quantityValue(parseQuantity("-1.1"))).toBe(-2n);
   expect(quantityMilliValue(parseQuantity("1u"))).toBe(1n);
@@ -112,7 +112,7 @@ describe("properties", () => {
   test("parsing agrees with the reference implementation", () => {
     fc.assert(fc.property(sample, (each) => expect(parseQuantity(textOf(each)).nanos).toBe(oracle(each))));
   });
-  test("the canonical text has the same value and is canonical", () => {
+  test("canonicalization preserves the value and is idempotent", () => {
     fc.assert(
       fc.property(sample, (each) => {
         const text = canonicalQuantity(textOf(each));
@@ -134,7 +134,7 @@ describe("properties", () => {
       }),
     );
   });
-  test("converts to units and thousandths and back", () => {
+  test("round-trips through units and milli-units", () => {
     fc.assert(
       fc.property(fc.bigInt({ min: -(10n ** 12n), max: 10n ** 12n }), (number) => {
         expect(quantityValue(quantityFromValue(number))).toBe(number);

@@ -74,7 +74,7 @@ test.each<[string, Partial<ObjectMeta>, string[]]>([
   expect(check(change)).toEqual(expected);
 });
 
-test("rejects two controllers, and events as owners", () => {
+test("rejects multiple controller references, and an Event as an owner", () => {
   expect(check({ ownerReferences: [owner, { ...owner, name: "other" }] })[0]).toEndWith(
     'Only one reference can have Controller set to true. Found "true" in references for ReplicaSet/web and ReplicaSet/other',
   );
@@ -82,7 +82,7 @@ test("rejects two controllers, and events as owners", () => {
   expect(check({ ownerReferences: [event] })[0]).toEndWith("/v1, Kind=Event is disallowed from being an owner");
 });
 
-test("cluster-scoped kinds have no namespace, and a kind can have its own rule for names", () => {
+test("cluster-scoped kinds have no namespace, and a kind can have a custom name validator", () => {
   const errors = validateObjectMeta({ ...valid, name: "a.b" }, { namespaced: false, validateName: checkDns1123Label });
   expect(errors.map(formatFieldError)).toEqual([
     'metadata.name: Invalid value: "a.b": must not contain dots',

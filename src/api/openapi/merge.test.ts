@@ -10,7 +10,7 @@ function merged(document: unknown) {
   return json(mergeOpenApiV2(own, [{ path, text: JSON.stringify(document) }]));
 }
 
-test("merges the parts of the group version and the types that they refer to", () => {
+test("merges only the group version's paths and the definitions that they reference", () => {
   const get = { responses: { 200: { description: "OK", schema: { $ref: "#/definitions/A" } } } };
   const definitions = {
     A: { properties: { b: { $ref: "#/definitions/B" } } },

@@ -104,7 +104,7 @@ test("documents are built once", () => {
   expect(api.document("api/v1")!.bytes).toBe(api.document("api/v1")!.bytes);
 });
 
-test("all references exist, and each component is a kind or has a reference", () => {
+test("every $ref resolves to a component schema", () => {
   for (const path of ["api/v1", "apis/apps/v1", "apis/authorization.k8s.io/v1", "apis/apiextensions.k8s.io/v1"]) {
     const { components, ...rest } = document(path);
     const refs = [...JSON.stringify({ components, ...rest }).matchAll(/"\$ref":"#\/components\/schemas\/([^"]+)"/g)];
@@ -140,12 +140,12 @@ describe("OpenAPI paths", () => {
     );
   });
 
-  test("a stream has its options as parameters", () => {
+  test("streaming subresources list their options as parameters", () => {
     const { parameters } = core.paths["/api/v1/namespaces/{namespace}/pods/{name}/exec"]!["get"]!;
     expect(parameters.map(({ name }) => name)).toEqual(["stdin", "stdout", "stderr", "tty", "container", "command"]);
   });
 
-  test("operations have their kind, action and the same id as upstream", () => {
+  test("operations have their kind, action and upstream's operationId", () => {
     const input = (path: string, method: string, from = core): unknown[] => {
       const operation = from.paths[path]![method]!;
       return [operation.operationId, operation["x-kubernetes-action"], operation["x-kubernetes-group-version-kind"]];
@@ -173,7 +173,7 @@ describe("OpenAPI paths", () => {
 describe("OpenAPI schemas", () => {
   const schemas = core.components.schemas;
 
-  test("kinds have their group, version and kind; options have those of all served group-versions", () => {
+  test("x-kubernetes-group-version-kind is set on kinds, and lists every served group version for DeleteOptions", () => {
     const kinds = (name: string): unknown =>
       (schemas[name] as unknown as Record<string, unknown>)["x-kubernetes-group-version-kind"];
     expect(kinds("io.k8s.api.core.v1.PodList")).toEqual([{ group: "", kind: "PodList", version: "v1" }]);
@@ -253,7 +253,7 @@ describe("OpenAPI v2", () => {
   const whole = parse(v2.json()) as V2;
   const methods = ["get", "put", "post", "delete", "patch"];
 
-  test("has the operations and types of all documents in version 3", () => {
+  test("contains the operations and types of all OpenAPI v3 documents", () => {
     const paths = [...Object.keys((parse(api.index()) as { paths: object }).paths)].map((path) => document(path));
     const ids = (items: Record<string, Record<string, { operationId: string }>>) =>
       Object.entries(items).flatMap(([path, item]) =>
@@ -265,7 +265,7 @@ describe("OpenAPI v2", () => {
     expect(new Set(ids(whole.paths).map((id) => id.split(" ")[2])).size).toBe(ids(whole.paths).length);
   });
 
-  test("all references exist and have no type or alternatives beside them", () => {
+  test("every $ref resolves and has no sibling type or alternatives", () => {
     const visit = (value: unknown): void => {
       if (typeof value !== "object" || value === null) return;
       const { $ref, type } = value as Keywords;
@@ -296,7 +296,7 @@ describe("OpenAPI v2", () => {
     expect(whole.parameters["namespace"]).toMatchObject({ in: "path", required: true });
   });
 
-  test("scalars have the format of version 2, without defaults", () => {
+  test("scalars have the OpenAPI v2 format, without defaults", () => {
     const { definitions } = whole;
     expect(definitions).toMatchObject({
       [componentName("resource.Quantity")]: { type: "string" },

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { encodeOpenApiV2 } from "./protobuf.ts";
 
-test("the bytes are the same as gnostic's for the same document", () => {
+test("the protobuf encoding matches gnostic's byte for byte", () => {
   const document = {
     swagger: "2.0",
     info: { title: "T", version: "v1" },

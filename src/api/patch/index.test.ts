@@ -30,7 +30,7 @@ function apply(contentType: string, patch: unknown, type: string | undefined = "
   });
 }
 
-test("a JSON patch finds the empty structs that Go writes, but no other missing members", () => {
+test("a JSON patch can add to an omitted non-pointer struct, but not to other missing parents", () => {
   const add = (path: string, value: unknown) => apply(jsonPatchMediaType, [{ op: "add", path, value }]).object;
   expect(add("/status/replicas", 2)).toMatchObject({ status: { replicas: 2 } });
   expect(add("/spec/template/spec/containers/0/resources/limits", { cpu: "1" }).spec.template.spec).toMatchObject({
@@ -66,7 +66,7 @@ test("patches do not change the original", () => {
   expect(deployment).toEqual(before);
 });
 
-test("the result is decoded like a body: unknown fields are removed and reported", () => {
+test("unknown fields in the patched object are dropped and reported", () => {
   const { object, problems } = apply(
     mergePatchMediaType,
     `{"spec":{"foo":1,"replicas":2,"replicas":3,"template":{"spec":{"overhead":{"cpu":"0.5"}}}}}`,
@@ -133,7 +133,7 @@ describe("errors", () => {
   });
 });
 
-test("apply sends a strategic patch for built-in kinds and a merge patch for others", () => {
+test("apply sends a strategic merge patch for built-in kinds and a merge patch for others", () => {
   const original = { spec: { replicas: 1, paused: true } };
   const input = { original, modified: { spec: { replicas: 2 } }, current: { ...original, status: {} } };
   const patch = { spec: { replicas: 2, paused: null } };

@@ -68,13 +68,13 @@ describe("operations", () => {
     expect(applyJsonPatch({}, patch)).toEqual({ a: [1], b: {} });
   });
 
-  test("limits the number of values that copies can add", () => {
+  test("limits the number of values that copy operations can add", () => {
     const doublings = (length: number) => Array.from({ length }, () => ({ op: "copy", from: "/a", path: "/a/-" }));
     expect(code(() => apply({ a: [] }, ...doublings(17)))).toBe(422);
     expect(() => apply({ a: [] }, ...doublings(16))).not.toThrow();
   });
 
-  test("limits the size that copies can add", () => {
+  test("limits the bytes that copy operations can add", () => {
     const document = { a: ["x".repeat(1000)] };
     const operations = Array.from({ length: 40 }, () => ({ op: "copy", from: "/a", path: "/a/-" }));
     expect(code(() => apply(document, ...operations))).toBe(422);

@@ -34,7 +34,7 @@ const object = fc
   .object({ maxDepth: 3, key: fc.constantFrom("a", "b", "c", "d"), values: [fc.integer(), fc.string()] })
   .map((each) => cloneJson(each) as JsonObject);
 
-test("applying the difference gives the other object", () => {
+test("applying a generated merge patch yields the target object", () => {
   fc.assert(
     fc.property(object, object, (original, modified) => {
       const patch = threeWayPatch({ original, modified, current: original }, undefined);
@@ -43,7 +43,7 @@ test("applying the difference gives the other object", () => {
   );
 });
 
-test("keeps fields that others added and removes fields that we no longer set", () => {
+test("a three-way merge keeps other clients' fields and removes fields that are no longer applied", () => {
   const input = {
     original: { spec: { a: 1, b: 1 } },
     modified: { spec: { a: 2 } },

@@ -90,7 +90,7 @@ describe("applying", () => {
     });
   });
 
-  test("the strategy of a deployment changes kind by $retainKeys", () => {
+  test("$retainKeys switches a Deployment's strategy type", () => {
     const target = { strategy: { type: "RollingUpdate", rollingUpdate: { maxSurge: 1 } } };
     const patch = { strategy: { $retainKeys: ["type"], type: "Recreate" } };
     expect(patched(target, patch, deploymentSpec)).toEqual({ strategy: { type: "Recreate" } });
@@ -139,13 +139,13 @@ describe("creating patches", () => {
     expect(threeWayPatch({ original: containers(a), modified: containers(a), current }, podSpec)).toEqual({});
   });
 
-  test("keeps a container that others added and removes one that we no longer set", () => {
+  test("keeps a container added by another client and removes one that is no longer applied", () => {
     const input = { original: containers(a, b), modified: containers(b), current: containers(a, b, c) };
     const patch = threeWayPatch(input, podSpec);
     expect(patched(input.current, patch)).toEqual(containers(b, c));
   });
 
-  test("elements whose key is not unique are replaced as a whole", () => {
+  test("list elements with duplicate merge keys are replaced as a whole", () => {
     const ports = [
       { containerPort: 53, protocol: "TCP" },
       { containerPort: 53, protocol: "UDP" },
@@ -183,7 +183,7 @@ describe("creating patches", () => {
     { requiredKeys: [] },
   );
 
-  test("two-way: applying the difference gives the other object", () => {
+  test("applying a two-way patch yields the target object", () => {
     fc.assert(
       fc.property(spec, spec, (left, right) => {
         const original = cloneJson(left) as JsonObject;
@@ -195,7 +195,7 @@ describe("creating patches", () => {
     );
   });
 
-  test("three-way: the result has all wanted values, and applying again changes nothing", () => {
+  test("a three-way patch sets all desired values and is idempotent", () => {
     fc.assert(
       fc.property(spec, spec, spec, (first, second, third) => {
         const [original, modified, current] = [first, second, third].map((each) => cloneJson(each) as JsonObject) as [

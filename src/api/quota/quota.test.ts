@@ -294,7 +294,7 @@ test.each([
   ["NotIn", claim({ volumeAttributesClassName: "fast" }), 0],
   ["DoesNotExist", claim({ volumeAttributesClassName: "fast" }), 0],
   ["DoesNotExist", claim({}), 1],
-] as const)("the operator %s considers exactly the attribute classes that a PVC names", (operator, counted, count) => {
+] as const)("the VolumeAttributesClass scope operator %s uses only a PVC's classes", (operator, counted, count) => {
   const matchExpressions = [{ scopeName: "VolumeAttributesClass" as const, operator, values: ["fast"] }];
   expect(
     usageInQuota({ hard: { persistentvolumeclaims: "1" }, scopeSelector: { matchExpressions } }, counted, nowMs).size,

@@ -54,8 +54,8 @@ test("merge keys and map keys are fields of the elements, which are required or 
   }
 });
 
-describe("properties that other code relies on", () => {
-  test("fields of inlined structs are in the parent", () => {
+describe("schema invariants", () => {
+  test("inlined struct fields are flattened into the parent", () => {
     const volume = resolveStructType("core/v1.Volume");
     expect(volume.members.map(({ name }) => name)).toEqual(["name", ""]);
     expect(volume.field("configMap")?.type.name).toBe("core/v1.ConfigMapVolumeSource");
@@ -85,7 +85,7 @@ describe("properties that other code relies on", () => {
     expect(resolveStructType("meta/v1.LabelSelector").mapType).toBe("atomic");
   });
 
-  test("closed enums are complete", () => {
+  test("closed enums list all their values", () => {
     expect(resolveStructType("core/v1.PodSpec").field("restartPolicy")?.type).toMatchObject({
       values: ["Always", "Never", "OnFailure"],
     });
@@ -100,15 +100,15 @@ describe("properties that other code relies on", () => {
   });
 });
 
-describe("kinds", () => {
-  test("are found by group, version and kind", () => {
+describe("kind lookup", () => {
+  test("finds a type by group, version and kind", () => {
     const role = { group: "rbac.authorization.k8s.io", version: "v1", kind: "Role" };
     expect(typeOfKind(role)?.name).toBe("rbac/v1.Role");
     expect(kindOfType(resolveStructType("rbac/v1.Role"))).toEqual(role);
     expect(kindOfType(resolveStructType("core/v1.PodSpec"))).toBeUndefined();
   });
 
-  test("options are in all groups", () => {
+  test("finds options kinds in every API group", () => {
     for (const [group, version] of [
       ["", "v1"],
       ["apps", "v1"],
@@ -119,13 +119,13 @@ describe("kinds", () => {
     expect(kindOfType(resolveStructType("meta/v1.DeleteOptions"))).toBeUndefined();
   });
 
-  test("types of fields and unknown kinds are not kinds", () => {
+  test("rejects field types and unknown kinds", () => {
     expect(typeOfKind({ group: "", version: "v1", kind: "PodSpec" })).toBeUndefined();
     expect(typeOfKind({ group: "example.com", version: "v1", kind: "Pod" })).toBeUndefined();
     expect(typeOfKind({ group: "", version: "v1", kind: "constructor" })).toBeUndefined();
   });
 
-  test("has all groups of the stable API", () => {
+  test("covers all stable API groups", () => {
     expect(apiPackages.map((each) => each.package)).toContainValues([
       "core/v1",
       "apps/v1",

@@ -5,7 +5,7 @@ import { syncAuthorizer, withAuthorizerDecisions } from "./awaited-decisions.ts"
 const user = { username: "jane", groups: [] };
 const on = (path: string): Attributes => ({ type: "path", verb: "get", path });
 
-test("an evaluation restarts after each asynchronous decision, and requests each decision once", async () => {
+test("an evaluation restarts after each asynchronous authorization decision, and requests each decision once", async () => {
   const asked: string[] = [];
   const decide = syncAuthorizer(async (_user, attributes) => {
     const { path } = attributes as { readonly path: string };
@@ -17,7 +17,7 @@ test("an evaluation restarts after each asynchronous decision, and requests each
   expect(asked).toEqual(["/a", "/b"]);
 });
 
-test("an evaluation that needs too many decisions fails", async () => {
+test("an evaluation that needs too many authorization decisions fails", async () => {
   const decide = syncAuthorizer(async () => ({ allowed: true, reason: "" }));
   const endless = () => {
     for (let path = 0; ; path++) decide(user, on(`/${path}`));

@@ -53,7 +53,7 @@ test.each([
   ],
   ["ClaimStatusAuthors", "UPDATE", "resourceclaims/status"],
   ["DNSPolicyPeers", "CREATE UPDATE", "networkpolicies"],
-])("%s sees %s of %s, and no custom resources with those names", (name, operations, expected) => {
+])("the %s plugin handles %s of %s, but not custom resources with the same names", (name, operations, expected) => {
   const plugin = plugins.find((each) => each.name === name)!;
   const lookalikes = resources.map((each) => ({ ...each, group: "example.com", subresources: [] }));
   const base = admissionRequestOf({ object: { spec: { nodeName: "n1" } } });

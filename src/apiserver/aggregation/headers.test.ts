@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { proxyRequestHeaders } from "./headers.ts";
 
-test("an extension server receives each group as one line in UTF-8, and no identity from the client", () => {
+test("an extension API server receives one UTF-8 header per group, and no client-supplied identity headers", () => {
   const client = new Headers({ "x-remote-group": "a", x_remote_group: "b", transfer_encoding: "chunked" });
   // Truncated to a byte, U+0173 would be an "s".
   expect(proxyRequestHeaders(client, { username: "jane", groups: ["a,b", "system:master\u0173"] })).toEqual([

@@ -60,7 +60,7 @@ test("a full disk drops nothing while the buffer has space", async () => {
   expect(backend.lost).toBe(0);
 });
 
-test("a batch waits until it is full or old", async () => {
+test("a batch is flushed at its maximum size or maximum wait", async () => {
   const { world, writes, send, batches } = start({ batch: { ...batch, waitMs: 30_000, parallelMax: 9 } });
   void send("a", "b");
   await world.advance(29_999);
@@ -74,7 +74,7 @@ test("a batch waits until it is full or old", async () => {
   expect(writes).toHaveLength(3);
 });
 
-test("the rate of batches is limited", async () => {
+test("batches are rate limited", async () => {
   const throttle = { perSecond: 1, burst: 1 };
   const { world, send, batches } = start({
     batch: { ...batch, bufferSize: 100, sizeMax: 1, parallelMax: 9, throttle },
@@ -96,7 +96,7 @@ test("buffered events are flushed on close", async () => {
   await closing;
 });
 
-test("in the blocking modes, requests wait", async () => {
+test("in blocking modes, a request waits until its audit event is written", async () => {
   for (const [mode, mayGoOn] of [
     ["blocking", true],
     ["blocking-strict", false],

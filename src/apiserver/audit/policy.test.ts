@@ -103,13 +103,13 @@ describe("an audit policy", () => {
     expect(match(["*"], ["b"])).toEqual([]);
   });
 
-  test("requests without a user match only rules for everyone", () => {
+  test("requests without a user match only rules without users or groups", () => {
     const find = compileAuditPolicy({ rules: [{ level: "Request", userGroups: ["g"] }, { level: "Metadata" }] });
     const info = { type: "path", verb: "get", path: "/api" } as const;
     expect(find(undefined, info, () => "").level).toBe("Metadata");
   });
 
-  test("stages of the policy and of the rule are left out", () => {
+  test("honors omitStages on both the policy and the rule", () => {
     const find = compileAuditPolicy({
       rules: [{ level: "Metadata", omitStages: ["Panic"], omitManagedFields: false }],
       omitStages: ["RequestReceived"],
@@ -136,7 +136,7 @@ test.each([
   ],
   ["rules: [{level: None, resources: [{group: apps/v1}]}]", 'rules[0].resources[0].group: Invalid value: "apps/v1"'],
   ["rules: [{level: None, resources: [{resourceNames: [a]}]}]", "using resourceNames requires at least one resource"],
-])("%s is refused", (text, message) => {
+])("an invalid audit policy is rejected: %s", (text, message) => {
   expect(() => auditPolicyConfigKind.parse(head + text)).toThrow(ConfigurationFileError);
   expect(() => auditPolicyConfigKind.parse(head + text)).toThrow(message);
 });

@@ -23,11 +23,11 @@ test.each([
   ["n2", "known", undefined, false],
   ["n1", "known", false, false],
   ["n1", "other", true, true],
-])("node %s with the key %p, whose member record says %p, is accepted: %p", async (node, key, asMember, isAccepted) => {
+])("node %s with key %p and membership check result %p is accepted: %p", async (node, key, asMember, isAccepted) => {
   expect(await certificateCheck(storage, async () => asMember)(kubelet(node, key))).toBe(isAccepted);
 });
 
-test("other users are accepted unless a member record revokes them", async () => {
+test("non-node users are accepted unless a member record revokes them", async () => {
   expect(certificateCheck(storage, undefined)(jane)).toBeUndefined();
   expect(certificateCheck(storage, undefined)({ ...kubelet("n2", ""), publicKey: undefined })).toBeUndefined();
   expect(await certificateCheck(storage, async () => undefined)(jane)).toBe(true);

@@ -48,7 +48,7 @@ const only =
   (asked: Attributes) =>
     granted.some((each) => Bun.deepEquals(each, asked));
 
-test("a user with permission for every part of an identity assumes it", async () => {
+test("impersonation succeeds with permission for every impersonated attribute", async () => {
   expect(await actAs(bob, only(...needed))).toEqual({
     username: "bob",
     uid: "7",
@@ -69,7 +69,7 @@ test.each(needed)("impersonation is forbidden without permission on $resource", 
 });
 
 test.each(["first", "second", "third"])(
-  "the %s of several groups or extra values needs its own permission",
+  "impersonating several groups or extra values is forbidden without permission for the %s value",
   async (name) => {
     for (const header of ["group", "extra-scope"]) {
       const lines = ["first", "second", "third"].map((value): [string, string] => [`impersonate-${header}`, value]);
@@ -86,14 +86,14 @@ test.each(["first", "second", "third"])(
   },
 );
 
-test("users need permission even for their own name and groups", async () => {
+test("users need permission to impersonate even their own name and groups", async () => {
   await expect(actAs({ user: "jane" }, only())).rejects.toThrow('users "jane" is forbidden');
   await expect(actAs({ user: "jane", group: "developers" }, only(permission("", "users", "jane")))).rejects.toThrow(
     'groups "developers" is forbidden',
   );
 });
 
-test("a ServiceAccount needs permission in its namespace, and has the ServiceAccount groups", async () => {
+test("impersonating a ServiceAccount requires permission in its namespace, and adds the ServiceAccount groups", async () => {
   const user = "system:serviceaccount:shop:web";
   expect(await actAs({ user }, only(permission("", "serviceaccounts", "web", "shop")))).toEqual({
     username: user,
@@ -102,7 +102,7 @@ test("a ServiceAccount needs permission in its namespace, and has the ServiceAcc
 });
 
 test.each(["x:system:serviceaccount:shop:web", "system:serviceaccount:shop:web:x", "system:serviceaccount:shop"])(
-  "%s is an ordinary user",
+  "%s is impersonated as a regular user",
   async (user) => {
     expect(await actAs({ user }, only(permission("", "users", user)))).toEqual({
       username: user,
@@ -117,7 +117,7 @@ test.each<[Record<string, string>, string[]]>([
   [{ user: "system:serviceaccount:shop:web", group: "a" }, ["a", "system:authenticated"]],
   [{ user: "bob", group: "system:authenticated" }, ["system:authenticated"]],
   [{ user: "bob", group: "system:unauthenticated" }, ["system:unauthenticated"]],
-])("%j has the groups %j", async (wanted, groups) => {
+])("impersonating %j yields the groups %j", async (wanted, groups) => {
   expect((await actAs(wanted)).groups).toEqual(groups);
 });
 
@@ -125,7 +125,7 @@ test("without impersonation headers, the user is unchanged", async () => {
   expect(await actAs({}, only())).toBe(jane);
 });
 
-test.each(["uid", "group", "extra-scope"])("Impersonate-%s needs a user", async (header) => {
+test.each(["uid", "group", "extra-scope"])("Impersonate-%s requires Impersonate-User", async (header) => {
   await expect(actAs({ [header]: "x" })).rejects.toMatchObject({ status: { code: 400 } });
 });
 

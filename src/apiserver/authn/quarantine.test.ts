@@ -60,14 +60,14 @@ test.each([
   ["GET /kubun/v1/%74unnel/nodes/m1", ["worker"]],
   ["GET /v2/%2e%2e/kubun/v1/tunnel", ["worker"]],
   ["POST /apis/certificates.k8s.io/v1/certificatesigningrequests", []],
-])("%s reaches the authorizer for the old credentials %j", (request, allowed) => {
+])("%s reaches the authorizer for the quarantined credentials %j", (request, allowed) => {
   const quarantine = begin();
   const passing = Object.entries(old).filter(([, caller]) => quarantine.allows(attempt(request, caller)));
   expect(passing.map(([name]) => name)).toEqual(allowed);
   expect(unaffected.every((caller) => quarantine.allows(attempt(request, caller)))).toBe(true);
 });
 
-test("an old credential cannot impersonate, until the quarantine ends", () => {
+test("a quarantined credential cannot impersonate until the quarantine ends", () => {
   const quarantine = begin();
   const impersonation = { ...attempt("GET /api", old.admin), isImpersonating: true };
   expect(() => quarantine.admit(impersonation)).toThrow("this credential is restricted");
@@ -75,7 +75,7 @@ test("an old credential cannot impersonate, until the quarantine ends", () => {
   expect(quarantine.allows(impersonation)).toBe(true);
 });
 
-test("pods are listed by the key of their latest token", () => {
+test("pods are grouped by the signing key of their most recently used token", () => {
   const quarantine = begin();
   for (const caller of [token("old"), token("old", undefined, "db"), token("new")])
     quarantine.admit(attempt("GET /api", caller));

@@ -63,7 +63,7 @@ function start(pair: KeyPair = newPair()) {
   };
 }
 
-test("a pod's token names its account, pod and node", () => {
+test("a pod-bound token identifies its ServiceAccount, pod and node", () => {
   const { issue, review } = start();
   const { token, expiresMs } = issue({ pod, node });
   expect(expiresMs).toBe(160_000);
@@ -154,7 +154,7 @@ test("forged tokens, and other documents signed with the same key, are not accep
     expect(review(foreign)).toBeUndefined();
 });
 
-test("replacing the key revokes cached tokens", () => {
+test("replacing the signing key revokes cached tokens", () => {
   const { keys, issue, review } = start();
   const { token } = issue();
   expect(review(token)).toBeDefined();
@@ -182,7 +182,7 @@ test.each([
   });
 });
 
-test("other key types are rejected", () => {
+test("unsupported signing key types are rejected", () => {
   expect(() => start(newPair("P-384"))).toThrow("must be RSA or EC P-256, not ec");
   expect(() => start(generateKeyPairSync("ed25519"))).toThrow("not ed25519");
 });
@@ -204,7 +204,7 @@ test.each([
   ["pods", { pod }],
   ["secrets", { secret }],
   ["nodes", { node }],
-])("a finalizer keeps a token valid for only a minute: %s", async (plural, bound) => {
+])("a token is valid for only a minute after its object's deletion, despite a finalizer: %s", async (plural, bound) => {
   const { world, deleted, issue, review } = start();
   const { token } = issue({ ...bound, expirationSeconds: 600 });
   deleted.set(plural, new Date(100_000).toISOString());

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { sanitizeExternalGroups, TokenError, withAuthenticatedGroup } from "./token-authenticator.ts";
 
-test("an external user loses kubun's groups, and is in system:authenticated once", () => {
+test("kubun's reserved groups are stripped from an external user, and system:authenticated is added once", () => {
   expect(sanitizeExternalGroups(["dev", "kubun:servers", "oidc:kubun:a"])).toEqual([
     "dev",
     "oidc:kubun:a",

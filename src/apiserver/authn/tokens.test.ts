@@ -71,7 +71,7 @@ describe("a request", () => {
       expect(() => userOf(withHeader(header))).toThrow(/^Unauthorized$/);
     },
   );
-  test("with an invalid token is logged, and an internal error is passed on", async () => {
+  test("with an invalid token is logged, and an internal error is propagated", async () => {
     expect(() => userOf(withHeader("Bearer bad"))).toThrow();
     expect(world.logs.at(-1)).toEqual({
       level: "info",
@@ -80,7 +80,7 @@ describe("a request", () => {
     });
     await expect(userOf(withHeader("Bearer bug"))).rejects.toThrow("bug");
   });
-  test("with a client certificate has the connection's user", () => {
+  test("with a client certificate is authenticated as the certificate's user", () => {
     const context = {
       ...withHeader("Bearer good"),
       connectionUser: { username: "bob", groups: ["a"], publicKey: "k" },
@@ -117,7 +117,7 @@ describe("a bootstrap token", () => {
       audiences: ["api"],
     });
   }
-  test("has the groups of its Secret", () => {
+  test("authenticates with the groups listed in its Secret", () => {
     const groups = ["system:bootstrappers:a", "system:bootstrappers:b:c-d"];
     expect(
       storedWith({ "auth-extra-groups": groups.join(), expiration: "2026-01-01T00:00:01Z" }).authenticate(token, [
@@ -189,7 +189,7 @@ describe("a token webhook", () => {
       ),
     };
   }
-  test("names the user and audiences, but cannot grant kubun's groups", async () => {
+  test("returns the user and audiences, but cannot grant kubun's groups", async () => {
     const user = { username: "ada", uid: "7", extra: { a: ["b"] }, groups: ["dev", "kubun:servers"] };
     expect(
       await answering(accepting({ user, audiences: ["vault", "x"] })).webhook.authenticate("t", ["api", "vault"]),
@@ -226,7 +226,7 @@ describe("a token webhook", () => {
     ["got v1, TokenReview", { ...accepting(), apiVersion: "v1" }],
     ["Kind=TokenReview, got", { ...accepting(), kind: "Status" }],
     ["is no TokenReview", accepting({ authenticated: "yes" })],
-  ])("leaves a token unchecked with %p", async (why, answer) => {
+  ])("fails with %p when the TokenReview call fails or is malformed", async (why, answer) => {
     await expect(answering(answer).webhook.authenticate("t", ["api"])).rejects.toMatchObject({
       of: "unchecked",
       message: expect.stringContaining(why),
@@ -257,7 +257,7 @@ test.each<[Record<string, string>, Record<string, string>]>([
   expect(Object.fromEntries(headers)).toEqual(after);
 });
 
-test("a worker's group names its node", () => {
+test("a worker's node name is derived from its group", () => {
   expect(workerGroup("n1")).toBe("kubun:node:n1");
   expect(workerNameOf(["a", "kubun:node:n1"])).toBe("n1");
   expect(workerNameOf(["kubun:servers", "x:kubun:node:n1"])).toBeUndefined();

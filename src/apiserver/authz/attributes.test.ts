@@ -31,7 +31,7 @@ test.each<[string, string, object]>([
   ]);
 });
 
-test.each(["exec", "attach", "portforward"])("a WebSocket to pods/%s also needs create", (subresource) => {
+test.each(["exec", "attach", "portforward"])("a WebSocket to pods/%s also requires the create verb", (subresource) => {
   const verbs = (method: string, api: string) =>
     required(method, `${api}/namespaces/a/pods/x/${subresource}`).map(({ verb }) => verb);
   expect(verbs("GET", "/api/v1")).toEqual(["get", "create"]);
@@ -39,7 +39,7 @@ test.each(["exec", "attach", "portforward"])("a WebSocket to pods/%s also needs 
   expect(verbs("GET", "/apis/example.com/v1")).toEqual(["get"]);
 });
 
-test("only plain equalities count as selected fields", () => {
+test("only equality field selectors are used for authorization", () => {
   expect(selectedFields("a.b=xy,c==2,d!=3,e=")).toEqual({ "a.b": "xy", c: "2", e: "" });
   for (const selector of ["", "a!=1", "a!=b=1", "a=b=c", String.raw`a!=x\,metadata.name=y`])
     expect(selectedFields(selector)).toBeUndefined();

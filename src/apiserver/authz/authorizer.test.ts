@@ -18,7 +18,7 @@ const mode = (answer: MaybeAsyncDecision<AuthorizationDecision | undefined>): Au
 const decide = (...answers: readonly MaybeAsyncDecision<AuthorizationDecision | undefined>[]) =>
   createAuthorizer(() => answers.map(mode)).authorize(user, attributes);
 
-test("the first mode to allow or deny wins, and later modes are not consulted", async () => {
+test("the first authorizer to allow or deny wins, and later authorizers are not consulted", async () => {
   const unasked = {
     ...mode(undefined),
     authorize: (): AuthorizationDecision => {
@@ -43,7 +43,7 @@ test("without a webhook the decision is synchronous", () => {
   });
 });
 
-test("a refusal names the errors of modes that could not decide", async () => {
+test("a denial includes the errors of authorizers that had no opinion", async () => {
   const failing = Promise.resolve({ ...nothing, error: "down" });
   expect(await decide(failing, nothing)).toEqual({ ...nothing, error: "down" });
   expect(await decide(failing, { ...nothing, error: "also" })).toEqual({ ...nothing, error: "[down, also]" });

@@ -92,7 +92,7 @@ test("every ClusterRole in a binding exists", () => {
   expect(dangling).toEqual([]);
 });
 
-describe("an existing built-in role", () => {
+describe("reconciling a built-in role", () => {
   const wanted = policy.clusterRoles.find(({ metadata }) => metadata.name === "system:kube-scheduler")!;
   const changed = (change: (role: ClusterRole) => void): ClusterRole => {
     const role = structuredClone(wanted);
@@ -100,11 +100,11 @@ describe("an existing built-in role", () => {
     return role;
   };
 
-  test("that is complete does not change", () => {
+  test("leaves an up-to-date role unchanged", () => {
     expect(reconciledRole(structuredClone(wanted), wanted)).toBeUndefined();
   });
 
-  test("gets missing rules and keeps additional ones", () => {
+  test("adds missing rules and keeps extra rules", () => {
     const extra = { verbs: ["get"], apiGroups: [""], resources: ["secrets"] };
     const present = changed((role) => {
       role.rules = [extra, ...role.rules!.slice(1)];
@@ -116,7 +116,7 @@ describe("an existing built-in role", () => {
     expect(reconciledRole(next, wanted)).toBeUndefined();
   });
 
-  test("does not change when automatic updates are off", () => {
+  test("changes nothing when autoupdate is false", () => {
     const present = changed((role) => {
       role.rules = [];
       role.metadata.annotations = { "rbac.authorization.kubernetes.io/autoupdate": "false" };
@@ -124,7 +124,7 @@ describe("an existing built-in role", () => {
     expect(reconciledRole(present, wanted)).toBeUndefined();
   });
 
-  test("that is aggregated keeps its rules", () => {
+  test("keeps the rules of an aggregated role", () => {
     const view = policy.clusterRoles.find(({ metadata }) => metadata.name === "view")!;
     const gathered = { ...structuredClone(view), rules: [{ verbs: ["get"], apiGroups: [""], resources: ["pods"] }] };
     expect(reconciledRole<ClusterRole>(gathered, view)).toBeUndefined();
@@ -135,17 +135,17 @@ describe("an existing built-in role", () => {
   });
 });
 
-describe("an existing built-in binding", () => {
+describe("reconciling a built-in binding", () => {
   const wanted = policy.clusterRoleBindings.find(({ metadata }) => metadata.name === "system:discovery")!;
   const outsider = { kind: "User", apiGroup: rbacGroup, name: "outsider" };
 
-  test("gets missing subjects", () => {
+  test("adds missing subjects", () => {
     const present: ClusterRoleBinding = { ...structuredClone(wanted), subjects: [outsider] };
     const step = reconciledBinding(present, wanted);
     expect(step).toMatchObject({ type: "update", object: { subjects: [outsider, ...wanted.subjects!] } });
   });
 
-  test("to another role is replaced", () => {
+  test("replaces a binding with a different roleRef", () => {
     const present = structuredClone(wanted);
     present.roleRef.name = "cluster-admin";
     present.metadata.uid = "old";
@@ -159,7 +159,7 @@ describe("an existing built-in binding", () => {
  * Compares everything that the built-in roles grant with the reviewed table in `bootstrap-policy.txt`. After a deliberate
  * change, run this file with `UPDATE=1` and review the diff.
  */
-describe("the complete policy", () => {
+describe("the bootstrap policy", () => {
   const table = Bun.file(new URL("bootstrap-policy.txt", import.meta.url));
   const complete = bootstrapPolicy(
     new Map([
@@ -212,7 +212,7 @@ describe("the complete policy", () => {
     expect(actual).toBe(await table.text());
   });
 
-  test("every built-in role and binding is marked for automatic updates", () => {
+  test("every built-in role and binding has the autoupdate annotation", () => {
     for (const { metadata } of [...roles, ...bindings])
       expect(metadata).toMatchObject({
         labels: { "kubernetes.io/bootstrapping": "rbac-defaults" },
@@ -220,7 +220,7 @@ describe("the complete policy", () => {
       });
   });
 
-  test("view cannot write, read Secrets or reach into pods, and edit cannot use RBAC", () => {
+  test("the view role cannot write, read Secrets or connect to pods, and the edit role cannot access RBAC", () => {
     const rulesOf = (role: string) =>
       roles.find(({ metadata }) => metadata.name === `system:aggregate-to-${role}`)!.rules!;
     expect(new Set(rulesOf("view").flatMap(({ verbs }) => verbs))).toEqual(new Set(["get", "list", "watch"]));

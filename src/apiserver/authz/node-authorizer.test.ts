@@ -128,7 +128,7 @@ test.each([
   expect(decisions.map(({ reason }) => reason)).toContain(oneReason);
 });
 
-test("the node authorizer grants no paths, and cannot list rules", () => {
+test("the node authorizer grants no non-resource URLs, and cannot list rules", () => {
   expect(authorizerFor("").authorize(kubelet, { type: "path", verb: "get", path: "/metrics" })).toEqual({
     allowed: false,
     reason: "",

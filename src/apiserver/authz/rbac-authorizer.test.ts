@@ -113,7 +113,7 @@ describe("a role allows", () => {
   });
 });
 
-test("a removed role or binding has no effect any more", async () => {
+test("deleting a role or binding revokes its permissions", async () => {
   const index = indexed();
   const authorizer = createAuthorizer(() => [createRbacAuthorizer(index)]);
   const may = async () => (await authorizer.authorize(users.tom, attributes("get |pods a p"))).allowed;
@@ -153,7 +153,7 @@ test("a Role applies only in its namespace, and is not a ClusterRole", async () 
   }
 });
 
-describe("missing rules", () => {
+describe("privilege escalation check", () => {
   test.each([
     [["get,list |pods"], ["get |pods"], ""],
     [["get |pods"], ["get,list,watch |pods"], '{APIGroups:[""], Resources:["pods"], Verbs:["list" "watch"]}'],
@@ -190,7 +190,7 @@ test("a denial names the user, the resource and the namespace", () => {
   );
 });
 
-test("a user's rules are listed by type, with the roles that are missing", async () => {
+test("rule listing returns a user's resource and non-resource rules, and reports missing roles", async () => {
   const index = indexed();
   index.deleteRole({ namespace: "", name: "scaler" });
   const authorizer = createAuthorizer(() => [
@@ -217,7 +217,7 @@ test("cached rules are not shared between users, and clearing the index revokes 
   expect(index.rulesOf({ kind: "ClusterRole", namespace: "", name: "reader" })).toBeUndefined();
 });
 
-test("only rules for a single target are compacted", () => {
+test("compactRules merges only rules with a single API group, resource and name", () => {
   expect(compactRules(["get |pods a", "get,list |pods a"].map(rule))).toEqual([rule("get,list |pods a")]);
   for (const target of ["a,b|pods", "|pods,nodes", "|pods a,b", "/a"])
     expect(compactRules([rule(`get ${target}`), rule(`list ${target}`)])).toHaveLength(2);

@@ -72,7 +72,7 @@ class Model {
   }
 }
 
-test("the index and a model without caches agree after every change", () => {
+test("the RBAC index matches an uncached reference model after every change", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
       const index = new RbacIndex();

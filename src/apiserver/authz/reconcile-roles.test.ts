@@ -7,7 +7,7 @@ const subject = { kind: "ServiceAccount", name: "web", namespace: "a" };
 const roleRef = { apiGroup: "rbac.authorization.k8s.io", kind: "Role", name: "x" };
 const wanted: RoleBinding = { metadata, roleRef, subjects: [subject] };
 
-test.each(["kind", "name", "namespace"])("a subject with another %s does not replace the wanted subject", (field) => {
+test.each(["kind", "name", "namespace"])("a required subject is added if the existing one differs in %s", (field) => {
   const other = { ...subject, [field]: "other" };
   expect(reconciledBinding({ ...wanted, subjects: [other] }, wanted)).toEqual({
     type: "update",
@@ -16,7 +16,7 @@ test.each(["kind", "name", "namespace"])("a subject with another %s does not rep
   expect(reconciledBinding({ ...wanted, subjects: [other, subject] }, wanted)).toEqual({ type: "keep" });
 });
 
-test("a binding is restored unless automatic updates are off", () => {
+test("a binding is reconciled unless autoupdate is false", () => {
   expect(reconciledBinding({ metadata: { name: "x", namespace: "a" }, roleRef }, wanted)).toEqual({
     type: "update",
     object: wanted,
@@ -36,7 +36,7 @@ test("a replacement binding keeps the name, namespace, labels and annotations", 
   ).toEqual({ type: "replace", object: wanted });
 });
 
-test("a role without rules receives all of them", () => {
+test("reconciliation adds all default rules to an empty role", () => {
   const role = { metadata, rules: [{ apiGroups: [""], resources: ["pods"], verbs: ["get", "list"] }] };
   expect(reconciledRole<ClusterRole>({ metadata }, role)).toEqual(role);
 });
@@ -49,13 +49,13 @@ test("an aggregated role keeps additional selectors", () => {
   expect(reconciledRole(role("mine", "a"), role("a", "b"))).toEqual(role("mine", "a", "b"));
 });
 
-test("a built-in role loses an aggregationRule, which would overwrite its rules", () => {
+test("reconciliation removes an unexpected aggregationRule from a built-in role", () => {
   const wanted: ClusterRole = { metadata: { name: "a" }, rules: [] };
   const aggregationRule = { clusterRoleSelectors: [{ matchLabels: { a: "b" } }] };
   expect(Object.keys(reconciledRole({ ...wanted, aggregationRule }, wanted)!)).toEqual(["metadata", "rules"]);
 });
 
-test("the subjects of a binding to another role do not get the built-in role", () => {
+test("replacing a binding with a different roleRef drops its old subjects", () => {
   const binding = (role: string, user: string) => ({
     metadata: { name: "cluster-admin" },
     roleRef: { apiGroup: "", kind: "ClusterRole", name: role },

@@ -51,7 +51,7 @@ test("if rules cover other rules, they allow every request that the covered rule
   );
 });
 
-test("with the missing rules added nothing is missing, and rules cover themselves", () => {
+test("adding the missing rules gives full coverage, and rule coverage is reflexive", () => {
   fc.assert(
     fc.property(rules, rules, (owned, wanted) => {
       const missing = compactRules(missingRules(owned, wanted));
@@ -62,7 +62,7 @@ test("with the missing rules added nothing is missing, and rules cover themselve
   );
 });
 
-test("the budget counts the names in the user's own rules, which each wanted name is compared with", () => {
+test("resourceNames comparisons count toward the rule coverage cost budget", () => {
   const names = Array.from({ length: 1_000 }, (_, index) => `name-${index}`);
   const named = { apiGroups: [""], resources: ["pods"], verbs: ["get"], resourceNames: names };
   const isWithinBudget = (owned: PolicyRule) => {

@@ -42,7 +42,7 @@ function start(response: object, settings: Partial<AuthorizationWebhook> = {}) {
 test.each([
   ["v1", "groups"],
   ["v1beta1", "group"],
-])("a %s review has the field %s", async (version, field) => {
+])("a %s SubjectAccessReview has the field %s", async (version, field) => {
   const { sent, mode } = start({ status: { allowed: true } }, { version });
   expect(await mode.authorize({ ...jane, uid: "7", extra: { a: ["b"] } }, path)).toEqual({ allowed: true, reason: "" });
   const spec = {
@@ -80,7 +80,7 @@ test.each<[object, object]>([
       },
     },
   ],
-])("a request with %j is reviewed as %j", (changes, expected) => {
+])("a request with %j produces a SubjectAccessReview with %j", (changes, expected) => {
   expect(accessReviewSpec(jane, { ...pods, ...changes }).resourceAttributes).toEqual({
     verb: "list",
     resource: "pods",
@@ -150,7 +150,7 @@ test.each([
   }
 });
 
-test("a match condition that fails counts as a failure, which is logged once per outage", async () => {
+test("a matchConditions error counts as a webhook failure, and is logged once per outage", async () => {
   const { world, mode } = start(
     {},
     { deniesOnFailure: true, matchConditions: [{ expression: "int(request.user) == 1" }] },
@@ -211,7 +211,7 @@ test("only cluster components, joins and health checks are authorized before web
   expect(orderFor({ username: "system:serviceaccount:kube-system:other" })).toEqual([webhook, rbac]);
 });
 
-test("a denial without apiVersion and kind is a denial", async () => {
+test("a webhook denial is honored even without apiVersion and kind", async () => {
   const { mode } = start({ apiVersion: undefined, kind: undefined, status: { allowed: false, denied: true } });
   expect(await mode.authorize(jane, path)).toMatchObject({ denied: true });
 });

@@ -53,8 +53,8 @@ class Scene {
 
 const onNode = (value: string): WatchTrigger => ({ field: nodeNameField, value, valueOf: nodeNameGetter(pods) });
 
-describe("a watcher with a trigger", () => {
-  test("on one object gets no events of others, nor of the same name in another namespace", () => {
+describe("an indexed watcher", () => {
+  test("for one object receives no events for other objects, even with the same name in another namespace", () => {
     const scene = new Scene();
     const delivered = scene.watch(keyTrigger(`${prefix}default/a`));
     const all = scene.watch(undefined);
@@ -68,7 +68,7 @@ describe("a watcher with a trigger", () => {
     expect(scene.candidates(keyTrigger(`${prefix}other/a`))).toEqual(["a"]);
   });
 
-  test("on a node gets the events of pods that are added, changed and removed", () => {
+  test("for one node receives add, update and delete events for its pods", () => {
     const scene = new Scene();
     const mine = scene.watch(onNode("n1"));
     const other = scene.watch(onNode("n2"));

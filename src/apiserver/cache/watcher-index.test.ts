@@ -26,7 +26,7 @@ function setUp() {
   return { index, add, receiversOf };
 }
 
-test("an event reaches the watchers of its new and previous value, and those without a trigger", () => {
+test("an event is dispatched to watchers of its old and new index values, and to unindexed watchers", () => {
   const { index, add, receiversOf } = setUp();
   const watchers = [add("all"), add("a", "a"), add("b1", "b"), add("b2", "b"), add("b3", "b")];
   expect(receiversOf("a", "a")).toEqual(["all", "a"]);
@@ -44,7 +44,7 @@ test("deleting a watcher twice does not delete its successor", () => {
   expect(receiversOf("a")).toEqual(["second"]);
 });
 
-test("a watcher that deletes itself during an event does not hide it from the next", () => {
+test("removing a watcher during dispatch does not skip the next watcher", () => {
   const { index, add, receiversOf } = setUp();
   const first: CacheWatcher = add("first", "a", () => index.delete(first));
   const second: CacheWatcher = add("second", "a", () => index.delete(second));

@@ -16,7 +16,7 @@ function sourceOf(definitions: readonly ResourceDefinition[]): DiscoverySource {
   return { catalogue: new ApiScheme(definitions), serverAddress: "192.0.2.1:6443", remotes: [] };
 }
 
-test("the older and the aggregated documents have the same resources", () => {
+test("legacy and aggregated discovery list the same resources", () => {
   const legacy = new Set<string>();
   for (const { group, version } of resources) {
     for (const { name } of apiResourceList(source, { group, version })!.resources)

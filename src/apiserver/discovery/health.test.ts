@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { HealthChecks, serverHealthChecks, type StartStep } from "./health.ts";
 
-test("a post-start hook's health check fails until the step that does its work is complete", async () => {
+test("a post-start hook's health check fails until its startup step completes", async () => {
   const completed = new Set<StartStep>(["cache"]);
   const health = new HealthChecks(serverHealthChecks({} as never, { isOpen: true, completed }));
   const codeOf = async (hook: string) =>

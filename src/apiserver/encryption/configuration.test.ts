@@ -14,7 +14,7 @@ function problemsOf(text: string): readonly string[] {
   }
 }
 
-test("the example of upstream's documentation is understood", () => {
+test("parses the EncryptionConfiguration example from the upstream documentation", () => {
   const rules = parseEncryptionConfiguration(`${head}resources:
   - resources: [secrets, configmaps, pandas.awesome.bears.example]
     providers:
@@ -36,7 +36,7 @@ test("the example of upstream's documentation is understood", () => {
   expect(rules[2]!.providers).toEqual([{ type: "kms", name: "cloud", socket: "/run/kms.sock", timeoutMs: 5_000 }]);
 });
 
-test("all mistakes are named at once, and no key is shown", () => {
+test("all validation errors are reported together, without revealing keys", () => {
   const short = Buffer.from("short").toString("base64");
   const problems = problemsOf(`${head}resources:
   - resources: [secrets, "*."]
@@ -77,7 +77,7 @@ test("all mistakes are named at once, and no key is shown", () => {
   expect(problems.at(-1)).toContain("is masked by earlier rule *.");
 });
 
-test("a file that is not an EncryptionConfiguration is rejected without being quoted", () => {
+test("a file that is not an EncryptionConfiguration is rejected without echoing its contents", () => {
   expect(problemsOf("")).toEqual(["expected exactly one EncryptionConfiguration"]);
   expect(problemsOf("kind: Config")[0]).toContain("apiVersion must be apiserver.config.k8s.io/v1");
   expect(problemsOf(`${head}resources: []`)[0]).toContain("resources: Required value");

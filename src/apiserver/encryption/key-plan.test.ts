@@ -11,7 +11,7 @@ const ringOf = (names: readonly string[], writeKey?: string): KeyRingRecord => (
   settled: { writeConfiguration: "w", timeMs: 0, unreadable: [] },
 });
 
-describe("a scan after the history retention period", () => {
+describe("a re-encryption scan after the history retention period", () => {
   const found = {
     writeConfiguration: "w",
     nowMs: keepMs,
@@ -27,7 +27,7 @@ describe("a scan after the history retention period", () => {
     expect(keyRingAfterRewrite(ringOf(["first", "second"]), found).retired).toEqual([]);
   });
 
-  test("keeps a key that a value needs", () => {
+  test("keeps a key that still encrypts a stored value", () => {
     const usedKeys = new Set(["first"]);
     expect(keyRingAfterRewrite(ringOf(["first", "second"], "second"), { ...found, usedKeys }).retired).toEqual([]);
   });

@@ -8,7 +8,7 @@ const stored = Uint8Array.fromBase64(
   "0R6Ct9J8v1v86HYqp4UWRh3w6C5ntBG9ZbqnZUTVwJqHkG9mlBPmQhow5aBQJYgK5iTvnMIh6WL41LAjSFSNnY2Tdk3bVmTza7FVwM1euMwdKsW1uuZ6jnKzduMk2/N+EEqm8s0n7sTx1rDcKWWImMfQfvHtMO3DPhuh6ci8IYQ=",
 );
 
-test("secretbox reads a value of another implementation", () => {
+test("secretbox decrypts ciphertext from another implementation", () => {
   expect(Buffer.from(cipher.open(stored, "")).toString()).toBe(plain);
 });
 

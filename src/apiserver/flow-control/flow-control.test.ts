@@ -70,7 +70,7 @@ describe("request classification", () => {
   });
 });
 
-describe("a flow's queues", () => {
+describe("a flow's shuffle-sharded queues", () => {
   test("are distinct, and all queues are used equally often", () => {
     const shape = { queues: 16, handSize: 4, queueLengthMax: 1 };
     const seen = Array.from({ length: 16 }, () => 0);
@@ -115,7 +115,7 @@ describe("seats", () => {
   });
   const of = { totalSeats: 100, totalShares: 40 };
 
-  test("are distributed by the shares of the levels", () => {
+  test("are divided among priority levels by their concurrency shares", () => {
     expect(allocateSeats(level(10, 50, 20), of)).toEqual({ nominal: 25, lendable: 13, borrowableMax: 5 });
     expect(allocateSeats(level(1, 0), of)).toEqual({ nominal: 3, lendable: 0, borrowableMax: Infinity });
   });
@@ -275,7 +275,7 @@ describe("flow control", () => {
     expect(ask(control, user("root", "system:masters"))).not.toBeInstanceOf(Promise);
   });
 
-  test("a wide request takes several seats and returns all of them", () => {
+  test("a multi-seat request occupies and releases all of its seats", () => {
     const { control } = start(100);
     const wide = () => control.enter({ user: user("wide"), ...on("list", "|pods", "a") }, 10);
     const seats: Seat[] = [];
@@ -289,7 +289,7 @@ describe("flow control", () => {
     expect(control.stats().get("global-default")!.executing).toBe(10);
   });
 
-  test("rejects a request that waits too long", async () => {
+  test("rejects a request that exceeds the queue wait limit", async () => {
     const { world, control } = start();
     void fill(control);
     void ask(control, user("modest"));
@@ -299,7 +299,7 @@ describe("flow control", () => {
     expect(await outcome).toMatchObject({ reason: "TooManyRequests" });
   });
 
-  test("waiting requests start when there are more seats", async () => {
+  test("queued requests are dispatched when the seat limit increases", async () => {
     const { control } = start();
     void fill(control);
     const waiting = ask(control, user("modest")) as Promise<Seat>;
@@ -318,7 +318,7 @@ describe("flow control", () => {
     expect(await outcome).toMatchObject({ reason: "TooManyRequests" });
   });
 
-  test("in the end no request is executing or waiting", async () => {
+  test("all executing and queued requests eventually drain", async () => {
     const { world, control } = start(8);
     const next = mulberry32(3);
     const seats: Promise<unknown>[] = [];

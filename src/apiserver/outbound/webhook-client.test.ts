@@ -139,7 +139,7 @@ describe("calling webhooks", () => {
     expect(await failure(of("/text"))).toStartWith("couldn't get version/kind; json parse error: ");
   });
 
-  test("the certificate must be valid for the name and the given CA", async () => {
+  test("the serving certificate must match the hostname and CA bundle", async () => {
     const other = await createCa({ commonName: "webhooks", nowMs, validDays: 2 });
     const untrusted = "tls: failed to verify certificate: x509: certificate signed by unknown authority";
     expect(await failure({ service: service("/x"), ...bundle(other) })).toEndWith(untrusted);
@@ -149,7 +149,7 @@ describe("calling webhooks", () => {
     );
   });
 
-  test("an aborted signal ends the call", async () => {
+  test("an abort signal cancels the call", async () => {
     const gone = new AbortController();
     const clientConfig = { service: service("/never"), ...bundle() };
     const answer = clientOf([port]).call({ clientConfig, body: {}, timeoutMs: 10_000, signal: gone.signal });

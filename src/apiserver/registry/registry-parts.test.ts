@@ -5,7 +5,7 @@ import { decodeContinue, encodeContinue } from "../handlers/read/continue-token.
 import { binaryString, objectKey, prefixEnd, textOfBinary } from "./keys.ts";
 import { decodeStored, encodeStored, spliceResourceVersion, spliceOffset } from "./stored.ts";
 
-describe("keys", () => {
+describe("storage keys", () => {
   test("have one code unit per byte, and can be decoded", () => {
     fc.assert(
       fc.property(fc.string({ unit: "grapheme" }), (text) => {
@@ -16,7 +16,7 @@ describe("keys", () => {
     );
   });
 
-  test("of one namespace are adjacent", () => {
+  test("in the same namespace sort together", () => {
     const prefix = "/registry/pods/";
     const key = (namespace: string) => objectKey(prefix, { namespace, name: "x" });
     const end = prefixEnd(`${prefix}a/`);
@@ -24,7 +24,7 @@ describe("keys", () => {
   });
 });
 
-describe("stored form", () => {
+describe("storage encoding", () => {
   const object = {
     kind: "ConfigMap",
     apiVersion: "v1",
@@ -41,7 +41,7 @@ describe("stored form", () => {
     });
   });
 
-  test("inserting the resourceVersion equals decoding", () => {
+  test("splicing in the resourceVersion gives the same result as decoding", () => {
     const stored = { value: encodeStored(object), revision: 42 };
     const offset = spliceOffset({ group: "", version: "v1", kind: "ConfigMap" });
     const text = spliceResourceVersion(stored, offset)

@@ -19,7 +19,7 @@ const catalogue = (): ApiScheme => new ApiScheme([pods, jobs]);
 const names = (definitions: readonly ResourceDefinition[]) =>
   definitions.map(({ group, version, plural }) => `${plural}.${version}.${group}`);
 
-test("definitions are added and removed by source, in group order", () => {
+test("resource definitions are added and removed by source, in group order", () => {
   const versions = catalogue();
   versions.replace("b", [define("b.example", "bees"), define("b.example", "bees", "v2")]);
   versions.replace("a", [define("a.example", "ants")]);
@@ -46,7 +46,7 @@ test("an array of definitions is replaced only if it changes", () => {
   expect(names(all)).toEqual(["pods.v1.", "jobs.v1.batch", "ants.v1.a.example"]);
 });
 
-test("`whenGone` is called after the definition is gone", () => {
+test("`whenGone` is called after the resource definition is removed", () => {
   const versions = catalogue();
   const first = define("a.example", "ants");
   const second = define("a.example", "ants", "v2");

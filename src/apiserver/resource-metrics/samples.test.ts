@@ -40,7 +40,7 @@ test("CPU is averaged, and memory is the current value", () => {
   });
 });
 
-test("a container that started after the first sample counts from its start", () => {
+test("usage of a container that started after the first sample is measured from its start time", () => {
   const restarted = sampleOf(20_000, 5, [{ name: "app", cpuSeconds: 4, startedAtMs: 15_000 }]);
   expect(coresOf(before, restarted)).toEqual({ node: 0, app: 0.8 });
   const more = sampleOf(20_000, 5, [
@@ -50,7 +50,7 @@ test("a container that started after the first sample counts from its start", ()
   expect(coresOf(before, more)).toEqual({ node: 0, app: 0, new: 1 });
 });
 
-test("there is no usage without time between the samples, or without values", () => {
+test("no usage is reported for a zero sample interval or missing values", () => {
   expect(coresOf(before, before)).toEqual({ node: undefined });
   expect(parseMetricsSample("scrape_error 1\nnode_cpu_usage_seconds_total 1 5\n")).toEqual({
     node: undefined,

@@ -33,7 +33,7 @@ function reading() {
   return { world, ask };
 }
 
-test("the first read takes two samples, later reads one, and reads soon after none", async () => {
+test("the first read scrapes the kubelet twice, a later read once, and an immediate repeat is cached", async () => {
   const { world, ask } = reading();
   expect(await ask(["a"], 1200)).toEqual({ usages: [["a", "0.500", 1200]], asked: 2 });
   expect(await ask(["a"], 0)).toEqual({ usages: [["a", "0.500", 1200]], asked: 0 });

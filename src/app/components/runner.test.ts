@@ -82,7 +82,7 @@ describe("a component list", () => {
     expect(await runner.status()).toEqual([]);
   });
 
-  test("gives a component the environment, its dependencies, and nothing else", async () => {
+  test("passes a component only the environment and its declared dependencies", async () => {
     const { runner, recording } = setUp();
     const port = defineSlot<number>("port");
     const storage = defineSlot<number>("storage");
@@ -97,7 +97,7 @@ describe("a component list", () => {
     expect(runner.get(api)).toEqual({ port: 6443, storage: 1 });
   });
 
-  test("starts a nested array concurrently, and prints its lines in order", async () => {
+  test("starts a nested group concurrently, and prints its output in order", async () => {
     const { runner, events } = setUp();
     const secondHasStarted = Promise.withResolvers<void>();
     const printing = (name: string, work: () => unknown) =>
@@ -124,7 +124,7 @@ describe("a component list", () => {
     expect(events).toEqual(["store starts", "store stops"]);
   });
 
-  test("is rejected if a dependency starts too late, is not always running, or runs in another process", async () => {
+  test("is rejected if a dependency starts too late, is restartable, or runs in another process", async () => {
     const { runner, events, recording } = setUp();
     const store = recording("store");
     const proxy = recording("proxy", { onError: "restart" });
@@ -210,7 +210,7 @@ describe("a component that fails", () => {
     expect(events).toEqual(["scheduler starts", "scheduler stops", "scheduler starts", "scheduler stops"]);
   });
 
-  test("counts each start that fails afterwards, too", async () => {
+  test("counts each failed restart as another failure", async () => {
     const { world, runner, lifecycles, recording } = setUp();
     let isBroken = false;
     await runner.start([recording("kubelet", { onError: "restart" }, () => isBroken && refuse())]);
@@ -238,7 +238,7 @@ test("a restart that a component requests is not a failure", async () => {
   expect([runner.restarts.size, world.logs]).toEqual([0, []]);
 });
 
-test("a component waits for its condition, and is reported while it cannot start", async () => {
+test("a component waits for its start condition, and is reported while it cannot start", async () => {
   const { world, runner, recording, statusOf } = setUp();
   const wanted = Promise.withResolvers<void>();
   let isPortFree = false;

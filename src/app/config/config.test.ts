@@ -53,12 +53,12 @@ describe("settings", () => {
     expect([config.notReadyTolerationSeconds, config.unreachableTolerationSeconds]).toEqual([undefined, 300]);
   });
 
-  test("the DNS address follows the Service range", () => {
+  test("the cluster DNS address is derived from the Service CIDR", () => {
     expect(resolveConfig({ serviceCidr: "172.20.0.0/16" }).dnsAddress).toBe("172.20.0.10");
     expect(resolveConfig({ serviceCidr: "172.20.7.9/16" }).dnsAddress).toBe("172.20.0.10");
   });
 
-  test("the IP families follow from --pod-cidr", () => {
+  test("the IP families are derived from --pod-cidr", () => {
     const config = resolveConfig({ podCidr: "FD00:42:0::/56,10.42.0.0/16", token: "t" }, "[2001:db8::1]:7443");
     expect(config).toMatchObject({
       podCidr: "fd00:42::/56,10.42.0.0/16",
@@ -69,7 +69,7 @@ describe("settings", () => {
     expect([bindAddress(config), bindAddress(resolveConfig({}))]).toEqual(["::", "0.0.0.0"]);
   });
 
-  test("a node has an address of each family of its cluster, and of no other", () => {
+  test("node addresses match the cluster's IP families", () => {
     const podCidr = "fd00:42::/56,10.42.0.0/16";
     const gateways = ["fd00:42::1", "10.42.0.1"];
     expect(chooseAddresses(resolveConfig({ podCidr, advertise: "192.0.2.1,2001:db8::1" }), gateways)).toEqual({
@@ -160,7 +160,7 @@ describe("the configuration file", () => {
       expect(() => read(text)).toThrow(path);
     });
   }
-  test("thresholds are a list, or a map as in upstream's configuration", () => {
+  test("accepts eviction thresholds as a list or an upstream-style map", () => {
     const path = join(directory, "thresholds.yaml");
     writeFileSync(path, "evictionHard:\n  memory.available: 1Gi\n  nodefs.available: 0%\ncontainerLogMaxSize: 1Mi\n");
     const { kubelet, containerLogs } = resolveConfig({ config: path });
@@ -175,7 +175,7 @@ describe("the configuration file", () => {
     expect(resolveConfig({}).kubelet.eviction.thresholds).toHaveLength(5);
   });
 
-  test("a repeatable flag that is not given does not hide the list of the file", () => {
+  test("an unset repeatable flag does not override the file's list", () => {
     writeFileSync(path, "label: [disk=ssd]\nmaxPods: 7\n");
     const config = resolveConfig({ config: path, label: [], maxPods: "8" });
     expect([config.labels, config.maxPods]).toEqual([{ disk: "ssd" }, 8]);

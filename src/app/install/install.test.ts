@@ -27,12 +27,12 @@ test('the log paths "off" and "-" are not treated as file names', () => {
 });
 
 test.each(["/usr/local/bin/agent", '/opt/my "own" 100%/agent'])(
-  "the binary path %s round-trips through the unit",
+  "the binary path %s round-trips through the systemd unit",
   (binary) => {
     expect(binaryOfUnit(formatUnit({ binary, command: "up", dataDirectory: "/data" }))).toBe(binary);
   },
 );
 
-test("a unit written by another tool yields no binary to remove", () => {
+test("a systemd unit written by another tool yields no binary to remove", () => {
   expect(binaryOfUnit("[Service]\nExecStart=/bin/sh -c agent\n")).toBeUndefined();
 });

@@ -7,7 +7,7 @@ import { dataPaths } from "../config/data-directory/paths.ts";
 import { planRejoin } from "./rejoin-plan.ts";
 import { checkArchivedStateLimit, commitRejoin, finishRejoin } from "./archived-state.ts";
 
-describe("agent join on a directory with a node", () => {
+describe("agent join with an existing data directory", () => {
   const servers = [{ name: "own", address: "own", port: 1 }];
   const answers = {
     member: { type: "member", clusterId: "old", servers, isRelated: true },
@@ -43,7 +43,7 @@ describe("agent join on a directory with a node", () => {
   });
 });
 
-describe("the files of a former membership", () => {
+describe("files from a previous cluster membership", () => {
   const write = (root: string, files: Record<string, string>): void => {
     for (const [path, text] of Object.entries(files)) {
       mkdirSync(dirname(join(root, path)), { recursive: true });
@@ -67,7 +67,7 @@ describe("the files of a former membership", () => {
     };
   };
 
-  test("are set aside and not deleted, wherever a crash interrupts that", async () => {
+  test("are archived, not deleted, even after a crash at any step", async () => {
     const untouched = { "kubelet/volumes/v/data": "rows", "runtime/images/i": "image", "backups/b.db": "backup" };
     let step = 0;
     for (let hasCrashed = true; hasCrashed; step++) {

@@ -44,7 +44,7 @@ const filesIn = (root: string) =>
     .map(({ parentPath, name }) => join(parentPath, name).slice(root.length + 1))
     .toSorted();
 
-test("a reset refuses a running worker, which holds no lock on a store", async () => {
+test("a reset is refused while a worker is running, although workers hold no store lock", async () => {
   const dataDirectory = dataDirectoryWith(["pki/kubelet.key"]);
   const socket = serveAdminSocket(
     dataDirectory,
@@ -85,7 +85,7 @@ test("a reset keeps volumes, snapshots, backups and their keys, even when it is 
   expect(existsSync(dataDirectory)).toBe(false);
 });
 
-test("the records of untrusted host paths outlive a node like its volumes, and are not reported as foreign files", async () => {
+test("a reset treats host path trust records as user data, and deletes them only with the volumes", async () => {
   const records = ["kubelet/trusted-symlinks.json", "kubelet/untrusted-directories.json"];
   const dataDirectory = dataDirectoryWith([...nodeFiles, ...records]);
   expect((await resetNode({ dataDirectory, keepData: false })).left).toEqual([]);
@@ -94,7 +94,7 @@ test("the records of untrusted host paths outlive a node like its volumes, and a
   expect(existsSync(dataDirectory)).toBe(false);
 });
 
-test("a reset of a node without such data leaves nothing behind", async () => {
+test("a reset of a node without user data removes everything", async () => {
   const dataDirectory = dataDirectoryWith(nodeFiles);
   await resetNode({ dataDirectory, keepData: false });
   expect(existsSync(dataDirectory)).toBe(false);
@@ -122,7 +122,7 @@ test("a reset deletes no file that kubun did not create, follows no link, and li
   expect(outcome.left).toContainEqual({ type: "link target", path: elsewhere });
 });
 
-test("without a node, directories named like kubun's are treated as foreign", async () => {
+test("a reset does not treat directories as kubun's by name alone when no node exists", async () => {
   const files = ["pki/ca.key", "upgrade/plan.txt"];
   const dataDirectory = dataDirectoryWith(files);
   expect(await resetNode({ dataDirectory, keepData: false, deleteVolumes: true })).toEqual({
@@ -133,7 +133,7 @@ test("without a node, directories named like kubun's are treated as foreign", as
   expect(filesIn(dataDirectory)).toEqual(files);
 });
 
-test("without a node, a reset changes something only if it deletes volumes", async () => {
+test("a reset without a node is a no-op unless it deletes volumes", async () => {
   const reset = (dataDirectory: string) => resetNode({ dataDirectory, keepData: false, deleteVolumes: true });
   const empty = testDirectory();
   expect([(await reset(empty)).isChanged, existsSync(empty)]).toEqual([false, true]);
@@ -176,7 +176,7 @@ test.each([
   },
 );
 
-test("a reset removes the empty socket directories of drivers", async () => {
+test("a reset removes empty driver socket directories", async () => {
   const dataDirectory = testDirectory();
   const driverDir = dataDirectoryWith(["plugins/driver/state"]);
   mkdirSync(join(driverDir, "device-plugins"));

@@ -66,7 +66,7 @@ describe("data left over from a previous node", () => {
     expect(listing(killed)).toEqual([...before, ...listing(dataDirectory)].sort());
   });
 
-  test("survives a first start that fails, and so do the keys with which the node has joined", async () => {
+  test("survives a failed first start, as do the node's join keys", async () => {
     const root = directoryWithKeptData();
     const before = listing(root);
     const found = scanDataDirectory(root);

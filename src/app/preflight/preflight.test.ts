@@ -43,8 +43,8 @@ const check = (dataDir: string, more: NodeSettings = {}) =>
     }),
   );
 
-describe("a start that can succeed", () => {
-  test("makes its data directory, which other users cannot read", async () => {
+describe("a successful preflight check", () => {
+  test("creates the data directory, which other users cannot read", async () => {
     const directory = join(testDirectory(), "a", "b");
     const cleared = await check(directory);
     expect({ ...cleared, release: undefined }).toEqual({
@@ -64,7 +64,7 @@ describe("a start that can succeed", () => {
     await check(directory);
     expect(statSync(directory).mode & 0o7777).toBe(0o1755);
   });
-  test.skipIf(cannotRun(noRoot))("rejects a directory that another user prepared", async () => {
+  test.skipIf(cannotRun(noRoot))("rejects a directory or subdirectory owned by another user", async () => {
     const directory = testDirectory();
     mkdirSync(join(directory, "pki"));
     chownSync(join(directory, "pki"), 65534, 65534);
@@ -96,20 +96,20 @@ describe("a start that can succeed", () => {
     writeFileSync(join(directory, `pki/kubelet-server.${suffix}`), "");
     expect(await check(directory)).toMatchObject({ isFirstStart: false });
   });
-  test("is a first start if there are only unrelated files", async () => {
+  test("detects a first start if the directory contains only unrelated files", async () => {
     const directory = testDirectory();
     const foreign = ["backups/taxes.tar", "films", "history/2019"].map((name) => join(directory, name));
     for (const path of foreign) mkdirSync(path, { recursive: true });
     expect(await check(directory)).toMatchObject({ isFirstStart: true, found: { foreign } });
   });
-  test("is not a first start if there are traces of a node", async () => {
+  test("does not report a first start if leftover node files exist", async () => {
     const directory = testDirectory();
     writeNodeFile(dataPaths(directory).node, nodeFile);
     expect(await check(directory)).toMatchObject({ isFirstStart: false, made: undefined });
   });
 });
 
-test("a start waits for an exiting process to release its port", async () => {
+test("startup waits for an exiting process to release its port", async () => {
   const taken = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
   const waiting = waitForPort({ address: "127.0.0.1", port: taken.port, flag: "--kubelet-port", needs: "the kubelet" });
   taken.stop(true);
@@ -119,7 +119,7 @@ test("a start waits for an exiting process to release its port", async () => {
 /** The kernel's name for this process: `bun`, or `bun.exe` where npm put the binary. */
 const ownName = readFileSync("/proc/self/comm", "utf8").trim();
 
-describe("a start that cannot succeed says why, and leaves nothing behind", () => {
+describe("a failed preflight check reports the cause and leaves no files", () => {
   test("a busy port, with the process that uses it", async () => {
     const directory = join(testDirectory(), "data");
     const taken = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
@@ -132,7 +132,7 @@ describe("a start that cannot succeed says why, and leaves nothing behind", () =
     expect(await check(directory, { kubeletPort: taken.port, disable: "proxy,dns,kubelet" })).toBeDefined();
     taken.stop(true);
   });
-  test("an address of another machine", async () => {
+  test("a non-local IP address", async () => {
     const directory = join(testDirectory(), "data");
     await expect(check(directory, { bind: "9.9.9.9" })).rejects.toThrow("this machine has no such address");
     expect(existsSync(directory)).toBe(false);
@@ -152,12 +152,12 @@ describe("a start that cannot succeed says why, and leaves nothing behind", () =
     await lock.release();
     expect(await check(directory)).toBeDefined();
   });
-  test("data of another node", async () => {
+  test("another node's data directory", async () => {
     const directory = testDirectory();
     writeNodeFile(dataPaths(directory).node, { ...nodeFile, nodeName: "old", podCidr: "10.0.0.0/16" });
     await expect(check(directory)).rejects.toThrow(`the data in ${directory} was created with --node-name old, not n1`);
   });
-  test("a node file of a newer version, and a damaged one", async () => {
+  test("a corrupt or newer-version node file", async () => {
     const directory = testDirectory();
     writeFileSync(dataPaths(directory).node, '{"format":99}');
     await expect(check(directory)).rejects.toThrow("was written by a newer version of kubun");

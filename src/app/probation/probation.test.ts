@@ -56,7 +56,7 @@ function begin(script: string) {
   return { directory, outcome, logs: world.logs, result, noted, stop: stop.resolve, endTime: () => endTime() };
 }
 
-describe("a binary on probation", () => {
+describe("an upgraded binary on probation", () => {
   test("is installed when it passes probation", async () => {
     const probation = begin(`[ "$KUBUN_PROBATION" = "$PPID" ] && exit ${probationPassedExitCode}`);
     expect(await probation.result()).toEqual({ type: "installed", isReplaced: true, problem: undefined });
@@ -89,7 +89,7 @@ describe("a binary on probation", () => {
     await until(() => identifyProcess(part) === undefined);
   });
 
-  test("that times out is reported with its output before the signal, and can no longer pass", async () => {
+  test("that times out is reported with its output so far, and cannot pass afterwards", async () => {
     using write = spyOn(process.stdout, "write").mockReturnValue(true);
     const probation = begin(
       `trap 'echo bye; exit ${probationPassedExitCode}' TERM; printf 'no '; until [ -e "$1" ]; do sleep 0.01; done; echo quorum; sleep 600 & wait`,

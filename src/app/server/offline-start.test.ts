@@ -67,7 +67,7 @@ async function startWithoutQuorum(...standIns: readonly ComponentStub[]) {
   };
 }
 
-test("a server without a quorum runs its pods, and stops that kubelet when the quorum returns", async () => {
+test("a server without quorum runs its pods with an offline kubelet until quorum is restored", async () => {
   const server = await startWithoutQuorum();
   expect(server.events).toEqual(["kubelet starts", "pods run"]);
   expect(await server.problems()).toEqual([]);
@@ -75,7 +75,7 @@ test("a server without a quorum runs its pods, and stops that kubelet when the q
   expect(server.events).toEqual(["kubelet starts", "pods run", "kubelet stops"]);
 });
 
-test("a start without a quorum that fails is reported as a problem, until the quorum returns", async () => {
+test("a failed offline start is reported as a problem until quorum is restored", async () => {
   const server = await startWithoutQuorum(
     stubComponent(kubeletClock, () => Promise.reject(new Error("the disk is full"))),
   );

@@ -28,7 +28,7 @@ describe("field paths", () => {
     test(`${path} is rejected`, () => expect(() => parseFieldPath(path)).toThrow("is not a JSONPath expression"));
   }
 
-  test("missing values come first; numbers are compared by value, also within names", () => {
+  test("sorting puts missing values first and uses natural order for numbers", () => {
     expect([10, undefined, 9].toSorted(compareFields)).toEqual([9, 10, undefined]);
     expect(compareFields(undefined, 1)).toBeLessThan(0);
     expect(["web-10", "web-9", "api"].toSorted(compareFields)).toEqual(["api", "web-9", "web-10"]);

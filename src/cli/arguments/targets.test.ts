@@ -32,7 +32,7 @@ const session = {
   },
 } as unknown as Session;
 
-describe("objects in arguments", () => {
+describe("resource arguments", () => {
   const cases: readonly (readonly [string, readonly object[]])[] = [
     ["pods", [{ resource: pods }]],
     ["pods,nodes", [{ resource: pods }, { resource: nodes }]],

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { toConnectionError, unauthorizedErrorOf } from "./connection-errors.ts";
 
-describe("messages for a server that does not answer", () => {
+describe("connection error messages", () => {
   const endpoint = { server: "https://host:6443", kubeconfig: "/kc", credentials: {} };
   const words = (code: string, message = "x") =>
     (toConnectionError(Object.assign(new Error(message), { code }), endpoint) as Error).message;
@@ -18,7 +18,7 @@ describe("messages for a server that does not answer", () => {
     expect(words("UNABLE_TO_VERIFY_LEAF_SIGNATURE")).toContain("is not signed by the CA in /kc");
     expect(words("EWEIRD", "something else")).toBe("https://host:6443: something else");
   });
-  test("an error that does not concern the connection is returned unchanged", () => {
+  test("a non-connection error is returned unchanged", () => {
     const error = new Error("mine");
     expect(toConnectionError(error, endpoint)).toBe(error);
   });

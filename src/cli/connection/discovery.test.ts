@@ -27,7 +27,7 @@ const scalers = entry("scalers", { group: "autoscaling", version: "v2", categori
 const oldScalers = entry("scalers", { group: "autoscaling", version: "v1", categories: ["all"] });
 const catalogue = createRestMapper([pods, nodes, events, deployments, newEvents, scalers, oldScalers]);
 
-describe("names of resources", () => {
+describe("resource names", () => {
   const cases: readonly (readonly [string, readonly DiscoveredResource[]])[] = [
     ["pods", [pods]],
     ["pod", [pods]],
@@ -54,7 +54,7 @@ describe("names of resources", () => {
   });
 });
 
-test("the error for a kind in the wrong version names the right one", () => {
+test("the error for a wrong apiVersion suggests the served version", () => {
   expect(catalogue.forKind("apps/v1", "Deployment")).toBe(deployments);
   expect(() => catalogue.forKind("extensions/v1beta1", "Deployment")).toThrow('the server has it in "apps/v1"');
   expect(() => catalogue.forKind("v1", "Nonsense")).toThrow('no matches for kind "Nonsense" in version "v1"');
@@ -66,7 +66,7 @@ test("computes the edit distance between names", () => {
   expect(editDistance("pods", "pods")).toBe(0);
 });
 
-test("discovery reads both lists, with the preferred version first", async () => {
+test("discovery resolves resources from the aggregated /api and /apis documents", async () => {
   const lists: Record<string, object> = {
     "/api": {
       kind: "APIGroupDiscoveryList",

@@ -47,13 +47,13 @@ function clientOf(...all: readonly { readonly url: string }[]) {
 const crashing = () => startServer((_response, crash) => crash());
 const echoing = (id?: string) => startServer((response) => response.req.pipe(response), id);
 
-test("a read is repeated on another server", async () => {
+test("a read is retried on another server", async () => {
   const second = await echoing();
   await clientOf(await crashing(), second).raw("/pods?limit=1");
   expect(second.requests).toEqual(["GET /pods?limit=1"]);
 });
 
-test.each(["POST", "PUT", "PATCH", "DELETE"])("a %s that may have been applied is not repeated", async (method) => {
+test.each(["POST", "PUT", "PATCH", "DELETE"])("a %s that may have been applied is not retried", async (method) => {
   const first = await crashing();
   const second = await echoing();
   const client = clientOf(first, second);
@@ -63,7 +63,7 @@ test.each(["POST", "PUT", "PATCH", "DELETE"])("a %s that may have been applied i
 });
 
 test.each(["/kubun/v1/upgrade/binaries/1", "/v2/loads/blobs/uploads/1"])(
-  "requests stick for a while to the server that has received %s",
+  "requests are temporarily pinned to the server that received an upload to %s",
   async (path) => {
     const busy = await echoing();
     const other = await echoing();
@@ -96,7 +96,7 @@ test("a broken watch ends, so that its client resumes it, but a broken list fail
   await expect(readBroken("/pods")).rejects.toThrow("lost the connection");
 });
 
-test("a followed log continues on another server without a lost or repeated byte", async () => {
+test("log streaming fails over to another server without lost or duplicated bytes", async () => {
   const at = (fraction: string, text: string) => `2026-01-01T00:00:07${fraction}Z ${text}`;
   const tail = at(".5", "a b\n") + at(".55", "same\n") + at(".55", "half");
   const first = await startServer((response) => response.write(tail));
@@ -142,7 +142,7 @@ test.each<[Health, Health, string, number]>([
   expect(Bun.peek(choice)).toBe(expected);
 });
 
-test("a watch leaves a server without quorum, but an exec continues until the server is gone", async () => {
+test("a watch disconnects from a server without quorum, but an exec session stays until the server is down", async () => {
   const health: Record<string, Health> = { a: "without quorum", b: "ready" };
   const { world, pool } = poolOf(health);
   const lost: string[] = [];

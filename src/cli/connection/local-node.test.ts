@@ -7,7 +7,7 @@ import { findDataDirectory, isTrustedDirectory } from "./local-node.ts";
 
 const root = testDirectory();
 
-test("a kubeconfig of --write-kubeconfig leads to the running node that has written it", () => {
+test("a running node's data directory is found from its --write-kubeconfig file", () => {
   const directory = join(root, "node");
   const copy = join(root, "copy");
   mkdirSync(directory, { mode: 0o700 });

@@ -25,7 +25,7 @@ const open = (path: string, signal: AbortSignal = new AbortController().signal) 
   openWebSocket({ url: `http://127.0.0.1:${server.port}${path}`, protocol: "echo", credentials: {}, signal });
 
 describe("a WebSocket", () => {
-  test("messages with each form of the length field arrive complete; a close frame ends the messages", async () => {
+  test("receives messages with every payload length encoding, until a close frame", async () => {
     const connection = await open("/");
     const sizes = [0, 1, 125, 126, 65_535, 65_536, 3_000_000];
     for (const size of sizes) await connection.send(new Uint8Array(size).fill(size % 251));
@@ -37,7 +37,7 @@ describe("a WebSocket", () => {
     expect(got).toEqual(sizes.map((size) => ({ size, same: true })));
   });
 
-  test("if the server refuses the upgrade, the error has the body of its response", async () => {
+  test("a rejected upgrade's error includes the response body", async () => {
     const refused = await open("/no").catch((error: unknown) => error);
     if (!(refused instanceof WebSocketUpgradeError)) throw refused;
     expect({ status: refused.status, body: JSON.parse(refused.body) }).toEqual({
@@ -46,7 +46,7 @@ describe("a WebSocket", () => {
     });
   });
 
-  test("if no process listens, the error of the system is returned", async () => {
+  test("a refused connection returns the system error", async () => {
     const closed = Bun.serve({ port: 0, hostname: "127.0.0.1", fetch: () => new Response() });
     const { port } = closed;
     await closed.stop(true);
@@ -59,7 +59,7 @@ describe("a WebSocket", () => {
     expect((error as NodeJS.ErrnoException).code).toBe("ECONNREFUSED");
   });
 
-  test("aborting the signal ends the messages", async () => {
+  test("an abort signal ends the message stream", async () => {
     const abort = new AbortController();
     const connection = await open("/", abort.signal);
     const ended = (async () => {

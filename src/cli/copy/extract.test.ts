@@ -43,7 +43,7 @@ test.each([
   "outside/key",
   "/logs/key",
   "logs2/key",
-])("rejects the name %s", async (name) =>
+])("rejects the tar entry name %s", async (name) =>
   expect((await receive(() => [file(name)])).error).toContain("was not requested"),
 );
 
@@ -56,7 +56,7 @@ test("does not create a link, through which a later entry could write", async ()
   expect(readdirSync(destination, { recursive: true })).toHaveLength(2);
 });
 
-test("does not write through links that were in the destination before", async () => {
+test("does not write through existing symlinks in the destination", async () => {
   const toDirectory = await receive(
     () => [file("logs/link/key")],
     (at, outside) => symlinkSync(outside, join(at, "link")),
@@ -69,7 +69,7 @@ test("does not write through links that were in the destination before", async (
   expect(readFileSync(join(toFile.destination, "link"), "utf8")).toBe("hostile");
 });
 
-test("a file is not setuid, and others cannot write it", async () => {
+test("extracted files are neither setuid nor writable by others", async () => {
   const { destination } = await receive(() => [file("./logs/deep/program", 0o6777)]);
   expect(statSync(join(destination, "deep/program")).mode & 0o7722).toBe(0o700);
 });

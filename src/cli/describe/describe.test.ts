@@ -221,8 +221,8 @@ test("other kinds are described by their fields", () => {
   expect(text).toContain("Spec:\n  Size Cm:  3\n  Parts:\n    1:\n      Name:  a\n  Tags:     x\n            y\n");
 });
 
-describe("states", () => {
-  test("a waiting container has its reason", () => {
+describe("container states", () => {
+  test("shows a waiting container's reason", () => {
     expect(containerStateLines({ waiting: { reason: "ErrImagePull", message: "no such image\n" } }, nowMs)).toEqual([
       "Waiting: ErrImagePull",
       "no such image",

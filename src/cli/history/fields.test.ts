@@ -9,7 +9,7 @@ function version(revision: number, spec: object, managers: Readonly<Record<strin
   return { revision: String(revision), time: `t${revision}`, object: { metadata, spec } as never };
 }
 
-test("paths name list elements by their identifying field", () => {
+test("field paths identify list elements by their key field", () => {
   const before = version(1, { replicas: 2, containers: [container("a", "x:1"), container("b", "y:1")] });
   const after = version(2, {
     replicas: 2,
@@ -26,7 +26,7 @@ test("paths name list elements by their identifying field", () => {
   ]);
 });
 
-test("blame names the version that added a removed field again", () => {
+test("blame attributes a re-added field to the revision that re-added it", () => {
   const made = version(1, { replicas: 1, paused: true }, { kubectl: "1" });
   const scaled = version(2, { replicas: 2 }, { kubectl: "1", autoscaler: "2" });
   const paused = version(3, { replicas: 2, paused: true }, { kubectl: "3", autoscaler: "2" });
@@ -36,7 +36,7 @@ test("blame names the version that added a removed field again", () => {
   expect(lines).toEqual(["1 kubectl metadata.name=web", "2 autoscaler spec.replicas=2", "3 kubectl spec.paused=true"]);
 });
 
-test("blame starts again after a deletion, and is empty for a deleted object", () => {
+test("blame resets after a deletion, and is empty for a deleted object", () => {
   const made = version(1, { a: 1 });
   const deleted: ObjectVersion = { revision: "2", time: "t2" };
   const again = version(3, { a: 1 });
@@ -45,7 +45,7 @@ test("blame starts again after a deletion, and is empty for a deleted object", (
   expect(changedFieldManagers(again, deleted)).toBe("-");
 });
 
-describe("the author of a change", () => {
+describe("change attribution", () => {
   const replicas = { "f:replicas": {} };
   const paused = { "f:paused": {} };
   const image = (name: string) => ({ "f:containers": { [`k:{"name":"${name}"}`]: { ".": {}, "f:image": {} } } });
@@ -64,20 +64,20 @@ describe("the author of a change", () => {
     return { revision: "1", time: "t", object: { metadata: { managedFields }, spec } as never };
   }
 
-  test("is not the manager that lost the field", () => {
+  test("ignores the field manager that lost ownership", () => {
     const applied = managed({ replicas: 1, paused: true }, { apply: { ...paused, ...replicas } });
     const scaled = managed({ replicas: 2, paused: true }, { scale: replicas, apply: paused });
     expect(changedFieldManagers(scaled, applied)).toBe("scale");
   });
 
-  test("is found if managedFields are the same", () => {
+  test("finds the field manager even if managedFields is unchanged", () => {
     const managers = { one: image("a"), other: image("b") };
     const before = managed({ containers: [container("a", "x:1"), container("b", "y:1")] }, managers);
     const after = managed({ containers: [container("b", "y:2"), container("a", "x:1")] }, managers);
     expect(changedFieldManagers(after, before)).toBe("other");
   });
 
-  test("is not the manager of a map or a set that got a member from another", () => {
+  test("ignores the owner of a map or set that another field manager added to", () => {
     const first = { "f:labels": {}, "f:finalizers": { ".": {}, 'v:"a"': {} } };
     const second = { "f:labels": { "f:b": {} }, "f:finalizers": { 'v:"b"': {} } };
     const before = managed({ labels: {}, finalizers: ["a"] }, { first });
@@ -85,7 +85,7 @@ describe("the author of a change", () => {
     expect(changedFieldManagers(after, before)).toBe("second");
   });
 
-  test("of a removal is the manager with a new time, or nobody", () => {
+  test("attributes a removal to the field manager whose timestamp changed, if any", () => {
     const before = managed({ replicas: 1, paused: true }, { apply: { ...paused, ...replicas } });
     expect(changedFieldManagers(managed({ replicas: 1 }, { apply: replicas }, { apply: "1" }), before)).toBe("apply");
     expect(changedFieldManagers(managed({ replicas: 1 }, { apply: replicas }), before)).toBe("-");

@@ -6,7 +6,7 @@ import { dryRunNote, formatData, formatList, kindAndNameOf } from "./format.ts";
 import { LinePrefixer } from "./lines.ts";
 import { formatTable, TablePrinter } from "./table.ts";
 
-test("the long message of a node agent is shortened, and its remedy is not", () => {
+test("truncating a long problem message preserves its remedy", () => {
   const detail = "A webhook fails. ".repeat(40);
   const remedy = "Remove-it.";
   const object = { kind: "Node", name: "m1" };
@@ -31,7 +31,7 @@ describe("tables", () => {
       ),
     ).toBe("NAME    AGE\nweb-1   5m\ndb      10d\n");
   });
-  test("wide characters count as two", () => {
+  test("wide characters occupy two columns", () => {
     expect(
       formatTable(
         ["A", "B"],
@@ -43,7 +43,7 @@ describe("tables", () => {
       ),
     ).toBe("日本   x\nab     y\n");
   });
-  test("line ends and control characters are removed from cells", () => {
+  test("newlines and control characters are removed from cells", () => {
     expect(formatTable(["A", "B"], [["x\n  y", "\x1b[2Jz"]], { showHead: false })).toBe("x y   [2Jz\n");
   });
   test("rows printed later are aligned with earlier ones", () => {
@@ -79,9 +79,9 @@ describe("data output", () => {
   });
 });
 
-describe("lines with a prefix", () => {
+describe("line prefixing", () => {
   const encode = (text: string) => new TextEncoder().encode(text);
-  test("the result does not depend on where the chunks end", () => {
+  test("the output does not depend on chunk boundaries", () => {
     const text = "one\ntwo\n\nlast";
     for (let cut = 0; cut <= text.length; cut += 1) {
       const lines = new LinePrefixer("> ");
@@ -89,7 +89,7 @@ describe("lines with a prefix", () => {
       expect(parts.map((part) => new TextDecoder().decode(part)).join("")).toBe("> one\n> two\n> \n> last\n");
     }
   });
-  test("a line without an end is split at the limit", () => {
+  test("an unterminated line is split at the length limit", () => {
     const lines = new LinePrefixer("> ");
     const chunk = new Uint8Array(700_000).fill(120);
     expect(lines.push(chunk).length).toBe(0);

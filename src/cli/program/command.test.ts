@@ -24,7 +24,7 @@ function allCommands(command: AgentCommand): readonly AgentCommand[] {
   return [command, ...(command.commands as AgentCommand[]).flatMap(allCommands)];
 }
 
-describe("arguments in kubectl's notation", () => {
+describe("kubectl-style arguments", () => {
   const cases: readonly (readonly [string, object])[] = [
     ["get pods -o json", { output: "json" }],
     ["get pods -o=json", { output: "json" }],
@@ -87,7 +87,7 @@ describe("the CLI", () => {
     (command) => command.parent?.createHelp().visibleCommands(command.parent).includes(command) ?? true,
   );
 
-  test("every command has a summary of one line, and an example", () => {
+  test("every command has a one-line summary and an example", () => {
     for (const command of visible.filter((each) => each !== program)) {
       expect({ name: command.path(), fits: command.summary().length > 0 && command.summary().length <= 54 }).toEqual({
         name: command.path(),
@@ -115,7 +115,7 @@ describe("the CLI", () => {
   });
 });
 
-describe("loading", () => {
+describe("lazy loading", () => {
   const loadedBy = async (line: string) => {
     const program = await createProgram(bufferIo().io, line.split(" "));
     return allCommands(program).map((command) => command.path());

@@ -15,7 +15,7 @@ const firstSection = (help: string, term: RegExp): string[] =>
     .map((section) => section.match(term))
     .find(Boolean) ?? [];
 
-test("agent --help lists the everyday commands first", async () => {
+test("agent --help lists the common commands first", async () => {
   const commands = firstSection(await helpFor(), /(?<=^ {2})[a-z]+/gm);
   expect(commands.join(" ")).toBe("up join compose deploy status apply get logs exec dashboard");
 });

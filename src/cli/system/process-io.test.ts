@@ -12,12 +12,12 @@ function outputOf(code: string): readonly string[] {
   return [stdout.toString(), stderr.toString()];
 }
 
-test("commands print no terminal escapes of other users", () => {
+test("terminal escape sequences in untrusted text are not printed", () => {
   const shown = "a^[]0;title\\u0007^[[2J\\r\\u009b1m\tb\n";
   expect(outputOf("io.out(hostile); io.error(hostile); await io.ask(hostile)")).toEqual([shown, shown + shown]);
 });
 
-test("JSON keeps its meaning, and streams such as logs stay raw", () => {
+test("output sanitizing preserves JSON values and leaves streams such as logs raw", () => {
   const [json, raw] = outputOf('io.out(JSON.stringify(hostile)); await io.write(Buffer.from(hostile), "stderr")');
   expect([JSON.parse(json!), /\p{Cc}/u.test(json!), raw]).toEqual([hostile, false, hostile]);
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { LiveView } from "./live-view.ts";
 
-test("draws over its own lines, only after a change, and never more than fits", () => {
+test("the live view redraws in place, only on change, and clips to the terminal size", () => {
   const written: string[] = [];
   const view = new LiveView((text) => written.push(text));
   const size = { rows: 4, columns: 14 };

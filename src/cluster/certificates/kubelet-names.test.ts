@@ -6,7 +6,7 @@ import { isReservedDnsName, rejectReservedSans, servingNames } from "./kubelet-n
 
 const serviceCidrs = cidrsOf("10.43.0.0/16,fd00:43::/112");
 
-test("no node has a name of the API server", () => {
+test("API server and Service DNS names are reserved and cannot be node names", () => {
   const names = ["kubernetes", "kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc.cluster.local"];
   for (const name of [...names, "localhost", "web.shop.svc"])
     expect([name, isReservedDnsName(name)]).toEqual([name, true]);
@@ -14,7 +14,7 @@ test("no node has a name of the API server", () => {
     expect([name, isReservedDnsName(name)]).toEqual([name, false]);
 });
 
-test("a certificate has the node's own address only", () => {
+test("a kubelet certificate includes only its own node's address", () => {
   const server = { name: "m1", address: "10.0.0.1", endpoint: "10.0.1.1" } as NodeRecord;
   const cluster = { nodes: [server], serviceCidrs };
   const addressesOf = (address: string, name = "w1") => servingNames({ name, address }, cluster).ipAddresses;

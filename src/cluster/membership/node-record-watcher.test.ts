@@ -28,7 +28,7 @@ function setUp() {
   };
 }
 
-test("calls back at the start and after changes of nodes or CAs, even if a callback has failed", async () => {
+test("invokes the callback at startup and on node or CA changes, even if a callback has failed", async () => {
   const { world, storage, watcher, onNodes, add, countsAfter } = setUp();
   onNodes.mockImplementationOnce(() => Promise.reject(new Error("disk full")));
   expect(watcher.nodes).toEqual([]);
@@ -44,7 +44,7 @@ test("calls back at the start and after changes of nodes or CAs, even if a callb
   ]);
 });
 
-test("combines the changes during a callback into one more callback", async () => {
+test("coalesces changes made during a callback into one more callback", async () => {
   const { world, watcher, onNodes, add, countsAfter } = setUp();
   onNodes.mockImplementationOnce(() => sleep(world.clock, 100));
   watcher.start();
@@ -53,7 +53,7 @@ test("combines the changes during a callback into one more callback", async () =
   expect(await countsAfter(1)).toEqual([0, 2]);
 });
 
-test("pauses between callbacks from 50 nodes on, until it is stopped", async () => {
+test("throttles callbacks in clusters of 50 or more nodes, until it is stopped", async () => {
   const { watcher, add, countsAfter } = setUp();
   for (let at = 0; at < 50; at++) await add(`w${at}`);
   watcher.start();

@@ -27,7 +27,7 @@ function follow() {
   return { world, follower, poll, ...callbacks };
 }
 
-test("a worker learns of the other servers, an upgrade, and its promotion", async () => {
+test("a worker is notified of the other servers, an upgrade, and its promotion", async () => {
   const { world, poll, onServers, onUpgrade, onPromoted } = follow();
   await poll(list);
   expect(onServers.mock.calls).toEqual([[[servers[0]], "c"]]);
@@ -40,7 +40,7 @@ test("a worker learns of the other servers, an upgrade, and its promotion", asyn
   expect(world.pendingTimers).toBe(0);
 });
 
-test("a worker has a problem while the servers reject it, and logs each removal once", async () => {
+test("a worker reports a problem while the servers reject it, and logs each removal once", async () => {
   const { world, poll, follower } = follow();
   const problems = [];
   for (const response of [() => statusResponse(500, "InternalError"), unauthorized, unauthorized, list, unauthorized]) {
@@ -59,7 +59,7 @@ test("a worker has a problem while the servers reject it, and logs each removal 
 test.each([
   ["list", list],
   ["rejection", unauthorized],
-])("a %s that arrives after the stop is ignored", async (_title, response) => {
+])("a %s that arrives after shutdown is ignored", async (_title, response) => {
   const { poll, follower, onServers } = follow();
   await poll(() => {
     follower.stop();

@@ -14,10 +14,10 @@ test.each([
   ["a new server has an old server's address", ["a:1"], "accepted"],
   ["an old server works on another port", ["a:2", "c:3"], "taken"],
   ["only an old server works", ["b:1"], "taken"],
-] as const)("if %s (%j), the answer is %s", async (_title, working, expected) => {
+] as const)("if %s (%j), a new server list gets the response %s", async (_title, working, expected) => {
   expect(await answer(working)).toBe(expected);
 });
 
-test("an offer of unreachable servers fails", async () => {
+test("a new server list is rejected if its servers are unreachable", async () => {
   await expect(answer([])).rejects.toThrow("the node does not reach a at port 1, c at port 3");
 });

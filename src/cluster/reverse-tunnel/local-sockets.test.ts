@@ -9,7 +9,7 @@ import { testDirectory } from "#test/support/test-directory.ts";
 import { LocalSockets } from "./local-sockets.ts";
 
 test.each(["short", "long".repeat(30)])(
-  "only the agent's user can enter a tunnel, in the directory %s",
+  "only the agent's user can connect to a tunnel socket in the directory %s",
   async (name) => {
     const sockets = new LocalSockets(createSystemWorld({ level: "error" }), join(testDirectory(), name));
     const [near, far] = streamPair();

@@ -52,7 +52,7 @@ async function connect() {
   return { world, server, client, network, losses, probe };
 }
 
-test("the server gets the connection that it asks for, or the node's reason", async () => {
+test("dialing through a reverse tunnel returns a connection or the node's error", async () => {
   const { server, client } = await connect();
   expect(await new Response((await server.dial("n")).readable).text()).toBe("kubelet");
   await expect(server.dial("n", endpoint)).rejects.toThrow("not mine");
@@ -109,7 +109,7 @@ async function stolenNode() {
 }
 
 test.each(["x".repeat(2000), "{\n", "null\n"])(
-  "a compromised node that sends garbage loses its tunnel (%#)",
+  "a node's tunnel is closed if it sends malformed data (%#)",
   async (text) => {
     const { server, served, send } = await stolenNode();
     await send(text);

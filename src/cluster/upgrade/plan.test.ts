@@ -139,7 +139,7 @@ describe("an upgrade", () => {
     expect([...full.events, ...silent.events]).toEqual([]);
   });
 
-  test("keeps a binary only after the whole cluster was healthy for the settle time", () => {
+  test("commits the new binary only after the whole cluster was healthy for the stabilization period", () => {
     const model = new Model();
     model.runUntil(() => model.node("b").report?.onProbation === true);
     for (let round = 0; round < 8; round++) model.round();
@@ -163,7 +163,7 @@ describe("an upgrade", () => {
     expect(model.nowMs).toBeGreaterThan(upgradeStallMsMax);
   });
 
-  test("is rolled back on the other nodes if a worker never comes back", () => {
+  test("is rolled back on the other nodes if a worker never recovers", () => {
     const model = new Model();
     model.runUntil(() => model.events.includes("w try new"));
     model.node("w").downFor = Infinity;
@@ -175,7 +175,7 @@ describe("an upgrade", () => {
     });
   });
 
-  test("restarts no further server if a server never comes back", () => {
+  test("restarts no further server if a server never recovers", () => {
     const model = new Model();
     model.runUntil(() => model.events.includes("c try new"));
     model.node("c").downFor = Infinity;
@@ -316,7 +316,7 @@ describe("the upgrade state machine", () => {
     expect(planner.next({ ...begun, phase }, [copying, node("c", {})], upgradeStallMsMax + 1).phase).toBe(expected);
   });
 
-  test("after an abort during preparation is a failure", () => {
+  test("marks an upgrade as failed if it is aborted during preparation", () => {
     expect(rollBackUpgrade(begun, "aborted")).toEqual({
       ...begun,
       phase: "failed",
@@ -334,11 +334,11 @@ test("waiting nodes poll less often in large clusters, and skipped nodes get no 
   expect(upgradeInstructionFor(upgrade, "c", 1)).toBeUndefined();
 });
 
-test("a node does not prepare during a rollback", () => {
+test("a node skips the prepare phase during a rollback", () => {
   const instruction = upgradeInstructionFor({ ...begun, phase: "rollingBack" }, "a", 1)!;
   expect(planNodeUpgrade(instruction, { ...prepared, isPrepared: false })).toBe("wait");
 });
 
-test("a message names at most three nodes", () => {
+test("an upgrade status message lists at most three nodes", () => {
   expect(formatNodeNames(["a", "b", "c", "d", "e"].map((name) => ({ name })))).toBe("a, b, c and 2 more");
 });

@@ -127,7 +127,7 @@ function createNode(side: "old" | "new" = "old", running: Partial<RunningBinary>
   };
 }
 
-describe("preparing", () => {
+describe("preparing an upgrade", () => {
   test("a worker stages its own binary and keeps the running binary for a rollback", async () => {
     const { run, paths, state, staged } = createNode();
     const { events, reports } = await run({}, { failedSubprocess: () => "kubelet" });
@@ -207,7 +207,7 @@ describe("preparing", () => {
   });
 });
 
-describe("starting a probation", () => {
+describe("starting upgrade probation", () => {
   test("records a failure in advance, so that a binary that crashes the machine is tried only once", async () => {
     const { run, paths, state, staged } = createNode();
     const problem = "the node was stopped while the new binary was on probation";
@@ -259,7 +259,7 @@ describe("starting a probation", () => {
   });
 });
 
-describe("a binary on probation", () => {
+describe("an upgraded binary on probation", () => {
   test.each<[string, Partial<UpgradeInstruction> | undefined, string]>([
     ["waits for the leader's decision", { action: "try" }, "pause 700"],
     ["is proven when the leader keeps it", { action: "keep" }, "proven"],

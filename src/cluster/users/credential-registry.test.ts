@@ -38,7 +38,7 @@ async function start() {
   return { world, storage, path, pki, registry, issue };
 }
 
-test("limits the credentials of one requester, until their CA is replaced", async () => {
+test("limits the number of credentials per requester, and CA rotation resets the count", async () => {
   const { world, storage, pki, registry, issue } = await start();
   const first = await issue();
   for (let index = 1; index < credentialRecordsMax.perRequester; index++) {

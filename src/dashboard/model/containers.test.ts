@@ -9,7 +9,7 @@ test.each([
   ["CONNECTION", "Server=db;Password=x", true],
   ["DATABASE_URL", "postgres://db/shop", false],
   ["LOG_LEVEL", "debug", false],
-])("%s=%s is hidden: %p", (name, value, isSensitive) => {
+])("the environment variable %s=%s is masked: %p", (name, value, isSensitive) => {
   expect(envVarSummaryOf({ name, value })).toEqual({ name, value, isSensitive });
 });
 
@@ -31,14 +31,14 @@ const spec: PodSpec = {
   ],
 };
 
-test("mounts name their sources", () => {
+test("volume mounts show their volume sources", () => {
   expect(mountsOf(spec.containers[0]!, spec)).toEqual([
     { path: "/data", isReadOnly: false, source: { kind: "PersistentVolumeClaim", name: "web-data" } },
     { path: "/certs", isReadOnly: true, source: "hostPath /srv/certs" },
   ]);
 });
 
-test("a pod requires each of its sources once, except optional ones", () => {
+test("lists each object that a pod references once, excluding optional references", () => {
   expect(requiredSourcesOf(spec)).toEqual([
     { kind: "PersistentVolumeClaim", name: "web-data" },
     { kind: "Secret", name: "env" },

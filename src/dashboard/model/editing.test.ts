@@ -87,7 +87,7 @@ test("the editor reads scalars as the API server does", () => {
   expect(parseManifests("args: [serve, ., e2, 010, no]")[0]!.value).toEqual({ args: ["serve", ".", "e2", 8, false] });
 });
 
-describe("versions", () => {
+describe("object history", () => {
   const version = (revision: string, replicas?: number, ready = 0) => ({
     revision,
     time: "",

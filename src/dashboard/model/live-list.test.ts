@@ -49,7 +49,7 @@ test("each page is shown immediately, and the watch starts at the list's resourc
   ]);
 });
 
-test("a thousand changes are published twice: the first immediately, the rest together", async () => {
+test("a thousand changes are batched into two updates, the first of them immediate", async () => {
   const { watches, published, pass, answer, shown } = setUp();
   await answer(["a"]);
   const before = published.length;
@@ -75,7 +75,7 @@ test("a closed watch resumes from its last bookmark, and an expired one relists"
   expect(shown()).toEqual(["b", "c"]);
 });
 
-test("items survive a lost connection, but not a revoked permission", async () => {
+test("cached items are kept on disconnect, but cleared when permission is revoked", async () => {
   const { lists, watches, published, pass, answer, shown } = setUp();
   await answer(["a"]);
   watches[0]!.reject(new Error("refused"));
@@ -89,7 +89,7 @@ test("items survive a lost connection, but not a revoked permission", async () =
   expect([shown(), lists.length]).toEqual([[], 3]);
 });
 
-test("an unresponsive connection is aborted, and so is everything after stop", async () => {
+test("an unresponsive connection is aborted, and stop aborts all requests", async () => {
   const { list, watches, pass, answer } = setUp();
   await answer([]);
   await pass(400_000);

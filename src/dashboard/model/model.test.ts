@@ -66,7 +66,7 @@ describe("logs", () => {
     expect([merged.length, merged[0]!.time, merged.at(-1)!.time]).toEqual([logViewerLinesMax, "2", "3"]);
   });
 
-  test("a filter is not a regular expression", () =>
+  test("a filter matches literally, not as a regular expression", () =>
     expect(splitByMatches("GET /a(b).", "A( !get")).toEqual(["GET /", "a(", "b)."]));
 });
 
@@ -76,7 +76,7 @@ test("a filter matches rows with all included words and no excluded word", () =>
   ]);
 });
 
-test("rows without a value come last in both directions", () => {
+test("rows without a value sort last, ascending or descending", () => {
   const rows = [{ n: 2 }, {}, { n: 10 }] as { n?: number }[];
   expect([false, true].map((down) => sortedBy(rows, ({ n }) => n, down).map(({ n }) => n))).toEqual([
     [2, 10, undefined],
@@ -106,7 +106,7 @@ test.each([
   ).toBe(state);
 });
 
-test("a drain leaves the pods of DaemonSets, and warns of those without a controller", () => {
+test("a drain skips DaemonSet pods, and warns about unmanaged pods", () => {
   const pod = (name: string, kind?: string) =>
     ({ metadata: { name, ownerReferences: kind ? [{ kind, controller: true }] : [] } }) as Pod;
   const daemon = pod("a", "DaemonSet");
@@ -115,7 +115,7 @@ test("a drain leaves the pods of DaemonSets, and warns of those without a contro
   expect(drainPlan([daemon, replica, single])).toEqual({ evicted: [replica, single], lost: [single] });
 });
 
-test("series that are sampled at different seconds add up without dips", () => {
+test("time series with misaligned samples are summed without dips", () => {
   const series = (offsetMs: number, minutes: readonly number[]) =>
     minutes.map((minute) => [minute * 60_000 + offsetMs, 1, 10] as const);
   expect(sumOfSeries([series(0, [0, 1, 2, 3, 4]), series(20_000, [0, 1])]).map(([, cores]) => cores)).toEqual([
@@ -171,7 +171,7 @@ test("the form derives the name and host, and reports missing fields", () => {
 });
 
 describe("languages", () => {
-  test("the first known language of the browser is chosen", () => {
+  test("selects the browser's first supported language", () => {
     expect([["", "de", "ko-KR", "en"], ["constructor"]].map(preferredLanguage)).toEqual(["ko", "en"]);
   });
 

@@ -13,7 +13,7 @@ test.each([
   ["agent volume restore shop/data", undefined],
 ] as const)("maps the remedy %s to a button", (command, remedy) => expect(remedyOf(command)).toEqual(remedy));
 
-test("putting a node back in service keeps its other taints", () => {
+test("removing a node's out-of-service taint keeps its other taints", () => {
   const other = { key: "gpu", effect: "NoSchedule" } as const;
   const node: Node = { metadata: { resourceVersion: "7" }, spec: { taints: [other, { key, effect: "NoExecute" }] } };
   expect(outOfServicePatch(node, false).body).toEqual({ metadata: node.metadata, spec: { taints: [other] } });

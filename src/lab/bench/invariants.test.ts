@@ -82,7 +82,7 @@ test.each(table)("checks scheduling invariants: %s", (_, someNodes, pods, violat
   expect(findViolations({ nodes: someNodes, pods })).toEqual(violations);
 });
 
-test("a pod may be pending while its victims are being deleted", () => {
+test("a pod may be pending while its preemption victims are being deleted", () => {
   const victim = pod("a1", "n1", "1500m");
   const leaving = { ...victim, metadata: { ...victim.metadata, deletionTimestamp: "2026-01-01T00:00:00Z" } };
   const waiting = { ...pod("b1", undefined, "1", { priority: 5 }), status: { nominatedNodeName: "n1" } };

@@ -10,14 +10,14 @@ const inflicted = [{ fault, beginMs: 1_000, endMs: 2_000 }];
 const good = Array.from({ length: 30 }, (_, i) => ({ startedMs: i * 100, tookMs: 10 }));
 const failed = { startedMs: 990, tookMs: 50, error: "refused" };
 
-test("clients may notice faults of their own component", () => {
+test("client errors are allowed during a fault in the component that the client uses", () => {
   const { clients: reports, violations, faults } = checkFaultIsolation(clients, [good, [...good, failed]], inflicted);
   expect(violations).toEqual([]);
   expect(faults).toEqual({ "kill kubelet": 1 });
   expect(reports).toMatchObject([{ longestMsDuringOthers: 10 }, { requests: 31, ownErrors: 1 }]);
 });
 
-test("clients must not notice faults of other components, and errors without a fault count as well", () => {
+test("client errors during an unrelated fault or without a fault are violations", () => {
   const later = { ...failed, startedMs: 2_500 };
   expect(
     checkFaultIsolation(

@@ -8,13 +8,13 @@ const namesOf = (seed: number) =>
     .map(({ name }) => name)
     .toArray();
 
-test("the seed determines the order, and no fault repeats before all have run", () => {
+test("the seed determines the fault order, and no fault repeats before all have run", () => {
   expect(namesOf(1)).toEqual(namesOf(1));
   expect(namesOf(1)).not.toEqual(namesOf(2));
   expect(new Set(namesOf(1)).size).toBe(faults.length);
 });
 
-test("a fault is left out with its reason if a tool or a node is missing", () => {
+test("a fault is skipped with a reason if a tool or a node is missing", () => {
   const only = ["kill", "isolate", "flush rules", "docker"];
   const { chosen, leftOut } = chooseFaults({ only, nodes: 1, hasProgram: (name) => name === "iptables" });
   expect(chosen.map(({ name }) => name)).toEqual(["kill", "docker"]);

@@ -51,7 +51,7 @@ const both = (...spans: readonly Seconds[]) => ({ m1: spans, m2: spans });
 describe("a silent failure", () => {
   const outage = { faults: [[10, 70]], broken: [[10, 70]] } as const;
 
-  test("names the fault, the request and each node that said nothing", () => {
+  test("is reported with the fault, the request and each node whose status missed it", () => {
     expect(evaluateStatusAccuracy(timelineOf({ ...outage, alarms: { m2: [[20, 75]] } })).silentFailures).toEqual([
       'silent failure at 0:10, after "firewall" on m2: the application was broken for 60 s ' +
         '(DNS from the pod on m2: timeout), and the status was "No problems" on m1 for 60 s',
@@ -83,7 +83,7 @@ describe("a silent failure", () => {
 });
 
 describe("a false alarm", () => {
-  test("names the time, the nodes and the problem", () => {
+  test("is reported with the time, the nodes and the problem", () => {
     expect(evaluateStatusAccuracy(timelineOf({ faults: [[10, 20]], alarms: both([15, 200]) })).falseAlarms).toEqual([
       'false alarm at 1:20, after "firewall" on m2: nothing was wrong, and the status on m1, m2 said: no DNS',
     ]);
@@ -111,7 +111,7 @@ describe("a false alarm", () => {
     expect(evaluateStatusAccuracy(timelineOf(story)).falseAlarms).toHaveLength(count);
   });
 
-  test("is only possible in the quiet time", () => {
+  test("is counted only during fault-free periods", () => {
     const { quietMs } = evaluateStatusAccuracy(timelineOf({ faults: [[10, 20]], broken: [[12, 40]] }));
     expect(Math.round(quietMs / 1000)).toBe(10 + 200);
   });

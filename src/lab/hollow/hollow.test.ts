@@ -64,7 +64,7 @@ test("heartbeats never exceed 500 per second", () => {
   expect([1, 200, 500, 5_000, 15_000].map(heartbeatPeriodMs)).toEqual([1_000, 1_000, 1_000, 10_000, 30_000]);
 });
 
-describe("the next step of a pod", () => {
+describe("a hollow pod's next lifecycle step", () => {
   const life = { startMs: 0, stopMs: 0 };
   const pod = (phase: string, spec: object = {}, meta: object = {}) =>
     ({

@@ -21,7 +21,7 @@ test("an error is logged with its causes, and with its stack only at debug level
   expect(verbose.lines[0]).toContain("text-logger.test.ts");
 });
 
-test("fetch errors are logged without Bun's advice for programmers", async () => {
+test("fetch errors are logged without Bun's debugging hints", async () => {
   using server = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data: (socket) => socket.terminate() } });
   const { lines, log } = logger();
   for (const port of [server.port, 1]) {
@@ -35,7 +35,7 @@ test("fetch errors are logged without Bun's advice for programmers", async () =>
   ]);
 });
 
-test("a persistent failure is logged with increasing intervals, whichever pods it hits, and the interval resets after a quiet period", () => {
+test("a repeated error is logged with backoff across pods, and the backoff resets after a quiet period", () => {
   const { lines, log, time } = logger();
   const fail = (pod: string) => log.with({ pod }).warn("not written", { error: "refused" });
   for (; time.ms < 8 * 60_000; time.ms += 1_000) for (const pod of ["a", "b"]) fail(pod);
@@ -50,7 +50,7 @@ test("a persistent failure is logged with increasing intervals, whichever pods i
   ]);
 });
 
-test("other causes, and records without an error, are all written", () => {
+test("distinct errors and records without an error are not deduplicated", () => {
   const { lines, log } = logger();
   for (const error of ["refused", "forbidden"]) log.warn("not written", { error });
   for (let count = 0; count < 2; count++) log.warn("node is silent", { node: "m1" });

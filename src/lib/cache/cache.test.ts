@@ -45,7 +45,7 @@ test("idle entries expire without being read, and entries in use are kept", () =
   expect(cache.bytes).toBe(0);
 });
 
-test("the memoized last key reflects every change", () => {
+test("the last-key fast path never returns a stale value", () => {
   const cache = newCache();
   const changes = [() => cache.set("a", 2), () => cache.delete("a"), () => cache.clear(), () => cache.set("b", 9_850)];
   const seen = changes.map((change) => {

@@ -162,7 +162,7 @@ describe("client and server", () => {
     );
   });
 
-  test("a message that cannot be encoded fails immediately and leaves no call behind", async () => {
+  test("a message that cannot be encoded fails immediately and does not leak the call", async () => {
     const { client, ask } = createPair();
     expect(() => client.unary(double, { value: 0.5 }, () => {})).toThrow("safe integer");
     expect(client.callCount).toBe(0);
@@ -214,7 +214,7 @@ describe("client and server", () => {
     expect([seen, lines, server.isIdle]).toEqual([["got 1", "closed"], [], true]);
   });
 
-  test("flow control delivers everything and buffers little", async () => {
+  test("flow control delivers all messages with bounded buffering", async () => {
     const { open, settle } = createPair();
     const { call, lines } = open(flood);
     call.send({ value: 500 });

@@ -48,7 +48,7 @@ describe("proto", () => {
     expect(hex(Everything.encode(Everything.decode(unhex(expected))))).toBe(expected.replace(/\s/g, ""));
   });
 
-  test("headroom precedes the message", () => {
+  test("the encoder reserves headroom before the message", () => {
     expect(hex(Leaf.encode({ number: 1 }, 5))).toBe("00000000000801");
   });
 
@@ -58,7 +58,7 @@ describe("proto", () => {
     ).toEqual([1, 2]);
   });
 
-  test("a number beyond 2^53 is rounded, and keeps its order", () => {
+  test("integers above 2^53 are rounded monotonically", () => {
     expect(Everything.decode(unhex("08ffffffffffffffff7f")).number).toBe(2 ** 63);
   });
 
@@ -71,7 +71,7 @@ describe("proto", () => {
     ["a message longer than its parent", "5202220561"],
     ["a packed field that ends in a number", "3a0180 01"],
     ["a fixed field cut short", "a10601"],
-  ])("refuses %s", (_, bad) => {
+  ])("rejects %s", (_, bad) => {
     expect(() => Everything.decode(unhex(bad))).toThrow(ProtoError);
   });
 

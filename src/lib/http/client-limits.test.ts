@@ -12,14 +12,14 @@ function setUp() {
   return { limits, ended, open };
 }
 
-test("over the connection limit, the address with the most connections loses its oldest", () => {
+test("over the connection limit, the IP with the most connections has its oldest closed", () => {
   const { limits, ended, open } = setUp();
   for (const name of ["a1", "b1", "b2", "c1", "d1", "c2"]) open(name);
   expect(ended).toEqual(["b1", "c1"]);
   expect(limits.usage).toEqual({ connections: 4, heldBytes: 0, terminated: 2 });
 });
 
-test("over the memory limit, the address that holds the most loses its largest connection", () => {
+test("over the memory limit, the IP using the most memory has its largest connection closed", () => {
   const { limits, ended, open } = setUp();
   const a = open("a1");
   const b1 = open("b1");
@@ -36,7 +36,7 @@ test("over the memory limit, the address that holds the most loses its largest c
   expect(limits.usage).toEqual({ connections: 0, heldBytes: 0, terminated: 1 });
 });
 
-test("one address may use half of each limit, and a proxy for many clients all of it", () => {
+test("a client IP may use half of each limit, and a proxy may use the full limit", () => {
   const { limits, ended, open } = setUp();
   for (const name of ["a1", "a2"]) open(name);
   limits.setHeld(open("a3"), 51);

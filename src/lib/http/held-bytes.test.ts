@@ -7,13 +7,13 @@ import type { BodyEvents } from "./message.ts";
 
 const ignored: BodyEvents = { onData() {}, onEnd() {}, onDrained() {}, onAborted() {} };
 
-test("whitespace in an HTTP/1.1 head counts as held memory", () => {
+test("whitespace in HTTP/1.1 headers counts toward the memory limit", () => {
   const server = new Http1ServerConnection({ onRequest: () => ignored, onChange() {} });
   server.receive(Buffer.from(`GET / HTTP/1.1\r\nhost: a\r\nx:${" ".repeat(30_000)}a\r\n\r\n`));
   expect(server.heldBytes).toBeGreaterThan(30_000);
 });
 
-test("an answered HTTP/2 stream counts as held memory until its request ends", () => {
+test("an answered HTTP/2 stream counts toward the memory limit until its request ends", () => {
   const server = new Http2ServerConnection({
     onRequest(_head, stream) {
       stream.respond({ status: 401, headers: [], hasBody: false });

@@ -142,7 +142,7 @@ describe("HTTP/1.1", () => {
     fc.assert(property, { numRuns: 300 });
   });
 
-  test("a server rejects or parses a corrupted request in the same way for any split", () => {
+  test("a server rejects or parses a corrupted request in the same way for any chunking", () => {
     const small = message.filter(({ chunks }) => chunks.join("").length < 100);
     const damage = fc.tuple(fc.nat(), fc.constantFrom("", "\r", "\n", " ", ":", "\0", "f"));
     const outcome = (bytes: Uint8Array, sizes: readonly number[]) => {
@@ -161,7 +161,7 @@ describe("HTTP/1.1", () => {
   });
 });
 
-test("both ends of HTTP/2 read concurrent exchanges", () => {
+test("the HTTP/2 client and server parse concurrent streams", () => {
   const send = (writer: BodyWriter, { chunks, trailers }: Message): void => {
     for (const each of chunks) writer.write(bytesOf(each));
     writer.end(trailers);

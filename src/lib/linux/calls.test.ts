@@ -13,7 +13,7 @@ beforeAll(() => {
   symlinkSync("/proc/self/cwd", join(directory, "magic"));
 });
 
-test("a path without links is opened", () => {
+test("a path without symlinks is opened", () => {
   const fd = openWithoutSymlinks(join(directory, "a/b"));
   expect(fstatSync(fd).ino).toBe(statSync(join(directory, "a/b")).ino);
   closeSync(fd);

@@ -9,7 +9,7 @@ afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 const mebibyte = 1024 * 1024;
 
-test("counts files once, follows no link, and agrees with du", async () => {
+test("counts files once, follows no symlink, and agrees with du", async () => {
   mkdirSync(join(tree, "a", "b"), { recursive: true });
   mkdirSync(join(root, "outside"));
   writeFileSync(join(root, "outside", "big"), new Uint8Array(8 * mebibyte));
@@ -30,7 +30,7 @@ test("counts files once, follows no link, and agrees with du", async () => {
   expect(inodes).toBe(3 + 1 + 2 + 300);
 });
 
-test("a missing tree is empty, and a tree that is too deep is rejected", async () => {
+test("a missing directory has zero usage, and a tree that is too deep is rejected", async () => {
   expect(await measureDiskUsage(join(root, "missing"), { pauseMs: 0 })).toEqual({ bytes: 0, inodes: 0 });
   mkdirSync(join(tree, ...Array.from({ length: 600 }, () => "d")), { recursive: true });
   await expect(measureDiskUsage(tree, { pauseMs: 0 })).rejects.toThrow("nested too deeply");

@@ -39,7 +39,7 @@ test.each(variants)("%s removes a tree that is 8,000 levels deep and 2,000 direc
   expect(readdirSync(directory)).toEqual([]);
 });
 
-test("a directory that is moved out of the tree does not lead the removal outside", async () => {
+test("removal does not escape the tree when a directory is concurrently moved out", async () => {
   const directory = testDirectory();
   for (const path of ["tree/moved", "outside/kept"]) mkdirSync(join(directory, path), { recursive: true });
   const moved = join(directory, "tree/moved");

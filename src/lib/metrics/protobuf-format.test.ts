@@ -29,7 +29,7 @@ function decode(bytes: Uint8Array): readonly object[] {
   return families;
 }
 
-test("counters and gauges keep their help and their labels", () => {
+test("counters and gauges keep their help text and labels", () => {
   const registry = new Registry();
   const path = 'a"} 1\\n\n# HELP x';
   registry.counter("requests_total", "All requests").add(3, formatLabels({ path, code: "200" }));
@@ -47,7 +47,7 @@ test("counters and gauges keep their help and their labels", () => {
   ]);
 });
 
-test("a native histogram has both kinds of buckets", () => {
+test("a native histogram has both classic and native buckets", () => {
   const registry = new Registry();
   const { series } = registry.histogram<NativeHistogram>("wait_seconds", "Waits");
   const histogram = new NativeHistogram([0.5, 1]);

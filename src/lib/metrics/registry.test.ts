@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { formatLabels, Histogram, Registry } from "./index.ts";
 
-test("each metric family with series is written with its help and its type", () => {
+test("each non-empty metric family is written with HELP and TYPE lines", () => {
   const registry = new Registry();
   const requests = registry.counter("requests_total", "Requests");
   requests.add(1, formatLabels({ path: 'a"\\\n' }));

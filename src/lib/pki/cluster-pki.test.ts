@@ -38,7 +38,7 @@ test("the admin is a member of system:masters and was signed by the cluster CA",
   expect(admin.verify(new X509Certificate(pki.kubeletCa.certificate).publicKey)).toBe(false);
 });
 
-test("a clock that was wrong at the first start, in either direction, does no harm", async () => {
+test("certificates remain usable if the clock was ahead or behind at first start", async () => {
   for (const wrongMs of [2 * dayMs, nowMs + 3000 * dayMs]) {
     const own = { ...options, directory: openPkiDirectory(join(directory, String(wrongMs))) };
     const before = await loadOrCreateClusterPki({ ...own, nowMs: wrongMs });
@@ -54,7 +54,7 @@ test("a clock that was wrong at the first start, in either direction, does no ha
   }
 });
 
-test("a leaf is reissued when a name is missing or it expires soon; the CA is kept", async () => {
+test("a leaf certificate is reissued when a SAN is missing or it expires soon; the CA is kept", async () => {
   const before = await loadOrCreateClusterPki(options);
   const renamed = await loadOrCreateClusterPki({
     ...options,
@@ -79,7 +79,7 @@ test("a server in a cluster does not regenerate missing CAs, and restores their 
   expect(await loadOrCreateClusterPki(own)).toEqual(pki);
 });
 
-test("a crash between the new key and its certificate does no harm", async () => {
+test("the PKI recovers from a crash between writing a key and its certificate", async () => {
   const own = { ...options, directory: openPkiDirectory(join(directory, "crash")) };
   const before = await loadOrCreateClusterPki(own);
   writeFileSync(join(own.directory.path, "peer.key"), createKey().key);

@@ -29,7 +29,7 @@ test("the new CA is trusted before it signs, and signs before the old one is rem
   ]);
 });
 
-test("steps can be skipped or repeated", () => {
+test("CA rotation steps can be skipped or repeated", () => {
   for (const step of rotationSteps) {
     const direct = rotateCa(before, next, step);
     expect(rotateCa(direct, next, step)).toEqual(direct);
@@ -52,7 +52,7 @@ test("a certificate identifies the CA that signed it", async () => {
   expect(describeCertificate(certificate, old.certificate).issuer).toBe("");
 });
 
-test("sealed text can be read only with the recipient's key, and only if unmodified", () => {
+test("a sealed message can be decrypted only with the recipient's key, and only if unmodified", () => {
   const owner = createKey();
   const other = createKey();
   const sealed = seal(owner.publicKey, old.key);

@@ -32,7 +32,7 @@ async function request(algorithm: typeof ecdsa | typeof rsa, names?: JsonGeneral
 
 const authority = () => createCa({ commonName: "test-ca", nowMs, validDays: 365 });
 
-test.each([ecdsa, rsa])("%p: issues a certificate for the names and the key of the request", async (algorithm) => {
+test.each([ecdsa, rsa])("%p: issues a certificate for the CSR's names and public key", async (algorithm) => {
   const ca = await authority();
   const pem = await request(algorithm, [
     { type: "dns", value: "n1" },
@@ -67,7 +67,7 @@ test("a certificate expires no later than its issuer", async () => {
   expect(certificate.validTo).toBe(new X509Certificate(ca.certificate).validTo);
 });
 
-test("a request that was altered is not signed", async () => {
+test("a tampered CSR is not signed", async () => {
   const pem = await request(ecdsa);
   const der = Buffer.from(pem.replace(/-----[^-]+-----|\s/g, ""), "base64");
   der[der.indexOf("n1")] = "m".charCodeAt(0);

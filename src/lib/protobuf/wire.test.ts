@@ -14,7 +14,7 @@ test.each([
   [2 ** 31 - 1, "08ffffffff07"],
   [2 ** 31, "088080808008"],
   [-2, "08feffffffffffffffff01"],
-])("%d is written as %s", (value, hex) => {
+])("%d is encoded as %s", (value, hex) => {
   expect(written((writer) => writer.varint(1, value)).toHex()).toBe(hex);
 });
 
@@ -43,7 +43,7 @@ test.each([
   expect(() => reader.fields((_number, wireType) => reader.skip(wireType))).toThrow(ProtoError);
 });
 
-test("a field cannot reach beyond its nested message", () => {
+test("a field cannot extend past its enclosing message", () => {
   const reader = new WireReader(Uint8Array.fromHex("02088001"));
   expect(() => reader.message(() => reader.varint())).toThrow("unexpected EOF");
 });

@@ -45,7 +45,7 @@ function start(text: string, capacity: number, lingerMs = 60_000) {
   return { socket, source, writer };
 }
 
-test("after a short write, the remaining bytes and the end wait for drain", () => {
+test("after a short write, the remaining bytes and the close are deferred until drain", () => {
   const { socket, source, writer } = start("abcde", 2);
   source.isOver = true;
   writer.flush();
@@ -69,7 +69,7 @@ test("a paused socket is resumed before it is ended, and terminated if the peer 
   expect(socket.calls).toEqual(["pause", "resume", "end", "terminate"]);
 });
 
-test("several changes cause one flush, and a closed socket is left alone", () => {
+test("flushes are coalesced, and skipped on a closed socket", () => {
   const { socket, source, writer } = start("a", 10);
   const deferred: (() => void)[] = [];
   writer.schedule((flush) => deferred.push(flush));
@@ -124,7 +124,7 @@ test("a buffered writer flushes its queue before ending, and ignores writes afte
   expect(socket.calls).toEqual(["write a", "write b", "end"]);
 });
 
-test("closing drops the queue and wakes the owner", async () => {
+test("closing discards queued bytes and resolves whenDrained", async () => {
   const writer = new BufferedWriter(fakeSocket(0));
   writer.write(bytes("ab"));
   const drained = writer.whenDrained();

@@ -45,7 +45,7 @@ describe("header compression", () => {
     expect(Buffer.from(createCompressor()(utf8("x"))).readUInt32BE(2)).toBe(0xe3c6a7c2);
   });
 
-  test("reads what zlib writes: stored, fixed and dynamic blocks, with the dictionary", async () => {
+  test("decompresses zlib output: stored, fixed and dynamic blocks, with the dictionary", async () => {
     const blocks = [
       utf8("\0\0\0\u0002streamtypeerror port 8080 accept-encoding"),
       utf8("accept-charset content-type text/html,image/png 301 Moved Permanently"),
@@ -82,7 +82,7 @@ describe("header compression", () => {
   });
 });
 
-test("frames survive a round trip", () => {
+test("frames round-trip", () => {
   const headers = fc.dictionary(fc.stringMatching(/^[a-z-]{1,20}$/), fc.stringMatching(/^[ -~]{0,40}$/));
   const id = fc.integer({ min: 1, max: 0x7fffffff });
   const frame: fc.Arbitrary<SendableFrame> = fc.oneof(
@@ -116,7 +116,7 @@ test("frames survive a round trip", () => {
 });
 
 describe("a connection", () => {
-  test("reads the same streams from any split", async () => {
+  test("parses the same streams for any chunking", async () => {
     const payloads = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 3 });
     const property = fc.asyncProperty(payloads, arbitraryChunkSizes, async (sent, sizes) => {
       const compress = createCompressor();
@@ -144,7 +144,7 @@ describe("a connection", () => {
     ];
   }
 
-  test("carries many streams, which end independently", async () => {
+  test("multiplexes many streams, which end independently", async () => {
     const [near, far] = pair();
     const echo = async (stream: SpdyStream) => {
       await stream.reply();
@@ -198,7 +198,7 @@ describe("a connection", () => {
     expect(received).toBe(total);
   });
 
-  test("respects windows once the peer uses them, and sends updates for bytes that are read", async () => {
+  test("honors flow control once the peer uses it, and sends WINDOW_UPDATE for consumed bytes", async () => {
     const [near, far] = pair();
     const frames: SpdyFrame[] = [];
     const writer = near.writable.getWriter();

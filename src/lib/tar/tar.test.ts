@@ -28,7 +28,7 @@ test("the tar command reads long names and long links", async () => {
   );
 });
 
-test("a long name with a slash as its hundredth byte is a file", async () => {
+test("a long name with a slash as its hundredth byte is not mistaken for a directory", async () => {
   const archive = Buffer.concat(
     await Array.fromAsync(writeTar([fileEntry(`${"a".repeat(99)}/b`, 0o644, Buffer.from("x"))])),
   );

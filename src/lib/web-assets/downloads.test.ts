@@ -4,7 +4,7 @@ import { DownloadLimiter } from "./downloads.ts";
 const text = "0123456789".repeat(10_000);
 const body = new Blob([text]);
 
-test.each([text, ""])("a body arrives whole, in chunks (%#)", async (content) => {
+test.each([text, ""])("a chunked download delivers the complete body (%#)", async (content) => {
   const chunks = await Array.fromAsync(new DownloadLimiter(1).stream(new Blob([content])));
   expect(Buffer.concat(chunks).toString()).toBe(content);
   expect(chunks.filter((chunk) => chunk.length > 4096)).toEqual([]);

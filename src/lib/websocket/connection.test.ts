@@ -49,7 +49,7 @@ describe.each([...roles])("a $type", (role) => {
     return { messages, error, opcode: answer?.opcode, payload: Buffer.from(answer?.payload ?? []) };
   }
 
-  test("reads the same messages from any split", async () => {
+  test("parses the same messages for any chunking", async () => {
     const fragment = fc.constantFrom(0, 1, 125, 126, 300).map((length) => "x".repeat(length));
     const messages = fc.array(fc.array(fragment, { minLength: 1, maxLength: 3 }), { maxLength: 3 });
     const property = fc.asyncProperty(messages, arbitraryChunkSizes, async (sent, sizes) => {
@@ -76,7 +76,7 @@ describe.each([...roles])("a $type", (role) => {
     expect(result).toEqual({ messages: ["ab", ""], error: undefined, opcode: opcodes.pong, payload: Buffer.from("p") });
   });
 
-  test("accepts a message with the largest number of fragments", async () => {
+  test("accepts a message with the maximum number of fragments", async () => {
     const middle = Array.from({ length: fragmentsMax - 2 }, () => frame(more));
     const { messages } = await receive([frame(more | opcodes.binary, "a"), ...middle, frame(final, "b")]);
     expect(messages).toEqual(["ab"]);

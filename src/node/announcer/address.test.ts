@@ -17,7 +17,7 @@ test.each([
   ["deputy silent silent claimed", ["silent", "answers, announce", "answers", "silent, return"]],
   ["deputy silent deputy announcer", ["silent", "answers, announce", "answers", "answers"]],
   ["deputy announcer", ["silent", "answers, announce"]],
-])("an address goes through the expected states on the events: %s", (names, expected) => {
+])("the address announcement state machine handles the events: %s", (names, expected) => {
   let state: AddressState | undefined;
   const seen = names.split(" ").map((name) => {
     const next = nextAddressState(state, events[name]!);

@@ -34,7 +34,7 @@ async function ask(from: TestNamespace, name: string): Promise<string[]> {
   }
 }
 
-describe.skipIf(cannotRun(noRoot))("DNS address", () => {
+describe.skipIf(cannotRun(noRoot))("the cluster DNS address", () => {
   let home: number;
   let directory: string;
   let node: TestNamespace;

@@ -172,7 +172,7 @@ test("an alias resolves to ready pods, only in its namespace, and never shadows 
   expect(ask("web.default.svc.cluster.local", "A")).toEndWith("10.43.0.80");
 });
 
-describe("names as in Docker", () => {
+describe("Docker-compatible service names", () => {
   const inNamespace = <T extends Service | EndpointSlice>(namespace: string, object: T, annotations = {}): T => ({
     ...object,
     metadata: { ...object.metadata, namespace, annotations },
@@ -213,7 +213,7 @@ describe("names as in Docker", () => {
     ["app.unrelated", []],
   ])("%s resolves to %j", (name, addresses) => expect(addressesOf(name)).toEqual(addresses));
 
-  test("a node that cannot forward a virtual IP answers with the pods", () => {
+  test("a node without virtual IP support returns pod IPs", () => {
     expect(addressesOf("app.shop", { ...withProxy, hasVirtualIps: false })).toEqual(["10.42.0.5", "10.42.0.6"]);
   });
 });

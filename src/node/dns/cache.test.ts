@@ -16,7 +16,7 @@ const soa = {
 };
 const nxdomain = 3;
 
-describe("upstream answers", () => {
+describe("cached upstream answers", () => {
   const ttlsAt = (cache: AnswerCache, nowMs: number) => {
     const message = cache.get("k", nowMs);
     return message && packet.decode(Buffer.from(message)).answers?.map((each) => (each as { ttl?: number }).ttl);

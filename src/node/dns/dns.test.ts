@@ -217,7 +217,7 @@ describe("DNS server", () => {
     expect(upstream.asked).toEqual([]);
   });
 
-  test("follows Services and endpoints", async () => {
+  test("updates its records when Services and endpoints change", async () => {
     await start();
     services.put(service("db", "None", [{ port: 5432 }]));
     endpointSlices.put(slice("db", ["10.42.0.5"], [{ port: 5432 }]));
@@ -375,7 +375,7 @@ describe("DNS server", () => {
     expect(await lookUp("db.example")).toEndWith("192.0.2.7");
   });
 
-  test("an entry that has bypassed admission is reported as a problem, and the others work", async () => {
+  test("an invalid entry that bypassed admission is reported, and valid entries still resolve", async () => {
     const hosts = ["nas.example", "web.default.svc.cluster.local"].map((name) => ({ name, addresses: ["192.0.2.1"] }));
     await start({ configs: configsWith({ hosts }) });
     expect(await lookUp("nas.example")).toEndWith("192.0.2.1");
@@ -415,7 +415,7 @@ describe("DNS server", () => {
     expect(await lookUp("example.com.lan")).toBe("SERVFAIL");
   });
 
-  test("dead servers are reported only after queries for external names", async () => {
+  test("unreachable upstream servers are reported only after queries for external names", async () => {
     const timers: (() => void)[] = [];
     const after: typeof world.clock.after = (ms, callback) => {
       if (ms === 3_000) {

@@ -36,7 +36,7 @@ function setUp() {
   return { world, behaviour, asked, forwarders, ask, problemsAfter };
 }
 
-test("the zone with the longest domain wins, and the root zone replaces the host's servers", async () => {
+test("the longest matching forward zone is used, and the root zone overrides the host's name servers", async () => {
   const { forwarders, asked, ask } = setUp();
   const zones = ["corp", "lab.corp"].map((zone) => ({ zone, servers: [zone] }));
   forwarders.setZones(zones);
@@ -46,7 +46,7 @@ test("the zone with the longest domain wins, and the root zone replaces the host
   expect(asked).toEqual(["corp", "corp", "lab.corp", "host", "root", "root", "root"]);
 });
 
-test("dead host servers are probed and reported only while pods send queries", async () => {
+test("unreachable host name servers are probed and reported only while pods send queries", async () => {
   const { world, forwarders, asked, problemsAfter } = setUp();
   expect([await problemsAfter(600_000), asked, world.pendingTimers]).toEqual(["", [], 0]);
   forwarders.noteFailure("example.org");
@@ -54,7 +54,7 @@ test("dead host servers are probed and reported only while pods send queries", a
   expect([await problemsAfter(60_000), world.pendingTimers]).toEqual(["", 0]);
 });
 
-test("a name that fails on healthy servers is not reported", async () => {
+test("a failed lookup is not reported as a problem if the upstream servers are healthy", async () => {
   const { forwarders, behaviour, problemsAfter } = setUp();
   behaviour.set("host", "NXDOMAIN");
   for (let round = 0; round < 20; round++) {

@@ -3,7 +3,7 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import type { DnsServer } from "./server.ts";
 import { DnsTcpListener } from "./tcp-listener.ts";
 
-test("a question does not keep the rest of its socket read in memory", async () => {
+test("a pending query does not retain the socket's read buffer", async () => {
   const received = Promise.withResolvers<Uint8Array>();
   const server: Pick<DnsServer, "handle"> = { handle: received.resolve };
   const { log } = createSystemWorld({ level: "error" });

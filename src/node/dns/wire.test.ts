@@ -156,13 +156,13 @@ describe("queries", () => {
     expect(decoded).toMatchObject({ id: 9, questions: [{ name: "a.example", type: "TXT" }] });
   });
 
-  test("a dot inside a label is not taken for two labels", () => {
+  test("a dot inside a label is not parsed as a label separator", () => {
     const message = encodeQuery({ id: 1, name: "www example.com", type: recordTypes.A });
     message[message.indexOf(0x20)] = 0x2e;
     expect(decodeQuery(message)).toBe("FORMERR");
   });
 
-  test("responses get no reply", () => {
+  test("incoming response packets are ignored", () => {
     const message = encodeQuery({ id: 1, name: "x", type: recordTypes.A });
     message[2] = 0x80;
     expect(decodeQuery(message)).toBeUndefined();

@@ -23,14 +23,14 @@ function refusalFor({ metadata, spec, status = {} }: Partial<Service>, address =
   return guard.checkFor({ namespace: "tenant" })(address, 80);
 }
 
-test("source ranges protect a Service from other namespaces, as a field and as an annotation", () => {
+test("loadBalancerSourceRanges, as a field or annotation, restricts access from other namespaces", () => {
   expect(refusalFor({})).toBeUndefined();
   expect(refusalFor({ spec: { loadBalancerSourceRanges: ["192.0.2.0/24"] } })).toContain("source ranges");
   const annotations = { [sourceRangesAnnotation]: "192.0.2.0/24" };
   expect(refusalFor({ metadata: { annotations } })).toContain("source ranges");
 });
 
-test("source ranges protect an address that another controller has assigned", () => {
+test("loadBalancerSourceRanges also applies to an address assigned by another controller", () => {
   const status = {
     loadBalancer: { ingress: [{ ip: "203.0.113.1", ports: [{ port: 80, protocol: "TCP" as const }] }] },
   };

@@ -5,7 +5,7 @@ import { until } from "#test/support/eventually.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 import { redirectDockerDns } from "./docker-dns.ts";
 
-test.skipIf(cannotRun(noRoot))("127.0.0.11 answers, and a neighbor cannot reach the pod's loopback", async () => {
+test.skipIf(cannotRun(noRoot))("127.0.0.11 serves DNS, and a neighbor cannot reach the pod's loopback", async () => {
   using stack = new DisposableStack();
   const pod = stack.use(new TestNamespace()).loopbackUp();
   const neighbor = stack.use(new TestNamespace());

@@ -51,7 +51,7 @@ function reach(client: TestNamespace, address: string, server: TestNamespace, po
 const hostPort = (port: number, hostIp = "") =>
   [{ protocol: "TCP", containerPort: 80, hostPort: port, hostIp }] as const;
 
-describe.skipIf(cannotRun(noRoot, noIpv6))("pod network with two IP families", () => {
+describe.skipIf(cannotRun(noRoot, noIpv6))("dual-stack pod network", () => {
   beforeEach(async () => {
     cleanUp = new DisposableStack();
     const home = openSync("/proc/thread-self/ns/net", "r");
@@ -71,7 +71,7 @@ describe.skipIf(cannotRun(noRoot, noIpv6))("pod network with two IP families", (
     cleanUp.dispose();
   });
 
-  test("pods reach each other and the node in both families, and the outside as the node", async () => {
+  test("pods reach each other and the node over IPv4 and IPv6, and egress is masqueraded", async () => {
     const a = await pod("a");
     const b = await pod("b");
     expect([a.v4, a.v6, b.v6]).toEqual(["10.42.0.2", "fd00:42::2", "fd00:42::3"]);
@@ -86,7 +86,7 @@ describe.skipIf(cannotRun(noRoot, noIpv6))("pod network with two IP families", (
     expect(ips).toEqual([a.v4, a.v6]);
   });
 
-  test.each(["fd00:42::99", "fd00:42::4", "2001:db8::9", "fe80::99"])("a pod cannot send as %s", async (forged) => {
+  test.each(["fd00:42::99", "fd00:42::4", "2001:db8::9", "fe80::99"])("a pod cannot spoof %s", async (forged) => {
     const a = await pod("a");
     await pod("b");
     await pod("c");
@@ -105,7 +105,7 @@ describe.skipIf(cannotRun(noRoot, noIpv6))("pod network with two IP families", (
     expect(readSysctl(`net/ipv6/conf/${network.deviceOf("a")}/accept_ra`)).toBe("0");
   });
 
-  test("a host port has the families of its hostIP, and never a port of the node", async () => {
+  test("a hostPort uses the IP families of its hostIP, and cannot claim a reserved node port", async () => {
     const both = await pod("both", hostPort(8080));
     const v4 = await pod("v4", hostPort(8081, "0.0.0.0"));
     const v6 = await pod("v6", hostPort(8081, "2001:DB8:0::1"));
@@ -124,7 +124,7 @@ describe.skipIf(cannotRun(noRoot, noIpv6))("pod network with two IP families", (
     expect(thrownErrorCode(() => outside.connect(uplink.nodeAddress, 8080))).toBe("ECONNREFUSED");
   });
 
-  test("behind an IPv6 router, both families cross the tunnel, which pods and unknown hosts cannot use", async () => {
+  test("behind an IPv6 router, IPv4 and IPv6 traffic crosses the tunnel, which pods and unknown hosts cannot use", async () => {
     const far = cleanUp.use(new TestNamespace());
     const farLink = { subnet: "2001:db8:1::/64", nodeAddress: "2001:db8:1::9", machineAddress: "2001:db8:1::1" };
     connectMachines(outside, far, farLink);
@@ -179,7 +179,7 @@ describe.skipIf(cannotRun(noRoot, noIpv6))("pod network with two IP families", (
     setNetworkNamespace(node.fd);
   });
 
-  test("the machine keeps following its router, and destroy leaves nothing behind", async () => {
+  test("the host still accepts router advertisements, and destroy reverts all changes", async () => {
     await pod("a", hostPort(8080));
     network.setPeers([{ podCidr: "fd00:42:0:1::/64", encapsulation: "routes", address: uplink.machineAddress }]);
     const settings = () => ["all/forwarding", "uplink/accept_ra"].map((name) => readSysctl(`net/ipv6/conf/${name}`));

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { parseListeners } from "./listeners.ts";
 
-test("reads the kernel's tables of sockets", () => {
+test("parses the kernel's socket tables", () => {
   const table = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
    0: 0100007F:0947 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 1 1 0 100 0 0 10 0
    1: 0A0200C0:192B 0A0200C0:B004 01 00000000:00000000 00:00000000 00000000     0        0 2 1 0 100 0 0 10 0`;

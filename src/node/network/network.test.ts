@@ -110,7 +110,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(reach(node, a.ip, 80, a.namespace)).toBe(network.gateways[0]!);
   });
 
-  test("a repair that fails is reported as a problem until it works, and does not keep other pods waiting", async () => {
+  test("a failed repair is reported until it succeeds, and does not block other pods", async () => {
     await pod("a");
     await pod("b");
     using route = new RouteSocket();
@@ -133,7 +133,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(await network.repairHost()).toEqual([]);
   });
 
-  test("interfaces and rules that others removed are detected and restored", async () => {
+  test("externally deleted interfaces and rules are detected and restored", async () => {
     const a = await pod("a", [tcp(80, 8080)]);
     const b = await pod("b");
     expect(await findBroken(network)).toEqual([]);
@@ -169,7 +169,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(here.routes("IPv4").some((each) => each.destination === "10.42.1.0/24")).toBe(false);
   });
 
-  test("nodes behind a router: pods reach each other with their own addresses, and unknown hosts reach none", async () => {
+  test("with nodes behind a router, pods communicate without NAT, and unknown hosts cannot reach them", async () => {
     const router = namespace();
     const far = namespace();
     connectMachines(node, router, { subnet: "192.0.2.0/24", nodeAddress, machineAddress: outsideAddress });
@@ -228,7 +228,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     setNetworkNamespace(node.fd);
   });
 
-  test("a pod cannot send from an address that is not its own, nor to the node's loopback", async () => {
+  test("a pod cannot spoof its source IP or reach the node's loopback", async () => {
     const a = await pod("a");
     const b = await pod("b");
     using route = a.namespace.run(() => new RouteSocket());
@@ -273,7 +273,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(reach(machine, nodeAddress, 80, b.namespace, 1)).toBe(outsideAddress);
   });
 
-  test("host ports take no traffic that is meant for others", async () => {
+  test("host ports do not intercept traffic for other destinations", async () => {
     const machine = outside({ gateway: true });
     const client = await pod("client");
     const a = await pod("a", [tcp(8080, 80, outsideAddress), tcp(8081, 81, dnsAddress), tcp(8082, 82)]);
@@ -293,7 +293,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(reach(machine, nodeAddress, 82, a.namespace, 8082)).toBe(outsideAddress);
   });
 
-  test("host ports never take the node's own ports", async () => {
+  test("host ports cannot claim the node's reserved ports", async () => {
     await expect(pod("a", [tcp(8080, 6443)])).rejects.toThrow("host port 6443/TCP belongs to the node");
     using _ssh = node.listen("0.0.0.0", 22);
     await expect(pod("b", [tcp(8080, 22)])).rejects.toThrow("host port 22/TCP is in use by a process on the node");
@@ -304,7 +304,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     await pod("e", [{ ...udp, hostIp: nodeAddress }]);
   });
 
-  test("a wildcard host port leaves loopback to a host process, including a later stub resolver", async () => {
+  test("a wildcard host port does not intercept loopback traffic for a host process, including a later stub resolver", async () => {
     using _before = node.listen("127.0.0.1", 5353);
     const a = await pod("a", [tcp(80, 5353), tcp(80, 53)]);
     using _after = node.listen("127.0.0.53", 53);
@@ -320,12 +320,12 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
       node.connect(address, port)[Symbol.dispose]();
   });
 
-  test("the node has no IPv6 on the devices of pods, whose router advertisements it would follow", async () => {
+  test("IPv6 is disabled on host-side pod interfaces, to block router advertisements from pods", async () => {
     await pod("a");
     expect(readSysctl(`net/ipv6/conf/${network.deviceOf("a")}/disable_ipv6`) ?? "1").toBe("1");
   });
 
-  test("attach is idempotent and repairs what is half done", async () => {
+  test("attach is idempotent and completes a partial setup", async () => {
     const made = namespace();
     const request = { sandboxId: "a", netnsPath: made.path, portMappings: [] };
     const first = await network.attach(request);
@@ -353,7 +353,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(route.links().map((each) => each.name)).toEqual(["lo"]);
   });
 
-  test("a released address is not reused while others are free, and exhaustion explains what to do", async () => {
+  test("a released IP is not reused while others are free, and the exhaustion error suggests a fix", async () => {
     await network.destroy();
     network = newNetwork({ podCidr: "10.42.0.0/29" });
     await network.start();
@@ -368,7 +368,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     await expect(pod("one too many")).rejects.toThrow("no free pod address in 10.42.0.0/29");
   });
 
-  test("a restart keeps reservations, host ports and running pods", async () => {
+  test("a restart keeps IP allocations, host ports and running pods", async () => {
     const a = await pod("a", [tcp(8080, 80)]);
     const b = await pod("b");
     await network.detach("b");
@@ -411,7 +411,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(reach(node, a.ip, 80, a.namespace)).toBe(network.gateways[0]!);
   });
 
-  test("destroy leaves nothing, even without start", async () => {
+  test("destroy cleans up everything, even if start was never called", async () => {
     await pod("a", [tcp(8080, 80)]);
     await pod("b");
     expect(readSysctl("net/ipv4/ip_forward")).toBe("1");
@@ -426,7 +426,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(readSysctl("net/ipv4/ip_forward")).toBe("0");
   });
 
-  test("passes a firewall that comes later, after the administrator's own rules, and leaves it as it was", async () => {
+  test("allows pod traffic through a firewall added later, after the administrator's rules, and reverts its changes", async () => {
     const a = await pod("a");
     const b = await pod("b");
     const c = await pod("c");
@@ -462,7 +462,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(await probe.reachesEcho(network.echoAddresses[0]!, "small")).toBe(true);
   });
 
-  test("a pod keeps its interface when that is set down, loses its route or MAC address, or must follow the uplink's MTU", async () => {
+  test("a pod's interface is repaired in place after link down, a lost route or MAC address, or an uplink MTU change", async () => {
     outside({ gateway: true });
     using route = new RouteSocket();
     route.setRoute({ destination: "0.0.0.0/0", gateway: outsideAddress });
@@ -487,7 +487,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(inside.link("eth0")).toMatchObject({ mtu: 1300, peerIndex: index });
   });
 
-  test("a pod cannot send from the address of another, also with the loose rp_filter of many distributions", async () => {
+  test("a pod cannot spoof another pod's IP, even with loose rp_filter", async () => {
     writeSysctl("net/ipv4/conf/all/rp_filter", "2");
     const forger = await pod("a");
     const victim = await pod("b");
@@ -505,7 +505,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(await first.promise.finally(() => listener.close())).toBe(forger.ip);
   });
 
-  test("no pod gets the port of the tunnel", async () => {
+  test("a hostPort cannot claim the VXLAN port", async () => {
     await expect(pod("a", [{ ...tcp(80, 8472), protocol: "UDP" }])).rejects.toThrow("8472/UDP belongs to the node");
   });
 

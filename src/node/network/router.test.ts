@@ -112,7 +112,7 @@ describe.skipIf(cannotRun(noRoot)).each([...ipFamilies])("forwarding of %s", (fa
 
   afterEach(() => stack.disposeAsync());
 
-  test("a neighbor reaches neither pods nor another network, while pods, nodes and bridges do", async () => {
+  test("a LAN host reaches neither pods nor another network, while pods, nodes and bridges do", async () => {
     const { network, pod } = await start();
     expect([reaches(neighbor, pod), reaches(neighbor, hidden), reaches(pod, hidden)]).toEqual([false, false, true]);
     const container = connect(3, { isBridged: true });
@@ -124,7 +124,7 @@ describe.skipIf(cannotRun(noRoot)).each([...ipFamilies])("forwarding of %s", (fa
     expect([reaches(neighbor, restarted.pod), reaches(hidden, restarted.pod)]).toEqual([true, false]);
   });
 
-  test("a node forwards external connections to a peer from the address by which that peer knows it", async () => {
+  test("external connections forwarded to a peer use the node address known to that peer as their source", async () => {
     const { network } = await start();
     const source = addressIn(2, 9);
     const remotePod = family === "IPv4" ? "10.42.1.5" : "fd00:42:0:1::5";
@@ -149,7 +149,7 @@ describe.skipIf(cannotRun(noRoot)).each([...ipFamilies])("forwarding of %s", (fa
     expect(receiver.receive()).toMatchObject({ text: "hello", address: source });
   });
 
-  test("a bridge with the default route is a part of the LAN", async () => {
+  test("a bridge with the default route is treated as part of the LAN", async () => {
     const lan = connect(3, { isBridged: true });
     using route = new RouteSocket();
     route.setRoute({ destination: `${anyAddress[family]}/0`, gateway: lan.address });
@@ -157,7 +157,7 @@ describe.skipIf(cannotRun(noRoot)).each([...ipFamilies])("forwarding of %s", (fa
     expect([reaches(lan, pod), reaches(lan, hidden), reaches(pod, lan)]).toEqual([false, false, true]);
   });
 
-  test("a listed network reaches pods, and nothing else", async () => {
+  test("an allow-listed network can reach only pods", async () => {
     const { pod } = await start({ routedNetworks: [cidrOf(hostCidr(neighbor.address))] });
     expect([reaches(neighbor, pod), reaches(neighbor, hidden), reaches(hidden, pod)]).toEqual([true, false, false]);
   });
@@ -179,7 +179,7 @@ describe.skipIf(cannotRun(noRoot)).each([...ipFamilies])("forwarding of %s", (fa
     expect([readSysctl(sysctl), after.chains()]).toEqual(["0", []]);
   });
 
-  test("a machine that is a router when kubun starts stays one, even after a reset", async () => {
+  test("IP forwarding that was enabled before kubun started is preserved, even after a reset", async () => {
     await start();
     boot();
     writeSysctl(sysctl, "1");

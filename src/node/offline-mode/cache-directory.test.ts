@@ -7,7 +7,7 @@ const file = { owner: "cluster/node", name: "kubelet" };
 const content = new TextEncoder().encode("a password");
 const directoryIn = (path: string) => new CacheDirectory({ offline: `${path}/offline`, offlineKey: `${path}/key` });
 
-test("a file is encrypted, and can be read only if it is intact and its name and owner match", async () => {
+test("a cache file is encrypted, and can be read only if it is intact and its name and owner match", async () => {
   using root = temporaryDirectory("kubun-cache-");
   const path = `${root.path}/offline/kubelet`;
   await directoryIn(root.path).write(file, content);

@@ -17,7 +17,7 @@ test.each([
   expect([seen, world.pendingTimers]).toEqual([expected, 0]);
 });
 
-test("a node whose credentials were rejected does not enter offline mode when it loses its link", async () => {
+test("a node whose credentials were rejected does not enter offline mode when it loses its server connection", async () => {
   const world = createFakeWorld();
   const link = new ServerLink(world.clock, pace, () => undefined);
   link.use(async () => "refused");

@@ -22,7 +22,7 @@ interface TestPod {
   readonly ip: string;
 }
 
-describe.skipIf(cannotRun(noRoot))("policies in the kernel", () => {
+describe.skipIf(cannotRun(noRoot))("NetworkPolicy rules in nftables", () => {
   let home: number;
   let node: TestNamespace;
   let network: NodePodNetwork;
@@ -274,7 +274,7 @@ describe.skipIf(cannotRun(noRoot))("policies in the kernel", () => {
     expect(arrives()).toBe(true);
   });
 
-  test("a replacement keeps the rules, and a removed table is noticed", async () => {
+  test("replacing the table preserves enforcement, and a deleted table is detected", async () => {
     const web = await pod("web");
     const client = await pod("client");
     serve(web.namespace, 8080);

@@ -315,7 +315,7 @@ const packets: readonly Packet[] = ends.flatMap((from) =>
     ),
 );
 
-describe("the rules of a node", () => {
+describe("a node's NetworkPolicy rules", () => {
   test.each(["IPv4", "IPv6"] as const)("allow exactly what the policies allow, after every change: %s", (family) => {
     const isOwn = ({ from }: Packet) => parseIp(from)!.family === family;
     fc.assert(

@@ -21,7 +21,7 @@ function endpointsFor(own: string, ...paths: readonly object[]): string {
     .join(" ");
 }
 
-test("pods reach the API at the same address as their node", () => {
+test("pods reach the API server at the address that their node uses", () => {
   const forwarded = { server: "10.0.0.1", address: "203.0.113.1", port: 16443 };
   expect({
     nothingMeasured: endpointsFor("10.0.0.9"),

@@ -6,7 +6,7 @@ import { healthCheckOf } from "./health-check.ts";
 
 const spec = { type: "LoadBalancer", externalTrafficPolicy: "Local", healthCheckNodePort: 30100 } as const;
 
-test("only Services with policy Local have a health check, which counts the ready endpoints of this node", () => {
+test("only Services with externalTrafficPolicy Local have a health check, which counts ready local endpoints", () => {
   const endpoints = [
     "10.42.0.5",
     { address: "10.42.0.6", conditions: notReady },
@@ -20,7 +20,7 @@ test("only Services with policy Local have a health check, which counts the read
   expect(check({ type: "NodePort" })).toBeUndefined();
 });
 
-test("the port answers as kube-proxy does, and closes with its Service", async () => {
+test("healthCheckNodePort responds like kube-proxy, and closes when its Service is deleted", async () => {
   const server = new HealthCheckPorts(createSystemWorld({ level: "error" }).log);
   using probe = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
   const { port } = probe;

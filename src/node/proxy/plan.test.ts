@@ -59,7 +59,7 @@ describe("frontends", () => {
     ]);
   });
 
-  test("are not created for headless and ExternalName Services, for served addresses and for other proxies' Services", () => {
+  test("are not created for headless and ExternalName Services, for the cluster DNS address and for other proxies' Services", () => {
     const labelled = service("x", "10.43.0.1", [{}]);
     labelled.metadata.labels = { "service.kubernetes.io/service-proxy-name": "other" };
     for (const each of [
@@ -73,7 +73,7 @@ describe("frontends", () => {
     }
   });
 
-  test("a load balancer serves only its source ranges", () => {
+  test("a load balancer accepts only clients in loadBalancerSourceRanges", () => {
     const spec = {
       type: "LoadBalancer",
       loadBalancerSourceRanges: ["203.0.113.0/24", "192.0.2.0/24", "fd00::/8"],
@@ -95,7 +95,7 @@ describe("frontends", () => {
     expect(rangesOf(web)[1]).toBe("192.0.2.60/TCP/80 10.0.0.0/8 192.0.2.0/24");
   });
 
-  test("a node address serves only the ports assigned to the Service, and host processes keep theirs", () => {
+  test("a node address serves only the ports assigned to the Service, and host processes take precedence", () => {
     const ports = [{ name: "a" }, { name: "b", port: 81 }, { name: "c", port: 82 }, { name: "d", port: 83 }];
     const web = service("web", "10.43.0.80", ports, { type: "LoadBalancer" });
     const given = [
@@ -175,7 +175,7 @@ describe("traffic policies", () => {
     service("web", "10.43.0.80", [{ nodePort: 30080 }], { type: "NodePort", ...spec });
   const here = "10.42.0.5";
 
-  test("external Local: external clients stay on this node, and internal clients go anywhere", () => {
+  test("externalTrafficPolicy Local restricts only external clients to local endpoints", () => {
     const local = nodePort({ externalTrafficPolicy: "Local" });
     expect(plan(local, slice("web", [here, there("10.42.1.5")], http))).toEqual([
       "10.43.0.80/TCP/80 → 10.42.0.5:8080* 10.42.1.5:8080",
@@ -195,7 +195,7 @@ describe("traffic policies", () => {
     ]);
   });
 
-  test("internal Local applies only to the cluster IP", () => {
+  test("internalTrafficPolicy Local applies only to the cluster IP", () => {
     const local = nodePort({ internalTrafficPolicy: "Local" });
     expect(plan(local, slice("web", [there("10.42.1.5")], http))).toEqual([
       "10.43.0.80/TCP/80 → drop",
@@ -204,7 +204,7 @@ describe("traffic policies", () => {
   });
 });
 
-test("the ports of a Service share a limited number of endpoints", () => {
+test("the endpoint limit applies across all ports of a Service", () => {
   const names = ["a", "b", "c", "d"];
   const many = service(
     "many",
@@ -265,7 +265,7 @@ describe("topology hints", () => {
   });
 });
 
-test("no spelling of a node's IPv6 address can take the cluster's own ports", () => {
+test("a non-canonical form of a node's IPv6 address cannot claim reserved cluster ports", () => {
   const greedy = service("greedy", "fd00:43::80", [{ port: 2380 }], {
     externalIPs: ["2001:DB8:0::0001", "::", "192.0.2.1"],
   });

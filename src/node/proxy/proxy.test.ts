@@ -35,7 +35,7 @@ function recordingDataplane() {
   return { dataplane, external: () => [...inForce].filter((key) => key.startsWith("192.")).sort() };
 }
 
-test("a host process keeps its port from a load balancer, even for the node's own clients", async () => {
+test("a listening host process takes precedence over a load balancer port, even for node-local clients", async () => {
   const { dataplane, external } = recordingDataplane();
   const port = { port: 53, protocol: "UDP" } as const;
   const dns = service("dns", "10.43.0.80", [port], { type: "LoadBalancer" });
@@ -68,7 +68,7 @@ test("a host process keeps its port from a load balancer, even for the node's ow
   await proxy.stop();
 });
 
-test("a Service cannot take over the ports by which nodes reach each other", async () => {
+test("a Service cannot take over node-to-node ports", async () => {
   const { dataplane, external } = recordingDataplane();
   const ports = [{ name: "raft", port: 2380 }, { name: "web" }];
   const externalIPs = ["192.0.2.1", "192.0.2.2"];

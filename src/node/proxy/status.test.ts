@@ -5,7 +5,7 @@ const working: ProxyStatus = { nowMs: 2000, updatedAtMs: 1000, mode: "nftables",
 const codesOf = (change: Partial<ProxyStatus>) =>
   ["/healthz", "/livez", "/metrics"].map((path) => respondWithStatus(path, { ...working, ...change }).status);
 
-test("the proxy is healthy while its rules are in force, and its node is not being removed", () => {
+test("the proxy is healthy while its rules are installed, and its node is not being removed", () => {
   expect(codesOf({})).toEqual([200, 200, 404]);
   expect(codesOf({ updatedAtMs: undefined })).toEqual([503, 503, 404]);
   expect(codesOf({ node: { metadata: { deletionTimestamp: "2026-01-01T00:00:00Z" } } })).toEqual([503, 200, 404]);

@@ -6,7 +6,7 @@ import { allPodsCgroupAt } from "./all-pods-cgroup.ts";
 test.each([
   [1, ["cpu.shares", "memory.limit_in_bytes", "pids.max"], "1024 4096 9", "1024 -1 max", 70],
   [2, ["cpu.weight", "memory.max", "pids.max"], "39 4096 9", "39 max max", 97],
-] as const)("with cgroup v%d, all pods are limited and measured", async (version, files, limited, lifted, used) => {
+] as const)("the v%d parent cgroup limits and measures all pods", async (version, files, limited, lifted, used) => {
   const root = testDirectory();
   for (const file of [...files, "memory.current", "memory.usage_in_bytes"]) writeFileSync(`${root}/${file}`, "100\n");
   writeFileSync(
@@ -21,7 +21,7 @@ test.each([
   expect([read(), cgroup.usedMemoryBytes()]).toEqual([lifted, used]);
 });
 
-test("without a common cgroup, limits cannot be set, and there are none to lift", async () => {
+test("without a parent cgroup, setting limits fails and clearing them is a no-op", async () => {
   const cgroup = allPodsCgroupAt(undefined, ".");
   await expect(cgroup.setLimits({ pids: 9 })).rejects.toThrow("no common cgroup");
   await cgroup.setLimits({});

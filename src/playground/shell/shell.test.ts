@@ -59,7 +59,7 @@ test.each([
 });
 
 test.each(["while true; do :; done", "while :; do sleep 0; done", "while sh -c true; do done"])(
-  "%j lets time pass, and exits when its system stops",
+  "%j does not block timers, and exits on shutdown",
   async (script) => {
     expect((await run(script, 200)).code).toBe(130);
   },

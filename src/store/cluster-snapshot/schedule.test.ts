@@ -146,7 +146,7 @@ test("a snapshot dated in the future triggers only one extra snapshot", async ()
   expect(names()).toEqual([at("0000", "20260131"), at("0000")]);
 });
 
-test("a machine that was off or suspended catches up before its snapshot counts as late", async () => {
+test("a machine that was off or suspended catches up before its snapshot is reported as overdue", async () => {
   const { world, lead, names, warnings } = createCluster();
   await world.advance(30 * hourMs);
   expect([warnings(["m1"], minuteMs), warnings(["m1"], 6 * minuteMs).length]).toEqual([[], 1]);
@@ -155,7 +155,7 @@ test("a machine that was off or suspended catches up before its snapshot counts 
   expect([names().length, warnings()]).toEqual([1, []]);
 });
 
-test("a lost snapshot is replaced, but only once per period", async () => {
+test("a missing snapshot is retaken at most once per schedule interval", async () => {
   const { world, lead, names, files } = createCluster();
   lead();
   await world.advance(hourMs);
@@ -184,7 +184,7 @@ describe("a snapshot that fails", () => {
     expect([names(), warnings()]).toEqual([[at("0130")], []]);
   });
 
-  test("remains a warning without a leader, and the next leader retries immediately", async () => {
+  test("is still reported while there is no leader, and the next leader retries immediately", async () => {
     const { world, lead, state, warnings } = createCluster();
     const first = lead();
     await world.advance(hourMs);
@@ -198,7 +198,7 @@ describe("a snapshot that fails", () => {
     expect(warnings()).toEqual([]);
   });
 
-  test("because the target hangs is reported as late, then as failed, and does not block the next leader", async () => {
+  test("because the target hangs is reported as overdue, then as failed, and does not block the next leader", async () => {
     const { world, lead, state, warnings } = createCluster();
     state.fault = () => new Promise(() => undefined);
     const schedule = lead();
@@ -210,7 +210,7 @@ describe("a snapshot that fails", () => {
   });
 });
 
-test("under a leader without a schedule, snapshots are late until a leader with a schedule catches up", async () => {
+test("under a leader without a schedule, snapshots are overdue until a leader with a schedule catches up", async () => {
   const { world, lead, warnings } = createCluster();
   await world.advance(hourMs + 4 * minuteMs);
   expect(warnings(["m1", "m2"])).toEqual([]);
@@ -225,7 +225,7 @@ test("under a leader without a schedule, snapshots are late until a leader with 
   expect(warnings(["m1", "m2"])).toEqual([]);
 });
 
-test("a restart does not postpone the late warning, and starting without the flag ends the schedule", async () => {
+test("a restart does not postpone the overdue warning, and omitting the schedule flag disables the schedule", async () => {
   const storage = createMemoryStorage(createFakeWorld());
   const flags = { node: "m1", schedule: "@daily", target: "/b" };
   const schedules = async () => (await readScheduleRecords(storage, { serializable: true })).schedules;
@@ -235,7 +235,7 @@ test("a restart does not postpone the late warning, and starting without the fla
   expect(await schedules()).toEqual([]);
 });
 
-test("a time beyond the maximum timer delay is reached", async () => {
+test("a snapshot scheduled beyond the maximum timer delay still runs", async () => {
   const { world, lead, names } = createCluster();
   const atMs = world.clock.now() + 26 * 24 * hourMs;
   lead({ nextAfter: (ms) => (ms < atMs ? atMs : Number.MAX_SAFE_INTEGER) });

@@ -120,7 +120,7 @@ describe("a backup", () => {
   });
 });
 
-test("a new cluster starts at a much later revision, without the keys of the old servers", async () => {
+test("a restored cluster starts at a much higher revision, without the old servers' keys", async () => {
   const store = storage();
   const { id: lease } = await store.leaseGrant({ id: 2 ** 50, ttlSeconds: 60 });
   await put(store, "/kubun/leader", bytes("old"));
@@ -132,7 +132,7 @@ test("a new cluster starts at a much later revision, without the keys of the old
   expect(contents.leases).toEqual([{ id: 1, ttlSeconds: 60 }]);
 });
 
-test("names contain the time, and sort by it", () => {
+test("snapshot names contain a timestamp and sort chronologically", () => {
   expect(snapshotName("2026-12-01T15:00:00.123Z")).toBe("kubun-20261201T150000Z.db");
   const names = ["kubun-20261201T150000Z.db", "x.db", "kubun-20251201T150000Z.db", "kubun-20261201T150000Z.db.tmp"];
   expect(snapshotNames(names)).toEqual(["kubun-20251201T150000Z.db", "kubun-20261201T150000Z.db"]);

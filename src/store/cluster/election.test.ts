@@ -43,7 +43,7 @@ describe("leader election by Raft term", () => {
     return { election, callbacks, start: () => election.start(storage, name, callbacks) };
   }
 
-  test("the Raft leader becomes leader, whether it starts before or after Raft elected it", async () => {
+  test("the Raft leader becomes the cluster leader, whether it campaigns before or after the Raft election", async () => {
     const world = createFakeWorld();
     const storage = createMemoryStorage(world);
     const early = member(world, storage, "early");

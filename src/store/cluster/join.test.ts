@@ -58,7 +58,7 @@ describe("join tokens", () => {
     expect(tokenRejectionReason(record, { secretSha256, nowMs: 0, user })).toContain("not known");
   });
 
-  test("remember their machines only if their uses are limited", () => {
+  test("record the machines that used them only if they have a usage limit", () => {
     const record: TokenRecord = { id: "x", role: "worker", secretSha256: "h", createdMs: 0, expiresMs: 0 };
     expect(withTokenUse(record, user, 7)).toEqual({ ...record, uses: 1, lastUse: { node: "a", atMs: 7 } });
     const used = withTokenUse(withTokenUse({ ...record, maxUses: 2 }, user, 7), { ...user, node: "b" }, 8);
@@ -169,7 +169,7 @@ describe("joining", () => {
     expect(answer).toMatchObject({ role, files: { role }, awaitsPeering: role === "worker" || undefined });
   });
 
-  test("nodes join as servers until there are enough, then as workers, even when joining concurrently", async () => {
+  test("nodes join as servers up to the target server count, then as workers, even when joining concurrently", async () => {
     const { service, storage, request } = await setUp();
     const answers = await Promise.all(["a", "b", "c", "d", "e"].map((name) => service.join(request(name))));
     expect(answers.map(({ role }) => role).sort()).toEqual(["server", "server", "server", "server", "worker"]);
@@ -198,7 +198,7 @@ describe("joining", () => {
     ]);
   });
 
-  test("a worker token cannot replace another node; that takes the same keys or a server token", async () => {
+  test("replacing a node requires its keys or a server token, not just a worker token", async () => {
     const { service, storage, request } = await setUp();
     await service.join(request("server"));
     await service.join(request("worker", {}, "worker", "its key"));
@@ -280,7 +280,7 @@ describe("joining", () => {
     expect(await refusal(service.join(own))).toStartWith("Unauthorized: the token was used by a");
   });
 
-  test("a node that requires the other kind of pod network is rejected", async () => {
+  test("a node with a mismatched pod network mode is rejected", async () => {
     const builtIn = await setUp();
     const cni = await setUp({ settings: { ...settings, podNetwork: "cni" } });
     const join = ({ service, request }: typeof cni, name: string, podNetwork?: "built-in" | "cni") =>
@@ -290,7 +290,7 @@ describe("joining", () => {
     expect([await join(cni, "a", "cni"), await join(cni, "b")]).toEqual(["joined", "joined"]);
   });
 
-  test("a rejection says what to do", async () => {
+  test("a join rejection suggests a fix", async () => {
     const { service, request, world } = await setUp({
       nodeState: (name) => Promise.resolve(name === "taken" ? "ready" : "absent"),
     });
@@ -302,7 +302,7 @@ describe("joining", () => {
     expect(await refusal(service.join(late))).toContain("the clocks differ by 3600 s");
   });
 
-  test("a worker token cannot take the name of an existing Node that has no record", async () => {
+  test("a worker token cannot take the name of an existing Node that has no member record", async () => {
     const { service, request } = await setUp({ nodeState: () => Promise.resolve("not ready") });
     expect(await refusal(service.join(request("a", {}, "worker")))).toContain('first run "kubectl delete node a"');
     expect(await refusal(service.join(request("a")))).toBe("joined");
@@ -319,7 +319,7 @@ describe("joining", () => {
   });
 });
 
-describe("a new node's record", () => {
+describe("a new node's member record", () => {
   const peerAddress = "10.0.0.9:2380";
   const server = { role: "server", memberId: expect.any(Number), isEligible: true, peerAddress } as const;
   const waiting = { isEligible: true, peerAddress, awaitsPeering: true } as const;
@@ -364,7 +364,7 @@ describe("a new node's record", () => {
     expect((await readNodeRecords(storage))[0]).toEqual(workerRecord("a", { keys: own.keys, ...expected }));
   });
 
-  test("with an external etcd, is a server's without a member ID, however many servers there are", async () => {
+  test("with an external etcd, has the server role and no member ID, regardless of the server count", async () => {
     const { service, storage, request } = await setUp({ hasMembers: false, maxVoters: 1 });
     for (const name of ["c", "b", "a"]) await service.join(request(name), "203.0.113.7");
     expect((await readNodeRecords(storage))[0]).toMatchObject({ role: "server", memberId: 0, peerAddress: "" });
@@ -410,7 +410,7 @@ describe("a new node's record", () => {
   });
 });
 
-test("a healthy node's name can be used only to repeat a rejoin", async () => {
+test("a healthy node's name can be reused only to retry a rejoin", async () => {
   const { service, storage, request } = await setUp({ nodeState: async () => "ready" });
   const own = request("m1", {}, "server", "key");
   await putNodeRecord(storage, serverRecord(1, { keys: own.keys }));
@@ -423,7 +423,7 @@ test("a healthy node's name can be used only to repeat a rejoin", async () => {
   expect(await refusal(service.join({ ...own, formerProofs }))).toBe("joined");
 });
 
-test("a rejected takeover lists every reason", async () => {
+test("a rejected node name takeover lists every reason", async () => {
   const { service, storage, request } = await setUp({ nodeState: async () => "not ready" });
   const join = () => refusal(service.join(request("m1", {}, "worker")));
   expect(await join()).toStartWith("Conflict: there is a Node called m1;");
@@ -431,7 +431,7 @@ test("a rejected takeover lists every reason", async () => {
   expect(await join()).toContain('first run "agent member remove m1" and "kubectl delete node m1" on');
 });
 
-test("the clocks may differ by up to a minute", async () => {
+test("a join tolerates up to a minute of clock skew", async () => {
   const { service, request, world } = await setUp();
   const join = (skewMs: number) => refusal(service.join({ ...request("a"), nowMs: world.clock.now() + skewMs }));
   expect(await join(60_000)).toBe("joined");
@@ -443,7 +443,7 @@ test.each([
   ["removed", "server"],
   ["promoted", "worker"],
   ["demoted", "server"],
-] as const)("a %s %s is a former member", async (name, role) => {
+] as const)("a %s %s is recognized as a former member", async (name, role) => {
   const { service, storage } = await setUp();
   await putRecord(storage, formerMemberKey("removed"), { keys: ["other key", "key"] });
   await putNodeRecord(storage, serverRecord(0, { name: "promoted", nodeKey: "key" }));

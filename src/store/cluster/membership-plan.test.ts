@@ -36,13 +36,13 @@ function next(from: MembershipInput): string {
   return `${sorted(step.voters)}|${sorted(step.learners)}: ${step.why}`;
 }
 
-test("the number of voters follows from the number of servers", () => {
+test("the number of voters is derived from the number of servers", () => {
   expect([1, 2, 3, 4, 5, 6, 7, 8].map((servers) => desiredVoterCount(servers, 5))).toEqual([1, 1, 3, 3, 5, 5, 5, 5]);
   expect([1, 3, 7, 9].map((servers) => desiredVoterCount(servers, 7))).toEqual([1, 3, 7, 7]);
   expect([3, 9].map((servers) => desiredVoterCount(servers, 1))).toEqual([1, 1]);
 });
 
-describe("growing", () => {
+describe("adding servers", () => {
   test("a second server stays a learner", () => {
     expect(next(input([server(1), server(2)], [1]))).toBe("1|2: adding member 2 as a learner");
     expect(next(input([server(1), server(2)], [1], [2]))).toBe("nothing");
@@ -60,7 +60,7 @@ describe("growing", () => {
     expect(next(input(four, [1, 2, 3], [4]))).toBe("nothing");
     expect(next(input([...four, server(5)], [1, 2, 3], [4, 5]))).toBe("1,2,3,4,5|: promoting members 4, 5 to voter");
   });
-  test("voters are spread over zones; servers that asked to vote come first", () => {
+  test("voters are spread over zones; servers that request the voter role are preferred", () => {
     const zoned = [
       server(1, { zone: "a" }),
       server(2, { zone: "a" }),
@@ -72,7 +72,7 @@ describe("growing", () => {
     expect(next(input(eager, [1], [2, 3, 4]))).toBe("1,2,4|3: promoting members 4, 2 to voter");
     expect(next(input(eager, [1, 2, 3], [4]))).toBe("1,3,4|2: member 4 asked to vote");
   });
-  test("a server that wants to be a learner does not vote", () => {
+  test("a server that requests the learner role is not promoted", () => {
     const shy = [server(1), server(2), server(3, { requestedRole: "learner" })];
     expect(next(input(shy, [1], [2, 3]))).toBe("nothing");
     expect(next(input(shy, [1, 2, 3]))).toBe("1|2,3: member 3 is configured as a learner");
@@ -80,17 +80,17 @@ describe("growing", () => {
   });
 });
 
-describe("shrinking", () => {
-  test("a member without a record is removed; a learner replaces a voter in the same step", () => {
+describe("removing servers", () => {
+  test("a member without a node record is removed; a learner replaces a voter in the same step", () => {
     expect(next(input([server(1), server(2)], [1], [2, 3]))).toBe("1|2: member 3 has left");
     expect(next(input([server(1), server(2)], [1, 2, 3]))).toBe("1|2: member 3 has left");
     const four = [server(1), server(2), server(4)];
     expect(next(input(four, [1, 2, 3], [4]))).toBe("1,2,4|: member 3 has left, member 4 replaces it as a voter");
   });
-  test("of two voters, the leader keeps its vote", () => {
+  test("when two voters remain, the leader stays a voter", () => {
     expect(next(input([server(1), server(2)], [2, 1], [], { self: 2 }))).toBe("2|1: 1 voter is enough");
   });
-  test("the only voter is kept, even without a record", () => {
+  test("the only voter is kept, even without a node record", () => {
     expect(next(input([], [1]))).toBe("nothing");
   });
 });
@@ -108,14 +108,14 @@ describe("a dead voter", () => {
       "1,2,4|3: member 3 has been unreachable for 61 s, member 4 replaces it as a voter",
     );
   });
-  test("keeps its vote when no learner can replace it", () => {
+  test("stays a voter when no learner can replace it", () => {
     expect(next(input(silent(61_000).slice(0, 3), [1, 2, 3]))).toBe("nothing");
     const behind = [...silent(61_000).slice(0, 3), server(4, { isCaughtUp: false })];
     expect(next(input(behind, [1, 2, 3], [4]))).toBe("nothing");
   });
 });
 
-test("a new address is added to the configuration", () => {
+test("a new peer address is added to the Raft configuration", () => {
   const moved = [server(1), server(2, { address: "10.9.9.9:2380" })];
   const from = input(moved, [1], [2], { addresses: { 1: "10.0.0.1:2380", 2: "10.0.0.2:2380" } });
   expect(planMembership(from)).toEqual({
@@ -126,7 +126,7 @@ test("a new address is added to the configuration", () => {
   });
 });
 
-test("random changes: each step keeps a live majority, and planning terminates", () => {
+test("random changes: each step keeps a quorum of live voters, and planning terminates", () => {
   for (let seed = 1; seed <= 400; seed++) {
     const random = mulberry32(seed);
     const pick = <T>(...of: readonly T[]): T => of[Math.floor(random() * of.length)]!;

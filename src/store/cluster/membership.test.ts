@@ -36,7 +36,7 @@ async function start() {
   return { storage, calls, published };
 }
 
-test("servers are republished after a failure", async () => {
+test("publishing the server list is retried after a failure", async () => {
   const { calls, published } = await start();
   calls[0]!.reject(new Error("the disk is full"));
   expect(await published()).toEqual(["a", "a"]);
@@ -44,7 +44,7 @@ test("servers are republished after a failure", async () => {
   expect(await published()).toEqual(["a", "a"]);
 });
 
-test("a newer server list waits for the older publish call, which could overwrite it", async () => {
+test("server list updates are serialized, so an older list cannot overwrite a newer one", async () => {
   const { storage, calls, published } = await start();
   await putNodeRecord(storage, server("b"));
   expect(await published()).toEqual(["a"]);
@@ -118,7 +118,7 @@ describe("the Raft membership", () => {
     });
   });
 
-  test("follows the roles that the records request", async () => {
+  test("applies the roles requested in node records", async () => {
     const records = [
       serverRecord(2, { requestedRole: "worker" }),
       serverRecord(3),
@@ -129,7 +129,7 @@ describe("the Raft membership", () => {
     expect(await membersAfter(2_000)).toBe("1,3,4|2");
   });
 
-  test("replaces a silent voter, which is unpublished much earlier", async () => {
+  test("replaces an unresponsive voter, long after removing it from the server list", async () => {
     const { reconciler, world, silent, published, membersAfter } = await setUpLeader(servers(2, 3, 4), [[1, 2, 3]]);
     silent.add(3);
     await world.advance(60_000);
@@ -141,7 +141,7 @@ describe("the Raft membership", () => {
     expect([await membersAfter(6_999), await membersAfter(1)]).toEqual(["1,2,3|4", "1,2,4|3"]);
   });
 
-  test("drops a member one second after its record is deleted, unless the record is back", async () => {
+  test("drops a member one second after its node record is deleted, unless the record is recreated", async () => {
     const { reconciler, storage, membersAfter } = await setUpLeader(servers(2, 3, 4), [[1, 2, 3]]);
     await reconciler.start();
     for (const name of ["m3", "m4"]) await deleteRecord(storage, nodeRecordKey(name));
@@ -153,7 +153,7 @@ describe("the Raft membership", () => {
     ]);
   });
 
-  test("is not changed during a joint configuration", async () => {
+  test("is not changed during joint consensus", async () => {
     const { reconciler, world, changeMembership } = await setUpLeader(servers(2, 3, 4), [[1], [1, 2, 3]]);
     await reconciler.start();
     await world.advance(5_000);
@@ -169,7 +169,7 @@ describe("the Raft membership", () => {
     expect(world.logs[1]).toMatchObject({ message: "failed to change Raft membership", fields: { error } });
   });
 
-  test("keeps its members while the records cannot be watched or read, and then catches up", async () => {
+  test("keeps its members while node records cannot be watched or read, and then catches up", async () => {
     const { reconciler, world, storage, watches, faults, published, membersAfter } = await setUpLeader(
       servers(2, 3, 4),
       [[1, 2, 3]],
@@ -186,7 +186,7 @@ describe("the Raft membership", () => {
     expect(await membersAfter(2_000)).toBe("1,2,3|");
   });
 
-  test("is left alone after the reconciler has stopped", async () => {
+  test("is not modified after the reconciler has stopped", async () => {
     const { reconciler, world, storage, watches, membersAfter } = await setUpLeader(servers(2));
     await reconciler.start();
     await deleteRecord(storage, nodeRecordKey("m2"));
@@ -199,7 +199,7 @@ describe("the Raft membership", () => {
   });
 });
 
-describe("promotion", () => {
+describe("worker promotion", () => {
   const eligible = (name: string) => workerRecord(name, { isEligible: true, peerAddress: `${name}:2380` });
 
   test("replaces a dead server with exactly one ready worker", async () => {
@@ -218,7 +218,7 @@ describe("promotion", () => {
     });
   });
 
-  test("polls workers that do not reach the servers, with a pause for each", async () => {
+  test("polls workers that cannot reach the servers, with a per-worker delay", async () => {
     const { reconciler, world, stateOfWorker } = await setUpLeader(["a", "b", "c", "d", "e"].map(eligible));
     stateOfWorker.mockResolvedValue({ isReady: true, peers: [] });
     await reconciler.start();
@@ -228,7 +228,7 @@ describe("promotion", () => {
     expect(stateOfWorker).toHaveBeenCalledTimes(10);
   });
 
-  test("does not bring back a worker that has left in the meantime", async () => {
+  test("does not re-add a worker that has left in the meantime", async () => {
     const { reconciler, world, storage, stateOfWorker, membersAfter } = await setUpLeader([eligible("w1")]);
     stateOfWorker.mockImplementationOnce(() =>
       sleep(world.clock, 2_000).then(() => ({ isReady: true, peers: ["m1"] })),

@@ -14,7 +14,7 @@ function setUp() {
   return { world, storage, beat };
 }
 
-test("a second instance is rejected once the first has answered twice, and the first is notified while the second retries", async () => {
+test("a duplicate node instance is rejected after two heartbeats from the original, which is notified of the duplicate", async () => {
   const { world, storage, beat } = setUp();
   await beat(original);
   const outcomes: string[] = [];
@@ -33,7 +33,7 @@ test("a second instance is rejected once the first has answered twice, and the f
   expect(await beat(original)).toEqual({ type: "taken" });
 });
 
-test("a rebooted machine takes over, even if a delayed heartbeat from before the reboot arrives", async () => {
+test("a rebooted machine reclaims its node name, even if a delayed heartbeat from before the reboot arrives", async () => {
   const { world, beat } = setUp();
   await beat(original);
   expect(await beat(other)).toEqual({ type: "contested" });
@@ -43,7 +43,7 @@ test("a rebooted machine takes over, even if a delayed heartbeat from before the
   expect([await beat(other), await beat(other)]).toEqual([{ type: "taken" }, { type: "taken" }]);
 });
 
-test("the only server does not wait for its earlier instance, and a node without heartbeats is free", async () => {
+test("a sole server replaces its previous instance immediately, and a node name without heartbeats is available", async () => {
   const { storage, beat } = setUp();
   expect(await checkDuplicateInstance(storage, "m1", other)).toBe("free");
   await beat(original);

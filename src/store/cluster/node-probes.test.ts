@@ -55,7 +55,7 @@ async function probe(views: Readonly<Record<string, Readonly<Record<string, TcpP
   return { answers, answeredMs, revisions: storage.revision };
 }
 
-test("one server that reaches a node is enough", async () => {
+test("a node is reachable if any server can reach it", async () => {
   const { answers } = await probe({
     s1: { a: "none", b: "none", c: "refused", d: "none" },
     s2: { a: "accepted", b: "none", c: "accepted", d: "refused" },
@@ -64,13 +64,13 @@ test("one server that reaches a node is enough", async () => {
   expect(answers).toEqual({ a: "accepted", b: "none", c: "refused", d: "refused" });
 });
 
-test("the result does not wait for a server that is itself unresponsive", async () => {
+test("a node probe does not wait for a server that is itself unresponsive", async () => {
   const { answers, answeredMs } = await probe({ s1: { a: "none", deaf: "none" }, s2: { a: "none", deaf: "none" } });
   expect(answers).toEqual({ a: "none", deaf: "none" });
   expect(answeredMs["a"]).toBeLessThan(2_000);
 });
 
-test("one node's result does not wait for dead nodes", async () => {
+test("one node's probe result is not delayed by dead nodes", async () => {
   const { answeredMs } = await probe({ s1: { a: "accepted", b: "none" }, s2: { a: "none", b: "none" } });
   expect(answeredMs).toMatchObject({ a: 0 });
 });

@@ -45,7 +45,7 @@ describe("worker promotion", () => {
   });
 });
 
-test("a worker is fit to serve only when it and every server reach each other", () => {
+test("a worker is eligible for promotion only when it and every server reach each other", () => {
   const isFit = (peers: readonly string[]) => isPromotableWorker({ isReady: true, peers }, ["s1", "s2"]);
   expect({
     reachesAll: isFit(["s1", "s2"]),
@@ -54,7 +54,7 @@ test("a worker is fit to serve only when it and every server reach each other", 
   }).toEqual({ reachesAll: true, reachesSome: false, notMeasuredYet: false });
 });
 
-test("a worker that requested to vote is promoted even if there are enough servers", () => {
+test("a worker that requests the voter role is promoted even if there are enough servers", () => {
   const nodes = [
     server(1),
     server(2),

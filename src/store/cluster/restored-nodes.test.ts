@@ -28,7 +28,7 @@ const kvs = [
   ...["self", "server", "worker", "excluded", "chosen", "removed"].map((name) => kv(`/registry/nodes/${name}`)),
 ];
 
-test("only a worker with a record and a Node reconnects automatically", () => {
+test("only a worker with a member record and a Node object reconnects automatically", () => {
   expect(Object.fromEntries(preRestoreNodesIn(kvs).map(({ name, role }) => [name, role]))).toEqual({
     chosen: "worker",
     deleted: "other",
@@ -40,7 +40,7 @@ test("only a worker with a record and a Node reconnects automatically", () => {
   });
 });
 
-test("the new store keeps the records of expected workers, and the keys of former servers", () => {
+test("the restored store keeps the records of expected workers, and the keys of former servers", () => {
   const planned = planRestoredNodes({ kvs, revision: 9, nodeName: "self", excluded: ["excluded"] });
   const below = (prefix: string) =>
     Object.fromEntries(
@@ -82,7 +82,7 @@ test.each([
   expect(planned.includes(rotation)).toBe(isKept);
 });
 
-test("other keys are kept in order, and excluded nodes cannot reclaim their names", () => {
+test("unrelated store keys are restored in order, and excluded nodes cannot reclaim their names", () => {
   const former = ["excluded", "removed", "self"].map((name) => kv(`/kubun/former-members/${name}`));
   const secret = kv("/registry/secrets/default/a");
   const all = [secret, ...kvs, ...former];

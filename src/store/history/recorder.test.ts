@@ -109,7 +109,7 @@ test("after a restart, missed changes are read from the store and timestamped fr
   expect(await textsAt(again, missed - 1)).toEqual(["a1"]);
 });
 
-test("there is a gap when the store has compacted the missed changes", async () => {
+test("a history gap is recorded when the store has compacted the missed changes", async () => {
   const { world, storage, start } = await setUp();
   const history = await start();
   const first = await put(storage, "/registry/pods/a", "a1");
@@ -138,7 +138,7 @@ test("changes that arrive faster than they can be written are all written, in ba
   expect(archive.newest?.revision).toBe(last);
 });
 
-test("a history that is ahead of the store is kept as evidence, not cleared", async () => {
+test("a history that is ahead of the store is preserved for diagnosis, not cleared", async () => {
   const { archive, start, lost } = await setUp();
   archive.append(
     [{ key: "/registry/pods/a", revision: 900, value: encoder.encode("a") }],

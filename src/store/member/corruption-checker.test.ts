@@ -24,31 +24,31 @@ function group(everyEntries = 10) {
   return { checks, diverged, applied };
 }
 
-test("all members compare their states at the same log indexes", () => {
+test("all members compare their state digests at the same log indexes", () => {
   const { checks } = group();
   expect([9, 10, 11, 20].map((index) => checks.get(2)!.isDue(index))).toEqual([false, true, false, true]);
 });
 
-test("members with equal states keep running", () => {
+test("members with matching state digests keep running", () => {
   const { diverged, applied } = group();
   applied(10, 7, 7, 7);
   applied(20, 8, 8);
   expect(diverged).toEqual([]);
 });
 
-test("a follower that differs from a majority stops", () => {
+test("a follower stops if its state digest differs from the majority's", () => {
   const { diverged, applied } = group();
   applied(10, 7, 7, 6);
   expect(diverged).toEqual(["3 at 10"]);
 });
 
-test("a leader that differs from a majority stops", () => {
+test("a leader stops if its state digest differs from the majority's", () => {
   const { diverged, applied } = group();
   applied(10, 6, 7, 7);
   expect(diverged).toEqual(["1 at 10"]);
 });
 
-test("without a majority no member stops", () => {
+test("no member stops unless a majority of members agree on a state digest", () => {
   const { diverged, applied } = group();
   applied(10, 6, 7, 8);
   applied(20, 6, 7);

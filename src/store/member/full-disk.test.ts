@@ -98,7 +98,7 @@ async function runOnFullDisk(seed: number, at?: { readonly operation: number; re
 }
 
 test.each<DiskFault>(["dieBefore", "dieAfter"])(
-  "no crash on a full disk loses a write, or the space for deletions: %s",
+  "a crash on a full disk loses neither writes nor the space reserved for deletions: %s",
   async (fault) => {
     const { operations, acknowledged: accepted } = await runOnFullDisk(1);
     // The log has switched to the reserve.

@@ -46,7 +46,7 @@ test("an idle member runs no timer and does not use the disk", async () => {
   expect(disk.operations).toBe(operations);
 });
 
-test("writes that wait while the disk syncs share the next sync", async () => {
+test("writes queued during an fsync are batched into the next fsync", async () => {
   const { storage, disk } = await open();
   const before = disk.operations;
   const first = write(storage, put("a", "0"));
@@ -77,7 +77,7 @@ test("closing finishes accepted writes", async () => {
   expect(reopened.status()).toMatchObject({ revision: 101, keyCount: 100 });
 });
 
-test("the age policy keeps history for the given time, then compacts it through the log", async () => {
+test("age-based compaction retains history for the configured time, then compacts through the Raft log", async () => {
   const { member, storage, clock } = await open({ compaction: { type: "age", keepMs: 1_000 } });
   const compactions = new WatchRecorder(storage, { key: "never" });
   const revisions: number[] = [];
@@ -95,7 +95,7 @@ test("the age policy keeps history for the given time, then compacts it through 
   compactions.handle.cancel();
 });
 
-test("the revisions policy keeps the given number of revisions", () => {
+test("revision-based compaction retains the configured number of revisions", () => {
   const asked: number[] = [];
   const compactor = new Compactor(createTestWorld().clock, { type: "revisions", keep: 100 }, (revision) =>
     asked.push(revision),
@@ -116,7 +116,7 @@ test("history that uses too much memory is compacted under every policy", () => 
   expect(asked.length).toBeLessThan(8);
 });
 
-test("only one process can open a directory", async () => {
+test("only one process can open a data directory", async () => {
   const directory = testDirectory();
   const lockFile = join(directory, "lock");
   const script = `

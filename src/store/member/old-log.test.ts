@@ -9,7 +9,7 @@ import type { PeerHandler, PeerTransport } from "./peers/peer-transport.ts";
 test.each([
   ["half a minute", "entries", 30_000],
   ["two minutes", "a snapshot", 120_000],
-])("a member that returns %s after a snapshot of a small state gets %s", async (_, expected, awayMs) => {
+])("a member that reconnects %s after a small snapshot catches up from %s", async (_, expected, awayMs) => {
   const world = createFakeWorld();
   const handlers = new Map<number, PeerHandler>();
   let away: number | undefined;

@@ -37,7 +37,7 @@ async function damagedAt(text: string): Promise<FaultyDisk> {
 test.each([
   ["value of b", ["a"], 2],
   ["clusterId", ["a", "b", "c"], 0],
-])("damage at %j leaves the keys %j, and the file unchanged", async (text, keys, lostEntries) => {
+])("corruption at %j leaves the keys %j readable, and the file unmodified", async (text, keys, lostEntries) => {
   const disk = await damagedAt(text);
   const before = await bytesOf(disk);
   const { store, lastIndex, knownIndex, damage } = await readMember({ disk, directory });

@@ -13,7 +13,7 @@ function storeOf(...commands: readonly StoreCommand[]): Store {
   return store;
 }
 
-test("equal states have equal digests, different states different ones", () => {
+test("digests match exactly when store states match", () => {
   const digests = [
     storeOf(),
     storeOf(txn(put("a", "1"))),

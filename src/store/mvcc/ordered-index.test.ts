@@ -49,7 +49,7 @@ test("handles ascending and descending keys", () => {
   }
 });
 
-test("has each key once", () => {
+test("the index contains no duplicate keys", () => {
   const index = new OrderedIndex<Item>();
   index.insert({ key: "a" });
   expect(() => index.insert({ key: "a" })).toThrow("twice");

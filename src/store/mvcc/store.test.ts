@@ -16,7 +16,7 @@ function state(store: Store, revision = 0): string[] {
   return kvs.map(({ key, value, modRevision }) => `${key}=${new TextDecoder().decode(value)}@${modRevision}`);
 }
 
-test("garbage collection in small steps changes no result", () => {
+test("incremental garbage collection does not affect results", () => {
   const store = new Store();
   for (let i = 0; i < 10; i++) store.apply(put("a", `${i}`));
   store.apply(put("b", "x"));
@@ -70,7 +70,7 @@ test("an export is a consistent view, regardless of concurrent changes", () => {
   expect(store.hasGarbage).toBe(true);
 });
 
-test("a key that is put and deleted in one revision causes both events", () => {
+test("a key that is put and deleted in one revision emits both a put and a delete event", () => {
   const store = new Store();
   store.apply(put("a", "old"));
   const nested = (type: "put" | "delete") =>

@@ -25,7 +25,7 @@ function setUp() {
   return { store, hub, seen, watch, errors };
 }
 
-test("replays share the budget, and continue with live events without gaps or duplicates", () => {
+test("unsynced watches share a replay budget, then switch to live events without gaps or duplicates", () => {
   const { store, hub, seen, watch } = setUp();
   for (let i = 0; i < 5; i++) store.apply(put("a"));
   hub.publish();
@@ -47,7 +47,7 @@ test("replays share the budget, and continue with live events without gaps or du
   expect(seen.filter((line) => line.startsWith("two"))).toEqual(["two 4,5 to 5", "two 6,7 to 7", "two 8 to 8"]);
 });
 
-test("a replay whose next revision is compacted is closed", () => {
+test("an unsynced watch is closed if its next revision is compacted", () => {
   const { store, hub, seen, watch } = setUp();
   for (let i = 0; i < 5; i++) store.apply(put("a"));
   hub.publish();
@@ -70,7 +70,7 @@ test("revisions applied together are delivered together", () => {
   expect(seen).toEqual(["all 2,3,4 to 4"]);
 });
 
-test("a watch that another watch's callback cancels gets no further events", () => {
+test("a watch canceled from another watch's callback receives no further events", () => {
   const { store, hub, seen, watch } = setUp();
   const victim = { cancel: () => {} };
   hub.watch({ key: "a" }, { onEvents: () => victim.cancel(), onClosed: () => {} });

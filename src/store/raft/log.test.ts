@@ -15,7 +15,7 @@ const log = (...terms: readonly number[]) =>
 const terms = (of: RaftLog) =>
   Array.from({ length: of.lastIndex - of.firstIndex + 1 }, (_, i) => of.term(of.firstIndex + i));
 
-test("accept appends, skips existing entries, and truncates only at a conflict", () => {
+test("accept() appends, skips existing entries, and truncates only at a conflict", () => {
   const target = log(1, 1, 2);
   expect(target.accept({ index: 4, term: 2 }, [entry(5, 3)])).toBe(false);
   expect(target.accept({ index: 3, term: 1 }, [entry(4, 3)])).toBe(false);
@@ -57,7 +57,7 @@ test("committed entries are returned once, in batches, and may be dropped only a
   expect(target.takeCommitted(4, 100)).toEqual([]);
 });
 
-test("slice returns at least one entry, however large", () => {
+test("slice() returns at least one entry, however large", () => {
   const target = new RaftLog(
     { index: 0, term: 0 },
     configuration(1),
@@ -68,7 +68,7 @@ test("slice returns at least one entry, however large", () => {
   expect(target.slice(2, 10).map(({ index }) => index)).toEqual([2, 3]);
 });
 
-test("agreement returns an index at which logs with a common prefix may still match", () => {
+test("agreement() returns an index at which logs with a common prefix may still match", () => {
   const history = fc.array(fc.integer({ min: 1, max: 4 }), { maxLength: 6 }).map((list) => list.sort());
   fc.assert(
     fc.property(history, history, history, (shared, left, right) => {

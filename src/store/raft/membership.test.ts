@@ -27,7 +27,7 @@ test("quorums of consecutive configurations always overlap", () => {
   );
 });
 
-test("every change ends at its target, in one step or two", () => {
+test("every membership change reaches its target configuration in at most two steps", () => {
   fc.assert(
     fc.property(simple, membership, (current, target) => {
       const next = planConfChange(current, target);

@@ -16,7 +16,7 @@ function everyMajority(lists: readonly (readonly number[])[], holds: (id: number
 }
 
 describe("quorumValue", () => {
-  test("is the highest value that every majority has reached", () => {
+  test("is the highest value reached by a majority of each voter set", () => {
     fc.assert(
       fc.property(voters, values, (lists, valueOf) => {
         const reached = quorumValue(lists, (id) => valueOf[id]!);
@@ -69,7 +69,7 @@ describe("voteResult", () => {
   });
 });
 
-test("members are voters and learners, each once", () => {
+test("the member list contains each voter and learner once", () => {
   const configuration = {
     voters: [
       [3, 1],

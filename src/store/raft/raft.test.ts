@@ -34,7 +34,7 @@ function settle(raft: Raft): Message[] {
   return messages;
 }
 
-test("an append commits only up to its own last entry: later ones may be another leader's", () => {
+test("a follower commits only up to the last appended entry, because later entries may be from another leader", () => {
   const raft = start({ entries: [entry(1, 1), entry(2, 1), entry(3, 1)] });
   const previous = { previousIndex: 1, previousTerm: 1 };
   raft.step({ type: "append", from: 2, to: 1, term: 2, ...previous, entries: [entry(2, 1)], commit: 3 });

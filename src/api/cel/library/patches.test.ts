@@ -27,7 +27,7 @@ test("creates objects, also with escaped field names", () => {
   expect(() => checkStructNames(value)).not.toThrow();
 });
 
-test("the name of a struct must be its path", () => {
+test("a struct's type name must match its field path", () => {
   const { value } = run("Object{spec: Object.spec{selector: Object.spec.wrong{}}}");
   expect(() => checkStructNames(value)).toThrow(EvaluationError);
   expect(() => checkStructNames(value)).toThrow(

@@ -10,7 +10,7 @@ import {
 const input = (message: string, subject = "pod") => ({ subject, type: "Warning", reason: "BackOff", message });
 
 describe("EventCorrelator", () => {
-  test("a repeated event raises the count of the first one", () => {
+  test("a repeated event increments the original event's count", () => {
     const memory = new EventCorrelator();
     const first = memory.decide(input("m"), 0);
     if (first.type !== "create") throw new Error("not created");
@@ -25,7 +25,7 @@ describe("EventCorrelator", () => {
     expect(memory.decide(input("m"), 0).type).toBe("create");
   });
 
-  test("many events that differ only in the message are combined", () => {
+  test("many events that differ only in the message are aggregated", () => {
     const memory = new EventCorrelator();
     const messages = Array.from({ length: similarEventsMax + 2 }, (_, index) => memory.decide(input(`m${index}`), 0));
     expect(messages[similarEventsMax - 1]).toMatchObject({ type: "create", message: "m9" });
@@ -34,7 +34,7 @@ describe("EventCorrelator", () => {
     expect(a!.type === "create" && b!.type === "create" && a!.identity === b!.identity).toBe(true);
   });
 
-  test("the budget of one object does not affect others, and recovers with time", () => {
+  test("events are rate limited per object, and the limit refills over time", () => {
     const memory = new EventCorrelator();
     const types = Array.from({ length: eventBurstMax + 1 }, () => memory.decide(input("m"), 0).type);
     expect(types.filter((each) => each === "drop").length).toBe(1);

@@ -32,13 +32,13 @@ describe("InformerCache", () => {
     expect(shown(cache.put(object("a", 5, "red", "another")))).toEqual(["deleted a", "added a"]);
   });
 
-  test("a known version and the deletion of an unknown object produce no changes", () => {
+  test("an unchanged resourceVersion and the deletion of an unknown object produce no changes", () => {
     const cache = new InformerCache();
     cache.put(object("a", 1));
     expect([cache.put(object("a", 1)), cache.delete(object("b", 1))]).toEqual([[], []]);
   });
 
-  test("objects and indexes match the sum of all changes", () => {
+  test("cached objects and indexes match a replay of all changes", () => {
     const step = fc.record({
       name: fc.constantFrom("a", "b", "c"),
       color: fc.constantFrom("red", "green"),

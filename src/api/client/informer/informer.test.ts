@@ -108,7 +108,7 @@ describe("createInformer", () => {
     await until(() => world.pendingTimers === 0);
   });
 
-  test("a retiring informer reports all changes until the server ends the watch", async () => {
+  test("after retire(), the informer delivers events until the server closes the watch", async () => {
     const { server, informer, seen } = setUp();
     server.items = [pod("a", 1)];
     informer.start();
@@ -120,7 +120,7 @@ describe("createInformer", () => {
     expect([seen, server.watches.length]).toEqual([["added a", "deleted a"], 1]);
   });
 
-  test("a retiring informer stops if the server is unreachable", async () => {
+  test("after retire(), the informer stops if the server is unreachable", async () => {
     const { world, server, informer } = setUp();
     server.isDown = true;
     informer.start();
@@ -129,7 +129,7 @@ describe("createInformer", () => {
     expect(world.pendingTimers).toBe(0);
   });
 
-  test("a long list is reported in parts, and the informer is synced after the last one", async () => {
+  test("a large list is delivered in chunks, and the informer is synced after the last chunk", async () => {
     const { world, server, informer, seen } = setUp();
     server.items = Array.from({ length: 2_500 }, (_, index) => pod(`p${index}`, 1));
     informer.start();
@@ -141,7 +141,7 @@ describe("createInformer", () => {
     informer.stop();
   });
 
-  test("a watch that does not end in time is replaced", async () => {
+  test("a watch that outlives its timeout is restarted", async () => {
     const { world, server, informer } = setUp();
     informer.start();
     await until(() => server.watches.length === 1 && world.pendingTimers === 1);

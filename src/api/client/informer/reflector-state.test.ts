@@ -14,7 +14,7 @@ const failed = { type: "failed", chance: 0.5 } as const;
 const waited = { type: "waited", nowMs: 0 } as const;
 
 describe("stepReflector", () => {
-  test("lists, then watches from there, then from the last event", () => {
+  test("watches from the list's resourceVersion, then resumes from the last event", () => {
     expect(run(listed)).toMatchObject({ type: "watching", resourceVersion: "5" });
     expect(run(listed, { type: "event", resourceVersion: "9" })).toMatchObject({
       type: "watching",
@@ -34,12 +34,12 @@ describe("stepReflector", () => {
     expect(stepReflector(state, waited)).toMatchObject({ type: "watching", resourceVersion: "5" });
   });
 
-  test("a failed watch waits and resumes, a failed list waits and lists", () => {
+  test("failed watches and lists are retried after a backoff", () => {
     expect(run(listed, failed, waited)).toMatchObject({ type: "watching", resourceVersion: "5", failures: 1 });
     expect(run(failed, waited)).toEqual({ type: "listing", failures: 1 });
   });
 
-  test("a delay that the server requests is respected", () => {
+  test("honors the server's Retry-After delay", () => {
     expect(run({ ...failed, retryAfterMs: 30_000 })).toMatchObject({ type: "waiting", delayMs: 30_000 });
   });
 
@@ -51,7 +51,7 @@ describe("stepReflector", () => {
     expect(recovered).toMatchObject({ type: "listing" });
   });
 
-  test("delays grow up to a limit, and are reset by an event", () => {
+  test("the backoff grows to a maximum, and an event resets it", () => {
     const chance = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true });
     fc.assert(
       fc.property(fc.array(chance, { minLength: 1, maxLength: 20 }), (chances) => {

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { compareResourceVersions, createWriteTracker } from "./write-tracker.ts";
 
-test("a key has caught up when the informer has reached the version of its last write", () => {
+test("a key has caught up when the informer has reached the resourceVersion of its last write", () => {
   const informer = { resourceVersion: "99" };
   const writes = createWriteTracker(informer);
   expect(writes.isCaughtUp("a")).toBe(true);
@@ -15,7 +15,7 @@ test("a key has caught up when the informer has reached the version of its last 
   expect(writes.isCaughtUp("a")).toBe(true);
 });
 
-test("versions are compared as numbers of any length", () => {
+test("resource versions are compared as arbitrary-length integers", () => {
   expect(compareResourceVersions("9", "10")).toBeLessThan(0);
   expect(compareResourceVersions("18446744073709551616", "18446744073709551615")).toBeGreaterThan(0);
   expect(compareResourceVersions("", "1")).toBeLessThan(0);

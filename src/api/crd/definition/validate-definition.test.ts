@@ -30,7 +30,7 @@ test("limits the total size of all patterns", () => {
   expect(errors(large)).toEqual(["spec.versions: Forbidden: the patterns in the schemas are too large"]);
 });
 
-describe("the estimated cost", () => {
+describe("the estimated CEL cost", () => {
   const root = "spec.validation.openAPIV3Schema";
   const withSpec = (spec: Schema) => definitionOf({ type: "object", properties: { spec } });
   const errors = (...definitions: Parameters<typeof validateCrd>) =>
@@ -62,7 +62,7 @@ describe("the estimated cost", () => {
     ]);
   });
 
-  test("of a message is limited", () => {
+  test("of a messageExpression is limited", () => {
     const rules = [{ rule: "self < 5", messageExpression: "'is ' + string(self)" }];
     const [first] = errors(withSpec({ type: "integer", "x-kubernetes-validations": rules }));
     expect(first).toContain("[0].messageExpression: Forbidden: estimated messageExpression cost exceeds budget");

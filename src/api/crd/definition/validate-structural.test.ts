@@ -63,14 +63,14 @@ describe("structural schemas", () => {
     ],
   ])("validates %s", (_, spec, expected) => expect(problems(spec)).toEqual(expected));
 
-  test("the schema must specify fields that anyOf restricts at the root", () => {
+  test("a field used in a root-level anyOf must also be declared in properties", () => {
     const root = { anyOf: [{ properties: { other: { minLength: 1 } } }] };
     expect(problems(text, root)).toEqual([
       "s.properties[other]: Required value: because it is defined in s.anyOf[0].properties[other]",
     ]);
   });
 
-  test("metadata can only have rules for names", () => {
+  test("a metadata schema can restrict only name and generateName", () => {
     const metadata = (own: Schema) => problems(text, { properties: { metadata: own } });
     expect(metadata({ type: "object", properties: { name: { type: "string", maxLength: 9 } } })).toEqual([]);
     expect(metadata({ type: "object", properties: { labels: { type: "object" } } })).toEqual([
@@ -162,7 +162,7 @@ describe("CEL validation rules", () => {
     ]);
   });
 
-  test("can only use oldSelf where the old value can be identified", () => {
+  test("can use oldSelf only on correlatable fields", () => {
     const items: Schema = { type: "integer", "x-kubernetes-validations": [{ rule: "self >= oldSelf" }] };
     expect(problems({ type: "array", items })).toEqual([
       `${at}.items.x-kubernetes-validations[0].rule: Invalid value: "self >= oldSelf": oldSelf cannot be used on the uncorrelatable portion of the schema within ${at}`,

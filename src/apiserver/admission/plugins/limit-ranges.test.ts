@@ -9,7 +9,7 @@ const container = (name: string, requests?: object, limits?: object) => ({
 });
 const pod = (...containers: object[]): Pod => ({ metadata: { name: "p" }, spec: { containers } }) as Pod;
 
-test("missing requests and limits get the defaults, and an annotation names them", () => {
+test("missing requests and limits get the defaults, and an annotation lists them", () => {
   const subject = pod(container("a", { cpu: "50m" }), container("b", { cpu: "1", memory: "1Gi" }, { cpu: "2" }));
   subject.spec!.initContainers = [{ name: "i" }];
   const item = { type: "Container", default: { cpu: "500m" }, defaultRequest: { cpu: "100m", memory: "64Mi" } };
@@ -28,7 +28,7 @@ test("missing requests and limits get the defaults, and an annotation names them
   });
 });
 
-test("a pod with all requests and limits does not change", () => {
+test("a pod with all requests and limits is not mutated", () => {
   const subject = pod(container("a", { cpu: "50m" }));
   applyLimitDefaults(subject, range({ type: "Container", defaultRequest: { cpu: "1" } }));
   expect(subject).toEqual(pod(container("a", { cpu: "50m" })));

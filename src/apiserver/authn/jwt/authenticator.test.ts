@@ -126,7 +126,7 @@ test("after a key rotation, the old key's tokens are accepted only while they ar
   expect(world.pendingTimers).toBe(0);
 });
 
-test("unknown keys cause at most one fetch per second, and known keys none", async () => {
+test("unknown key IDs trigger at most one JWKS fetch per second, and known key IDs none", async () => {
   const { world, review, requests } = start();
   await review(await sign());
   await review(await sign({ sub: "bob" }));
@@ -171,7 +171,7 @@ test.each<[object, string]>([
   expect(await review(token)).toEqual(ada);
 });
 
-test("a request waits five seconds for an issuer that hangs", async () => {
+test("a request times out after five seconds if the issuer hangs", async () => {
   const token = await sign();
   const { world, served, review } = start();
   served.discovery = new Promise(() => {});
@@ -191,7 +191,7 @@ test("retries continue across a reload, and stop when the issuer is removed", as
   expect(world.pendingTimers).toBe(0);
 });
 
-test("a fetch that fails after closing is not retried", async () => {
+test("a JWKS fetch that fails after closing is not retried", async () => {
   const token = await sign();
   const { world, served, review, authenticator } = start();
   served.keys = null;
@@ -224,7 +224,7 @@ test("a payload that is not UTF-8 is rejected", async () => {
   await expect(readKeySet({ keys: [jwk] }).verify(token, ["ES256"])).rejects.toThrow("failed to verify");
 });
 
-test("unverified claims are the base64url object in the second of three parts", () => {
+test("unverified claims are decoded from the JWT's payload segment", () => {
   const part = (json: string) => Buffer.from(json).toString("base64url");
   expect(unverifiedClaims(`a.${part('{"a":"???"}')}.c`)).toEqual({ a: "???" });
   for (const token of [`a.${part("{}")}`, `a.${part("null")}.c`, `a.${part("1")}.c`, "a.!.c"])

@@ -45,7 +45,7 @@ test.each<[Mappings, JwtClaims, object]>([
     { username: "a", groups: ["a"], uid: "a", extra: { "a.io/x": ["a"] } },
   ],
   [{ extra }, { x: [] }, {}],
-])("%j maps %j to %j", (mappings, claims, user) => {
+])("the configuration %j maps the claims %j to %j", (mappings, claims, user) => {
   expect(read(mappings, claims)).toEqual({ username: "ada", groups: [], ...user });
 });
 
@@ -62,7 +62,7 @@ test.each<[Mappings, JwtClaims, string]>([
   [{ groups: fromX }, { x: ["a", 1] }, "groups: not a string or list of strings"],
   [{ groups: { claim: "x" } }, { x: 1 }, "the claim x: not a string"],
   [{ extra }, { x: 1 }, "the extra field a.io/x: not a string"],
-])("%j rejects %j", (mappings, claims, why) => {
+])("the configuration %j rejects the claims %j", (mappings, claims, why) => {
   expect(() => read(mappings, claims)).toThrow(
     expect.objectContaining({ name: "TokenError", message: expect.stringContaining(why) }),
   );
@@ -84,7 +84,7 @@ test("every validation rule must hold", () => {
   expect(() => read({}, { ...valid, sub: "root" }, rules)).toThrow("failed: reserved");
 });
 
-test("all of a token's expressions share one budget", () => {
+test("all CEL expressions for a token share one cost budget", () => {
   const claimValidationRules = Array.from({ length: 50 }, () => ({ expression: "claims.x.all(each, each == 1)" }));
   const claims = { x: Array<number>(30_000).fill(1) };
   expect(() => read({}, claims, { claimValidationRules })).toThrow("take too long");

@@ -42,7 +42,7 @@ test("rejects the server's loopback addresses", () => {
   checkProxyableAddress("[fd00::2]:80");
 });
 
-describe("links", () => {
+describe("links in proxied responses", () => {
   const origin = { host: "api:6443", addresses: ["10.42.0.2:80"] };
   test.each([
     ["/a?b#c", `${own}/a?b#c`],
@@ -55,7 +55,7 @@ describe("links", () => {
     ["mailto:a@b", "mailto:a@b"],
   ])("%s is rewritten to %s", (link, expected) => expect(proxiedLink(own, link, origin)).toBe(expected));
 
-  test("are rewritten only in pages and redirects", async () => {
+  test("are rewritten only in HTML pages and redirects", async () => {
     const page = '<a href="/x">x</a><img src="y.png">';
     const headers = { "content-type": "text/html; charset=utf-8", location: "/next" };
     const shown = rewriteLinks(own, new Response(page, { headers }), origin);

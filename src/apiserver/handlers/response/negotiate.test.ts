@@ -51,7 +51,7 @@ describe("negotiateMediaType", () => {
     expect(check(`${protobuf};${partialList}`, of)).toBe("protobuf metadata");
   });
 
-  test("single objects and lists have different partial forms", () => {
+  test("single objects and lists have different PartialObjectMetadata kinds", () => {
     expect(check("application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io", { isList: false })).toBe(
       "json metadata",
     );

@@ -9,7 +9,7 @@ const owned = (name: string, rest: object): KubeObject => ({
 });
 const copy = <T>(value: T): T => JSON.parse(JSON.stringify(value)) as T;
 
-test("objects with the same owner share equal parts", () => {
+test("objects with the same owner share identical subtrees", () => {
   const sharing = new SubtreeInterner();
   const a = sharing.share(owned("a", { spec: { list: [{ x: 1 }, { y: 1 }], node: "n1" } }), 100) as never as {
     spec: never;
@@ -21,7 +21,7 @@ test("objects with the same owner share equal parts", () => {
   expect((b.spec as { list: object[] }).list[0]).toBe((a.spec as { list: object[] }).list[0]!);
 });
 
-test("sharing never changes an object's content", () => {
+test("interning never changes an object's content", () => {
   const json = fc.dictionary(fc.constantFrom("a", "b", "constructor", "0"), fc.jsonValue({ maxDepth: 3 }));
   fc.assert(
     fc.property(fc.array(json, { minLength: 2, maxLength: 4 }), (values) => {

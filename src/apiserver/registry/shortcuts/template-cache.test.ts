@@ -12,7 +12,7 @@ const pod = (name: string, more: object = {}) => ({
   spec: { containers: [{ name: "main" }], ...more },
 });
 
-test("a template is cached for any name, until admission could decide differently", () => {
+test("a cached template is reused across object names until admission inputs change", () => {
   let changes = 0;
   const cache = new TemplateCache(random, () => changes);
   const isKnown = (sent: ReturnType<typeof pod>, creator = by, where = path) =>
@@ -29,7 +29,7 @@ test("a template is cached for any name, until admission could decide differentl
   expect(isKnown(pod("b"))).toBe(false);
 });
 
-test("a copy of a cached template has its own name, uid and time, as an object and as bytes", () => {
+test("a copy of a cached template has its own name, UID and creationTimestamp, both decoded and encoded", () => {
   const cache = new TemplateCache(random, () => 0);
   const key = cache.keyOf(path, pod("a"), by);
   const entry = { manager: "m", operation: "Update", time: "2026-01-01T00:00:00Z", fieldsV1: {} };

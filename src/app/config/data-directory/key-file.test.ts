@@ -6,7 +6,7 @@ import { keyFile, readEncryptionKeyFile } from "./key-file.ts";
 
 const key = (byte: number) => new Uint8Array(32).fill(byte);
 
-test("a removed key is retired once for older backups, in a file that only its owner can read", () => {
+test("a removed encryption key is archived once, in a file with mode 0600", () => {
   const directory = testDirectory();
   const retired = join(directory, "retired");
   const file = keyFile(join(directory, "keys"), retired);

@@ -13,7 +13,7 @@ test.each(["never", "0 0 30 2 *"])("%s is rejected before the node starts", (sna
 });
 
 test.each(["0 3 * * 7", "0 3 * * 5-7", "0 3 * * 1-7/3", "0 3 * * Sunday", "0 3 * March Monday-Friday", "@weekly"])(
-  "%s means what it means in a crontab",
+  "the schedule %s follows crontab semantics",
   (expression) => {
     for (let day = 1; day <= 7; day++) {
       const after = new Date(Date.UTC(2026, 0, day, 12));

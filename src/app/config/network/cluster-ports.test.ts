@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type { NodeConfig } from "../node-config.ts";
 import { reservedPortPurpose } from "./cluster-ports.ts";
 
-test("Gateways share the HTTP and HTTPS ports with Ingresses, and cannot use ports that nodes need", () => {
+test("Gateways share the HTTP and HTTPS ports with Ingresses, and cannot use reserved cluster ports", () => {
   const config = {
     httpPort: 80,
     httpsPort: 443,

@@ -4,7 +4,7 @@ import { withNewAddresses } from "./server-addresses.ts";
 const servers = [2, 3].map((number) => ({ name: `m${number}`, address: `10.0.0.${number}`, port: 6443 }));
 const moved = (addresses: Record<string, string>) => withNewAddresses(servers, { ownName: "m1", addresses });
 
-test("the named servers get their addresses, and the others keep theirs", () => {
+test("only the specified servers' addresses are updated", () => {
   expect(moved({ m1: "10.1.0.1", m3: "10.1.0.3" })).toEqual([
     servers[0]!,
     { ...servers[1]!, address: "10.1.0.3", advertised: { address: "10.0.0.3", port: 6443 } },

@@ -27,7 +27,7 @@ function problemsOf(settings: NodeSettings): readonly string[] {
   }
 }
 
-test("without flags there are anonymous users, Node and RBAC", () => {
+test("the defaults are anonymous authentication and Node,RBAC authorization", () => {
   expect(read({})).toEqual({
     authentication: { anonymous: { enabled: true } },
     algorithms: [],
@@ -40,7 +40,7 @@ test("without flags there are anonymous users, Node and RBAC", () => {
   });
 });
 
-describe("the flags of OpenID Connect", () => {
+describe("OIDC flags", () => {
   const oidc = { oidcIssuerUrl: "https://id.example.com", oidcClientId: "kubun" };
 
   test.each<readonly [NodeSettings, object]>([

@@ -31,7 +31,7 @@ configs:
 `;
 const secret = { username: "pod", password: "secret" };
 
-test("mirrors come first, and only the registry itself gets the pull secret of a pod", () => {
+test("mirrors are tried first, and a pod's pull secret is sent only to the original registry", () => {
   const mirror = { repository: "hub/busybox", mirrorOf: "docker.io" };
   expect(registryEndpointsOf(parseReference("busybox"), read(example), secret)).toEqual([
     { ...mirror, url: "https://mirror.example.com:5000/v2", credentials: { username: "mirror", password: "a:b" } },
@@ -48,7 +48,7 @@ test.each([
   ["ghcr.io/a", true, ["https://all.example.com/v2"]],
   ["quay.io/a", true, ["https://quay.io/v2"]],
   ["127.0.0.1:5000/a", false, ["https://all.example.com/v2", "http://127.0.0.1:5000/v2"]],
-])("endpoints of %s, with only mirrors: %p", (image, usesOnlyMirrors, urls) => {
+])("resolves the registry endpoints for %s (mirrors only: %p)", (image, usesOnlyMirrors, urls) => {
   const endpoints = registryEndpointsOf(parseReference(image), read(example, usesOnlyMirrors), undefined);
   expect(endpoints.map(({ url }) => url)).toEqual(urls);
 });

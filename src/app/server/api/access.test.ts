@@ -43,7 +43,7 @@ test("a changed file is reloaded while the server runs, and an invalid one is ig
   expect([applied.length, world.pendingTimers]).toEqual([2, 0]);
 });
 
-test("a webhook is found by its kubeconfig, with its credentials", async () => {
+test("a webhook's URL and credentials are loaded from its kubeconfig", async () => {
   const directory = testDirectory();
   const path = join(directory, "hook.yaml");
   writeFileSync(join(directory, "ca.pem"), "CA");

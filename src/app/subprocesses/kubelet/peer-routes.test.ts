@@ -41,7 +41,7 @@ test("a peer's network record is read from a Node annotation", () => {
   expect(meshMemberOf(node("a", "10.0.0.1"), clusterCidrs)!.record).toBeUndefined();
 });
 
-test("nodes are at the same site if a server sees them at the same address", () => {
+test("nodes are at the same site if a server observes the same source address for them", () => {
   const [home, ...others] = ["192.0.2.1", "192.0.2.1", "192.0.2.2", "10.0.0.1"].map((observedAddress) => {
     const paths = JSON.stringify([{ server: "s", address: "192.0.2.9", port: 6443, observedAddress }]);
     return meshMemberOf(node("a", "10.0.0.1", { [serverPathsAnnotation]: paths }), clusterCidrs)!;

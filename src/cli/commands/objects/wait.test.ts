@@ -32,6 +32,6 @@ describe("--for conditions", () => {
     test(`${text} evaluates to ${reached}`, () =>
       expect(isWaitConditionMet(parseWaitCondition(text), object as never)).toBe(reached));
   }
-  test("anything else is rejected", () =>
+  test("unsupported conditions are rejected", () =>
     expect(() => parseWaitCondition("luck")).toThrow("--for takes condition=NAME"));
 });

@@ -88,7 +88,7 @@ describe("a signer", () => {
   });
 });
 
-test("a node requests its own certificate, or a user requests it for the node", () => {
+test("a node client CSR requires the nodeclient permission, or selfnodeclient for the node's own request", () => {
   const subresources = (of: CertificateSigningRequest, names = requested()) =>
     clientApprovals(of, names).map(({ subresource }) => subresource);
   expect(subresources(client())).toEqual(["selfnodeclient", "nodeclient"]);
@@ -97,7 +97,7 @@ test("a node requests its own certificate, or a user requests it for the node", 
   expect(subresources(server(), serving)).toEqual([]);
 });
 
-test("a node serves only under the names of its Node object", () => {
+test("a kubelet serving CSR may request only the SANs listed in its Node", () => {
   const node: Node = {
     metadata: { name: "n1" },
     status: {
@@ -119,7 +119,7 @@ test("a node serves only under the names of its Node object", () => {
   expect(isValidServingCsr(server(), serving, [{ ...node, metadata: { name: "n2" } }])).toBe(false);
 });
 
-test("a node cannot serve under the name or address of another one, although it writes its addresses itself", () => {
+test("a node cannot obtain a serving certificate for another node's name or address by editing its own status", () => {
   const claiming = (address: string): Node => ({
     metadata: { name: "n1" },
     status: { addresses: [{ type: "Hostname", address }] },
@@ -158,7 +158,7 @@ describe("a CSR", () => {
     [["Approved", "Denied"], false],
     [["Approved", "Failed"], false],
     [[], false],
-  ])("with %p waits for its signature: %p", (types, expected) => {
+  ])("with %p needs signing: %p", (types, expected) => {
     expect(awaitsSignature(decided(...types))).toBe(expected);
   });
 
@@ -167,18 +167,18 @@ describe("a CSR", () => {
     expect(awaitsSignature(theirs)).toBe(false);
   });
 
-  test("is valid for ten minutes at least and a year at most", () => {
+  test("yields a certificate valid for between ten minutes and one year", () => {
     expect(
       [60, 3600, 10 ** 9, undefined].map((expirationSeconds) => validSecondsOf(client({ expirationSeconds }))),
     ).toEqual([600, 3600, 31_536_000, 31_536_000]);
   });
 
-  test("expires an hour after the decision, or a day after its creation", () => {
+  test("expires an hour after approval or denial, or a day after its creation", () => {
     expect(csrExpiryMs(decided("Denied"))).toBe(Date.UTC(2026, 0, 1, 3));
     expect(csrExpiryMs(client())).toBe(Date.UTC(2026, 0, 2));
   });
 
-  test("waits a day for its signer", () => {
+  test("is kept for a day while awaiting signing", () => {
     expect(csrExpiryMs(decided("Approved"))).toBe(Date.UTC(2026, 0, 2, 2));
   });
 });

@@ -24,11 +24,11 @@ test("rules are ordered by role, without duplicates and without the role itself"
   ]);
 });
 
-test("a role with the right rules is not changed", () => {
+test("an up-to-date aggregated ClusterRole is not updated", () => {
   expect(planAggregatedRules(gathering(rule("pods"), rule("nodes")), others)).toBeUndefined();
   expect(planAggregatedRules(role("plain", {}, rule("pods")), others)).toBeUndefined();
 });
 
-test("rules of roles that do not match any more are removed", () => {
+test("rules are removed when their ClusterRole no longer matches the selector", () => {
   expect(planAggregatedRules(gathering(rule("pods")), [])).toEqual([]);
 });

@@ -34,7 +34,7 @@ function job(time: string, end?: "Complete" | "Failed"): Job {
 
 const jobFor = (time: string): string => `c-${at(time) / 60_000}`;
 
-test("creates a Job when it is due, named after its time, and waits for the next time", () => {
+test("creates a due Job named after its scheduled time, and requeues for the next run", () => {
   const early = planCronJob({ cronJob: cronJob(), jobs: [], nowMs: at("10:09:59") });
   expect(early).toMatchObject({ create: undefined, requeueAfterMs: 1_000 });
   const due = planCronJob({ cronJob: cronJob(), jobs: [], nowMs: at("10:10:01") });
@@ -48,7 +48,7 @@ test("creates a Job when it is due, named after its time, and waits for the next
   expect(after).toMatchObject({ create: undefined, requeueAfterMs: at("10:20:00") - at("10:10:02") });
 });
 
-test("after a pause only the last missed time counts, if its deadline has not passed", () => {
+test("only the most recent missed schedule runs, if it is within startingDeadlineSeconds", () => {
   const nowMs = at("15:33:00");
   expect(planCronJob({ cronJob: cronJob(), jobs: [], nowMs }).create!.metadata.name).toBe(jobFor("15:30:00"));
   const late = planCronJob({ cronJob: cronJob({ startingDeadlineSeconds: 60 }), jobs: [], nowMs });
@@ -56,14 +56,14 @@ test("after a pause only the last missed time counts, if its deadline has not pa
   expect(late.events.map((each) => each.reason)).toEqual(["MissSchedule"]);
 });
 
-test("after the clock was set back, Jobs are created as before", () => {
+test("Jobs are still scheduled after the clock moves backward", () => {
   const future = cronJob({}, { lastScheduleTime: "2028-01-01T00:00:00Z" });
   expect(planCronJob({ cronJob: future, jobs: [], nowMs: at("10:12:00") }).create).toBeUndefined();
   const { create, status } = planCronJob({ cronJob: future, jobs: [], nowMs: at("10:20:00") });
   expect([create!.metadata.name, status.lastScheduleTime]).toEqual([jobFor("10:20:00"), "2026-12-17T10:20:00Z"]);
 });
 
-test("a Job that the status does not mention yet is not created again", () => {
+test("a Job that is not yet in the CronJob status is not duplicated", () => {
   const plan = planCronJob({ cronJob: cronJob(), jobs: [job("10:10:00")], nowMs: at("10:10:05") });
   expect(plan.create).toBeUndefined();
   expect(plan.status.lastScheduleTime).toBe("2026-12-17T10:10:00Z");
@@ -81,7 +81,7 @@ test("the concurrency policy allows, forbids or replaces a running Job", () => {
   expect(run("Replace")).toEqual([true, 1, 0]);
 });
 
-test("warns of a Job that blocks the schedule for an hour, and for three times as long as earlier Jobs", () => {
+test("emits JobStuck when a Job blocks the schedule for an hour and three times as long as earlier Jobs", () => {
   const reasonsAt = (time: string, jobs: readonly Job[], spec: Partial<CronJobSpec> = {}) => {
     const forbidding = cronJob({ concurrencyPolicy: "Forbid", ...spec }, { lastScheduleTime: "2026-12-17T11:00:00Z" });
     const plan = planCronJob({ cronJob: forbidding, jobs: [...jobs, job("11:00:00")], nowMs: at(time) });
@@ -98,7 +98,7 @@ test("warns of a Job that blocks the schedule for an hour, and for three times a
   expect(reasonsAt("13:01:00", [], { concurrencyPolicy: "Allow" })).toEqual([]);
 });
 
-test("keeps finished Jobs up to the limits, and reports their results", () => {
+test("keeps finished Jobs up to the history limits, and reports their results", () => {
   const times = ["10:10:00", "10:20:00", "10:30:00", "10:40:00"];
   const jobs = [...times.map((time) => job(time, "Complete")), job("10:50:00", "Failed"), job("11:00:00", "Failed")];
   const active = [{ name: jobFor("10:40:00"), uid: "uid-10:40:00" }];

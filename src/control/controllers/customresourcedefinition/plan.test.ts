@@ -26,7 +26,7 @@ const conditionsOf = (of: CustomResourceDefinition, others: readonly CrdNames[] 
 
 const foos = names("foos", "Foo", { shortNames: ["f"] });
 
-describe("names", () => {
+describe("CRD names", () => {
   test.each<[string, CustomResourceDefinitionNames, string, CrdNames]>([
     ["nothing taken", names("bars", "Bar"), "True NoConflicts", names("bars", "Bar")],
     ["plural", names("foos", "Bar"), "False PluralConflict", names("", "Bar")],
@@ -44,7 +44,7 @@ describe("names", () => {
     expect(planCrdStatus(definition(wanted), [foos], "now").acceptedNames).toMatchObject(accepted);
   });
 
-  test("an established resource keeps its old names if the new ones are taken", () => {
+  test("an established CRD keeps its accepted names if the new names conflict", () => {
     const status = planCrdStatus(definition(names("bars", "Bar")), [], "before");
     const next = definition(names("bars", "Foo", { listKind: "BarList", singular: "bar" }), { status });
     expect(conditionsOf(next, [foos])).toEqual({
@@ -54,7 +54,7 @@ describe("names", () => {
     expect(planCrdStatus(next, [foos], "now").acceptedNames).toMatchObject({ kind: "Bar" });
   });
 
-  test("several conflicts are in one message", () => {
+  test("multiple conflicts are reported in one message", () => {
     const taken = names("bars", "Bar", { shortNames: ["f", "foo"] });
     const [accepted] = planCrdStatus(definition(taken), [foos], "now").conditions!;
     expect(accepted!.message).toBe('["f" is already in use, "foo" is already in use]');
@@ -66,14 +66,14 @@ test.each([
   ["unapproved, we know", "False UnapprovedAnnotation"],
   ["yes", "False InvalidAnnotation"],
   [undefined, "False MissingAnnotation"],
-])("a protected group with the approval %j gets the condition %s", (approval, expected) => {
+])("a protected group with the api-approved annotation %j gets the condition %s", (approval, expected) => {
   const made = definition(names("bars", "Bar"));
   made.spec.group = "things.k8s.io";
   if (approval) made.metadata.annotations = { "api-approved.kubernetes.io": approval };
   expect(conditionsOf(made)["KubernetesAPIApprovalPolicyConformant"]).toBe(expected);
 });
 
-test("conditions that do not change keep their time", () => {
+test("unchanged conditions keep their lastTransitionTime", () => {
   const made = definition(names("bars", "Bar"));
   const status = planCrdStatus(made, [], "before");
   expect(planCrdStatus({ ...made, status }, [], "now")).toEqual(status);

@@ -118,7 +118,7 @@ test("pods for a missing node are deleted if they were never bound", () => {
   expect(next("n", {}, { pods: [{ ...lost, metadata: { ...lost.metadata, name: "lost" } }, ran] })).toBe("+0 -lo");
 });
 
-test("a pod has an affinity for its node, and the tolerations of daemons", () => {
+test("a daemon pod gets node affinity and the default DaemonSet tolerations", () => {
   const pod = newDaemonPod(daemonSet(), update, "n1");
   expect(pod.metadata).toMatchObject({
     generateName: "d-",
@@ -148,7 +148,7 @@ describe("DaemonSet placement", () => {
   );
 });
 
-test("status counts nodes, by their oldest pod", () => {
+test("the status counts each node once, using its oldest pod", () => {
   const { status } = planDaemonSet({
     daemonSet: daemonSet(),
     nodes: [node("n1"), node("n2"), node("n3", { taints: [{ key: "own", effect: "NoSchedule" }] })],
@@ -178,7 +178,7 @@ test.each([
   ["N o", 0, ""],
   ["o n", 1, "-0o"],
   ["o N", 1, ""],
-])("a rollout includes a first node that accepts no new pod: %s with maxSurge %d → %s", (pods, maxSurge, expected) => {
+])("a rolling update includes a node with a NoSchedule taint: %s with maxSurge %d → %s", (pods, maxSurge, expected) => {
   const nodes = [node("n0", { taints: [{ key: "own", effect: "NoSchedule" }] }), node("n1")];
   expect(next(pods, rolling({ maxSurge, maxUnavailable: 1 - maxSurge }), { nodes })).toBe(expected);
 });

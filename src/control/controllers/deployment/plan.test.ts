@@ -211,7 +211,7 @@ describe("rolling update", () => {
     );
   });
 
-  test("takes the first step of ten with the default budget", () => {
+  test("rolls ten replicas within the default maxSurge and maxUnavailable", () => {
     const simulation = new Simulation(newDeployment({ replicas: 10 }));
     simulation.settle();
     simulation.setImage("v2");
@@ -263,7 +263,7 @@ describe("rolling update", () => {
     });
   });
 
-  test("revisions keep all digits of 64 bits", () => {
+  test("revision numbers keep 64-bit precision", () => {
     const simulation = new Simulation(newDeployment());
     simulation.settle();
     simulation.replicaSets[0]!.metadata.annotations!["deployment.kubernetes.io/revision"] = "3546343826724305832";
@@ -274,7 +274,7 @@ describe("rolling update", () => {
     });
   });
 
-  test("keeps old ReplicaSets up to the history limit", () => {
+  test("keeps old ReplicaSets up to revisionHistoryLimit", () => {
     const simulation = new Simulation(newDeployment({ revisionHistoryLimit: 2 }));
     for (const image of ["v1", "v2", "v3", "v4", "v5"]) {
       simulation.setImage(image);
@@ -307,7 +307,7 @@ describe("scaling", () => {
     expect(simulation.sizes).toEqual({ v1: 0, v2: 30 });
   });
 
-  test("to any size at any moment reaches that size", () => {
+  test("converges to the desired replica count from any rollout state", () => {
     const input = fc.record({
       sizes: fc.array(fc.integer({ min: 0, max: 20 }), { minLength: 1, maxLength: 6 }),
       steps: fc.array(step, { maxLength: 30 }),
@@ -344,7 +344,7 @@ describe("scaling", () => {
   });
 });
 
-describe("recreate", () => {
+describe("the Recreate strategy", () => {
   test("creates new pods only when the old ones are gone", () => {
     const simulation = new Simulation(newDeployment({ strategy: { type: "Recreate" } }));
     simulation.settle();
@@ -387,7 +387,7 @@ describe("conditions", () => {
     });
   });
 
-  test("pausing stops the deadline and the rollout, but not scaling", () => {
+  test("pausing suspends the progress deadline and the rollout, but not scaling", () => {
     const simulation = new Simulation(newDeployment());
     simulation.settle();
     simulation.changeSpec({ paused: true, replicas: 5 });
@@ -402,7 +402,7 @@ describe("conditions", () => {
     expect(simulation.sizes).toEqual({ v1: 0, v2: 5 });
   });
 
-  test("the failure of a ReplicaSet becomes a condition", () => {
+  test("a ReplicaSet's ReplicaFailure condition propagates to the Deployment", () => {
     const simulation = new Simulation(newDeployment());
     simulation.reconcile();
     const [replicaSet] = simulation.replicaSets;
@@ -416,7 +416,7 @@ describe("conditions", () => {
     });
   });
 
-  test("a settled deployment plans nothing", () => {
+  test("a complete Deployment needs no updates", () => {
     const simulation = new Simulation(newDeployment());
     simulation.settle();
     const plan = simulation.plan();

@@ -16,7 +16,7 @@ function endpointsOf(
 }
 
 describe("planEndpoints", () => {
-  test("ready and other addresses are separate and ordered, without terminating pods", () => {
+  test("ready and not-ready addresses are separated and sorted, excluding terminating pods", () => {
     const pods = [
       testPod("c", { ready: true, ip: "10.0.0.3" }),
       testPod("a", { ready: true, ip: "10.0.0.1" }),

@@ -57,7 +57,7 @@ describe("planSlices", () => {
     expect(contents()).toEqual([["IPv4", "10.0.0.1"]]);
   });
 
-  test("a pod becomes an endpoint with node, zone and reference", () => {
+  test("a pod becomes an endpoint with nodeName, zone and targetRef", () => {
     const slices = new Slices();
     slices.apply(testService(), [testPod("p", { ready: true, ip: "10.0.0.1" })]);
     const [slice] = slices.items;
@@ -123,7 +123,7 @@ describe("planSlices", () => {
     expect(hintsWith("PreferSameNode")).toEqual([{ forZones, forNodes: [{ name: "n1" }] }, undefined]);
   });
 
-  test("pods that are finished or have no address are left out; an empty slice stays", () => {
+  test("terminated pods and pods without an IP are excluded, leaving a placeholder slice", () => {
     const slices = new Slices();
     slices.apply(testService(), [testPod("done", { phase: "Succeeded", ip: "10.0.0.1" }), testPod("new")]);
     expect(slices.items.map((each) => [each.endpoints, each.ports])).toEqual([[[], []]]);
@@ -131,7 +131,7 @@ describe("planSlices", () => {
     expect(slices.writes).toBe(0);
   });
 
-  test("the empty slice is reused for the first endpoint, so a reader never sees two slices", () => {
+  test("the placeholder slice is reused for the first endpoint, so a reader never sees two slices", () => {
     const slices = new Slices();
     slices.apply(testService(), []);
     slices.apply(testService(), pods(1));
@@ -139,7 +139,7 @@ describe("planSlices", () => {
     expect(slices.endpoints).toMatchObject([{ ports: [{ port: 8080 }] }]);
   });
 
-  test("a named port is found per pod, so pods that differ are in different slices", () => {
+  test("a named port is resolved per pod, and different port numbers use separate slices", () => {
     const service = testService({ ports: [{ name: "web", port: 80, targetPort: "http", protocol: "TCP" }] });
     const withPort = (name: string, port: number) =>
       testPod(name, {
@@ -169,7 +169,7 @@ describe("planSlices", () => {
     expect(slices.endpoints.length).toBe(1);
   });
 
-  test("the change of one pod is one write, and slices are filled before new ones are created", () => {
+  test("one pod change causes one write, and slices are filled before new ones are created", () => {
     const slices = new Slices();
     slices.apply(testService(), pods(250));
     expect(slices.items.map((each) => each.endpoints!.length)).toEqual([100, 100, 50]);
@@ -190,7 +190,7 @@ describe("planSlices", () => {
     expect(slices.writes).toBe(1);
   });
 
-  test("after any history the slices hold exactly the model's endpoints, each once, and no slice is too large", () => {
+  test("after any sequence of changes, the slices hold exactly the model's endpoints, each once, and no slice is too large", () => {
     const state = fc.array(
       fc.record({ id: fc.nat(300), ready: fc.boolean(), deleting: fc.boolean(), port: fc.constantFrom(8080, 9090) }),
       { maxLength: 320 },

@@ -13,7 +13,7 @@ function hints(zones: string, sizes: Readonly<Record<string, number>>): string {
   return problem ?? [...endpoints.values()].map((each) => each.hints?.forZones?.[0]?.name).join("");
 }
 
-test("endpoints serve their own zone unless another zone has too few for its share of CPU", () => {
+test("endpoints are hinted for their own zone unless another zone has too few for its share of CPU", () => {
   expect(hints("abc", { a: 1, b: 1, c: 1 })).toBe("abc");
   expect(hints("aaab", { a: 1, b: 1 })).toBe("aabb");
   expect(hints("aabb", { a: 3, b: 1 })).toBe("aaba");
@@ -26,7 +26,7 @@ test("there are no hints if they would overload an endpoint", () => {
   expect(hints("abca", { a: 1, b: 1, c: 1 })).toStartWith("Unable to allocate");
 });
 
-test("with hints, no endpoint gets more than 1.2 times its share", () => {
+test("with hints, no endpoint gets more than 1.2 times its share of traffic", () => {
   const size = fc.integer({ min: 1, max: 8 });
   const zones = fc.array(fc.constantFrom("a", "b", "c", "d"), { minLength: 3, maxLength: 60, size: "max" });
   fc.assert(
@@ -41,7 +41,7 @@ test("with hints, no endpoint gets more than 1.2 times its share", () => {
   );
 });
 
-test("the size of a zone counts ready nodes that run pods", () => {
+test("zone capacity is the allocatable CPU of ready nodes without the control-plane taint", () => {
   const node = (zone: string, status = "True", taint = "other"): Node => ({
     metadata: { labels: { [zoneLabel]: zone } },
     spec: { taints: [{ key: taint, effect: "NoSchedule" }] },

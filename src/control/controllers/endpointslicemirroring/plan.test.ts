@@ -15,7 +15,7 @@ const endpoints: Endpoints = {
   ],
 };
 
-test("each family and each set of ports has a slice; an equal object changes nothing", () => {
+test("mirrors one EndpointSlice per IP family and port set, and skips no-op updates", () => {
   const { create } = planMirroredSlices(endpoints, []);
   const summary = create.map(({ addressType, ports, endpoints: list }) => [
     addressType,

@@ -5,7 +5,7 @@ import { planFlowSchemaStatus } from "./plan.ts";
 const schema: FlowSchema = { metadata: { name: "s" }, spec: { priorityLevelConfiguration: { name: "l" } } };
 const nowMs = Date.UTC(2026, 0, 1);
 
-test("the condition says whether the priority level exists, and since when", () => {
+test("the Dangling condition reports a missing priority level, with its transition time", () => {
   const missing = planFlowSchemaStatus(schema, false, nowMs)!;
   expect(missing.conditions).toEqual([
     {

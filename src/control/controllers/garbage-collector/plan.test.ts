@@ -105,7 +105,7 @@ describe("planGarbageCollection", () => {
 });
 
 describe("OwnerGraph", () => {
-  test("a deletion affects dependents and waiting owners", () => {
+  test("deleting an object requeues its dependents and owners in foreground deletion", () => {
     const graph = new OwnerGraph();
     for (const each of [node("o"), node("a", ["o"]), node("b", ["o", "a"])]) graph.put(each);
     expect(graph.dependentsOf("o").map((each) => each.metadata.uid)).toEqual(["a", "b"]);
@@ -113,7 +113,7 @@ describe("OwnerGraph", () => {
     expect([graph.isAbsent("o"), graph.isAbsent("a")]).toEqual([true, false]);
   });
 
-  test("an object may name the same owner twice", () => {
+  test("duplicate owner references are tolerated", () => {
     const graph = new OwnerGraph();
     graph.put(node("a", ["o", "o!"]));
     expect([graph.delete("a"), graph.dependentsOf("o")]).toEqual([[], []]);
@@ -122,21 +122,21 @@ describe("OwnerGraph", () => {
   test.each([
     [9, true],
     [11, false],
-  ])("an absent owner is remembered after %d minutes: %p", (minutes, isRemembered) => {
+  ])("an absent owner is still cached after %d minutes: %p", (minutes, isRemembered) => {
     const graph = new OwnerGraph();
     graph.noteAbsent("o");
     for (let ms = 0; ms < minutes * 60_000; ms += expiryIntervalMs) expireCaches();
     expect(graph.isAbsent("o")).toBe(isRemembered);
   });
 
-  test("an update without a change of owners or finalizers affects no object", () => {
+  test("an update with unchanged ownerReferences and finalizers requeues nothing", () => {
     const graph = new OwnerGraph();
     expect(graph.put(node("a", ["o"]))).toEqual(["a"]);
     expect(graph.put(node("a", ["o"], { labels: { x: "y" }, resourceVersion: "9" }))).toEqual([]);
     expect(graph.get("a")!.metadata.resourceVersion).toBe("9");
   });
 
-  test("an owner that waits is affected when it loses a dependent", () => {
+  test("an owner in foreground deletion is requeued when a dependent is removed", () => {
     const graph = new OwnerGraph();
     graph.put(node("o", [], foreground));
     graph.put(node("a", ["o!"]));

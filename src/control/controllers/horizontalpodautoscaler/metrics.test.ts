@@ -30,7 +30,7 @@ async function read(spec: Omit<MetricSpec, "type">, answer: object | undefined) 
   return { reading: await reading, asked };
 }
 
-test("a container metric reads one container of each pod", async () => {
+test("a ContainerResource metric reads one container of each pod", async () => {
   const containers = [
     { name: "app", usage: { cpu: "250000000n" } },
     { name: "proxy", usage: { cpu: "1" } },
@@ -65,6 +65,6 @@ test("external metric values are summed", async () => {
 });
 
 test.each([[{ items: [] }], [{ items: [{ value: "much" }] }], [{ items: 7, length: 1 }], [undefined]])(
-  "a server that answers %j makes the metric fail",
+  "the metrics API response %j causes a metric error",
   async (answer) => expect((await read({ external: { metric, target } }, answer)).reading.type).toBe("failure"),
 );

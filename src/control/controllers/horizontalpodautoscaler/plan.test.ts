@@ -64,7 +64,7 @@ test.each<readonly [string, readonly Use[], number]>([
   ["a missing pod counts as busy before a scale-down", [10, 10, 10, "missing"], 3],
   ["pending pods count as capacity that is already being added", [100, 100, "pending", "pending"], 4],
   ["CPU that a pod uses for its start does not count", [50, "starting"], 2],
-])("CPU: %s", (_, uses, replicas) => expect(plan(uses).recommended).toBe(replicas));
+])("the HPA scales on CPU usage: %s", (_, uses, replicas) => expect(plan(uses).recommended).toBe(replicas));
 
 test("the autoscaler's status reports the metric values and the reasons", () => {
   expect(plan([100, 100], { maxReplicas: 3 })).toMatchObject({
@@ -77,11 +77,11 @@ test("the autoscaler's status reports the metric values and the reasons", () => 
   });
 });
 
-test("the tolerance can be set for each direction", () => {
+test("scaleUp and scaleDown have separate tolerances", () => {
   expect(plan([54, 54], { behavior: { scaleUp: { tolerance: "0.05" } } }).replicas).toBe(3);
 });
 
-test("a container without a request is reported by name", () => {
+test("a container without a resource request is reported by name", () => {
   const memory: MetricSpec = { type: "Resource", resource: { ...cpu.resource!, name: "memory" } };
   expect(plan([1], { metrics: [memory] }).warnings).toEqual([
     {
@@ -91,7 +91,7 @@ test("a container without a request is reported by name", () => {
   ]);
 });
 
-test("the metric that recommends the most replicas wins, and can only scale up while another metric fails", () => {
+test("the HPA uses the highest recommendation, and does not scale down while a metric fails", () => {
   const both = (uses: readonly Use[], other: MetricReading) =>
     plan(uses, { metrics: [cpu, queue] }, [usage(uses), other]).replicas;
   expect(both([50, 50], { type: "total", milli: 45_000 })).toBe(5);
@@ -123,7 +123,7 @@ test("zero replicas disable autoscaling, unless the autoscaler itself scaled to 
   expect(planWithoutMetrics(own(2), 0)?.replicas).toBe(2);
 });
 
-describe("over time", () => {
+describe("scaling behavior", () => {
   /** Returns the replica count after each recommendation, at 15-second intervals. */
   function follow(
     from: number,
@@ -151,11 +151,11 @@ describe("over time", () => {
     expect(follow(10, Array<number>(21).fill(2)).slice(-2)).toEqual([10, 2]);
   });
 
-  test("a short peak within the window adds nothing", () => {
+  test("a short spike within the stabilization window causes no scale-up", () => {
     expect(follow(2, [9, 2, 4, 4, 4], { scaleUp: { stabilizationWindowSeconds: 40 } })).toEqual([2, 2, 2, 2, 4]);
   });
 
-  test("policies count from the beginning of their period", () => {
+  test("scaling policies are relative to the replica count at the start of their period", () => {
     const policies = [
       { type: "Percent", value: 50, periodSeconds: 30 },
       { type: "Pods", value: 3, periodSeconds: 30 },

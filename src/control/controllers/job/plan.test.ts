@@ -107,7 +107,7 @@ test("a single-pod Job completes when its pod succeeds", () => {
   expect(play.events).toEqual(["Completed"]);
 });
 
-test("runs pods in parallel, but never more than are still needed", () => {
+test("runs pods in parallel, but never more than the remaining completions", () => {
   const play = new Play({ parallelism: 3, completions: 4 }).settle();
   expect(play.active).toHaveLength(3);
   expect(play.end("Succeeded").active).toHaveLength(1);
@@ -157,7 +157,7 @@ test("every pod is counted once, even if steps are repeated or delayed", () => {
   expect(play.job.status?.succeeded).toBe(10);
 });
 
-test("activeDeadlineSeconds ends the Job, counted from its last resumption", () => {
+test("activeDeadlineSeconds fails the Job, measured from when it was last resumed", () => {
   const play = new Play({ activeDeadlineSeconds: 60, suspend: true }).settle();
   expect(play.job.status?.startTime).toBeUndefined();
   play.later(100);
@@ -168,7 +168,7 @@ test("activeDeadlineSeconds ends the Job, counted from its last resumption", () 
   expect(play.events).toEqual(["Suspended", "Resumed", "DeadlineExceeded"]);
 });
 
-test("a suspended Job deletes its pods without counting them", () => {
+test("a suspended Job deletes its pods without counting them as failed", () => {
   const play = new Play({ parallelism: 2, completions: 2 }).settle();
   play.job = { ...play.job, spec: { ...play.job.spec!, suspend: true } };
   expect(play.settle().pods).toEqual([]);
@@ -198,7 +198,7 @@ describe("an indexed Job", () => {
     expect(play.job.status).toMatchObject({ completedIndexes: "1-3", failedIndexes: "0" });
   });
 
-  test("the success policy ends the Job early", () => {
+  test("successPolicy completes the Job early", () => {
     const successPolicy = { rules: [{ succeededIndexes: "0", succeededCount: 1 }] };
     const play = new Play({ ...indexed, successPolicy }).settle().end("Succeeded", ["p1"]);
     expect(play.is).toBe("");
@@ -206,7 +206,7 @@ describe("an indexed Job", () => {
     expect(play.job.status?.failed).toBeUndefined();
   });
 
-  test("an ignored failure uses up no retry", () => {
+  test("an ignored failure does not count toward the backoff limit", () => {
     const podFailurePolicy = {
       rules: [{ action: "Ignore" as const, onExitCodes: { operator: "In" as const, values: [42] } }],
     };
@@ -215,7 +215,7 @@ describe("an indexed Job", () => {
     expect(play.later(1).active).toEqual(["0"]);
   });
 
-  test("a deleted Job releases all of its pods", () => {
+  test("deleting the Job removes the tracking finalizer from all of its pods", () => {
     const play = new Play({ ...indexed, backoffLimitPerIndex: 1 }).settle().end("Failed", ["p0"]);
     play.job.metadata.deletionTimestamp = formatTime(play.nowMs);
     expect(play.settle().pods.flatMap(({ metadata }) => metadata.finalizers)).toEqual([]);
@@ -241,7 +241,7 @@ describe("an indexed Job", () => {
   });
 });
 
-describe("a failure policy", () => {
+describe("podFailurePolicy", () => {
   const policy = (action: "FailJob" | "Ignore" | "Count") => ({
     podFailurePolicy: { rules: [{ action, onExitCodes: { operator: "In" as const, values: [42] } }] },
     backoffLimit: 0,
@@ -255,7 +255,7 @@ describe("a failure policy", () => {
     expect(new Play(policy("Ignore")).settle().end("Failed").is).toEndWith("Failed:BackoffLimitExceeded");
   });
 
-  test("names the pod, the cause and the rule", () => {
+  test("reports the pod, the cause and the matching rule", () => {
     const play = new Play(policy("FailJob")).settle().end("Failed", undefined, 42);
     expect(play.job.status!.conditions!.at(-1)!.message).toBe(
       "Container c for pod default/p0 failed with exit code 42 matching FailJob rule at index 0",
@@ -275,11 +275,11 @@ test("the backoff persists after the failed pod is deleted", () => {
   expect(play.later(1).active).toEqual(["p1"]);
 });
 
-test("a pod whose containers never ran has finished when it became unready", () => {
+test("the finish time of a pod whose containers never ran is when it became unready", () => {
   expect(finishedAtMs(testPod("a", { phase: "Failed", readySinceMs: startMs + second }))).toBe(startMs + second);
 });
 
-test("after a work queue's first success, lowering the parallelism stops no pods", () => {
+test("after a work queue Job's first success, lowering the parallelism stops no pods", () => {
   const play = new Play({ completions: undefined, parallelism: 3 }).settle().end("Succeeded", ["p0"]);
   play.job.spec!.parallelism = 1;
   expect(play.settle().active).toEqual(["p1", "p2"]);

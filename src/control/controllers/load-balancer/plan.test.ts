@@ -51,7 +51,7 @@ function balance(
 const addresses = (...of: Parameters<typeof balance>) => balance(...of)[0]!.ingress.map(({ ip }) => ip);
 
 describe("load balancer addresses", () => {
-  test("are of the IP families of the Service, in their order", () => {
+  test("match the Service's ipFamilies, in order", () => {
     const dual = balancer("a", [80], { clusterIPs: ["fd00:43::5", "10.43.0.5"], loadBalancerIP: "2001:DB8::0101" });
     const nodes = [node("n1", "10.0.0.1"), node("n2", "2001:db8::2")];
     expect(addresses([dual], nodes)).toEqual(["2001:db8::2", "10.0.0.1"]);
@@ -72,7 +72,7 @@ describe("load balancer addresses", () => {
     ]);
   });
 
-  test("from a pool are announced only in their own network, if any node is there", () => {
+  test("from a pool are announced only by nodes in the same subnet, if there are any", () => {
     const nodes = Object.entries({ cloud: "203.0.113.0/24", home: "100.64.0.0/10,192.168.1.0/24" }).map(
       ([name, segments]) => ({
         ...node(name, "100.64.0.1"),
@@ -98,7 +98,7 @@ describe("load balancer addresses", () => {
     expect(addresses([balancer("a", [80])], nodes)).toEqual(["10.0.0.3"]);
   });
 
-  test("with policy Local come only from nodes with endpoints, if there are any", () => {
+  test("with externalTrafficPolicy Local come only from nodes with endpoints, if there are any", () => {
     const local = balancer("a", [80], { externalTrafficPolicy: "Local" });
     expect(addresses([local], threeNodes, ["n1"])).toEqual(["10.0.0.1"]);
     expect(addresses([local], threeNodes, ["n9"])).toHaveLength(3);
@@ -127,7 +127,7 @@ test("port conflicts are reported, and the status lists the open ports", () => {
   ]);
 });
 
-test("with another product's proxy, a Service gets no address on which one of its ports is taken", () => {
+test("with a third-party Service proxy, addresses with a port conflict are not assigned", () => {
   const before = balancer("a", [8080]);
   const { status } = planServiceStatus(before, balance([before])[0]!, startMs)!.next;
   const withSsh = { ...balancer("a", [8080, 22]), status: status! };
@@ -144,7 +144,7 @@ test("with another product's proxy, a Service gets no address on which one of it
   ]);
 });
 
-test("Services younger than the first pool use it, and older ones if they have no address or ask for one", () => {
+test("new Services use the address pool, and older Services do only if they lack or request an address", () => {
   const pools = { ranges: [parseAddressRange("192.0.2.1-192.0.2.9")!], since: "2026-01-01T00:00:03Z" };
   const onNodes = (service: Service) => planServiceStatus(service, balance([service])[0]!, startMs)!.next;
   const first = (service: Service) => balance([service], threeNodes, [], { pools })[0]!.ingress[0]!.ip;
@@ -158,7 +158,7 @@ test("Services younger than the first pool use it, and older ones if they have n
 describe("status", () => {
   const reasons = (change: ReturnType<typeof planServiceStatus>) => change?.events.map(({ reason }) => reason);
 
-  test("follows a Service from pending to served, moved to other nodes, and released", () => {
+  test("tracks a Service through pending, assigned, moved and released", () => {
     const service = balancer("bb", [80]);
     const blocker = balancer("a", [80]);
     const pending = planServiceStatus(service, balance([service, blocker])[0]!, startMs)!;
@@ -177,7 +177,7 @@ describe("status", () => {
     expect([released.next.metadata.finalizers, released.next.status]).toEqual([[], { loadBalancer: {} }]);
   });
 
-  test("Services of other controllers are not touched", () => {
+  test("Services managed by other controllers are ignored", () => {
     const mine = balancer("a", [80]);
     const served = planServiceStatus(mine, balance([mine])[0]!, startMs)!.next;
     const finalizers = ["service.kubernetes.io/load-balancer-cleanup"];
@@ -204,7 +204,7 @@ describe("status", () => {
   });
 });
 
-describe("a shared address", () => {
+describe("a shared load balancer IP", () => {
   const pools = { ranges: [parseAddressRange("192.0.2.1-192.0.2.9")!], since: "" };
   const selector = { app: "dns" };
   const keyed = (service: Service, key = "dns", domain = "metallb.io"): Service => ({
@@ -223,7 +223,7 @@ describe("a shared address", () => {
     ["other pods", tcp(), keyed(udp({ selector: { app: "other" } })), ["n1", "n2"]],
     ["no address of its own choice", tcp(), keyed(udp({ loadBalancerIP: "" })), ["n1", "n2"]],
     ["the policy Local and the same pods", tcp(), keyed(udp(local)), ["n3"]],
-  ])("is assigned to a Service with %s, and has one announcer", (_name, first, second, announcers) => {
+  ])("is assigned to a Service with %s, and has one announcing node", (_name, first, second, announcers) => {
     const shared = { ingress: [{ ip: "192.0.2.5", ipMode: "VIP" }], announcers };
     expect(plan(first, second)).toEqual([shared, shared]);
   });
@@ -237,7 +237,7 @@ describe("a shared address", () => {
     expect(plan(tcp(), second)[1]).toEqual({ ingress: [], problem: expect.stringContaining(reason) });
   });
 
-  test("stays with its announcers, and with the older Service when the other one stops sharing", () => {
+  test("keeps its announcing nodes, and stays with the older Service when sharing ends", () => {
     const planned = (service: Service, announcers: string[]) =>
       planServiceStatus(service, { ingress: [{ ip: "192.0.2.5" }], announcers }, startMs)!.next;
     const first = planned(tcp(), ["n3", "n2"]);

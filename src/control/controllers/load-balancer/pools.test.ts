@@ -8,7 +8,7 @@ const pool = (name: string, createdAt: string, ...addresses: readonly string[]):
   spec: { addresses },
 });
 
-describe("pools", () => {
+describe("address pools", () => {
   test("the older of two overlapping pools is used, and reserved networks cannot be in a pool", () => {
     const pools = [
       pool("young", "2", "192.0.2.20-192.0.2.30", "198.51.100.1"),

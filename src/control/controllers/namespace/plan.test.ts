@@ -76,7 +76,7 @@ describe("planNamespace", () => {
     );
   });
 
-  test("unknown content blocks finalization", () => {
+  test("discovery or content deletion errors block finalization", () => {
     expect(plan({ discoveryErrors: ["metrics.k8s.io/v1: gone"] }).finalize).toBe(false);
     expect(plan({ contentErrors: ["pods: refused"] }).finalize).toBe(false);
   });

@@ -33,7 +33,7 @@ test("the heartbeat age is the time since the Lease last changed, and can be con
   expect(await heartbeats.isStillSilent(node)).toBe(false);
 });
 
-test("a new leader waits for a silent node while other nodes reconnect, but for at most five minutes", async () => {
+test("a new leader waits for an unresponsive node while other nodes reconnect, but for at most five minutes", async () => {
   const world = createFakeWorld();
   const leases = testInformer<Lease>();
   const heartbeats = new Heartbeats({ client: {} as Client, clock: world.clock, leases });

@@ -46,7 +46,7 @@ function changesIn({ silent: [from, to], answerAt, isDisrupted: isHeld = false }
   return changes;
 }
 
-test("a restored cluster waits for a worker as long as for a paused node, and not for a former server", () => {
+test("after a cluster restore, workers get a grace period to reconnect, but former servers do not", () => {
   const isExpected = (as: string, silentForMs: number) =>
     isAwaitedAfterRestore(
       { metadata: { annotations: { "kubun.dev/awaiting-reconnect": as } } },
@@ -93,7 +93,7 @@ describe("an unresponsive node", () => {
   ];
   for (const [why, course, changes] of cases) test(why, () => expect(changesIn(course)).toEqual([...changes]));
 
-  test("stays lost until a new leader has measured its silence", () => {
+  test("keeps its unreachable taint across a leader change, until a heartbeat arrives", () => {
     const taint: Taint = { key: "node.kubernetes.io/unreachable", effect: "NoExecute", timeAdded: formatTime(startMs) };
     const silent = { silentForMs: 0, graceMs, hasHeartbeat: false };
     const input = { silent, isDisrupted: false, nowMs: startMs + 3_000 };
@@ -104,7 +104,7 @@ describe("an unresponsive node", () => {
   });
 });
 
-test("a node whose kubelet reports NotReady is declared lost after a minute", () => {
+test("a node that reports NotReady is marked for eviction after a minute", () => {
   const taint: Taint = { key: "node.kubernetes.io/not-ready", effect: "NoSchedule", timeAdded: formatTime(startMs) };
   const silent = { silentForMs: 0, graceMs, hasHeartbeat: true };
   const isGivenUpAfter = (ms: number) =>
@@ -112,7 +112,7 @@ test("a node whose kubelet reports NotReady is declared lost after a minute", ()
   expect([0, 59_000, 60_000].map(isGivenUpAfter)).toEqual([false, false, true]);
 });
 
-describe("no node is declared lost", () => {
+describe("pod eviction is suspended", () => {
   const nowMs = startMs + 100_000;
   const lost = (name: string, secondsAgo: number) =>
     nodeWith(name, "Unknown", [
@@ -128,7 +128,7 @@ describe("no node is declared lost", () => {
       nowMs,
     });
 
-  test("when more than half of them are unresponsive", () => {
+  test("when more than half of the nodes are unresponsive", () => {
     expect(among([ready("a"), silent("b")])).toBe(false);
     expect(among([ready("a"), ready("b"), silent("c")])).toBe(false);
     expect(among([ready("a"), silent("b"), silent("c")])).toBe(true);
@@ -137,12 +137,12 @@ describe("no node is declared lost", () => {
     expect(among([ready("a"), silent("b"), silent("c")], { answering: "b" })).toBe(false);
   });
 
-  test("when no other node could take the pods", () => {
+  test("when no other node could run the pods", () => {
     expect(among([silent("a")])).toBe(true);
     expect(among([nodeWith("a", "False"), silent("b")])).toBe(true);
   });
 
-  test("but nodes declared lost long ago do not count", () => {
+  test("but nodes that failed long ago do not count toward the unhealthy threshold", () => {
     expect(among([ready("a"), lost("b", 90), silent("c")])).toBe(false);
     expect(among([ready("a"), lost("b", 3), silent("c")])).toBe(true);
   });

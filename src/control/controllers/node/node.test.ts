@@ -85,7 +85,7 @@ describe("plannedTaints", () => {
     test(`computes the taints of a node that is ${why}`, () =>
       expect(shown(plannedTaints(node, given))).toEqual([...expected]));
 
-  test("a taint that stays keeps its time, unless the clock was set back", () => {
+  test("an existing taint keeps its timeAdded, unless the clock moved backward", () => {
     const node = nodeWith([condition("Ready", "Unknown")]);
     const taints = plannedTaints(node, rules);
     const later = plannedTaints({ ...node, spec: { taints } }, { ...rules, nowMs: startMs + 60_000 });
@@ -100,7 +100,7 @@ describe("evictionTimeMs", () => {
   const timeFor = (tolerations: Toleration[], taints: readonly Taint[] = [taint]) =>
     evictionTimeMs(tolerations, taints, startMs + 1000);
 
-  test("follows tolerations", () => {
+  test("honors the pod's tolerations", () => {
     const exists = { key: taint.key, operator: "Exists" as const, effect: "NoExecute" as const };
     expect(timeFor([])).toBe(startMs + 1000);
     expect(timeFor([{ ...exists, tolerationSeconds: 5 }])).toBe(startMs + 5000);
@@ -119,7 +119,7 @@ describe("evictionTimeMs", () => {
   });
 });
 
-describe("a fenced pod on an unresponsive node", () => {
+describe("a pod with kubun.dev/fence-after on an unresponsive node", () => {
   const taint: Taint = { key: "node.kubernetes.io/unreachable", effect: "NoExecute", timeAdded: formatTime(startMs) };
   const tolerations = [{ key: taint.key, operator: "Exists" as const, tolerationSeconds: 5 }];
   const annotations = { "kubun.dev/fence-after": "10s" };
@@ -127,14 +127,14 @@ describe("a fenced pod on an unresponsive node", () => {
   const goesInMs = (pod: typeof fenced, silentForMs: number, nowMs = startMs + 60_000) =>
     fencedPodDeletionInMs({ pod, taints: [taint], silentForMs, nowMs });
 
-  test("is replaced when the fence has expired on the slowest clock, and not before its eviction", () => {
+  test("is replaced after the fencing timeout plus a clock drift margin, and not before its eviction time", () => {
     expect(goesInMs(fenced, 4_000)).toBe(8_100);
     expect(goesInMs(fenced, 12_099)).toBe(1);
     expect(goesInMs(fenced, 12_100)).toBe(0);
     expect(goesInMs(fenced, 99_000, startMs + 2_000)).toBe(3_000);
   });
 
-  test("waits only for the fence if it is deleted already, and stays if it tolerates the taint", () => {
+  test("is kept if it tolerates the taint, but waits only for the fencing timeout once it is terminating", () => {
     const staying = { tolerations: [{ operator: "Exists" as const }] };
     expect(goesInMs(testPod("p", { annotations, spec: staying }), 99_000)).toBeUndefined();
     expect(goesInMs(testPod("p", { annotations, spec: staying, deleting: true }), 12_000)).toBe(100);
@@ -154,7 +154,7 @@ describe("a fenced pod on an unresponsive node", () => {
   });
 });
 
-test("a pod that its unresponsive node has not started is replaced if a controller owns it", () => {
+test("an unstarted pod on an unresponsive node is replaced if it has a controller", () => {
   const taints: Taint[] = [
     { key: "node.kubernetes.io/unreachable", effect: "NoExecute", timeAdded: formatTime(startMs) },
   ];
@@ -183,7 +183,7 @@ describe("pod CIDRs", () => {
     expect(() => new CidrPool(cidrOf("10.42.0.0/25"), 24)).toThrow("cannot allocate /24");
   });
 
-  test("are free again when their last node is gone", () => {
+  test("are released when the last node that uses them is deleted", () => {
     const pool = new CidrPool(cidrOf("10.42.0.0/22"), 24);
     for (const name of ["a", "b", "c"]) pool.take(name);
     pool.hold("twin", ["10.42.1.0/24"]);

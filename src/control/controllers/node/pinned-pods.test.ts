@@ -57,7 +57,7 @@ test.each<readonly [string, Partial<PodSpec>]>([
   expect(secondsOf(spec)).toEqual([5]);
 });
 
-test("only the tolerations that admission has added are extended", () => {
+test("only the default tolerations added by admission are extended", () => {
   const annotated = (value: string) => ({ "kubun.dev/default-tolerations": value });
   const added = annotated("node.kubernetes.io/unreachable=20");
   expect(secondsOf(claiming("local"), annotated(""))).toEqual([5]);
@@ -67,7 +67,7 @@ test("only the tolerations that admission has added are extended", () => {
   ]);
 });
 
-test("a fence and the out-of-service taint still apply to a pinned pod", () => {
+test("pod fencing and the out-of-service taint still apply to a node-pinned pod", () => {
   expect(secondsOf(claiming("local"), { "kubun.dev/fence-after": "10s" })).toEqual([5]);
   const taints = [{ key: "node.kubernetes.io/out-of-service", effect: "NoSchedule" as const }];
   expect(secondsOf(claiming("local"), {}, { ...node, spec: { taints } })).toEqual([5]);

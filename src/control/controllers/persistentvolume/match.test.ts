@@ -19,7 +19,7 @@ test("selects the smallest volume that is large enough", () => {
   expect(found(volume("a", "1Gi"))).toBeUndefined();
 });
 
-test("skips volumes with another class, mode or PVC", () => {
+test("skips PVs with a different storage class, mode or claimRef", () => {
   expect(found(volume("a", "2Gi", { storageClassName: "fast" }))).toBeUndefined();
   expect(found(volume("a", "2Gi", { accessModes: ["ReadOnlyMany"] }))).toBeUndefined();
   expect(found(volume("a", "2Gi", { volumeMode: "Block" }))).toBeUndefined();
@@ -27,12 +27,12 @@ test("skips volumes with another class, mode or PVC", () => {
   expect(found(volume("a", "2Gi", { claimRef: { namespace: "default", name: "data", uid: "past" } }))).toBeUndefined();
 });
 
-test("a volume that is reserved for the PVC has precedence", () => {
+test("prefers a PV that is pre-bound to the PVC", () => {
   const kept = volume("kept", "3Gi", { claimRef: { namespace: "default", name: "data" } });
   expect(found(volume("a", "2Gi"), kept)).toBe("kept");
 });
 
-test("a selector limits the choice", () => {
+test("the PVC's label selector filters the candidate PVs", () => {
   const selecting = { ...claim, spec: { ...claim.spec, selector: { matchLabels: { disk: "b" } } } };
   expect(findMatchingVolume(selecting, [volume("a", "2Gi"), volume("b", "9Gi")])?.metadata.name).toBe("b");
 });

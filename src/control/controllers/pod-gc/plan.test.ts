@@ -17,7 +17,7 @@ test("a node is out of service when it has the out-of-service taint and is not r
   expect(isOutOfService(undefined)).toBe(false);
 });
 
-test("collects pods of missing nodes after a while, deleted pods without a node, and the oldest finished pods", () => {
+test("deletes orphaned pods after a delay, unscheduled terminating pods, and the oldest terminated pods", () => {
   const pods = [
     testPod("fine", { nodeName: "here" }),
     testPod("orphan", { nodeName: "lost" }),
@@ -47,7 +47,7 @@ test("collects pods of missing nodes after a while, deleted pods without a node,
   expect(plan(0)).toEqual([["orphan"], ["abandoned"], ["never-placed"], []]);
 });
 
-test("surplus pods are chosen by age and then by name, among the pods that are not leaving anyway", () => {
+test("excess terminated pods are chosen by age, then name, excluding orphaned and terminating pods", () => {
   const done = (name: string, createdMs: number, more: object = {}) =>
     testPod(name, { nodeName: "here", phase: "Succeeded", createdMs: startMs + createdMs, ...more });
   const { orphaned, surplus } = planPodGc({

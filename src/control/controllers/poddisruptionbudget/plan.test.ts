@@ -33,7 +33,7 @@ test.each([
   expect(status.observedGeneration).toBe(2);
 });
 
-test("an evicted pod does not count, until the eviction expires", () => {
+test("a pod in disruptedPods is not counted as healthy until its entry expires", () => {
   const disrupted = { p0: formatTime(startMs), elsewhere: formatTime(startMs) };
   const input = { budget: budget({ maxUnavailable: 1 }, disrupted), pods: pods(3), wanted: 3 };
   const during = planPdbStatus({ ...input, nowMs: startMs + 60_000 });

@@ -62,7 +62,7 @@ describe("planReplicas", () => {
     });
   }
 
-  test("does nothing while it is being deleted", () => {
+  test("does nothing while the ReplicaSet is being deleted", () => {
     const leaving = replicaSet(3, { metadata: { name: "rs", uid: "rs", deletionTimestamp: "2026-01-01T00:00:00Z" } });
     expect(planFor(leaving, [])).toEqual({ create: 0, remove: [] });
   });
@@ -120,7 +120,7 @@ describe("rankForDeletion", () => {
   ];
   for (const [why, goes, stays] of table) test(`deletes first: ${why}`, () => expect(first(goes, stays)).toBe("a"));
 
-  test("of equal pods, the pod on the node with more pods is first", () => {
+  test("breaks ties by preferring the node with more pods", () => {
     const related = [
       testPod("x", { nodeName: "full" }),
       testPod("y", { nodeName: "full" }),
@@ -174,7 +174,7 @@ describe("planReplicaSetStatus", () => {
     });
   });
 
-  test("a ready pod becomes available after minReadySeconds, and the plan says when", () => {
+  test("a ready pod becomes available after minReadySeconds, and a resync is scheduled for that time", () => {
     const owned = [testPod("p", { ready: true, readySinceMs: startMs + 55_000 })];
     expect(statusOf(owned, 10)).toMatchObject({ readyReplicas: 1, availableReplicas: 0 });
     expect(statusOf(owned, 10, startMs + 65_000)).toMatchObject({ availableReplicas: 1 });
@@ -182,7 +182,7 @@ describe("planReplicaSetStatus", () => {
     expect(countPods(patient, owned, startMs + 60_000).nextAvailableInMs).toBe(5000);
   });
 
-  test("the condition ReplicaFailure changes only with its reason", () => {
+  test("the ReplicaFailure condition is updated only when its reason changes", () => {
     const of = replicaSet(1);
     const failed = (message: string, before: ReplicaSet = of) =>
       planReplicaSetStatus(inputOf(before, []), { reason: "FailedCreate", message });

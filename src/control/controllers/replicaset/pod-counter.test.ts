@@ -32,7 +32,7 @@ const step = fc.record({
   }),
 });
 
-test("the incremental pod counts always equal a count of all pods", () => {
+test("the incremental pod counts always equal a full recount", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const pods = testInformer<Pod>();
@@ -46,7 +46,7 @@ test("the incremental pod counts always equal a count of all pods", () => {
   );
 });
 
-test("there is no count while a pod has to be released", () => {
+test("returns no counts while an owned pod does not match the selector", () => {
   const pods = testInformer<Pod>();
   const podCounter = new PodCounter(pods, "ReplicaSet");
   const pod = podOf("p", "rs", { labels: { app: "b" } });

@@ -31,14 +31,14 @@ function planned(initContainers: readonly Container[], containers: readonly Cont
   };
 }
 
-test("each container has a request for each resource, named by their indexes", () => {
+test("creates one device request per container and extended resource, named by index", () => {
   expect(planned([], [asks("a", { cpu: "1", [nic]: "2", [gpu]: "1" }), asks("b", { [gpu]: "3" })])).toEqual({
     requests: ["container-0-request-1: gpu × 1", "container-0-request-2: nic × 2", "container-1-request-0: gpu × 3"],
     uses: ["a: container-0-request-1", "b: container-1-request-0", "a: container-0-request-2"],
   });
 });
 
-test("init containers use the devices of later containers, and share any further ones", () => {
+test("init containers reuse the devices of later containers, and share additional devices", () => {
   const init = [asks("first", { [gpu]: "3" }), asks("second", { [gpu]: "4" })];
   expect(planned(init, [asks("a", { [gpu]: "2" })])).toEqual({
     requests: ["container-1-request-0: gpu × 2", "container-2-request-0: gpu × 2"],
@@ -52,7 +52,7 @@ test("init containers use the devices of later containers, and share any further
   });
 });
 
-test("a sidecar keeps its devices", () => {
+test("a sidecar's devices are not reused by other containers", () => {
   const init = [asks("first", { [gpu]: "1" }), asks("side", { [gpu]: "1" }, sidecar), asks("last", { [gpu]: "2" })];
   expect(planned(init, [asks("a", { [nic]: "1" })])).toEqual({
     requests: ["container-1-request-0: gpu × 1", "container-2-request-0: gpu × 2", "container-3-request-0: nic × 1"],

@@ -6,7 +6,7 @@ import { claimFromTemplate, planClaim } from "./plan.ts";
 
 const pod = (name: string): Pod => ({ metadata: { name, namespace: "ns", uid: `uid-${name}` } });
 
-test("a claim from a template belongs to its pod, and names the request", () => {
+test("a ResourceClaim created from a template is owned by its pod and records the pod claim name", () => {
   const spec = { devices: { requests: [{ name: "gpu", exactly: { deviceClassName: "gpu" } }] } };
   const template = {
     metadata: { name: "t" },
@@ -26,7 +26,7 @@ test("a claim from a template belongs to its pod, and names the request", () => 
   });
 });
 
-test("the name of a claim contains parts of both names", () => {
+test("a ResourceClaim's generateName truncates both the pod name and the claim name", () => {
   const { metadata } = claimFromTemplate(
     pod("p".repeat(60)),
     { name: "c".repeat(20) },

@@ -30,17 +30,17 @@ test("derives the kinds to count from a quota's hard limits", () => {
   ]);
 });
 
-describe("the status", () => {
+describe("ResourceQuota status", () => {
   const hard = { pods: "5", cpu: "4", "count/widgets.example.com": "2", secrets: "1" };
 
-  test("sums up all objects, and is 0 without objects", () => {
+  test("sums the usage of all objects, and reports 0 if there are none", () => {
     expect(planQuotaStatus(quota(hard), [pod("500m"), pod("1"), pod("9", "Failed"), widget], 0)).toEqual({
       hard,
       used: { pods: "2", cpu: "1500m", "count/widgets.example.com": "1", secrets: "0" },
     });
   });
 
-  test("counts only objects in the scopes", () => {
+  test("counts only objects that match the quota's scopes", () => {
     expect(planQuotaStatus(quota({ pods: "5" }, undefined, ["BestEffort"]), [pod("1"), pod()], 0)?.used).toEqual({
       pods: "1",
     });
@@ -53,7 +53,7 @@ describe("the status", () => {
   });
 });
 
-test("a quota is outdated after its creation and after a change", () => {
+test("a quota needs recalculation after it is created or changed", () => {
   const used = { pods: "1" };
   expect(isQuotaStatusStale(quota({ pods: "5" }))).toBe(true);
   expect(isQuotaStatusStale(quota({ pods: "5" }, { hard: { pods: "5" }, used }))).toBe(false);

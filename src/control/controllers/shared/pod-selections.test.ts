@@ -22,7 +22,7 @@ const step = fc.oneof(
   fc.record({ type: fc.constant("service" as const), name, namespace, selector, isGone: fc.boolean() }),
 );
 
-test("after any changes, each selector has its matching pods, and each pod its selectors", () => {
+test("the selector-to-pod and pod-to-selector indexes stay consistent after any changes", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const pods = testInformer<Pod>();

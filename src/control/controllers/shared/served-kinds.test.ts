@@ -36,7 +36,7 @@ test("a kind keeps its version while that version is served", () => {
   expect(kindsAfter({ served: [v1] }, { served: [v2] })).toEqual(["things.v2.a"]);
 });
 
-test("a kind that is not listed is removed, unless its group is stale", () => {
+test("a kind that is missing from discovery is removed, unless its group is stale", () => {
   expect(kindsAfter({ served: [v1] }, { served: [] })).toEqual([]);
   expect(kindsAfter({ served: [v1] }, { served: [], stale: ["a/v1"] })).toEqual(["things.v1.a"]);
 });

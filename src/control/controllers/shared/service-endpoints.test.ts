@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import { endpointPortsOf } from "./service-endpoints.ts";
 
-test("the work for one pod does not grow with the Service's ports times the pod's ports", () => {
+test("resolving a pod's endpoint ports does not take quadratic time", () => {
   let reads = 0;
   const offered = Array.from({ length: 100 }, (_, index) => ({
     containerPort: index + 1,

@@ -16,12 +16,12 @@ async function run(count: number, failAt = Number.POSITIVE_INFINITY) {
   return { batches, failed: result !== undefined };
 }
 
-test("doubles the batches after each success", async () => {
+test("slow start doubles the batch size after each success", async () => {
   expect(await run(20)).toEqual({ batches: [1, 2, 4, 8, 5], failed: false });
   expect(await run(0)).toEqual({ batches: [], failed: false });
 });
 
-test("stops after the batch in which something failed", async () => {
+test("slow start stops after the first batch with a failure", async () => {
   expect(await run(500, 0)).toEqual({ batches: [1], failed: true });
   expect(await run(500, 4)).toEqual({ batches: [1, 2, 4], failed: true });
 });

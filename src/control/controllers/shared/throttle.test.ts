@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { Throttle, countThrottlePodsPerMs } from "./throttle.ts";
 
-test("the throttle delay grows with the number of pods, and small sets have none", async () => {
+test("the throttle delay grows with the number of pods, and is zero for small workloads", async () => {
   const world = createFakeWorld();
   const throttle = new Throttle(world.clock, countThrottlePodsPerMs);
   expect(throttle.waitMs("a")).toBe(0);

@@ -119,7 +119,7 @@ describe("with Parallel", () => {
   });
 });
 
-test("pods below the partition keep their revision, even after a loss", () => {
+test("pods below the partition keep their revision, even when recreated", () => {
   expect(next("ooo", partition(2))).toBe("-2");
   expect(next("oon", partition(2))).toBe("");
   const input = { statefulSet: setOf(partition(2)), current: old, update: present, nowMs: startMs };
@@ -129,7 +129,7 @@ test("pods below the partition keep their revision, even after a loss", () => {
   expect(above!.spec!.containers[0]!.image).toBe("db-new");
 });
 
-test("with OnDelete, only the user replaces pods", () => {
+test("with OnDelete, pods are updated only when the user deletes them", () => {
   expect(next("ooo", { updateStrategy: { type: "OnDelete" } })).toBe("");
   const statefulSet = setOf({ updateStrategy: { type: "OnDelete" } });
   const { status } = planStatefulSet({
@@ -147,13 +147,13 @@ test("ordinals can start at any number", () => {
   expect(next("nnn", { replicas: 2, ordinals: { start: 1 } })).toBe("-0");
 });
 
-test("a StatefulSet that is being deleted does nothing", () => {
+test("a terminating StatefulSet creates and deletes no pods", () => {
   const statefulSet = setOf();
   statefulSet.metadata.deletionTimestamp = "2026-01-01T00:00:00Z";
   expect(next("n--", {}, { statefulSet })).toBe("");
 });
 
-test("waits until pods have been ready long enough", () => {
+test("waits for minReadySeconds", () => {
   const input = { statefulSet: setOf({ minReadySeconds: 5 }), pods: podsOf("n--"), current: old, update: present };
   const early = planStatefulSet({ ...input, nowMs: startMs + 1_000 });
   expect(early).toMatchObject({
@@ -170,7 +170,7 @@ describe("status", () => {
   const statusOf = (pods: string) =>
     planStatefulSet({ statefulSet: setOf(), pods: podsOf(pods), current: old, update: present, nowMs: startMs }).status;
 
-  test("counts both revisions while it rolls out", () => {
+  test("counts current and updated replicas during a rollout", () => {
     expect(statusOf("oNx")).toMatchObject({
       replicas: 3,
       readyReplicas: 1,
@@ -182,7 +182,7 @@ describe("status", () => {
     });
   });
 
-  test("makes the new revision the current one when all pods have it and are ready", () => {
+  test("sets currentRevision to updateRevision when all pods are updated and ready", () => {
     expect(statusOf("nnn")).toMatchObject({ currentRevision: "db-new", currentReplicas: 3, updatedReplicas: 3 });
     expect(statusOf("nnN")).toMatchObject({ currentRevision: "db-old", currentReplicas: 0 });
   });
@@ -191,7 +191,7 @@ describe("status", () => {
 describe("a StatefulSet pod", () => {
   const volumeClaimTemplates = [{ metadata: { name: "data" }, spec: { accessModes: ["ReadWriteOnce" as const] } }];
 
-  test("has a name, a host name, labels and PVCs of its own", () => {
+  test("has its own name, hostname, labels and PVCs", () => {
     const pod = newStatefulSetPod(setOf({ volumeClaimTemplates }), present, 1);
     expect(pod.metadata).toMatchObject({
       name: "db-1",
@@ -209,7 +209,7 @@ describe("a StatefulSet pod", () => {
     });
   });
 
-  test("leaves a PVC alone that another object controls", () => {
+  test("does not modify a PVC that has another controller", () => {
     const persistentVolumeClaimRetentionPolicy = { whenDeleted: "Delete", whenScaled: "Delete" };
     const set = setOf({ volumeClaimTemplates, persistentVolumeClaimRetentionPolicy });
     const claim = statefulSetPvcsOf(set, 1).get("data")!;
@@ -217,7 +217,7 @@ describe("a StatefulSet pod", () => {
     expect(ownersOfClaim(set, claim, testPod("db-1"), true)).toBeUndefined();
   });
 
-  test("has PVCs whose owners follow the retention policy", () => {
+  test("has PVCs whose ownerReferences follow the retention policy", () => {
     const pod = testPod("db-1");
     const owners = (whenDeleted: string, whenScaled: string, isSurplus: boolean) => {
       const set = setOf({ volumeClaimTemplates, persistentVolumeClaimRetentionPolicy: { whenDeleted, whenScaled } });
@@ -239,7 +239,7 @@ test("two billion replicas are planned in bounded steps", () => {
   expect(next("n-n", { replicas, ...parallel }).split(" ")).toHaveLength(500);
 });
 
-test("without rollingUpdate, a lost pod keeps its revision until the rollout reaches it", () => {
+test("without rollingUpdate, a recreated pod keeps its revision until the rollout reaches it", () => {
   const statefulSet = setOf({ updateStrategy: { type: "RollingUpdate" } });
   const plan = (pods: string) =>
     planStatefulSet({ statefulSet, pods: podsOf(pods), current: old, update: present, nowMs: startMs });
@@ -247,13 +247,13 @@ test("without rollingUpdate, a lost pod keeps its revision until the rollout rea
   expect(["-oN", "oo-"].map((pods) => plan(pods).create[0]!.spec!.containers[0]!.image)).toEqual(["db-old", "db-new"]);
 });
 
-test("new default values make no new revision", () => {
+test("newly defaulted template fields do not create a ControllerRevision", () => {
   const statefulSet = setOf();
   defaultPodTemplate(statefulSet.spec!.template);
   expect(planRevision(statefulSet, resourceReferences.statefulSets, [old, present]).write).toBe("nothing");
 });
 
-test("old revisions in use count for a DaemonSet's history limit, but not for a StatefulSet's", () => {
+test("old revisions in use count toward revisionHistoryLimit for DaemonSets, but not for StatefulSets", () => {
   const surplus = (kind: string) =>
     surplusRevisions(
       setOf({ revisionHistoryLimit: 1 }),

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type { Node } from "#api/types/core.v1.ts";
 import { fencedUnmountMs, mayDetach, planAttachments, unmountTimeoutMs } from "./plan.ts";
 
-test("an exclusive volume is attached to only one node at a time", () => {
+test("a volume without multi-attach support is attached to only one node at a time", () => {
   const plan = (present: string[]) => planAttachments({ wanted: ["a", "b"], present, isExclusive: true });
   expect(plan([])).toEqual({ attach: ["a"], blocked: ["b"], detach: [] });
   expect(plan(["b"])).toEqual({ attach: [], blocked: ["a"], detach: [] });
@@ -27,7 +27,7 @@ test.each([
   { ready: "Unknown", unwantedForMs: fencedUnmountMs, may: true },
   { ready: "Unknown", unwantedForMs: fencedUnmountMs - 1, may: false },
   { ready: "False", unwantedForMs: fencedUnmountMs, may: false },
-])("fencing shortens the wait only for an unreachable node: %j", ({ ready, unwantedForMs, may }) => {
+])("pod fencing shortens the force-detach timeout only on an unreachable node: %j", ({ ready, unwantedForMs, may }) => {
   const node = { metadata: {}, status: { volumesInUse: ["v"], conditions: [{ type: "Ready", status: ready }] } };
   expect(mayDetach({ node, volume: "v", unwantedForMs, isFenced: true })).toBe(may);
 });

@@ -10,7 +10,7 @@ const header = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerC
 const parse = (text: string) => parseSchedulerConfiguration(parseYamlDocuments(header + text)[0]);
 
 describe("a KubeSchedulerConfiguration", () => {
-  test("an empty configuration means the defaults", () => {
+  test("an empty configuration uses the defaults", () => {
     expect(parse("")).toEqual({ profiles: [defaultProfile], backoff: defaultBackoff, extenders: [] });
   });
 
@@ -60,7 +60,7 @@ profiles:
     expect([decide(), decide(profiles[0])]).toEqual(["b", "a"]);
   });
 
-  test("all problems are reported at once", () => {
+  test("all validation errors are reported together", () => {
     expect(() =>
       parse(`
 leaderElection: { leaderElect: false }

@@ -24,7 +24,7 @@ function loopOver(pods: number, writesMax: number) {
   return { loop, queue, cluster, scheduled, ends, start, settle, advance };
 }
 
-test("nothing is scheduled before the start, and nothing after the stop", async () => {
+test("no pod is scheduled before the loop starts or after it stops", async () => {
   const { loop, scheduled, ends, start, settle } = loopOver(2, 1);
   loop.wake();
   await settle();

@@ -61,7 +61,7 @@ function outcome(
 const asking = (...requests: DeviceRequest[]): DeviceClaim => ({ requests });
 const nothing = "cannot allocate all claims";
 
-describe("one request", () => {
+describe("a single device request", () => {
   const memory = (value: string) => ({ capacity: { memory: { value } } });
   const models = [device("a", { model: { string: "small" } }), device("b", { model: { string: "large" } })];
   const versions = [
@@ -125,23 +125,23 @@ describe("one request", () => {
   });
 });
 
-describe("several requests", () => {
+describe("multiple device requests", () => {
   const onlyB = where(`${own("model")} == "b"`);
   const models = ["a", "b"].map((name) => device(name, { model: { string: name } }));
 
-  test("an earlier request leaves a device to a later one that has no other choice", () => {
+  test("the allocator backtracks when a later request needs an earlier request's device", () => {
     expect(outcome(asking(testRequest("any"), testRequest("b", onlyB)), [local([...models].reverse())])).toEqual([
       "any: a",
       "b: b",
     ]);
   });
 
-  test("an earlier claim leaves a device to a later claim that has no other choice", () => {
+  test("the allocator backtracks when a later claim needs an earlier claim's device", () => {
     const claims = [asking(testRequest("any")), asking(testRequest("b", onlyB))];
     expect(outcome(claims, [local([...models].reverse())])).toEqual(["any: a", "b: b"]);
   });
 
-  test("alternatives are tried in order", () => {
+  test("firstAvailable subrequests are tried in order", () => {
     const alternatives = ["b", "a"].map((name) => {
       return { name, ...testRequest("", where(`${own("model")} == "${name}"`)).exactly! };
     });
@@ -150,7 +150,7 @@ describe("several requests", () => {
     expect(outcome(claim, [local(models)], [inUse("o", [{ device: "b" }])])).toEqual(["r/a: a"]);
   });
 
-  test("a search that takes too long fails with an error", () => {
+  test("allocation fails with an error if the search takes too long", () => {
     // There are very many ways to choose pairs out of 20 devices, and none satisfies the constraint.
     const devices = Array.from({ length: 20 }, (_, at) => device(`d${at}`, { root: { int: at } }));
     const requests = Array.from({ length: 10 }, (_, at) => testRequest(`r${at}`));
@@ -175,7 +175,7 @@ describe("device constraints", () => {
     expect(outcome(claim, [local([...devices].reverse())])).toEqual(["r: c", "r: a"]);
   });
 
-  test("lists match if they have one value in common", () => {
+  test("list attributes match if they share a value", () => {
     const claim = { requests: [two], constraints: [{ matchAttribute: `${testDriver}/sockets` }] };
     expect(outcome(claim, [local(devices)])).toEqual(["r: a", "r: b"]);
   });
@@ -194,12 +194,12 @@ describe("devices in use", () => {
     ]);
   });
 
-  test("a request for all devices fails if one is in use", () => {
+  test("allocationMode All fails if any device is in use", () => {
     const all = asking(testRequest("r", { allocationMode: "All", count: undefined }));
     expect(outcome(all, [local(gpus("a", "b"))], [inUse("o", [{ device: "b" }])])).toBe(nothing);
   });
 
-  test("administrative access works on devices in use, and does not occupy them", () => {
+  test("adminAccess can allocate in-use devices, and does not reserve them", () => {
     const admin = testRequest("r", { adminAccess: true });
     expect(outcome(asking(admin), [local(gpus("a"))], [inUse("o", [{ device: "a" }])])).toEqual(["r: a"]);
     const looking = inUse("o", [{ device: "a", adminAccess: true }]);
@@ -216,13 +216,13 @@ describe("taints", () => {
     expect(outcome(asking(testRequest("r", { tolerations })), [local([tainted])])).toEqual(["r: a"]);
   });
 
-  test("a taint with effect None does not matter", () => {
+  test("a taint with effect None is ignored", () => {
     const informed = { ...tainted, taints: [{ key: "old", effect: "None" as const }] };
     expect(outcome(asking(testRequest("r")), [local([informed])])).toEqual(["r: a"]);
   });
 });
 
-describe("shared capacity", () => {
+describe("consumable capacity", () => {
   const requestPolicy = { default: "1Gi", validRange: { min: "1Gi", step: "2Gi" } };
   const nic = device(
     "a",
@@ -232,7 +232,7 @@ describe("shared capacity", () => {
   const wants = (memory: string) => testRequest("r", { capacity: { requests: { memory } } });
   const taken = (memory: string) => inUse("o", [{ device: "a", shareID: "s", consumedCapacity: { memory } }]);
 
-  test("requests are rounded up to the policy's steps until the capacity is used", () => {
+  test("requests are rounded up to the requestPolicy step, until capacity is exhausted", () => {
     const { lister } = testDevices([local([nic])], classes, [taken("5Gi")]);
     const [found] = allocateDevices([testClaim("c", asking(wants("4Gi")))], node, lister);
     expect(found).toMatchObject({ devices: { results: [{ device: "a", consumedCapacity: { memory: "5Gi" } }] } });
@@ -264,7 +264,7 @@ describe("shared counters", () => {
   const card = [part("whole", "40Gi"), part("half-1", "20Gi"), part("half-2", "20Gi")];
   const slices = [local(card, { pool }), { ...counters, spec: { ...counters.spec, pool } }];
 
-  test("devices cannot use more than the counters have", () => {
+  test("allocations cannot exceed the shared counters", () => {
     expect(outcome(asking(testRequest("r")), slices)).toEqual(["r: whole"]);
     expect(outcome(asking(testRequest("r")), slices, [inUse("o", [{ device: "half-1" }])])).toEqual(["r: half-2"]);
     expect(outcome(asking(testRequest("r", { count: 2 })), slices)).toEqual(["r: half-1", "r: half-2"]);
@@ -293,7 +293,7 @@ describe("device pools", () => {
     expect(outcome(all, [part("s1", gpus("a"), 1, 2), part("s2", gpus("b"), 1, 2)])).toEqual(["r: a", "r: b"]);
   });
 
-  test("only the newest generation counts", () => {
+  test("only the newest pool generation is used", () => {
     expect(outcome(all, [part("s1", gpus("a"), 1, 1), part("s2", gpus("b"), 2, 1)])).toEqual(["r: b"]);
   });
 
@@ -305,24 +305,24 @@ describe("device pools", () => {
     nodeSelectorTerms: [{ matchExpressions: [{ key: "zone", operator: "In" as const, values: [zone] }] }],
   });
 
-  test("slices belong to one node, to selected nodes, or to all", () => {
+  test("ResourceSlices support nodeName, nodeSelector and allNodes", () => {
     expect(outcome(ask, [testSlice("p", gpus("a"), { nodeName: "n2" })])).toBe(nothing);
     expect(outcome(ask, [testSlice("p", gpus("a"), { allNodes: true })])).toEqual(["r: a"]);
     expect(outcome(ask, [testSlice("p", gpus("a"), { nodeSelector: inZone("a") })])).toEqual(["r: a"]);
     expect(outcome(ask, [testSlice("p", gpus("a"), { nodeSelector: inZone("b") })])).toBe(nothing);
   });
 
-  test("devices can name their nodes one by one", () => {
+  test("supports perDeviceNodeSelection", () => {
     const devices = [device("a", {}, { nodeName: "n2" }), device("b", {}, { nodeSelector: inZone("a") })];
     expect(outcome(ask, [testSlice("p", devices, { perDeviceNodeSelection: true })])).toEqual(["r: b"]);
   });
 
-  test("pools whose devices must be prepared come last", () => {
+  test("pools with binding conditions are tried last", () => {
     const attached = testSlice("a", [device("far", {}, { bindingConditions: ["attached"] })], { allNodes: true });
     expect(outcome(ask, [attached, local(gpus("near"))])).toEqual(["r: near"]);
   });
 
-  test("the result has a selector for the nodes that reach the devices", () => {
+  test("the allocation result's nodeSelector matches the nodes that can access the devices", () => {
     const selectorOf = (slices: readonly ResourceSlice[], count: number) => {
       const { lister } = testDevices(slices);
       const found = allocateDevices([testClaim("c", asking(testRequest("r", { count })))], node, lister);
@@ -336,7 +336,7 @@ describe("device pools", () => {
   });
 });
 
-test("the result has the configuration of classes, then of the claim", () => {
+test("the allocation result lists DeviceClass configuration before claim configuration", () => {
   const opaque = (value: string) => ({ opaque: { driver: testDriver, parameters: { value } } });
   const devices = testDevices(
     [local(gpus("a", "b"))],

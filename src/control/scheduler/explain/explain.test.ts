@@ -44,14 +44,14 @@ test("lists the reasons for each node, those with the fewest failures first", ()
   ]);
 });
 
-test("a running pod is explained as if it had no node", () => {
+test("a running pod is explained as if it were unscheduled", () => {
   const running = testPod("p", { on: "full", requests: { cpu: "4" } });
   const { snapshot } = testState(nodes, [running]);
   const { outcome, nodes: told } = explainPod(running, snapshot);
   expect([outcome.node, told.map((each) => each.score !== undefined)]).toEqual(["large", [true, true, false]]);
 });
 
-test("each planned pod counts for the next, and victims are named", () => {
+test("a dry run accounts for previously placed pods, and lists preemption victims", () => {
   const low = testPod("low", { on: "full", requests: { cpu: "4" } });
   const { snapshot } = testState([nodes[0]!], [low]);
   const pods = ["a", "b"].map((name) => testPod(name, { requests: { cpu: "3" }, spec: { priority: 5 } }));
@@ -113,7 +113,7 @@ describe("details", () => {
   });
 });
 
-test("claims and volumes of the manifest count", () => {
+test("a dry run takes the manifest's PVCs into account", () => {
   const { snapshot } = testState(nodes);
   const using = (claimName: string) =>
     testPod(claimName, { spec: { volumes: [{ name: "d", persistentVolumeClaim: { claimName } }] } });

@@ -148,13 +148,13 @@ describe("filter plugins", () => {
       expect(outcome(decide(testState([on], others), wanted))).toBe(expected));
   }
 
-  test("a gated pod is refused before any node is looked at", () => {
+  test("a pod with schedulingGates is rejected before any node is evaluated", () => {
     expect(decide(testState([]), pod("p", { spec: { schedulingGates: [{ name: "g" }] } }))).toMatchObject({
       type: "gated",
     });
   });
 
-  test("refusals name the plugin and whether preemption can help", () => {
+  test("a rejection reports the plugin and whether preemption can resolve it", () => {
     const nodes = [node("a", { spec: { taints: [taint] } }), node("b", { cpu: "1" })];
     const planned = decide(testState(nodes), pod("p", { requests: { cpu: "2" } }));
     expect(planned).toMatchObject({
@@ -166,7 +166,7 @@ describe("filter plugins", () => {
     });
   });
 
-  test("init containers and sidecars count as they run", () => {
+  test("effective pod requests account for init container and sidecar order", () => {
     const init = (cpu: string, restartPolicy?: "Always") => ({
       name: cpu,
       image: "i",
@@ -181,12 +181,12 @@ describe("filter plugins", () => {
 });
 
 describe("score plugins", () => {
-  test("prefers the emptier node", () => {
+  test("prefers the least allocated node", () => {
     const state = testState([node("a"), node("b")], [pod("o", { on: "a", requests: { cpu: "2", memory: "4Gi" } })]);
     expect(outcome(decide(state, pod("p", { requests: { cpu: "1", memory: "1Gi" } })))).toBe("b");
   });
 
-  test("preferred node affinity outweighs a somewhat emptier node", () => {
+  test("preferred node affinity outweighs a small difference in allocation", () => {
     const preferred = [
       { weight: 100, preference: { matchExpressions: [{ key: "disk", operator: "In" as const, values: ["fast"] }] } },
     ];
@@ -249,7 +249,7 @@ describe("score plugins", () => {
     );
   });
 
-  test("only the seed decides among equal nodes", () => {
+  test("score ties are broken deterministically by the seed", () => {
     const names = ["a", "b", "c"];
     const picks = (order: readonly string[]) => {
       const state = testState(order.map((name) => node(name)));

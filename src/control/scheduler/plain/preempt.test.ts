@@ -50,20 +50,20 @@ const on = (node: string, names: readonly string[], input: Placed = {}) =>
   names.map((name) => pod(name, { on: node, ...input }));
 const full = on("n2", ["x1", "x2", "x3", "x4"], { priority: 100 });
 
-test("preempts the fewest pods, and the least important", () => {
+test("preempts the fewest and lowest-priority pods", () => {
   const pods = [...on("n1", ["a", "b"], { priority: 5 }), ...on("n1", ["c", "d"], { priority: 1 }), ...full];
   expect(outcome(stateWith(pods), pod("p", { priority: 10 }))).toMatch(/^n1: [cd]$/);
   expect(outcome(stateWith(pods), pod("p", { priority: 10, requests: { cpu: "2" } }))).toBe("n1: c,d");
   expect(outcome(stateWith(pods), pod("p", { priority: 10, requests: { cpu: "3" } }))).toMatch(/^n1: [ab],c,d$/);
 });
 
-test("of equal pods the youngest is preempted", () => {
+test("preempts the newest pod among pods of equal priority", () => {
   const started = (name: string, day: number) => pod(name, { on: "n1", startTime: `2026-01-0${day}T00:00:00Z` });
   const pods = [started("a", 1), started("b", 3), started("c", 2), started("d", 1), ...full];
   expect(outcome(stateWith(pods), pod("p", { priority: 10 }))).toBe("n1: b");
 });
 
-test("prefers the node with less important victims, then with fewer, then with younger ones", () => {
+test("prefers the node with lower-priority victims, then fewer victims, then newer victims", () => {
   const other = (input: Placed, count = 4) => on("n2", ["e", "f", "g", "h"].slice(0, count), input);
   const mine = on("n1", ["a", "b", "c", "d"], { priority: 3, startTime: "2026-01-01T00:00:00Z" });
   const whole = pod("p", { priority: 10, requests: { cpu: "4" } });
@@ -73,7 +73,7 @@ test("prefers the node with less important victims, then with fewer, then with y
   expect(outcome(stateWith([...mine, ...late]), whole)).toBe("n2: e,f,g,h");
 });
 
-test("violates a disruption budget only as a last resort", () => {
+test("violates a PodDisruptionBudget only as a last resort", () => {
   const guarded = { labels: { app: "db" } };
   const pods = [...on("n1", ["a", "b", "c"], guarded), ...on("n1", ["d"]), ...full];
   const listers = { budgets: () => [budget({ app: "db" }, 0)] };
@@ -102,7 +102,7 @@ test("the message says why preemption does not help", () => {
   );
 });
 
-test("no second preemption while victims are terminating", () => {
+test("a pod does not preempt again while its victims are terminating", () => {
   const state = stateWith([...on("n1", ["a", "b", "c", "d"]), ...full]);
   const wanted = pod("p", { priority: 10 });
   state.cluster.nominate(state.cluster.podInfo(wanted), "n1");
@@ -164,7 +164,7 @@ test("preemption victims are recomputed when other nodes change pod affinity", (
   expect(outcome(state, wanted)).toContain("1 node(s) didn't match pod affinity rules");
 });
 
-test("a pod's own nomination does not keep it from being woken", () => {
+test("a pod's own nomination does not prevent it from being requeued", () => {
   const { cluster, engine } = stateWith([...on("n1", ["a", "b", "c", "d"]), ...full]);
   const info = cluster.podInfo(pod("p", { priority: 10, requests: { cpu: "3" } }));
   cluster.nominate(info, "n1");

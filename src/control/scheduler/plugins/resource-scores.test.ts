@@ -55,7 +55,7 @@ test("LeastAllocated and MostAllocated are opposites; pods without requests coun
   expect([score("LeastAllocated", {}), score("MostAllocated", {})]).toEqual([72, 26]);
 });
 
-test("the balance score is 75 without a change, higher if the pod makes the use of resources more even", () => {
+test("the BalancedAllocation score is 75 if the balance is unchanged, and higher if the pod improves it", () => {
   const resources = [
     { name: "cpu", weight: 1 },
     { name: "memory", weight: 1 },

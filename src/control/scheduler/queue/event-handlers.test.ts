@@ -42,7 +42,7 @@ test("pending pods of a known scheduler are queued until they are placed, termin
   expect([queue.size, events]).toEqual([0, ["assignedPodAdded"]]);
 });
 
-test("an update makes a refused pod active only if it may fit now", () => {
+test("an update requeues an unschedulable pod only if it may now be schedulable", () => {
   const { cluster, queue, add, update } = handlersOf();
   const pod = testPod("p");
   add(pod);

@@ -38,7 +38,7 @@ describe("SchedulingQueue", () => {
     expect(drain(queue)).toEqual(["b", "d", "a", "c"]);
   });
 
-  test("a refused pod waits for an event of the plugin that refused it", () => {
+  test("an unschedulable pod waits for a cluster event registered by the rejecting plugin", () => {
     const queue = new SchedulingQueue(schedulerPlugins);
     queue.add(info("a"));
     queue.putUnschedulable(pop(queue), fit, 0);
@@ -48,7 +48,7 @@ describe("SchedulingQueue", () => {
     expect(drain(queue, 20)).toEqual(["a"]);
   });
 
-  test("while other pods are active, a woken pod backs off first", () => {
+  test("a requeued pod backs off first while the active queue is not empty", () => {
     const queue = new SchedulingQueue(schedulerPlugins);
     queue.add(info("a", 9));
     queue.putUnschedulable(pop(queue), fit, 0);
@@ -69,7 +69,7 @@ describe("SchedulingQueue", () => {
     expect(drain(queue, 3 * initialMs)).toEqual(["a"]);
   });
 
-  test("without any event a pod is retried after five minutes", () => {
+  test("an unschedulable pod is retried after five minutes without a cluster event", () => {
     const queue = new SchedulingQueue(schedulerPlugins);
     queue.add(info("a"));
     queue.putUnschedulable(pop(queue), new Set(), 0);
@@ -77,7 +77,7 @@ describe("SchedulingQueue", () => {
     expect(drain(queue, unschedulableMaxMs)).toEqual(["a"]);
   });
 
-  test("an updated pod keeps its place and is active at once; a deleted pod is not tried", () => {
+  test("an updated pod is activated immediately and keeps its position, and a deleted pod is dropped", () => {
     const queue = new SchedulingQueue(schedulerPlugins);
     for (const name of ["a", "b", "c"]) queue.add(info(name));
     queue.putUnschedulable(pop(queue), fit, 0);

@@ -22,7 +22,7 @@ test("each cluster change returns its scheduling events, and a heartbeat returns
   expect(state.deletePod("pod-p")).toEqual([]);
 });
 
-test("an assumed pod counts once, before and after the API shows it", () => {
+test("an assumed pod is counted once, before and after its binding is observed", () => {
   const { cluster } = testState([node("a")]);
   const wanted = pod("p", { requests: { cpu: "1" } });
   cluster.assume(cluster.podInfo(wanted), "a");
@@ -32,7 +32,7 @@ test("an assumed pod counts once, before and after the API shows it", () => {
   expect(cluster.forget("pod-p")).toEqual([]);
 });
 
-test("a running pod keeps its template unless it holds other resources than it requests", () => {
+test("a running pod keeps its cached template unless its allocated resources differ from its requests", () => {
   const { cluster } = testState([node("a")]);
   const waiting = pod("p", { requests: { cpu: "1" } });
   cluster.assume(cluster.podInfo(waiting), "a");
@@ -71,7 +71,7 @@ test("a what-if evaluation leaves the cluster state unchanged", () => {
   expect([cpu(), cluster.nominatedBefore(0, info!)]).toEqual([1000, [waiting]]);
 });
 
-test.each(["1e16", "1e400"])("a pod that requested %s CPUs leaves its node's sums exact", (cpu) => {
+test.each(["1e16", "1e400"])("a request for %s CPUs causes no rounding error in the node's totals", (cpu) => {
   const { cluster } = testState([node("a")]);
   cluster.putPod(pod("usual", { requests: { cpu: "1200m" }, on: "a" }));
   cluster.putPod(pod("hostile", { requests: { cpu }, on: "a" }));

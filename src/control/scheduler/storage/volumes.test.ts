@@ -100,7 +100,7 @@ function outcome(storage: Storage, wanted: Pod, others: readonly Pod[] = []): st
   return planned.type === "bind" ? planned.nodeName : planned.message.split(" no new claims")[0]!;
 }
 
-test("missing and unbound immediate PVCs refuse all nodes", () => {
+test("a missing or unbound Immediate PVC makes a pod unschedulable", () => {
   expect(outcome({}, using("p", claimed("data")))).toBe(
     '0/2 nodes are available: persistentvolumeclaim "data" not found.',
   );
@@ -122,7 +122,7 @@ test("a pod is scheduled to a node that can reach its volume", () => {
   expect(outcome({ ...storage, volumes: [labelled] }, using("p", claimed("data")))).toBe("a");
 });
 
-test("an unbound PVC gets a free volume, or one is provisioned", () => {
+test("an unbound PVC is matched to an available PV or dynamically provisioned", () => {
   const local = {
     claims: [claim("data", "local")],
     volumes: [volume("small", "a", { capacity: { storage: "1Mi" } }), volume("v", "b")],
@@ -137,7 +137,7 @@ test("an unbound PVC gets a free volume, or one is provisioned", () => {
   expect(outcome({ claims: [heading] }, using("p", claimed("data")))).toBe("a");
 });
 
-test("provisioning follows the storage capacity that the driver publishes", () => {
+test("provisioning respects CSIStorageCapacity", () => {
   const available = (
     location: string,
     capacity: string,
@@ -187,7 +187,7 @@ test("ReadWriteOncePod PVCs and exclusive disks refuse a second pod", () => {
   expect(outcome({}, using("p", disk), [using("o", disk, "a")])).toBe("b");
 });
 
-test("the limit of attached volumes counts each volume once", () => {
+test("the volume attach limit counts each volume once", () => {
   const csi = (name: string) => volume(name, "", { csi: { driver: "example.test/disk", volumeHandle: name } });
   const storage = {
     claims: ["one", "two"].map((name) => boundClaim(name, name)),
@@ -206,7 +206,7 @@ test("the limit of attached volumes counts each volume once", () => {
   expect(["a", "b"]).toContain(outcome(storage, using("p", claimed("one")), everywhere));
 });
 
-test("in-tree volumes count on nodes that have migrated them to CSI", () => {
+test("in-tree volumes count toward the attach limit on nodes with CSI migration", () => {
   const disk = (name: string) => volume(name, "", { awsElasticBlockStore: { volumeID: name } });
   const drivers = [{ name: "ebs.csi.aws.com", nodeID: "", allocatable: { count: 1 } }];
   const annotations = { "storage.alpha.kubernetes.io/migrated-plugins": "kubernetes.io/gce-pd,kubernetes.io/aws-ebs" };

@@ -54,7 +54,7 @@ async function setUp(spec: Partial<AlertReceiver["spec"]> = {}) {
 
 const bodies = (payloads: readonly AlertPayload[]) => payloads.map(({ body }) => body);
 
-test("a problem is sent once when it starts and once when it is resolved, across leader changes", async () => {
+test("an alert is sent once when a problem starts and once when it is resolved, across leader changes", async () => {
   const { during, changeLeader } = await setUp();
   expect([...(await during(10, [alert("brief")])), ...(await during(60, []))]).toEqual([]);
   expect(bodies(await during(600, [alert("m2")]))).toEqual(["CRITICAL Node m2: It is silent.\nTo do: start it."]);
@@ -95,7 +95,7 @@ test("an endless stream of new problems is rate-limited", async () => {
   expect(count).toBeWithin(15, 23);
 });
 
-test("a failing receiver is retried with backoff, and gets what it missed", async () => {
+test("a failing receiver is retried with backoff, and receives the missed alerts", async () => {
   const { during, server, status } = await setUp();
   await during(60, [alert("m2")]);
   Object.assign(server, { isDown: true, attempts: 0 });

@@ -128,7 +128,7 @@ describe("a backup schedule", () => {
     expect(cases.map((each) => plan(each).verify?.metadata.name)).toEqual(["1h", undefined, "1h", undefined]);
   });
 
-  test("keeps the last backups and the newest daily, weekly and monthly ones", () => {
+  test("keeps the most recent backups and the newest daily, weekly and monthly ones", () => {
     const all = Array.from({ length: 200 }, (_, index) => backup(12 * index + 1));
     const gone = discarded(all, { keep: { last: 2, daily: 3, weekly: 2, monthly: 3 } });
     expect(
@@ -136,7 +136,7 @@ describe("a backup schedule", () => {
     ).toEqual(["12-26T11", "12-25T23", "12-24T23", "12-20T23", "11-30T23", "10-31T23"]);
   });
 
-  test("never replaces a complete backup with a failed or incomplete one", () => {
+  test("never prunes a complete backup in favor of a failed or incomplete one", () => {
     const failed = { phase: "Failed" };
     const partial = { phase: "PartiallyFailed" };
     const all = [
@@ -161,7 +161,7 @@ describe("a backup schedule", () => {
     expect(discarded(all, { keep: none }, { volumeNames: new Set(["v"]), inUse: new Set(["3h"]) })).toEqual(["4h"]);
   });
 
-  test("ignores a date in the future, and is due at its next scheduled time", () => {
+  test("ignores a future timestamp, and is due at its next scheduled time", () => {
     const ahead = backup(-30 * 24, { sequence: 1 });
     const wrong = { lastScheduleTime: ahead.status!.startTime, overdueTime: ahead.status!.startTime };
     const at = (hours: number, status: object) => {
@@ -174,17 +174,17 @@ describe("a backup schedule", () => {
     expect(at(16, status).status.overdueTime).toBe(status.overdueTime);
   });
 
-  test("keeps the backups with the highest sequence, whatever their dates", () => {
+  test("keeps the backups with the highest sequence numbers, regardless of timestamps", () => {
     const all = [backup(-700, { sequence: 1 }), backup(2, { sequence: 2 }), backup(9000, { sequence: 3 })];
     expect(discarded(all, { keep: { ...none, last: 2 } })).toEqual(["-700h"]);
   });
 
-  test("never replaces an intact backup with a lost one", () => {
+  test("never prunes an intact backup in favor of one whose data is missing", () => {
     const state = [{ location: "node:a", snapshotId: "1" }];
     expect(discarded([backup(1, { state, lostCopies: state }), backup(2), backup(3)], { keep: none })).toEqual(["3h"]);
   });
 
-  test("keeps lost backups and the newest copy that is not lost, because a disk may return", () => {
+  test("keeps backups with missing data and the newest intact copy, because a disk may come back online", () => {
     const copies = [{ location: "node:a", snapshotId: "1" }];
     const volumes = [
       { name: "other", copies },
@@ -253,11 +253,11 @@ describe("a backup schedule", () => {
       [{ ...backup(30, { phase: "Running" }), spec: { target, discard: true } }],
       { lastScheduleTime: "2026-12-26T12:00:00Z" },
     ],
-  ])("reports its times after %s", (_, backups, status) => {
+  ])("computes its status timestamps after %s", (_, backups, status) => {
     expect(plan(backups).status).toMatchObject(status);
   });
 
-  test("remembers its times when its backups are gone, and explains an invalid schedule", () => {
+  test("keeps its status timestamps after its backups are deleted, and reports an invalid schedule", () => {
     const time = formatTime(nowMs - hourMs);
     const status = { lastScheduleTime: time, lastSuccessfulTime: time, lastVerificationTime: time };
     const statusOf = (schedule: string) =>
@@ -308,7 +308,7 @@ describe("a namespace restore", () => {
     ]);
   });
 
-  test("orders the kinds", () => {
+  test("creates kinds in dependency order", () => {
     const kinds =
       "Namespace LimitRange NetworkPolicy ServiceAccount Role RoleBinding Secret ConfigMap PersistentVolumeClaim Service Pod ResourceQuota".split(
         " ",
@@ -343,7 +343,7 @@ describe("a namespace restore", () => {
     expect(plan(object(kind, { spec: { template: {} }, status }, metadata))).toHaveLength(Number(isRestored));
   });
 
-  test("restores only the Endpoints that no selector produces", () => {
+  test("restores Endpoints only for Services without a selector", () => {
     const selecting = { spec: { selector: { app: "x" } } };
     const others = [
       object("Service", selecting),
@@ -387,7 +387,7 @@ describe("a namespace restore", () => {
       {},
       { apiVersion: "rbac.authorization.k8s.io/v1", subjects: [{ namespace: "copy" }] },
     ],
-  ])("removes what ties a %s to its original", (kind, saved, savedMetadata, expected) => {
+  ])("strips instance-specific fields from a %s", (kind, saved, savedMetadata, expected) => {
     expect(plan(object(kind, saved, savedMetadata))[0]!.wanted).toEqual({
       apiVersion: "v1",
       kind,
@@ -407,7 +407,7 @@ describe("a namespace restore", () => {
     expect(plan(saved)).toEqual([{ saved, wanted: { ...saved, metadata } }]);
   });
 
-  test("keeps node ports in the original namespace, and a PVC's class, and does not lengthen a volume's name again", () => {
+  test("keeps node ports and storage classes in the original namespace, and does not stack PV name suffixes", () => {
     const name = "pvc-".padEnd(40, "0");
     const annotations = { "volume.beta.kubernetes.io/storage-class": "fast", "my-pv.kubernetes.io/note": "" };
     const spec = { ports: [{ nodePort: 30080 }] };
@@ -477,7 +477,7 @@ describe("a namespace restore", () => {
     });
   });
 
-  test("does not take over the original's addresses, ports or permissions", () => {
+  test("does not reuse the source namespace's addresses, ports or permissions", () => {
     const subjects = [{ namespace: "shop" }, { namespace: "monitoring" }];
     const [binding, service] = plan(
       object("Service", { spec: { clusterIP: "10.43.0.9", ports: [{ port: 80, nodePort: 30080 }] } }),

@@ -40,7 +40,7 @@ test.each([
   );
 });
 
-test("a repository is served for a minute after its grant, and never outside its directory", () => {
+test("a repository is served for a minute after access is granted, and never outside its directory", () => {
   let nowMs = 0;
   const clock = { monotonicMs: () => nowMs };
   const kept = new HostedRepositories({ clock, directory: "/kept", list: async () => ({ snapshotIds: [] }) });

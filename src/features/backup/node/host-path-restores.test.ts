@@ -43,7 +43,7 @@ test("a path that fails its check is unusable for a backup, and the other paths 
 });
 
 describe("restoring a host path", () => {
-  test("accepts the file system that the files were restored to", async () => {
+  test("trusts the path's file system only after a successful restore", async () => {
     const { paths, restores, end } = start();
     await restores.restore(job, signal);
     expect(paths.accept).not.toHaveBeenCalled();
@@ -55,7 +55,7 @@ describe("restoring a host path", () => {
   test.each([
     ["replaced", true],
     ["restored", false],
-  ] as const)("that ends as %s runs once, however often the job is repeated", async (outcome, setAside) => {
+  ] as const)("with the result %s runs once, however often the job is retried", async (outcome, setAside) => {
     const { host, restores, download, end, discard } = start();
     end.mockResolvedValue(outcome);
     expect(await Promise.all([job, job].map((each) => restores.restore(each, signal)))).toEqual([
@@ -84,7 +84,7 @@ describe("restoring a host path", () => {
     expect(download).not.toHaveBeenCalled();
   });
 
-  test("passes on the refusal of a snapshot, and records nothing", async () => {
+  test("returns the reason for a rejected snapshot, and records nothing", async () => {
     const { host, restores, end } = start();
     end.mockResolvedValue({ refusal: "is forged" });
     expect([await restores.restore(job, signal), host.files.size]).toEqual([{ refusal: "the backup is forged" }, 0]);
@@ -99,7 +99,7 @@ describe("restoring a host path", () => {
   });
 });
 
-test("an inspection reserves the kubelet's directory and the backup target", async () => {
+test("host path inspection treats the kubelet directory and the backup target as reserved", async () => {
   const { host, restores } = start();
   const inspect = spyOn(host.storage, "inspectHostPaths");
   expect(await restores.inspect({ paths: ["/srv"] }, signal)).toEqual([{ type: "Missing" }]);

@@ -7,7 +7,7 @@ import { listRepository } from "./rest-server.ts";
 
 const noFuse = !existsSync("/dev/fuse") && "this machine has no /dev/fuse";
 
-test.skipIf(cannotRun(noRoot, noFuse))("repositories on a hung share do not block local ones", async () => {
+test.skipIf(cannotRun(noRoot, noFuse))("repositories on a hung network share do not block local ones", async () => {
   const share = testDirectory();
   using stack = new DisposableStack();
   stack.defer(() => void unmount(share));

@@ -5,7 +5,7 @@ import { resticInvocationOf } from "./invocation.ts";
 const invoke = (url: string, credentials: Record<string, string> = {}) =>
   resticInvocationOf({ url, label: "it", password: btoa("secret"), credentials }, "/run");
 
-test("a backend gets only its own variables, and no secret is in a flag", () => {
+test("a restic backend gets only its own environment variables, and no secret is passed as a flag", () => {
   const credentials = { AWS_ACCESS_KEY_ID: "id", B2_ACCOUNT_KEY: "key", LD_PRELOAD: "evil.so", caCertificate: "PEM" };
   expect(invoke("s3:host/bucket/m1", credentials)).toEqual({
     flags: ["--password-file=/run/password", "--cacert=/run/caCertificate"],

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { composeFileBytesMax } from "../api/index.ts";
 import { readBounded } from "./read-bounded.ts";
 
-test("a file is read whole", () => {
+test("a file within the size limit is read completely", () => {
   expect(readFileSync(import.meta.path).equals(readBounded(import.meta.path))).toBe(true);
 });
 

@@ -17,7 +17,7 @@ test("a port adds a Service and an Ingress, and a volume adds a PVC", () => {
   ]);
 });
 
-test("sizes, variables and arguments mean what they mean in Docker", () => {
+test("sizes, environment variables and arguments follow Docker semantics", () => {
   const application = parse({ memory: "512m", env: ["A=1", "A=$(B)=$$ $C"] }, ["shop", "echo", "$(date)"]);
   const [deployment] = applicationManifestsOf(application) as readonly Deployment[];
   expect(deployment?.spec?.template.spec?.containers[0]).toMatchObject({
@@ -27,7 +27,7 @@ test("sizes, variables and arguments mean what they mean in Docker", () => {
   });
 });
 
-test("the name of a PVC depends on its path alone, and differs for similar paths", () => {
+test("a PVC's name depends only on its mount path, and similar paths do not collide", () => {
   const claims = (...volume: string[]) =>
     applicationManifestsOf(parse({ volume })).map(({ metadata }) => metadata.name);
   expect(claims("/a-b", "/a/b/")[1]).toBe(claims("/a/b:2Gi")[0]);

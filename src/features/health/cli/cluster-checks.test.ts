@@ -14,7 +14,7 @@ test("node clocks are compared with each other, and a slow response does not cou
   expect(clocks(90_000, 5)).toMatchObject({ status: "failed" });
 });
 
-test("different versions are a warning", () => {
+test("version skew between nodes causes a warning", () => {
   const node = (name: string, kubeletVersion: string) =>
     ({ metadata: { name }, status: { nodeInfo: { kubeletVersion } } }) as Node;
   expect(checkVersionSkew([node("a", "v1"), node("b", "v2"), node("c", "v1")])).toMatchObject([

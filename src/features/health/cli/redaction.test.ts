@@ -23,9 +23,9 @@ test.each(
     "the address of a webhook": { clientConfig: { url: "https://me:PLANTED@hook.test/?key=PLANTED" } },
     "a message that quotes a value": { args: ["--key=PLANTED"], status: { message: "no such key PLANTED" } },
   }),
-)("removes %s", (_, object) => expect(JSON.stringify(clean(object))).not.toContain("PLANTED"));
+)("redacts %s", (_, object) => expect(JSON.stringify(clean(object))).not.toContain("PLANTED"));
 
-test("keeps what a diagnosis needs", () => {
+test("preserves non-sensitive diagnostic information", () => {
   const object = {
     metadata: { name: "storefront", annotations: { "deployment.kubernetes.io/revision": "3" } },
     env: [{ name: "A", valueFrom: { secretKeyRef: { name: "db", key: "password" } } }],
@@ -37,7 +37,7 @@ test("keeps what a diagnosis needs", () => {
   expect(clean({ ...object, args: ["storefront"] })).toEqual({ ...object, args: ["[removed]"] });
 });
 
-test("object values are removed from logs: encoded, decoded, line by line, and overlapping", () => {
+test("object values are redacted from logs: encoded, decoded, line by line, and overlapping", () => {
   const redaction = new Redactor();
   const encoded = btoa("first-line\nuser: second-line");
   redaction.withoutValues([{ data: { file: encoded } }, { args: ["abcdefgh", "efghijkl", "true"] }]);

@@ -9,7 +9,7 @@ const pod = (name: string, phase: string, ready: boolean, more: object = {}) =>
     status: { phase, conditions: [{ type: "Ready", status: ready ? "True" : "False" }] },
   }) as never;
 
-test("pods that have ended or are being deleted do not count as not ready", () => {
+test("terminated and terminating pods are not counted as unready", () => {
   const pods = [
     pod("ok", "Running", true),
     pod("sick", "Running", false),

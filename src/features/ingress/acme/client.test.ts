@@ -108,7 +108,7 @@ async function order(given: Parameters<typeof acmeServer>[0] = {}) {
 }
 
 describe("an ACME order", () => {
-  test("passes through all steps and waits for the server", async () => {
+  test("completes every step, polling the ACME server", async () => {
     const { result, requests } = await order();
     expect(await result).toBe("PEM");
     const steps = [
@@ -151,7 +151,7 @@ describe("an ACME order", () => {
   });
 });
 
-test("the thumbprint of RFC 7638 does not depend on other members", async () => {
+test("the RFC 7638 JWK thumbprint ignores non-required members", async () => {
   const key = await createAccountKey();
   const { kty, crv, x, y } = key;
   expect(await thumbprintOf(key)).toBe(await thumbprintOf({ y: y!, x: x!, crv: crv!, kty: kty! }));

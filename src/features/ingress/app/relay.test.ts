@@ -3,7 +3,7 @@ import { cannotRun } from "#test/support/skip.ts";
 import { openApiRelay } from "./relay.ts";
 
 test.skipIf(cannotRun(process.platform !== "linux" && "only Linux has abstract sockets"))(
-  "only the proxy's requests pass, without impersonation headers",
+  "the relay forwards only the proxy's requests, without impersonation headers",
   async () => {
     const passed: string[] = [];
     await using relay = openApiRelay(async ({ method, url, headers }) => {

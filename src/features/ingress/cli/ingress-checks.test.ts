@@ -14,7 +14,7 @@ function ingress(namespace: string, host: string, annotation?: string, ingressCl
 const linesOf = (...given: Parameters<typeof checkIngresses>) =>
   checkIngresses(...given).map(({ status, message, remedy = "" }) => `${status} ${message} ${remedy}`.trim());
 
-test("an annotation that would disable a route fails, and one without effect is a warning", () => {
+test("the check fails on an annotation that would disable a route, and warns about an ignored one", () => {
   const ingresses = [
     ingress("a", "a.test", "limit-rps"),
     ingress("b", "b.test", "server-snippet"),
@@ -30,7 +30,7 @@ test("an annotation that would disable a route fails, and one without effect is 
   ]);
 });
 
-test("a private class and a global protection in the previous controller's settings are reported", () => {
+test("the check reports an internal IngressClass and a global allow list in the previous controller's ConfigMap", () => {
   const data = { "whitelist-source-range": "10.0.0.0/8", "use-gzip": "true", "enable-modsecurity": "false" };
   const lines = linesOf(
     [ingress("a", "a.test"), ingress("b", "b.test", "", "internal")],

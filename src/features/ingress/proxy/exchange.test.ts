@@ -49,7 +49,7 @@ function start(isHttp2: boolean, timeouts: { readonly readIdleMs?: number; reado
   return { exchange, seen, server, respond, wait: (seconds: number) => world.advance(seconds * 1000) };
 }
 
-test("a body that pauses for a minute ends the request, unless the server is the slow one", async () => {
+test("a body times out after a minute idle, unless the backend is applying backpressure", async () => {
   const { exchange, seen, wait } = start(false);
   await wait(50);
   exchange.onData(byte);
@@ -65,7 +65,7 @@ test("a body that pauses for a minute ends the request, unless the server is the
   expect(held.seen).toEqual([]);
 });
 
-test("a route can limit how long its server pauses, and how long it leaves the request unread", async () => {
+test("a route can set backend read and send timeouts", async () => {
   const reading = start(false, { readIdleMs: 5_000 });
   reading.respond();
   await reading.wait(4);
@@ -82,7 +82,7 @@ test("a route can limit how long its server pauses, and how long it leaves the r
   expect(sending.seen).toEqual(["server aborted", 504]);
 });
 
-test("a gRPC call may pause, and its response may continue after the request ends", async () => {
+test("a gRPC call may be idle, and its response may continue after the request ends", async () => {
   const { exchange, seen, respond, wait } = start(true);
   await wait(600);
   respond();

@@ -10,7 +10,7 @@ const endpoints: readonly Backend[] = Array.from({ length: 10 }, (_, index) => (
   local: true,
 }));
 
-test("routes match paths as servers interpret them", () => {
+test("request paths are normalized before route matching", () => {
   const table: readonly (readonly [string, string | undefined])[] = [
     ["/a?b/../c", "/a"],
     ["/a%62", "/ab"],
@@ -34,7 +34,7 @@ test("extracts the host from an HTTP authority", () => {
   expect(["a.b", "a.b:80", "[::1]", "[::1]:80"].map(hostOfAuthority)).toEqual(["a.b", "a.b", "[::1]", "[::1]"]);
 });
 
-test("busy endpoints receive few additional requests", () => {
+test("load balancing prefers endpoints with fewer active requests", () => {
   const load = new Map(endpoints.map((each) => [each, 0]));
   const float = mulberry32(1);
   for (let count = 0; count < 10_000; count++) {
@@ -46,7 +46,7 @@ test("busy endpoints receive few additional requests", () => {
   expect(chooseEndpoint([], { load: () => 0, random: float })).toBeUndefined();
 });
 
-test("with affinity, only clients of a removed endpoint move", () => {
+test("with session affinity, only a removed endpoint's clients are reassigned", () => {
   const clients = Array.from({ length: 1_000 }, (_, index) => `192.0.2.${index}`);
   const before = clients.map((client) => chooseEndpointByHash(endpoints, client)!);
   const [gone, ...rest] = endpoints;

@@ -27,7 +27,7 @@ function described(content: object) {
   return { text, descriptor: { digest: digestOf(Buffer.from(text)), size: text.length } };
 }
 
-test("a manifest without a tag can be deleted, unless a tag needs it", async () => {
+test("an untagged manifest can be deleted unless a tagged manifest references it", async () => {
   using registry = openRegistry();
   const { statusOf } = registry;
   const config = described({});

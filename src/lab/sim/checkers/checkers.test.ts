@@ -67,7 +67,7 @@ const read = (
   ...[asked, answer]: readonly [OperationRequest, OperationResponse]
 ): Operation => operation(asked, times, answer);
 
-describe("operations", () => {
+describe("the linearizability checker", () => {
   const check = (...operations: readonly Operation[]) => checkOperations(operations, historyOf());
 
   test("accepts a linearizable history", () => {
@@ -118,7 +118,7 @@ describe("operations", () => {
   });
 });
 
-describe("the model", () => {
+describe("the replica consistency checker", () => {
   test("accepts replicas that report the same events, even repeatedly", () => {
     const model = historyOf();
     model.applied("m2", 3, [{ type: "put", kv: a2 }], 99);
@@ -131,7 +131,7 @@ describe("the model", () => {
   });
 });
 
-describe("watches", () => {
+describe("the watch checker", () => {
   const check = (
     request: Partial<WatchRequest>,
     told: readonly WatchDelivery[],
@@ -177,7 +177,7 @@ describe("watches", () => {
   });
 });
 
-describe("leases", () => {
+describe("the lease checker", () => {
   const check = (renewals: readonly (readonly [number, number])[], revokedMs?: number): void => {
     const model = new StoreModel();
     const kv = { key: "l", value: bytes(""), createRevision: 2, modRevision: 2, version: 1, lease: 9 };
@@ -212,7 +212,7 @@ describe("leases", () => {
   });
 });
 
-describe("raft", () => {
+describe("the Raft checker", () => {
   const entry = (index: number, term: number, text: string) =>
     ({ index, term, data: bytes(text), configuration: undefined, origin: undefined, proposal: 0 }) as const;
   const vote = (from: number, to: number, term: number) =>

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { createFakeWorld } from "../fake-world.ts";
 import { repeat } from "./repeat.ts";
 
-test("work repeats after each pause, without overlap, until it is canceled", async () => {
+test("a periodic task runs after each interval, without overlap, until it is canceled", async () => {
   const { clock, advance } = createFakeWorld();
   const ends: (() => void)[] = [];
   const cancel = repeat(clock, 10, () => new Promise<void>((resolve) => void ends.push(resolve)));

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { equalJson, jsonLength } from "./json.ts";
 
-test("equalJson ignores the order of members and undefined members, and nothing else", () => {
+test("equalJson ignores only key order and undefined properties", () => {
   expect(equalJson({ a: 1, b: [1, { c: null }] }, { b: [1, { c: null }], a: 1 })).toBe(true);
   expect(equalJson({ a: undefined }, {})).toBe(true);
   for (const [left, right] of [

@@ -26,7 +26,7 @@ test("only a client's first request has a timeout", async () => {
   expect(closed).toEqual(["a3"]);
 });
 
-test("too many new connections: the address with the most loses its oldest", () => {
+test("over the new-connection limit, the IP with the most connections has its oldest closed", () => {
   const { closed, connections, add } = limited(32);
   add("a1", "a2", "a3", "b1");
   connections.requested("a1");
@@ -35,7 +35,7 @@ test("too many new connections: the address with the most loses its oldest", () 
   expect(closed).toEqual(["a1", "a2", "b1"]);
 });
 
-test("a connection whose handshake has begun outlives those that were waiting behind it", async () => {
+test("a connection in mid-handshake is closed later than connections that have not started one", async () => {
   const { world, closed, connections, add } = limited(32);
   add("a1", "b1", "c1", "d1");
   await world.advance(900);
@@ -45,7 +45,7 @@ test("a connection whose handshake has begun outlives those that were waiting be
   expect(closed).toEqual(["b1", "c1", "d1"]);
 });
 
-test("the largest address is found after any sequence of changes", () => {
+test("the IP with the most connections is found after any sequence of changes", () => {
   const random = mulberry32(1);
   const connections = new ConnectionsByAddress<number>();
   const open = new Set<number>();
@@ -62,7 +62,7 @@ test("the largest address is found after any sequence of changes", () => {
   }
 });
 
-test("too many authenticated connections: the address with the most loses its newest", () => {
+test("over the authenticated-connection limit, the IP with the most connections has its newest closed", () => {
   const { closed, connections, add } = limited(12);
   const addAuthenticated = (connection: string) => {
     add(connection);

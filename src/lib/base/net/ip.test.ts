@@ -17,7 +17,7 @@ import {
   splitHostPort,
 } from "./ip.ts";
 
-test("addresses survive printing and parsing", () => {
+test("IP addresses round-trip through formatting and parsing", () => {
   fc.assert(fc.property(fc.ipV4(), (text) => expect(formatIp(parseIp(text)!)).toBe(text)));
   fc.assert(
     fc.property(fc.ipV6(), (text) => {
@@ -52,7 +52,7 @@ test.each([
   ":::1",
   "::1.2.3.4:1",
   "fe80::1%eth0",
-])("%p is not an address", (text) => expect(isIp(text)).toBe(false));
+])("%p is rejected as an IP address", (text) => expect(isIp(text)).toBe(false));
 
 test("a CIDR block contains exactly its own addresses", () => {
   const block = parseCidr("10.42.0.0/16")!;
@@ -72,13 +72,13 @@ test("addresses convert between bytes and canonical text", () => {
 test.each([
   ["10.42.7.9/16", "10.42.0.0/16", "10.42.0.10", "10.43.0.0"],
   ["FD00:43::7:9/112", "fd00:43::7:0/112", "fd00:43::7:a", "fd00:43::8:0"],
-])("%s is the network %s", (text, network, tenth, outside) => {
+])("the CIDR %s is normalized to %s", (text, network, tenth, outside) => {
   const block = cidrOf(text);
   expect([formatCidr(block), addressAt(block, 10)]).toEqual([network, tenth]);
   expect([tenth, outside, "x"].map((each) => cidrHas(block, each))).toEqual([true, false, false]);
 });
 
-test("IPv6 addresses have brackets before a port", () => {
+test("IPv6 addresses are bracketed in host:port strings", () => {
   for (const host of ["192.0.2.1", "2001:db8::1", "example.com"]) {
     expect(splitHostPort(joinHostPort(host, 80))).toEqual({ host, port: "80" });
     expect(splitHostPort(host)).toEqual({ host, port: undefined });

@@ -5,7 +5,7 @@ import { makeDirectorySync, replaceFile, replaceFileSync } from "./files.ts";
 import { temporaryDirectory } from "../io.ts";
 
 test.each([replaceFile, replaceFileSync])(
-  "%p creates parents, sets the mode, and follows no leftover link",
+  "%p creates parent directories, sets the mode, and follows no leftover symlink",
   async (replace) => {
     using root = temporaryDirectory("kubun-files-");
     const path = join(root.path, "a/b/file");

@@ -10,7 +10,7 @@ function createThread() {
   };
 }
 
-test("a thread collects garbage for a few minutes after each growth, then stops", () => {
+test("idle garbage collection runs for a few minutes after the heap grows, then stops", () => {
   const collectionsAt = createThread();
   expect([50, 60, 190, 70, 80, 90].map((megabytes) => collectionsAt(megabytes))).toEqual([12, 0, 12, 0, 0, 12]);
 });

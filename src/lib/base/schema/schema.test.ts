@@ -8,7 +8,7 @@ const schema = v.object({
   peer: v.optional(v.object({ id: v.number() })),
 });
 
-test("unknown fields pass, and the result encodes to the same text", () => {
+test("unknown fields are accepted and round-trip unchanged", () => {
   const text = '{"later":[1],"ports":{"api":6443},"name":"m1"}';
   expect(JSON.stringify(decodeJson(schema, text, "a.json"))).toBe(text);
 });

@@ -43,11 +43,11 @@ test.each([
   expect(parseDurationNanos(text)).toBe(nanos);
 });
 
-test("milliseconds keep their fraction", () => {
+test("fractional milliseconds are preserved", () => {
   expect(["1.1s", "500us", "1d"].map((text) => parseDuration(text))).toEqual([1_100, 0.5, undefined]);
 });
 
 test.each(["0s", "1ns", "1.5µs", "352ms", "1.234s", "10s", "1m0s", "1m0.000000001s", "1h0m30s", "-2h3m0s"])(
-  "%s is formatted as it was written",
+  "the duration %s round-trips",
   (text) => expect(formatDuration(parseDuration(text)!)).toBe(text),
 );

@@ -42,7 +42,7 @@ function start() {
   return { world, time, server, address, open, [Symbol.asyncDispose]: () => server.close() };
 }
 
-test("a dropped CA ends its clients' connections, sessions and pending handshakes", async () => {
+test("removing a trusted CA closes its clients' connections, sessions and pending handshakes", async () => {
   await using port = start();
   const pending = connectTcp(port.address);
   await once(pending, "connect");
@@ -57,7 +57,7 @@ test("a dropped CA ends its clients' connections, sessions and pending handshake
   expect(await control.isServed()).toBe(true);
 });
 
-test("an expired certificate ends its connections, even if they are silent", async () => {
+test("connections are closed when their certificate expires, even if idle", async () => {
   await using port = start();
   const busy = port.open(newPair);
   const silent = port.open(newPair);

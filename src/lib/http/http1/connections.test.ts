@@ -178,7 +178,7 @@ describe("responses", () => {
   };
   const unknown: ResponseHead = { status: 200, headers: [], hasBody: true };
 
-  test("without a known length they are chunked", () => {
+  test("use chunked encoding if the length is unknown", () => {
     const { text, isOver } = answered("GET /", unknown, "hello");
     expect(text).toBe("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\nsum: 1\r\n\r\n");
     expect(isOver).toBe(false);
@@ -190,7 +190,7 @@ describe("responses", () => {
     expect(isOver).toBe(true);
   });
 
-  test("HEAD has the length and no body", () => {
+  test("a HEAD response has Content-Length but no body", () => {
     expect(answered("HEAD /", { ...ok, hasBody: false }).text).toBe("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n");
   });
 
@@ -233,7 +233,7 @@ describe("client and server", () => {
   }
   const get: RequestHead = { method: "GET", authority: "a", target: "/", headers: [], hasBody: false };
 
-  test("a connection carries one exchange after another", () => {
+  test("a keep-alive connection is reused for sequential requests", () => {
     const { near, move } = pair(({ stream, head }) => {
       stream.respond({ status: 200, headers: [], hasBody: true });
       stream.write(bytes(head.target));

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { OutputBuffer } from "./output-buffer.ts";
 
-test("a large piece bypasses an empty buffer, and never overtakes buffered bytes", () => {
+test("a large write bypasses an empty buffer, and is never reordered before buffered bytes", () => {
   const written: Uint8Array[] = [];
   const buffer = new OutputBuffer((bytes) => {
     written.push(bytes.slice(0, 30_000));

@@ -31,7 +31,7 @@ function start() {
   return { connection, outcomes, forward, respond: (text: string) => connection.receive(Buffer.from(text)) };
 }
 
-test("a body never becomes a second request", () => {
+test("a request body cannot smuggle a second request", () => {
   expect(start().forward("GET", upgrade)).toContain("upgrade: x");
   expect(start().forward("POST", upgrade + oneByte)).not.toContain("upgrade");
   expect(start().forward("POST", `${upgrade}Transfer-Encoding: chunked\r\n`)).not.toContain("upgrade");
@@ -54,21 +54,21 @@ test.each([
   ["GET", oneByte, ok, false],
   ["HEAD", "", ok, false],
   ["GET", "", `HTTP/1.1 204 OK\r\n${oneByte}\r\n`, false],
-])("after %s with %j and the response %j, reuse is %p", (method, lines, response, isReused) => {
+])("after %s with %j and the response %j, connection reuse is %p", (method, lines, response, isReused) => {
   const { connection, forward, respond } = start();
   forward(method, lines);
   respond(response);
   expect(connection.canRequest).toBe(isReused);
 });
 
-test("bytes that follow a response do not answer the next request", () => {
+test("trailing bytes after a response are not treated as the next response", () => {
   const { outcomes, forward, respond } = start();
   forward("GET", "", () => void forward("GET"));
   respond(ok + ok);
   expect(outcomes).toEqual([200, "the server sent data without a request"]);
 });
 
-test("status 101 alone opens no tunnel", () => {
+test("status 101 alone does not upgrade the connection", () => {
   const { outcomes, forward, respond } = start();
   forward("GET", upgrade);
   respond("HTTP/1.1 101 OK\r\n\r\n");
@@ -76,7 +76,7 @@ test("status 101 alone opens no tunnel", () => {
 });
 
 test.each(["HTTP/1.1 200 OK\r\nContent-Length: 0\n\n", "HTTP/1.1 200 OK\nContent-Length: 0\n\r\n"])(
-  "the response %j is delivered, and ends the connection",
+  "the response %j is delivered, and closes the connection",
   (response) => {
     const { connection, outcomes, forward, respond } = start();
     forward("GET");

@@ -142,7 +142,7 @@ describe("http2", () => {
     ]);
   });
 
-  test("data waits for the stream window, the connection window and its turn", () => {
+  test("DATA frames respect the stream window, the connection window and stream scheduling", () => {
     const wire = new Wire("server", { connectionWindowBytes: 65_535 });
     wire.send((writer) => writer.settings([[4, 10]]));
     wire.headers(1, request, true).headers(3, request, true).take();
@@ -207,7 +207,7 @@ describe("http2", () => {
     ]);
   });
 
-  test("while the socket is full, data stays in the streams", () => {
+  test("data stays buffered per stream under socket backpressure", () => {
     const wire = new Wire("server", { outputBytesHigh: 1_000 });
     wire.headers(1, request, true).take();
     wire.end.data(1, bytes(900));
@@ -221,7 +221,7 @@ describe("http2", () => {
     expect(wire.take()).toEqual(["  drained 1"]);
   });
 
-  test("unconsumed bytes are not credited to the window", () => {
+  test("unconsumed bytes are not credited to the flow-control window", () => {
     const wire = new Wire("server", { streamWindowBytes: 100, connectionWindowBytes: 65_535 });
     wire.consumes = false;
     wire.headers(1, request).data(1, 60).data(1, 40).take();
@@ -338,7 +338,7 @@ describe("http2", () => {
       },
       11,
     ],
-  ])("%s ends the connection", (_, action, code) => {
+  ])("%s closes the connection", (_, action, code) => {
     const wire = new Wire("server");
     action(wire);
     expect(wire.end.error?.code).toBe(code);

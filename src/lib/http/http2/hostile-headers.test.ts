@@ -29,7 +29,7 @@ function setUp() {
   return { server, send, requests: () => requests };
 }
 
-test("an unfinished header block counts as held memory", () => {
+test("an unfinished header block counts toward the memory limit", () => {
   const { server, send, requests } = setUp();
   const before = server.heldBytes;
   // Each frame has one field `x` with a value of 100 bytes.
@@ -42,7 +42,7 @@ test("an unfinished header block counts as held memory", () => {
   expect(server.heldBytes - before).toBeLessThan(10_000);
 });
 
-test("a small header block cannot expand to a large head", () => {
+test("a small header block cannot decompress into oversized headers", () => {
   const { server, send, requests } = setUp();
   // Inserts the field `x` with a value of 4,000 bytes into the dynamic table.
   const insertion = Buffer.concat([Buffer.from([0x40, 1, 120, 0x7f, 0xa1, 0x1e]), Buffer.alloc(4_000, 97)]);
@@ -54,7 +54,7 @@ test("a small header block cannot expand to a large head", () => {
   expect({ requests: requests(), isOver: server.isOver }).toEqual({ requests: 2, isOver: true });
 });
 
-test("a closed connection starts no request", () => {
+test("no request is dispatched after the connection closes", () => {
   const { server, send, requests } = setUp();
   send(frameTypes.headers, complete, 1, request);
   server.closed(new Error("over the budget"));

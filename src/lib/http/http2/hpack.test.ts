@@ -128,7 +128,7 @@ describe("hpack", () => {
     ["padding that is not ones", "408825a849e95ba97d00 0161"],
     ["padding longer than seven bits", "4088ffffffffffffffff 0161"],
     ["a list too long", "44".repeat(0) + `00 0161 7f81 7f${"61".repeat(256)}`.repeat(80)],
-  ])("refuses %s", (_, block) => {
+  ])("rejects %s", (_, block) => {
     expect(() => new HpackDecoder(limits).decode(hex(block))).toThrow(HpackError);
   });
 });

@@ -57,7 +57,7 @@ test("a body must match its Content-Length", () => {
   expect(send(length(4), "abc", [["sum", "1"]])).toEqual(["request", "data", "aborted"]);
 });
 
-test("an upload does not hang if it has filled its window before it is refused", () => {
+test("a rejected upload does not hang on an exhausted flow-control window", () => {
   let response: Parameters<OnRequest>[1] | undefined;
   const server = new Http2ServerConnection({
     onChange: nothing,

@@ -3,7 +3,7 @@ import { fairScheduler, unauthenticatedClient } from "./fair-scheduler.ts";
 
 const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
 
-test("unauthenticated clients share one budget round-robin, and do not use up users' time", async () => {
+test("unauthenticated clients share one time budget round-robin, and do not starve authenticated clients", async () => {
   await nextTurn();
   const clients = Array.from({ length: 10 }, (_, index) => unauthenticatedClient(`192.0.2.${index}`));
   const served: string[] = [];
@@ -15,7 +15,7 @@ test("unauthenticated clients share one budget round-robin, and do not use up us
   expect(new Set(served.slice(1, 11))).toEqual(new Set(clients));
 });
 
-test("many clients are spread over several turns, in the order of their arrival", async () => {
+test("clients are served in FIFO order across several event loop turns", async () => {
   await nextTurn();
   const clients = Array.from({ length: 100 }, (_, index) => `192.0.2.${index}`);
   const served: string[] = [];

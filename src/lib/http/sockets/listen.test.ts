@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { listenHttp } from "./listen.ts";
 
-test("connections that are reset before they are accepted do no harm", async () => {
+test("the listener tolerates connections that are reset before accept", async () => {
   const ignore = () => undefined;
   const server = listenHttp({
     at: { hostname: "127.0.0.1", port: 0 },

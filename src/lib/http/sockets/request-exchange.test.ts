@@ -3,7 +3,7 @@ import type { Logger } from "#lib/base/index.ts";
 import type { ServerStream } from "../message.ts";
 import { Exchange } from "./request-exchange.ts";
 
-test.each(["answered", "aborted"])("a body in tiny chunks counts as held memory until it is %s", async (outcome) => {
+test.each(["answered", "aborted"])("tiny body chunks count toward the memory limit until %s", async (outcome) => {
   let heldBytes = 0;
   const released = Promise.withResolvers<void>();
   const ignore = () => undefined;

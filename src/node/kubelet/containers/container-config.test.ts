@@ -92,13 +92,13 @@ describe("runAsNonRoot", () => {
     expect(withUser(user)).not.toThrow();
   });
 
-  test("checks the container option that replaces the image's user", () => {
+  test("also applies to a user set by the container annotation", () => {
     const pod = podOf({ securityContext: nonRoot }, {}, { "container.kubun.dev/app": '{"user":"root"}' });
     expect(() => configOf(pod, { image: { ...image, user: "1000" } })).toThrow(runsAsRoot);
   });
 });
 
-describe("security settings", () => {
+describe("securityContext settings", () => {
   const runtimeDefault = { seccompProfile: { type: "RuntimeDefault" } } as const;
   const unconfined = { type: "Unconfined" } as const;
   const localhost = { type: "Localhost", localhostProfile: "strict" } as const;
@@ -159,7 +159,7 @@ describe("security settings", () => {
     ["localhost/strict", localhost],
     ["unknown", ofPod],
   ] as const)(
-    "the AppArmor annotation %s ranks between the container's field and the pod's field",
+    "the AppArmor annotation %s overrides the pod's field but not the container's field",
     (value, expected) => {
       const pod = podOf(
         {},
@@ -175,7 +175,7 @@ describe("security settings", () => {
 });
 
 describe("a container", () => {
-  test("has defaults", () => {
+  test("gets the default runtime configuration", () => {
     expect(configOf(podOf())).toEqual({
       ...app,
       attempt: 2,
@@ -202,7 +202,7 @@ describe("a container", () => {
     });
   });
 
-  test("expands only its own variables in its command, and passes on its process settings", () => {
+  test("expands only its own environment variables in its command, and passes its process settings to the runtime", () => {
     const terminal = { stdin: true, stdinOnce: true, tty: true };
     const pod = podOf({
       ...terminal,
@@ -335,7 +335,7 @@ describe("a sandbox", () => {
     expect(sandboxOf(pod)).toEqual({ ...defaults, ...expected });
   });
 
-  test("cannot be labeled as another pod", () => {
+  test("cannot impersonate another pod through labels", () => {
     const { metadata, spec } = podOf();
     const pod = { spec, metadata: { ...metadata, labels: { app: "web", "io.kubernetes.pod.uid": "2" } } };
     expect(sandboxOf(pod).labels).toEqual({ ...labels, app: "web" });

@@ -8,20 +8,20 @@ const machine = { servers: ["127.0.0.53"], searches: ["lan"], options: ["edns0"]
 const serversOf = (spec: Partial<PodSpec>, of = machine, cluster = names) =>
   dnsConfigOf({ metadata: { name: "a", namespace: "b" }, spec } as Pod, cluster, of).servers;
 
-test("a pod with its own network does not get the host's loopback name servers", () => {
+test("a pod without hostNetwork does not get the host's loopback name servers", () => {
   expect(serversOf({ dnsPolicy: "Default" })).toEqual(["10.43.0.10"]);
   const both = { ...machine, servers: ["127.0.0.53", "192.0.2.1"] };
   expect(serversOf({ dnsPolicy: "Default" }, both)).toEqual(["192.0.2.1"]);
   expect(serversOf({}, both, { ...names, clusterDns: [] })).toEqual(["192.0.2.1"]);
 });
 
-test("a hostNetwork pod uses the host's name servers, unless it asks for cluster DNS", () => {
+test("a hostNetwork pod uses the host's name servers, unless dnsPolicy is ClusterFirstWithHostNet", () => {
   expect(serversOf({ hostNetwork: true })).toEqual(["127.0.0.53"]);
   expect(serversOf({ hostNetwork: true, dnsPolicy: "Default" })).toEqual(["127.0.0.53"]);
   expect(serversOf({ hostNetwork: true, dnsPolicy: "ClusterFirstWithHostNet" })).toEqual(["10.43.0.10"]);
 });
 
-test("the host's search domains are cut to fit musl's limit, after the pod's own domains", () => {
+test("the host's search domains are truncated to fit musl's limit, after the pod's own domains", () => {
   const many = { ...machine, searches: Array.from({ length: 40 }, (_, index) => `site${index}.example.com`) };
   const pod = (spec: Partial<PodSpec>) => ({ metadata: { name: "a", namespace: "b" }, spec }) as Pod;
   const own = pod({ dnsConfig: { searches: ["own.example"] } });

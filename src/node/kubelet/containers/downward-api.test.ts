@@ -4,7 +4,7 @@ import { resourceFieldValue } from "./downward-api.ts";
 test.each([
   ["limits.cpu", "4"],
   ["limits.hugepages-2Mi", "0"],
-])("%s of a container without that limit is %s", (resource, expected) => {
+])("resourceFieldRef %s defaults to %s if the container sets no limit", (resource, expected) => {
   const container = { name: "app", resources: { limits: { cpu: "0" } } };
   const input = { nodeName: "", hostIps: [], podIps: [], allocatable: { cpu: "4", "hugepages-2Mi": "1Gi" } };
   expect(resourceFieldValue({ metadata: {} }, container, { resource }, input)).toBe(expected);

@@ -13,7 +13,7 @@ test.each([
 });
 
 test.each(["A=1", "A ='1'", "='1'", "A='1", "A='1' more", 'A="1"', "A"])(
-  "%j is rejected, and the error does not quote it",
+  "%j is rejected, and the error does not echo the contents",
   (line) => {
     expect(() => envFileValue(`B='secret'\n${line}`, "A")).toThrow(/^couldn't parse env file: line 2 must have/);
   },
@@ -22,7 +22,7 @@ test.each(["A=1", "A ='1'", "='1'", "A='1", "A='1' more", 'A="1"', "A"])(
 test.each([
   ["one file", () => "env"],
   ["many files", (index: number) => `env-${index}`],
-])("variables cannot make the kubelet parse %s without limit", async (_, pathOf) => {
+])("fileKeyRef limits the total bytes parsed from %s", async (_, pathOf) => {
   const blob = new Blob(["\n".repeat(2 ** 20)]);
   const host = { open: async () => ({ type: "file", size: blob.size, content: blob.stream() }) };
   const env = Array.from({ length: 20 }, (_, index) => ({

@@ -15,7 +15,7 @@ test("expands variable references, keeps unknown names, and honors escapes", () 
   ]);
 });
 
-test("exponentially growing variables stop at the kernel's limit", () => {
+test("exponential variable expansion stops at the kernel's size limit", () => {
   const doubled = Array.from({ length: 40 }, (_, n) => ({ name: `V${n + 1}`, value: `$(V${n})$(V${n})` }));
   const container: Container = { name: "c", env: [{ name: "V0", value: "0123456789" }, ...doubled] };
   const pod: Pod = { metadata: { name: "p", namespace: "n" }, spec: { containers: [container] } };
@@ -24,7 +24,7 @@ test("exponentially growing variables stop at the kernel's limit", () => {
   expect(() => containerEnvOf({ pod, container, references, services: [], input })).toThrow("argument list too long");
 });
 
-test("the total limit applies across all of a container's strings", () => {
+test("the expansion size limit applies across all of a container's strings", () => {
   const expander = new VariableExpander();
   const long = "x".repeat(100_000);
   expect(() => {

@@ -32,7 +32,7 @@ function setUp() {
   return { host, cached, records, restart, cache, pull, usersOf };
 }
 
-test("an image is restricted to the secrets that pulled it, until an anonymous pull succeeds", async () => {
+test("an image is restricted to the pull secrets that pulled it, until an anonymous pull succeeds", async () => {
   const { pull, usersOf } = setUp();
   await pull("app", ["ada"]);
   await pull("public", []);
@@ -53,7 +53,7 @@ test("a pull with a secret leaves a public image public, but restricts a new ima
   expect(await usersOf("v2")).toEqual(["ada"]);
 });
 
-test.each([[["bob"]], [[]]])("a failed pull with the secrets %j grants nothing", async (secrets) => {
+test.each([[["bob"]], [[]]])("a failed pull with the secrets %j grants no image access", async (secrets) => {
   const { pull, records, host } = setUp();
   await pull("app", ["ada"]);
   await expect(records.record("app", secrets, () => Promise.reject(new Error("denied")))).rejects.toThrow("denied");
@@ -61,7 +61,7 @@ test.each([[["bob"]], [[]]])("a failed pull with the secrets %j grants nothing",
   expect(JSON.parse(host.files.get(file)!)).toEqual({ secrets: { app: ["ada"] }, pulling: [] });
 });
 
-test("no pod may use an image that has arrived before its pull is recorded", async () => {
+test("no pod may use an image until its pull is recorded", async () => {
   const { records, cache, usersOf } = setUp();
   cache("public");
   await records.record("slow", ["bob"], async () => {
@@ -76,7 +76,7 @@ test("no pod may use an image that has arrived before its pull is recorded", asy
   expect([await usersOf("app"), await usersOf("slow")]).toEqual([["ada"], ["bob"]]);
 });
 
-test("with a corrupt file, all images from registries must be pulled again", async () => {
+test("with a corrupt pull record file, all images from registries must be pulled again", async () => {
   const { host, cache, usersOf } = setUp();
   cache("pulled");
   cache("loaded", "loaded", []);
@@ -84,14 +84,14 @@ test("with a corrupt file, all images from registries must be pulled again", asy
   expect([await usersOf("pulled"), await usersOf("loaded")]).toEqual([[], everyone]);
 });
 
-test("a read error grants nothing, and the next call reads again", async () => {
+test("a read error denies image access, and the next call retries", async () => {
   const { host, records, cache } = setUp();
   spyOn(host, "readFile").mockRejectedValueOnce(new Error("I/O error"));
   await expect(records.mayUse(cache("app"), [])).rejects.toThrow("I/O error");
   expect(await records.mayUse("app", [])).toBe(true);
 });
 
-test("the file keeps only cached images, with their 100 most recent secrets", async () => {
+test("the pull record file keeps only cached images, with their 100 most recent secrets", async () => {
   const { host, cached, pull, restart } = setUp();
   const secrets = Array.from({ length: 100 }, (_, at) => `secret-${at}`);
   await pull("removed", ["ada"]);

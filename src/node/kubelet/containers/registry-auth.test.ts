@@ -18,11 +18,11 @@ test.each([
   ["shop.example/team", "shop.example/other/app", false],
   ["https://index.docker.io/v1/", "index.docker.io/team/app", true],
   ["https://index.docker.io/v1/", "app", true],
-])("the entry %s applies to %s: %p", (pattern, image, applies) => {
+])("the credential entry %s matches the image %s: %p", (pattern, image, applies) => {
   expect(credentialsFor(image, [secretOf("a", { [pattern]: login })])).toHaveLength(Number(applies));
 });
 
-test("all valid entries are returned, most specific first, and auth overrides the other fields", () => {
+test("all valid credentials are returned, most specific first, and auth overrides the other fields", () => {
   const secrets = [
     secretOf("broken", { "shop.example": { auth: "%" } }),
     secretOf("general", { "shop.example": login }),

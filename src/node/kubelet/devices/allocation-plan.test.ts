@@ -26,12 +26,12 @@ test("an init container's devices are reused and a sidecar's are not, so the pod
   expect(assign(pod, [..."abcd"])).toEqual({ first: "bc", sidecar: "b", second: "c", one: "c", two: "d" });
 });
 
-test("a resource that is backed by a claim is not requested from a plugin", () => {
+test("a resource backed by a ResourceClaim is not requested from a device plugin", () => {
   const requestMappings = [{ containerName: "one", resourceName: "example.com/gpu", requestName: "r" }];
   const status = { extendedResourceClaimStatus: { resourceClaimName: "c", requestMappings } };
   expect(deviceRequestsOf({ metadata: {}, spec: { containers: [gpus("one", 1)] }, status })).toEqual([]);
 });
 
-test("a plugin cannot prefer an allocated device, or the same device twice", () => {
+test("a device plugin's preferred allocation cannot include in-use or duplicate devices", () => {
   expect(chooseDevices({ required: ["b"], available: [..."bcde"] }, [..."aee"], 3)).toEqual([..."bec"]);
 });

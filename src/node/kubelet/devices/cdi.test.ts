@@ -23,7 +23,7 @@ const spec: CdiSpec = {
   containerEdits: { mounts: [{ hostPath: "/opt/gpu", containerPath: "/gpu", options: ["ro", "bind"] }] },
 };
 
-test("a container gets each device's edits, and the kind's edits once", () => {
+test("CDI containerEdits are applied per device, and spec-level edits only once", () => {
   const names = ["example.com/gpu=g0", "example.com/gpu=g1", "example.com/gpu=g0"];
   expect(injectDevices([spec], names)).toEqual({
     env: [
@@ -41,7 +41,7 @@ test("a container gets each device's edits, and the kind's edits once", () => {
   expect(injectDevices([spec], [])).toEqual(emptyDeviceInjection);
 });
 
-test("the last spec for a device wins", () => {
+test("the last CDI spec for a device wins", () => {
   const later: CdiSpec = {
     kind: "example.com/gpu",
     devices: [{ name: "g0", containerEdits: { env: ["GPU=new"] } }],
@@ -49,7 +49,7 @@ test("the last spec for a device wins", () => {
   expect(injectDevices([spec, later], ["example.com/gpu=g0"]).env).toEqual([{ name: "GPU", value: "new" }]);
 });
 
-test("a device without a spec, or with unsupported edits, is rejected", () => {
+test("a device without a CDI spec, or with unsupported edits, is rejected", () => {
   expect(() => injectDevices([spec], ["example.com/gpu=g0", "example.com/gpu=g7", "x.y/z=1"])).toThrow(
     "unresolvable CDI devices example.com/gpu=g7, x.y/z=1",
   );

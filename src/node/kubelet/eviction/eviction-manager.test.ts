@@ -58,25 +58,25 @@ async function evictedWith(names: readonly string[], read: (at: Moment) => { isS
 }
 
 describe("memory pressure", () => {
-  test("that ends while the pods are measured evicts no pod", async () => {
+  test("evicts no pod if it clears while pod usage is being measured", async () => {
     expect(await evictedWith(["innocent"], ({ isMeasured }) => ({ isShort: !isMeasured }))).toEqual([]);
   });
 
-  test("that still shows just after the kernel has killed a process evicts no pod", async () => {
+  test("evicts no pod immediately after an OOM kill", async () => {
     expect(await evictedWith(["innocent"], ({ ms }) => ({ isShort: ms < 500, oomKills: 1 }))).toEqual([]);
   });
 
-  test("that still shows just after an eviction evicts no second pod", async () => {
+  test("evicts no second pod immediately after an eviction", async () => {
     expect(await evictedWith(["large", "innocent"], ({ ms }) => ({ isShort: ms < 500 }))).toEqual(["large"]);
   });
 
-  test("that persists evicts a pod, even while the kernel keeps killing processes", async () => {
+  test("evicts a pod if it persists, even during repeated OOM kills", async () => {
     const read = ({ ms, evicted }: Moment) => ({ isShort: evicted.length === 0, oomKills: 1 + ms });
     expect(await evictedWith(["large", "innocent"], read)).toEqual(["large"]);
   });
 });
 
-describe("a pod whose disk usage takes forever to measure", () => {
+describe("a pod whose disk usage measurement hangs", () => {
   function setUp(names: readonly string[], sizeLimit?: string) {
     const evicted: string[] = [];
     const measurePod: MeasurePod = async ({ metadata }, { type }) =>
@@ -91,7 +91,7 @@ describe("a pod whose disk usage takes forever to measure", () => {
     return { world: createFakeWorld(), evicted, measurePod, pods };
   }
 
-  test("suspends no other pod's limit", async () => {
+  test("does not block storage limit enforcement for other pods", async () => {
     const node = setUp(["endless", "large"], "1Ki");
     new StorageLimitMonitor(node).start();
     await node.world.advance(15_000);
@@ -128,7 +128,7 @@ describe("a pod whose disk usage takes forever to measure", () => {
   });
 });
 
-test("a failure to read the node's usage becomes a problem after a minute, and ends with the failure", async () => {
+test("a failure to read node usage is reported after a minute, and cleared on recovery", async () => {
   const world = createFakeWorld();
   let isBroken = false;
   const manager = new EvictionManager({

@@ -56,7 +56,7 @@ async function start(names: readonly string[], options: Partial<ImageCollectorOp
   return { world, runtime, collector, put, left, collectAt, events, onRemoved };
 }
 
-test("an image that is unused for the maximum age is removed from a disk with space", async () => {
+test("an image that is unused for the maximum age is removed even when disk usage is low", async () => {
   const policy = { highThresholdPercent: 90, lowThresholdPercent: 80, minimumAgeMs: 0, maximumAgeMs: 1.5 * minuteMs };
   const { collectAt, put } = await start(["old", "by-id"], { policy });
   put("new");
@@ -64,7 +64,7 @@ test("an image that is unused for the maximum age is removed from a disk with sp
   expect(await collectAt(50)).toEqual(["by-id", "new"]);
 });
 
-test("images are removed only from a full disk, no more than needed, and not after a stop", async () => {
+test("image garbage collection runs only at high disk usage, frees only what is needed, and stops on shutdown", async () => {
   const { world, collector, collectAt, events, onRemoved } = await start(["a", "b"]);
   await world.advance(minuteMs);
   expect(await collectAt(11)).toEqual(["a", "b"]);

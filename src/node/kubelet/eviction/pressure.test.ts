@@ -57,7 +57,7 @@ function replay(
 }
 
 describe("node pressure", () => {
-  test("a hard threshold triggers immediately; its condition ends five minutes after the shortage", () => {
+  test("a hard threshold triggers immediately; its condition clears five minutes after the pressure ends", () => {
     const steps = replay(policy({ hard: "nodefs.available<10%" }), [
       [0, { "nodefs.available": 100 }],
       [1, { "nodefs.available": 99 }],
@@ -96,7 +96,7 @@ describe("node pressure", () => {
     expect(isPressureRelieved(rules, supplies({ "imagefs.available": 150 }))).toBe(true);
   });
 
-  test("memory comes before all others, and hard thresholds before soft ones", () => {
+  test("memory thresholds rank before other signals, and hard thresholds before soft ones", () => {
     const rules = policy({
       soft: "pid.available<300,nodefs.inodesFree<300",
       grace: "pid.available=0s,nodefs.inodesFree=1s",
@@ -113,7 +113,7 @@ describe("node pressure", () => {
     );
   });
 
-  test("a file system that reports no inode count never runs out of inodes", () => {
+  test("a file system that reports no inode count never triggers inode pressure", () => {
     expect(replay(policy({ hard: "nodefs.inodesFree<5%" }), [[0, { "nodefs.available": 0 }]])).toEqual([" → "]);
   });
 });
@@ -156,7 +156,7 @@ describe("eviction thresholds", () => {
     expect(allocatableOf(capacity, none)).toEqual({ ...capacity, memory: "0" });
   });
 
-  test("0 % and 100 % switch a threshold off; a map of a configuration file has equals signs", () => {
+  test("0% and 100% disable a threshold, and the signal=value syntax is accepted", () => {
     const thresholds = parseThresholds(["nodefs.available<0%", "imagefs.available=100%", "memory.available=1Gi"]);
     expect([...thresholds]).toEqual([["memory.available", { type: "amount", amount: gibibyte }]]);
   });

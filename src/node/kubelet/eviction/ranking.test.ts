@@ -26,7 +26,7 @@ const using = (usage: Partial<ContainerEvictionStats>, volumes: PodUsage["volume
 const order = (signal: EvictionSignal, candidates: readonly EvictionCandidate[], hasDedicatedImageFs = false) =>
   rankForEviction(candidates, { signal, hasDedicatedImageFs }).map((each) => each.pod.metadata.name);
 
-describe("order of eviction", () => {
+describe("eviction order", () => {
   test("memory: pods above their request come first, then low priority, then the largest excess; critical pods are exempt", () => {
     const memory = (mebibytes: number) => using({ memoryBytes: mebibytes * mebibyte });
     const candidates = [
@@ -48,7 +48,7 @@ describe("order of eviction", () => {
     ]);
   });
 
-  test("disks: a pod that hides what it wrote is first, unless measured usage explains the shortage", () => {
+  test("disks: a pod with unaccounted writes ranks first, unless measured usage explains the pressure", () => {
     const wrote = (writtenBytes: number, bytes: number) => ({
       ...using({ layer: { bytes, inodes: 1 } }),
       writtenBytes,
@@ -118,7 +118,7 @@ describe("messages", () => {
   });
 });
 
-describe("limits of local storage", () => {
+describe("ephemeral storage limits", () => {
   const limited = (limit: string, more: Partial<PodSpec> = {}) =>
     pod("web", { containers: [{ name: "app", resources: { limits: { "ephemeral-storage": limit } } }], ...more });
   const bytes = (amount: number) => ({ bytes: amount, inodes: 1 });
@@ -154,7 +154,7 @@ describe("limits of local storage", () => {
     expect(exceededLimit(of, usage)).toBe(message);
   });
 
-  test("only pods with such limits are measured", () => {
+  test("only pods with ephemeral storage limits are measured", () => {
     expect(hasStorageLimit(pod("web", { volumes: volumes("1Mi", "Disk") }))).toBe(true);
     expect(hasStorageLimit(limited("1Mi"))).toBe(true);
     expect(hasStorageLimit(pod("web", { volumes: volumes("1Mi") }))).toBe(true);

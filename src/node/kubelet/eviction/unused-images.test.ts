@@ -33,7 +33,7 @@ describe("unused images", () => {
     expect(remove(10, 20 * minute)).toEqual(["older"]);
   });
 
-  test("of two images that were last used together, the one seen first is removed first", () => {
+  test("ties in last use are broken by first detection time", () => {
     const both = [image("late"), image("early")];
     let records = recordImages(undefined, both.slice(1), new Set(), 0);
     records = recordImages(records, both, new Set(["late:1", "early:1"]), 1);

@@ -43,7 +43,7 @@ test("paths with the same reason share a message", () => {
   );
 });
 
-test("the read-only port of upstream's kubelet is explained", () => {
+test("a pod that uses the kubelet read-only port 10255 gets a warning", () => {
   expect(check([], {}, ["--kubelet=http://$(NODE):10255/stats"])).toStartWith("optional port 10255");
   expect(check([], {}, ["--user", "10255"])).toBe("");
 });

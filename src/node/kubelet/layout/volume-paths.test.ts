@@ -11,7 +11,7 @@ test.each<[PersistentVolumeSpec, string | undefined]>([
   [{ nfs }, "volumes/kubernetes.io~nfs/pv"],
   [{ local: { path: "/disk" } }, "volumes/kubernetes.io~local-volume/pv"],
   [{ hostPath: { path: "/disk" } }, undefined],
-])("a PVC of %j has the name of its PersistentVolume", (spec, path) => {
+])("the volume path of a PVC backed by %j uses the PersistentVolume's name", (spec, path) => {
   const volume = { name: "v", persistentVolumeClaim: { claimName: "claim" } };
   expect(volumePathOf(volume, { metadata: { name: "pv" }, spec })).toBe(path);
 });
@@ -21,6 +21,6 @@ test.each<[Partial<Volume>, string | undefined]>([
   [{ nfs }, "volumes/kubernetes.io~nfs/v"],
   [{ emptyDir: {} }, "volumes/kubernetes.io~empty-dir/v"],
   [{ hostPath: { path: "/disk" } }, undefined],
-])("the inline volume %j has its own name", (source, path) => {
+])("the path of the inline volume %j uses the volume's name", (source, path) => {
   expect(volumePathOf({ name: "v", ...source })).toBe(path);
 });

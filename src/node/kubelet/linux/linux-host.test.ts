@@ -93,7 +93,7 @@ describe("atomically written volumes", () => {
     }
   });
 
-  test.skipIf(cannotRun(noRoot))("have the owner of the volume", async () => {
+  test.skipIf(cannotRun(noRoot))("apply the volume's ownership to their files", async () => {
     const volume = join(directory, "owned");
     await host.writeVolume(volume, [{ ...file("a", "1", 0o440), isPrivate: true }, file("b", "2")], {
       uid: 1000,
@@ -106,7 +106,7 @@ describe("atomically written volumes", () => {
     expect([statSync(data).gid, modeOf(data)]).toEqual([2000, "2755"]);
   });
 
-  test("get the links that a crash left out", async () => {
+  test("recreate symlinks that are missing after a crash", async () => {
     const volume = join(directory, "interrupted");
     await host.writeVolume(volume, [file("a", "1")], {});
     await promises.unlink(join(volume, "a"));
@@ -115,7 +115,7 @@ describe("atomically written volumes", () => {
   });
 });
 
-test("the end of a file is read", async () => {
+test("reads the tail of a file", async () => {
   writeFileSync(join(directory, "message"), "head tail");
   expect(new TextDecoder().decode(await host.readFile(join(directory, "message"), 4, "end"))).toBe("tail");
 });
@@ -126,7 +126,7 @@ test("a subPath can be below the host's root, and can be created by two pods at 
   expect(await Promise.all([resolve(), resolve()])).toEqual([path, path]);
 });
 
-test("fsGroup continues after a failed chown, and reaches names that are not UTF-8", async () => {
+test("fsGroup continues after a failed chown, and handles non-UTF-8 file names", async () => {
   const volume = join(directory, "squashed");
   const path = Buffer.concat([Buffer.from(`${volume}/`), Buffer.of(0xe9)]);
   mkdirSync(volume);
@@ -146,7 +146,7 @@ describe("subpaths", () => {
     expect(await host.resolveBelow(root, "file")).toBe(join(root, "file"));
   });
 
-  test("follow links within the volume only", async () => {
+  test("follow symlinks within the volume only", async () => {
     const root = join(directory, "links");
     mkdirSync(join(root, "in"), { recursive: true });
     symlinkSync("in", join(root, "inside"));
@@ -158,7 +158,7 @@ describe("subpaths", () => {
     await expect(host.resolveBelow(root, "dangling")).rejects.toThrow("dangling");
   });
 
-  test.skipIf(cannotRun(noRoot))("stay in the volume while a container replaces directories by links", async () => {
+  test.skipIf(cannotRun(noRoot))("cannot escape the volume through a symlink race", async () => {
     const root = join(directory, "swapped");
     const outside = join(directory, "elsewhere");
     for (const path of [join(root, "d/sub"), join(outside, "sub")]) mkdirSync(path, { recursive: true });
@@ -178,7 +178,7 @@ describe("subpaths", () => {
   });
 });
 
-test("host paths are checked, and created if their type says so", async () => {
+test("hostPath volumes are validated or created according to their type", async () => {
   const path = (name: string) => join(directory, "hostpath", name);
   await host.prepareHostPath(path("dir"), "DirectoryOrCreate");
   expect(modeOf(path("dir"))).toBe("755");
@@ -201,7 +201,7 @@ test("host paths are checked, and created if their type says so", async () => {
 });
 
 test.skipIf(cannotRun(noRoot))(
-  "memory volumes are mounted once with a size limit, and unmounted with their tree",
+  "tmpfs volumes are mounted once with a size limit, and unmounted with their tree",
   async () => {
     const path = join(directory, "memory", "volume");
     await host.makeDirectory(path, 0o777);
@@ -223,7 +223,7 @@ test.skipIf(cannotRun(noRoot))(
 );
 
 test.skipIf(cannotRun(noRoot))(
-  "fsGroup owns a tree, also behind a link, but not the targets of its links",
+  "fsGroup is applied recursively, even through a symlinked root, but not to symlink targets inside it",
   async () => {
     const root = join(directory, "group");
     mkdirSync(join(root, "sub"), { recursive: true });
@@ -263,7 +263,7 @@ test("reports plausible machine information", async () => {
   expect(machine.bootId).toMatch(/^[0-9a-f-]{36}$/);
 });
 
-describe("probes over the network", () => {
+describe("network probes", () => {
   test("HTTP probes handle status, headers, limits, redirects, and upstream's error messages", async () => {
     const seen: Headers[] = [];
     await using server = Bun.serve({
@@ -301,7 +301,7 @@ describe("probes over the network", () => {
   test.each([
     ["lines without CR", "HTTP/1.1 200 OK\n\nok"],
     ["more bytes than announced", "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok and more\n"],
-  ])("HTTP: an answer may have %s", async (_title, answer) => {
+  ])("HTTP probes accept a response with %s", async (_title, answer) => {
     let asked = "";
     using server = Bun.listen({
       port: 0,

@@ -49,8 +49,8 @@ async function read(path: string): Promise<string | undefined> {
   return found?.type === "file" ? new Response(found.content).text() : found && found.names.join();
 }
 
-describe("a path below a root", () => {
-  test("may be a directory, a file, or a symlink to either", async () => {
+describe("opening a path beneath a root directory", () => {
+  test("accepts a directory, a file, or a symlink to either", async () => {
     expect(await read("")).toBe("all,loop,neighbour,out,pods/,web.log");
     expect(await read("pods/0.log")).toHaveLength(250_000);
     expect(await read("web.log")).toHaveLength(250_000);
@@ -62,19 +62,19 @@ describe("a path below a root", () => {
     }
   });
 
-  test("does not open a file outside, because opening a device can have effects", async () => {
+  test("never opens a file outside the root, because opening a device can have side effects", async () => {
     // Not even root may open this file for reading, so an attempt would reject.
     const writeOnly = "/proc/sys/vm/drop_caches";
     expect(() => readFileSync(writeOnly)).toThrow("EACCES");
     expect(await read(`all${writeOnly}`)).toBeUndefined();
   });
 
-  test("does not wait for a named pipe", async () => {
+  test("does not block on a named pipe", async () => {
     await run(["mkfifo", join(root, "pipe")]);
     expect(await read("pipe")).toBeUndefined();
   });
 
-  test("has the length that it had when it was opened", async () => {
+  test("ignores data appended after the file was opened", async () => {
     const found = await openBeneath(root, "pods/0.log");
     if (found?.type !== "file") throw new Error("not a file");
     appendFileSync(join(root, "pods/0.log"), "more");

@@ -216,7 +216,7 @@ function describe_(action: PodAction): string {
   }
 }
 
-test("a pod stopped by its fence unmounts its claims until the fence is extended again", () => {
+test("a pod stopped by fencing has its PVCs unmounted until its fencing deadline is renewed", () => {
   const machine = new Machine({ volumes: [{ name: "data", persistentVolumeClaim: { claimName: "data" } }] });
   machine.settle();
   machine.pod.metadata.annotations = { "kubun.dev/fence-after": "10s" };
@@ -227,7 +227,7 @@ test("a pod stopped by its fence unmounts its claims until the fence is extended
   expect(planPod({ ...machine.view(), holdsFence: true }).actions).toMatchObject([{ type: "setUpVolumes" }]);
 });
 
-describe("the order of actions", () => {
+describe("pod sync action order", () => {
   const sidecar = (name: string) => container(name, { restartPolicy: "Always" });
   const cases: readonly {
     readonly name: string;
@@ -383,7 +383,7 @@ describe("after a fault or an update", () => {
     machine.containers.push({ ...machine.containers.pop()!, ...change });
   }
 
-  test("a Never pod gets no second sandbox", () => {
+  test("the sandbox is not recreated with restartPolicy Never", () => {
     const machine = started({ restartPolicy: "Never", initContainers });
     machine.exit("i", 0);
     machine.killSandbox();
@@ -391,7 +391,7 @@ describe("after a fault or an update", () => {
     expect(machine.status().phase).toBe("Failed");
   });
 
-  test.each([true, false])("a Never pod fails if the runtime loses its records (sandbox too: %p)", (isAll) => {
+  test.each([true, false])("a restartPolicy Never pod fails if its containers are lost (sandbox too: %p)", (isAll) => {
     const machine = initialized({ restartPolicy: "Never" });
     machine.containers = [];
     if (isAll) machine.sandboxes = [];
@@ -402,7 +402,7 @@ describe("after a fault or an update", () => {
     });
   });
 
-  test("completed containers stay completed when their records are pruned", () => {
+  test("completed containers stay completed when their runtime records are pruned", () => {
     const machine = initialized({ restartPolicy: "OnFailure", containers: [container("a"), container("b")] });
     machine.exit("a", 0);
     const before = (machine.pod.status = machine.status());
@@ -432,7 +432,7 @@ describe("after a fault or an update", () => {
     expect(nextActions(machine)).toEqual(["stop app", "start app#1"]);
   });
 
-  test("a new image does not interrupt an init container", () => {
+  test("an image update does not interrupt an init container", () => {
     const machine = started({ initContainers });
     changeLast(machine, { annotations: { "io.kubernetes.container.hash": "old" } });
     expect(nextActions(machine)).toEqual([]);
@@ -486,7 +486,7 @@ test("one container starts at a time", () => {
   expect(planPod(machine.view(busy)).actions).toEqual([]);
 });
 
-test("attempts continue from the reported status when the runtime has no records", () => {
+test("restart counts resume from the pod status when the runtime has no records", () => {
   const machine = new Machine({});
   machine.pod.status = {
     containerStatuses: [
@@ -504,13 +504,13 @@ test("attempts continue from the reported status when the runtime has no records
   expect(machine.transcript).toContain("start app#5");
 });
 
-test("a pod with a final phase is not started again", () => {
+test("a pod in a terminal phase is not restarted", () => {
   const machine = new Machine({});
   machine.pod.status = { phase: "Succeeded" };
   expect(machine.settle()).toMatchObject({ actions: [], terminated: true });
 });
 
-test("after the deadline all containers are stopped at once", () => {
+test("all containers, including sidecars, are stopped at once when the termination grace period expires", () => {
   const machine = new Machine({ initContainers: [container("s", { restartPolicy: "Always" })] });
   machine.settle();
   machine.termination = { deadlineMs: machine.nowMs + 1000 };
@@ -581,7 +581,7 @@ describe("after any sequence of events", () => {
     expect(machine.plan().actions.filter(({ type }) => type === "startContainer").length).toBeLessThanOrEqual(1);
   }
 
-  test("no container has two instances, attempts grow, and the pod converges", () => {
+  test("no container has two instances, restart counts increase, and the pod converges", () => {
     fc.assert(
       fc.property(spec, fc.array(happening, { maxLength: 40 }), (given, events) => {
         const machine = new Machine(given);
@@ -613,7 +613,7 @@ describe("after any sequence of events", () => {
     );
   });
 
-  test("a terminating pod starts nothing and terminates", () => {
+  test("a terminating pod starts no containers and eventually stops", () => {
     fc.assert(
       fc.property(spec, fc.array(happening, { maxLength: 20 }), (given, events) => {
         const machine = new Machine(given);
@@ -629,7 +629,7 @@ describe("after any sequence of events", () => {
     );
   });
 
-  test("the same state gives the same plan", () => {
+  test("planning is deterministic", () => {
     fc.assert(
       fc.property(spec, fc.array(happening, { maxLength: 20 }), (given, events) => {
         const machine = new Machine(given);
@@ -640,7 +640,7 @@ describe("after any sequence of events", () => {
   });
 });
 
-test("an init container that succeeds is done, even if a restart rule matches", () => {
+test("an init container that succeeds is not restarted, even if a restart rule matches", () => {
   const restartPolicyRules = [{ action: "Restart", exitCodes: { operator: "NotIn", values: [1] } }];
   const machine = new Machine({ initContainers: [container("init", { restartPolicy: "Never", restartPolicyRules })] });
   machine.settle();
@@ -649,7 +649,7 @@ test("an init container that succeeds is done, even if a restart rule matches", 
   expect(machine.transcript.slice(2)).toEqual(["start init#0", "start app#0"]);
 });
 
-test("an unmet readiness gate has upstream's reason", () => {
+test("an unmet readiness gate sets the reason ReadinessGatesNotReady", () => {
   const machine = new Machine({ readinessGates: [{ conditionType: "example.com/gate" }] });
   machine.settle();
   expect(machine.status().conditions!.find(({ type }) => type === "Ready")!.reason).toBe("ReadinessGatesNotReady");

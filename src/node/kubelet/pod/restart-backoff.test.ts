@@ -32,11 +32,11 @@ test("a container that ran for more than 10 minutes is restarted at once", () =>
   expect(delays(4, 601_000)).toEqual([0, 0, 0, 0]);
 });
 
-test("the time in backoff does not count toward those 10 minutes", () => {
+test("time in backoff does not count toward the 10-minute backoff reset", () => {
   expect(delays(3, 400_000, 7)).toEqual([300, 300, 300]);
 });
 
-test("after a kubelet restart, the delay is derived from the attempt count", () => {
+test("after a kubelet restart, the backoff is derived from the restart count", () => {
   expect(delays(2, 1000, 4)).toEqual([80, 160]);
 });
 

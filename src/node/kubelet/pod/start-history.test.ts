@@ -16,7 +16,7 @@ test("the backoff grows only when a container was created", () => {
   expect(history.byContainer.get("app")!.backoff).toEqual(second);
 });
 
-test("failures are cleared by step, and the backoff is kept", () => {
+test("forgetFailures clears only the given step's failures, and keeps the backoff", () => {
   const history = new StartHistory();
   history.record("a", first, failure("start"));
   history.record("b", undefined, failure("configure"));

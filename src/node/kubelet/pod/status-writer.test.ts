@@ -39,7 +39,7 @@ const ready = (lastTransitionTime: string, status: "True" | "False" = "True"): P
   conditions: [{ type: "Ready", status, lastTransitionTime }],
 });
 
-test("writes a status only once", async () => {
+test("an unchanged pod status is not rewritten", async () => {
   const { writer, writes, pod } = setUp();
   writer.set(pod(), ready("2026-01-01T00:00:00Z"));
   await writer.written("u");
@@ -48,7 +48,7 @@ test("writes a status only once", async () => {
   expect(writes).toHaveLength(1);
 });
 
-test("of many statuses in a row only the first and the last are written", async () => {
+test("rapid status updates are coalesced into the first and the last", async () => {
   const { writer, writes, pod } = setUp();
   for (const phase of ["Pending", "Running", "Succeeded"] as const) writer.set(pod(), { phase });
   await writer.written("u");
@@ -72,7 +72,7 @@ test("keeps conditions of other clients, and the transition times of unchanged c
   ]);
 });
 
-test("a status from a stale copy of the pod keeps the claims that a controller has recorded since", async () => {
+test("a status update from a stale pod preserves newer resourceClaimStatuses", async () => {
   const { writer, writes, pod } = setUp([409]);
   const stale = structuredClone(pod());
   const resourceClaimStatuses = [{ name: "gpu", resourceClaimName: "p-gpu" }];
@@ -100,7 +100,7 @@ test("reads the pod after a conflict, retries after a failure, and stops for a d
   expect(gone.writes).toHaveLength(0);
 });
 
-test("accepts the form in which the server stores a status, but corrects changes by other clients", async () => {
+test("ignores server-side normalization of the status, but reverts other clients' changes", async () => {
   const { writer, writes, pod } = setUp([], ({ message: _dropped, ...rest }) => rest);
   const wanted: PodStatus = { phase: "Running", message: "dropped" };
   writer.set(pod(), wanted);
@@ -114,7 +114,7 @@ test("accepts the form in which the server stores a status, but corrects changes
   expect(writes).toHaveLength(2);
 });
 
-test("corrects a change that the watch has reported before the answer to an earlier write", async () => {
+test("reverts an external change whose watch event precedes the response to an earlier write", async () => {
   const { writer, writes, pod } = setUp();
   const wanted = ready("2026-01-01T00:00:00Z");
   writer.set(pod(), wanted);
@@ -142,7 +142,7 @@ const waiting = (reason: string, podIP?: string): PodStatus => ({
   ],
 });
 
-test("a pod that starts quickly is reported with its address, and then as running", async () => {
+test("a pod that starts quickly is reported with its pod IP, and then as running", async () => {
   const { world, writer, writes, pod } = setUp();
   const created = waiting("ContainerCreating", "10.0.0.2");
   for (const status of [waiting("ContainerCreating"), created, { ...created, message: "more" }, ready("")]) {
@@ -155,7 +155,7 @@ test("a pod that starts quickly is reported with its address, and then as runnin
   ]);
 });
 
-test("a slow creation is reported after half a second, and a problem at once", async () => {
+test("a slow pod start is reported after half a second, and an error immediately", async () => {
   const { world, writer, writes, pod } = setUp();
   const reasons = () => writes.map(({ containerStatuses }) => containerStatuses![0]!.state!.waiting!.reason);
   for (let step = 0; step < 6; step++) {

@@ -11,7 +11,7 @@ const target = {
   timeoutMs: 1000,
 };
 
-test("a loop of redirects fails", async () => {
+test("an HTTP probe fails on a redirect loop", async () => {
   const host = createMemoryHost();
   host.httpGet = async () => ({ status: 302, body: "", location: "/login" });
   const outcome = await runHandler({ host } as unknown as HandlerDependencies, { httpGet: { port: 80 } }, target);
@@ -23,7 +23,7 @@ test("an empty Accept header is not sent", () => {
   expect(headers.map(({ name }) => name)).toEqual(["User-Agent"]);
 });
 
-test("an HTTPS hook falls back to HTTP without its credentials, but a probe does not", async () => {
+test("an HTTPS lifecycle hook falls back to HTTP without its credentials, but a probe does not", async () => {
   using server = Bun.listen({
     hostname: "127.0.0.1",
     port: 0,

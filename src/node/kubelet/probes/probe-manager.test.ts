@@ -5,7 +5,7 @@ import { createMemoryHost } from "../memory-host.ts";
 import { PodFreezeTracker } from "../storage/freezes.ts";
 import { createProbeManager } from "./probe-manager.ts";
 
-test("probes that fail while the pod is frozen do not count, and those afterwards do", async () => {
+test("probe failures are ignored only while the pod is frozen", async () => {
   const world = createFakeWorld();
   const host = createMemoryHost();
   const freezes = new PodFreezeTracker(world.clock);

@@ -14,7 +14,7 @@ const podOf = (limits: readonly number[]): Pod => ({
   },
 });
 
-test("after each step, no container has a higher CPU limit than its pod; after the last, all have the new ones", () => {
+test("container CPU limits never exceed the pod limit during a resize, and end at the desired values", () => {
   const limits = fc.array(fc.oneof(fc.constant(0), fc.integer({ min: 1, max: 4000 })), { minLength: 3, maxLength: 3 });
   fc.assert(
     fc.property(limits, limits, (before, after) => {

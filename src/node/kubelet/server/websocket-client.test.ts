@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { createWebSocketClient } from "./websocket-client.ts";
 
-test("with a protocol in base64, input and sizes are decoded, and empty messages are ignored", async () => {
+test("the base64 subprotocol decodes stdin and resize messages, and ignores empty messages", async () => {
   const texts = [`0${btoa("hello")}`, "", `4${btoa('{"Width":80,"Height":24}')}`];
   const ignore = async () => undefined;
   async function* messages() {

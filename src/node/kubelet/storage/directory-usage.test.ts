@@ -25,7 +25,7 @@ test("usage is the size of the files, and available space is limited by the volu
   expect(await directory.read(10)).toMatchObject({ usedBytes: 30, availableBytes: 0, totalBytes: 30 });
 });
 
-test("files are counted at most once a minute, and only the first count is awaited", async () => {
+test("directory usage is scanned at most once a minute, and only the first scan blocks", async () => {
   const { world, files, directory } = setUp();
   await directory.read(100);
   files.bytes = 50;

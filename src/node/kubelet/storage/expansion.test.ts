@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { type NodeExpansionOptions, expandOnNode } from "./expansion.ts";
 import { InfeasibleError } from "./volume-plugin.ts";
 
-test("a shared volume that has already grown needs no driver support on the node", async () => {
+test("an already expanded shared volume does not require node expansion support", async () => {
   const capacity = { storage: "2" };
   const claim = { metadata: { name: "claim" }, spec: { accessModes: ["ReadWriteMany"] }, status: { capacity } };
   const client = {

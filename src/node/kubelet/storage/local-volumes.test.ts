@@ -80,7 +80,7 @@ const userWith = (annotations: Record<string, string> = {}): VolumeConsumer => (
   readOnly: false,
 });
 
-test("a new volume gets a directory, but a previously used one never does", async () => {
+test("a missing directory is created for a new volume, but never for a previously used volume", async () => {
   const { host, setUp } = start();
   const used = { [localVolumeAnnotations.used]: "2026-01-01T00:00:00Z" };
   await expect(setUp(used)).rejects.toThrow('the files of volume "data" are missing');
@@ -90,7 +90,7 @@ test("a new volume gets a directory, but a previously used one never does", asyn
   expect(JSON.parse(host.files.get("/kubelet/volumes/.data.label")!)).toMatchObject({ claim: "shop/files" });
 });
 
-test("an old directory is not mounted if the volume has another directory or node, or is being moved", async () => {
+test("a stale directory is not mounted during or after a volume move", async () => {
   const { setUp } = start();
   await setUp({});
   expect((await setUp({ [localVolumeAnnotations.directory]: "data.2" })).path).toBe("/kubelet/volumes/data.2");
@@ -98,7 +98,7 @@ test("an old directory is not mounted if the volume has another directory or nod
   await expect(setUp({ [localVolumeAnnotations.moving]: "move" })).rejects.toThrow("is being moved");
 });
 
-test("two copies run at once, and a deletion ends a copy whether it runs or waits", async () => {
+test("two volume copies run concurrently, and deletion cancels a running or queued copy", async () => {
   const { volumes, running, ask } = start();
   for (const handle of ["a", "b", "c", "d", "a"]) expect(await ask(handle)).toBe(false);
   expect([...running.keys()]).toEqual(["a", "b"]);
@@ -108,7 +108,7 @@ test("two copies run at once, and a deletion ends a copy whether it runs or wait
   expect([...running.keys()]).toEqual(["a", "b", "d"]);
 });
 
-test("a failed copy is restarted", async () => {
+test("a failed volume copy is retried", async () => {
   const { running, ask } = start();
   await ask("a");
   running.get("a")!.reject(new Error("no space"));
@@ -116,7 +116,7 @@ test("a failed copy is restarted", async () => {
   expect(await ask("a")).toBe(false);
 });
 
-test("a copy that could not be made consistent freezes the pod again only after ten minutes", async () => {
+test("after an inconsistent volume copy, the pod is not frozen again for ten minutes", async () => {
   const { world, running, ask } = start();
   await ask("a");
   running.get("a")!.reject(new InconsistentCopyError("too many changes"));
@@ -125,7 +125,7 @@ test("a copy that could not be made consistent freezes the pod again only after 
   expect(await ask("a")).toBe(false);
 });
 
-test("a freeze is reported, is known to probes, and ends when the copy dies", async () => {
+test("a pod freeze emits an event, is visible to probes, and ends when the copy fails", async () => {
   const { world, running, reported, freezes, ask } = start([
     userWith({ [localVolumeAnnotations.freezeTimeout]: "30s" }),
   ]);
@@ -155,7 +155,7 @@ test("a directory is not deleted while a pod uses it or a copy reads it", async 
   await expect(volumes.remove("localVolumes", "data")).rejects.toThrow("is still being made");
 });
 
-test("only the node to which a volume moves may read it, and only for a minute", async () => {
+test("only a volume move's destination node may read the volume, and only for a minute", async () => {
   const { world, volumes } = start([userWith()]);
   expect(volumes.allowReader("data", "n2")).toEqual({ isInUse: true });
   expect([volumes.mayRead("data", "n2"), volumes.mayRead("data", "n3"), volumes.mayRead("other", "n2")]).toEqual([
@@ -167,13 +167,13 @@ test("only the node to which a volume moves may read it, and only for a minute",
   expect(volumes.mayRead("data", "n2")).toBe(false);
 });
 
-test.each(["..", "../pods", "a/b", ".a.partial", ""])("%p is not a valid handle", async (handle) => {
+test.each(["..", "../pods", "a/b", ".a.partial", ""])("%p is not a valid volume handle", async (handle) => {
   await expect(start().volumes.remove("localVolumes", handle)).rejects.toThrow("is not a valid local volume name");
 });
 
 const { signal } = new AbortController();
 
-test("a permission to read lasts a whole minute, whatever other volumes move", async () => {
+test("read access to a volume lasts a full minute, regardless of other volume moves", async () => {
   const { world, volumes } = start();
   expect(volumes.allowReader("data", "n2")).toEqual({ isInUse: false });
   await world.advance(60_000);
@@ -181,7 +181,7 @@ test("a permission to read lasts a whole minute, whatever other volumes move", a
   expect(volumes.mayRead("data", "n2")).toBe(true);
 });
 
-test("a deletion removes one directory, and publishes the inventory", async () => {
+test("deleting a volume removes only its directory, and publishes the volume inventory", async () => {
   const { host, volumes, inventory } = start();
   const kept = ["/kubelet/snapshots/data/file", "/kubelet/volumes/data.2/file"];
   for (const path of [...kept, "/kubelet/volumes/data/file"]) host.put(path, "");
@@ -190,7 +190,7 @@ test("a deletion removes one directory, and publishes the inventory", async () =
   expect(inventory.publish).toHaveBeenCalledTimes(1);
 });
 
-test("recovery removes only views and incomplete copies, and thaws pods only if there are any", async () => {
+test("recovery removes only temporary mounts and partial copies, and thaws pods only if it finds any", async () => {
   const { world, host, volumes } = start();
   const removeLeftovers = spyOn(host.storage, "removeLeftovers");
   const unmount = spyOn(host.storage, "removeMountPoint");
@@ -226,7 +226,7 @@ describe("setting up a volume", () => {
     await expect(setUp({})).rejects.toThrow("are missing on this node");
   });
 
-  test("needs no node affinity, and rewrites the label only after an expansion", async () => {
+  test("needs no node affinity, and rewrites the metadata file only after an expansion", async () => {
     const { host, setUp, reported } = start();
     const write = spyOn(host, "writeFile");
     await setUp({}, "");
@@ -240,7 +240,7 @@ describe("setting up a volume", () => {
     expect(reported).toEqual([]);
   });
 
-  test("reports once that its size is not enforced, and succeeds without a label", async () => {
+  test("reports once that its size is not enforced, and succeeds without a metadata file", async () => {
     const { host, setUp, reported } = start();
     host.writeFile = () => Promise.reject(new Error("no space"));
     for (const isNew of [true, false]) {
@@ -267,7 +267,7 @@ test("a restore leaves nothing behind if it fails, and never overwrites a direct
   expect([...host.files, ...host.directories]).toEqual(["/kubelet/volumes/data"]);
 });
 
-test("a transferred volume appears with the last pass", async () => {
+test("a transferred volume's directory appears only after the final sync pass", async () => {
   const transfer = { from: { nodeName: "n2", address: "192.0.2.2", port: 1, directory: "old" }, sizeBytes: 1, pass: 1 };
   await expect(start().volumes.receive("data", transfer)).rejects.toThrow("cannot fetch volumes from other nodes");
   const { host, volumes, inventory } = start([], {

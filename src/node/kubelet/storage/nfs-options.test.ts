@@ -5,7 +5,7 @@ import { planNfsMount } from "./nfs-options.ts";
 const plan = (...options: string[]) => planNfsMount(options, "192.0.2.9");
 const versions = (...options: string[]) => plan(...options).tries.map((each) => each.split(",")[0]);
 
-test("versions are tried newest first, unless the options specify one", () => {
+test("NFS versions are tried newest first, unless the options specify one", () => {
   expect(versions()).toEqual(["vers=4.2", "vers=4.1", "vers=4.0", "vers=3"]);
   expect(versions("nfsvers=4")).toEqual(["vers=4.2", "vers=4.1", "vers=4.0"]);
   expect([versions("vers=3"), versions("v4.1"), versions("vers=4", "minorversion=1")]).toEqual([

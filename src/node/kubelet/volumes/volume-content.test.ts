@@ -18,11 +18,11 @@ test.each<Volume>([
   { name: "small keys of a large object", ...projecting("small") },
   { name: "items", configMap: { name: "m", items: paths.map((path) => ({ key: "large", path })) } },
   { name: "annotations", downwardAPI: { items: paths.map((path) => ({ path, fieldRef })) } },
-])("a volume cannot multiply $name in the kubelet's memory", (volume) => {
+])("the volume content size limit rejects repeated $name", (volume) => {
   expect(() => void volumeContent(volume, input)).toThrow("the volume reads more than");
 });
 
-test("the pod's user owns only the credentials of a projected volume", () => {
+test("the pod's user owns only the credential files in a projected volume", () => {
   const serviceAccountToken = { path: "token" };
   const pod = { metadata: {}, spec: { securityContext: { runAsUser: 7 }, containers: [{ name: "app" }] } };
   const sources = [{ serviceAccountToken }, { configMap: { name: "m", items: [{ key: "small", path: "small" }] } }];

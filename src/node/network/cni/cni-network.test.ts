@@ -65,7 +65,7 @@ const nothing = async () => undefined;
 describe.skipIf(cannotRun(noRoot))("CNI plugins", () => {
   afterEach(() => expect(names()).toEqual([]));
 
-  test("DEL runs in reverse, with the configuration and result of ADD, even in the next agent", async () => {
+  test("DEL runs in reverse, with the configuration and result of ADD, even after an agent restart", async () => {
     const { start, calls, configure, inputOf, records } = setUp({ first: succeed, second: succeed });
     expect(await (await start()).attach(requestOf("a"))).toEqual({ ips: ["10.42.0.7"] });
     expect(names()).toEqual([expect.stringMatching(/^kubun-\w+-a$/)]);
@@ -98,7 +98,7 @@ describe.skipIf(cannotRun(noRoot))("CNI plugins", () => {
     expect(network.podProblems).toEqual([]);
   });
 
-  test("a plugin that hangs delays no other pod, and its children are ended before DEL", async () => {
+  test("a plugin that hangs delays no other pod, and its child processes are killed before DEL", async () => {
     const hang = `if [ $CNI_COMMAND$CNI_CONTAINERID = ADDa ]; then sleep 1000 & echo $! > "$CNI_PATH/child"; wait; fi`;
     const { root, start, calls, records } = setUp({ slow: `${hang}; ${succeed}` });
     const hung = (await start(2_000)).attach(requestOf("a")).catch(String);

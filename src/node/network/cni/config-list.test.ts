@@ -70,7 +70,7 @@ describe("with the built-in network", () => {
     ["a future version", builtInConflistText.replace("0.4.0", "2.0.0"), "kubun supports up to 1.1.0"],
     ["a path as a plugin's type", listOf("kubun", "kubun", "../../bin/sh"), "plugins.1.type"],
     ["no plugins", listOf("kubun"), "lists no plugins"],
-  ])("an edit with %s stops new pods instead of falling back", (_, text, reason) => {
+  ])("a configuration with %s blocks new pods instead of falling back", (_, text, reason) => {
     expect(select({ [builtInConflistName]: text }).selection).toEqual({
       type: "invalid",
       file: builtInConflistName,
@@ -87,7 +87,7 @@ describe("with --pod-network cni", () => {
     });
   });
 
-  test("the first file is used, in the newest version that both sides support", () => {
+  test("the first configuration file is used, with the newest mutually supported CNI version", () => {
     const cilium = {
       cniVersion: "0.3.1",
       cniVersions: ["1.1.0", "2.0.0"],

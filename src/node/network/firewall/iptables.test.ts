@@ -52,7 +52,7 @@ test("correct rules are kept, flushed ones are restored, and all can be removed"
   expect(plan(admitted, false)).toEqual([`-D ${jump}`, "-F kub1-input", "-X kub1-input"]);
 });
 
-test("only pods reach the ports for metrics, and only in the pod network", () => {
+test("metrics ports are open only to traffic within the pod network", () => {
   expect(planIptablesCommands(parseChains("-P INPUT DROP"), { ...traffic, gatewayPorts: [9153] }, true)).toContain(
     "-A kub1-input -s 10.42.0.0/16 -d 10.42.0.0/24 -p tcp --dport 9153 -j ACCEPT",
   );

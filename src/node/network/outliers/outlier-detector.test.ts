@@ -46,7 +46,7 @@ function setUp() {
   return { world, link, changes, detector, msUntilChange };
 }
 
-test.each(["10.42.1.7", "fd00:42:0:1::7"])("ejects a silent peer with traffic to %s, until it replies", async (pod) => {
+test.each(["10.42.1.7", "fd00:42:0:1::7"])("ejects an unresponsive peer at %s until it replies", async (pod) => {
   const { world, link, changes, msUntilChange } = setUp();
   link.destinations = [pod];
   await world.advance(3_000);
@@ -73,7 +73,7 @@ test.each([
   expect(link.pings).toBeGreaterThan(0);
 });
 
-test("a scan of other addresses does not hide a peer", async () => {
+test("an address scan does not delay detection of an unresponsive peer", async () => {
   const { world, link, msUntilChange } = setUp();
   link.destinations = Array.from({ length: 300 }, () => "10.42.9.9");
   await world.advance(3_000);
@@ -91,7 +91,7 @@ test("reports a firewall that drops pings, until it allows them", async () => {
   expect(detector.problems).toEqual([]);
 });
 
-test("kubun's own probes and single requests start no pings", async () => {
+test("kubun's own probes and single requests do not trigger pings", async () => {
   const { world, link } = setUp();
   const probes = ["10.42.1.0", "10.42.1.1", "10.42.1.254", "10.42.1.255"];
   for (let second = 0; second < 60; second++) {
@@ -101,7 +101,7 @@ test("kubun's own probes and single requests start no pings", async () => {
   expect(link.pings).toBe(0);
 });
 
-test("a peer that flaps stays out for longer each time, until it has been healthy for a while", async () => {
+test("a flapping peer is ejected for longer each time, until it has been healthy for a while", async () => {
   const { world, link, msUntilChange } = setUp();
   await world.advance(3_000);
   const flap = async () => {
@@ -115,7 +115,7 @@ test("a peer that flaps stays out for longer each time, until it has been health
   expect(await flap()).toBe(0.5);
 });
 
-test("reports a ready peer that stays silent, and forgets a peer that the cluster knows to be down", async () => {
+test("reports a ready peer that stays unresponsive, and forgets a peer that the cluster knows to be down", async () => {
   const { world, link, changes, detector } = setUp();
   await world.advance(3_000);
   link.loss = 1;
@@ -140,7 +140,7 @@ test.each(["deleting the peer", "stopping"])("%s ends an ejection", async (how) 
   expect([changes, link.pingers]).toEqual([["m2", ""], 0]);
 });
 
-test("reports that it cannot see the traffic, and recovers", async () => {
+test("reports a traffic monitoring failure, and recovers", async () => {
   const { world, link, detector } = setUp();
   link.canRead = false;
   await world.advance(2_000);

@@ -71,12 +71,12 @@ test.each<[string, Partial<NetworkRecord>, Partial<NetworkRecord> | undefined, s
   expect<string>(pathOf(member(1, first), member(2, second)).hops[0].encapsulation).toBe(encapsulation);
 });
 
-test("two nodes have no path until both have published a record", () => {
+test("two nodes have no network path until both have published their network records", () => {
   const pair = [member(1, {}), member(2, undefined)];
   expect(pair.flatMap((self) => planPaths(inputOf(self, pair)))).toEqual([]);
 });
 
-test("both ends and their relay agree, and a node that must encrypt uses only WireGuard", () => {
+test("both peers and their relay plan the same path, and a node that requires encryption uses only WireGuard", () => {
   const numbers = [1, 2, 3, 4];
   const measurements = fc.dictionary(
     fc.constantFrom(...numbers.map((each) => `n${each}`)),
@@ -129,7 +129,7 @@ test("a responsive relay is preferred, and the only relay is kept while its agen
   ).toEqual(["n3", "n4", "n3"]);
 });
 
-test("among 5,000 nodes of a segment, a server probes 16, which also probe it, and has routes to all", () => {
+test("in a 5,000-node network segment, a server exchanges probes with 16 peers and has routes to all", () => {
   const all = Array.from({ length: 5_000 }, (_, index) =>
     member(index, { routes: { other: 1500 } }, { isServer: index === 0 }),
   );
@@ -141,7 +141,7 @@ test("among 5,000 nodes of a segment, a server probes 16, which also probe it, a
   for (const { peer } of targets) expect(neighborsInRing(peer, inputOf(peer, all).peers).has(input.self)).toBe(true);
 });
 
-test("a node behind NAT gets no packets for an address that could be another's", () => {
+test("a node behind NAT gets no route for an address that may belong to another host", () => {
   const claims = ["192.168.5.1", "8.8.8.8", "192.168.1.1", "192.168.1.1", "172.16.0.1", "10.43.0.10"];
   const self = member(1, {}, { isServer: true });
   const peers = claims.map((address, index) => member(index + 2, {}, { addresses: [address], sites: ["far"] }));
@@ -154,7 +154,7 @@ test("a node behind NAT gets no packets for an address that could be another's",
   expect(routes.flatMap(({ nodeAddress }) => nodeAddress ?? [])).toEqual(["192.168.5.1"]);
 });
 
-test("a copied WireGuard key does not harm its owner", () => {
+test("a duplicated WireGuard key does not disrupt the original node", () => {
   const { proof: ofOwnKey } = keyPairOf(Buffer.alloc(32, 8).toString("base64"), "n3");
   const all = [proof, proof, ofOwnKey, "", "/".repeat(128)].map((each, index) =>
     member(index + 1, { wireguard: { ...kernel, proof: each } }),
@@ -162,7 +162,7 @@ test("a copied WireGuard key does not harm its owner", () => {
   expect(withoutCopiedKeys(all).flatMap(({ name, record }) => (record!.wireguard ? name : []))).toEqual(["n1"]);
 });
 
-test("a malformed record is treated as missing", () => {
+test("a malformed network record is treated as missing", () => {
   const { record } = member(1, { wireguard: kernel });
   expect(parseNetworkRecord(JSON.stringify(record))).toEqual(record!);
   const faults = [

@@ -51,7 +51,7 @@ function connect({ isMetered = false, loss = 0, mtu = 1_500 } = {}) {
   return { world, link, mtus, server: probers[1]!, ofServer: () => stateOf(1) };
 }
 
-test.each([1_500, 1_492, 1_279])("an MTU of %d is found, and never changes in an hour with 2 % loss", async (mtu) => {
+test.each([1_500, 1_492, 1_279])("a path MTU of %d is discovered, and is stable under packet loss", async (mtu) => {
   const { world, mtus } = connect({ loss: 0.02, mtu });
   await world.advance(60 * minuteMs);
   expect([...mtus]).toEqual([undefined, mtu]);
@@ -66,7 +66,7 @@ test("the measured MTU follows changes in the path", async () => {
   }
 });
 
-test("replayed, modified and truncated packets do not move an endpoint", async () => {
+test("replayed, modified and truncated packets do not change a peer's endpoint", async () => {
   const { world, link, server, ofServer } = connect();
   await world.advance(minuteMs);
   link.loss = 1;

@@ -211,7 +211,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
     expect(talk(server.namespace, vip, 80, listener)).toBe(gateway);
   });
 
-  test("node ports answer on 127.0.0.1, on the node's addresses, to pods and to outsiders", async () => {
+  test("node ports are reachable on 127.0.0.1 and node IPs, from pods and external clients", async () => {
     const machine = outside();
     const server = await pod("server");
     const client = await pod("client");
@@ -230,7 +230,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
   });
 
   if (family === "IPv4")
-    test("a tenant's node port leaves loopback to host processes, with and without endpoints", async () => {
+    test("a tenant's node port does not intercept loopback traffic for host processes, with and without endpoints", async () => {
       const machine = outside();
       const server = await pod("server");
       const listener = serve(server);
@@ -299,7 +299,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
     for (const count of counts) expect(count).toBeGreaterThan(9);
   });
 
-  test("a Service without endpoints refuses at once", async () => {
+  test("a Service without endpoints rejects connections immediately", async () => {
     const client = await pod("client");
     services.put(
       service(
@@ -366,7 +366,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
 
   // iptables-nft rewrites chains while packets traverse them, so it cannot guarantee this.
   if (name === "nftables" && family === "IPv4")
-    test("no connection fails while endpoints come and go", async () => {
+    test("no connection fails during endpoint churn", async () => {
       const servers = await Promise.all(["a", "b", "c", "d"].map(pod));
       const client = await pod("client");
       const server = await hammer("serve", "8080", ...servers.map((each) => each.namespace.path));
@@ -402,7 +402,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
       await server.end();
     });
 
-  test("a UDP flow moves when its endpoint is removed", async () => {
+  test("a UDP flow fails over when its endpoint is removed", async () => {
     const a = await pod("a");
     const b = await pod("b");
     const client = await pod("client");
@@ -424,7 +424,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
     expect(serverB.receive()).toMatchObject({ text: "two", address: client.ip });
   });
 
-  test("a cluster IP for all ports keeps the port, prefers ready endpoints, and moves UDP flows", async () => {
+  test("an all-ports cluster IP preserves the destination port, prefers ready endpoints, and fails over UDP flows", async () => {
     const a = await pod("a");
     const b = await pod("b");
     const client = await pod("client");
@@ -456,7 +456,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
     expect(thrownErrorCode(() => client.namespace.connect(vip, 8080))).toBe("ECONNREFUSED");
   });
 
-  test("a connection attempt moves when its dead endpoint is removed, and an open connection stays", async () => {
+  test("a pending connection fails over when its dead endpoint is removed, and an established one is kept", async () => {
     const a = await pod("a");
     const b = await pod("b");
     const dead = await pod("dead");
@@ -530,7 +530,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
     expect(clients.map(chosen)).toEqual(second);
   });
 
-  test("policy Local: external clients reach only local endpoints, and internal clients reach all", async () => {
+  test("externalTrafficPolicy Local: external clients reach only local endpoints, and internal clients reach all", async () => {
     const machine = outside();
     const here = await pod("here");
     const elsewhere = await pod("elsewhere");
@@ -558,7 +558,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
 
   if (name === "nftables")
     test.skipIf(cannotRun(noRoot, !supportsNftSocket(family) && "this kernel lacks the socket expression of nftables"))(
-      "a host process keeps its port, and the load balancer gets it otherwise",
+      "a load balancer receives a port's traffic only if no host process listens on it",
       async () => {
         const machine = outside();
         const server = await pod("server");
@@ -588,7 +588,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
       },
     );
 
-  test("source ranges apply to external clients and pods at the load balancer address, and nowhere else", async () => {
+  test("loadBalancerSourceRanges applies to external clients and pods at the load balancer address, and nowhere else", async () => {
     const machine = outside();
     const server = await pod("server");
     const client = await pod("client");
@@ -635,7 +635,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
     expect(talk(machine, nodeAddress, 30080, listener)).toBe(gateway);
   });
 
-  test("rules that cut servers off from each other can be removed before the proxy runs", async () => {
+  test("rules that block server-to-server traffic can be removed before the proxy runs", async () => {
     const server = await pod("server");
     const client = await pod("client");
     const listener = serve(server);
@@ -662,7 +662,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
     expect(talk(client.namespace, vip, 2380, listener)).toBe(client.ip);
   });
 
-  test("a restart replaces what an earlier run left, and open connections live on", async () => {
+  test("a restart replaces stale rules and preserves established connections", async () => {
     const server = await pod("server");
     const client = await pod("client");
     const listener = serve(server);
@@ -685,7 +685,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
     expect(accepted.read()).toBe("hello");
   });
 
-  test("notices when somebody removes the rules", async () => {
+  test("detects externally deleted rules", async () => {
     const dataplane = newDataplane();
     await dataplane.replace([]);
     expect(await dataplane.isIntact()).toBe(true);

@@ -173,7 +173,7 @@ describe("userspace dataplane", () => {
     await refused.closed.promise;
   });
 
-  test("a slow reader does not fill our memory", async () => {
+  test("a slow reader does not cause unbounded buffering", async () => {
     const total = 64 << 20;
     const chunk = new Uint8Array(1 << 16);
     let sent = 0;
@@ -301,7 +301,7 @@ describe("userspace dataplane", () => {
   });
 });
 
-describe("choosing an endpoint", () => {
+describe("endpoint selection", () => {
   const endpoints = ["a", "b", "c"].map((address) => ({ address, port: 1, local: false }));
   const target = { type: "endpoints", endpoints } as const;
 
@@ -312,7 +312,7 @@ describe("choosing an endpoint", () => {
     expect([0, 0.33, 0.34, 0.66, 0.67, 0.999].map(choose)).toEqual(["a", "a", "b", "b", "c", "c"]);
   });
 
-  test("with affinity, returns the same endpoint until it expires or is removed", () => {
+  test("with session affinity, returns the same endpoint until it expires or is removed", () => {
     const chooser = new EndpointChooser();
     const choose = (
       nowMs: number,

@@ -91,7 +91,7 @@ const aStep = fc.record({
 const vip = (name: string): string => `10.43.0.${name.charCodeAt(0)}`;
 const nodeOf = (address: string): string => (address.startsWith("10.42.0.") ? testNode : "node-2");
 
-test("incremental changes match a fresh start, and packets reach only allowed endpoints", () => {
+test("incremental updates match a full sync, and packets reach only allowed endpoints", () => {
   fc.assert(
     fc.property(
       fc.array(fc.array(aStep, { minLength: 1, maxLength: 3 }), { minLength: 1, maxLength: 12 }),

@@ -30,7 +30,7 @@ async function killedContainer() {
   return { world, status, state };
 }
 
-test.each(["OOMKilled", "Error"])("a kill is reported with the reason that comes later: %s", async (reason) => {
+test.each(["OOMKilled", "Error"])("a killed container reports its delayed termination reason: %s", async (reason) => {
   const { world, status, state } = await killedContainer();
   void state.refresh();
   await world.settle();
@@ -41,7 +41,7 @@ test.each(["OOMKilled", "Error"])("a kill is reported with the reason that comes
   expect(state.container("c").status).toMatchObject({ state: "exited", reason });
 });
 
-test("the exit of a container that was stopped is reported at once", async () => {
+test("a stopped container's exit is reported immediately", async () => {
   const { state } = await killedContainer();
   state.expectExit("c");
   await state.refresh();

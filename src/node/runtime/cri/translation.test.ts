@@ -24,7 +24,7 @@ test("containerd 1 reports its cgroup driver and CNI directories in its configur
   });
 });
 
-test("a runtime without such a configuration uses the default directories", () => {
+test("a runtime that reports no configuration uses the default CNI directories", () => {
   expect(
     describeCriDaemon({ runtimeName: "cri-o", runtimeVersion: "1.34.1", status: statusWith(), cgroupDriver: 1 }),
   ).toMatchObject({
@@ -40,7 +40,7 @@ test("converts cgroup paths to systemd slice names", () => {
   );
 });
 
-test("signals have CRI's numbers", () => {
+test("maps signal names to CRI enum values", () => {
   const names = ["SIGABRT", "SIGQUIT", "SIGXFSZ", "SIGRTMIN", "SIGRTMIN+15", "SIGRTMAX-14", "SIGRTMAX", "SIGNONE"];
   expect(names.map(signalValueOf)).toEqual([1, 18, 34, 35, 50, 51, 65, 0]);
 });

@@ -4,7 +4,7 @@ import type Docker from "dockerode";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { DockerContainers } from "./containers.ts";
 
-test("a daemon that stays down is reported as a problem until it is back", async () => {
+test("a persistent Docker daemon outage is reported until the daemon recovers", async () => {
   const world = createFakeWorld();
   let events: PassThrough | undefined = new PassThrough();
   const daemon = {

@@ -4,7 +4,7 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { cpuWeight, updatePodCgroup, cgroupV2Settings } from "./cgroup.ts";
 
-test("with cgroup v2, a pod gets its limits and its parent cgroups get their weights", () => {
+test("with cgroup v2, a pod gets its limits and its parent cgroups get their CPU weights", () => {
   const root = mkdtempSync(join(tmpdir(), "kubun-cgroup-"));
   const read = (path: string) => readFileSync(join(root, "kubepods", path), "utf8");
   try {
@@ -30,7 +30,7 @@ test("with cgroup v2, a container without a memory limit cannot swap", () => {
   expect(cgroupV2Settings(none).find(({ file }) => file === "memory.swap.max")?.value).toBe("0");
 });
 
-test("cgroup v2 limits huge pages when they are reserved, not only when they are touched", () => {
+test("cgroup v2 limits huge pages when they are reserved, not only when they are faulted in", () => {
   const hugePages = [
     { pageBytes: 2 ** 21, bytes: 2 ** 23 },
     { pageBytes: 2 ** 30, bytes: 0 },

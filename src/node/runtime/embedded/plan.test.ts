@@ -53,7 +53,7 @@ function containerPlan(change: Partial<ContainerPlan> = {}): ContainerPlan {
   };
 }
 
-describe("a container's plan", () => {
+describe("a container's startup plan", () => {
   const steps = planContainer(containerPlan());
   const position = (call: SyscallStep["call"], what = "") =>
     steps.findIndex((step) => step.call === call && step.what.includes(what));
@@ -63,7 +63,7 @@ describe("a container's plan", () => {
     expect(position("unshare")).toBeGreaterThan(0);
   });
 
-  test("does not touch the image until it has left the host's root", () => {
+  test("does not access the image until it has left the host's root", () => {
     const pivot = position("pivot_root");
     expect(steps.slice(0, pivot).filter((step) => step.call === "mkdirat" || step.call === "move_mount")).toEqual([]);
     expect(steps[pivot + 1]).toMatchObject({ call: "umount2" });
@@ -162,7 +162,7 @@ describe("a container's plan", () => {
     );
   });
 
-  test("privileged keeps the bounding set", () => {
+  test("keeps the capability bounding set of a privileged container", () => {
     const base = containerPlan();
     const privileged = planContainer({ ...base, security: { ...base.security, privileged: true } });
     expect(privileged.some((step) => step.what.startsWith("drop capability"))).toBe(false);
@@ -272,7 +272,7 @@ describe("users", () => {
     expect(resolve({ imageUser: "4242:4243" })).toMatchObject({ uid: 4242, gid: 4243 });
   });
 
-  test("pod settings take precedence", () => {
+  test("the pod's securityContext overrides the image's user", () => {
     expect(resolve({ imageUser: "app", runAsUser: 7, runAsGroup: 8, supplementalGroups: [9] })).toEqual({
       uid: 7,
       gid: 8,
@@ -290,7 +290,7 @@ describe("users", () => {
       expect(() => resolve({ imageUser })).toThrow("unable to find");
   });
 
-  test("unknown names are errors", () => {
+  test("unknown user or group names are rejected", () => {
     expect(() => resolve({ imageUser: "ghost" })).toThrow(
       "unable to find user ghost: no matching entries in passwd file",
     );
@@ -323,7 +323,7 @@ describe("process", () => {
   const resolve = (change: Partial<typeof config>) =>
     resolveProcess({ config: { ...config, ...change } as never, image, hostname: "pod", passwd: "", group: "" });
 
-  test("command and args replace entry point and arguments as they do upstream", () => {
+  test("command and args override the image's ENTRYPOINT and CMD, as in upstream", () => {
     expect(resolve({}).argv).toEqual(["/entry", "default"]);
     expect(resolve({ args: ["x"] }).argv).toEqual(["/entry", "x"]);
     expect(resolve({ command: ["c"] }).argv).toEqual(["c"]);

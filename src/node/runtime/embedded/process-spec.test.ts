@@ -134,7 +134,7 @@ describe("users", () => {
     expect(userOf({ supplementalGroups: [100, 9, 11], groupNames: ["", "staff"] }).groups).toEqual([11, 9, 50, 100]);
   });
 
-  test("damaged lines are skipped", () => {
+  test("malformed /etc/passwd lines are skipped", () => {
     const passwd = "app:x:0\napp:x::0\napp:x:zero:0\n  app:x:10:11\r\n";
     expect(userOf({ passwd })).toEqual({ uid: 10, gid: 11, groups: [11, 50], home: "/" });
   });
@@ -143,7 +143,7 @@ describe("users", () => {
     expect(userOf({ imageUser: "10", passwd: ":x:10:11" }).groups).toEqual([11]);
   });
 
-  test.each(["+0", "0x0"])("%s is a name, not the ID of root", (imageUser) => {
+  test.each(["+0", "0x0"])("%s is parsed as a user name, not as UID 0", (imageUser) => {
     expect(() => userOf({ imageUser })).toThrow(`unable to find user ${imageUser}`);
   });
 });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { idsPerSandbox, nextHostId } from "./user-namespace.ts";
 
-describe("sandbox host IDs", () => {
+describe("host UID ranges for sandboxes", () => {
   test("allocates a new block each time, skipping those in use", () => {
     const first = nextHostId(new Set(), undefined)!;
     const second = nextHostId(new Set(), first)!;

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { applyDockerfileChanges } from "./changes.ts";
 
-test("instructions mean the same as in a Dockerfile", () => {
+test("image change instructions follow Dockerfile semantics", () => {
   const changes = [
     'ENTRYPOINT ["/web", "--port", "80"]',
     "cmd echo $HOME",

@@ -126,7 +126,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     }
   });
 
-  test.each(["gnu", "pax"])("sparse files and times before 1970 in %s archives", async (format) => {
+  test.each(["gnu", "pax"])("unpacks sparse files and pre-1970 timestamps in %s archives", async (format) => {
     const original = join(newScratchDirectory(), "holes");
     // The file has enough regions that their map needs several blocks.
     const script = `for n in $(seq 70); do echo $n >> holes; truncate -s $((n * 16384)) holes; done
@@ -187,7 +187,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     expect(readdirSync(outside)).toEqual([]);
   });
 
-  test("wrong digests are refused: manifest, configuration, layer, diff id", async () => {
+  test("rejects a digest mismatch in the manifest, config, layer or diff ID", async () => {
     const image = buildImage([tarOf("echo good > file")]);
     const { content } = serveImage(image);
     const layer = `/v2/x/blobs/${sha256(image.layers[0]!.compressed)}`;
@@ -210,7 +210,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     expect((await expectImageError(createTestImageService().pull(wrong, {}))).message).toContain("not found");
   });
 
-  test("selects the manifest for this host from an index", async () => {
+  test("selects the manifest for the host platform from an image index", async () => {
     const image = buildImage([tarOf("echo mine > file")]);
     const { content, manifest } = serveImage(image);
     const architecture = process.arch === "x64" ? "amd64" : "arm64";
@@ -229,7 +229,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     );
   });
 
-  test("token authentication, and credentials stay with their registry across redirects", async () => {
+  test("supports token authentication, and does not leak credentials across redirects", async () => {
     const image = buildImage([tarOf("echo secret > file")]);
     const { content } = serveImage(image);
     using storage = fakeRegistry(content);
@@ -273,7 +273,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     expect((await expectImageError(service.pull("UPPER/case", {}))).type).toBe("InvalidImageName");
   });
 
-  test("concurrent pulls share the work, and canceling one does not affect the other", async () => {
+  test("concurrent pulls are deduplicated, and canceling one does not affect the other", async () => {
     const image = buildImage([tarOf("echo shared > file")]);
     const { content } = serveImage(image);
     using registry = fakeRegistry(content);
@@ -291,7 +291,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     expect(registry.state.requests.filter((line) => line.endsWith(blob))).toHaveLength(1);
   });
 
-  test("removes layers with the last image or container that needs them", async () => {
+  test("removes a layer when no image or container references it", async () => {
     const base = tarOf("echo base > base");
     const first = serveImage(buildImage([base, tarOf("echo one > one")]), "one");
     const second = serveImage(buildImage([base, tarOf("echo two > two")]), "two");
@@ -320,7 +320,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     await service.remove("absent:1");
   });
 
-  test("a crash in the middle leaves nothing that the next start keeps", async () => {
+  test("partial files from a crash are removed at the next start", async () => {
     const path = newScratchDirectory();
     createTestImageService(path);
     mkdirSync(join(path, "layers/7/half"), { recursive: true });

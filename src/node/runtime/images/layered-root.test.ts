@@ -43,7 +43,7 @@ test("rejects a path longer than the kernel allows, even after symlink expansion
   expect(() => root.resolve(`link/${long}`)).toThrow("is longer than 4096 bytes");
 });
 
-test("an image cannot make the agent follow symlinks forever", () => {
+test("symlink resolution in an image is bounded", () => {
   const root = new LayeredRoot([layer({ "d/file": "", loop: { link: `${"d/../".repeat(800)}loop` } })]);
   expect(() => {
     for (let count = 0; count < 100; count++) root.resolve("/loop");

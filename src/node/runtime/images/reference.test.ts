@@ -7,7 +7,7 @@ import { parseChallenge } from "./registry.ts";
 
 const digest = `sha256:${"a".repeat(64)}`;
 
-describe("references", () => {
+describe("image references", () => {
   test("are normalized as in Docker and the kubelet", () => {
     const cases = {
       busybox: "docker.io/library/busybox:latest",
@@ -81,6 +81,6 @@ test("finds the dependencies of a dynamically linked binary", () => {
   expect(() => readElfDependencies(() => new Uint8Array(64))).toThrow("not an ELF file");
 });
 
-test("a challenge of a megabyte does not block the agent", () => {
+test("a one-megabyte WWW-Authenticate header does not block the agent", () => {
   expect(parseChallenge(`Bearer ${"a".repeat(1_000_000)} realm="r"`)).toEqual({ realm: "r" });
 });

@@ -56,7 +56,7 @@ describe.skipIf(cannotRun(noRoot))("image sources", () => {
     expect(good.state.requests[0]).toBe("- /v2/x/manifests/1?ns=example.com");
   });
 
-  test("a guarded pull connects to the address that was checked, and verifies the certificate for the name", async () => {
+  test("an egress-checked pull connects to the validated IP, and verifies the certificate against the hostname", async () => {
     const time = { nowMs: Date.now(), validDays: 1 };
     const authority = await createCa({ commonName: "registry", ...time });
     const request = { commonName: "registry", dnsNames: ["registry.invalid"], usages: ["server"], ...time } as const;
@@ -143,7 +143,7 @@ describe.skipIf(cannotRun(noRoot))("image sources", () => {
     ["no answer", () => undefined, /no response within 3 s/],
     ["a stalled download", (_, response) => response.write("x"), /received less than 1000 bytes in 3 s/],
   ];
-  test.concurrent.each(faults)("%s gives a reason, leaves no files, and the next pull works", async (_, fault, why) => {
+  test.concurrent.each(faults)("%s is reported, leaves no files, and the next pull succeeds", async (_, fault, why) => {
     let send = fault;
     using registry = await unreliableRegistry((request, response) => send(request, response));
     const path = newScratchDirectory();

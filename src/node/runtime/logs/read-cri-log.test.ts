@@ -44,7 +44,7 @@ describe("the CRI log format", () => {
     expect(text(decodeLogRecord(Buffer.from("2026-01-01T00:00:00Z stderr P:x "))!)).toBe("…");
   });
 
-  test("times have nine digits", () => {
+  test("timestamps have nanosecond precision", () => {
     expect(formatLogTime(Date.UTC(2026, 0, 2, 3, 4, 5, 6) + 0.25)).toBe("2026-01-02T03:04:05.006250000Z");
   });
 });
@@ -80,7 +80,7 @@ describe("writing", () => {
 });
 
 describe("reading", () => {
-  test("tail counts lines, not records, over chunks and files", async () => {
+  test("tail counts lines, not records, across chunks and files", async () => {
     const { path, writer } = createLog({ sizeMax: 150_000 });
     const all = Array.from({ length: 9000 }, (_, index) => `line ${index}`);
     for (const line of all) writer.write("stdout", Buffer.from(`${line}\n`));
@@ -107,7 +107,7 @@ describe("reading", () => {
     expect(await read(join(directory, "absent", "0.log"))).toEqual([]);
   });
 
-  test("following sees what is written later, across rotations, to the end", async () => {
+  test("follow mode streams all new lines across log rotations", async () => {
     const { path, writer } = createLog({ sizeMax: 300, filesMax: 20 });
     let ended = false;
     let listener: () => void = () => undefined;
@@ -134,7 +134,7 @@ describe("reading", () => {
     expect(seen).toEqual(all);
   });
 
-  test("following starts before the log does, and stops when told to", async () => {
+  test("follow mode can start before the log file exists, and stops when canceled", async () => {
     const path = join(directory, "later", "0.log");
     const controller = new AbortController();
     let subscribed = false;

@@ -114,7 +114,7 @@ async function check(transcript: string): Promise<void> {
 }
 
 describe("watch client", () => {
-  test("all watches share one call; a watch without a start revision begins after the latest known revision", () =>
+  test("all watches share one gRPC stream; a watch without a start revision begins after the latest known revision", () =>
     check(`
       watch a
         > open
@@ -138,7 +138,7 @@ describe("watch client", () => {
         > give up
       `));
 
-  test("after a broken call, watches resume from their position without duplicate events", () =>
+  test("after a stream failure, watches resume from their last revision without duplicate events", () =>
     check(`
       watch a from 2
         > open
@@ -159,7 +159,7 @@ describe("watch client", () => {
         watch 1: a@5 a@6 up to 6
       `));
 
-  test("the position follows the events, not the revision in the header", () =>
+  test("the resume revision comes from events, not from the response header", () =>
     check(`
       watch a from 2
         > open
@@ -175,7 +175,7 @@ describe("watch client", () => {
         > create 1 a from 4
       `));
 
-  test("fragments are joined; an incomplete response is dropped when the call breaks", () =>
+  test("fragments are reassembled; an incomplete response is dropped when the stream fails", () =>
     check(`
       watch a from 2
         > open
@@ -196,7 +196,7 @@ describe("watch client", () => {
         watch 1: a@4 a@4 up to 4
       `));
 
-  test("progress is requested regularly, reported to quiet watches that want it, and advances all positions", () =>
+  test("periodic progress notifications reach idle watches that requested them, and advance all resume revisions", () =>
     check(`
       watch a progress
         > open
@@ -227,7 +227,7 @@ describe("watch client", () => {
         > create 2 b from 61
       `));
 
-  test("progress does not apply to a watch that was not confirmed before the request", () =>
+  test("a progress notification does not apply to a watch that was not confirmed before the request", () =>
     check(`
       watch a
         > open
@@ -268,7 +268,7 @@ describe("watch client", () => {
       created 3 @9
       `));
 
-  test("the client reopens the call if the server cancels a watch", () =>
+  test("the client reopens the stream if the server cancels a watch", () =>
     check(`
       watch a
         > open
@@ -281,7 +281,7 @@ describe("watch client", () => {
         > open
       `));
 
-  test("the backoff grows when a server ends every call", () =>
+  test("the backoff grows when a server closes every stream", () =>
     check(`
       watch a
         > open
@@ -298,7 +298,7 @@ describe("watch client", () => {
         > open
       `));
 
-  test("a watch whose sink throws is closed; an empty interval has no events; closing ends all watches", () =>
+  test("a watch whose sink throws is closed; an empty key range has no events; closing ends all watches", () =>
     check(`
       watch c-b
       watch a throws

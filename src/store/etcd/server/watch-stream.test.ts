@@ -180,7 +180,7 @@ describe("watch stream", () => {
       cancel 2
       `));
 
-  test("sends progress on request, and periodically to idle watches", () =>
+  test("sends progress notifications on request, and periodically to idle watches", () =>
     check(`
       progress
         watch -1 @1
@@ -197,7 +197,7 @@ describe("watch stream", () => {
         watch 0 @3 | 3 put a=
       `));
 
-  test("a progress response waits for watches that are behind", () =>
+  test("a progress response waits for unsynced watches", () =>
     check(`
       put a=1
       put b=1
@@ -285,7 +285,7 @@ describe("watch stream", () => {
         watch 4 @6 | 6 put a=4
       `));
 
-  test("a slow client's watches are canceled when their position is compacted", () =>
+  test("a slow client's watches are canceled when their revision is compacted", () =>
     check(`
       watch a
         watch 0 @1 created
@@ -305,7 +305,7 @@ describe("watch stream", () => {
         watch 1 @6 canceled compacted 5 "etcdserver: mvcc: required revision has been compacted"
       `));
 
-  test("many past events are sent in several responses, which end between revisions and stop for a slow client", () =>
+  test("historical events are batched at revision boundaries, with backpressure for slow clients", () =>
     check(`
       put a=700k
       put a=700k

@@ -72,7 +72,7 @@ test("no file is memory-mapped, because a full disk would kill the process; the 
   }
 });
 
-describe("one key", () => {
+describe("a key's history", () => {
   test("versions come newest first, with deletions", () => {
     const archive = openNew();
     const texts = ["1", "2", undefined, "3"];
@@ -86,7 +86,7 @@ describe("one key", () => {
     expect(archive.versions({ key: "/none", limit: 3 })).toEqual([]);
   });
 
-  test("a small change of a large object needs few bytes", () => {
+  test("a small change to a large object is stored compactly", () => {
     const archive = openNew();
     const text = (n: number) => JSON.stringify({ n, words: Array.from({ length: 500 }, (_, at) => `${at * 7919}`) });
     archive.append([change("/a", 1, text(1))], moments(1));
@@ -118,7 +118,7 @@ describe("points in time", () => {
     }
   });
 
-  test("a listing ends a gap: keys that are not listed are deleted, and moments within the gap cannot be read", () => {
+  test("a relist closes a history gap: unlisted keys are deleted, and reads within the gap fail", () => {
     const archive = openNew();
     archive.append([change("/a", 10, "a"), change("/b", 10, "b")], moments(10));
     archive.addListed([{ key: "/b", value: encoder.encode("b2"), modRevision: 30 }]);

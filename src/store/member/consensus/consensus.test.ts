@@ -11,7 +11,7 @@ import { decodePeerMessage, encodePeerMessage } from "../peers/peer-codec.ts";
 import type { PeerMessage } from "../peers/peer-codec.ts";
 import type { PeerHandler, PeerTransport } from "../peers/peer-transport.ts";
 
-test("a vote request during a run's first write is answered after that write", async () => {
+test("a vote request during the first WAL write after startup is answered after that write", async () => {
   const initialMembers = { voters: [[1, 2, 3]], learners: [] };
   const answered = Promise.withResolvers<PeerMessage | undefined>();
   const ask = (handler: PeerHandler): void => {
@@ -39,7 +39,7 @@ test("a vote request during a run's first write is answered after that write", a
   await member.close();
 });
 
-test("no proposal is sent before its run number is durable", async () => {
+test("no proposal is sent before the member's run number (incarnation) is durable", async () => {
   const initialMembers = { voters: [[1, 2, 3]], learners: [] };
   const sent: string[] = [];
   const isProposed = Promise.withResolvers<void>();
@@ -86,7 +86,7 @@ test("no proposal is sent before its run number is durable", async () => {
   await Promise.all([member.close(), expect(written).rejects.toMatchObject({ type: "OutcomeUnknown" })]);
 });
 
-test("a member whose peers are removed completes the requests that it had sent to them", async () => {
+test("requests forwarded to peers complete after those peers are removed", async () => {
   const world = createFakeWorld();
   const initialMembers = { voters: [[1, 2]], learners: [] };
   const failures: unknown[] = [];
@@ -126,7 +126,7 @@ test("a member whose peers are removed completes the requests that it had sent t
   await member.close();
 });
 
-test("a single member reads without consensus, until it has requested a peer", async () => {
+test("a single member skips ReadIndex until it proposes adding a peer", async () => {
   const world = createFakeWorld();
   const readIndex = spyOn(LocalConsensus.prototype, "readIndex");
   const peers: PeerTransport = {
@@ -157,7 +157,7 @@ test("a single member reads without consensus, until it has requested a peer", a
   await member.close();
 });
 
-test("a write completes even if the disk has lost an earlier, higher run number", async () => {
+test("a write completes even if the disk has lost an earlier, higher run number (incarnation)", async () => {
   const world = createFakeWorld();
   const proposed: Uint8Array[] = [];
   let handler!: PeerHandler;

@@ -5,7 +5,7 @@ import { Wal } from "../log/wal.ts";
 import type { ConsensusHostEvents } from "./consensus-host.ts";
 import { LocalConsensus } from "./local-consensus.ts";
 
-test("a log that ends before its snapshot continues after it, and the member consults its peers first", async () => {
+test("a WAL that ends before its snapshot resumes after the snapshot, and the member consults its peers first", async () => {
   const identity = { clusterId: "test", memberId: 1 };
   const configuration = { voters: [[1, 2, 3]], learners: [] };
   const snapshot = { index: 5, term: 3, configuration };

@@ -7,7 +7,7 @@ const has = (sessions: ProposalSessions, proposal: Omit<ProposalOrigin, "floor">
   isProposalResolved(sessions.get(proposal.member), proposal);
 const origin = (sequence: number, floor = 1, run = 1, member = 1) => ({ member, run, sequence, floor });
 
-test("a proposal is admitted once, in whatever order its copies arrive", () => {
+test("duplicate proposals are admitted only once, in any arrival order", () => {
   const sessions = new ProposalSessions();
   expect([2, 1, 2, 3, 1].map((sequence) => sessions.admit(origin(sequence)))).toEqual([true, true, false, true, false]);
   expect(sessions.export()).toEqual([{ member: 1, run: 1, upTo: 3, above: [] }]);
@@ -20,7 +20,7 @@ test("an abandoned proposal is not admitted later", () => {
   expect(sessions.export()).toEqual([{ member: 1, run: 1, upTo: 5, above: [] }]);
 });
 
-test("a restarted member ends the session of its previous run", () => {
+test("a member restart closes its previous proposal session", () => {
   const sessions = new ProposalSessions();
   expect(sessions.admit(origin(1, 1, 7))).toBe(true);
   expect(sessions.admit(origin(1, 1, 8))).toBe(true);

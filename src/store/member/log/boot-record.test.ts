@@ -9,7 +9,7 @@ const recordOn = (disk: FaultyDisk) => new BootRecord({ disk, directory: "data" 
 const logOn = (disk: FaultyDisk): WalOptions => ({ disk, directory: "data", randomSeed: () => 1 });
 const hardState = { term: 1, vote: 1, commit: 0 };
 
-test("a log is trusted until the machine restarts", async () => {
+test("the WAL is assumed complete until the machine reboots", async () => {
   const disk = newDisk();
   expect(await recordOn(disk).isValid()).toBe(false);
   await recordOn(disk).write();
@@ -20,7 +20,7 @@ test("a log is trusted until the machine restarts", async () => {
   expect(await recordOn(afterReboot).isValid()).toBe(false);
 });
 
-test("a log with an unreadable last frame is not trusted, even if the process exits right after detecting it", async () => {
+test("a WAL with an unreadable last frame is not trusted, even if the process exits right after detecting it", async () => {
   const disk = newDisk();
   const wal = await Wal.create(logOn(disk), { clusterId: "c", memberId: 1 });
   await recordOn(disk).write();
@@ -36,7 +36,7 @@ test("a log with an unreadable last frame is not trusted, even if the process ex
   expect(await recordOn(again).isValid()).toBe(false);
 });
 
-test("a run number chosen randomly after possible data loss is persisted, and the next run's is higher", async () => {
+test("a random run number (incarnation) chosen after possible data loss is persisted, and increases on restart", async () => {
   const disk = newDisk();
   const wal = await Wal.create(logOn(disk), { clusterId: "c", memberId: 1 });
   expect(wal.run).toBe(1);

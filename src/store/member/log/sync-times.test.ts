@@ -9,7 +9,7 @@ function after(...syncs: readonly (readonly [nowMs: number, tookMs: number])[]):
   return new SyncTimes(writer.buffer);
 }
 
-test("the histogram counts each sync in every bucket at or above its duration", () => {
+test("the histogram counts each fsync in every bucket at or above its duration", () => {
   const { buckets, count, sum } = after([1, 1], [2, 3], [3, 9_996]).histogram();
   expect({ first: buckets.slice(0, 3), last: buckets.at(-1), count, sum }).toEqual({
     first: [1, 1, 2],
@@ -19,18 +19,18 @@ test("the histogram counts each sync in every bucket at or above its duration", 
   });
 });
 
-test("after two stalls, a disk counts as slow until it has been fast for two minutes", () => {
+test("after two fsync stalls, a disk is reported as slow until it has been fast for two minutes", () => {
   const stalled = after([minute, 3_000], [2 * minute, 7_000], [2 * minute + 1, 1]);
   expect(stalled.slowness(3 * minute)).toBe("has stalled repeatedly, the last time for 7 s");
   expect(stalled.slowness(5 * minute)).toBeUndefined();
 });
 
-test("one long stall, or two that are hours apart, is not a problem", () => {
+test("one long fsync stall, or two that are hours apart, is not reported", () => {
   expect(after([minute, 60_000]).slowness(minute)).toBeUndefined();
   expect(after([minute, 3_000], [200 * minute, 3_000]).slowness(200 * minute)).toBeUndefined();
 });
 
-test("a hung sync is detected while it is still running", () => {
+test("a hung fsync is detected while it is still running", () => {
   const times = after();
   times.begin(minute);
   expect([times.slowness(minute + 1_000), times.slowness(minute + 5_000)]).toEqual([
@@ -39,7 +39,7 @@ test("a hung sync is detected while it is still running", () => {
   ]);
 });
 
-test("a consistently slow disk is reported as a problem above 200 ms per sync", () => {
+test("a consistently slow disk is reported as a problem above 200 ms per fsync", () => {
   const steady = (tookMs: number) => after(...Array.from({ length: 99 }, () => [1, tookMs] as const)).slowness(2);
   expect([steady(50), steady(400)]).toEqual([undefined, "takes more than 200 ms for each write"]);
 });

@@ -25,7 +25,7 @@ async function reopen(disk: FaultyDisk) {
   return { wal: opened.wal, hardState: found, lines, isTorn };
 }
 
-test("a log has the newest hard state, and the newest entry for each index", async () => {
+test("WAL replay returns the newest hard state, and the newest entry for each index", async () => {
   const disk = newDisk();
   const wal = await Wal.create(optionsFor(disk), identity);
   await wal.append(hardState(1), [entry(1, 1, "a"), entry(2, 1, "b"), entry(3, 1, "c")]);
@@ -39,7 +39,7 @@ test("a log has the newest hard state, and the newest entry for each index", asy
   expect((await reopen(disk.crash())).lines).toEqual(["1/1:a", "2/2:B"]);
 });
 
-test("after a restart, a member that joined is still known to have joined", async () => {
+test("a member's joined state persists across restarts", async () => {
   const disk = newDisk();
   await Wal.create(optionsFor(disk), { ...identity, joined: true });
   const opened = await Wal.open(optionsFor(disk.crash()));
@@ -87,7 +87,7 @@ test("segments that a snapshot covers are deleted, oldest first", async () => {
   );
 });
 
-test("entries may replace others that were in a deleted segment", async () => {
+test("new entries can overwrite indexes from a deleted segment", async () => {
   const disk = newDisk();
   const wal = await Wal.create(optionsFor(disk, 200), identity);
   await wal.append(hardState(1), [entry(1, 1), entry(2, 1, "a".repeat(200))]);
@@ -100,7 +100,7 @@ test("entries may replace others that were in a deleted segment", async () => {
   expect((await reopen(disk.crash())).lines).toEqual(["2/2:b", "3/2:c"]);
 });
 
-test("a frame with a changed bit, another seed or another sequence number is rejected", () => {
+test("a frame with a flipped bit, a wrong checksum seed or a wrong sequence number is rejected", () => {
   const writer = new ByteWriter();
   const id = { seed: 99, sequence: 5 };
   writeFrame(writer, id, (payload) => payload.raw(new TextEncoder().encode("thirteen byte")));
@@ -117,7 +117,7 @@ test("a frame with a changed bit, another seed or another sequence number is rej
   }
 });
 
-test("integers, bytes and strings survive encoding", () => {
+test("integers, bytes and strings round-trip", () => {
   const strings = fc.array(fc.nat(255)).map((codes) => String.fromCharCode(...codes));
   const integers = fc.oneof(fc.maxSafeNat(), fc.nat(300), fc.constant(Number.MAX_SAFE_INTEGER));
   fc.assert(

@@ -83,7 +83,7 @@ const peerMessage: fc.Arbitrary<PeerMessage> = fc.oneof(
   }),
 );
 
-test("every message survives encoding", () => {
+test("every peer message round-trips", () => {
   fc.assert(
     fc.property(peerMessage, (sent) => {
       expect(decodePeerMessage(encodePeerMessage(sent))).toEqual(sent);

@@ -7,7 +7,7 @@ const sent = [0, 1, 3, 4, 70_000, 0, 300, 65_536].map((length, i) => ({
   payload: new Uint8Array(length).fill(i + 1),
 }));
 
-test.each([1, 2, 3, 5, 1_000, 300_000])("frames survive being written and read in chunks of %i bytes", (size) => {
+test.each([1, 2, 3, 5, 1_000, 300_000])("frames round-trip in chunks of %i bytes", (size) => {
   const queue = new PeerFrameQueue();
   for (const { kind, payload } of sent) queue.push(kind, payload);
   const received: unknown[] = [];
@@ -19,7 +19,7 @@ test.each([1, 2, 3, 5, 1_000, 300_000])("frames survive being written and read i
   expect(received).toEqual(sent);
 });
 
-test("frames survive being cut at any byte", () => {
+test("frames are reassembled when split at any byte", () => {
   const queue = new PeerFrameQueue();
   for (const { kind, payload } of sent) queue.push(kind, payload);
   const whole = queue.take(1e6);
@@ -36,7 +36,7 @@ test("frames survive being cut at any byte", () => {
   }
 });
 
-test("the kind of an unknown frame is undefined", () => {
+test("an unknown frame kind decodes as undefined", () => {
   const kinds: unknown[] = [];
   new PeerFrameReader((kind) => kinds.push(kind)).push(Uint8Array.of(1, 0, 0, 99, 7, 0, 0, 0, 1));
   expect(kinds).toEqual([undefined, "ping"]);

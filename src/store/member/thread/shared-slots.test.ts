@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { freeSlot, SharedSlots, slotBytesMax } from "./shared-slots.ts";
 
-test("a message stays in its slot until it is freed", () => {
+test("a message stays in its shared memory slot until it is freed", () => {
   const slots = new SharedSlots();
   const buffers: Uint8Array[] = [];
   for (let slot = slots.put(Uint8Array.of(0)); slot !== undefined; slot = slots.put(Uint8Array.of(buffers.length))) {
@@ -16,7 +16,7 @@ test("a message stays in its slot until it is freed", () => {
   expect(buffers.map(([byte]) => byte)).toEqual([...buffers.keys()].map((i) => (i === 2 ? 9 : i)));
 });
 
-test("a message that is too large gets no slot", () => {
+test("an oversized message is not allocated a shared memory slot", () => {
   const bytes = new Uint8Array(slotBytesMax + 1);
   const slots = new SharedSlots();
   expect(slots.put(bytes)).toBeUndefined();

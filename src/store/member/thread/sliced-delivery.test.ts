@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { SlicedDelivery, sliceMsMax } from "./sliced-delivery.ts";
 
-test("a long run of messages yields to the event loop, and none is lost or reordered", () => {
+test("delivering a burst of messages yields to the event loop, and none is lost or reordered", () => {
   let nowMs = 0;
   const ends: (() => void)[] = [];
   const handled: number[] = [];

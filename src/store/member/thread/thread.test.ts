@@ -23,7 +23,7 @@ async function open(directory: string, onFatal: (error: unknown) => void = () =>
 const number = fc.nat({ max: Number.MAX_SAFE_INTEGER });
 const data = fc.uint8Array({ minLength: 1, maxLength: 40 });
 
-test("proposals survive encoding", () => {
+test("proposals round-trip through encoding", () => {
   const proposed = fc.record({ proposal: fc.nat(), isBound: fc.boolean(), data });
   fc.assert(
     fc.property(fc.array(proposed), (proposals) => {
@@ -34,7 +34,7 @@ test("proposals survive encoding", () => {
   );
 });
 
-test("committed entries survive encoding, except for the data of the member's own proposals", () => {
+test("committed entries round-trip, except for the data of the member's own proposals", () => {
   const origin = fc.record({ member: number, run: number, sequence: number, floor: number });
   const configuration = fc.record({ voters: fc.array(fc.array(fc.nat())), learners: fc.array(fc.nat()) });
   const entry: fc.Arbitrary<CommittedEntry> = fc.record({
@@ -53,7 +53,7 @@ test("committed entries survive encoding, except for the data of the member's ow
   );
 });
 
-test("a log error keeps its class, and the directory is unlocked", async () => {
+test("a WAL error keeps its class across threads, and the data directory is unlocked", async () => {
   const directory = testDirectory();
   const member = await open(directory);
   for (let i = 0; i < 20; i++) await write(member.storage, put("a", `${i}`));

@@ -58,7 +58,7 @@ describe("Deployment", () => {
     });
   });
 
-  test("keeps given values; Recreate has no rolling update", () => {
+  test("defaulting keeps explicit values, and sets no rollingUpdate for Recreate", () => {
     const strategyOf = (strategy: object): object =>
       check.created((object) => (object.spec.strategy = strategy)).spec.strategy;
     expect(strategyOf({ rollingUpdate: { maxSurge: 0 } })).toEqual({
@@ -151,7 +151,7 @@ describe("Deployment", () => {
     expect(check.create((object) => change(object.spec))).toEqual([...expected]);
   });
 
-  test("only the selector cannot change", () => {
+  test("only spec.selector is immutable", () => {
     expect(
       check.update((object) => {
         object.spec.selector = { matchLabels: { tier: "front" } };
@@ -216,7 +216,7 @@ describe("ReplicaSet", () => {
     expect(check.create((object) => change(object.spec))).toEqual([...expected]);
   });
 
-  test("the selector cannot change", () => {
+  test("spec.selector is immutable", () => {
     expect(check.update((object) => (object.spec.selector.matchLabels = { tier: "front" }))).toHaveLength(1);
   });
 

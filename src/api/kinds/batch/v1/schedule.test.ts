@@ -39,6 +39,6 @@ test.each([
 );
 
 test.each(["0 0 * constructor *", "0 0 * * __proto__", "0 0 * __proto__-constructor *"])(
-  "an inherited property is not the name of a month or a day: %s",
+  "rejects an Object.prototype property as a month or day name: %s",
   (schedule) => expect(parseSchedule(schedule)).toStartWith("failed to parse int from "),
 );

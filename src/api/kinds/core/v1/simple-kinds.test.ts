@@ -106,7 +106,7 @@ describe("ConfigMap", () => {
     expect(check.create(fill)).toEqual([]);
   });
 
-  test("only labels can change if it is immutable", () => {
+  test("an immutable ConfigMap allows label changes but not data changes", () => {
     const frozen = check.created((object) => (object.immutable = true));
     const detail = "Forbidden: field is immutable when `immutable` is set";
     expect(check.update((object) => (object.metadata.labels = { a: "b" }), frozen)).toEqual([]);
@@ -172,14 +172,14 @@ describe("Secret", () => {
     expect(text.join()).not.toContain("hunter2");
   });
 
-  test("the type cannot change", () => {
+  test("the type field is immutable", () => {
     expect(check.update((object) => (object.type = "other"))).toEqual([
       'type: Invalid value: "other": field is immutable',
     ]);
   });
 });
 
-test("ServiceAccount has no column for its secrets, as upstream", () => {
+test("the ServiceAccount table has no SECRETS column, matching upstream", () => {
   const check = new KindTester(serviceAccounts, { metadata: meta, secrets: [{ name: "a" }] });
   expect(check.create()).toEqual([]);
   expect(check.row(check.created())).toEqual({ Name: "x", Age: "3h" });
@@ -320,7 +320,7 @@ describe("Endpoints", () => {
   };
   const check = new KindTester(endpoints, valid);
 
-  test("shows three addresses and counts the rest", () => {
+  test("the table row shows three addresses and a count of the rest", () => {
     expect(check.create()).toEqual([]);
     expect(check.row(check.created())["Endpoints"]).toBe("10.42.0.5:80,10.42.0.6:80,10.42.0.5:81 + 1 more...");
     expect(check.row({ metadata: {} })["Endpoints"]).toBe("<none>");

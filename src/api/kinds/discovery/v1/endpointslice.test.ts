@@ -74,13 +74,13 @@ test.each<readonly [string, (slice: UntypedJson) => void, readonly string[]]>([
   expect(check.create(change)).toEqual([...expected]);
 });
 
-test("addressType cannot change", () => {
+test("addressType is immutable", () => {
   expect(check.update((slice) => Object.assign(slice, { addressType: "IPv6", endpoints: [] }))).toEqual([
     'addressType: Invalid value: "IPv6": field is immutable',
   ]);
 });
 
-test("shows three ports and three addresses", () => {
+test("the table row shows at most three ports and three addresses", () => {
   const slice = check.created((each) => {
     each.endpoints = ["1", "2", "3", "4"].map((last) => ({ addresses: [`10.42.0.${last}`] }));
     each.ports = [{ port: 80 }, { name: "any" }];

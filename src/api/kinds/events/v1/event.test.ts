@@ -124,7 +124,7 @@ describe("events.k8s.io/v1", () => {
     expect(check.create(change)).toEqual([...expected]);
   });
 
-  test("only the series can change", () => {
+  test("only the series field is mutable", () => {
     expect(check.update((event) => (event.series = { count: 2, lastObservedTime: ago(0) }))).toEqual([]);
     expect(check.update((event) => (event.note = "other"))).toEqual([
       'message: Invalid value: "other": field is immutable',

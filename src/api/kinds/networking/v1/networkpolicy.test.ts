@@ -11,7 +11,7 @@ const errorsOf = (spec: object) =>
     policy.spec = spec;
   });
 
-test("peers and named ports cannot multiply into millions of rules on each node", () => {
+test("validation limits peers times named ports, to bound the rule count", () => {
   const ingress = [{ from: selectors, ports: namedPorts(20) }];
   expect(errorsOf({ ingress })).toEqual([]);
   expect(errorsOf({ ingress: [{ from: selectors, ports: namedPorts(21) }] })).toHaveLength(1);

@@ -167,13 +167,13 @@ test.each<[string, Change]>([
     'hostProcess (pod and container "a" must not set securityContext.windowsOptions.hostProcess=true)',
     { pod: { windowsOptions: { hostProcess: true } }, own: { windowsOptions: { hostProcess: true } } },
   ],
-])("both levels report, once: %s", (message, change) => {
+])("baseline and restricted each report one violation: %s", (message, change) => {
   expect(violationsOf(change, "baseline")).toBe(message);
   expect(violationsOf(change, "restricted")!.split(message)).toHaveLength(2);
 });
 
 test.each(["ALL", "SYS_ADMIN", "NET_ADMIN", "NET_RAW", "SYS_PTRACE", "SYS_MODULE", "DAC_READ_SEARCH", "BPF"])(
-  "no level allows adding %s",
+  "baseline and restricted forbid adding the capability %s",
   (name) => {
     const change = { own: { capabilities: { add: [name] } } };
     const detail = `container "a" must not include "${name}" in securityContext.capabilities.add`;
@@ -197,7 +197,7 @@ test.each<[string, Change]>([
     'runAsNonRoot != true (pod and container "a" must not set securityContext.runAsNonRoot=false)',
     { pod: { runAsNonRoot: false }, own: { runAsNonRoot: false } },
   ],
-])("restricted reports %s", (message, change) => {
+])("the restricted level reports %s", (message, change) => {
   expect(violationsOf(change, "restricted")).toBe(message);
 });
 
@@ -215,7 +215,7 @@ test.each<[Change, number, number]>([
   [sysctl("ip_local_reserved_ports"), 27, 26],
   [sysctl("tcp_keepalive_time"), 29, 28],
   [sysctl("tcp_notsent_lowat"), 37, 36],
-])("restricted allows %j in v1.%d, but not in v1.%d", (change, allowing, denying) => {
+])("the restricted level allows %j in v1.%d, but not in v1.%d", (change, allowing, denying) => {
   expect(violationsOf(change, "restricted", `v1.${allowing}`)).toBeUndefined();
   expect(violationsOf(change, "restricted", `v1.${denying}`)).toBeString();
 });

@@ -18,7 +18,7 @@ const find = (id: string, subject: SubjectPod) => {
   return found && `${found.reason}: ${found.detail}`;
 };
 
-describe("a check finds", () => {
+describe("a Pod Security check detects", () => {
   test.each<[string, SubjectPod, string | undefined]>([
     [
       "allowPrivilegeEscalation",
@@ -161,15 +161,15 @@ describe("a check finds", () => {
   });
 });
 
-test("the ids of checks are unique and sorted", () => {
+test("check IDs are unique and sorted", () => {
   const ids = podSecurityChecks.map(({ id }) => id);
   expect(ids).toEqual([...new Set(ids)].sort());
 });
 
-describe("a level", () => {
+describe("Pod Security levels", () => {
   const latest = (level: "privileged" | "baseline" | "restricted") => ({ level, version: "latest" });
 
-  test("restricted: one message names all violations", () => {
+  test("restricted lists all violations in one message", () => {
     expect(podSecurityViolations(pod(), latest("restricted"))).toBe(
       'allowPrivilegeEscalation != false (container "a" must set securityContext.allowPrivilegeEscalation=false), unrestricted capabilities (container "a" must set securityContext.capabilities.drop=["ALL"]), runAsNonRoot != true (pod or container "a" must set securityContext.runAsNonRoot=true), seccompProfile (pod or container "a" must set securityContext.seccompProfile.type to "RuntimeDefault" or "Localhost")',
     );

@@ -9,13 +9,13 @@ const statusWith = (names: readonly string[], writeKey: string, isSettled = true
   progress: undefined,
 });
 
-test("a rotation is done when its own key or a later one encrypts all values", () => {
+test("a key rotation completes when all values are encrypted with its key or a newer one", () => {
   expect(isRotationDone(statusWith(["old", "own"], "old"), "own")).toBe(false);
   expect(isRotationDone(statusWith(["old", "own"], "own", false), "own")).toBe(false);
   expect(isRotationDone(statusWith(["old", "own"], "own"), "own")).toBe(true);
   expect(isRotationDone(statusWith(["old", "own", "later"], "later"), "own")).toBe(true);
 });
 
-test("a rotation whose key is gone fails, although the cluster is settled", () => {
+test("a key rotation fails if the cluster no longer has its key", () => {
   expect(() => isRotationDone(statusWith(["old"], "old"), "own")).toThrow("no longer has the key own");
 });

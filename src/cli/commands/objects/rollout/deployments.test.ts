@@ -20,12 +20,12 @@ describe("rollout progress, with kubectl's messages", () => {
     test(`reports "${words}"`, () =>
       expect(rolloutProgressOf(deployment(status))).toEqual({ done, message: expect.stringContaining(words) }));
   }
-  test("a passed deadline fails", () => {
+  test("fails when the progress deadline is exceeded", () => {
     const conditions = [{ type: "Progressing", status: "False", reason: "ProgressDeadlineExceeded" }];
     expect(() => rolloutProgressOf(deployment({ ...all, conditions }))).toThrow("exceeded its progress deadline");
   });
 
-  test("undo goes to the revision before, or to the one named", () => {
+  test("undo rolls back to the previous or specified revision", () => {
     const revisions = [1, 2, 4].map((revision) => ({ revision, replicaSet: {} as never }));
     expect(findRevision(revisions, 4, 0, "web").revision).toBe(2);
     expect(findRevision(revisions, 4, 1, "web").revision).toBe(1);

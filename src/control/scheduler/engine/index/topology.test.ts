@@ -3,7 +3,7 @@ import type { NodeInfo } from "../../state/node-info.ts";
 import { NodeSlots } from "./slots.ts";
 import { Topology } from "./topology.ts";
 
-test("a removed node's domain ID is reused", () => {
+test("a removed node's topology domain ID is reused", () => {
   const topology = new Topology("host", new NodeSlots());
   const put = (slot: number, host: string | undefined) =>
     topology.update(slot, host === undefined ? undefined : ({ labels: { host } } as unknown as NodeInfo), 64);

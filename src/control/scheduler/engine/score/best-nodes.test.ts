@@ -25,7 +25,7 @@ const templates = [lonely, sociable, ofService, ofService];
 const selector = selectorFromLabels({ app: "web" });
 const spreadSelector = ({ labels }: PodTemplate) => (labels?.app === "web" ? selector : undefined);
 
-test("with many nodes the engine finds the same best node as the reference implementation, while nodes and pods come and go", () => {
+test("with many nodes the engine finds the same best node as the reference implementation, while nodes and pods churn", () => {
   const nodes = Array.from({ length: 200 }, (_, at) => nodeOf(at));
   const { cluster, snapshot, engine } = testState(nodes, [], { listers: { spreadSelector } });
   const chosen = new Set<string>();
@@ -45,7 +45,7 @@ test("with many nodes the engine finds the same best node as the reference imple
   expect(chosen.size).toBeGreaterThan(150);
 });
 
-test("different seeds choose different nodes among equal ones", () => {
+test("different seeds break score ties differently", () => {
   const { cluster, engine } = testState(Array.from({ length: 130 }, (_, at) => testNode(`n${at}`)));
   const info = cluster.podInfo(testPod("p"));
   const nodeNames = Array.from({ length: 130 }, (_, seed) => engine.decide(info, { seed }));

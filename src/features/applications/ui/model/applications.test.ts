@@ -60,7 +60,7 @@ const find = (objects: Partial<ApplicationObjects>) =>
   applicationsOf({ workloads: [], pods: [], services: [], ingresses: [], nodes, releases: [], ...objects });
 const partOf = (objects: Partial<ApplicationObjects>) => find(objects)[0]!.parts[0]!;
 
-test("workloads are grouped by their tool, namespace and name", () => {
+test("workloads are grouped by managing tool, namespace and name", () => {
   const workloads = [
     object("db", compose),
     object("web", compose),
@@ -84,7 +84,7 @@ test("workloads are grouped by their tool, namespace and name", () => {
 
 describe("a service on a dead node is not healthy", () => {
   const dead = [node("m1", { ready: "Unknown" }), node("m2")];
-  test("even if its pod and its workload still say so", () => {
+  test("even if its pod and its workload still report ready", () => {
     expect(statusSummaryOf(find(web())[0]!).state).toBe("ready");
     expect(statusSummaryOf(find({ ...web(), nodes: dead })[0]!)).toEqual({ state: "nodeLost", tone: "bad" });
     expect(partOf({ ...web({ on: ["m1", "m2"] }), nodes: dead })).toMatchObject({ state: "degraded", counts: [1, 2] });
@@ -96,7 +96,7 @@ describe("a service on a dead node is not healthy", () => {
   });
 });
 
-test("the tree and the addresses follow Ingress rules and selectors, whatever their labels", () => {
+test("the resource tree and addresses are derived from Ingress rules and Service selectors, not labels", () => {
   const service = (name: string, app: string, spec = {}, status = {}) =>
     object(name, {}, { spec: { type: "ClusterIP", selector: { app }, ports: [{ port: 80 }], ...spec }, status });
   const rule = (host: string, name: string) => ({ host, http: { paths: [{ backend: { service: { name } } }] } });

@@ -17,7 +17,7 @@ test.each<[string, (node: string) => Partial<PodSpec>]>([
   ["a node selector", (node) => ({ nodeSelector: { [hostname]: node, disk: "old" } })],
   ["affinity to a name", (node) => requiring("matchFields", "metadata.name", "In", [node])],
   ["affinity to a hostname", (node) => requiring("matchExpressions", hostname, "In", [node])],
-])("a pod that is pinned by %s moves only from its own node", (_, pin) => {
+])("a pod pinned by %s is repinned only if it was pinned to the source node", (_, pin) => {
   const specOn = (node: string) => ({ containers: [], ...pin(node) });
   const original = specOn("old");
   expect(repinPodSpec(original, move)).toEqual(specOn("new"));

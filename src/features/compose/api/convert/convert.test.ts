@@ -28,7 +28,7 @@ describe("Compose keys", () => {
     expect(serviceKeys.filter((key) => !Object.hasOwn(serviceKeySupport, key))).toEqual([]);
   });
 
-  test("a key without an effect gives a warning with its line", () => {
+  test("an ignored key produces a warning with its line number", () => {
     expect(convertTestProject(fileOf("logging: {driver: syslog}")).warnings).toEqual([
       expect.stringMatching(/^compose.yaml:2: services.web.logging: has no effect/),
     ]);
@@ -44,31 +44,31 @@ describe("Compose keys", () => {
 });
 
 describe("a service's container", () => {
-  test("escapes text that Kubernetes would expand", () => {
+  test("escapes Kubernetes $(VAR) references", () => {
     expect(web(fileOf("command: ['$$(A)']")).container.args).toEqual(["$$(A)"]);
   });
 
-  test("has its variables in a Secret, whose name changes with them", () => {
+  test("reads its environment from a Secret whose name depends on the contents", () => {
     const secretOf = (value: string) =>
       web(fileOf(`environment: {A: ${value}}`)).container.envFrom![0]!.secretRef!.name;
     expect(secretOf("one")).not.toBe(secretOf("two"));
     expect(JSON.stringify(web(fileOf("environment: {A: hunter2}")).spec)).not.toContain("hunter2");
   });
 
-  test("is gated by its health check, and never restarted", () => {
+  test("uses its healthcheck as a readiness probe, not a liveness probe", () => {
     const { container } = web(fileOf("healthcheck: {test: [CMD, ok], interval: 2s}"));
     expect(container.readinessProbe).toMatchObject({ exec: { command: ["ok"] }, periodSeconds: 2 });
     expect(container.livenessProbe).toBeUndefined();
   });
 
-  test("sets no resource request for a limit", () => {
+  test("does not derive resource requests from limits", () => {
     expect(web(fileOf("mem_limit: 1m")).container.resources).toEqual({
       limits: { memory: "1048576" },
       requests: { memory: "0" },
     });
   });
 
-  test("restarts only if the file says so", () => {
+  test("restarts only if the Compose file sets a restart policy", () => {
     expect(web(fileOf("")).options?.restart).toBe("no");
     expect(web(fileOf("restart: always")).options?.restart).toBeUndefined();
     expect(web(fileOf("restart: 'on-failure:2'")).options).toMatchObject({ restart: "on-failure", maxRestarts: 2 });
@@ -81,7 +81,7 @@ describe("a service's container", () => {
 });
 
 describe("storage", () => {
-  test("a service with a volume stops before its successor starts, and one without does not", () => {
+  test("only a service with a volume uses the Recreate strategy", () => {
     expect(web(fileOf("volumes: ['data:/d']", "volumes: {data: }")).spec.strategy?.type).toBe("Recreate");
     expect(web(fileOf("ports: ['8080:80']")).spec.strategy?.rollingUpdate?.maxUnavailable).toBe(0);
   });
@@ -93,7 +93,7 @@ describe("storage", () => {
     expect(() => convertTestProject(file("cifs"))).toThrow("kubun mounts directories and NFS, but not cifs;");
   });
 
-  test("two volumes never become one PVC", () => {
+  test("distinct volumes never map to the same PVC name", () => {
     expect(() => convertTestProject(fileOf("volumes: ['a_b:/a', 'a-b:/b']", "volumes: {a_b: , a-b: }"))).toThrow(
       "would both be the claim a-b",
     );
@@ -104,7 +104,7 @@ describe("storage", () => {
     expect(JSON.stringify(pod.affinity?.nodeAffinity)).toContain('["m2"]');
   });
 
-  test("a service that shares a volume with a pinned service names the line that pins it", () => {
+  test("a service that shares a volume with a node-pinned service is annotated with the bind mount's line", () => {
     const file = fileOf(
       "volumes: ['data:/d']",
       "  proxy: {image: a, volumes: ['data:/d', './certs:/c']}\nvolumes: {data: }",
@@ -116,7 +116,7 @@ describe("storage", () => {
     expect(warnings).toContainEqual(expect.stringMatching(/^compose.yaml:3: .*"proxy" mounts .*cannot move/));
   });
 
-  test("a small read-only file pins nothing, unless a service writes to it", () => {
+  test("a small read-only file mount does not pin the service to a node, unless a service writes to the file", () => {
     const podOf = (rest: string) =>
       web(fileOf("volumes: ['./tls/a.pem:/a:ro']", rest), { nodes, nodeWithPath: () => "m2" }, { "tls/a.pem": "x" })
         .pod;
@@ -131,7 +131,7 @@ describe("storage", () => {
     expect(container.volumeMounts!.map(({ mountPath }) => mountPath)).toEqual(["/db", "/cache"]);
   });
 
-  test("from another machine, a small file is copied and a directory is rejected", () => {
+  test("with a remote client, a small bind-mounted file is copied and a directory is rejected", () => {
     expect(
       web(fileOf("volumes: ['./a.conf:/a:ro']"), { nodes }, { "a.conf": "x" }).pod.volumes![0]!.secret,
     ).toBeDefined();
@@ -142,19 +142,19 @@ describe("storage", () => {
 });
 
 describe("the network", () => {
-  test("a service has all of its names", () => {
+  test("the service name, container_name and network aliases become DNS aliases", () => {
     const file = "services: {my_db: {image: a, container_name: pg, networks: {default: {aliases: [db.internal]}}}}";
     expect(aliasesOf(convertTestProject(file).get<Service>("Service/my-db"))).toEqual(["my_db", "pg", "db.internal"]);
   });
 
-  test("a service has a virtual IP, unless it asks for dnsrr", () => {
+  test("a service has a virtual IP, unless it sets endpoint_mode dnsrr", () => {
     expect(convertTestProject(fileOf("")).keys).toContain("Service/web--vip");
     const { keys, spec } = web(fileOf("deploy: {endpoint_mode: dnsrr}"));
     expect(keys).not.toContain("Service/web--vip");
     expect(aliasesOf({ metadata: spec.template.metadata! })).toEqual([]);
   });
 
-  test("other projects learn only the names on the shared network", () => {
+  test("other projects can resolve only the names on the shared network", () => {
     const file = fileOf(
       "networks: {default: {aliases: [private]}, edge: {aliases: [public]}}",
       "networks: {edge: {external: true}}",
@@ -167,13 +167,13 @@ describe("the network", () => {
     ]);
   });
 
-  test("a port on the loopback address is opened nowhere else", () => {
+  test("a port published on loopback is not exposed on other addresses", () => {
     const { container, keys } = web(fileOf("ports: ['127.0.0.1:8080:80']"));
     expect(container.ports).toEqual([{ containerPort: 80, hostPort: 8080, hostIP: "127.0.0.1", protocol: "TCP" }]);
     expect(keys.filter((key) => key.endsWith("-ports"))).toEqual([]);
   });
 
-  test("on a local cluster, a port that Docker does not publish and an unshared directory name their flags", () => {
+  test("on a local cluster, an unpublished port suggests --port, and an unshared directory suggests --share", () => {
     const local = { nodes: [{ ...nodes[0]!, localPorts: [8080] }] };
     expect(convertTestProject(fileOf("ports: ['8080:80', '9000:80']"), local).warnings).toEqual([
       expect.stringContaining("agent local create --port 9000"),
@@ -194,7 +194,7 @@ describe("routes", () => {
     convertTestProject(fileOf(`labels: ${JSON.stringify(labels)}`));
   const router = { "traefik.http.routers.a.rule": "Host(`a.example`)" };
 
-  test("one line gives a host with HTTPS", () => {
+  test("x-kubun.host creates an Ingress with TLS", () => {
     const { spec } = convertTestProject(fileOf("x-kubun: {host: a.example, port: 3000}")).get<Ingress>("Ingress/web");
     expect(spec).toMatchObject({
       tls: [{ hosts: ["a.example"] }],
@@ -202,14 +202,14 @@ describe("routes", () => {
     });
   });
 
-  test("the labels of Traefik and Caddy are read", () => {
+  test("Traefik and Caddy labels are converted", () => {
     expect(labelled(router).services.get("web")!.urls).toEqual(["https://a.example/"]);
     expect(
       labelled({ caddy: "b.example", "caddy.reverse_proxy": "{{upstreams 80}}" }).services.get("web")!.urls,
     ).toEqual(["https://b.example/"]);
   });
 
-  test("an allow list is kept", () => {
+  test("an IP allow list is preserved", () => {
     const { keys, get } = labelled({
       ...router,
       "traefik.http.routers.a.middlewares": "lan",

@@ -10,7 +10,7 @@ const variables = { get: (name: string) => ({ A: "a", EMPTY: "" })[name], onUnse
 const web = (...parameters: Parameters<typeof loadTestProject>) =>
   loadTestProject(...parameters).project.services["web"]!;
 
-describe("variables", () => {
+describe("variable interpolation", () => {
   test.each([
     ["$A ${A} $$A $", "a a $A $"],
     ["${EMPTY:-x} ${EMPTY-x} ${NONE-x}", "x  x"],
@@ -42,7 +42,7 @@ describe("variables", () => {
     expect(() => parseDotenv(".env", "A=1\nB C=2", variables)).toThrow(".env:2: ");
   });
 
-  test("the shell wins over .env, and environment over env_file", () => {
+  test("shell variables override .env, and environment overrides env_file", () => {
     const file = "services: {web: {image: $X$Y, env_file: web.env, environment: [P=own, X]}}";
     expect(web(file, { ".env": "X=1\nY=2", "web.env": "P=file\nQ=file" }, { environment: { Y: "3" } })).toMatchObject({
       image: "13",
@@ -51,8 +51,8 @@ describe("variables", () => {
   });
 });
 
-describe("short forms", () => {
-  test("are expanded for ports", () => {
+describe("short syntax", () => {
+  test("is expanded for ports", () => {
     expect(parsePorts("[::1]:53:5353/udp")).toEqual([
       { host_ip: "::1", published: "53", target: 5353, protocol: "udp" },
     ]);
@@ -63,7 +63,7 @@ describe("short forms", () => {
     expect(() => parsePorts("80-82:90-91")).toThrow("differ in length");
   });
 
-  test("are expanded for commands", () => {
+  test("is expanded for commands", () => {
     expect(parseCommand(String.raw`sh -c "echo \$HOME \"a b\"" 'c \d' e\ f`)).toEqual([
       "sh",
       "-c",
@@ -73,7 +73,7 @@ describe("short forms", () => {
     ]);
   });
 
-  test("are expanded for volumes, sizes and health checks", () => {
+  test("is expanded for volumes, sizes and health checks", () => {
     const file = `
 services:
   web: { image: a, volumes: [data:/a, ./b:/b:ro, ~/c:/c, /d], mem_limit: 1.5g, healthcheck: { test: curl localhost } }
@@ -90,13 +90,13 @@ volumes: { data: }`;
     });
   });
 
-  test("a duplicate list item counts once", () => {
+  test("duplicate list items are removed", () => {
     expect(web("services: {web: {image: a, ports: ['80:80', '80:80']}}").ports).toHaveLength(1);
   });
 });
 
-describe("several files", () => {
-  test("a later file adds to lists, replaces commands, and can reset and override", () => {
+describe("multiple Compose files", () => {
+  test("a later file appends to lists, replaces commands, and supports !reset and !override", () => {
     const first =
       "services: {web: {image: a, command: [x], ports: ['1:1'], dns_opt: [a], cap_add: [A], volumes: ['/a:/m']}}";
     const second =
@@ -137,7 +137,7 @@ describe("several files", () => {
   });
 });
 
-test("a profile enables a service, and so does its name", () => {
+test("a service with a profile is enabled by selecting the profile or the service", () => {
   const file = "services: {web: {image: a}, debug: {image: a, profiles: [tools]}}";
   expect(loadTestProject(file).disabled).toEqual(["debug"]);
   expect(loadTestProject(file, {}, { profiles: ["tools"] }).disabled).toEqual([]);
@@ -162,7 +162,7 @@ describe("a project cannot exhaust memory", () => {
   const long = "a".repeat(2 ** 20);
   const byAliases = "with compose.yaml and its aliases, the project grows to more than 32 MiB";
 
-  test.each(["[a]", "[]"])("by aliases of aliases of %s", (first) => {
+  test.each(["[a]", "[]"])("by nested YAML aliases of %s", (first) => {
     const levels = lines(12, (at) => `x-${at + 1}: &a${at + 1} [${`*a${at},`.repeat(9)}]`);
     expect(() => loadTestProject(`x-0: &a0 ${first}\n${levels}`)).toThrow(byAliases);
   });
@@ -174,7 +174,7 @@ describe("a project cannot exhaust memory", () => {
     expect(() => loadTestProject("x-a: &a [*a]")).toThrow("compose.yaml:1: anchor 'a' value contains itself");
   });
 
-  test("by variables", () => {
+  test("by variable interpolation", () => {
     expect(() => loadTestProject("services: {}", { ".env": `A=a\n${"A=$A$A\n".repeat(40)}` })).toThrow(
       "with the variable A,",
     );
@@ -208,7 +208,7 @@ describe("a project cannot exhaust memory", () => {
   });
 });
 
-test("a pasted file needs a name", () => {
+test("a pasted Compose file requires a project name", () => {
   const pasted = { file: "services: {web: {image: $A}}", variables: "A=b" };
   expect(() => loadPastedProject({ ...pasted, name: "" })).toThrow("the project has no name");
   expect(loadPastedProject({ ...pasted, name: "shop" }).loaded.project).toMatchObject({

@@ -27,7 +27,7 @@ test.each([
 });
 
 test.each(["shared", "slave", "private", "rshared", "rslave", "rprivate"])(
-  "parses the propagation %s",
+  "parses the mount propagation %s",
   (propagation) => {
     expect(parseVolume(`/a:/d:ro,${propagation}`)).toMatchObject({ read_only: true, bind: { propagation } });
   },
@@ -89,6 +89,6 @@ test.each<[string, (text: string) => unknown, string[]]>([
   ["a duration such as 1m30s", parseComposeDuration, ["-1s", "+1s", "soon"]],
   ["true or false", parseBoolean, ["yesterday", "noon"]],
   ["a number", parseNumber, ["", "1x", "x1"]],
-])("rejects what is not %s", (what, parse, texts) => {
+])("rejects a value that is not %s", (what, parse, texts) => {
   for (const text of texts) expect(() => parse(text)).toThrow(`"${text}" is not ${what}`);
 });

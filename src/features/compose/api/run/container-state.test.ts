@@ -22,7 +22,7 @@ const podWith = (ready: boolean, conditions: Readonly<Record<string, string>>) =
     },
   }) as Pod;
 
-test("a container on a node that does not respond is not healthy", () => {
+test("a container on an unresponsive node is not healthy", () => {
   const unknown = { type: "unknown", detail: "its node m2 is not responding" } as const;
   const ready = podWith(true, { ContainersReady: "True", Ready: "True" });
   expect(containerStateOf(ready, [], 0)).toEqual({ type: "running" });
@@ -30,7 +30,7 @@ test("a container on a node that does not respond is not healthy", () => {
   expect(containerStateOf(podWith(true, { ContainersReady: "True", Ready: "False" }), [], 0)).toEqual(unknown);
 });
 
-test("a restarted container is not unhealthy because its predecessor was", () => {
+test("a restarted container does not inherit the previous container's unhealthy state", () => {
   const stateAfter = (lastTimestamp: string) => {
     const event = { metadata: {}, involvedObject: { uid: "a" }, reason: "Unhealthy", message: "no", lastTimestamp };
     return containerStateOf(podWith(false, {}), [event as Event], 120_000).type;

@@ -10,7 +10,7 @@ import { checkMachine } from "./index.ts";
 
 const root = testDirectory();
 
-test("a port in use and a peer that refuses connections fail with a remedy, and nothing is left behind", async () => {
+test("checks report a port in use and a refused peer connection with a remedy, and clean up", async () => {
   const listen = () => Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
   using taken = listen();
   const config = resolveConfig({

@@ -31,7 +31,7 @@ function asker(...ingresses: Ingress[]) {
 }
 
 describe("request routing", () => {
-  test("the longest path wins, and an exact one before all others", () => {
+  test("an Exact path takes precedence, then the longest prefix", () => {
     const ask = asker(
       ingress("a/x", {
         rules: [rule("h", path("/", "root"), path("/a", "a"), path("/a/b", "b"), path("/a", "exact", "Exact"))],
@@ -63,7 +63,7 @@ describe("request routing", () => {
   });
 });
 
-describe("routes with additional conditions", () => {
+describe("routes with additional match conditions", () => {
   const route = (service: string, conditions: Partial<Route>): Route => ({
     owner: "",
     namespace: "n",
@@ -143,7 +143,7 @@ describe("conflicting Ingresses", () => {
   });
 });
 
-test("TLS hosts redirect, unless an annotation says otherwise", () => {
+test("TLS hosts redirect to HTTPS unless an annotation disables it", () => {
   const tls = [{ hosts: ["a"], secretName: "s" }];
   const plain = ingress("n/a", { tls, rules: [rule("a", path("/", "x")), rule("b", path("/", "x"))] });
   expect(planIngresses([plain]).routes.map(({ needsTls }) => needsTls)).toEqual([true, false]);
@@ -151,7 +151,7 @@ test("TLS hosts redirect, unless an annotation says otherwise", () => {
   expect(planIngresses([other]).routes.map(({ needsTls }) => needsTls)).toEqual([false, false]);
 });
 
-test("only kubun's classes are served", () => {
+test("only kubun's IngressClasses are served", () => {
   const get = (name: string) => ({
     metadata: { name, annotations: { "kubun.dev/class-aliases": "nginx, traefik" } },
     spec: { controller: name === "ours" ? "kubun.dev/ingress" : "nginx" },

@@ -38,7 +38,7 @@ async function callsAfterPlanOf(hosts: number): Promise<readonly number[]> {
   return [early, calls];
 }
 
-test("after a large routing plan, a thousand changes cause one callback once the delay has passed", async () => {
+test("after a large routing plan, a thousand changes are coalesced into one delayed callback", async () => {
   expect(await callsAfterPlanOf(200)).toEqual([0, 1]);
 });
 

@@ -37,7 +37,7 @@ function startProvider() {
   return { calls, url: server.url.origin, [Symbol.asyncDispose]: () => server.stop(true) };
 }
 
-test("Cloudflare gets the record, and deletes it by its id", async () => {
+test("the Cloudflare provider creates the DNS-01 record and deletes it by ID", async () => {
   await using provider = startProvider();
   const zones = zonesWith({ cloudflare: { url: provider.url, tokenFile: "token" } });
   await (await publishTxtRecords(world, zones, [recordOf("v")]))[Symbol.asyncDispose]();
@@ -58,7 +58,7 @@ test("if a webhook rejects a record, the earlier ones are deleted and the error 
   expect(provider.calls).toEqual([`POST /key/present ${body}`, `POST /key/cleanup ${body}`]);
 });
 
-test("a command gets the name and the value as arguments", async () => {
+test("a DNS-01 command receives the record name and value as arguments", async () => {
   const log = join(testDirectory(), "calls");
   const zones = zonesWith({ command: ["sh", "-c", `echo "$@" >> ${log}`, "hook"] });
   await (await publishTxtRecords(world, zones, [recordOf("v")]))[Symbol.asyncDispose]();
@@ -70,7 +70,7 @@ test("a command gets the name and the value as arguments", async () => {
   );
 });
 
-test("a name belongs to the longest zone that ends at one of its labels", () => {
+test("a DNS name matches the longest zone suffix on a label boundary", () => {
   const zones = zonesWith({ command: ["a"] }, { name: "Home.Example.com.", command: ["b"] });
   const names = ["*.home.example.com", "example.com", "notexample.com"];
   expect(names.map((name) => findDnsZone(zones, name)?.name)).toEqual(["home.example.com", "example.com", undefined]);

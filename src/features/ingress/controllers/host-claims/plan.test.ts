@@ -28,7 +28,7 @@ test("a host is assigned to the namespace of its oldest object, if the namespace
   expect(claims[0]!.metadata.ownerReferences).toMatchObject([{ kind: "Namespace", name: "early" }]);
 });
 
-test("no order of changes in another namespace takes a host that is in use", () => {
+test("another namespace cannot take over a host in use, in any order of changes", () => {
   const victim = use("shop.example.com", "shop", 5_000);
   const hosts = fc.constantFrom("shop.example.com", "*.example.com", "*.com", "*.shop.example.com", "");
   const rivals = fc.array(fc.tuple(hosts, fc.nat(9)).map(([host, second]) => use(host, "evil", second * 1_000)));
@@ -44,7 +44,7 @@ test("no order of changes in another namespace takes a host that is in use", () 
   fc.assert(property);
 });
 
-test("a claim outlives its Ingress for a day, while another namespace waits for the host", () => {
+test("a HostClaim outlives its Ingress for a day, while another namespace waits for the host", () => {
   const rival = [use("a.test", "other")];
   const unused = reconcile(reconcile([], [use("a.test", "shop")]), rival, 1_000);
   expect(ownersIn(reconcile(unused, rival, hostClaimUnusedMsMax))).toEqual(["a.test shop"]);
@@ -52,14 +52,14 @@ test("a claim outlives its Ingress for a day, while another namespace waits for 
   expect(ownersIn(reconcile(reconcile(unused, rival, hostClaimUnusedMsMax + 1_000), rival))).toEqual(["a.test other"]);
 });
 
-test("an administrator's claim replaces an automatic one, never expires, and reserves a wildcard's subdomains", () => {
+test("an administrator's HostClaim replaces an automatic one, never expires, and reserves a wildcard's subdomains", () => {
   const reserve = (host: string): HostClaim => ({ metadata: { name: "admin" }, spec: { host, namespace: "admin" } });
   const uses = [use("a.test", "shop")];
   expect(ownersIn(reconcile([...reconcile([], uses), reserve("a.test")], uses))).toEqual(["a.test admin"]);
   expect(ownersIn(reconcile([reserve("*.test")], uses, 9 * hostClaimUnusedMsMax))).toEqual(["*.test admin"]);
 });
 
-test("a namespace keeps at most 100 claims that it does not use, and all names are valid and distinct", () => {
+test("a namespace keeps at most 100 unused HostClaims, and all names are valid and distinct", () => {
   const hosts = [
     "*.a",
     "wildcard.a",

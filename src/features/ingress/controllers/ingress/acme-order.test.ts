@@ -6,7 +6,7 @@ test.each([
   ["at once if all nodes answer", { a: 0, b: 0 }, 0],
   ["when the last node answers", { a: 0, b: 4_000 }, 4_000],
   ["after ten seconds if a node stays silent", { a: 0, b: Infinity }, 10_000],
-])("a validation begins %s", async (_, answersFromMs: Record<string, number>, expectedMs) => {
+])("ACME challenge validation starts %s", async (_, answersFromMs: Record<string, number>, expectedMs) => {
   const world = createFakeWorld();
   const startMs = world.clock.monotonicMs();
   const elapsedMs = () => world.clock.monotonicMs() - startMs;

@@ -78,7 +78,7 @@ describe("a certificate is issued", () => {
 });
 
 describe("no certificate is issued", () => {
-  test("to replace one that someone else has created or will create", () => {
+  test("to replace an externally managed certificate, existing or pending", () => {
     expect(needs([named("a.test")], {})).toEqual([]);
     const young = { creationTimestamp: "2026-05-31T23:59:50Z" };
     expect(needs([named("a.test")], undefined, { owner: () => young })).toEqual([]);
@@ -96,7 +96,7 @@ describe("no certificate is issued", () => {
     ]);
   });
 
-  test("by the cluster to replace an ACME wildcard, when the leader lacks the zone", () => {
+  test("by the cluster CA to replace an ACME wildcard when the leader has no DNS-01 zone for it", () => {
     const input = { hasAcme: true, dnsBlockerOf: () => "no zone" };
     expect(needs([named("*.a.test")], madeBy("acme", "2026-08-01T00:00:00Z", "*.a.test"), input)).toEqual([]);
     expect(needs([named("*.a.test")], madeBy("acme", "2026-06-02T00:00:00Z", "*.a.test"), input)).toEqual([

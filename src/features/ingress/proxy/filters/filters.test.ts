@@ -21,7 +21,7 @@ const request = (target: string, to: Route) => ({
   ...parseRequestTarget(target)!,
 });
 
-test("the matched part of a path is replaced by whole segments", () => {
+test("prefix rewriting replaces whole path segments", () => {
   const cases: readonly (readonly [string, string, string, string])[] = [
     ["/foo/bar", "/foo", "/xyz", "/xyz/bar"],
     ["/foo/bar", "/foo/", "/xyz/", "/xyz/bar"],
@@ -38,7 +38,7 @@ test("the matched part of a path is replaced by whole segments", () => {
   }
 });
 
-test("a rewritten path keeps its escapes and cannot leave the new prefix", () => {
+test("a rewritten path keeps its percent-encoding and cannot escape the new prefix", () => {
   const toX = route("/foo", { type: "prefix", value: "/x" });
   expect(rewriteRequest(request("/%66oo/a%3Fb%23%25?q", toX))?.target).toBe("/x/a%3Fb%23%25?q");
   expect(rewriteRequest(request("/foo/..%2ffoo/b", toX))?.target).toBe("/x/b");

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { RecentFailures } from "./recent-failures.ts";
 
-test("a failure with a grace period is reported once it persists, and ends with a success", () => {
+test("a failure is reported after its grace period, and cleared by a success", () => {
   let nowMs = 0;
   const failures = new RecentFailures({ monotonicMs: () => nowMs });
   const failAt = (ms: number) => {

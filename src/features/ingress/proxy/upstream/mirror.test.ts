@@ -24,7 +24,7 @@ function recorder(capacity = Infinity) {
   return { calls, writer, events };
 }
 
-test("mirrors receive the body, and a slow one does not block the exchange", () => {
+test("mirrors receive the body, and a slow mirror does not block the primary request", () => {
   const exchange = recorder();
   const copy = recorder();
   const slow = recorder(1);

@@ -32,7 +32,7 @@ test("active requests are counted for each endpoint", () => {
   expect([hosts.activeRequestsOf(a), hosts.activeRequestsOf(b), hosts.size]).toEqual([2, 0, 1]);
 });
 
-test("the entries of deleted pods do not pile up", async () => {
+test("endpoint entries for deleted pods are pruned", async () => {
   const world = createFakeWorld();
   const hosts = new UpstreamHosts(world.clock);
   for (let index = 0; index < 100; index++) {

@@ -123,7 +123,7 @@ describe.skipIf(cannotRun(noRoot))("a copy of a volume that is being written", (
     expect(freezing.exitCode).toBeNull();
   });
 
-  test("is thawed by the next kubelet if the guard was killed too", async () => {
+  test("is thawed by the next kubelet if the watchdog process was killed too", async () => {
     const { uid, stateFile, isFrozen } = await startWriter("write");
     fs.writeFileSync(stateFile, isVersion2 ? "1" : "FROZEN");
     await storage.removeLeftovers([], [uid]);

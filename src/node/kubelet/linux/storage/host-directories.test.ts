@@ -38,7 +38,7 @@ describe.skipIf(cannotRun(noRoot))("restoring a host path", () => {
     expect([rowsIn(path), rowsIn(`${path}.old`), fs.readdirSync(project).length]).toEqual(["saved", "newer", 2]);
   });
 
-  test("fills an empty disk that is mounted there", async () => {
+  test("restores into an empty disk mounted at the path", async () => {
     const path = testDirectory();
     mount({ source: "tmpfs", target: path, type: "tmpfs" });
     try {
@@ -138,7 +138,7 @@ describe.skipIf(cannotRun(noRoot))("a resolved host path", () => {
     await use(real);
   });
 
-  test("shows a user's symlink to the files of another user", () => {
+  test("flags a symlink whose target has a different owner", () => {
     const target = testDirectory();
     const path = join(testDirectory(), "link");
     fs.symlinkSync(target, path);

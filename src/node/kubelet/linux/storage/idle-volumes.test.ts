@@ -13,7 +13,7 @@ const inexactTimes = timestampsMmapWrites(root)
   ? undefined
   : "the temporary directory is not on ext4, xfs, btrfs or f2fs";
 
-describe.skipIf(cannotRun(noRoot ?? inexactTimes))("a volume at rest", () => {
+describe.skipIf(cannotRun(noRoot ?? inexactTimes))("an idle volume", () => {
   afterEach(() => unmountTree(root));
 
   async function newVolume() {
@@ -31,7 +31,7 @@ describe.skipIf(cannotRun(noRoot ?? inexactTimes))("a volume at rest", () => {
     return { from, to: `${from}.view`, changedBeforeMs };
   }
 
-  test("is exposed read-only, and no symlink leads out of it", async () => {
+  test("is exposed read-only, and no symlink escapes it", async () => {
     const { from, to, changedBeforeMs } = await newVolume();
     const fingerprint = mountIdleVolumes({ directories: [{ from, to }], changedBeforeMs });
     expect(fs.readFileSync(join(to, "sub/file"), "utf8")).toBe("first");
@@ -53,7 +53,7 @@ describe.skipIf(cannotRun(noRoot ?? inexactTimes))("a volume at rest", () => {
     },
     "the loss of the directory": (from) => fs.rmSync(from, { recursive: true }),
   };
-  test.each(Object.keys(changes))("is no longer at rest after %s", async (name) => {
+  test.each(Object.keys(changes))("is no longer idle after %s", async (name) => {
     const { from, to, changedBeforeMs } = await newVolume();
     expect(mountIdleVolumes({ directories: [{ from, to }], changedBeforeMs })).toBeString();
     changes[name]!(from);
@@ -61,7 +61,7 @@ describe.skipIf(cannotRun(noRoot ?? inexactTimes))("a volume at rest", () => {
     expect(mountIdleVolumes({ directories: [{ from, to: `${to}2` }], changedBeforeMs })).toBeUndefined();
   });
 
-  test("is no longer at rest after a write to a mapped page that was dirty before", async () => {
+  test("is no longer idle after an mmap write to an already dirty page", async () => {
     const { from, to } = await newVolume();
     const mapped = Bun.mmap(join(from, "sub/file"));
     mapped[0] = 1;

@@ -75,7 +75,7 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
     const skipReason =
       !supported.has(fileSystem) && `this machine cannot mount a file system of ${make[0]} with quotas`;
     test.skipIf(cannotRun(noRoot, skipReason))(
-      `keep their size, grow, and are restored from snapshots with ${make[0]}`,
+      `enforce their size, expand, and are restored from snapshots with ${make[0]}`,
       async () => {
         const root = (await newFileSystem(make, options))!;
         const one = join(root, "volumes/one");
@@ -99,7 +99,7 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
     );
   }
 
-  test("report why they have no limit", async () => {
+  test("report why their size limit is not enforced", async () => {
     const root = newDirectory();
     mount({ source: "tmpfs", target: root, type: "tmpfs" });
     expect(await apart.prepareLocal(join(root, "one"), sized(mebibyte))).toEqual({
@@ -108,7 +108,7 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
     });
   });
 
-  test("are copied with owners, links, holes and odd names, and no link is followed", async () => {
+  test("are copied with ownership, links, sparse regions and unusual names, without following symlinks", async () => {
     const root = newDirectory();
     const from = join(root, "from");
     const to = join(root, "to");
@@ -139,7 +139,7 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
     expect(fs.statSync(odd(to)).blocks).toBeWithin(1, 1000);
   });
 
-  test("are neither copied nor restored if that would take the disk below its eviction threshold", async () => {
+  test("are neither copied nor restored if that would reduce free disk space below its eviction threshold", async () => {
     const disk = newDirectory();
     mount({ source: "tmpfs", target: disk, type: "tmpfs", data: "size=200m" });
     const guarded = createStorageHost(undefined, () => [{ directory: disk, bytes: 100 * mebibyte, inodes: 0 }]);
@@ -225,7 +225,7 @@ describe.skipIf(cannotRun(noRoot, !canMakeDisks && "this machine cannot make a l
 });
 
 describe.skipIf(cannotRun(noRoot))("mount points", () => {
-  test("are removed without the files of the volume, also behind a link", async () => {
+  test("are removed without deleting the volume's files, even through a symlink", async () => {
     const root = newDirectory();
     for (const name of ["data", "real/pod/volume/inner"]) fs.mkdirSync(join(root, name), { recursive: true });
     fs.writeFileSync(join(root, "data/precious"), "");

@@ -15,7 +15,7 @@ async function resolvePlantedLink(directory: string) {
 }
 
 test.each(["/var/log/app", "/usr/src/app", "/run/x", "/dev/shm/x", "/srv/x.sock"])(
-  "a container's symlink cannot leave %s",
+  "a container's symlink cannot escape %s",
   async (directory) => {
     await expect(resolvePlantedLink(directory)).rejects.toThrow(`outside of ${directory}`);
   },

@@ -243,7 +243,7 @@ describe("isolation", () => {
     expect((await output({ command: ["ls", "/proc/self/fd"] })).trim().split("\n")).toEqual(["0", "1", "2", "3"]);
   });
 
-  check("links of an image cannot point a mount at the host", async ({ run, runtime }, { directory, runtime: own }) => {
+  check("image symlinks cannot redirect a mount to the host", async ({ run, runtime }, { directory, runtime: own }) => {
     const target = join(directory, "victim");
     mkdirSync(target);
     const root = join(directory, "linked");
@@ -271,7 +271,7 @@ describe("isolation", () => {
   });
 
   check(
-    "in a shared PID namespace neighbors are visible, the agent's own process is closed",
+    "with shareProcessNamespace, other containers' processes are visible, but PID 1 cannot be inspected",
     async ({ sandbox, run, runtime }) => {
       const { id } = await sandbox({ shareProcessNamespace: true });
       await run({ name: "other", command: ["sleep", "4321"] }, id);
@@ -292,7 +292,7 @@ describe("isolation", () => {
     },
   );
 
-  test.skipIf(!canRun)("the protected binary cannot be written, and follows an upgrade", () => {
+  test.skipIf(!canRun)("the protected binary is read-only, and is refreshed after an upgrade", () => {
     const echo = Bun.which("echo")!;
     const directory = testDirectory("/var/tmp");
     try {
@@ -313,7 +313,7 @@ describe("isolation", () => {
     }
   });
 
-  check("privileged: the host's devices, all capabilities held here, a writable /sys", async ({ output }) => {
+  check("privileged mode grants host devices, all available capabilities and a writable /sys", async ({ output }) => {
     const script =
       "grep CapEff /proc/self/status; ls -d /dev/kmsg; grep ' /sys ' /proc/mounts; mount -t tmpfs x /mnt 2>&1 || mkdir /mnt";
     const text = await output({
@@ -343,7 +343,7 @@ describe("a sandbox with a user namespace", () => {
   const firstId = (runtime: Runtime, containerId: string) =>
     execText(runtime, containerId, "cat /proc/1/uid_map /proc/1/gid_map | tr -s ' '");
 
-  check("root is an ordinary user of the host, and owns the files of image and volumes", async (context) => {
+  check("root maps to an unprivileged host user, and owns image and volume files", async (context) => {
     const { harness, runtime, sandbox, run } = context;
     const hostPath = join(harness.directory, "owned");
     mkdirSync(hostPath);
@@ -388,7 +388,7 @@ describe("a sandbox with a user namespace", () => {
     expect(ids[0]).not.toBe(ids[1]);
   });
 
-  check("its containers can share processes", async ({ runtime, sandbox, run }) => {
+  check("its containers can share a PID namespace", async ({ runtime, sandbox, run }) => {
     const { id } = await sandbox({ hostUsers: false, shareProcessNamespace: true });
     const { containerId: other } = await run({ command: ["sleep", "1001"], name: "other" }, id);
     const { containerId } = await run({ command: ["sleep", "1002"] }, id);
@@ -399,7 +399,7 @@ describe("a sandbox with a user namespace", () => {
 });
 
 describe("resources", () => {
-  check("limits reach the kernel, and the container can read them", async ({ output }) => {
+  check("cgroup limits are applied and visible inside the container", async ({ output }) => {
     const text = await output({
       command: [
         "sh",
@@ -420,7 +420,7 @@ describe("resources", () => {
   });
 
   check(
-    "keys of the node's root cannot be read",
+    "the host root user's kernel keyring cannot be read",
     async ({ output }) => {
       const keyctl = systemCallNumber("keyctl");
       const addKey = keyctl - 2;
@@ -452,7 +452,7 @@ describe("resources", () => {
     expect(text).toBe("1000\n0022\n0\n");
   });
 
-  check("sysctls are the sandbox's own; a bad one is refused", async ({ sandbox, run, runtime }) => {
+  check("sysctls apply per sandbox, and an invalid sysctl is rejected", async ({ sandbox, run, runtime }) => {
     const { id } = await sandbox({ sysctls: { "net.ipv4.ip_default_ttl": "77", "kernel.shm_rmid_forced": "1" } });
     const { containerId } = await run({}, id);
     const script =
@@ -466,7 +466,7 @@ describe("resources", () => {
     await until(runtime, async () => ((await runtime.listSandboxes()).length === before ? true : undefined));
   });
 
-  check("mounts made on the host later arrive with hostToContainer propagation", async ({ run, runtime, harness }) => {
+  check("new host mounts are visible with HostToContainer propagation", async ({ run, runtime, harness }) => {
     const source = join(harness.directory, "propagated");
     mkdirSync(source);
     mount({ source: "none", target: source, type: "tmpfs" });
@@ -493,7 +493,7 @@ describe("resources", () => {
     }
   });
 
-  check("a log is rotated by size, and read as one", async ({ run, runtime, config }) => {
+  check("a container log is rotated by size, and read across rotated files", async ({ run, runtime, config }) => {
     const { id, containerId } = await run({
       command: ["sh", "-c", "i=0; while [ $i -lt 600 ]; do echo line $i; i=$((i+1)); done"],
     });
@@ -510,8 +510,8 @@ describe("resources", () => {
   });
 });
 
-describe("the image made of the binary itself", () => {
-  check("runs with the libraries it needs, and is made only once", async ({ run, runtime }, { runtime: own }) => {
+describe("the image built from the kubun binary", () => {
+  check("runs with its shared libraries, and is built only once", async ({ run, runtime }, { runtime: own }) => {
     const id = await own.images.buildSelf({ binary: process.execPath });
     expect(await own.images.buildSelf({ binary: process.execPath })).toBe(id);
     expect(await own.images.status("kubun.local/agent:latest")).toMatchObject({ id, user: "" });
@@ -527,7 +527,7 @@ describe("the image made of the binary itself", () => {
 });
 
 describe("recovery", () => {
-  check("an exit while no agent runs is known afterwards", async ({ run }, { another }) => {
+  check("a container exit while the agent is down is reported on restart", async ({ run }, { another }) => {
     const { containerId } = await run({ command: ["sh", "-c", "read x; exit 21"], stdin: true });
     const first = another();
     await first.start();
@@ -539,7 +539,7 @@ describe("recovery", () => {
     expect(await untilExited(second, containerId)).toMatchObject({ exitCode: 21, reason: "Error" });
   });
 
-  test.skipIf(!canRun)("half-made sandboxes and containers are cleaned up by the next start", async () => {
+  test.skipIf(!canRun)("partially created sandboxes and containers are cleaned up at the next start", async () => {
     const own = await createOwnHarness();
     const { directory } = own;
     const { id } = await new RuntimeTestContext({ ...own, image: testImage }).sandbox();

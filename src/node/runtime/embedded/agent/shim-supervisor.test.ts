@@ -111,14 +111,14 @@ describe("when the shim is killed", () => {
     });
   }
 
-  check("a terminal is not hung up", async ({ runtime, run }) => {
+  check("a container's terminal stays open", async ({ runtime, run }) => {
     const { containerId } = await run({ command: ["sh", "-c", "read code; exit $code"], stdin: true, tty: true });
     await kill(shim());
     await type(runtime, containerId, "9\n", true);
     expect((await untilExited(runtime, containerId)).exitCode).toBe(9);
   });
 
-  check("a stop that is under way still ends the container", async ({ runtime, run }) => {
+  check("an in-progress stop still terminates the container", async ({ runtime, run }) => {
     const script = "trap 'echo ignored' TERM; echo ready; while :; do sleep 1000 & wait; done";
     const { containerId } = await run({ command: ["sh", "-c", script] });
     await followLogUntil(runtime, containerId, (text) => text.includes("ready"));
@@ -129,7 +129,7 @@ describe("when the shim is killed", () => {
     expect((await containerStatus(runtime, containerId)).exitCode).toBe(137);
   });
 
-  check("a container whose start was not complete is killed, and not started twice", async (context) => {
+  check("a partially started container is killed, and not started twice", async (context) => {
     const { runtime, sandbox, harness } = context;
     const [reached, open] = ["reached", "open"].map((name) => join(paths.directory, name)) as [string, string];
     const hook = { path: "/bin/sh", args: ["sh", "-c", `touch ${reached}; until [ -e ${open} ]; do sleep 0.02; done`] };
@@ -142,7 +142,7 @@ describe("when the shim is killed", () => {
     expect(await containerStatus(runtime, containerId)).toMatchObject({ state: "exited", reason: "Unknown" });
   });
 
-  check("at any moment, pods start and end, and leave nothing", async ({ runtime, sandbox, run }) => {
+  check("at an arbitrary time, pods still start and stop without leaks", async ({ runtime, sandbox, run }) => {
     let isDone = false;
     const live = async (index: number) => {
       const { id } = await sandbox({ hostUsers: index % 2 === 0, shareProcessNamespace: index % 3 === 0 });
@@ -168,8 +168,8 @@ describe("when the shim is killed", () => {
   });
 });
 
-describe("without agent and shim", () => {
-  check("the last output and the exit of a container are kept", async ({ runtime, run }) => {
+describe("while the agent and shim are down", () => {
+  check("a container's final output and exit status are preserved", async ({ runtime, run }) => {
     const script = "trap 'echo last words; exit 21' TERM; echo ready; sleep 1000 & wait";
     const { containerId } = await run({ command: ["sh", "-c", script] });
     await followLogUntil(runtime, containerId, (text) => text.includes("ready"));
@@ -182,7 +182,7 @@ describe("without agent and shim", () => {
     expect(await collectLog(runtime.readLog(containerId, { follow: false }))).toBe("ready\nlast words\n");
   });
 
-  check("the end of the pause process ends its containers", async ({ runtime, run }) => {
+  check("a sandbox's containers are killed when its pause process exits", async ({ runtime, run }) => {
     const { id, containerId } = await run();
     const process = identifyProcess(pidOf(containerId));
     await unattended(runtime, async () => {
@@ -194,7 +194,7 @@ describe("without agent and shim", () => {
     await runtime.removeContainer(containerId);
   });
 
-  check("a fence ends its containers", async ({ runtime, sandbox, run }) => {
+  check("a pod's containers are killed at its fencing deadline", async ({ runtime, sandbox, run }) => {
     const { id } = await sandbox({ isFenced: true });
     const { containerId, process } = await startBeforeFence(runtime, id, async (attempt) => {
       const started = await run({ command: ["sleep", "1000"], attempt }, id);
@@ -207,7 +207,7 @@ describe("without agent and shim", () => {
   });
 });
 
-describe("one pod does not disturb another", () => {
+describe("fault isolation between pods", () => {
   check("killing the pause process stops its sandbox, and is reported", async ({ runtime, run }) => {
     const victim = await run();
     const other = await run();
@@ -238,7 +238,7 @@ describe("one pod does not disturb another", () => {
   });
 
   check(
-    "a volume whose server does not answer delays only its own container",
+    "a volume with an unresponsive server delays only its own container",
     async (context) => {
       const target = join(paths.directory, "silent");
       mkdirSync(target);
@@ -268,7 +268,7 @@ describe("one pod does not disturb another", () => {
     expect(error.message).toContain("/dev/pts in the container is not devpts");
   });
 
-  check("a process that a closed session has left behind keeps no file of the shim open", async ({ runtime, run }) => {
+  check("a process orphaned by a closed exec session leaks no shim file descriptors", async ({ runtime, run }) => {
     const { containerId } = await run();
     const exec = (script: string) =>
       runtime.exec(containerId, { command: ["sh", "-c", script], tty: false, stdin: false });
@@ -279,7 +279,7 @@ describe("one pod does not disturb another", () => {
     expect((await collectProcessOutput(await exec(hasEnded))).exitCode).toBe(0);
   });
 
-  check("a process that is starting holds no file of another pod", async ({ runtime, run }) => {
+  check("a starting process holds no file descriptors from another pod", async ({ runtime, run }) => {
     const other = await run();
     const pipe = `ls -l /proc/${pidOf(other.containerId)}/fd/1 | sed 's/.*pipe:.//; s/.$//'`;
     const own = 'sed "s/.*\\"pid\\":\\([0-9]*\\).*/\\1/"';
@@ -312,7 +312,7 @@ describe("the shim is replaced, and containers keep running,", () => {
     expect(await collectLog(context.runtime.readLog(containerId, { follow: false }))).toEndWith(" line\n");
   });
 
-  check("when it does not answer", async (context) => {
+  check("when the shim is unresponsive", async (context) => {
     await expectReplaced(context, async () => {
       const stopped = shim();
       signalProcess(stopped, signals.SIGSTOP);

@@ -43,7 +43,7 @@ async function imageOf(layers: readonly Bytes[], config: object = {}): Promise<s
 
 const shell = (script: string) => ["sh", "-c", script];
 
-check("a layer may appear twice", async ({ output }) => {
+check("an image can contain the same layer twice", async ({ output }) => {
   const a = tarOf("echo a > file");
   const b = tarOf("echo b > file");
   expect(await output({ image: await imageOf([a, b, a]), command: ["cat", "/file"] })).toBe("a\n");
@@ -62,18 +62,18 @@ check("a whiteout hides only the layers below, wherever it is in the archive", a
   expect(await output({ image, command: shell("find /x -type f | sort") })).toBe("/x/a/new\n/x/b/new\n/x/c\n");
 });
 
-check("attributes of macOS are left out", async ({ output }) => {
+check("macOS extended attributes are ignored", async ({ output }) => {
   const image = await imageOf([tarOf("touch a", "pax", "--pax-option=SCHILY.xattr.com.apple.provenance:=x a")]);
   expect(await output({ image, command: ["ls", "/a"] })).toBe("/a\n");
 });
 
-check("/etc/passwd and the working directory may be links", async ({ output }) => {
+check("/etc/passwd and the working directory may be symlinks", async ({ output }) => {
   const layer = tarOf("mkdir etc; echo bob:x:5:6::/:/bin/sh > users; ln -s /users etc/passwd; ln -s /srv/app app");
   const image = await imageOf([layer], { User: "bob", WorkingDir: "/app" });
   expect(await output({ image, command: shell("id -u; pwd -P") })).toBe("5\n/srv/app\n");
 });
 
-check("a VOLUME can be written in a read-only root, and opens nothing else", async ({ output }) => {
+check("a VOLUME is writable with readOnlyRootFilesystem, but cannot make / or /proc writable", async ({ output }) => {
   const Volumes = { "/data": {}, "/new": {}, "/": {}, "/proc/sys/kernel": {} };
   const image = await imageOf([tarOf("mkdir data; touch data/seed")], { Volumes });
   const command = shell(
@@ -84,7 +84,7 @@ check("a VOLUME can be written in a read-only root, and opens nothing else", asy
   );
 });
 
-check("a VOLUME is no overlay, keeps its owner, and hides no mount of the pod", async ({ output }) => {
+check("a VOLUME is not on overlayfs, keeps its owner, and does not shadow pod mounts", async ({ output }) => {
   const layer = tarOf("mkdir -p data/sub outer/inner; echo old > data/sub/seed; chown -R 7:8 data; chmod 700 data");
   const image = await imageOf([layer], { Volumes: { "/data": {}, "/outer/inner": {} } });
   const hostPath = `${embedded.directory}/outer`;
@@ -97,13 +97,13 @@ check("a VOLUME is no overlay, keeps its owner, and hides no mount of the pod", 
   );
 });
 
-check("a user needs no permission for the working directory, and gets none", async ({ output }) => {
+check("a container can start in an unreadable working directory, without gaining access", async ({ output }) => {
   const security = { runAsUser: 7, dropCapabilities: ["ALL"] };
   const change = { image: await imageOf([]), workingDirectory: "/root", security };
   expect(await output({ ...change, command: shell("pwd; ls 2>&1") })).toMatch(/^\/root\n.*Permission denied\n$/);
 });
 
-check("without privilege escalation a user gets an added capability, but only from a file", async ({ output }) => {
+check("with no_new_privs, a non-root user gains added capabilities only via file capabilities", async ({ output }) => {
   const file = `${embedded.directory}/cat`;
   copyFileSync(`${embedded.directory}/busybox-root/bin/busybox`, file);
   const netRaw = new Uint8Array(Uint32Array.of(0x2000001, 1 << 13, 0, 0, 0).buffer);
@@ -116,7 +116,7 @@ check("without privilege escalation a user gets an added capability, but only fr
   expect([await effective("/opt/cat"), await effective("/bin/cat")]).toEqual(["2000", "0"]);
 });
 
-check("a standard device of the host can be mounted, and no other", async ({ output }) => {
+check("only standard host devices can be mounted", async ({ output }) => {
   const mount = (hostPath: string, containerPath: string) =>
     ({ hostPath, containerPath, readOnly: false, propagation: "private" }) as const;
   const text = await output({

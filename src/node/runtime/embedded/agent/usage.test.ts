@@ -45,7 +45,7 @@ async function succeeds(containerId: string, script: string): Promise<boolean> {
   return (await collectProcessOutput(session)).exitCode === 0;
 }
 
-test.skipIf(!canRun)("a fork bomb stops at the limit of its pod and harms no other pod", async () => {
+test.skipIf(!canRun)("a fork bomb is contained by its pod's PID limit and affects no other pod", async () => {
   const { runtime } = harness;
   const forks = "for i in 1 2 3; do (true) || exit 1; done";
   const bystander = (await context.run({ command: ["sleep", "1000"] })).containerId;
@@ -62,7 +62,7 @@ test.skipIf(!canRun)("a fork bomb stops at the limit of its pod and harms no oth
   expect((await runtime.listContainers()).map((each) => each.id)).toEqual([bystander]);
 });
 
-test.skipIf(!canRun)("usage of memory and disks is measured", async () => {
+test.skipIf(!canRun)("memory and disk usage are measured", async () => {
   const { runtime, directory } = harness;
   const script = `dd if=/dev/zero of=/file bs=1M count=3 2>/dev/null; dd if=/dev/zero of=/dev/shm/file bs=1M count=9 2>/dev/null;
     for i in $(seq 500); do echo a line of the log; done; echo ready; sleep 1000`;

@@ -11,7 +11,7 @@ describe("the default seccomp filter", () => {
   const EPERM = 1;
   const ENOSYS = 38;
 
-  test("allows ordinary calls", () => {
+  test("allows ordinary syscalls", () => {
     const ordinary = {
       read: 0,
       write: 1,
@@ -26,7 +26,7 @@ describe("the default seccomp filter", () => {
     for (const number of Object.values(ordinary)) expect(evaluateSeccompFilter(plain, { number })).toBe(ALLOW);
   });
 
-  test("denies calls that affect the host, unless the container has their capability", () => {
+  test("denies syscalls that affect the host, unless the container has the required capability", () => {
     const denied = {
       mount: 165,
       umount2: 166,
@@ -46,7 +46,7 @@ describe("the default seccomp filter", () => {
     expect(evaluateSeccompFilter(buildDefaultFilter("x64", ["SYS_TIME"]), { number: 164 })).toBe(ALLOW);
   });
 
-  test("denies new namespaces through clone and unshare, and hides clone3", () => {
+  test("denies new namespaces through clone and unshare, and returns ENOSYS for clone3", () => {
     for (const flag of [0x20000, 0x2000000, 0x4000000, 0x8000000, 0x10000000, 0x20000000, 0x40000000]) {
       for (const number of [56, 272]) {
         expect(evaluateSeccompFilter(plain, { number, args: [flag | 17] })).toBe(EPERM);
@@ -59,13 +59,13 @@ describe("the default seccomp filter", () => {
     expect(evaluateSeccompFilter(withAdmin, { number: 435 })).toBe(ALLOW);
   });
 
-  test("hides calls of future kernels, but not ARM's private calls", () => {
+  test("returns ENOSYS for unknown newer syscalls, but not for ARM private syscalls", () => {
     expect(evaluateSeccompFilter(withAdmin, { number: 999 })).toBe(ENOSYS);
     const setTls = { number: 0xf0005, arch: 0x40000028 };
     expect(evaluateSeccompFilter(buildDefaultFilter("arm64", []), setTls)).toBe(ALLOW);
   });
 
-  test("denies hypervisor sockets and other ABIs", () => {
+  test("denies AF_VSOCK sockets and foreign ABIs", () => {
     expect(evaluateSeccompFilter(plain, { number: 41, args: [40] })).toBe(EPERM);
     expect(evaluateSeccompFilter(plain, { number: 41, args: [38] })).toBe(EPERM);
     expect(evaluateSeccompFilter(plain, { number: 41, args: [2] })).toBe(ALLOW);
@@ -76,7 +76,7 @@ describe("the default seccomp filter", () => {
     expect(evaluateSeccompFilter(arm, { number: 64, arch: 0xc00000b7 })).toBe(ALLOW);
   });
 
-  test("filters 32-bit binaries by their own call numbers", () => {
+  test("filters 32-bit binaries by their own syscall numbers", () => {
     const x86 = 0x40000003;
     expect(evaluateSeccompFilter(plain, { number: 1, arch: x86 })).toBe(ALLOW); // exit
     expect(evaluateSeccompFilter(plain, { number: 165, arch: x86 })).toBe(ALLOW); // getresuid; in 64 bits this is mount

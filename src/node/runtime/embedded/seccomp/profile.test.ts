@@ -38,7 +38,7 @@ const argument = (index: number, op: string, value: number | bigint, valueTwo?: 
 });
 
 describe("a seccomp profile", () => {
-  test("denies what it names, and ignores unknown calls", () => {
+  test("denies listed syscalls, and ignores unknown syscall names", () => {
     const filter = compile(
       denying([
         { names: ["mkdir", "constructor", "of_the_future"], errnoRet: EACCES },
@@ -50,7 +50,7 @@ describe("a seccomp profile", () => {
     expect(verdicts).toEqual([EACCES, EPERM, "kill", "allow", "allow"]);
   });
 
-  test("allows the calls that it names, and hides calls newer than all of them", () => {
+  test("allows listed syscalls, and returns ENOSYS for newer ones", () => {
     const filter = compile(allowing([{ names: ["read", "mkdir"] }], { defaultErrnoRet: EACCES }));
     const verdicts = [read, mkdir, write, clone3].map((number) => evaluateSeccompFilter(filter, { number }));
     expect(verdicts).toEqual(["allow", "allow", EACCES, ENOSYS]);
@@ -81,7 +81,7 @@ describe("a seccomp profile", () => {
     fc.assert(property, { numRuns: 3000, seed: 1 });
   });
 
-  test("treats any number of conditions on one argument as alternatives", () => {
+  test("combines multiple conditions on one argument with OR", () => {
     const args = Array.from({ length: 100 }, (_, value) => argument(0, "EQ", value));
     const filter = compile(denying([{ names: ["socket"], args }, { names: ["mkdir"] }]));
     expect([0, 99, 100].map((value) => evaluateSeccompFilter(filter, { number: socket, args: [value] }))).toEqual([

@@ -50,7 +50,7 @@ test.each([
   expect(defaultPullPolicy(image)).toBe(policy as ReturnType<typeof defaultPullPolicy>);
 });
 
-test("keeps meaningful zero values", () => {
+test("defaulting keeps explicit zero values", () => {
   const pod = created((each) => {
     each.spec.terminationGracePeriodSeconds = 0;
     each.spec.enableServiceLinks = false;
@@ -65,7 +65,7 @@ test("keeps meaningful zero values", () => {
   });
 });
 
-test("quantities become canonical, and requests default to limits", () => {
+test("quantities are canonicalized, and requests default to limits", () => {
   const pod = created((each) => {
     each.spec.containers[0].resources = {
       limits: { cpu: "0.5", memory: "1024Mi", "example.com/gpu": 2 },
@@ -130,7 +130,7 @@ test("volumes get default modes and types", () => {
   ]);
 });
 
-test("hostNetwork sets host ports, and serviceAccount follows serviceAccountName", () => {
+test("hostNetwork defaults hostPort, and serviceAccount mirrors serviceAccountName", () => {
   const pod = created((each) => {
     each.spec.hostNetwork = true;
     each.spec.containers[0].ports = [{ containerPort: 80 }];

@@ -95,7 +95,7 @@ test("a negative grace period can change to one second", () => {
   expect(check.update((pod) => (pod.spec.terminationGracePeriodSeconds = 2), old)).toHaveLength(1);
 });
 
-describe("scheduling rules of a gated pod can become stricter", () => {
+describe("scheduling constraints of a pod with schedulingGates can be tightened", () => {
   const term = { matchExpressions: [{ key: "a", operator: "Exists" }] };
   const path = "spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms";
   const gated = check.created((pod) => {
@@ -166,7 +166,7 @@ describe("status", () => {
     expect(check.statusUpdate(setState, podThat(policy, before))).toEqual(expected);
   });
 
-  test("a status update cannot change the spec, owners, deletion time or QoS class", () => {
+  test("a status update cannot change the spec, ownerReferences, deletionTimestamp or QoS class", () => {
     const next = check.statusUpdated((pod) => {
       pod.spec.nodeName = "n2";
       pod.metadata.ownerReferences = [{}];
@@ -188,7 +188,7 @@ describe("status", () => {
     ]);
   });
 
-  test("an update of the object ignores the status", () => {
+  test("an update of the main resource ignores status changes", () => {
     expect(check.updated((pod) => (pod.status.phase = "Running")).status.phase).toBe("Pending");
   });
 

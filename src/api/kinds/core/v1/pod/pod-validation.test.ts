@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import type { UntypedJson } from "#test/conformance/kinds/harness.ts";
 import { podTester, testInvalidPods } from "#test/conformance/kinds/invalid-pods.ts";
 
-test("the valid pod passes", () => {
+test("a valid pod passes validation", () => {
   expect(podTester.create()).toEqual([]);
 });
 
@@ -202,7 +202,7 @@ describe("scheduling", () => {
   ]);
 });
 
-describe("the rest of the spec", () => {
+describe("other PodSpec fields", () => {
   testInvalidPods([
     [
       "restart policy",

@@ -49,7 +49,7 @@ test("a repeated update does not repeat warnings", () => {
   expect(pods.warnings?.(structuredClone(pod), pod)).toEqual([]);
 });
 
-test("templates also have warnings", () => {
+test("returns warnings for pod templates", () => {
   const deployment = {
     metadata: { name: "web" },
     spec: { template: { spec: { ...spec, terminationGracePeriodSeconds: -1 } } },
@@ -59,7 +59,7 @@ test("templates also have warnings", () => {
   ]);
 });
 
-test("podIP and podIPs of a status become equal", () => {
+test("a status update keeps podIP and podIPs in sync", () => {
   const written = (status: object): UntypedJson => check.statusUpdated((pod) => (pod.status = status)).status;
   expect(written({ podIP: "10.0.0.1" })).toMatchObject({ podIP: "10.0.0.1", podIPs: [{ ip: "10.0.0.1" }] });
   expect(written({ podIPs: [{ ip: "10.0.0.1" }, { ip: "fd00::1" }] })).toMatchObject({ podIP: "10.0.0.1" });

@@ -26,7 +26,7 @@ function allocated(type: string, change: (service: UntypedJson) => void = () => 
   return service;
 }
 
-test("ports and source ranges cannot multiply into millions of rules on each node", () => {
+test("validation limits ports times source ranges, to bound the proxy rule count", () => {
   const errorsWith = (rangeCount: number) =>
     check.create((service) => {
       service.spec.type = "LoadBalancer";
@@ -189,7 +189,7 @@ describe("validation on create", () => {
 });
 
 describe("updates", () => {
-  test("keeps the addresses if the client omits them", () => {
+  test("keeps the cluster IPs if the client omits them", () => {
     const old = allocated("NodePort");
     const next = check.updated((service) => {
       service.spec = {
@@ -207,7 +207,7 @@ describe("updates", () => {
     expect(check.update(() => {}, old)).toEqual([]);
   });
 
-  test("an address cannot change", () => {
+  test("clusterIP is immutable", () => {
     expect(check.update((service) => (service.spec.clusterIP = "10.43.0.10"), allocated("ClusterIP"))).toEqual([
       'spec.clusterIPs[0]: Invalid value: ["10.43.0.10"]: may not change once set',
     ]);
@@ -245,7 +245,7 @@ describe("updates", () => {
     expect(next.spec.ports.map((port: UntypedJson) => port.nodePort)).toEqual([30000, undefined]);
   });
 
-  test("the second address can only be removed with SingleStack", () => {
+  test("removing the secondary cluster IP requires ipFamilyPolicy SingleStack", () => {
     const old = allocated("ClusterIP");
     Object.assign(old.spec, {
       clusterIPs: ["10.43.0.9", "fd00::9"],
@@ -261,7 +261,7 @@ describe("updates", () => {
     ]);
   });
 
-  test("only load balancers have a status", () => {
+  test("only LoadBalancer Services can set status.loadBalancer", () => {
     const ingress = (service: UntypedJson): void => {
       service.status = { loadBalancer: { ingress: [{ ip: "192.0.2.1", ipMode: "VIP" }] } };
     };

@@ -190,7 +190,7 @@ describe("route attachment", () => {
   });
 });
 
-describe("references to Services", () => {
+describe("backendRefs", () => {
   const toB = backend("web", { namespace: "b" });
   const grant: ReferenceGrant = {
     metadata: metadata("b/g"),
@@ -229,7 +229,7 @@ describe("rules", () => {
       table.find({ method: "GET", host: "a", path: target.split("?")[0]!, target, headers })?.backends[0]!.weight;
   };
 
-  test("a regular expression matches the whole text, after exact paths and before prefixes", () => {
+  test("a regular expression must match the full path, and ranks between Exact and PathPrefix matches", () => {
     const find = finder(
       withRules(
         { ...weighted(1), matches: [{ path: { type: "PathPrefix", value: "/users" } }] },
@@ -256,7 +256,7 @@ describe("rules", () => {
     }
   });
 
-  test("gRPC calls match by service and method, by either of them, or by expressions", () => {
+  test("gRPC calls match by service and method, by either of them, or by regular expression", () => {
     const methods = [{ method: "Get" }, { service: "a.S" }, { service: "a.S", method: "Put" }, {}];
     const all = [...methods, { type: "RegularExpression", service: "^b\\..*$", method: "List|Watch" }];
     const rules = all.map((method, index): GrpcRouteRule => ({ ...weighted(index), matches: [{ method }] }));
@@ -278,7 +278,7 @@ describe("rules", () => {
     expect([ofRoute(found, 0), ofRoute(found, 1)]).toEqual([[[]], [["kubun.dev/Shadowed=True:MatchConflict"]]]);
   });
 
-  test("a single backend can change headers, and nothing else", () => {
+  test("backendRef filters support only header modification", () => {
     const set = [{ name: "X-To", value: "web" }];
     const withFilter = (filter: HttpRouteFilter) => {
       const rules = [{ backendRefs: [backend("web", { filters: [filter] })] }];
@@ -309,27 +309,27 @@ describe("rules", () => {
   });
 });
 
-describe("Gateways that share the nodes", () => {
+describe("Gateways that share node addresses", () => {
   const rules = [{ backendRefs: [backend("web")] }];
   const own = (key: string) => {
     const namespace = key.split("/")[0]!;
     return route(key, { parentRefs: [{ name: "g", namespace }], hostnames: ["shop.test"], rules });
   };
 
-  test("a host belongs to the namespace that has a route for it first", () => {
+  test("a hostname is owned by the first namespace with a route for it", () => {
     const found = plan({ gateways: [gateway("a/g"), gateway("b/g")], httpRoutes: [own("a/r"), own("b/r")] });
     expect([ofRoute(found, 0), ofRoute(found, 1)]).toEqual([[[]], [["Accepted=False:HostConflict"]]]);
     expect(found.ports.get(80)!.routes.map(({ owner }) => owner)).toEqual(["HTTPRoute a/r"]);
   });
 
-  test("a stored claim takes precedence over route age", () => {
+  test("a HostClaim takes precedence over route age", () => {
     const claims = [{ metadata: { name: "shop" }, spec: { host: "shop.test", namespace: "b" } }];
     const input = inputOf({ gateways: [gateway("a/g"), gateway("b/g")], httpRoutes: [own("a/r"), own("b/r")] });
     const found = planRouting([], input, claims).gateways!;
     expect([ofRoute(found, 0), ofRoute(found, 1)]).toEqual([[["Accepted=False:HostConflict"]], [[]]]);
   });
 
-  test("namespaces of one Gateway share a host only if its listener names it", () => {
+  test("routes in different namespaces share a hostname only if the Gateway listener specifies it", () => {
     const outcome = (hostname: string) => {
       const listener = { ...http, hostname, allowedRoutes: { namespaces: { from: "All" } } };
       const httpRoutes = ["a/r", "b/r"].map((key, at) =>
@@ -344,7 +344,7 @@ describe("Gateways that share the nodes", () => {
     expect([outcome("*.test"), outcome("shop.test")]).toEqual([[["Accepted=False:HostConflict"]], [[]]]);
   });
 
-  test("a newer Ingress of another namespace does not take the host of a route", () => {
+  test("a newer Ingress in another namespace cannot take over a route's hostname", () => {
     const ingress = {
       metadata: metadata("b/thief", "2026-02-01T00:00:00Z"),
       spec: { rules: [{ host: "shop.test" }], defaultBackend: { service: { name: "web", port: { number: 80 } } } },
@@ -358,7 +358,7 @@ describe("Gateways that share the nodes", () => {
   });
 });
 
-test("Gateways with addresses of their own share no port", () => {
+test("Gateways with dedicated addresses do not share ports", () => {
   const listener: GatewayListener = { ...http, port: 443 };
   const gateways = ["a/g", "b/g"].map((key): Gateway => {
     const { metadata: known, ...rest } = gateway(key, http, { ...listener, name: "odd" });
@@ -418,7 +418,7 @@ describe("an HTTPS listener without certificateRefs", () => {
   });
 });
 
-describe("a security policy of another product", () => {
+describe("a third-party security policy", () => {
   const objects = {
     gateways: [gateway("a/g")],
     httpRoutes: [
@@ -453,7 +453,7 @@ describe("a security policy of another product", () => {
   });
 });
 
-test("a Gateway's Service asks for the address in the Gateway's Cilium annotation, and stops with it", () => {
+test("the Cilium LB IPAM annotation propagates from a Gateway to its Service, as does its removal", () => {
   const plain = gateway("a/g");
   const annotations = { "lbipam.cilium.io/ips": "192.0.2.7" };
   const fixed = newGatewayService({ ...plain, spec: { ...plain.spec, infrastructure: { annotations } } }, undefined);
@@ -527,7 +527,7 @@ describe("the incremental planner", () => {
     }
   });
 
-  test("reuses the plan, and after a change the routes that it does not affect", () => {
+  test("reuses the cached plan, and reuses unaffected routes after a change", () => {
     const routes = ["one", "two"].map((name) => route(`a/${name}`, { hostnames: [`${name}.test`] }));
     const input = inputOf({ gateways: [gateway("a/g")], httpRoutes: routes });
     const planner = new IncrementalPlanner();

@@ -120,7 +120,7 @@ function nextTick(directory: string): void {
   for (const before = touch(); touch() === before;);
 }
 
-describe("a transfer", () => {
+describe("a volume transfer", () => {
   test.each(Array.from({ length: 12 }, (_, index) => firstSeed + index))(
     "equals its source after random changes between and during the passes (seed %d)",
     async (seed) => {
@@ -147,7 +147,7 @@ describe("a transfer", () => {
     },
   );
 
-  test("sends only the blocks that have changed, and keeps holes, even across parts", async () => {
+  test("sends only changed blocks, and preserves sparse regions across chunks", async () => {
     const { directory, from, to, pass } = setUp();
     const fd = fs.openSync(join(from, "table"), "w");
     fs.writeSync(fd, Buffer.alloc(16 * blockBytes, 1));
@@ -164,7 +164,7 @@ describe("a transfer", () => {
     expect(copy.blocks * 512).toBeLessThan(20 * blockBytes);
   });
 
-  test("notices directories that were swapped, although their files have the same sizes and times", async () => {
+  test("detects directories that were swapped, although their files have the same sizes and timestamps", async () => {
     const { directory, from, to, pass } = setUp();
     for (const name of ["blue", "green"]) {
       fs.mkdirSync(join(from, name));
@@ -184,7 +184,7 @@ describe("a transfer", () => {
     expect(fs.readFileSync(join(to, "blue/release"), "utf8")).toBe("gree");
   });
 
-  test("counts a miss when the bytes are corrupted in transit", async () => {
+  test("detects data that is corrupted in transit", async () => {
     const { from, pass } = setUp();
     fs.writeFileSync(join(from, "file"), "precious");
     const answer = function* (request: Uint8Array) {
@@ -194,7 +194,7 @@ describe("a transfer", () => {
     expect(await pass({ answer })).toMatchObject({ misses: 1 });
   });
 
-  test("fails when the answer is cut off, or the volume is missing", async () => {
+  test("fails when the response is truncated, or the volume is missing", async () => {
     const { from, pass } = setUp();
     const cut = function* (request: Uint8Array) {
       for (const chunk of sendTree(from, request)) yield chunk.subarray(0, -1);
@@ -259,7 +259,7 @@ describe("a hostile node", () => {
     expect(fs.readdirSync(to)).toEqual(["a"]);
   });
 
-  test.skipIf(cannotRun(noRoot))("cannot plant a host device node", async () => {
+  test.skipIf(cannotRun(noRoot))("cannot create a host device node", async () => {
     const { directory: dir, pass } = setUp();
     const devices = [
       { ...entry("disk", 0o60666), device: 0x801 },
@@ -283,7 +283,7 @@ describe("a hostile node", () => {
     expect(fs.readdirSync(outside)).toEqual([]);
   });
 
-  test("cannot read through a link of the volume", () => {
+  test("cannot read through a symlink in the volume", () => {
     const { directory: dir, from } = setUp();
     fs.writeFileSync(join(dir, "secret"), "secret");
     fs.symlinkSync(dir, join(from, "way"));
@@ -293,7 +293,7 @@ describe("a hostile node", () => {
   });
 });
 
-test("a copy on one node equals its source", async () => {
+test("a same-node volume copy matches its source", async () => {
   const { from, to, open } = setUp();
   const random = mulberry32(firstSeed);
   for (let done = 0; done < 300; done++) changeAtRandom(from, random);
