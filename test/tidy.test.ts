@@ -235,7 +235,7 @@ const features = readdirSync("src/features").filter((name) => name !== "README.m
 const featureImports: Record<string, readonly string[]> = {
   volumes: ["backup"],
   autoscaler: ["backup"],
-  compose: ["backup", "registry"],
+  compose: ["backup", "registry", "releases"],
   health: ["backup", "volumes", "ingress"],
   rotation: ["backup", "ingress"],
   deploy: ["health", "ingress"],

@@ -21,7 +21,7 @@ const publicInterfaces: Readonly<Record<string, RegExp>> = {
     /^src\/(api|features\/compose)\/.* (PodPath|ServerPath|ImageReport|ContainerOptions|HealthcheckOptions)$/,
   kubeconfig: / ClusterExtension$/,
   library: /^src\/lab\/library\/types\.ts /,
-  "x-kubun": /compose.* (Service|Volume)Extension$/,
+  "x-kubun": /compose.* (Project|Service|Volume)Extension$/,
 };
 
 const schemaCall = /\bv\.(object|strictObject|looseObject)\(/;

@@ -6,3 +6,4 @@ export {
   applicationManifestsOf,
 } from "./manifests.ts";
 export { evictOneAtATimeAnnotation, withResilientReplicas } from "./replicas.ts";
+export { releaseOfLabel, retainedImagesAnnotation } from "./releases.ts";

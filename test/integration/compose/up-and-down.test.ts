@@ -1,120 +1,16 @@
-/** What `up` and `down` delete, keep and refuse, on a simulated node. Each test has its own namespace. */
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { createClient, resourceReferences } from "#api/client/index.ts";
-import { type Cluster, startCluster } from "#cmd/library/node.ts";
+/** What `up` and `down` delete, keep and refuse. */
+import { describe, expect, test } from "bun:test";
+import { resourceReferences } from "#api/client/index.ts";
 import { anonymousClaimName } from "#features/compose/api/convert/anonymous-volumes.ts";
-import {
-  composeLabels,
-  down,
-  type ProjectHandle,
-  stop,
-  readClusterInventory,
-  up,
-} from "#features/compose/api/index.ts";
-import type { DownOptions } from "#features/compose/api/run/down.ts";
-import { deleteObject, listObjects } from "#features/compose/api/run/objects.ts";
+import { composeLabels, stop } from "#features/compose/api/index.ts";
+import { deleteObject } from "#features/compose/api/run/objects.ts";
 import type { UpOptions } from "#features/compose/api/run/up.ts";
-import { convertTestProject } from "#features/compose/api/test-project.ts";
 import { newPod } from "../controllers/cluster.ts";
 import { claimOf, apiErrorResponse } from "../controllers/storage-objects.ts";
+import { cluster, deploy, Project, useCluster } from "./project.ts";
 
 const { configMaps, deployments, namespaces, persistentVolumeClaims: claims, pods } = resourceReferences;
-let cluster: Cluster;
-let projectCount = 0;
-
-beforeAll(async () => {
-  cluster = await startCluster({
-    paused: true,
-    seed: 1,
-    images: { failing: () => 3, typo: "missing" },
-    onLog: () => undefined,
-  });
-});
-afterAll(() => cluster.stop());
-
-class Project {
-  readonly namespace = `shop-${++projectCount}`;
-  /** The steps, warnings and writes of the last command. Writes omit dry runs and pods. */
-  steps: string[] = [];
-  warnings: string[] = [];
-  writes: string[] = [];
-  intercept: (line: string) => Response | false = () => false;
-
-  /** Returns the handle for a new command. Each of its polls advances the clock by a second. */
-  begin(): ProjectHandle {
-    this.steps = [];
-    this.warnings = [];
-    this.writes = [];
-    let polls = 0;
-    const transport = async (request: Request) => {
-      const line = `${request.method} ${new URL(request.url).pathname.split("/").slice(-2).join("/")}`;
-      if (request.method !== "GET" && !/dryRun|\/pods/.test(request.url)) this.writes.push(line);
-      const response = this.intercept(line) || (await cluster.fetch(request));
-      // Admission would wait on the paused clock for the new namespace's ServiceAccount.
-      if (line === "POST v1/namespaces") await cluster.clock.advance("1s");
-      return response;
-    };
-    return {
-      client: createClient({ transport, userAgent: "test" }),
-      clock: {
-        now: () => cluster.clock.now().getTime(),
-        after: (_, callback) => {
-          if (++polls > 120) throw new Error("the command did not finish within two simulated minutes");
-          void cluster.clock.advance("1s").then(callback);
-          return () => undefined;
-        },
-      },
-      project: "shop",
-      namespace: this.namespace,
-      signal: new AbortController().signal,
-      report: (subject, text) => void this.steps.push(`${subject} ${text}`),
-      warn: (text) => void this.warnings.push(text),
-    };
-  }
-
-  async up(given: Record<string, object>, options: Partial<UpOptions> = {}): Promise<void> {
-    const handle = this.begin();
-    const file = {
-      services: Object.fromEntries(Object.entries(given).map(([name, each]) => [name, { image: "app", ...each }])),
-      volumes: { data: {}, shared: {}, outside: { external: true } },
-      networks: { back: {} },
-      configs: { site: { content: "text" } },
-      secrets: { key: { file: "key" } },
-    };
-    const conversion = convertTestProject(JSON.stringify(file), await readClusterInventory(handle, (image) => image), {
-      key: "sesame",
-    });
-    await up(handle, conversion, { services: [...conversion.services.keys()], ...options });
-  }
-
-  down(options: Partial<DownOptions> = {}): Promise<readonly string[]> {
-    return down(this.begin(), { isDeleted: () => false, ...options });
-  }
-
-  /** Returns `KIND/NAME` for each of the project's objects that is not terminating, sorted. */
-  async objects(pattern = /./): Promise<string[]> {
-    const all = (await listObjects(this.begin())).filter(({ metadata }) => !metadata.deletionTimestamp);
-    return all
-      .map(({ kind, metadata }) => `${kind}/${metadata.name}`)
-      .filter((key) => pattern.test(key))
-      .sort();
-  }
-
-  async claims(): Promise<string[]> {
-    return (await this.objects(/^PersistentVolumeClaim/)).map((key) => key.split("/")[1]!);
-  }
-
-  async pods(): Promise<string[]> {
-    const { items } = await cluster.client.list(pods, { namespace: this.namespace });
-    return items.filter(({ metadata }) => !metadata.deletionTimestamp).map(({ metadata }) => metadata.name!);
-  }
-}
-
-async function deploy(services: Record<string, object>): Promise<Project> {
-  const project = new Project();
-  await project.up(services);
-  return project;
-}
+useCluster();
 
 const dbCache = anonymousClaimName("db", "/cache");
 const webCache = anonymousClaimName("web", "/cache");
@@ -126,7 +22,7 @@ describe("down", () => {
   test("removes dependents first, and deletes no volume unless it is asked to", async () => {
     const project = await deploy({ db, web: { ...web, ...withFiles } });
     const all = ["data", dbCache, "shared", webCache];
-    expect(await project.down()).toEqual(all);
+    expect(await project.down({ deletesHistory: true })).toEqual(all);
     expect(project.steps).toEqual([
       "web Removed",
       "db Removed",
@@ -234,10 +130,10 @@ describe("up", () => {
     expect(project.writes.filter((line) => line.includes("persistentvolumeclaims"))).toEqual([]);
   });
 
-  test("deletes old Secrets, ConfigMaps and networks only when no pod needs them", async () => {
+  test("deletes an old network only when no pod needs it", async () => {
     const project = await deploy({ app: withFiles });
-    const old = await project.objects(/^(Secret|ConfigMap|NetworkPolicy.*back)/);
-    expect(new Set(old.map((key) => key.split("/")[0])).size).toBe(3);
+    const old = await project.objects(/^NetworkPolicy.*back/);
+    expect(old).toHaveLength(1);
     await expect(project.up({ app: { image: "failing" } })).rejects.toThrow("app: it exited with code 3");
     expect(await project.objects()).toEqual(expect.arrayContaining(old));
     await project.up({ app: {} });

@@ -32,5 +32,7 @@ export {
   podContainerState,
   takeProjectSnapshot,
 } from "./run/observer.ts";
-export { ensureNamespace, orphansOf, up, warnOfOrphans } from "./run/up.ts";
+export { releaseContextOf } from "./run/releases.ts";
+export { planRollback, type RollbackPlan } from "./run/rollback.ts";
+export { ensureNamespace, orphansOf, previewUp, up, type UpPreview, warnOfOrphans } from "./run/up.ts";
 export { ComposeError } from "./diagnostics.ts";

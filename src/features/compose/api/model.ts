@@ -10,6 +10,7 @@ export interface Project {
   readonly volumes?: Readonly<Record<string, NamedVolume>>;
   readonly secrets?: Readonly<Record<string, FileObject>>;
   readonly configs?: Readonly<Record<string, FileObject>>;
+  readonly "x-kubun"?: unknown;
 }
 
 export type StringMapping = Readonly<Record<string, string>>;
@@ -115,7 +116,7 @@ export interface DeployConfig {
   readonly labels?: StringMapping;
   readonly resources?: { readonly limits?: Resources; readonly reservations?: Resources };
   readonly restart_policy?: { readonly condition?: string; readonly max_attempts?: number };
-  readonly update_config?: { readonly order?: string };
+  readonly update_config?: { readonly order?: string; readonly failure_action?: string };
 }
 
 interface Resources {

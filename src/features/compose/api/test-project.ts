@@ -1,7 +1,8 @@
 /** Test fixtures for Compose projects, located in `/home/jane/shop`. */
 import type { KubeObject } from "#api/index.ts";
+import { kindNameKey } from "#features/releases/api/index.ts";
 import type { TargetCluster } from "./convert/context.ts";
-import { convertProject, kindNameKey, objectsInApplyOrder } from "./convert/convert.ts";
+import { convertProject, objectsInApplyOrder } from "./convert/convert.ts";
 import { type LoadRequest, loadProject, readEnvironment } from "./load/load-project.ts";
 import { inMemoryFiles } from "./load/pasted.ts";
 

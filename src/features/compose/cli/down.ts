@@ -1,3 +1,4 @@
+import { ifFound } from "#api/client/index.ts";
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { formatUserCommand } from "#cli/output/index.ts";
 import { claimNamesOf, down, orphansOf, takeProjectSnapshot, warnOfOrphans } from "../api/index.ts";
@@ -8,7 +9,10 @@ import { unsupportedFlags } from "./unsupported.ts";
 const syntax = defineCommand("down [service...]", "remove the services, but keep their volumes")
   .inherits(projectFlags)
   .connected()
-  .option("-v, --volumes", "also delete the anonymous volumes and those that the files define, with their data")
+  .option(
+    "-v, --volumes",
+    "also delete the releases, the anonymous volumes and those that the files define, with their data",
+  )
   .option("--remove-orphans", "also remove the services that the files do not define")
   .with(timeoutFlag)
   .with(unsupportedFlags({ "--rmi <type>": "nodes remove unused images themselves when their disks fill up" }))
@@ -29,14 +33,23 @@ async function composeDown(io: Io, args: readonly string[], options: Options): P
   const defining = loaded ?? (options.volumes ? findProject(options) : undefined);
   const isDeleted = (claim: string) =>
     options.volumes === true && (defining === undefined || claimNamesOf(defining.project).includes(claim));
-  const { handle, perform } = await connectToProject(io, options, project);
+  const connection = await connectToProject(io, options, project);
+  // Without a namespace, there is nothing to lock.
+  await using locked = await ifFound(connection.lock());
+  const { handle, perform } = locked ?? connection;
   const kept = await perform(`removing ${project}`, async (own) => {
     const snapshot = await takeProjectSnapshot(own);
     const policy = loaded && orphanPolicyOf(loaded, options);
     if (loaded && policy === "warn" && args.length === 0) warnOfOrphans(own, loaded, snapshot);
     const orphans = loaded && policy === "remove" ? orphansOf(loaded, [...snapshot.workloads, ...snapshot.pods]) : [];
     const chosen = services.length > 0 ? [...services, ...orphans] : undefined;
-    return down(own, { services: chosen, isDeleted, deletesAnonymous: options.volumes, timeoutSeconds });
+    return down(own, {
+      services: chosen,
+      isDeleted,
+      deletesAnonymous: options.volumes,
+      deletesHistory: options.volumes,
+      timeoutSeconds,
+    });
   });
   if (kept.length === 0 || args.length > 0) return;
   const command = formatUserCommand(

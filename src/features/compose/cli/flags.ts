@@ -13,7 +13,7 @@ export const projectFlags = defineFlags()
   .with(
     unsupportedFlags({
       "--ansi <when>": "set NO_COLOR=1 to turn colors off",
-      "--dry-run": 'use "agent compose convert" to see the objects',
+      "--dry-run": 'put it after "up" or "rollback"',
       "--all-resources | --compatibility | --parallel <number>": "omit it",
     }),
   )

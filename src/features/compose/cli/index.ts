@@ -13,6 +13,8 @@ export const composeCommands: readonly CommandEntry[] = [
     .subcommands([
       { name: "up", load: async () => (await import("./up.ts")).composeUpCommand },
       { name: "down", load: async () => (await import("./down.ts")).composeDownCommand },
+      { name: "history", load: async () => (await import("./history.ts")).composeHistoryCommand },
+      { name: "rollback", load: async () => (await import("./rollback.ts")).composeRollbackCommand },
       { name: "start", load: async () => (await import("./start.ts")).composeStartCommand },
       { name: "stop", load: async () => (await import("./stop.ts")).composeStopCommand },
       { name: "restart", load: async () => (await import("./restart.ts")).composeRestartCommand },

@@ -27,13 +27,20 @@ export interface PrepareOptions {
   readonly quietPull?: boolean | undefined;
 }
 
-/** Converts first, so that nothing is built or pulled for an invalid project. */
+/** Takes the deployment lock. Converts first, so that an invalid project neither waits nor gets a namespace. */
+export async function lockProject(connection: ProjectConnection, loaded: LoadedProject, oneOff?: string) {
+  await convertFor(connection.handle, loaded, oneOff);
+  await ensureNamespace(connection.handle);
+  return connection.lock();
+}
+
+/** The connection should hold the lock, so that a colleague's build cannot replace an image before it is resolved. */
 export async function prepareProject(
   io: Io,
   connection: ProjectConnection,
   loaded: LoadedProject,
   names: readonly string[],
-  options: PrepareOptions & Pick<TargetCluster, "oneOff">,
+  options: PrepareOptions & Pick<TargetCluster, "oneOff"> & { readonly dryRun?: boolean | undefined },
 ): Promise<ConvertedProject> {
   const { handle } = connection;
   const { project } = loaded;
@@ -53,9 +60,13 @@ export async function prepareProject(
     )
     .map(serviceImageOf)
     .filter((image) => !survey.isLoaded(image));
+  if (options.dryRun) {
+    for (const { name } of built) handle.warn(`the image of ${name} would be built, and a new image restarts ${name}`);
+    for (const image of pulled) handle.warn(`${image} would be pulled, and a new image restarts its services`);
+    return conversion;
+  }
   for (const { name } of built) await buildService(io, connection, loaded, name, { quiet: options.quietBuild });
   if (pulled.length > 0) {
-    await ensureNamespace(handle);
     await connection.perform("pulling", (own) => pullProjectImages(quietIf(options.quietPull, own), pulled));
   }
   return built.length + pulled.length === 0 ? conversion : (await convert()).conversion;

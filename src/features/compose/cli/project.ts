@@ -4,8 +4,16 @@ import { delimiter, dirname, join, resolve } from "node:path";
 import { type ConnectionOptions, openSession, type Session } from "#cli/connection/index.ts";
 import { type Io, type OptionsOf, type Progress, UsageError, withProgress, writeStyled } from "#cli/index.ts";
 import { oneLine } from "#cli/output/index.ts";
+import { lockSession } from "#features/releases/cli/index.ts";
 import { systemClock } from "#lib/base/io.ts";
-import { type LoadedProject, loadProject, toDnsLabel, readEnvironment, type ProjectHandle } from "../api/index.ts";
+import {
+  type LoadedProject,
+  loadProject,
+  toDnsLabel,
+  readEnvironment,
+  releaseContextOf,
+  type ProjectHandle,
+} from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { localFiles } from "./local-files.ts";
 import { readBounded } from "./read-bounded.ts";
@@ -98,6 +106,8 @@ export interface ProjectConnection {
   readonly handle: ProjectHandle;
   /** Shows a spinner with `title` while `work` runs. */
   readonly perform: <T>(title: string, work: (handle: ProjectHandle) => Promise<T>) => Promise<T>;
+  /** Waits for the project's deployment lock, and returns a connection that holds it. The namespace must exist. */
+  readonly lock: () => Promise<ProjectConnection & AsyncDisposable>;
 }
 
 export async function connectToProject(
@@ -106,7 +116,16 @@ export async function connectToProject(
   project: string,
 ): Promise<ProjectConnection> {
   const namespace = projectNamespaceOf(options, project);
-  const session = await openSession(io, { ...options, namespace });
+  return connectionOf(io, options, project, await openSession(io, { ...options, namespace }));
+}
+
+function connectionOf(
+  io: Io,
+  options: ConnectionOptions & { readonly progress?: string },
+  project: string,
+  session: Session,
+): ProjectConnection {
+  const { namespace } = session;
   const handleOn = (output: Pick<Progress, "write">): ProjectHandle => ({
     client: session.client,
     clock: systemClock,
@@ -120,8 +139,19 @@ export async function connectToProject(
     session,
     handle: quietIf(isQuiet, handleOn(io)),
     perform: (title, work) => withProgress(io, title, (progress) => work(quietIf(isQuiet, handleOn(progress)))),
+    async lock() {
+      const locked = await lockSession(io, options, session, releaseContextOf(handleOn(io)));
+      return {
+        ...connectionOf(io, options, project, locked),
+        [Symbol.asyncDispose]: () => locked[Symbol.asyncDispose](),
+      };
+    },
   };
 }
+
+/** Names the project and its cluster, so that the user notices a wrong kubeconfig. */
+export const describeTarget = ({ session, handle }: ProjectConnection): string =>
+  `${handle.project} (namespace ${handle.namespace} on ${session.upstream?.current ?? session.server})`;
 
 /** A quiet handle still prints warnings. */
 export const quietIf = (isQuiet: boolean | undefined, handle: ProjectHandle): ProjectHandle =>

@@ -5,6 +5,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { podStreamPath, runRemoteCommand } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, parseEnvVariable, UsageError, withProgress } from "#cli/index.ts";
 import { raceTimeout } from "#lib/base/index.ts";
+import { readReleaseSource } from "#features/releases/cli/index.ts";
 import {
   composeLabels,
   type ComposeService,
@@ -17,7 +18,7 @@ import {
   withDependencies,
 } from "../api/index.ts";
 import { processFlags, projectFlags } from "./flags.ts";
-import { prepareProject, type PrepareOptions } from "./prepare.ts";
+import { lockProject, prepareProject, type PrepareOptions } from "./prepare.ts";
 import { connectToProject, type ProjectConnection, orphanPolicyOf, readProject } from "./project.ts";
 import { usesTerminal } from "./terminal.ts";
 import { unsupportedFlags } from "./unsupported.ts";
@@ -62,14 +63,16 @@ async function composeRun(io: Io, name: string, args: readonly string[], options
     options.quiet ? { ...options, progress: "quiet" } : options,
     project.name,
   );
-  const { handle } = connection;
   const changed = { ...loaded, project: { ...project, services } };
-  const conversion = await prepareProject(io, connection, changed, needed, { ...options, oneOff: name });
+  await using locked = await lockProject(connection, changed, name);
+  const source = await readReleaseSource(loaded.directory);
+  const conversion = await prepareProject(io, locked, changed, needed, { ...options, oneOff: name });
   const dependencies = needed.filter((each) => each !== name);
-  await connection.perform(`preparing ${name}`, (own) =>
-    up(own, conversion, { services: dependencies, prepared: [name], orphans: orphanPolicyOf(loaded, options) }),
+  await locked.perform(`preparing ${name}`, (own) =>
+    up(own, conversion, { services: dependencies, prepared: [name], source, orphans: orphanPolicyOf(loaded, options) }),
   );
-  const pod = await handle.client.create(resourceReferences.pods, oneOffPod(conversion, name, options));
+  const pod = await locked.handle.client.create(resourceReferences.pods, oneOffPod(conversion, name, options));
+  await locked[Symbol.asyncDispose]();
   if (options.detach) {
     io.out(`${pod.metadata.name}\n`);
     return 0;

@@ -1,7 +1,8 @@
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
+import { readReleaseSource } from "#features/releases/cli/index.ts";
 import { up, withDependencies } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
-import { prepareProject } from "./prepare.ts";
+import { lockProject, prepareProject } from "./prepare.ts";
 import { connectToProject, readProject } from "./project.ts";
 import { parseScales, withScales } from "./scales.ts";
 
@@ -20,8 +21,11 @@ async function composeScale(io: Io, args: readonly string[], options: Options): 
   const named = [...scales.keys()];
   const loaded = withScales(readProject(options, named), scales);
   const services = options.deps ? withDependencies(loaded.project, named) : named;
-  const connection = await connectToProject(io, options, loaded.project.name);
+  await using connection = await lockProject(await connectToProject(io, options, loaded.project.name), loaded);
   const conversion = await prepareProject(io, connection, loaded, services, {});
+  const source = await readReleaseSource(loaded.directory);
   const unchanged = services.filter((name) => !scales.has(name));
-  await connection.perform(`scaling ${named.join(", ")}`, (handle) => up(handle, conversion, { services, unchanged }));
+  await connection.perform(`scaling ${named.join(", ")}`, (handle) =>
+    up(handle, conversion, { services, unchanged, source }),
+  );
 }

@@ -1,18 +1,21 @@
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
-import { formatUserCommand } from "#cli/output/index.ts";
+import { formatData, formatUserCommand, isDataFormat } from "#cli/output/index.ts";
+import { formatReleaseChanges, readReleaseSource } from "#features/releases/cli/index.ts";
 import {
   type ConvertedProject,
   servicePodsOf,
   type ProjectSnapshot,
   podContainerState,
+  previewUp,
   stop,
   up,
+  type UpPreview,
   withDependencies,
 } from "../api/index.ts";
 import { projectFlags, timeoutFlag, timeoutSecondsOf } from "./flags.ts";
 import { ProjectLogs } from "./follow-logs.ts";
-import { prepareProject, type PrepareOptions } from "./prepare.ts";
-import { connectToProject, type ProjectConnection, orphanPolicyOf, readProject } from "./project.ts";
+import { lockProject, prepareProject, type PrepareOptions } from "./prepare.ts";
+import { connectToProject, describeTarget, type ProjectConnection, orphanPolicyOf, readProject } from "./project.ts";
 import { parseScales, withScales } from "./scales.ts";
 import { unsupportedFlags } from "./unsupported.ts";
 import { waitFlags, waitTimeoutMsOf, withinWaitTimeout } from "./wait.ts";
@@ -22,6 +25,8 @@ const syntax = defineCommand("up [service...]", "start or update the services, a
   .connected()
   .option("-d, --detach", "return once the services have started")
   .with(waitFlags)
+  .option("--dry-run", "only show what would change and restart")
+  .outputs("json", "yaml")
   .option("--build", "build images even if the cluster has them")
   .option("--no-build", "do not build images")
   .choice("--pull <policy>", "always: pull newer images first", ["always", "missing", "never"])
@@ -62,6 +67,7 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
     throw new UsageError("--no-recreate cannot be used with --force-recreate, --always-recreate-deps or -V");
   const timeoutSeconds = timeoutSecondsOf(options);
   waitTimeoutMsOf(options);
+  if (options.output && !options.dryRun) throw new UsageError("-o formats the result of --dry-run; add that flag");
   const scales = parseScales(options.scale);
   const loaded = withScales(
     readProject(options, [...args, ...scales.keys(), ...(options.exitCodeFrom ? [options.exitCodeFrom] : [])]),
@@ -71,7 +77,8 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
   const named = args.length > 0 ? args : Object.keys(project.services);
   const services = options.deps ? withDependencies(project, named) : named;
   const connection = await connectToProject(io, options, project.name);
-  const conversion = await prepareProject(io, connection, loaded, services, options);
+  const notify = (text: string) => options.progress !== "quiet" && io.error(`${text}\n`);
+  notify(`${options.dryRun ? "Comparing with" : "Deploying"} ${describeTarget(connection)}`);
   const recreated = services.filter((name) => (named.includes(name) ? recreates : options.alwaysRecreateDeps));
   const settings = {
     services,
@@ -81,15 +88,26 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
     orphans: orphanPolicyOf(loaded, options),
     renewsVolumes: options.renewAnonVolumes,
     unchanged: options.recreate ? [] : services.filter((name) => !scales.has(name)),
+    source: await readReleaseSource(loaded.directory),
   } as const;
+  await using locked = options.dryRun ? undefined : await lockProject(connection, loaded);
+  const conversion = await prepareProject(io, locked ?? connection, loaded, services, options);
+  if (locked === undefined) {
+    const preview = await previewUp(connection.handle, conversion, settings);
+    io.out(isDataFormat(options.output) ? formatData(preview, options.output) : formatPreview(preview));
+    return 0;
+  }
   const start = async () => {
-    await connection.perform(`starting ${project.name}`, (handle) =>
+    // Following the logs does not need the lock.
+    await using held = locked;
+    const release = await held.perform(`starting ${project.name}`, (handle) =>
       withinWaitTimeout(handle, options, (limited) => up(limited, conversion, settings)),
     );
+    if (release) notify(`Release ${release.number} is deployed.`);
     io.error(describeAddresses(conversion, services));
   };
   if (!options.detach && !options.wait)
-    return attach(io, connection, {
+    return await attach(io, connection, {
       start,
       options,
       services,
@@ -98,6 +116,11 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
   await start();
   return 0;
 }
+
+const formatPreview = ({ changes, restarts, starts }: UpPreview): string =>
+  formatReleaseChanges(changes) +
+  (starts.length > 0 ? `Would start: ${starts.join(", ")}\n` : "") +
+  `Would restart: ${restarts.join(", ") || "nothing"}\n`;
 
 function describeAddresses({ services }: ConvertedProject, names: readonly string[]): string {
   const lines = names.flatMap((name) => services.get(name)!.urls.map((url) => `${name} is at ${url}\n`));

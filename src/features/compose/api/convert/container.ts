@@ -43,7 +43,13 @@ export function convertContainer(
     variables.filter(isKey).map(([key, value]) => [key, toBase64(new TextEncoder().encode(value))]),
   );
   const secret: Secret | undefined = variables.some(isKey)
-    ? { apiVersion: "v1", kind: "Secret", metadata: serviceMetadata(context, `-env-${shortHash(data)}`), data }
+    ? {
+        apiVersion: "v1",
+        kind: "Secret",
+        metadata: serviceMetadata(context, `-env-${shortHash(data)}`),
+        immutable: true,
+        data,
+      }
     : undefined;
   const { readinessProbe, healthcheck } = healthOf(context, routedPort);
   const { securityContext, user } = securityOf(context);

@@ -1,5 +1,6 @@
 /** Converts a project into ordinary Kubernetes objects. Pure. */
 import { hostPathId, isSystemPath, type KubeObject, normalizeHostPath } from "#api/index.ts";
+import { kindNameKey } from "#features/releases/api/index.ts";
 import type { LoadedProject } from "../load/load-project.ts";
 import type { ProjectFileSystem, Project } from "../model.ts";
 import { composeServiceOf } from "../names.ts";
@@ -27,6 +28,8 @@ export interface ConvertedProject {
   readonly services: ReadonlyMap<string, ConvertedService>;
   /** Services that are defined but not enabled by any profile. Their objects are left unchanged. */
   readonly disabled: readonly string[];
+  /** How many releases to keep, if the files say so. */
+  readonly historyLimit: number | undefined;
   readonly warnings: readonly string[];
   /** Converts the project again, once more is known about the target. */
   readonly retarget: (changes: Partial<TargetCluster>) => ConvertedProject;
@@ -87,6 +90,7 @@ export function convertProject(
     project,
     disabled,
     namespace: target.namespace,
+    historyLimit: historyLimitOf(project, notes),
     shared: networkPoliciesOf(context),
     services: new Map(services),
   };
@@ -94,6 +98,23 @@ export function convertProject(
   notes.check();
   const retarget = (changes: Partial<TargetCluster>) => convertProject(loaded, files, { ...target, ...changes });
   return { ...conversion, warnings: notes.warnings, retarget };
+}
+
+/** The `x-kubun` key at the top of a file. */
+interface ProjectExtension {
+  readonly history_limit?: number;
+}
+
+function historyLimitOf(project: Project, notes: Diagnostics): number | undefined {
+  const { history_limit: limit } = readExtension<ProjectExtension>(
+    project["x-kubun"],
+    { history_limit: ["number"] },
+    ["x-kubun"],
+    notes,
+  );
+  if (limit !== undefined && !(Number.isInteger(limit) && limit >= 2 && limit <= 100))
+    notes.reject(["x-kubun", "history_limit"], "use a whole number from 2 to 100");
+  return limit;
 }
 
 function projectPathOf({ isOfProject, node, source }: ConvertedMount): readonly string[] {
@@ -111,8 +132,6 @@ export function objectsInApplyOrder(
   const all = [...shared, ...chosen.flatMap(({ objects }) => objects), ...chosen.map(({ workload }) => workload)];
   return [...new Map(all.map((object) => [kindNameKey(object), object])).values()];
 }
-
-export const kindNameKey = ({ kind, metadata }: KubeObject): string => `${kind}/${metadata.name}`;
 
 function serviceContextOf(context: ConversionContext, name: string): ServiceContext {
   const service = context.project.services[name]!;

@@ -66,11 +66,8 @@ export const serviceKeySupport: Table = {
       ...withoutEffect("delay window", "restarts use exponential backoff"),
     },
     update_config: {
-      order: true,
-      ...withoutEffect(
-        "parallelism delay failure_action monitor max_failure_ratio",
-        "a rollout stops at the first unhealthy pod",
-      ),
+      ...supported("order failure_action"),
+      ...withoutEffect("parallelism delay monitor max_failure_ratio", "a rollout stops at the first unhealthy pod"),
     },
     ...withoutEffect("placement", "kubun reads x-kubun.node instead"),
     ...supported("endpoint_mode"),

@@ -433,8 +433,8 @@ function copyOf(
   const metadata = serviceMetadata(context, `-file-${shortHash(data)}`);
   const object: Secret | ConfigMap =
     section === "secrets"
-      ? { apiVersion: "v1", kind: "Secret", metadata, data }
-      : { apiVersion: "v1", kind: "ConfigMap", metadata, binaryData: data };
+      ? { apiVersion: "v1", kind: "Secret", metadata, immutable: true, data }
+      : { apiVersion: "v1", kind: "ConfigMap", metadata, immutable: true, binaryData: data };
   return { ...mountedKey(section, metadata.name!, "content", location), object };
 }
 

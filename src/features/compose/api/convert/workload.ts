@@ -85,6 +85,11 @@ export function workloadOf(context: ServiceContext, parts: WorkloadParts): Workl
   const common = { selector: { matchLabels: serviceSelectorOf(context) }, template };
   if (mode === "global") return { apiVersion: "apps/v1", kind: "DaemonSet", metadata, spec: common };
   if (mode !== "replicated") notes.reject(at("deploy", "mode"), "kubun supports only the modes replicated and global");
+  if (!["pause", "rollback"].includes(service.deploy?.update_config?.failure_action ?? "pause"))
+    notes.warn(
+      at("deploy", "update_config", "failure_action"),
+      "has no effect, because a failed rollout can only pause or roll back",
+    );
   const strategy: DeploymentStrategy = isExclusive
     ? { type: "Recreate" }
     : { type: "RollingUpdate", rollingUpdate: { maxUnavailable: 0, maxSurge: "25%" } };

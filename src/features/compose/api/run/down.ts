@@ -1,8 +1,9 @@
 /** Stops and removes a project's services. It does not need the Compose files. */
 import type { KubeObject } from "#api/index.ts";
+import { deleteReleases, findUnusedConfigs, isConfig, listReleases } from "#features/releases/api/index.ts";
 import { anonymousClaimsOf } from "../convert/anonymous-volumes.ts";
 import type { Workload } from "../convert/workload.ts";
-import { composeAnnotations, composeServiceOf } from "../names.ts";
+import { composeAnnotations, composeLabels, composeServiceOf, projectLabel } from "../names.ts";
 import { deleteObject, isClaim, isInUse, isWorkload, listObjects } from "./objects.ts";
 import { isOneOff, ProjectObserver, type ProjectHandle, takeProjectSnapshot } from "./observer.ts";
 import {
@@ -13,6 +14,7 @@ import {
   stopWorkload,
   workloadsOf,
 } from "./workloads.ts";
+import { releaseContextOf } from "./releases.ts";
 
 export type StopOptions = Pick<ComposeOperation, "timeoutSeconds">;
 
@@ -23,6 +25,8 @@ export interface DownOptions extends StopOptions {
   readonly isDeleted: (claim: string) => boolean;
   /** Also deletes the anonymous volumes of the removed services. */
   readonly deletesAnonymous?: boolean | undefined;
+  /** Also deletes the releases, unless a service remains. */
+  readonly deletesHistory?: boolean | undefined;
 }
 
 const isNeededBy = (workload: Workload, other: Workload): boolean => dependsOn(other, workload);
@@ -51,7 +55,16 @@ export async function down(handle: ProjectHandle, options: DownOptions): Promise
       ? remainingServices.size > 0
       : remainingServices.has(composeServiceOf(object));
   const rest = objects.filter((object) => !isWorkload(object) && !isClaim(object) && !isNeeded(object));
-  await Promise.all(rest.map((object) => deleteObject(handle, object)));
+  await Promise.all(rest.filter((each) => !isConfig(each)).map((each) => deleteObject(handle, each)));
+  const context = releaseContextOf(handle);
+  if (options.deletesHistory && remainingServices.size === 0)
+    await deleteReleases(context, await listReleases(context));
+  const isRemoved = (consumer: KubeObject) =>
+    consumer.metadata.labels?.[composeLabels.project] === projectLabel(handle.project) &&
+    ["Pod", "ReplicaSet", "ControllerRevision"].includes(consumer.kind!) &&
+    !isNeeded(consumer);
+  const configs = await findUnusedConfigs(context, rest.filter(isConfig), isRemoved);
+  await Promise.all(configs.map((each) => deleteObject(handle, each)));
 
   const released = removed.flatMap(anonymousClaimsOf);
   const isAnonymous = ({ metadata: { name = "", annotations } }: KubeObject) => {

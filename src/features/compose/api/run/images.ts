@@ -130,13 +130,14 @@ export async function pullProjectImages(handle: ProjectHandle, images: readonly 
 export async function inspectImages(
   { handle, observer, before }: ComposeOperation,
   workloads: readonly Workload[],
+  { rechecks = false } = {},
 ): Promise<ReadonlyMap<string, ImageInfo>> {
   const imageOf = ({ spec }: Workload) => ({
     image: spec!.template.spec!.containers[0]!.image!,
     id: spec!.template.metadata!.annotations?.[imageIdAnnotation],
   });
   const keyOf = ({ image, id }: Partial<ImageInfo> = {}) => `${image} ${id}`;
-  const unknown = workloads.filter((each) => keyOf(imageInfoOf(each)) !== keyOf(imageOf(each)));
+  const unknown = workloads.filter((each) => rechecks || keyOf(imageInfoOf(each)) !== keyOf(imageOf(each)));
   const imageInfo = new Map<string, ImageInfo>();
   // An interrupted command leaves its pods behind.
   const leftovers = before.pods.filter((pod) => isPull(pod) && pullOutcomeOf(before, pod) !== undefined);

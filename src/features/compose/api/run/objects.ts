@@ -1,7 +1,7 @@
 /** Lists, applies and deletes a project's objects. */
 import { ifFound, type ResourceReference, resourceReferences } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
-import type { PodTemplateSpec } from "#api/types/core.v1.ts";
+import type { PodTemplateSpec, Service } from "#api/types/core.v1.ts";
 import type { NetworkPolicy } from "#api/types/networking.v1.ts";
 import { projectSelector } from "../names.ts";
 import type { ProjectHandle, ProjectSnapshot } from "./observer.ts";
@@ -29,6 +29,11 @@ export const resourceOf = ({ kind }: Pick<KubeObject, "kind">): ResourceReferenc
 export const isWorkload = ({ kind }: KubeObject): boolean =>
   kind === "Deployment" || kind === "Job" || kind === "DaemonSet";
 export const isClaim = ({ kind }: KubeObject): boolean => kind === "PersistentVolumeClaim";
+
+export const isProjectKind = ({ kind }: KubeObject): boolean => resources.some((each) => each.kind === kind);
+
+export const isPublic = (object: KubeObject): boolean =>
+  object.kind === "Ingress" || (object as Service).spec?.type === "LoadBalancer";
 
 /** Does not include pods. */
 export async function listObjects({ client, project, namespace }: ProjectHandle): Promise<readonly KubeObject[]> {
@@ -72,7 +77,8 @@ export function isInUse(object: KubeObject, { pods, workloads }: Pick<ProjectSna
   return users.some(({ metadata }) => selector.every(([key, value]) => metadata?.labels?.[key] === value));
 }
 
-function referencesOf({ spec }: PodTemplateSpec, kind: string | undefined): readonly (string | undefined)[] {
+/** Returns the names of the objects of one kind that a pod mounts or reads. */
+export function referencesOf({ spec }: PodTemplateSpec, kind: string | undefined): readonly (string | undefined)[] {
   const { volumes = [], containers = [] } = spec ?? {};
   if (kind === "PersistentVolumeClaim") return volumes.map((each) => each.persistentVolumeClaim?.claimName);
   if (kind === "ConfigMap") return volumes.map((each) => each.configMap?.name);

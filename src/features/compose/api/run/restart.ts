@@ -26,6 +26,7 @@ import {
   rerunWorkload,
   workloadsOf,
 } from "./workloads.ts";
+import { waitForService } from "./wait.ts";
 
 export interface StartOptions {
   /** The project as its files are now. Only the contents of mounted files are taken from it, as in Docker. */
@@ -148,12 +149,11 @@ async function rerun(
 
 const podSpecOf = ({ spec }: Workload) => spec!.template.spec!;
 
-async function reach({ observer }: ComposeOperation, service: string, condition: WaitCondition): Promise<void> {
-  const result = await observer.until((snapshot) => evaluateWaitCondition(snapshot, service, condition));
-  if (result !== "met") throw new ComposeError(`${service}: ${result.failure}`);
-}
+const reach = (operation: ComposeOperation, service: string, condition: WaitCondition): Promise<void> =>
+  waitForService(operation, service, (snapshot) => evaluateWaitCondition(snapshot, service, condition));
 
-const awaitedBy = ({ metadata }: Workload) =>
+/** Returns the services that must reach a condition before the workload starts. */
+export const awaitedBy = ({ metadata }: Pick<Workload, "metadata">) =>
   (metadata.annotations?.[composeAnnotations.awaits]?.split(",") ?? []).map(
     (pair) => pair.split("=") as [string, WaitCondition],
   );

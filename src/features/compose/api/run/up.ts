@@ -1,25 +1,37 @@
 /**
  * Makes the cluster match a project. As with Docker Compose, `depends_on` orders only this startup, not later restarts.
  *
- *     inspect new images ─► check all ─► remove what the files no longer have ─► apply networks, volumes and names
+ *     inspect new images ─► check all ─► record the release ─► remove stale objects ─► apply networks, volumes and names
  *                        ─► for each service: wait for its dependencies ─► apply its workload ─► wait until it has started
  */
 import { ignoreAlreadyExists, ifFound, resourceReferences } from "#api/client/index.ts";
 import { isReason, type KubeObject } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
-import type { PersistentVolumeClaim, Service } from "#api/types/core.v1.ts";
+import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
+import {
+  diffManifests,
+  hasSucceeded,
+  isConfig,
+  kindNameKey,
+  listReleases,
+  recordRelease,
+  type Release,
+  type ReleaseChange,
+  type ReleaseSource,
+} from "#features/releases/api/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { anonymousClaimsOf } from "../convert/anonymous-volumes.ts";
-import { type ConvertedProject, kindNameKey, objectsInApplyOrder } from "../convert/convert.ts";
-import { isProtectedRoute } from "../convert/routes.ts";
+import { type ConvertedProject, objectsInApplyOrder } from "../convert/convert.ts";
 import { defaultClaimSize } from "../convert/storage.ts";
 import type { Workload } from "../convert/workload.ts";
 import { composeAnnotations, composeServiceOf } from "../names.ts";
 import { ComposeError } from "../diagnostics.ts";
+import { applyResources, applyWorkload, type ChangeSet, outlastsPods, previewChanges, removeUnused } from "./apply.ts";
 import { includeInBackups } from "./backup-rules.ts";
-import { type WaitCondition, isUpToDate, evaluateWaitCondition, revisionOf, desiredPodCount } from "./conditions.ts";
+import { type WaitCondition, evaluateWaitCondition } from "./conditions.ts";
 import { closedPortOf } from "./container-state.ts";
 import { inspectImages } from "./images.ts";
-import { applyObject, deleteObject, isClaim, isInUse, isWorkload, listObjects, resourceOf } from "./objects.ts";
+import { isClaim, isInUse, isPublic, listObjects, resourceOf } from "./objects.ts";
 import {
   ProjectObserver,
   servicePodsOf,
@@ -27,20 +39,11 @@ import {
   type ProjectSnapshot,
   takeProjectSnapshot,
 } from "./observer.ts";
+import { projectManifestsOf, releaseContextOf } from "./releases.ts";
 import { restartsWithDependency, restartDependenciesOf, restart, startWorkload } from "./restart.ts";
-import {
-  applyStopTimeout,
-  hasExited,
-  isServing,
-  isStopped,
-  mergePatch,
-  type ComposeOperation,
-  removeWorkload,
-  rolloutRestartPatch,
-  resumeDaemonSetPatch,
-  stopWorkload,
-  workloadsOf,
-} from "./workloads.ts";
+import { planRollback } from "./rollback.ts";
+import { waitForService } from "./wait.ts";
+import { type ComposeOperation, dependsOn, inDependencyOrder, isServiceDown, workloadsOf } from "./workloads.ts";
 
 export interface UpOptions extends Pick<ComposeOperation, "timeoutSeconds"> {
   /** The services to start. Dependencies that are not listed are not waited for. */
@@ -57,78 +60,137 @@ export interface UpOptions extends Pick<ComposeOperation, "timeoutSeconds"> {
   readonly unchanged?: readonly string[];
   /** What to do with the project's services that the files do not define. Defaults to `warn`. */
   readonly orphans?: "warn" | "remove" | "ignore";
+  readonly source?: ReleaseSource;
 }
 
-/** Rejects with a ComposeError that has one line per failed service. The other services keep running. */
-export async function up(handle: ProjectHandle, given: ConvertedProject, options: UpOptions): Promise<void> {
-  const { services, prepared = [], timeoutSeconds } = options;
+/**
+ * The caller holds the deployment lock.
+ *
+ * @returns the new release, or undefined if nothing changed
+ * @throws ComposeError that names each failed service. The other services keep running.
+ */
+export async function up(
+  handle: ProjectHandle,
+  given: ConvertedProject,
+  options: UpOptions,
+): Promise<Release | undefined> {
   await ensureNamespace(handle);
-  const [present, before] = await Promise.all([listObjects(handle), takeProjectSnapshot(handle)]);
-  const operation = { handle, observer: new ProjectObserver(handle), before, timeoutSeconds };
-  const updated = services.filter((name) => !keptWorkloadOf(before, options, name));
-  const names = [...updated, ...prepared];
-
+  const before = await takeProjectSnapshot(handle);
+  const operation = { handle, observer: new ProjectObserver(handle), before, timeoutSeconds: options.timeoutSeconds };
   const conversion = await complete(operation, given, options);
   for (const warning of conversion.warnings) if (!given.warnings.includes(warning)) handle.warn(warning);
+  const { changeSet, names, draft, lastSuccess } = await planUp(operation, conversion, options);
+  const starter = new Starter({ ...operation, conversion, options });
+  const outcome = await recordRelease(releaseContextOf(handle), draft, async () => {
+    await applyResources(operation, changeSet);
+    await includeInBackups(handle, [...new Set(names.flatMap((name) => conversion.services.get(name)!.projectPaths))]);
+    await starter.startAll();
+  }).catch((error: unknown) => {
+    if (error instanceof ComposeError) return error;
+    throw error;
+  });
+  await cleanUp(operation, changeSet);
+  if (!(outcome instanceof ComposeError)) return outcome;
+  const services = starter.failed.filter(
+    (name) => rollsBackOnFailure(conversion, name) && workloadsOf(before, [name]).length > 0,
+  );
+  if (services.length === 0 || lastSuccess === undefined) throw outcome;
+  const result = await planRollback(handle, { number: lastSuccess.number, services })
+    .then((plan) => plan.apply())
+    .then(
+      () => `Rolled back ${services.join(", ")} to release ${lastSuccess.number}, because of failure_action.`,
+      (error: unknown) => `The rollback to release ${lastSuccess.number} failed too: ${errorMessage(error)}`,
+    );
+  throw new ComposeError(`${outcome.message}\n${result}`);
+}
 
+const rollsBackOnFailure = ({ project }: ConvertedProject, name: string): boolean =>
+  project.services[name]!.deploy?.update_config?.failure_action === "rollback";
+
+export interface UpPreview {
+  readonly changes: readonly ReleaseChange[];
+  /** The services whose running containers would be replaced. */
+  readonly restarts: readonly string[];
+  /** The services that are new, stopped or exited. */
+  readonly starts: readonly string[];
+}
+
+/** Returns what `up` would do. It writes nothing, so it does not know the digests and volumes of images to be pulled. */
+export async function previewUp(
+  handle: ProjectHandle,
+  conversion: ConvertedProject,
+  options: UpOptions,
+): Promise<UpPreview> {
+  const before = await takeProjectSnapshot(handle);
+  const { changes } = (await planUp({ handle, before }, conversion, options)).draft;
+  const running = before.workloads.filter((each) => !isServiceDown(before, each));
+  const starts = options.services.filter((name) => !running.some((each) => composeServiceOf(each) === name));
+  const restarts: string[] = [];
+  await inDependencyOrder(running, dependsOn, async (workload, service) => {
+    const isChanged = changes.some((each) => each.restarts && `${each.kind}/${each.name}` === kindNameKey(workload));
+    if (isChanged || options.recreated?.includes(service) || restartsWithDependency(workload, [...starts, ...restarts]))
+      restarts.push(service);
+  });
+  return { changes, restarts, starts };
+}
+
+/** Checks the project against the cluster, and describes the release. Changes nothing. */
+async function planUp(
+  { handle, before }: Pick<ComposeOperation, "handle" | "before">,
+  conversion: ConvertedProject,
+  options: UpOptions,
+) {
+  const [present, history] = await Promise.all([listObjects(handle), listReleases(releaseContextOf(handle))]);
+  const updated = options.services.filter((name) => !keptWorkloadOf(before, options, name));
+  const names = [...updated, ...(options.prepared ?? [])];
   const isApplied = (object: KubeObject) =>
     isClaim(object) || outlastsPods(object) || updated.includes(composeServiceOf(object)!);
-  const changes = objectsInApplyOrder(conversion, names).filter(
-    (object) => isApplied(object) && !isKeptClaim(object, present),
-  );
-  await check(handle, conversion, { changes, present, names });
-
   const orphans = options.orphans === "remove" ? orphansOf(conversion, present) : [];
-  const stale = staleObjects(conversion, present, [...updated, ...orphans]);
+  const changeSet: ChangeSet = {
+    present,
+    applied: objectsInApplyOrder(conversion, names).filter((each) => isApplied(each) && !isKeptClaim(each, present)),
+    stale: staleObjects(conversion, present, [...updated, ...orphans]),
+  };
+  const problems = await findMissingExternals(handle, conversion, names);
+  const manifests = projectManifestsOf(await previewChanges(handle, changeSet, problems));
+  const changes = diffManifests(projectManifestsOf(present), manifests);
   if ((options.orphans ?? "warn") === "warn") warnOfOrphans(handle, conversion, before);
-  await removeEarly(
-    operation,
-    stale.filter((object) => !outlastsPods(object) && !isProtectedRoute(object)),
-  );
-  // An Ingress that is applied before its Service would be reported as broken. A protected route is applied first and
-  // deleted last, so that its requests never fall through to an open route.
-  const {
-    guards = [],
-    routes = [],
-    others = [],
-  } = Object.groupBy(
-    changes.filter((object) => !isWorkload(object)),
-    (object) => (isProtectedRoute(object) ? "guards" : object.kind === "Ingress" ? "routes" : "others"),
-  );
-  for (const objects of [others, guards, routes])
-    await Promise.all(objects.map((object) => applyObject(handle, object)));
-  await Promise.all(stale.filter(isProtectedRoute).map((object) => deleteObject(handle, object)));
-  await includeInBackups(handle, [...new Set(names.flatMap((name) => conversion.services.get(name)!.projectPaths))]);
-  const starter = new Starter({ ...operation, conversion, options });
-  const outcomes = await Promise.allSettled([...services, ...prepared].map((name) => starter.finish(name)));
-  const errors = new Set(
-    outcomes.flatMap((outcome) => (outcome.status === "rejected" ? [outcome.reason as Error] : [])),
-  );
-  const unexpected = [...errors].find((error) => !(error instanceof ComposeError));
-  if (unexpected) throw unexpected;
+  if (changes.length > 0) warnOfReplacedRelease(handle, history.at(-1), options.source);
+  const isPartial = updated.length < conversion.services.size;
+  const draft = { ...options.source, manifests, changes, isPartial, historyLimit: conversion.historyLimit };
+  return { changeSet, names, draft, lastSuccess: history.findLast(hasSucceeded) };
+}
 
-  const followers = before.workloads
-    .filter((each) => restartsWithDependency(each, starter.renewed))
-    .map((each) => composeServiceOf(each)!)
-    .filter((name) => conversion.services.has(name) && !services.includes(name));
-  if (followers.length > 0) await restart(handle, followers, { timeoutSeconds });
+function warnOfReplacedRelease(
+  { warn, project }: ProjectHandle,
+  latest: Release | undefined,
+  { source }: ReleaseSource = {},
+): void {
+  if (latest?.rollbackTo !== undefined)
+    warn(
+      `${latest.user} rolled ${project} back to release ${latest.rollbackTo}; this deploys the current files and the newest images again`,
+    );
+  if (source && latest?.source && source !== latest.source)
+    warn(
+      `${latest.user} deployed ${project} from ${latest.source}, and these files come from ${source}. ` +
+        "They share services and volumes; if this is another project, give it its own name with -p",
+    );
+}
 
+/** Reports the volumes that were detached and the warnings of nodes, and deletes what the old pods needed. */
+async function cleanUp({ handle, before }: ComposeOperation, changeSet: ChangeSet): Promise<void> {
   const after = await takeProjectSnapshot(handle, before.silentNodes);
   const anonymous = before.workloads.flatMap(anonymousClaimsOf);
-  for (const { metadata } of present.filter(
-    (each) => isClaim(each) && isInUse(each, before) && !isInUse(each, after),
-  )) {
+  const detached = changeSet.present.filter((each) => isClaim(each) && isInUse(each, before) && !isInUse(each, after));
+  for (const { metadata } of detached) {
     if (anonymous.includes(metadata.name!)) handle.report(`anonymous volume ${metadata.name}`, "Detached");
     else
       handle.warn(
         `no service uses the volume ${metadata.name} any more; it keeps its data, but a renamed volume starts empty`,
       );
   }
-  await Promise.all(
-    stale.filter((each) => outlastsPods(each) && !isInUse(each, after)).map((each) => deleteObject(handle, each)),
-  );
+  await removeUnused(handle, changeSet, after);
   for (const warning of newWarnings(before, after)) handle.warn(warning);
-  if (errors.size > 0) throw new ComposeError(Array.from(errors, ({ message }) => message).join("\n"));
 }
 
 /** Converts the project again with its images' volumes, and with new anonymous volumes if they were requested. */
@@ -198,50 +260,22 @@ function isKeptClaim(object: KubeObject, present: readonly KubeObject[]): boolea
   );
 }
 
-/** Finds every reason why the project cannot be applied, before changing anything. */
-async function check(
-  handle: ProjectHandle,
+async function findMissingExternals(
+  { client, namespace }: ProjectHandle,
   { services }: ConvertedProject,
-  {
-    changes,
-    present,
-    names,
-  }: { changes: readonly KubeObject[]; present: readonly KubeObject[]; names: readonly string[] },
-): Promise<void> {
-  const { client, namespace } = handle;
-  const find = (kind: string, name: string) => ifFound(client.get(resourceOf({ kind }), { namespace, name }));
-  const problemOf = async (object: KubeObject): Promise<string | undefined> => {
-    const own = present.find((each) => kindNameKey(each) === kindNameKey(object));
-    if (own?.metadata.deletionTimestamp)
-      return `the ${kindNameKey(object)} is still being deleted; try again when it is gone`;
-    if (own === undefined && (await find(object.kind!, object.metadata.name!))) {
-      return `the namespace ${namespace} has a ${kindNameKey(object)} that is not part of this project; choose another name with -p`;
-    }
-    // Jobs are immutable and get replaced, so dry-run under another name.
-    const tried =
-      object.kind === "Job"
-        ? { ...object, metadata: { ...object.metadata, name: `${object.metadata.name}-check` } }
-        : object;
-    try {
-      await applyObject(handle, tried, true);
-      return undefined;
-    } catch (error) {
-      if (!isReason(error, "Invalid", "BadRequest", "Forbidden")) throw error;
-      return `${composeServiceOf(object) ?? kindNameKey(object)}: ${(error as Error).message}`;
-    }
-  };
-  const externals = names
+  names: readonly string[],
+): Promise<readonly string[]> {
+  const checks = names
     .flatMap((name) => services.get(name)!.externals)
     .map(async ({ kind, name }) =>
-      (await find(kind, name))
-        ? undefined
-        : `the external ${kind}/${name} does not exist in the namespace ${namespace}; create it first`,
+      (await ifFound(client.get(resourceOf({ kind }), { namespace, name })))
+        ? []
+        : [`the external ${kind}/${name} does not exist in the namespace ${namespace}; create it first`],
     );
-  const problems = (await Promise.all([...changes.map(problemOf), ...externals])).filter((each) => each !== undefined);
-  if (problems.length > 0) throw new ComposeError([...new Set(problems), "No service was changed."].join("\n"));
+  return (await Promise.all(checks)).flat();
 }
 
-/** Returns the objects of these services that the files no longer produce, and unused networks. Never returns claims. */
+/** Returns the objects of these services that the files no longer produce, old configuration, and unused networks. */
 function staleObjects(
   conversion: ConvertedProject,
   present: readonly KubeObject[],
@@ -251,26 +285,8 @@ function staleObjects(
   return present.filter((object) => {
     const service = composeServiceOf(object);
     if (isClaim(object) || wanted.has(kindNameKey(object))) return false;
-    return service === undefined ? object.kind === "NetworkPolicy" : services.includes(service);
+    return service === undefined ? object.kind === "NetworkPolicy" : isConfig(object) || services.includes(service);
   });
-}
-
-/**
- * Old pods need their Secrets, ConfigMaps and NetworkPolicies, so those objects are deleted only after the pods are
- * gone.
- */
-const outlastsPods = (object: KubeObject): boolean =>
-  object.kind === "Secret" || object.kind === "ConfigMap" || composeServiceOf(object) === undefined;
-
-/** Runs before applying, because other services may take over these ports, hosts and volumes. */
-async function removeEarly(operation: ComposeOperation, objects: readonly KubeObject[]): Promise<void> {
-  const { handle } = operation;
-  const remove = async (object: KubeObject) => {
-    if (!isWorkload(object)) return deleteObject(handle, object);
-    await removeWorkload(operation, object as Workload);
-    handle.report(composeServiceOf(object)!, "Removed");
-  };
-  await Promise.all(objects.map(remove));
 }
 
 /** Returns new Events in which nodes and controllers report deviations from the Compose file. */
@@ -298,13 +314,12 @@ const stepLabels: Readonly<Record<WaitCondition, string>> = {
   settled: "Healthy",
 };
 
-const isPublic = (object: KubeObject): boolean =>
-  object.kind === "Ingress" || (object as Service).spec?.type === "LoadBalancer";
-
 /** Starts each service once and waits for each condition once, however many services depend on it. */
 class Starter {
+  /** Services that failed themselves, and not only through a dependency. */
+  readonly failed: string[] = [];
   /** Services whose pods were created or replaced. */
-  readonly renewed: string[] = [];
+  readonly #renewed: string[] = [];
   readonly #of: StarterOptions;
   /** Resolves to true if the service got new pods. */
   readonly #starts = new Map<string, Promise<boolean>>();
@@ -315,14 +330,30 @@ class Starter {
     this.#of = of;
   }
 
-  async finish(name: string): Promise<void> {
+  /** Rejects with a ComposeError that names each failed service. */
+  async startAll(): Promise<void> {
+    const { handle, before, conversion, timeoutSeconds } = this.#of;
+    const { services, prepared = [] } = this.#of.options;
+    const outcomes = await Promise.allSettled([...services, ...prepared].map((name) => this.#finish(name)));
+    const errors = new Set(outcomes.flatMap((each) => (each.status === "rejected" ? [each.reason as Error] : [])));
+    const unexpected = [...errors].find((error) => !(error instanceof ComposeError));
+    if (unexpected) throw unexpected;
+    const followers = before.workloads
+      .filter((each) => restartsWithDependency(each, this.#renewed))
+      .map((each) => composeServiceOf(each)!)
+      .filter((name) => conversion.services.has(name) && !services.includes(name));
+    if (followers.length > 0) await restart(handle, followers, { timeoutSeconds });
+    if (errors.size > 0) throw new ComposeError(Array.from(errors, ({ message }) => message).join("\n"));
+  }
+
+  async #finish(name: string): Promise<void> {
     const { services, waits } = this.#of.options;
     if (!services.includes(name)) {
       await this.#awaitDependencies(name);
       return;
     }
     await this.#start(name);
-    if (waits) await this.#await(name, "settled");
+    if (waits || rollsBackOnFailure(this.#of.conversion, name)) await this.#await(name, "settled");
   }
 
   #start(name: string): Promise<boolean> {
@@ -335,13 +366,13 @@ class Starter {
     const mustRestart = (await this.#awaitDependencies(name)) || options.recreated?.includes(name) === true;
     const { workload, objects } = conversion.services.get(name)!;
     const kept = keptWorkloadOf(before, options, name);
-    const outcome = await (kept ? this.#startKept(kept) : this.#applyWorkload(workload, mustRestart));
-    await this.#judge(name, "service_started");
+    const outcome = await (kept ? this.#startKept(kept) : applyWorkload(this.#of, workload, mustRestart));
+    await this.#waitFor(name, "service_started");
     handle.report(name, outcome);
     const isUnchecked = (workload as Deployment).spec?.minReadySeconds !== undefined;
     if (outcome === "Updated" && isUnchecked && objects.some(isPublic))
       handle.warn(`${name} has no healthcheck, so its new container got requests without proof that it works; add one`);
-    if (outcome !== "Running") this.renewed.push(name);
+    if (outcome !== "Running") this.#renewed.push(name);
     return outcome !== "Running";
   }
 
@@ -369,15 +400,17 @@ class Starter {
     const isJob = this.#of.conversion.services.get(name)!.workload.kind === "Job";
     const key = `${name} ${isJob ? "Exited" : stepLabels[condition]}`;
     const wait = async () => {
-      await this.#judge(name, condition);
+      await this.#waitFor(name, condition);
       this.#of.handle.report(name, key.slice(name.length + 1));
     };
     if (!this.#conditions.has(key)) this.#conditions.set(key, wait());
     return this.#conditions.get(key)!;
   }
 
-  async #judge(name: string, condition: WaitCondition): Promise<void> {
-    const result = await this.#of.observer.until((snapshot) => {
+  async #waitFor(name: string, condition: WaitCondition): Promise<void> {
+    const { before, options, conversion } = this.#of;
+    const applied = keptWorkloadOf(before, options, name) ? undefined : conversion.services.get(name)!.workload;
+    const evaluate = (snapshot: ProjectSnapshot) => {
       this.#explainClosedPort(snapshot, name);
       const found = evaluateWaitCondition(snapshot, name, condition);
       if (found !== undefined || condition !== "service_started") return found;
@@ -385,8 +418,11 @@ class Starter {
       const ofHealth =
         servicePodsOf(snapshot, name).length > 1 ? evaluateWaitCondition(snapshot, name, "settled") : undefined;
       return ofHealth === "met" ? undefined : ofHealth;
+    };
+    await waitForService(this.#of, name, evaluate, applied).catch((error: unknown) => {
+      if (!this.failed.includes(name)) this.failed.push(name);
+      throw error;
     });
-    if (result !== "met") throw new ComposeError(`${name}: ${result.failure}`);
   }
 
   /** The probe for a routed port tolerates many failures, so a wrong port would look like a slow start for minutes. */
@@ -401,34 +437,5 @@ class Starter {
 
   async #startKept(workload: Workload): Promise<"Started" | "Running"> {
     return (await startWorkload(this.#of, workload, this.#of.conversion)) ? "Started" : "Running";
-  }
-
-  /** Exited containers are restarted, as with Docker Compose. */
-  async #applyWorkload(workload: Workload, mustRestart: boolean): Promise<"Started" | "Updated" | "Running"> {
-    const { handle, before } = this.#of;
-    const old = before.workloads.find((each) => kindNameKey(each) === kindNameKey(workload));
-    if (old === undefined) {
-      await applyObject(handle, workload);
-      return "Started";
-    }
-    const isChanged = revisionOf(old.spec!.template) !== revisionOf(workload.spec!.template);
-    const pods = servicePodsOf(before, composeServiceOf(old)!).filter((pod) => isUpToDate(pod, old));
-    const exited = pods.filter((pod) => hasExited(before, pod));
-    const isResized = workload.kind !== "DaemonSet" && desiredPodCount(old) !== desiredPodCount(workload);
-    const isReplaced = isChanged || mustRestart;
-    const isSame = !isReplaced && !isResized && !isStopped(old) && exited.length === 0 && pods.length > 0;
-    if (workload.kind === "Job") {
-      if (!isSame) await removeWorkload(this.#of, old);
-      await applyObject(handle, workload);
-    } else {
-      const isRolled = isReplaced && isServing(before, old);
-      if (isReplaced) await (isRolled ? applyStopTimeout(this.#of, old) : stopWorkload(this.#of, old));
-      await applyObject(handle, workload);
-      if (workload.kind === "DaemonSet")
-        await mergePatch(handle, old, { spec: { template: { spec: resumeDaemonSetPatch } } });
-      if (isRolled && !isChanged) await mergePatch(handle, old, { spec: { template: rolloutRestartPatch(handle) } });
-      if (!isReplaced) await Promise.all(exited.map((pod) => deleteObject(handle, pod)));
-    }
-    return isChanged ? "Updated" : isSame ? "Running" : "Started";
   }
 }

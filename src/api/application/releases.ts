@@ -1,0 +1,5 @@
+/** Labels the objects that record an application's releases. The value names the application. */
+export const releaseOfLabel = "kubun.dev/release-of";
+
+/** On a ConfigMap with `releaseOfLabel`: the comma-separated images that the cluster must keep for a rollback. */
+export const retainedImagesAnnotation = "kubun.dev/retained-images";

@@ -1,0 +1,26 @@
+/** Describes a project in the terms of the release history. */
+import type { KubeObject } from "#api/index.ts";
+import type { Deployment } from "#api/types/apps.v1.ts";
+import type { Job } from "#api/types/batch.v1.ts";
+import { type ReleaseContext, releaseManifestsOf, workloadTemplateOf } from "#features/releases/api/index.ts";
+import { composeLabels, projectLabel, shortHash, toDnsLabel } from "../names.ts";
+import type { ProjectHandle } from "./observer.ts";
+import { replicasToRun } from "./workloads.ts";
+
+export function releaseContextOf(handle: ProjectHandle): ReleaseContext {
+  const label = projectLabel(handle.project);
+  // The projects `a_b` and `a-b` can share a namespace.
+  const name = toDnsLabel(label) === label ? label : `${toDnsLabel(label)}-${shortHash(label)}`;
+  return { ...handle, application: `compose-${name}` };
+}
+
+/** Returns the manifests of a project. Stopping a service is not a release, so all services appear as started. */
+export function projectManifestsOf(objects: readonly KubeObject[]): readonly KubeObject[] {
+  const manifests = releaseManifestsOf(objects.filter(({ metadata }) => !metadata.ownerReferences?.length));
+  for (const manifest of manifests) {
+    if (manifest.kind === "Deployment") (manifest as Deployment).spec!.replicas = replicasToRun(manifest as Deployment);
+    delete (manifest as Job).spec?.suspend;
+    delete workloadTemplateOf(manifest)?.spec!.nodeSelector?.[composeLabels.stopped];
+  }
+  return manifests;
+}

@@ -1,0 +1,215 @@
+/** Restores a recorded release. It needs no Compose files, changes no volume, and reruns no migration. */
+import { ifFound } from "#api/client/index.ts";
+import type { KubeObject } from "#api/index.ts";
+import type { Job } from "#api/types/batch.v1.ts";
+import {
+  defaultHistoryLimit,
+  defaultRollbackTarget,
+  diffManifests,
+  isConfig,
+  isImmutableConfig,
+  kindNameKey,
+  listReleases,
+  readReleaseManifests,
+  recordRelease,
+  type Release,
+  type ReleaseChange,
+  type RollbackRisk,
+  rollbackRisksOf,
+  workloadImagesOf,
+  workloadTemplateOf,
+} from "#features/releases/api/index.ts";
+import type { Workload } from "../convert/workload.ts";
+import { ComposeError } from "../diagnostics.ts";
+import { composeLabels, composeServiceOf, projectLabel } from "../names.ts";
+import { applyResources, applyWorkload, type ChangeSet, previewChanges, removeUnused } from "./apply.ts";
+import { evaluateWaitCondition, revisionOf } from "./conditions.ts";
+import { inspectImages } from "./images.ts";
+import {
+  applyObject,
+  isClaim,
+  isProjectKind,
+  isPublic,
+  isWorkload,
+  listObjects,
+  referencesOf,
+  resourceOf,
+} from "./objects.ts";
+import { type ProjectHandle, ProjectObserver, takeProjectSnapshot } from "./observer.ts";
+import { projectManifestsOf, releaseContextOf } from "./releases.ts";
+import { awaitedBy, restartsWithDependency } from "./restart.ts";
+import { waitForService } from "./wait.ts";
+import { type ComposeOperation, dependsOn, inDependencyOrder, removeWorkload } from "./workloads.ts";
+
+export interface RollbackOptions {
+  /** Defaults to the last release that succeeded and differs from the current one. */
+  readonly number?: number | undefined;
+  /** Defaults to the whole project. */
+  readonly services?: readonly string[];
+}
+
+export interface RollbackPlan {
+  readonly target: Release;
+  readonly changes: readonly ReleaseChange[];
+  readonly risks: readonly RollbackRisk[];
+  /** The services that run to completion, such as migrations. Their definitions are restored, but they do not run. */
+  readonly notRerun: readonly string[];
+  /**
+   * Checks the images, restores the release, and waits until its services are healthy. The plan's handle must hold
+   * the deployment lock. Resolves to the new release, or to undefined if there was nothing to restore.
+   */
+  apply(): Promise<Release | undefined>;
+}
+
+/** Changes nothing. Rejects with a ComposeError or a ReleaseError if the release cannot be restored. */
+export async function planRollback(
+  handle: ProjectHandle,
+  { number, services }: RollbackOptions = {},
+): Promise<RollbackPlan> {
+  const context = releaseContextOf(handle);
+  const [history, present, before] = await Promise.all([
+    listReleases(context),
+    listObjects(handle),
+    takeProjectSnapshot(handle),
+  ]);
+  const target = findTarget(handle, history, number);
+  const isOfProject = (object: KubeObject) =>
+    isProjectKind(object) && object.metadata.labels?.[composeLabels.project] === projectLabel(handle.project);
+  const recorded = await readReleaseManifests(context, target, present, isOfProject);
+  const changeSet = changeSetOf(present, recorded, services);
+  const missing = await findMissingSources(handle, changeSet.applied, recorded);
+  const manifests = projectManifestsOf(await previewChanges(handle, changeSet, missing));
+  const live = projectManifestsOf(present);
+
+  const workloads = changeSet.applied.filter(isWorkload) as readonly Workload[];
+  const tasks = workloads.filter((each) => runsToCompletion(each, recorded, before.workloads));
+  const isOfTask = ({ kind, name }: ReleaseChange) => tasks.some((each) => kindNameKey(each) === `${kind}/${name}`);
+  const changes = diffManifests(live, manifests).map((each) => (isOfTask(each) ? { ...each, restarts: false } : each));
+  return {
+    target,
+    changes,
+    risks: rollbackRisksOf(
+      changes.filter((each) => !isOfTask(each)),
+      live,
+      manifests,
+    ),
+    notRerun: tasks.map((each) => composeServiceOf(each)!),
+    async apply() {
+      const operation = { handle, observer: new ProjectObserver(handle), before };
+      await requireImages(
+        operation,
+        workloads.filter((each) => !tasks.includes(each)),
+      );
+      const { commit, source } = target;
+      // The limit is in the files, so a rollback keeps as many releases as it finds.
+      const historyLimit = Math.max(defaultHistoryLimit, history.length);
+      const draft = { manifests, changes, commit, source, rollbackTo: target.number, historyLimit };
+      const release = await recordRelease(context, draft, async () => {
+        await applyResources(operation, changeSet);
+        await Promise.all(tasks.map((task) => restoreSuspended(operation, task as Job)));
+        await restoreWorkloads(
+          operation,
+          workloads.filter((each) => !tasks.includes(each)),
+        );
+      });
+      await removeUnused(handle, changeSet, await takeProjectSnapshot(handle, before.silentNodes));
+      return release;
+    },
+  };
+}
+
+function findTarget({ project, namespace }: ProjectHandle, history: readonly Release[], number?: number): Release {
+  if (history.length === 0)
+    throw new ComposeError(
+      `the project ${project} has no releases in the namespace ${namespace}; "agent compose ls -a" lists the projects`,
+    );
+  const target = number === undefined ? defaultRollbackTarget(history) : history.find((each) => each.number === number);
+  if (target) return target;
+  const wanted = number === undefined ? "earlier release that succeeded" : `release ${number}`;
+  throw new ComposeError(`the project ${project} has no ${wanted}; "agent compose history" lists its releases`);
+}
+
+function changeSetOf(
+  present: readonly KubeObject[],
+  recorded: readonly KubeObject[],
+  services?: readonly string[],
+): ChangeSet {
+  const isChosen = (object: KubeObject) => services?.includes(composeServiceOf(object)!) ?? true;
+  const wanted = new Set(recorded.map(kindNameKey));
+  // Stored variables and image pins belong to the project, and not to a release.
+  const isReleased = (object: KubeObject) =>
+    !isClaim(object) && !(isConfig(object) && composeServiceOf(object) === undefined);
+  return {
+    present,
+    applied: recorded.filter((each) => isChosen(each) && !isImmutableConfig(each)),
+    stale: present.filter((each) => isChosen(each) && isReleased(each) && !wanted.has(kindNameKey(each))),
+  };
+}
+
+/** Describes the volumes and the external Secrets and ConfigMaps that the workloads need, but that were deleted. */
+async function findMissingSources(
+  { client, namespace }: ProjectHandle,
+  applied: readonly KubeObject[],
+  recorded: readonly KubeObject[],
+): Promise<readonly string[]> {
+  const known = new Set(recorded.map(kindNameKey));
+  const checks = applied.flatMap((object) =>
+    ["PersistentVolumeClaim", "Secret", "ConfigMap"].flatMap((kind) =>
+      referencesOf(workloadTemplateOf(object) ?? {}, kind).map(async (name) => {
+        if (name === undefined || known.has(`${kind}/${name}`)) return [];
+        const found = await ifFound(client.get(resourceOf({ kind }), { namespace, name }));
+        if (found && !found.metadata.deletionTimestamp) return [];
+        return [
+          `${composeServiceOf(object)} needs the ${kind}/${name}, which was deleted; restore it, or choose another release`,
+        ];
+      }),
+    ),
+  );
+  return (await Promise.all(checks)).flat();
+}
+
+/** A server with `restart: "no"` is a Job too. It is recognized by its ports, or by the fact that it is still running. */
+function runsToCompletion(workload: Workload, recorded: readonly KubeObject[], live: readonly Workload[]): boolean {
+  if (workload.kind !== "Job") return false;
+  const name = composeServiceOf(workload);
+  const isAwaited = [...recorded, ...live].some((each) =>
+    awaitedBy(each).some(([other, condition]) => other === name && condition === "service_completed_successfully"),
+  );
+  const isRunning = live.some((each) => composeServiceOf(each) === name && (each as Job).status?.active);
+  return isAwaited || !(isRunning || recorded.some((each) => composeServiceOf(each) === name && isPublic(each)));
+}
+
+/** Has a node obtain each image that is not running now. */
+async function requireImages(operation: ComposeOperation, workloads: readonly Workload[]): Promise<void> {
+  const running = operation.before.pods.flatMap(({ spec, status }) =>
+    status?.phase === "Running" ? spec!.containers[0]!.image : [],
+  );
+  const needed = workloads.filter((each) => !workloadImagesOf(each).every((image) => running.includes(image)));
+  await inspectImages(operation, needed, { rechecks: true });
+}
+
+/** Replaces a Job without running it, so that neither a retry nor `start` runs the code that was rolled back. */
+async function restoreSuspended(operation: ComposeOperation, job: Job): Promise<void> {
+  const old = operation.before.workloads.find((each) => kindNameKey(each) === kindNameKey(job));
+  if (old && revisionOf(old.spec!.template) === revisionOf(job.spec!.template) && !(old as Job).status?.failed) return;
+  if (old) await removeWorkload(operation, old);
+  await applyObject(operation.handle, { ...job, spec: { ...job.spec!, suspend: true } } as Job);
+}
+
+/** A service that fails does not hold up the others, because a rollback is usually urgent. */
+async function restoreWorkloads(operation: ComposeOperation, workloads: readonly Workload[]): Promise<void> {
+  const renewed: string[] = [];
+  const failures: string[] = [];
+  await inDependencyOrder(workloads, dependsOn, async (workload, name) => {
+    const outcome = await applyWorkload(operation, workload, restartsWithDependency(workload, renewed));
+    if (outcome !== "Running") renewed.push(name);
+    try {
+      await waitForService(operation, name, (snapshot) => evaluateWaitCondition(snapshot, name, "settled"), workload);
+      operation.handle.report(name, outcome === "Running" ? outcome : "Restored");
+    } catch (error) {
+      if (!(error instanceof ComposeError)) throw error;
+      failures.push(error.message);
+    }
+  });
+  if (failures.length > 0) throw new ComposeError(failures.join("\n"));
+}

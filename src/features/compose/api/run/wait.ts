@@ -1,0 +1,54 @@
+/** Waits for a service, and explains why it failed. */
+import type { Pod } from "#api/types/core.v1.ts";
+import { errorMessage } from "#lib/base/index.ts";
+import type { Workload } from "../convert/workload.ts";
+import { ComposeError } from "../diagnostics.ts";
+import { composeServiceOf } from "../names.ts";
+import { type ConditionResult, isUpToDate, revisionOf } from "./conditions.ts";
+import { podContainerState, type ProjectHandle, type ProjectSnapshot, servicePodsOf } from "./observer.ts";
+import { type ComposeOperation, workloadsOf } from "./workloads.ts";
+
+const logLinesMax = 20;
+
+/**
+ * Polls until `evaluate` has a result.
+ *
+ * @param applied the workload that the service must still have, so that someone else's pods are not taken for success
+ * @throws ComposeError with the end of the failed container's log
+ */
+export async function waitForService(
+  { handle, observer }: ComposeOperation,
+  service: string,
+  evaluate: (snapshot: ProjectSnapshot) => ConditionResult,
+  applied?: Workload,
+): Promise<void> {
+  const [result, snapshot] = await observer.until((now) => {
+    const [live] = workloadsOf(now, [service]);
+    const isReplaced = applied && live && revisionOf(live.spec!.template) !== revisionOf(applied.spec!.template);
+    if (isReplaced) throw new ComposeError(`${service}: it was rolled back or changed while it was being deployed`);
+    const found = evaluate(now);
+    return found && ([found, now] as const);
+  });
+  if (result === "met") return;
+  const pod = workloadsOf(snapshot, [service])
+    .flatMap((workload) => failedPodsOf(snapshot, workload))
+    .at(-1);
+  const log = pod ? await readLogTail(handle, pod) : [];
+  throw new ComposeError([`${service}: ${result.failure}`, ...log.map((line) => `  ${service} | ${line}`)].join("\n"));
+}
+
+const failedPodsOf = (snapshot: ProjectSnapshot, workload: Workload): readonly Pod[] =>
+  servicePodsOf(snapshot, composeServiceOf(workload)!).filter(
+    (pod) =>
+      isUpToDate(pod, workload) &&
+      ["exited", "restarting", "unhealthy"].includes(podContainerState(snapshot, pod).type),
+  );
+
+async function readLogTail({ client, namespace }: ProjectHandle, { metadata }: Pod): Promise<readonly string[]> {
+  const path = `/api/v1/namespaces/${namespace}/pods/${metadata.name}/log?tailLines=${logLinesMax}&limitBytes=16384`;
+  try {
+    return (await (await client.raw(path)).text()).split("\n").filter(Boolean);
+  } catch (error) {
+    return [`(cannot read the log: ${errorMessage(error)})`];
+  }
+}

@@ -1,0 +1,29 @@
+import type { Client } from "#api/client/index.ts";
+import type { SelfSubjectReview } from "#api/types/authentication.v1.ts";
+import type { Clock } from "#lib/base/index.ts";
+
+/** An application in a cluster, and the means to operate on it. */
+export interface ReleaseContext {
+  readonly client: Client;
+  readonly clock: Pick<Clock, "after" | "now">;
+  readonly signal: AbortSignal;
+  readonly warn: (text: string) => void;
+  readonly namespace: string;
+  /** Identifies the application in its namespace, as in `compose-shop`. It must be a DNS label. */
+  readonly application: string;
+}
+
+/** Its message is meant for the user. */
+export class ReleaseError extends Error {
+  override readonly name = "ReleaseError";
+}
+
+/** Returns the name by which the API server knows the client's user. */
+export async function readUserName(client: Client): Promise<string> {
+  const response = await client.raw("/apis/authentication.k8s.io/v1/selfsubjectreviews", {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ apiVersion: "authentication.k8s.io/v1", kind: "SelfSubjectReview" }),
+  });
+  return ((await response.json()) as SelfSubjectReview).status!.userInfo!.username!;
+}

@@ -1,0 +1,22 @@
+export { type ReleaseContext, ReleaseError } from "./context.ts";
+export { diffManifests, hiddenValue } from "./diff.ts";
+export { deleteReleases, listReleases, readReleaseHistory, readReleaseManifests, recordRelease } from "./history.ts";
+export { acquireDeploymentLock } from "./lock.ts";
+export {
+  isConfig,
+  isImmutableConfig,
+  kindNameKey,
+  releaseManifestsOf,
+  workloadImagesOf,
+  workloadTemplateOf,
+} from "./manifests.ts";
+export { findUnusedConfigs } from "./references.ts";
+export {
+  defaultHistoryLimit,
+  defaultRollbackTarget,
+  hasSucceeded,
+  type Release,
+  type ReleaseChange,
+  type ReleaseSource,
+} from "./release.ts";
+export { type RollbackRisk, rollbackRisksOf } from "./rollback-risks.ts";

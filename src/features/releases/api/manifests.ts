@@ -1,0 +1,67 @@
+/** Reduces objects from the API server to the manifests that a release restores. Pure. */
+import type { KubeObject } from "#api/index.ts";
+import type { Deployment } from "#api/types/apps.v1.ts";
+import type { CronJob, Job } from "#api/types/batch.v1.ts";
+import type { PodTemplateSpec, Secret, Service } from "#api/types/core.v1.ts";
+import { cloneJson } from "#lib/base/index.ts";
+
+export const kindNameKey = ({ kind, metadata }: KubeObject): string => `${kind}/${metadata.name}`;
+
+export const isConfig = ({ kind }: KubeObject): boolean => kind === "Secret" || kind === "ConfigMap";
+
+/** Such an object is named after its content, so releases share it instead of copying it. */
+export const isImmutableConfig = (object: KubeObject): boolean => (object as Secret).immutable === true;
+
+/** Returns undefined unless the object is a workload. */
+export const workloadTemplateOf = (object: KubeObject): PodTemplateSpec | undefined =>
+  (object.kind === "CronJob" ? (object as CronJob).spec!.jobTemplate : (object as Deployment)).spec?.template;
+
+export const workloadImagesOf = (object: KubeObject): readonly string[] =>
+  workloadTemplateOf(object)?.spec!.containers.map(({ image }) => image!) ?? [];
+
+/** Labels and annotations that the API server, controllers and kubectl add. */
+const generatedKey = /^(deployment|batch|kubectl)\.kubernetes\.io\/|^deprecated\.|^(controller-uid|job-name)$/;
+
+function withoutGeneratedKeys(map: Readonly<Record<string, string>> = {}): Record<string, string> | undefined {
+  const entries = Object.entries(map).filter(([key]) => !generatedKey.test(key));
+  return entries.length > 0 ? Object.fromEntries(entries) : undefined;
+}
+
+/** Omits the status, and what was generated or allocated. Keeps the defaults, so that manifests can be compared. */
+function releaseManifestOf(object: KubeObject): KubeObject {
+  const { status: _, ...manifest } = cloneJson(object) as KubeObject & { status?: unknown };
+  const { name, labels, annotations } = manifest.metadata;
+  manifest.metadata = { name, labels, annotations };
+  for (const metadata of [manifest.metadata, workloadTemplateOf(manifest)?.metadata ?? {}]) {
+    metadata.labels = withoutGeneratedKeys(metadata.labels);
+    metadata.annotations = withoutGeneratedKeys(metadata.annotations);
+  }
+  if (manifest.kind === "Job") delete (manifest as Job).spec!.selector;
+  if (manifest.kind === "Service") {
+    const spec = (manifest as Service).spec!;
+    if (spec.clusterIP !== "None") delete spec.clusterIP;
+    delete spec.clusterIPs;
+    delete spec.ipFamilies;
+    delete spec.healthCheckNodePort;
+    for (const port of spec.ports ?? []) delete port.nodePort;
+  }
+  return manifest;
+}
+
+/**
+ * Returns a predicate that reports whether any of `users` mentions an object's name. It looks at every string, so it
+ * also finds references in annotations and ControllerRevisions, and errs on the side of keeping an object.
+ */
+export function referencedBy(users: readonly unknown[]): (object: KubeObject) => boolean {
+  const text = JSON.stringify(users);
+  return ({ metadata }) => text.includes(JSON.stringify(metadata.name));
+}
+
+/** Returns the manifests of a release, sorted. Omits claims, and the configuration that no object refers to. */
+export function releaseManifestsOf(objects: readonly KubeObject[]): readonly KubeObject[] {
+  const manifests = objects.filter(({ kind }) => kind !== "PersistentVolumeClaim").map(releaseManifestOf);
+  const isReferenced = referencedBy(manifests.filter((each) => !isConfig(each)));
+  return manifests
+    .filter((each) => !isConfig(each) || isReferenced(each))
+    .sort((a, b) => (kindNameKey(a) < kindNameKey(b) ? -1 : 1));
+}

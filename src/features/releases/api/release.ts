@@ -1,0 +1,68 @@
+/** The record of one deployment, and the rules of an application's history. Pure. */
+import * as v from "valibot";
+import type { Infer } from "#lib/base/schema/index.ts";
+
+const releaseChangeSchema = v.object({
+  kind: v.string(),
+  name: v.string(),
+  action: v.picklist(["create", "update", "delete"]),
+  /** Whether running pods are replaced. */
+  restarts: v.boolean(),
+  /** `from` is absent for an added field, and `to` for a removed one. Either may be `hiddenValue`. */
+  fields: v.array(v.object({ path: v.string(), from: v.optional(v.string()), to: v.optional(v.string()) })),
+});
+
+export type ReleaseChange = Infer<typeof releaseChangeSchema>;
+
+export const releaseSchema = v.object({
+  number: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
+  /** RFC 3339. */
+  time: v.string(),
+  /** As reported by the client. The audit log is the proof. */
+  user: v.string(),
+  /** Ends in `-dirty` if the checkout had uncommitted changes. */
+  commit: v.optional(v.string()),
+  /** The Git remote and the path in it, or else the machine and the directory. */
+  source: v.optional(v.string()),
+  status: v.picklist(["Deploying", "Succeeded", "Failed", "Interrupted"]),
+  /** The first line of the error. */
+  message: v.optional(v.string()),
+  /** For a rollback, the release that it restored. */
+  rollbackTo: v.optional(v.number()),
+  /** The first release that had the same objects. */
+  sameAs: v.optional(v.number()),
+  /** The differences from what was running. */
+  changes: v.array(releaseChangeSchema),
+  /** The names of the immutable Secrets and ConfigMaps that a rollback to this release needs. */
+  configNames: v.array(v.string()),
+});
+
+export type Release = Infer<typeof releaseSchema>;
+
+export type ReleaseSource = Pick<Release, "commit" | "source">;
+
+export const defaultHistoryLimit = 10;
+
+export const hasSucceeded = ({ status }: Release): boolean => status === "Succeeded";
+
+/** Releases with the same objects have the same result. */
+export const contentIdOf = ({ sameAs, number }: Release): number => sameAs ?? number;
+
+/**
+ * Returns the release that a rollback without a number restores: the last one that succeeded and is not what runs now.
+ *
+ * @param history oldest first
+ */
+export function defaultRollbackTarget(history: readonly Release[]): Release | undefined {
+  const latest = history.at(-1);
+  if (latest?.rollbackTo !== undefined && !hasSucceeded(latest))
+    return history.find(({ number }) => number === latest.rollbackTo);
+  const running = latest && hasSucceeded(latest) ? contentIdOf(latest) : undefined;
+  return history.findLast((each) => hasSucceeded(each) && contentIdOf(each) !== running);
+}
+
+/** Returns the releases beyond `limit`. A series of failures never displaces the release that a rollback needs. */
+export function expiredReleases(history: readonly Release[], limit: number): readonly Release[] {
+  const needed = [history.findLast(hasSucceeded), defaultRollbackTarget(history)];
+  return history.slice(0, -limit).filter((each) => !needed.includes(each));
+}

@@ -1,0 +1,45 @@
+/** Formats releases and their changes for a terminal. Their texts are untrusted. */
+import { formatTable, oneLine } from "#cli/output/index.ts";
+import { hiddenValue, type Release, type ReleaseChange, type RollbackRisk } from "../api/index.ts";
+
+export function formatReleaseHistory(history: readonly Release[]): string {
+  const rows = history.map((release) => {
+    const { number, time, user, commit = "-", status } = release;
+    return [String(number), time, user, commit.replace(/^(\w{7})\w*/, "$1"), status, summaryOf(release)].map(oneLine);
+  });
+  return formatTable(["RELEASE", "TIME", "USER", "COMMIT", "STATUS", "DESCRIPTION"], rows);
+}
+
+function summaryOf({ message, rollbackTo, changes }: Release): string {
+  if (message !== undefined) return message;
+  if (rollbackTo !== undefined) return `rollback to ${rollbackTo}`;
+  const ofWorkloads = changes.filter(({ kind }) => /Deployment|DaemonSet|Job/.test(kind));
+  const byAction = Map.groupBy(ofWorkloads.length > 0 ? ofWorkloads : changes, ({ action }) => action);
+  return (
+    Array.from(byAction, ([action, all]) => `${action} ${all.map(({ name }) => name).join(", ")}`).join("; ") ||
+    "no changes"
+  );
+}
+
+const signs = { create: "+", update: "~", delete: "-" };
+
+export function formatReleaseChanges(changes: readonly ReleaseChange[]): string {
+  const lines = changes.flatMap(({ kind, name, action, restarts, fields }) => [
+    oneLine(`${signs[action]} ${kind}/${name}${restarts ? " (restarts)" : ""}`),
+    ...fields.map((field) => `    ${oneLine(formatField(field))}`),
+  ]);
+  return `${lines.join("\n") || "No changes."}\n`;
+}
+
+function formatField({ path, from, to }: ReleaseChange["fields"][number]): string {
+  if (to === undefined) return `${path}: removed`;
+  if (to === hiddenValue) return `${path}: ${from === undefined ? "added" : "changed"}`;
+  return `${path}: ${from === undefined ? "" : `${from} -> `}${to}`.replaceAll(/(sha256:\w{12})\w+/g, "$1");
+}
+
+export function describeRollbackRisk({ type, name, items }: RollbackRisk): string {
+  const list = items.join(", ");
+  if (type === "secret") return `${name} reverts ${list}; an old password or key may no longer be valid`;
+  if (type === "image") return `${name} opens its data in ${list} with another image, which may not be able to read it`;
+  return `${name} no longer mounts its current data at ${list}; that data is kept`;
+}

@@ -1,0 +1,3 @@
+export { describeRollbackRisk, formatReleaseChanges, formatReleaseHistory } from "./format.ts";
+export { lockSession } from "./lock.ts";
+export { readReleaseSource } from "./source.ts";
