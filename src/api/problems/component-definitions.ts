@@ -106,7 +106,7 @@ export const componentProblemDefinitions = {
   StoreNearlyFull: {
     severity: "critical",
     what: "The store on server {name} is close to its size limit. At the limit, it rejects new objects.",
-    remedy: "Delete objects, or restart all servers with a larger --store-size.",
+    remedy: "Delete objects, or restart all servers with a larger --store-quota.",
   },
   DiskNearlyFull: {
     severity: "warning",

@@ -61,7 +61,7 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
   },
   StoreNearlyFull: {
     what: "{name} 서버의 저장소가 크기 한도에 가깝습니다. 한도에 이르면 새 객체를 거부합니다.",
-    remedy: "객체를 삭제하거나 모든 서버를 더 큰 --store-size로 시작하세요.",
+    remedy: "객체를 삭제하거나 모든 서버를 더 큰 --store-quota로 시작하세요.",
   },
   ServerPortBlocked: {
     what: "{name} 노드가 서버에 새 연결을 열 수 없습니다.",

@@ -372,7 +372,7 @@ const store = {
     read: read.duration(0),
   },
   storeMebibytes: {
-    flag: "--store-size <MiB>",
+    flag: "--store-quota <MiB>",
     description: "maximum total size of all objects (default: one eighth of the memory)",
     read: read.integer(1, 1_000_000),
   },

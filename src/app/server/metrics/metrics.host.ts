@@ -35,7 +35,7 @@ export async function storeMetrics({ member, syncTimes, peerTraffic }: NodeStore
   const registry = new Registry();
   collectMember(registry, member);
   registry
-    .gauge("etcd_server_quota_backend_bytes", "Store size limit (--store-size) in bytes")
+    .gauge("etcd_server_quota_backend_bytes", "Store size limit (--store-quota) in bytes")
     .set(storeBytesMax(config));
   registry
     .histogram<HistogramData>("etcd_disk_wal_fsync_duration_seconds", "Latency of Raft log fsyncs in seconds")
