@@ -12,18 +12,18 @@ import { asEvictedPod } from "#control/scheduler/preemption/evict.ts";
 import type { PodInfo } from "#control/scheduler/state/pod-template.ts";
 import { WorkloadSelectors } from "#control/scheduler/state/workload-selectors.ts";
 import { noStorage, testState } from "#control/scheduler/test-objects.ts";
-import { csiNodeOf, nodeOf, podOf, boundClaimAndVolume } from "#lab/bench/scheduler/objects.ts";
+import { newBenchCsiNode, newBenchNode, newBenchPod, boundClaimAndVolume } from "#lab/bench/scheduler/objects.ts";
 import {
   initPodBatch,
   type PodBatch,
-  hostKey,
+  hostnameTopologyKey,
   inZone,
   measuredPodBatch,
   podRequestingCpu,
   initPodsNamespace,
   measuredPodsNamespace,
   type SchedulerWorkload,
-  zoneKey,
+  zoneTopologyKey,
 } from "#lab/bench/scheduler/workload.ts";
 import { schedulerWorkloads } from "#lab/bench/scheduler/workloads.ts";
 import { nodeObject } from "#lab/hollow/index.ts";
@@ -53,7 +53,7 @@ const awayFrom = (app: string): Partial<PodSpec> => ({
       requiredDuringSchedulingIgnoredDuringExecution: [
         {
           labelSelector: { matchLabels: { app } },
-          topologyKey: hostKey,
+          topologyKey: hostnameTopologyKey,
           namespaces: [initPodsNamespace, measuredPodsNamespace],
         },
       ],
@@ -72,7 +72,7 @@ const preemptions: readonly SchedulerWorkload[] = [
       topologySpreadConstraints: [
         {
           maxSkew: 1,
-          topologyKey: zoneKey,
+          topologyKey: zoneTopologyKey,
           whenUnsatisfiable: "DoNotSchedule",
           labelSelector: { matchLabels: { app: "web" } },
         },
@@ -110,7 +110,7 @@ function listersFor(
 ) {
   const claims = new Map<string, PersistentVolumeClaim>();
   const volumes = new Map<string, PersistentVolume>();
-  const csiNodes = new Map(attachable ? nodeNames.map((name) => [name, csiNodeOf(attachable, name)]) : []);
+  const csiNodes = new Map(attachable ? nodeNames.map((name) => [name, newBenchCsiNode(attachable, name)]) : []);
   const services = service ? [{ metadata: { namespace: measured.namespace }, spec: service }] : [];
   const selectors = new WorkloadSelectors({
     services: (namespace) => services.filter((each) => each.metadata.namespace === namespace),
@@ -138,7 +138,7 @@ function listersFor(
 function run(workload: SchedulerWorkload, nodes: number): Result {
   const { name, size, before = [], measured } = workload;
   const scale = nodes / size.nodes;
-  const hollow = Array.from({ length: nodes }, (_, at) => nodeOf(workload, at));
+  const hollow = Array.from({ length: nodes }, (_, at) => newBenchNode(workload, at));
   const { add, listers } = listersFor(
     workload,
     hollow.map((each) => each.name),
@@ -173,7 +173,7 @@ function run(workload: SchedulerWorkload, nodes: number): Result {
     Array.from({ length: Math.max(1, Math.round(count * scale)) }, (_, at) => {
       const storage = boundClaimAndVolume(group, at);
       if (storage) add(storage);
-      const { metadata, spec } = podOf(group, at);
+      const { metadata, spec } = newBenchPod(group, at);
       const priority = spec?.priorityClassName ? 1_000 : 0;
       return { metadata: { ...metadata, uid: metadata.name }, spec: { ...spec!, priority } };
     });

@@ -7,9 +7,9 @@
 import { join } from "node:path";
 import { connectionTimingsOf } from "#app/config/network/connection-timings.ts";
 import { kubernetesVersion } from "#app/config/version.ts";
-import { joiningKeys } from "#cluster/certificates/index.ts";
+import { loadOrCreateJoinKeys } from "#cluster/certificates/index.ts";
 import { joinCluster } from "#cluster/membership/index.ts";
-import { acceptsTcp, TunnelClient, dialTunnel } from "#cluster/reverse-tunnel/index.ts";
+import { isTcpReachable, TunnelClient, dialTunnel } from "#cluster/reverse-tunnel/index.ts";
 import { quantile } from "#lab/bench/statistics.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
@@ -118,7 +118,7 @@ async function tunnels(): Promise<Results> {
   const peer = { address: server.address, port: 6443 };
   const token = (await server.node.cli(["token", "create", "--role", "worker"])).stdout.trim();
   const directory = openPkiDirectory(join(server.node.dataDirectory, "keys-of-workers"));
-  const keys = joiningKeys(directory);
+  const keys = loadOrCreateJoinKeys(directory);
   const workers = [];
   for (let number = 1; number <= tunnelCount; number++) {
     const node = {
@@ -153,7 +153,7 @@ async function tunnels(): Promise<Results> {
         nodeName,
         serverName: server.machine.name,
         pace: connectionTimingsOf({ isRemote: false }),
-        accepts: acceptsTcp,
+        accepts: isTcpReachable,
         locate: async () => peer,
         upgrade: (endpoint, path) => dialTunnel(endpoint, path, tls),
         connectLocally: () => Promise.reject(new Error("this worker has no kubelet")),

@@ -3,7 +3,7 @@ import { watch } from "node:fs";
 import { join, resolve } from "node:path";
 import { Command } from "@commander-js/extra-typings";
 import { type LocalServer, startLocalServer } from "#cli/dashboard/local-server.ts";
-import { connectByKubeconfig } from "#cli/system/kubeconfig.ts";
+import { connectWithKubeconfig } from "#cli/system/kubeconfig.ts";
 import { Semaphore } from "#lib/base/index.ts";
 import { LiveDashboard } from "./dev/dashboard.ts";
 import { DevNode } from "./dev/node.ts";
@@ -64,7 +64,7 @@ async function update({ restartsNode }: { readonly restartsNode: boolean }): Pro
 
 /** The local server outlives the node's restarts, so the browser stays signed in. */
 async function serveDashboard(): Promise<LocalServer> {
-  const { server, upstream } = await connectByKubeconfig({ kubeconfig: node.kubeconfig });
+  const { server, upstream } = await connectWithKubeconfig({ kubeconfig: node.kubeconfig });
   const onReuse = () => console.log("A link works only once. Press Enter for a new one.");
   const started = startLocalServer({ server, upstream: upstream!, port: 0, onReuse, serveAssets: dashboard.serve });
   const printLink = () => console.log(`  Dashboard:  ${started.newLink()}`);

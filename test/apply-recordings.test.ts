@@ -7,7 +7,7 @@ import { expect, test } from "bun:test";
 import {
   applyConfiguration,
   runWithConversions,
-  decodeParsed,
+  decodeParsedObject,
   groupVersion,
   isReason,
   managedFieldsOf,
@@ -84,7 +84,7 @@ function take(live: KubeObject, step: Step): { readonly outcome: Outcome; readon
       return { next: live, outcome: { conflicts: conflictsOf(error), owners: ownersOf(live) } };
     }
   }
-  const next = decodeParsed<KubeObject>(structuredClone(object), type).object;
+  const next = decodeParsedObject<KubeObject>(structuredClone(object), type).object;
   const { managedFields: stored, ...metadata } = live.metadata;
   const owners = ownersBeforeUpdate(stored, subresource === "" ? next.metadata.managedFields : undefined);
   delete next.metadata.managedFields;

@@ -206,7 +206,7 @@ const otherCommands: readonly CommandEntry[] = [
       },
       {
         name: "components",
-        load: async () => (await import("#cli/commands/other/chaos/components.ts")).chaosPartsCommand,
+        load: async () => (await import("#cli/commands/other/chaos/components.ts")).chaosComponentsCommand,
       },
       { name: "check", load: async () => (await import("#cli/commands/other/chaos/check.ts")).chaosCheckCommand },
     ]),

@@ -23,7 +23,7 @@ function start(): Promise<unknown> {
     case "storage-operation":
       return import("#node/kubelet/entry.ts").then((module) => module.runStorageOperation(rest));
     case "exec-child":
-      return import("#features/backup/restic/entry.ts").then((module) => module.execChild(rest));
+      return import("#features/backup/restic/entry.ts").then((module) => module.execResticChild(rest));
     case "part":
       return import("#app/subprocesses/entry.ts").then((module) => module.runSubprocess(subprocessLoaders, rest));
     case "chaos-pod":

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { affinityToNode, localVolumeDriver, resources, snapshotCrds } from "#api/index.ts";
+import { volumeNodeAffinityFor, localVolumeDriver, resources, snapshotCrds } from "#api/index.ts";
 import { planComponentConditions } from "#api/kubun/node-health.ts";
 import { type ComponentProblemCode, componentProblemDefinitions } from "#api/problems/component-definitions.ts";
 import type { ProblemDefinition } from "#api/problems/definition.ts";
@@ -95,7 +95,7 @@ const localVolume = {
   spec: {
     csi: { driver: localVolumeDriver, volumeHandle: "pvc-1" },
     claimRef: { namespace: "shop", name: "data" },
-    nodeAffinity: affinityToNode("n1"),
+    nodeAffinity: volumeNodeAffinityFor("n1"),
   },
   status: { phase: "Bound" },
 };

@@ -4,7 +4,7 @@
  */
 import {
   componentProblemDefinitions,
-  coreSources,
+  coreProblemSources,
   createProblemCatalog,
   type ProblemSource,
   type ProblemRule,
@@ -32,11 +32,11 @@ export type ProblemCode = keyof typeof problemDefinitions;
 export type ClusterState = alerts.AlertState & autoscaler.AutoscalerState & backup.BackupState & ingress.IngressState;
 
 export const problemSources: Readonly<Record<keyof ClusterState, ProblemSource>> = {
-  ...coreSources,
-  ...alerts.alertSources,
-  ...autoscaler.autoscalerSources,
-  ...backup.backupSources,
-  ...ingress.ingressSources,
+  ...coreProblemSources,
+  ...alerts.alertProblemSources,
+  ...autoscaler.autoscalerProblemSources,
+  ...backup.backupProblemSources,
+  ...ingress.ingressProblemSources,
 };
 
 /** Causes come before their effects. The result keeps this order within each severity. */
@@ -52,14 +52,14 @@ const rules: readonly ProblemRule<ClusterState, ProblemCode>[] = [
   health.snapshotProblems,
   backup.backupPasswordProblems,
   backup.backupProblems,
-  backup.unsavedVolumeProblems,
+  backup.missingVolumeBackupProblems,
   alerts.alertReceiverProblems,
   health.imageProblems,
   health.apiServiceProblems,
   health.webhookProblems,
   volumes.localVolumeProblems,
   backup.failoverProblems,
-  health.claimProblems,
+  health.pvcProblems,
   health.releasedVolumeProblems,
   health.podCreationProblems,
   health.podProblems,

@@ -1,5 +1,5 @@
 /** Package entry point for browser pages and web workers. */
-import { startClusterOn } from "#lab/library/cluster.ts";
+import { startClusterOnPlatform } from "#lab/library/cluster.ts";
 import type { Platform } from "#lab/library/platform.ts";
 import { createTokenKeys } from "#lab/library/platforms/token-keys.ts";
 import { webPlatformDefaults } from "#lab/library/platforms/web-parts.ts";
@@ -9,7 +9,7 @@ import { simulationComposition } from "./composition.ts";
 export * from "#lab/library/public.ts";
 
 export const startCluster = (options: ClusterOptions = {}): Promise<Cluster> =>
-  startClusterOn(platform, simulationComposition, options);
+  startClusterOnPlatform(platform, simulationComposition, options);
 
 // Use a MessageChannel, because browsers throttle timers (by up to a minute in a hidden tab) but not messages.
 const { port1, port2 } = new MessageChannel();

@@ -1,5 +1,5 @@
 /** Package entry point for Node.js, Bun and Deno. */
-import { startClusterOn } from "#lab/library/cluster.ts";
+import { startClusterOnPlatform } from "#lab/library/cluster.ts";
 import { nodePlatform } from "#lab/library/platforms/node-platform.ts";
 import type { Cluster, ClusterOptions } from "#lab/library/types.ts";
 import { simulationComposition } from "./composition.ts";
@@ -8,4 +8,4 @@ export * from "#lab/library/public.ts";
 
 /** Starts a cluster in this process and waits until all nodes are schedulable. Containers are simulated. */
 export const startCluster = (options: ClusterOptions = {}): Promise<Cluster> =>
-  startClusterOn(nodePlatform, simulationComposition, options);
+  startClusterOnPlatform(nodePlatform, simulationComposition, options);

@@ -31,7 +31,7 @@ export type {
   Verb,
 } from "./kinds/resource-definition.ts";
 export { type RolloutGuard, rolloutGuardOf, rolloutSetting } from "./kinds/apps/v1/rollout-annotations.ts";
-export { defaultBehavior } from "./kinds/autoscaling/v2/horizontalpodautoscaler.ts";
+export { setHpaBehaviorDefaults } from "./kinds/autoscaling/v2/horizontalpodautoscaler.ts";
 export * from "./kinds/core/v1/service/announcers.ts";
 export { podSummary } from "./kinds/core/v1/pod/columns.ts";
 export type { PodSummary } from "./kinds/core/v1/pod/columns.ts";
@@ -42,12 +42,12 @@ export {
   kubeletPortDefault,
 } from "./kinds/core/v1/node-status.ts";
 export * from "./kinds/core/v1/pod/default-tolerations.ts";
-export { defaultPodTemplate } from "./kinds/core/v1/pod/defaults.ts";
+export { setPodTemplateDefaults } from "./kinds/core/v1/pod/defaults.ts";
 export * from "./kinds/core/v1/pod/container-options.ts";
 export * from "./kinds/core/v1/pod/loopback.ts";
 export * from "./kinds/core/v1/service/annotations.ts";
 export * from "./kinds/core/v1/service/load-balancer.ts";
-export { fenceAfterMs } from "./kinds/core/v1/pod/fence.ts";
+export { fenceTimeoutMsOf } from "./kinds/core/v1/pod/fence.ts";
 export {
   deviceClassForResource,
   deviceResources,
@@ -56,7 +56,7 @@ export {
 export { isMirrorPod, mirrorAnnotation } from "./kinds/core/v1/pod/annotations.ts";
 export { runAsCommand, signalCommand } from "./kinds/core/v1/pod/exec-commands.ts";
 export { gracePeriodAnnotation, gracePeriodOverrideOf } from "./kinds/core/v1/pod/grace-period.ts";
-export { type AffinityOfClaim, isPinned, pinnedByAnnotation } from "./kinds/core/v1/pod/pinned.ts";
+export { type PvcAffinityLookup, isPinnedToNode, pinnedByAnnotation } from "./kinds/core/v1/pod/pinned.ts";
 export { withEffectiveResources } from "./kinds/core/v1/pod/effective-resources.ts";
 export {
   aggregateRequests,
@@ -89,7 +89,7 @@ export { readRequestedCertificate, csrPemOf, type RequestedCertificate } from ".
 export { certificatePem, readPem } from "./kinds/certificates/v1/pem.ts";
 export { terminalConditionOf } from "./kinds/certificates/v1/podcertificaterequest.ts";
 export { selectsDevice } from "./kinds/resource/v1/devicetaintrule.ts";
-export { type Approval, approvalField, approvalOf } from "./kinds/apiextensions/v1/approval.ts";
+export { type ApiApproval, apiApprovalFieldPath, apiApprovalOf } from "./kinds/apiextensions/v1/approval.ts";
 export * from "./kinds/columns.ts";
 export { type JsonPath, parseJsonPath } from "./meta/json-path.ts";
 export { dropGatedFields } from "./kinds/gated-fields.ts";
@@ -122,7 +122,7 @@ export {
 } from "./openapi/index.ts";
 export { serviceIpFamiliesOf, internalAddressOf, nodeAddressOf, nodePrefixLength } from "./meta/ip-families.ts";
 export {
-  isPlaceholder,
+  isPlaceholderCrd,
   placeholderAnnotation,
   placeholderVersion,
   placeholderWarnings,

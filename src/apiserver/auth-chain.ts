@@ -16,7 +16,7 @@ import { type Authorizer, type AuthorizerMode, createAuthorizer } from "./authz/
 import { authorizerModesFor, systemUserMatcher } from "./authz/modes.ts";
 import { createWebhookAuthorizer } from "./authz/webhook-authorizer.ts";
 import type { Transport } from "./outbound/http-transport.ts";
-import { ReviewFailures } from "./outbound/review-failures.ts";
+import { AuthWebhookFailures } from "./outbound/review-failures.ts";
 import type { SendReview } from "./outbound/review-server.ts";
 
 export interface AuthChainOptions {
@@ -39,7 +39,7 @@ export class AuthChain {
   #settings: AuthSettings = defaultAuthSettings;
   #modes: readonly AuthorizerMode[] = [];
   #jwt: JwtAuthenticator | undefined;
-  #failures!: ReviewFailures;
+  #failures!: AuthWebhookFailures;
 
   constructor(options: AuthChainOptions, settings: AuthSettings) {
     this.#options = options;
@@ -57,7 +57,7 @@ export class AuthChain {
 
   configure(settings: AuthSettings): void {
     this.#settings = settings;
-    this.#failures = new ReviewFailures(this.#options.world.clock);
+    this.#failures = new AuthWebhookFailures(this.#options.world.clock);
     this.#modes = settings.authorization.flatMap((mode) => this.#modesOf(mode));
     this.tokens.use(this.#authenticators(settings.authentication));
   }

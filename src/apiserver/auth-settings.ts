@@ -22,7 +22,7 @@ export type AuthorizationMode =
 
 /** A webhook that serves TokenReviews. */
 export interface TokenWebhook {
-  readonly server: ReviewServer;
+  readonly server: AuthWebhookServer;
   /** The `authentication.k8s.io` API version. */
   readonly version: string;
   /** How long responses are cached, for both valid and invalid tokens. */
@@ -33,7 +33,7 @@ export interface TokenWebhook {
 export interface AuthorizationWebhook {
   /** Used in log messages. */
   readonly name: string;
-  readonly server: ReviewServer;
+  readonly server: AuthWebhookServer;
   readonly timeoutMs: number;
   /** How long an allow decision is cached. 0 disables caching. */
   readonly authorizedMs: number;
@@ -46,7 +46,7 @@ export interface AuthorizationWebhook {
 }
 
 /** A webhook server, as described by a kubeconfig's current context. */
-export interface ReviewServer {
+export interface AuthWebhookServer {
   readonly url: string;
   readonly trust: {
     /** Base64-encoded PEM. Defaults to the system CAs. */

@@ -1,5 +1,12 @@
 /** The middleware chain that every request passes through, outermost first. */
-import { acceptsLocalObjects, ApiError, badRequest, internalError, tooManyRequests, unauthorized } from "#api/index.ts";
+import {
+  acceptsInProcessObjects,
+  ApiError,
+  badRequest,
+  internalError,
+  tooManyRequests,
+  unauthorized,
+} from "#api/index.ts";
 import { revokedReason } from "#api/kubun/index.ts";
 import type { Logger, World } from "#lib/base/index.ts";
 import type { AuditMiddleware } from "./audit/middleware.ts";
@@ -7,10 +14,10 @@ import type { AuditRecord } from "./audit/record.ts";
 import { certificateState, type ClientCertificateCheck, type UserCertificates } from "./authn/client-certificates.ts";
 import { impersonate } from "./authn/impersonation.ts";
 import { authenticate, type Authenticators, isAnonymousPath } from "./authn/index.ts";
-import { authenticatedRequestOf, type Quarantine } from "./authn/quarantine.ts";
+import { authenticatedRequestOf, type CredentialQuarantine } from "./authn/quarantine.ts";
 import { accessDeniedError, requiredAttributes } from "./authz/attributes.ts";
 import type { Authorizer, AuthorizationDecision } from "./authz/authorizer.ts";
-import { anonymousUser, type Handler, type MountedApi, readBodyAhead, type RequestContext } from "./context.ts";
+import { anonymousUser, type Handler, type MountedApi, prefetchBody, type RequestContext } from "./context.ts";
 import { flowUserOf } from "./flow-control/classify.ts";
 import type { FlowControl, Seat } from "./flow-control/flow-control.ts";
 import { gzip, gzipStream } from "./gzip.ts";
@@ -42,7 +49,7 @@ export interface HandlerChainOptions {
   readonly isAccepted: ClientCertificateCheck;
   readonly userCertificates: UserCertificates | undefined;
   readonly authorizer: Authorizer;
-  readonly quarantine: Quarantine;
+  readonly quarantine: CredentialQuarantine;
   readonly flowControl: FlowControl;
   /** Returns the resource's object count, because long lists take several seats. */
   readonly countOf: (info: ResourceRequestInfo) => number;
@@ -268,7 +275,7 @@ const takeSeat =
  */
 const limitRequestsPerTurn: Middleware = (context, next) => {
   const { info, user, request, eventLoop } = context;
-  if (info.type !== "resource" || acceptsLocalObjects(request)) return next(context);
+  if (info.type !== "resource" || acceptsInProcessObjects(request)) return next(context);
   const waiting = eventLoop.begin(flowUserOf(user), isLeaseRenewal(context));
   return waiting === undefined ? next(context) : waiting.then(() => next(context));
 };
@@ -343,7 +350,7 @@ const limitUnauthenticatedBody =
   (context, next) => {
     const isOpen = context.info.type === "path" && isAnonymousPath(context.info.path.replace(/(?<!\/)\/+$/, ""));
     if (isOpen || context.user === anonymousUser) context.bodyBytesMax = unauthenticatedBodyBytesMax;
-    return isOpen ? readBodyAhead(context).then(() => next(context)) : next(context);
+    return isOpen ? prefetchBody(context).then(() => next(context)) : next(context);
   };
 
 const impersonateUser =
@@ -355,7 +362,7 @@ const impersonateUser =
   };
 
 const applyQuarantine =
-  (quarantine: Quarantine): Middleware =>
+  (quarantine: CredentialQuarantine): Middleware =>
   (context, next) => {
     if (quarantine.isActive) quarantine.admit(authenticatedRequestOf(context));
     return next(context);

@@ -152,7 +152,7 @@ export async function readBody(context: RequestContext): Promise<Uint8Array> {
 }
 
 /** Reads the body, which `readBody` then returns. Throws like `readBody`. */
-export async function readBodyAhead(context: RequestContext): Promise<void> {
+export async function prefetchBody(context: RequestContext): Promise<void> {
   context.body = await readBytes(context);
 }
 

@@ -7,23 +7,23 @@ import { AuthChain } from "./auth-chain.ts";
 import { AdmissionChain } from "./admission/chain.ts";
 import { allAdmissionPlugins, admissionCacheDependencies } from "./admission/index.ts";
 import { createPluginContext } from "./admission/plugin-context.ts";
-import { StaticDirectories } from "./admission/static/directories.ts";
-import { certificateCheck } from "./authn/client-certificates.ts";
-import { Quarantine } from "./authn/quarantine.ts";
+import { StaticManifestDirectories } from "./admission/static/directories.ts";
+import { createClientCertificateCheck } from "./authn/client-certificates.ts";
+import { CredentialQuarantine } from "./authn/quarantine.ts";
 import { ServiceAccountTokens } from "./authn/service-account-tokens.ts";
 import { createTokenSignature } from "./authn/token-signature.ts";
 import type { AuthorizerMode } from "./authz/authorizer.ts";
 import { watchRbacIndex } from "./authz/follow-rbac.ts";
 import { createNodeAuthorizer } from "./authz/node-authorizer.ts";
 import { createProxyAuthorizer, type IsReferenced, type NodeReferences } from "./authz/node-references.ts";
-import { watchNodeRelations } from "./authz/node-relations.ts";
+import { watchNodeAuthorizerGraph } from "./authz/node-relations.ts";
 import { createRbacAuthorizer } from "./authz/rbac-authorizer.ts";
 import { CachedObjects } from "./cache/cached-objects.ts";
 import { WatchCache } from "./cache/watch-cache.ts";
 import { crdLifecycle } from "./custom-resources/lifecycle.ts";
 import { EventLoop } from "./event-loop.ts";
-import { MessageCache } from "./handlers/response/message-cache.ts";
-import type { ServerParts } from "./handlers/server-parts.ts";
+import { ProtobufMessageCache } from "./handlers/response/message-cache.ts";
+import type { ApiServerDependencies } from "./handlers/server-parts.ts";
 import { virtualResources } from "./handlers/unstored-kinds.ts";
 import { defaultLimits } from "./limits.ts";
 import { ApiServerMetrics } from "./metrics.ts";
@@ -31,7 +31,7 @@ import { Offloader } from "./offload/offloader.ts";
 import type { ApiServerOptions } from "./options.ts";
 import { createServiceResolver } from "./outbound/backends.ts";
 import { httpTransport } from "./outbound/http-transport.ts";
-import { reviewSender } from "./outbound/review-server.ts";
+import { createReviewSender } from "./outbound/review-server.ts";
 import { withNodeDialer } from "./outbound/via-nodes.ts";
 import { WebhookClient } from "./outbound/webhook-client.ts";
 import { FieldOwners } from "./registry/field-owners.ts";
@@ -53,7 +53,7 @@ import { ApiScheme } from "./registry/scheme.ts";
 import { kubeletMetricsReader } from "./resource-metrics/kubelet-reader.ts";
 import { UsageReader } from "./resource-metrics/usage-reader.ts";
 
-export function createServerParts(options: ApiServerOptions): ServerParts {
+export function createApiServerDependencies(options: ApiServerOptions): ApiServerDependencies {
   const { world, storage, history, dialer } = options;
   const limits = { ...defaultLimits, ...options.limits };
   const versions = new ApiScheme([...options.resources.map(withServerRules), ...virtualResources.map(definitionOf)]);
@@ -74,7 +74,7 @@ export function createServerParts(options: ApiServerOptions): ServerParts {
     signature: createTokenSignature(options.serviceAccounts),
     find: (resource, key) => objects.get({ group: "", resource }, key),
   });
-  const sendReview = reviewSender(world, transport);
+  const sendReview = createReviewSender(world, transport);
   const access = new AuthChain(
     {
       world,
@@ -95,7 +95,7 @@ export function createServerParts(options: ApiServerOptions): ServerParts {
     return found !== undefined && ["", ...found.subresources.map(({ name }) => name)].includes(info.subresource);
   });
 
-  const staticDirectories = new StaticDirectories(world);
+  const staticDirectories = new StaticManifestDirectories(world);
   const eventLoop = new EventLoop(world.clock);
   const pluginContext = createPluginContext({
     world,
@@ -168,12 +168,12 @@ export function createServerParts(options: ApiServerOptions): ServerParts {
     eventLoop,
     offloader,
     staticDirectories,
-    messages: new MessageCache(world.clock),
+    messages: new ProtobufMessageCache(world.clock),
     components: options.components ?? [],
-    isAccepted: certificateCheck(storage, options.isAccepted),
+    isAccepted: createClientCertificateCheck(storage, options.isAccepted),
     userCertificates: options.userCertificates,
     streams,
-    quarantine: new Quarantine(() => streams.review()),
+    quarantine: new CredentialQuarantine(() => streams.review()),
     disruptionBudgets: new DisruptionBudgets(
       storage,
       versions,
@@ -200,7 +200,7 @@ function nodeAuthorizer(objects: CachedObjects, references: readonly NodeReferen
   const checks = references.map((create) => create((of, namespace) => objects.list(of, namespace)));
   const isReferenced: IsReferenced = (data) => checks.some((check) => check(data));
   const relations = { podDefinition, pods, claims, volumes, attachments, slices, certificateRequests };
-  return [createNodeAuthorizer(watchNodeRelations(relations)), createProxyAuthorizer(isReferenced)];
+  return [createNodeAuthorizer(watchNodeAuthorizerGraph(relations)), createProxyAuthorizer(isReferenced)];
 }
 
 function lifecycleRules(

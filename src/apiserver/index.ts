@@ -32,7 +32,7 @@ export type { JwtIssuer } from "./authn/jwt/issuer.ts";
 export { supportedJwtAlgorithms as jwtAlgorithms } from "./authn/jwt/algorithms.ts";
 export { type AuthorizationConfiguration, authorizationConfiguration } from "./authz/configuration.ts";
 export { requestInfo } from "./request-info.ts";
-export { kubeletKeysClaim, registryPrefix, resourceName } from "./registry/keys.ts";
+export { kubeletKeysStoreKey, registryPrefix, resourceName } from "./registry/keys.ts";
 export { retainTaints } from "./registry/lifecycle/retained-taints.ts";
 export { httpTransport, type Transport as OutboundTransport } from "./outbound/http-transport.ts";
 export type { ApiServerExtensions } from "./extensions.ts";

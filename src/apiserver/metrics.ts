@@ -5,7 +5,7 @@ import {
   type FindNativeHistogram,
   formatLabels,
   Histogram,
-  latencyBounds,
+  latencyBuckets,
   NativeHistogram,
   Registry,
 } from "#lib/metrics/index.ts";
@@ -152,8 +152,8 @@ export class ApiServerMetrics {
   }
 }
 
-const newHistogram = (): Histogram => new Histogram(latencyBounds);
-const newNativeHistogram = (): NativeHistogram => new NativeHistogram(latencyBounds);
+const newHistogram = (): Histogram => new Histogram(latencyBuckets);
+const newNativeHistogram = (): NativeHistogram => new NativeHistogram(latencyBuckets);
 
 const verbs = lookupTable<string>({
   create: "POST",

@@ -6,7 +6,7 @@ import type { AuthSettings } from "./auth-settings.ts";
 import type { ApiServerExtensions } from "./extensions.ts";
 import type { AdmissionSettings, DefaultTolerationSeconds } from "./admission/plugin.ts";
 import type { AuditLog } from "./audit/audit-log.ts";
-import type { MemberCheck, UserCertificates } from "./authn/client-certificates.ts";
+import type { NodeMembershipCheck, UserCertificates } from "./authn/client-certificates.ts";
 import type { ControllerRules } from "./authz/bootstrap-policy.ts";
 import type { MountedApi } from "./context.ts";
 import type { HealthCheck } from "./discovery/health.ts";
@@ -64,7 +64,7 @@ export interface ApiServerOptions {
    * is then checked against the public keys that kubelets have registered. Called for every request, because a
    * certificate can be revoked while its connection is open.
    */
-  readonly isAccepted?: MemberCheck;
+  readonly isAccepted?: NodeMembershipCheck;
   /** If absent, user certificates cannot be revoked. */
   readonly userCertificates?: UserCertificates;
   readonly defaultTolerationSeconds?: DefaultTolerationSeconds;

@@ -19,6 +19,6 @@ export function setConnection(request: Request, connection: ClientConnection, ex
 
 export const connectionOf = (request: Request): ClientConnection | undefined => origins.get(request)?.connection;
 
-export const exchangeOf = (request: Request): OpenExchange | undefined => origins.get(request)?.exchange;
+export const httpExchangeOf = (request: Request): OpenExchange | undefined => origins.get(request)?.exchange;
 
 export const remoteAddressOf = (request: Request): string | undefined => connectionOf(request)?.address;

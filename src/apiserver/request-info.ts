@@ -2,7 +2,7 @@
 import { badRequest, type GroupVersionResource } from "#api/index.ts";
 import { lookupTable } from "#lib/base/index.ts";
 
-export type RequestInfo = ResourceRequestInfo | PathRequestInfo;
+export type RequestInfo = ResourceRequestInfo | NonResourceRequestInfo;
 
 export interface ResourceRequestInfo extends GroupVersionResource {
   readonly type: "resource";
@@ -17,7 +17,7 @@ export interface ResourceRequestInfo extends GroupVersionResource {
   readonly rest: string;
 }
 
-export interface PathRequestInfo {
+export interface NonResourceRequestInfo {
   readonly type: "path";
   /** The HTTP method in lowercase. */
   readonly verb: string;

@@ -20,32 +20,32 @@ import { bootstrapPolicy } from "./authz/bootstrap-policy.ts";
 import { bootstrap, type BootstrapOptions, publishEndpoints } from "./bootstrap/bootstrap.ts";
 import { buildHandlerChain, composeMiddleware, batchItemChain, invalidCertificateChain } from "./chain.ts";
 import { createRequestContext, type Handler } from "./context.ts";
-import { createServerParts } from "./create-parts.ts";
+import { createApiServerDependencies } from "./create-parts.ts";
 import { watchCrds } from "./custom-resources/watch-crds.ts";
-import { serverHealthChecks, type StartStep } from "./discovery/health.ts";
+import { serverHealthChecks, type StartupStep } from "./discovery/health.ts";
 import { createOpenApi } from "./discovery/openapi.ts";
 import type { FlowControl } from "./flow-control/flow-control.ts";
 import { createFlowControl } from "./flow-control/follow-flows.ts";
 import { handleResource } from "./handlers/resource.ts";
 import { streamOverWebSocket } from "./handlers/response/over-websocket.ts";
-import type { ServerParts } from "./handlers/server-parts.ts";
+import type { ApiServerDependencies } from "./handlers/server-parts.ts";
 import { handleBatch, isBatch } from "./handlers/write/batch.ts";
 import { createNonResourcePaths, type NonResourcePathsOptions } from "./non-resource-paths.ts";
 import type { ApiServerOptions } from "./options.ts";
 import { startPeriodicTasks } from "./periodic-tasks.ts";
-import { collectFlowControl, collectWatchCache } from "./state-metrics.ts";
+import { collectFlowControlMetrics, collectWatchCacheMetrics } from "./state-metrics.ts";
 import { createRequestTimeout } from "./request-timeout.ts";
 import type { ApiServer } from "./types.ts";
 
 interface ServerState {
   /** False once the server is closing. */
   isOpen: boolean;
-  readonly completed: Set<StartStep>;
+  readonly completed: Set<StartupStep>;
 }
 
 export async function createApiServer(options: ApiServerOptions): Promise<ApiServer> {
   const state: ServerState = { isOpen: true, completed: new Set() };
-  const parts = createServerParts(options);
+  const parts = createApiServerDependencies(options);
   await parts.admission.configure(options.admission ?? { enable: [], disable: [] }).catch((error: unknown) => {
     parts.access.close();
     parts.staticDirectories.close();
@@ -101,7 +101,7 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
 }
 
 interface JoinedParts {
-  readonly parts: ServerParts;
+  readonly parts: ApiServerDependencies;
   readonly flowControl: FlowControl;
   readonly aggregation: Aggregation;
   readonly extension: NonResourcePathsOptions["extension"];
@@ -134,8 +134,8 @@ function createHandlers(
     async metrics(accept) {
       const more = (await moreMetrics?.()) ?? "";
       const registry = new Registry();
-      collectWatchCache(registry, cache);
-      collectFlowControl(registry, flowControl);
+      collectWatchCacheMetrics(registry, cache);
+      collectFlowControlMetrics(registry, flowControl);
       apiServices.collectMetrics(registry);
       audit?.collectMetrics(registry);
       const text = metrics.format() + registry.format() + formatCacheMetrics() + more;
@@ -244,7 +244,7 @@ const kubernetesOffset = 1;
 
 function bootstrapOptions(
   { serviceCidr, advertise }: ApiServerOptions,
-  { registry, versions, world }: ServerParts,
+  { registry, versions, world }: ApiServerDependencies,
   of: { readonly addresses: readonly string[]; readonly leaderKey: LeaderKey | undefined },
 ): BootstrapOptions {
   return {
@@ -259,7 +259,7 @@ function bootstrapOptions(
 }
 
 /** Resolves when no request is in flight, or after `drainMs`. */
-function idle({ world, metrics, limits }: ServerParts): Promise<void> {
+function idle({ world, metrics, limits }: ApiServerDependencies): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   const cancel = world.clock.after(limits.drainMs, resolve);
   metrics.whenIdle(resolve);

@@ -3,7 +3,7 @@ import { formatLabels, type Registry } from "#lib/metrics/index.ts";
 import type { WatchCache } from "./cache/watch-cache.ts";
 import type { FlowControl } from "./flow-control/flow-control.ts";
 
-export function collectWatchCache(registry: Registry, cache: WatchCache): void {
+export function collectWatchCacheMetrics(registry: Registry, cache: WatchCache): void {
   let objects = 0;
   let watchers = 0;
   const counts = registry.gauge("apiserver_storage_objects", "Stored objects of a resource");
@@ -25,7 +25,7 @@ export function collectWatchCache(registry: Registry, cache: WatchCache): void {
   registry.gauge("apiserver_watch_cache_resource_version", "Newest revision in the watch cache").set(cache.revision);
 }
 
-export function collectFlowControl(registry: Registry, flowControl: FlowControl): void {
+export function collectFlowControlMetrics(registry: Registry, flowControl: FlowControl): void {
   const executing = registry.gauge(
     "apiserver_flowcontrol_current_executing_requests",
     "Requests that are being served",

@@ -32,7 +32,7 @@ export {
 } from "./config/version.ts";
 export type { PreservedPath } from "./maintenance/reset.ts";
 export type { UserData } from "./maintenance/user-data.ts";
-export type { MissingNodePolicy, FormerNode, FormerNodesPlan } from "./maintenance/new-cluster.ts";
+export type { MissingNodePolicy, PreviousNode, PreviousNodesPlan } from "./maintenance/new-cluster.ts";
 export type { NodeComposition } from "./node.ts";
 export type { ControlPlaneComposition } from "./server/composition.ts";
 export type { NodeStopReason } from "./common/node.ts";

@@ -2,7 +2,7 @@
 import { lookup } from "node:dns/promises";
 import { existsSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { joiningKeys, removeWorkerKeys } from "#cluster/certificates/index.ts";
+import { loadOrCreateJoinKeys, removeWorkerKeys } from "#cluster/certificates/index.ts";
 import { joinCluster, JoinNoResponseError } from "#cluster/membership/index.ts";
 import { locateServer } from "#cluster/reverse-tunnel/index.ts";
 import { formatVersions, type IpFamily, isIp, isLoopbackIp, joinHostPort, type World } from "#lib/base/index.ts";
@@ -17,7 +17,7 @@ import type { DataPaths } from "./config/data-directory/paths.ts";
 import { requiredPodNetwork } from "./config/features.ts";
 import { totalShutdownMs } from "./config/flags/pod-flags.ts";
 import { localApiServerUrl, nodeAddress } from "./config/network/addresses.ts";
-import { addressesOfMachine, withAddressTowardsPeer } from "./config/network/preferred-addresses.host.ts";
+import { machineIpAddresses, withSourceAddressForPeer } from "./config/network/preferred-addresses.host.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import { kubernetesVersion } from "./config/version.ts";
 import { usesDataplane } from "./preflight/preflight.ts";
@@ -119,7 +119,7 @@ function thisMachine(): Pick<NodeFileCluster, "machineId"> {
  * interface has the same address.
  */
 function checkServerAddresses(config: NodeConfig, { servers, observedAddress }: JoinResponse): void {
-  const own = addressesOfMachine();
+  const own = machineIpAddresses();
   const { address: peer } = config.join!.peer;
   // Several nodes can run on one machine.
   if (!isIp(peer) || isLoopbackIp(peer) || own.includes(peer)) return;
@@ -152,9 +152,9 @@ function checkRanges(config: NodeConfig): void {
 async function askToJoin({ world, config: given, paths, proveFormerKeys }: JoinContext): Promise<JoinResponse> {
   const { peer, token = "" } = given.join!;
   const dialedAddress = (await lookup(peer.address).catch(() => undefined))?.address;
-  const config = withAddressTowardsPeer(given, dialedAddress);
+  const config = withSourceAddressForPeer(given, dialedAddress);
   const directory = openPkiDirectory(paths.pki);
-  const keys = joiningKeys(directory);
+  const keys = loadOrCreateJoinKeys(directory);
   const describeNode = (families: readonly IpFamily[]): JoinRequest["node"] => {
     const address = nodeAddress(config, families);
     return {

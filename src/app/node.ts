@@ -5,9 +5,9 @@
 import { removeWorkerKeys } from "#cluster/certificates/index.ts";
 import { equalJson, errorMessage, type World } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { setOutOfMemoryScore } from "#lib/linux/io.ts";
+import { setOomScoreAdj } from "#lib/linux/io.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
-import { startingNode } from "./admin-socket/methods.ts";
+import { startingAdminSocketNode } from "./admin-socket/methods.ts";
 import { serveAdminSocket } from "./admin-socket/socket.ts";
 import { adminSocketServer, endNode, type NodeStopReason, nodeIdentity, onStartedOffline } from "./common/node.ts";
 import { offlineMode } from "./common/offline-mode.host.ts";
@@ -87,7 +87,7 @@ export async function startNode(
     );
   }
   // The same score as upstream's kubelet. Containers get their own scores.
-  setOutOfMemoryScore(-999);
+  setOomScoreAdj(-999);
 
   const stack = new AsyncDisposableStack();
   stack.defer(checked.release);
@@ -103,7 +103,7 @@ export async function startNode(
   try {
     const socket = serveAdminSocket(
       paths.root,
-      startingNode(async () => waitForJoin(given)),
+      startingAdminSocketNode(async () => waitForJoin(given)),
     );
     stack.defer(() => socket.close());
     const file = readNodeFile(paths.node) ?? (await newNode(world, given, paths));
@@ -118,7 +118,10 @@ export async function startNode(
     const config = withPreferredAddresses({ ...given, ...settings }, file.cluster.servers);
     const runner = new ComponentRunner({ scope: "agent", environment: { world, config, paths, print }, onFatal });
     stack.defer(() => runner.stop());
-    socket.offer({ ...startingNode(() => runner.status()), stopPods: () => runner.get(subprocesses).stopPods() });
+    socket.offer({
+      ...startingAdminSocketNode(() => runner.status()),
+      stopPods: () => runner.get(subprocesses).stopPods(),
+    });
     runner.provide(adminSocketServer, socket);
     const present = { ...file, ...buildNodeFile(config, file.cluster), publicHosts: publicHosts(config) };
     const hasMoved = file.publicHosts !== undefined && !equalJson(file.publicHosts, present.publicHosts);

@@ -2,7 +2,7 @@
  * Handles `agent join PEER` on a data directory that already holds a node. Its volumes, images and backups are kept.
  */
 import { existsSync } from "node:fs";
-import { proveIdentity } from "#cluster/certificates/index.ts";
+import { signIdentityProof } from "#cluster/certificates/index.ts";
 import { equalJson, type World } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
@@ -58,7 +58,7 @@ async function joinAgain(
   old: NodeFile,
 ): Promise<void> {
   checkArchivedStateLimit(paths);
-  const proveFormerKeys = (text: string) => proveIdentity(openPkiDirectory(paths.pki), text);
+  const proveFormerKeys = (text: string) => signIdentityProof(openPkiDirectory(paths.pki), text);
   const staged = dataPaths(paths.rejoin);
   const { file, answer } = await joinAsNewNode({ world, config, paths: staged, proveFormerKeys }).catch(
     (error: unknown) => {

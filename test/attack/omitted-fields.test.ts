@@ -17,7 +17,7 @@ import {
   validateForStatusUpdate,
 } from "#api/index.ts";
 import { problemCatalog } from "#cmd/agent/problems.ts";
-import { ClaimCache } from "#control/scheduler/devices/claim-cache.ts";
+import { ResourceClaimCache } from "#control/scheduler/devices/claim-cache.ts";
 import { planScheduling } from "#control/scheduler/plain/plan.ts";
 import type { Listers } from "#control/scheduler/plugins/plugin.ts";
 import { pdbCoversPod } from "#control/scheduler/preemption/preemption.ts";
@@ -320,7 +320,7 @@ const samples: readonly Sample[] = [
       },
     },
     (claim) => {
-      new ClaimCache(() => {}).put(claim);
+      new ResourceClaimCache(() => {}).put(claim);
       const devices = { ...noDevices, resourceClaim: () => claim, deviceClass: () => ({ metadata, spec: {} }) };
       schedule(podWith({ resourceClaims: [{ name: "a", resourceClaimName: "a" }] }), { devices });
     },

@@ -9,7 +9,7 @@ import {
   desiredNodeFor,
   planScaling,
   type ScalingPlan,
-  poolStatusAfter,
+  nextNodePoolStatus,
 } from "#features/autoscaler/controllers/plan.ts";
 import { mulberry32 } from "#lib/base/index.ts";
 import { scalingInputOf, node, pod, pool, startMs, whatIfOf } from "./objects.ts";
@@ -92,7 +92,7 @@ class Day {
       nowMs: startMs + this.seconds * 1000,
     });
     const plan = planScaling(input);
-    this.#pools = this.#pools.map((each) => ({ ...each, status: poolStatusAfter(each, plan.changes, input) }));
+    this.#pools = this.#pools.map((each) => ({ ...each, status: nextNodePoolStatus(each, plan.changes, input) }));
     this.#carryOut(plan);
     this.#check();
   }

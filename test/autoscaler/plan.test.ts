@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import type { DaemonSet } from "#api/types/apps.v1.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { desiredNodeFor, planScaling, poolStatusAfter } from "#features/autoscaler/controllers/plan.ts";
+import { desiredNodeFor, planScaling, nextNodePoolStatus } from "#features/autoscaler/controllers/plan.ts";
 import { scalingInputOf, machine, node, pod, pool } from "./objects.ts";
 
 type Given = Parameters<typeof scalingInputOf>[0];
@@ -80,7 +80,7 @@ describe("scale-up", () => {
     const input = scalingInputOf({ pools: [lying], nodes: [node("m", 1)], pods: pods(1, "3") });
     const plan = planScaling(input);
     expect([plan.changes.map(({ to }) => to), plan.unhelped.length]).toEqual([["Running"], 1]);
-    expect(poolStatusAfter(lying, plan.changes, input).allocatable?.["cpu"]).toBe("1");
+    expect(nextNodePoolStatus(lying, plan.changes, input).allocatable?.["cpu"]).toBe("1");
   });
 });
 
@@ -99,7 +99,7 @@ describe("a provider", () => {
   test("backs off exponentially after failures", () => {
     const failing = { ...cheap(0), status: { ...cheap(0).status, failures: 2 } };
     const input = scalingInputOf({ pools: [failing], outcomes: refused });
-    expect(poolStatusAfter(failing, planScaling(input).changes, input)).toMatchObject({
+    expect(nextNodePoolStatus(failing, planScaling(input).changes, input)).toMatchObject({
       failures: 3,
       retryTime: "2027-01-01T00:02:00Z",
       conditions: [{ type: "Ready", status: "False", reason: "ProviderFailed" }],

@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { RootProblem } from "#api/problems/index.ts";
+import type { RootCauseProblem } from "#api/problems/index.ts";
 import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
@@ -89,7 +89,7 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
       .trim()
       .split("\n")
       .map(Number);
-  const problems = async (): Promise<readonly RootProblem[]> =>
+  const problems = async (): Promise<readonly RootCauseProblem[]> =>
     withConsequences(JSON.parse((await server.cli(["status", "-o", "json"])).stdout).problems);
   const problem = (code: string) =>
     eventually(code, async () => (await problems()).find((each) => each.code === code), 90_000, 500);

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { createClientFromKubeconfig } from "#api/client/index.ts";
 import type { Problem } from "#api/problems/index.ts";
 import { NetworkSegment } from "#lab/chaos/segment.ts";
-import { bindPrivately, mountPointsBelow, unmount } from "#lib/linux/io.ts";
+import { bindMountPrivate, mountPointsBelow, unmount } from "#lib/linux/io.ts";
 import { destroyEmbeddedRuntime } from "#node/runtime/io.ts";
 import { driverName, startFakeAttacher, TestCsiDriver } from "../support/csi-driver.ts";
 import { eventually } from "../support/eventually.ts";
@@ -104,7 +104,7 @@ describe.skipIf(cannotRun(skipReason)).each([false, true])("a driver with attach
     driver.onCall = {
       publish: async ({ volumeId, targetPath }) => {
         for (const path of [join(disks, volumeId), targetPath]) mkdirSync(path, { recursive: true });
-        if ((await mountPointsBelow(targetPath)).length === 0) bindPrivately(join(disks, volumeId), targetPath);
+        if ((await mountPointsBelow(targetPath)).length === 0) bindMountPrivate(join(disks, volumeId), targetPath);
       },
       unpublish: ({ targetPath }) => unmount(targetPath),
     };

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { scanDataDirectory } from "#app/config/data-directory/ownership.ts";
-import { bindPrivately, mountPointsBelow, unmount } from "#lib/linux/io.ts";
+import { bindMountPrivate, mountPointsBelow, unmount } from "#lib/linux/io.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testDirectory } from "../support/test-directory.ts";
@@ -58,7 +58,7 @@ async function mountDisk(target: string): Promise<Disposable & { readonly file: 
   const file = join(testDirectory(), "file");
   plant(file);
   mkdirSync(target, { recursive: true });
-  bindPrivately(dirname(file), target);
+  bindMountPrivate(dirname(file), target);
   expect(await mountPointsBelow(target)).toEqual([target]);
   return { file, [Symbol.dispose]: () => unmount(target) };
 }

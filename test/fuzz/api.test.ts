@@ -8,7 +8,7 @@ import { afterAll, expect, test } from "bun:test";
 import * as v from "valibot";
 import { decodeBody, resources } from "#api/index.ts";
 import type { UserInfo } from "#apiserver/index.ts";
-import { claimPrefix, prefixEnd } from "#apiserver/registry/keys.ts";
+import { allocationKeyPrefix, prefixEnd } from "#apiserver/registry/keys.ts";
 import { SeededRandom } from "#lab/sim/index.ts";
 import { systemClock, systemRandom } from "#lib/base/io.ts";
 import type { LogFields, Logger, World } from "#lib/base/index.ts";
@@ -232,8 +232,8 @@ async function checkClaims(api: TestServer): Promise<void> {
     const ports = [...(spec.ports ?? []).map((each: UntypedJson) => each.nodePort), spec.healthCheckNodePort];
     for (const port of ports) if (port) wanted.set(`nodeports/${port}`, owner);
   }
-  const { kvs } = await api.storage.range({ key: claimPrefix, rangeEnd: prefixEnd(claimPrefix) });
-  const found = kvs.map(({ key, value }) => [key.slice(claimPrefix.length), new TextDecoder().decode(value)]);
+  const { kvs } = await api.storage.range({ key: allocationKeyPrefix, rangeEnd: prefixEnd(allocationKeyPrefix) });
+  const found = kvs.map(({ key, value }) => [key.slice(allocationKeyPrefix.length), new TextDecoder().decode(value)]);
   expect(Object.fromEntries(found)).toEqual(Object.fromEntries(wanted));
   const addresses = await api.call(
     "GET",

@@ -3,9 +3,9 @@ import { describe, expect, test } from "bun:test";
 import { cidrOf, formatCidr, ipFamilies } from "#lib/base/index.ts";
 import { NftSocket } from "#lib/netlink/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { ensureRedirect } from "#node/dns/redirect.ts";
+import { ensureDnsRedirect } from "#node/dns/redirect.ts";
 import { forwardGuardBatch } from "#node/network/forward-guard.ts";
-import { DestinationLog } from "#node/network/io.ts";
+import { RecentDestinations } from "#node/network/io.ts";
 import { overlayBatch } from "#node/network/overlay-rules.ts";
 import { podNetworkTableBatch } from "#node/network/rules.ts";
 import type { SetDefinition } from "#node/policy/allow-rules.ts";
@@ -59,7 +59,7 @@ describe.skipIf(cannotRun(noRoot))("the nft command", () => {
       const layout = { table: "kubun", family, clusterCidr: podCidr, serviceCidr, markBit: 0x4000 };
       await new NftDataplane({ ...layout, seesSockets: true, log }).replace(frontends);
       new NftPacketCounters(family).replace(new Map([["web", frontends]]));
-      using destinations = new DestinationLog(serviceCidr);
+      using destinations = new RecentDestinations(serviceCidr);
       destinations.read(podCidr);
 
       using socket = new NftSocket(family);
@@ -87,7 +87,7 @@ describe.skipIf(cannotRun(noRoot))("the nft command", () => {
         { podCidr: formatCidr(rangeOf(45)), encapsulation: "wireguard", address: at(9, 2) },
       ] as const;
       socket.commit(overlayBatch(family, overlay, peers));
-      ensureRedirect(at(43, 10));
+      ensureDnsRedirect(at(43, 10));
 
       const ranges = [{ first: podCidr.value, last: podCidr.value + 9n }];
       const definitions = [

@@ -1,6 +1,6 @@
 /** A multi-site cluster, with an application that runs on every node. */
 import { expect, test } from "bun:test";
-import { serverPathsOf } from "#api/kubun/index.ts";
+import { serverNetworkPathsOf } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { SegmentMachine } from "#lab/chaos/segment.ts";
 import { importBusybox } from "../e2e/images.ts";
@@ -66,7 +66,7 @@ export class Sites implements AsyncDisposable {
   /** Waits until a host has measured its paths to `count` servers, and returns them. */
   pathsOf(host: Host, count = 1) {
     const read = async () => {
-      const paths = serverPathsOf(await this.nodeOf(host));
+      const paths = serverNetworkPathsOf(await this.nodeOf(host));
       return paths.length === count && paths;
     };
     return eventually(`the paths of ${host.machine.name}`, read, waitMs);

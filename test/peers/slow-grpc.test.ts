@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import type { Clock } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { callSocket, connectGrpc, message } from "#lib/grpc/index.ts";
+import { callUnixGrpc, connectGrpc, message } from "#lib/grpc/index.ts";
 import { CriConnection } from "#node/runtime/cri/connection.ts";
 import { builtGoBinary } from "#scripts/go-binaries.ts";
 import { cannotRun } from "../support/skip.ts";
@@ -44,7 +44,7 @@ describe.skipIf(cannotRun(!binary && "slow-server is not built"))("an 80 s gRPC 
   test.concurrent(
     "succeeds against a CSI driver, a device plugin or a KMS plugin",
     async () => {
-      expect(await callSocket({ clock }, { path, timeoutMs }, method, {})).toEqual({});
+      expect(await callUnixGrpc({ clock }, { path, timeoutMs }, method, {})).toEqual({});
     },
     timeoutMs,
   );

@@ -3,7 +3,7 @@ import { expect } from "bun:test";
 import { startCluster } from "#cmd/library/node.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { type ClusterDiagram, PlaygroundSession, type SlowMotionSteps } from "#playground/engine/index.ts";
-import { lessonWithId } from "#playground/lessons/index.ts";
+import { lessonById } from "#playground/lessons/index.ts";
 import type { Scenario } from "#playground/scenario.ts";
 import { eventually, until } from "../support/eventually.ts";
 import type { Learner } from "./solutions.ts";
@@ -20,7 +20,7 @@ export class HeadlessLearner implements Learner {
 
   static async open(scenario: Scenario): Promise<HeadlessLearner> {
     const self = new HeadlessLearner();
-    self.files = { ...(scenario.files ?? lessonWithId(scenario.lesson).files) };
+    self.files = { ...(scenario.files ?? lessonById(scenario.lesson).files) };
     self.session = await PlaygroundSession.start({
       startCluster,
       realClock: systemClock,

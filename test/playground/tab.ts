@@ -2,7 +2,7 @@
 import type { BrowserContextOptions } from "playwright-core";
 import type { Language } from "#dashboard/model/index.ts";
 import type { WebAssets } from "#lib/web-assets/index.ts";
-import { lessonWithId } from "#playground/lessons/index.ts";
+import { lessonById } from "#playground/lessons/index.ts";
 import { type Texts, texts } from "#playground/texts.ts";
 import type { Browser, Page } from "../support/browser.ts";
 import { eventually } from "../support/eventually.ts";
@@ -37,7 +37,7 @@ export class PlaygroundTab implements Learner {
   private constructor(page: Page, language: Language, lesson: string) {
     this.page = page;
     this.t = texts[language];
-    this.#files = { ...lessonWithId(lesson).files };
+    this.#files = { ...lessonById(lesson).files };
   }
 
   /** Opens the playground, and waits until three nodes are ready. */

@@ -10,7 +10,7 @@ import { apiServerAdditions } from "#cmd/agent/api-server.ts";
 import { controllerSet } from "#cmd/agent/controllers.ts";
 import { startScheduler } from "#control/scheduler/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { createKubelet, createMemoryHost } from "#node/kubelet/index.ts";
+import { createKubelet, createInMemoryKubeletHost } from "#node/kubelet/index.ts";
 import { createSimulatedRuntime } from "#node/runtime/index.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
 
@@ -55,7 +55,7 @@ const kubelet = await createKubelet({
   world,
   client,
   runtime: createSimulatedRuntime({ world, images: ["hello:1"] }),
-  host: createMemoryHost(),
+  host: createInMemoryKubeletHost(),
   nodeName: "node-1",
   directory: "/kubelet",
   addresses: [{ type: "InternalIP", address: "192.0.2.1" }],

@@ -2,7 +2,7 @@ export {
   type Application,
   imageIdAnnotation,
   escapeEnvReferences,
-  managedByDeploy,
+  managedByDeployLabel,
   applicationManifestsOf,
 } from "./manifests.ts";
 export { evictOneAtATimeAnnotation, withResilientReplicas } from "./replicas.ts";

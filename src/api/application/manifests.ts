@@ -23,7 +23,7 @@ export interface Application {
 }
 
 /** `agent deploy` changes only objects with this label. */
-export const managedByDeploy = { label: "app.kubernetes.io/managed-by", value: "agent-deploy" } as const;
+export const managedByDeployLabel = { label: "app.kubernetes.io/managed-by", value: "agent-deploy" } as const;
 
 export const imageIdAnnotation = "kubun.dev/image-id";
 
@@ -43,7 +43,7 @@ export function applicationManifestsOf(application: Application, imageId?: strin
 
 const metadataOf = (app: string, name = app) => ({
   name,
-  labels: { app, [managedByDeploy.label]: managedByDeploy.value },
+  labels: { app, [managedByDeployLabel.label]: managedByDeployLabel.value },
 });
 
 /**

@@ -3,7 +3,7 @@
  * ownership.
  */
 import { cloneJson, type JsonObject } from "#lib/base/index.ts";
-import { decodePatched } from "../codec/decode.ts";
+import { decodePatchedObject } from "../codec/decode.ts";
 import { groupVersion, type KubeObject } from "../meta/object.ts";
 import { badRequest } from "../meta/status.ts";
 import type { KindName, StructType } from "../schema/index.ts";
@@ -42,7 +42,7 @@ export function* applyConfiguration(request: ApplyRequest): WithConversions<Kube
     applied = yield* serverSideApply({ ...change, force: true });
     if ("conflicts" in applied) throw conflictError(applied.conflicts);
   }
-  const object = decodeMerged(applied.object, versions.requested.type);
+  const object = decodeMergedObject(applied.object, versions.requested.type);
   updateLastApplied(object, configuration, by.manager);
   const entries = managedFieldsOf(applied.owners);
   if (entries) object.metadata.managedFields = entries;
@@ -50,8 +50,8 @@ export function* applyConfiguration(request: ApplyRequest): WithConversions<Kube
 }
 
 /** Returns a decoded copy of a merged object, which may contain nulls and share structure with the configuration. */
-export function decodeMerged(merged: JsonObject, type: StructType): KubeObject {
-  const { object } = decodePatched<KubeObject>({
+export function decodeMergedObject(merged: JsonObject, type: StructType): KubeObject {
+  const { object } = decodePatchedObject<KubeObject>({
     object: cloneJson(merged),
     type,
     patchText: () => JSON.stringify(merged),

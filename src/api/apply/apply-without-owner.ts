@@ -5,7 +5,7 @@ import { isJsonObject, type JsonObject } from "#lib/base/index.ts";
 import type { KubeObject } from "../meta/object.ts";
 import { PatchError } from "../patch/errors.ts";
 import type { StructType, Type } from "../schema/index.ts";
-import { decodeMerged } from "./apply-configuration.ts";
+import { decodeMergedObject } from "./apply-configuration.ts";
 import { typeErrorsOf } from "./type-check.ts";
 import { mergeConfiguration } from "./merge.ts";
 import { type Shape, shapeOfField, shapeOfType } from "./shape.ts";
@@ -19,7 +19,7 @@ export function applyWithoutOwner(object: KubeObject, configuration: JsonObject,
     const why = `may not mutate atomic arrays, maps or structs: ${atomics.join(", ")}`;
     throw new PatchError(422, `invalid ApplyConfiguration: ${why}`);
   }
-  return decodeMerged(mergeConfiguration(object, configuration, type), type);
+  return decodeMergedObject(mergeConfiguration(object, configuration, type), type);
 }
 
 /**

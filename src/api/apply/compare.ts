@@ -7,7 +7,7 @@ import {
   asList,
   asMap,
   isBlank,
-  itemsByElement,
+  itemsByPathElement,
   type JsonMap,
   type ListShape,
   type StructField,
@@ -78,8 +78,8 @@ class Comparer {
   }
 
   #lists(old: readonly unknown[], next: readonly unknown[], shape: ListShape): void {
-    const before = itemsByElement(old, shape);
-    const after = itemsByElement(next, shape);
+    const before = itemsByPathElement(old, shape);
+    const after = itemsByPathElement(next, shape);
     for (const element of sortPathElements([...new Set([...before.keys(), ...after.keys()])])) {
       const was = before.get(element) ?? [];
       const is = after.get(element) ?? [];
@@ -152,7 +152,7 @@ function everything(value: unknown, shape: Shape): FieldSet {
     return everythingFlat(asMap(value), shape);
   const within: MutableFieldSet = {};
   if (shape.kind === "list") {
-    const items = itemsByElement(asList(value), shape);
+    const items = itemsByPathElement(asList(value), shape);
     for (const element of sortPathElements([...items.keys()])) {
       const [item, ...others] = items.get(element)!;
       within[element] = others.length > 0 ? emptyFieldSet : everything(item, shape.element);

@@ -40,7 +40,7 @@ export function fieldSetEntry(owned: boolean, below: FieldSet): FieldSet | undef
   return owned ? { [self]: emptyFieldSet, ...below } : below;
 }
 
-export function hasPath(set: FieldSet, path: FieldSetPath): boolean {
+export function fieldSetHasPath(set: FieldSet, path: FieldSetPath): boolean {
   let entry: FieldSet | undefined = set;
   for (const element of path) if ((entry = entry[element]) === undefined) return false;
   return path.length > 0 && isOwned(entry);
@@ -154,7 +154,7 @@ export function* fieldPathsOf(set: FieldSet, from: FieldSetPath = []): Generator
   for (const element of elements) yield* fieldPathsOf(set[element]!, [...from, element]);
 }
 
-export const printPath = (path: FieldSetPath): string => path.map(formatPathElement).join("");
+export const formatFieldSetPath = (path: FieldSetPath): string => path.map(formatPathElement).join("");
 
 /** Sorts one level of entries; lower levels are in order already. */
 function sorted(set: FieldSet): FieldSet {

@@ -3,7 +3,7 @@ import { isJsonObject } from "#lib/base/index.ts";
 import type { StructType } from "../schema/index.ts";
 import { type PathElement, fieldElement, sortPathElements } from "./path-element.ts";
 import { fieldSetEntry, type FieldSet, emptyFieldSet } from "./field-set.ts";
-import { asList, asMap, isBlank, itemsByElement, type Shape, shapeOfMember, shapeOfType } from "./shape.ts";
+import { asList, asMap, isBlank, itemsByPathElement, type Shape, shapeOfMember, shapeOfType } from "./shape.ts";
 
 export const toFieldSet = (object: object, type: StructType): FieldSet => within(object, shapeOfType(type)).below;
 
@@ -22,7 +22,7 @@ function within(value: unknown, shape: Shape): Content {
     if (entry) below[element] = entry;
   };
   if (shape.kind === "list") {
-    const items = itemsByElement(asList(value), shape);
+    const items = itemsByPathElement(asList(value), shape);
     for (const element of sortPathElements([...items.keys()])) {
       const [item, ...others] = items.get(element)!;
       add(element, true, others.length > 0 ? emptyFieldSet : within(item, shape.element).below);

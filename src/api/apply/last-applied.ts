@@ -8,7 +8,7 @@ import { canonicalJson } from "../meta/hash.ts";
 import { validateAnnotations } from "../meta/validate-meta.ts";
 import type { KubeObject } from "../meta/object.ts";
 import { diffObjectFields } from "./compare.ts";
-import { difference, type FieldSet, hasPath, emptyFieldSet, union } from "./field-set.ts";
+import { difference, type FieldSet, fieldSetHasPath, emptyFieldSet, union } from "./field-set.ts";
 import { toFieldSet } from "./fields-of.ts";
 import type { FieldConflict } from "./ownership.ts";
 import { isBlank } from "./shape.ts";
@@ -28,7 +28,7 @@ export function withoutLastAppliedConflicts(
 ): readonly FieldConflict[] {
   if (manager !== managerWithAnnotation) return conflicts;
   const own = fieldsLastApplied(live, requested);
-  return conflicts.filter(({ path }) => !hasPath(own, path));
+  return conflicts.filter(({ path }) => !fieldSetHasPath(own, path));
 }
 
 function fieldsLastApplied(live: KubeObject, { apiVersion, type }: ApplyVersion): FieldSet {

@@ -7,7 +7,7 @@ import {
   asMap,
   pathElementOf,
   isBlank,
-  itemsByElement,
+  itemsByPathElement,
   type JsonMap,
   type ListShape,
   type NamedShape,
@@ -48,8 +48,8 @@ function mergeMaps(old: JsonMap = {}, next: JsonMap = {}, shape: NamedShape): un
  * the shared elements.
  */
 function mergeLists(old: readonly unknown[], next: readonly unknown[], shape: ListShape): unknown {
-  const mine = itemsByElement(old, shape);
-  const theirs = itemsByElement(next, shape);
+  const mine = itemsByPathElement(old, shape);
+  const theirs = itemsByPathElement(next, shape);
   const own = old.map((item) => ({ item, element: keyOf(item, shape) }));
   const given = [...theirs.keys()];
   const shared = given.filter((element) => mine.has(element));

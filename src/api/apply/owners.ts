@@ -22,7 +22,7 @@ export interface FieldOwner extends ManagerIdentity {
 /** Keyed by `managerIdOf`. */
 export type FieldOwnerMap = ReadonlyMap<string, FieldOwner>;
 
-export const noOwners: FieldOwnerMap = new Map();
+export const noFieldOwners: FieldOwnerMap = new Map();
 
 /** An applier has one identity across API versions. An updater has a separate identity per version. */
 export function managerIdOf({ manager, operation, apiVersion, subresource }: ManagerIdentity): string {
@@ -48,7 +48,7 @@ const ownerOf = (entry: ManagedFieldsEntry, fields: FieldSet): FieldOwner => ({
 });
 
 /** Reads the owners from entries that a client or an admission plugin wrote. Throws TypeError if they are invalid. */
-export function readOwners(entries: readonly ManagedFieldsEntry[]): FieldOwnerMap {
+export function parseFieldOwners(entries: readonly ManagedFieldsEntry[]): FieldOwnerMap {
   const owners = new Map<string, FieldOwner>();
   for (const [index, entry] of entries.entries()) {
     const { operation, apiVersion, fieldsType } = entry;
@@ -73,9 +73,9 @@ export function ownersBeforeUpdate(
   given: readonly ManagedFieldsEntry[] | undefined,
 ): FieldOwnerMap {
   if (given === undefined || equalJson(given, stored)) return fieldOwnersOf(stored);
-  if (given.length === 0 || (given.length === 1 && isEmptyFieldSet(given[0] as FieldSet))) return noOwners;
+  if (given.length === 0 || (given.length === 1 && isEmptyFieldSet(given[0] as FieldSet))) return noFieldOwners;
   try {
-    return readOwners(given);
+    return parseFieldOwners(given);
   } catch (error) {
     if (error instanceof TypeError || error instanceof SyntaxError) return fieldOwnersOf(stored);
     throw error;

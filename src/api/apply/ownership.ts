@@ -22,13 +22,13 @@ import { newObjectFieldSet } from "./new-object-fields.ts";
 import {
   capUpdateManagers,
   managerIdOf,
-  noOwners,
+  noFieldOwners,
   type FieldOwner,
   type FieldOwnerMap,
   type ManagerIdentity,
 } from "./owners.ts";
 import { prune } from "./prune.ts";
-import { reconcileWithType } from "./reconcile.ts";
+import { reconcileFieldSetWithSchema } from "./reconcile.ts";
 import { type ApplyVersions, unmanagedFields } from "./version.ts";
 
 interface Write {
@@ -68,7 +68,7 @@ export function* ownersAfterUpdate({
 
 function ownersOfNew({ by, time, versions, next }: Omit<OwnershipUpdate, "owners" | "old">): FieldOwnerMap {
   const fields = newObjectFieldSet(next, versions.requested);
-  return isEmptyFieldSet(fields) ? noOwners : new Map([[managerIdOf(by), { ...by, time, fields }]]);
+  return isEmptyFieldSet(fields) ? noFieldOwners : new Map([[managerIdOf(by), { ...by, time, fields }]]);
 }
 
 export interface ServerSideApplyInput extends Write {
@@ -192,7 +192,7 @@ function reconciled(owners: FieldOwnerMap, { requested, find }: ApplyVersions): 
   for (const [id, owner] of owners) {
     const version = owner.apiVersion === requested.apiVersion ? requested : find(owner.apiVersion);
     if (version === undefined) continue;
-    const fields = version.type.isCustom ? reconcileWithType(owner.fields, version.type) : owner.fields;
+    const fields = version.type.isCustom ? reconcileFieldSetWithSchema(owner.fields, version.type) : owner.fields;
     result.set(id, fields === owner.fields ? owner : { ...owner, fields });
   }
   return result;

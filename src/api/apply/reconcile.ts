@@ -5,7 +5,8 @@ import { type FieldSet, hasChildFields, emptyFieldSet } from "./field-set.ts";
 import { type Shape, shapeOfMember, shapeOfType } from "./shape.ts";
 
 /** A manager that owned part of a now atomic value owns the whole value. Returns `set` itself if nothing changed. */
-export const reconcileWithType = (set: FieldSet, type: StructType): FieldSet => reconcile(set, shapeOfType(type));
+export const reconcileFieldSetWithSchema = (set: FieldSet, type: StructType): FieldSet =>
+  reconcile(set, shapeOfType(type));
 
 function reconcile(set: FieldSet, shape: Shape): FieldSet {
   if (shape.kind === "atomic" || shape.kind === "untyped") return set;

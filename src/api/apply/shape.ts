@@ -252,7 +252,7 @@ function elementByKeys(keys: readonly ListKey[], item: unknown): PathElementResu
  * Groups items by path element, which may have duplicates. Items without a key are skipped, because validation reports
  * them.
  */
-export function itemsByElement(
+export function itemsByPathElement(
   list: readonly unknown[],
   shape: ListShape,
 ): ReadonlyMap<PathElement, readonly unknown[]> {

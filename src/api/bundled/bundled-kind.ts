@@ -61,7 +61,7 @@ export const stringProperty: JSONSchemaProps = { type: "string" };
 /** The maximum ensures that the value decodes as a number, not a bigint. */
 export const countProperty: JSONSchemaProps = { type: "integer", minimum: 0, maximum: Number.MAX_SAFE_INTEGER };
 
-export const describedString = (description: string): JSONSchemaProps => ({ ...stringProperty, description });
+export const describedStringProperty = (description: string): JSONSchemaProps => ({ ...stringProperty, description });
 
 export const arrayProperty = (items: JSONSchemaProps): JSONSchemaProps => ({ type: "array", items });
 

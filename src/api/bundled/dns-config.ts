@@ -3,7 +3,13 @@ import { dnsServerPort } from "../kubun/index.ts";
 import { canonicalDomain, canonicalIp, isIp, splitHostPort } from "#lib/base/index.ts";
 import type { KubeObject } from "../meta/object.ts";
 import { duplicate, type FieldError, invalidValue } from "../meta/status.ts";
-import { defineBundledKind, describedString, arrayProperty, objectProperty, stringProperty } from "./bundled-kind.ts";
+import {
+  defineBundledKind,
+  describedStringProperty,
+  arrayProperty,
+  objectProperty,
+  stringProperty,
+} from "./bundled-kind.ts";
 
 export const dnsConfigName = "default";
 
@@ -41,19 +47,19 @@ export const { reference: dnsConfigs, definition: dnsConfigDefinition } = define
   columns: [],
   spec: objectProperty({
     forward: entries("Zones to forward to specific servers instead of the node's resolvers.", 100, {
-      zone: describedString('A domain, including its subdomains. "." matches all names outside the cluster.'),
+      zone: describedStringProperty('A domain, including its subdomains. "." matches all names outside the cluster.'),
       servers: texts(
         "Server addresses, such as 192.0.2.1, 192.0.2.1:5353 or [2001:db8::1]:5353. They are tried in turn.",
         3,
       ),
     }),
     hosts: entries("Names with fixed addresses.", 5_000, {
-      name: describedString("A name, or *.DOMAIN to match all subdomains."),
+      name: describedStringProperty("A name, or *.DOMAIN to match all subdomains."),
       addresses: texts("IPv4 and IPv6 addresses.", 16),
     }),
     rewrites: entries("Names that resolve to the records of another name.", 1_000, {
-      from: describedString("A name, or *.DOMAIN to match all subdomains."),
-      to: describedString(
+      from: describedStringProperty("A name, or *.DOMAIN to match all subdomains."),
+      to: describedStringProperty(
         'The name to look up instead. In *.DOMAIN, the wildcard stands for the labels that it matched in "from".',
       ),
     }),

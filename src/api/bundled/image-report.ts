@@ -59,12 +59,12 @@ function parseReport(text: string | undefined): ImageReport | undefined {
   }
 }
 
-export function holdsImage(node: Node, image: ClusterImage): boolean {
+export function nodeHasImage(node: Node, image: ClusterImage): boolean {
   return imageReportOf(node)?.stored.has(imageKey(image)) ?? false;
 }
 
 /** Returns why the node cannot receive a copy of the image now, or undefined if it can. */
-export function copyBlockerOf(node: Node, { spec }: ClusterImage): string | undefined {
+export function imageCopyBlockerOf(node: Node, { spec }: ClusterImage): string | undefined {
   const { conditions = [], nodeInfo } = node.status ?? {};
   const isTrue = (type: string) => conditions.some((each) => each.type === type && each.status === "True");
   if (!isTrue("Ready")) return "is not ready";

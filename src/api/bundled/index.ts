@@ -11,7 +11,7 @@ export {
   conditionsProperty,
   countProperty,
   defineBundledKind,
-  describedString,
+  describedStringProperty,
   immutableSpecRule,
   arrayProperty,
   objectProperty,
@@ -42,7 +42,13 @@ export {
   type LocalVolumeInventory,
 } from "./local-volume-inventory.ts";
 export * from "./service-traffic.ts";
-export { hasMoveEnded, type MovingVolume, type VolumeMove, volumeMoves, type VolumeMoveStatus } from "./volume-move.ts";
+export {
+  isVolumeMoveFinished,
+  type MovingVolume,
+  type VolumeMove,
+  volumeMoves,
+  type VolumeMoveStatus,
+} from "./volume-move.ts";
 
 export const bundledCrds: readonly CustomResourceDefinition[] = [
   addressPoolDefinition,

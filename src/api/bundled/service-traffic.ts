@@ -44,11 +44,17 @@ export interface TrafficReport extends TrafficCounts {
 }
 
 /** A proxy reports at this interval while there is traffic. */
-export const trafficReportMs = 2_000;
+export const trafficReportIntervalMs = 2_000;
 
-export const noTraffic: TrafficCounts = { requests: 0, responses: 0, errors: 0, canaryResponses: 0, canaryErrors: 0 };
+export const zeroTrafficCounts: TrafficCounts = {
+  requests: 0,
+  responses: 0,
+  errors: 0,
+  canaryResponses: 0,
+  canaryErrors: 0,
+};
 
-export const sumOfTraffic = (a: TrafficCounts, b: Partial<TrafficCounts>): TrafficCounts => ({
+export const sumTrafficCounts = (a: TrafficCounts, b: Partial<TrafficCounts>): TrafficCounts => ({
   requests: a.requests + (b.requests ?? 0),
   responses: a.responses + (b.responses ?? 0),
   errors: a.errors + (b.errors ?? 0),

@@ -3,7 +3,7 @@ import type { KubeObject } from "../meta/object.ts";
 import {
   countProperty,
   defineBundledKind,
-  describedString,
+  describedStringProperty,
   immutableSpecRule,
   arrayProperty,
   objectProperty,
@@ -56,7 +56,7 @@ export interface MovingVolume {
   readonly targetDirectory: string;
 }
 
-export const hasMoveEnded = ({ status }: VolumeMove): boolean =>
+export const isVolumeMoveFinished = ({ status }: VolumeMove): boolean =>
   status?.phase === "Succeeded" || status?.phase === "Failed";
 
 export const { reference: volumeMoves, definition: volumeMoveDefinition } = defineBundledKind<VolumeMove>({
@@ -75,9 +75,11 @@ export const { reference: volumeMoves, definition: volumeMoveDefinition } = defi
   spec: {
     ...objectProperty(
       {
-        volumeName: describedString("The name of the PersistentVolume."),
-        sourceNodeName: describedString("The node that currently holds the volume."),
-        targetNodeName: describedString("The destination node. Defaults to a node where the volume's pods fit."),
+        volumeName: describedStringProperty("The name of the PersistentVolume."),
+        sourceNodeName: describedStringProperty("The node that currently holds the volume."),
+        targetNodeName: describedStringProperty(
+          "The destination node. Defaults to a node where the volume's pods fit.",
+        ),
         force: { type: "boolean", description: "Also delete pods that no controller would recreate." },
       },
       ["volumeName", "sourceNodeName"],

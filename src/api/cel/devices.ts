@@ -11,7 +11,7 @@ import { LiteralMap, MapValue, StructValue, type CelValue } from "./values.ts";
 
 const typeName = "kubernetes.DRADevice";
 
-export const deviceEnvironment: CelEnvironment = {
+export const deviceCelEnvironment: CelEnvironment = {
   variables: {
     device: objectType(typeName, {
       driver: stringType,
@@ -34,13 +34,13 @@ const sizesMax: readonly (readonly [path: RegExp, size: number])[] = [
   [/^device(\.capacity\.@values\.@values)?$/, 0],
 ];
 
-export function deviceSizeAt(path: readonly string[]): number | undefined {
+export function estimateDeviceFieldSize(path: readonly string[]): number | undefined {
   const text = path.join(".");
   return sizesMax.find(([pattern]) => pattern.test(text))?.[1];
 }
 
 /** Returns the value of the variable `device`. Names without a domain belong to the domain of the driver. */
-export function deviceValue(driver: string, device: Device): StructValue {
+export function deviceCelValue(driver: string, device: Device): StructValue {
   return new DeviceValue({
     driver,
     allowMultipleAllocations: device.allowMultipleAllocations ?? false,

@@ -1,7 +1,7 @@
 import { pairByListMapKeys } from "./merging-lists.ts";
 import {
   type CostBudget,
-  charactersPerStep,
+  charactersPerEvalStep,
   compareBytes,
   compareNumbers,
   Duration,
@@ -17,10 +17,10 @@ import {
 } from "./values.ts";
 
 /** Implements CEL's `==`. Values of different types are not equal, except that 1, 1u and 1.0 are. */
-export function areEqual(a: CelValue, b: CelValue, budget: CostBudget): boolean {
+export function celValuesEqual(a: CelValue, b: CelValue, budget: CostBudget): boolean {
   if (typeof a === "string") {
     if (typeof b !== "string" || a.length !== b.length) return false;
-    budget.spend(a.length / charactersPerStep);
+    budget.spend(a.length / charactersPerEvalStep);
     return a === b;
   }
   if (a === b) return typeof a !== "number" || !Number.isNaN(a);
@@ -41,23 +41,23 @@ export function areEqual(a: CelValue, b: CelValue, budget: CostBudget): boolean 
   if (a instanceof Optional) {
     if (!(b instanceof Optional)) return false;
     if (a.value === undefined || b.value === undefined) return a.value === b.value;
-    return areEqual(a.value, b.value, budget);
+    return celValuesEqual(a.value, b.value, budget);
   }
   return a instanceof OpaqueValue && b instanceof OpaqueValue && a.typeName === b.typeName && a.equals(b);
 }
 
 function areListsEqual(a: readonly CelValue[], b: readonly CelValue[], budget: CostBudget): boolean {
   const pairs = pairByListMapKeys(a, b);
-  if (pairs === undefined) return a.every((each, index) => areEqual(each, b[index]!, budget));
+  if (pairs === undefined) return a.every((each, index) => celValuesEqual(each, b[index]!, budget));
   budget.spend(pairs.length);
-  return pairs.every(([own, other]) => own !== undefined && areEqual(own, other, budget));
+  return pairs.every(([own, other]) => own !== undefined && celValuesEqual(own, other, budget));
 }
 
 function areMapsEqual(a: MapValue, b: MapValue, budget: CostBudget): boolean {
   if (a.size !== b.size) return false;
   for (const key of a.keys()) {
     const other = b.get(key);
-    if (other === undefined || !areEqual(a.get(key)!, other, budget)) return false;
+    if (other === undefined || !celValuesEqual(a.get(key)!, other, budget)) return false;
   }
   return true;
 }
@@ -65,9 +65,9 @@ function areMapsEqual(a: MapValue, b: MapValue, budget: CostBudget): boolean {
 function areStructsEqual(a: StructValue, b: StructValue, budget: CostBudget): boolean {
   const fields = a.fields();
   if (a.typeName !== b.typeName || fields.length !== b.fields().length) return false;
-  if (!areEqual(a.rest, b.rest, budget)) return false;
+  if (!celValuesEqual(a.rest, b.rest, budget)) return false;
   return fields.every((field) => {
     const other = b.get(field);
-    return other !== undefined && areEqual(a.get(field)!, other, budget);
+    return other !== undefined && celValuesEqual(a.get(field)!, other, budget);
   });
 }

@@ -6,9 +6,9 @@ import type { CallExpr, ListElement, Expr, LogicalExpr, MacroExpr, SelectExpr } 
 import type { CheckedExpr } from "./checker.ts";
 import { type ActualCost, actualCostOf, actualSortCost } from "./cost/calls.ts";
 import {
-  creationCosts,
+  literalCreationCosts,
   isConstant,
-  isFreeCall,
+  isZeroCostCall,
   isIndexCall,
   isAttributeAccess,
   type LoopMacro,
@@ -20,7 +20,7 @@ import { unescapeName } from "./names.ts";
 import { sortByKeys } from "./sort.ts";
 import {
   type CostBudget,
-  charactersPerStep,
+  charactersPerEvalStep,
   isList,
   LiteralMap,
   MapValue,
@@ -61,7 +61,9 @@ class Planner {
   #inner(expr: Expr): Evaluate {
     const evaluate = this.#node(expr);
     const isCreation = expr.kind === "list" || expr.kind === "map" || expr.kind === "struct";
-    return isCreation && !isConstant(expr, this.#checked) ? charging(creationCosts[expr.kind], evaluate) : evaluate;
+    return isCreation && !isConstant(expr, this.#checked)
+      ? charging(literalCreationCosts[expr.kind], evaluate)
+      : evaluate;
   }
 
   #node(expr: Expr): Evaluate {
@@ -164,7 +166,7 @@ class Planner {
     const args = [...(isMethod ? [expr.target!] : []), ...expr.args].map((arg) => this.plan(arg));
     const [target, other] = args;
     if (isMethod && (expr.name === "or" || expr.name === "orValue")) return otherwise(target!, other!, expr.name);
-    return callOf(overloads, args, isFreeCall(expr, this.#checked) ? () => 0 : actualCostOf(overloads));
+    return callOf(overloads, args, isZeroCostCall(expr, this.#checked) ? () => 0 : actualCostOf(overloads));
   }
 
   /** An operand's error is ignored if another operand decides the result: `1/0 > 0 || true` is true. */
@@ -216,7 +218,7 @@ class Planner {
     const isPair = expr.names.length === 2;
     const costs = loopCosts[loop];
     const addsConstant = costs.builds === "list" && loop !== "filter" && isConstant(expr.args.at(-1)!, this.#checked);
-    const stepCost = addsConstant ? costs.step - creationCosts.list : costs.step;
+    const stepCost = addsConstant ? costs.step - literalCreationCosts.list : costs.step;
 
     /**
      * Binds each element and calls `visit`, which can return true to stop. Its argument is the element of a list. For a
@@ -358,7 +360,7 @@ function callOf(overloads: readonly Overload[], args: readonly Evaluate[], costO
     for (const arg of args) {
       const value = arg(frame);
       values.push(value);
-      if (typeof value === "string") steps += value.length / charactersPerStep;
+      if (typeof value === "string") steps += value.length / charactersPerEvalStep;
     }
     budget.spend(steps);
     for (const { accepts, call } of overloads) {

@@ -1,5 +1,5 @@
 export { estimateCost, type SizeEstimator } from "./cost/estimate.ts";
-export { deviceEnvironment, deviceSizeAt, deviceValue } from "./devices.ts";
+export { deviceCelEnvironment, estimateDeviceFieldSize, deviceCelValue } from "./devices.ts";
 export type { CelEnvironment, StructDeclaration } from "./environment.ts";
 export { EvaluationError, type CelIssue, OutOfBudgetError } from "./errors.ts";
 export type { CelVariables } from "./evaluator.ts";
@@ -9,8 +9,8 @@ export { kubernetesFunctions, mutationFunctions } from "./library/index.ts";
 export { applyConfigurationType, checkStructNames, jsonPatchType, patchStruct } from "./library/patches.ts";
 export { isKeyword, unescapeName } from "./names.ts";
 export {
-  SharedBudget,
-  type Compilation,
+  SharedCostBudget,
+  type CelCompileResult,
   compileCel,
   evaluateCel,
   expressionCostMax,
@@ -18,5 +18,5 @@ export {
 } from "./program.ts";
 export { celTypeOf } from "./schema-type.ts";
 export * from "./types.ts";
-export { patternCost, PatternError, Regex } from "./regex.ts";
+export { regexCompileCost, PatternError, Regex } from "./regex.ts";
 export { CostBudget, Optional, StructValue, type CelValue } from "./values.ts";

@@ -13,12 +13,12 @@ export interface CelProgram {
   readonly run: Evaluate;
 }
 
-export type Compilation =
+export type CelCompileResult =
   | { readonly program: CelProgram; readonly issues?: undefined; readonly text?: undefined }
   /** `text` contains all issues with their lines, in upstream's format. */
   | { readonly program?: undefined; readonly issues: readonly CelIssue[]; readonly text: string };
 
-export function compileCel(expression: string, environment: CelEnvironment): Compilation {
+export function compileCel(expression: string, environment: CelEnvironment): CelCompileResult {
   try {
     const tree = parseCel(expression);
     const checked = typeCheck(tree, environment);
@@ -30,7 +30,7 @@ export function compileCel(expression: string, environment: CelEnvironment): Com
   }
 }
 
-const failed = (expression: string, issues: readonly CelIssue[]): Compilation => ({
+const failed = (expression: string, issues: readonly CelIssue[]): CelCompileResult => ({
   issues,
   text: formatIssues(expression, issues),
 });
@@ -52,7 +52,7 @@ const stepsPerPause = 300_000;
 export const expressionCostMax = 1_000_000;
 
 /** A budget for several expressions: by default about 1 s in total and about 0.1 s each. */
-export class SharedBudget {
+export class SharedCostBudget {
   #costLeft: number;
   #stepsLeft: number;
   #spent = 0;

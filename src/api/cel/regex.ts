@@ -41,7 +41,7 @@ export class Regex {
   /** Throws PatternError. */
   constructor(pattern: string) {
     this.#pattern = pattern;
-    this.#compileSteps = patternCost(pattern);
+    this.#compileSteps = regexCompileCost(pattern);
     if (this.#compileSteps > compileStepsMax) throw patternError("expression too large", pattern);
     this.#compiled = compile(pattern);
     this.size = this.#compiled.programSize();
@@ -95,7 +95,7 @@ const token = /\\Q(?:(?!\\E)[^])*|\\[^]|-(?:\\x\{|[^\0-\x7f])|\[\^?\]?|\{(\d+)(?
 /**
  * Returns an upper bound on the compilation cost. Scans the pattern once, so it can reject `(?:a{900}…){1000}` quickly.
  */
-export function patternCost(pattern: string): number {
+export function regexCompileCost(pattern: string): number {
   const isFolded = /\(\?\w*i/.test(pattern);
   /** Instruction count of each open group, outermost first. */
   const groups = [0];

@@ -76,7 +76,7 @@ export abstract class OpaqueValue {
 }
 
 /** Reading this many characters costs one step. */
-export const charactersPerStep = 10;
+export const charactersPerEvalStep = 10;
 
 /**
  * Limits an evaluation in two ways. Cost is upstream's measure, which determines what a cluster accepts. Steps measure

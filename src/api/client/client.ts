@@ -6,10 +6,10 @@ import {
   ApiError,
   type KubeList,
   type KubeObject,
-  localResponseObject,
-  type LocalWatchEvent,
-  sendLocalObject,
-  acceptLocalObjects,
+  inProcessResponseObject,
+  type InProcessWatchEvent,
+  attachInProcessObject,
+  acceptInProcessObjects,
 } from "#api/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
 import { readJson } from "#lib/base/index.ts";
@@ -72,8 +72,8 @@ export function createClient(options: ClientOptions): Client {
     if (!headers.has("Accept")) headers.set("Accept", "application/json");
     if (init.body && !headers.has("Content-Type")) headers.set("Content-Type", "application/json");
     const request = new Request(baseUrl + path, { ...init, headers });
-    if (local !== undefined) acceptLocalObjects(request);
-    if (local?.body !== undefined) sendLocalObject(request, local.body);
+    if (local !== undefined) acceptInProcessObjects(request);
+    if (local?.body !== undefined) attachInProcessObject(request, local.body);
     const count = local?.body === undefined ? options.metrics?.begin() : undefined;
     let response: Response | undefined;
     try {
@@ -81,17 +81,17 @@ export function createClient(options: ClientOptions): Client {
     } finally {
       count?.(request.method, response?.status ?? 0);
     }
-    if (!response.ok && response.status !== 101) throw await errorOfResponse(response);
+    if (!response.ok && response.status !== 101) throw await errorFromResponse(response);
     return response;
   }
 
   const sendOne: SendJson = async <R>(method: string, path: string, body: unknown, contentType?: string) => {
     const headers: Record<string, string> = contentType ? { "Content-Type": contentType } : {};
     const response = await send(path, { method, body: JSON.stringify(body), headers }, {});
-    return (localResponseObject(response) ?? (await readJson(response))) as R;
+    return (inProcessResponseObject(response) ?? (await readJson(response))) as R;
   };
   const sendBatch: SendBatch = async (path, body) =>
-    localResponseObject(await send(path, { method: "POST" }, { body })) as BatchResponse;
+    inProcessResponseObject(await send(path, { method: "POST" }, { body })) as BatchResponse;
   const sendJson = options.batches ? createBatchingSender(sendBatch, options.batches, options.metrics) : sendOne;
 
   return {
@@ -105,7 +105,7 @@ export function createClient(options: ClientOptions): Client {
         ? { Accept: metadataOf("PartialObjectMetadataList") }
         : {};
       const response = await send(path, { headers }, list.isShared ? {} : undefined);
-      const answer = (localResponseObject(response) ?? (await readJson(response))) as KubeList<T>;
+      const answer = (inProcessResponseObject(response) ?? (await readJson(response))) as KubeList<T>;
       // List items lack kind and apiVersion. Add them so that an item can be used like any other object.
       const apiVersion = apiVersionOf(resource);
       for (const item of (answer.items ??= [])) {
@@ -189,7 +189,7 @@ async function* watchEvents<T extends KubeObject>(
   if (!response.body) return;
 
   // From a server in the same process, events arrive as objects, after a first chunk of bytes.
-  const reader = (response.body as ReadableStream<Uint8Array | readonly LocalWatchEvent[]>).getReader();
+  const reader = (response.body as ReadableStream<Uint8Array | readonly InProcessWatchEvent[]>).getReader();
   const decoder = createWatchDecoder<T>();
   // Not every stream ends when its request is aborted. Canceling the reader guarantees that the loop exits.
   const abort = (): void => {
@@ -219,7 +219,7 @@ async function* watchEvents<T extends KubeObject>(
 }
 
 /** Converts an unsuccessful response to an ApiError. Consumes the body. */
-export async function errorOfResponse(response: Response): Promise<ApiError> {
+export async function errorFromResponse(response: Response): Promise<ApiError> {
   const text = await response.text();
   const status = parseStatus(text);
   if (status) return new ApiError({ ...status, code: status.code ?? response.status });

@@ -3,7 +3,7 @@ import type { Client } from "./types.ts";
 import type { ResourceReference } from "./types.ts";
 
 /** Returns undefined if the object does not exist. */
-export async function ifFound<T>(request: Promise<T>): Promise<T | undefined> {
+export async function undefinedIfNotFound<T>(request: Promise<T>): Promise<T | undefined> {
   try {
     return await request;
   } catch (error) {
@@ -17,5 +17,5 @@ export async function listIfServed<T extends KubeObject>(
   client: Client,
   resource: ResourceReference<T>,
 ): Promise<readonly T[]> {
-  return (await ifFound(client.list(resource)))?.items ?? [];
+  return (await undefinedIfNotFound(client.list(resource)))?.items ?? [];
 }

@@ -3,7 +3,7 @@ export {
   clientForPod,
   collectionPath,
   createClient,
-  errorOfResponse,
+  errorFromResponse,
   isOffline,
   objectPath,
   type ClientOptions,
@@ -18,7 +18,7 @@ export {
   type EventSubject,
 } from "./events/event-recorder.ts";
 export { ignoreAlreadyExists } from "./ignore-already-exists.ts";
-export { ifFound, listIfServed } from "./if-found.ts";
+export { undefinedIfNotFound, listIfServed } from "./if-found.ts";
 export { createInformer, type InformerOptions, type RunningInformer } from "./informer/informer.ts";
 export { createInformerSet, type InformerSet } from "./informer/informer-set.ts";
 export type { KubeconfigConnection, PemSource } from "./kubeconfig.ts";

@@ -1,6 +1,6 @@
 /** Client and work queue metrics, named as in client-go. */
 import type { Clock } from "#lib/base/index.ts";
-import { exponentialBounds, formatLabels, type Histogram, latencyBounds, Registry } from "#lib/metrics/index.ts";
+import { exponentialBuckets, formatLabels, type Histogram, latencyBuckets, Registry } from "#lib/metrics/index.ts";
 
 /** All clients of one component share an instance. */
 export class RequestMetrics {
@@ -10,7 +10,7 @@ export class RequestMetrics {
   readonly #durations = this.#registry.histograms(
     "rest_client_request_duration_seconds",
     "Time until the API response headers arrive",
-    latencyBounds,
+    latencyBuckets,
   );
   /** Every controller write is counted, so labels are formatted only at scrape time. */
   readonly #byMethod = new Map<string, { readonly seconds: Histogram; readonly codes: Map<number, number> }>();
@@ -53,7 +53,7 @@ export interface WorkQueueCounters {
   readonly workSeconds: Histogram;
 }
 
-const queueBounds = exponentialBounds({ first: 0.0001, factor: 10, count: 7 });
+const queueBounds = exponentialBuckets({ first: 0.0001, factor: 10, count: 7 });
 
 /** A queue that restarts under the same name keeps its counters. */
 export class QueueMetrics {

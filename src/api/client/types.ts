@@ -122,7 +122,7 @@ export interface CachedInformer {
   readonly plural: string;
   /** Informers with the same `plural` and `selection` have the same objects. */
   readonly selection: string;
-  readonly copy: Informer<KubeObject> & Staleness;
+  readonly copy: Informer<KubeObject> & InformerStaleness;
   /** Makes the informer stop calling the API and treat these objects as a list result. */
   show(objects: readonly KubeObject[], resourceVersion: string): void;
   /** Makes the informer list and watch again. */
@@ -133,7 +133,7 @@ export interface CachedInformer {
  * A list from the offline cache counts as `synced` but may be incomplete. Code that deletes whatever is not listed must
  * also check these fields.
  */
-export interface Staleness {
+export interface InformerStaleness {
   /** Whether the objects came from the offline cache. */
   readonly isStale: boolean;
   /** Resolves when the first list from the API is complete. */

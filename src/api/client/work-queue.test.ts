@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { modifiedConflict, tooManyRequests } from "#api/index.ts";
+import { optimisticLockConflict, tooManyRequests } from "#api/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { QueueMetrics } from "./metrics.ts";
 import { createWorkQueue, type ReconcileResult } from "./work-queue.ts";
@@ -76,7 +76,7 @@ describe("createWorkQueue", () => {
     const of = { group: "", resource: "pods" };
     const { world, queue, runs } = setUp((key, run) => {
       if (run > 1) return;
-      if (key === "conflict") throw modifiedConflict(of, "x");
+      if (key === "conflict") throw optimisticLockConflict(of, "x");
       throw tooManyRequests("slow down", 30);
     });
     for (const key of ["conflict", "busy"]) queue.add(key);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { ApiError } from "../meta/status.ts";
-import { decodeBody, type DecodeOptions, decodePatched, jsonMediaType, strictDecodingError } from "./decode.ts";
+import { decodeBody, type DecodeOptions, decodePatchedObject, jsonMediaType, strictDecodingError } from "./decode.ts";
 import { countKeys, jsonDepthMax, scanJson } from "./json-scan.ts";
 import { countKeysOf } from "./read-object.ts";
 
@@ -313,6 +313,11 @@ describe("counting keys", () => {
 test("a patch's __proto__ is an unknown field like any other", () => {
   const text = '{"__proto__":{"spec":1}}';
   const type = "core/v1.Pod";
-  const { problems } = decodePatched({ object: JSON.parse(text), type, patchText: () => text, touched: ["__proto__"] });
+  const { problems } = decodePatchedObject({
+    object: JSON.parse(text),
+    type,
+    patchText: () => text,
+    touched: ["__proto__"],
+  });
   expect(problems).toEqual(['unknown field "__proto__"']);
 });

@@ -65,7 +65,10 @@ export function decodeBody<T extends object = KubeObject>(options: DecodeOptions
 }
 
 /** Decodes JSON that has already been parsed and checked for duplicate keys. Mutates `value`. */
-export function decodeParsed<T extends object = KubeObject>(value: unknown, type: TypeReference): DecodeResult<T> {
+export function decodeParsedObject<T extends object = KubeObject>(
+  value: unknown,
+  type: TypeReference,
+): DecodeResult<T> {
   return finish(
     { bytes: new Uint8Array(), contentType: jsonMediaType, type },
     { value, problems: [] },
@@ -176,7 +179,7 @@ export function strictDecodingError(object: KubeObject, problems: readonly strin
 }
 
 /** Decodes a patched object. Changes `object` in place. */
-export function decodePatched<T extends object>(options: {
+export function decodePatchedObject<T extends object>(options: {
   readonly object: Record<string, unknown>;
   readonly type: TypeReference | undefined;
   /** Error messages quote this text. */

@@ -2,7 +2,7 @@ export {
   type DecodeOptions,
   type DecodeResult,
   decodeBody,
-  decodeParsed,
+  decodeParsedObject,
   jsonMediaType,
   protobufMediaType,
   yamlMediaType,

@@ -2,7 +2,7 @@
 import { getKey } from "#lib/base/index.ts";
 import { type Schema, mapValueSchemaOf } from "./schema.ts";
 
-export interface FoundField {
+export interface ResolvedSchemaField {
   /** The path as written in error messages: `spec.color`, `spec.labels[a/b]`. */
   readonly path: string;
   /** The keys that lead from the object to the field. */
@@ -15,7 +15,7 @@ export function findField(
   text: string,
   root: Schema,
   options: { readonly allowBrackets: boolean } = { allowBrackets: true },
-): FoundField | string {
+): ResolvedSchemaField | string {
   const tokens = tokensOf(text);
   const keys: string[] = [];
   let schema = root;

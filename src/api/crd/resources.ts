@@ -38,7 +38,7 @@ export function crdResourcesOf(
   if (!isConditionTrue(definition.status?.conditions, "Established")) return [];
   const { convert, load = () => definition, isTerminating = () => isBeingDeleted(definition) } = options;
   const stored = new StoredVersions(definition, convert, load);
-  return versionsServed(definition)
+  return servedVersionsOf(definition)
     .toSorted((a, b) => compareVersions(a.name, b.name))
     .map((version) => resourceOf(definition, version, { stored, isTerminating }));
 }
@@ -47,7 +47,7 @@ export const isBeingDeleted = ({ metadata }: CustomResourceDefinition): boolean 
   metadata.deletionTimestamp !== undefined;
 
 /** While the CRD is being deleted, the storage version is also served, so that its objects can be deleted. */
-export function versionsServed(definition: CustomResourceDefinition): readonly CustomResourceDefinitionVersion[] {
+export function servedVersionsOf(definition: CustomResourceDefinition): readonly CustomResourceDefinitionVersion[] {
   const isLast = isBeingDeleted(definition);
   return definition.spec.versions.filter(({ served, storage }) => served || (isLast && storage));
 }

@@ -16,7 +16,8 @@ export function propertySchemaOf(schema: Schema, key: string): Schema | undefine
   return properties !== undefined && Object.hasOwn(properties, key) ? properties[key] : mapValueSchemaOf(schema);
 }
 
-export const preservesUnknown = (schema: Schema): boolean => schema["x-kubernetes-preserve-unknown-fields"] === true;
+export const preservesUnknownFields = (schema: Schema): boolean =>
+  schema["x-kubernetes-preserve-unknown-fields"] === true;
 
 export const isEmbeddedResource = (schema: Schema): boolean => schema["x-kubernetes-embedded-resource"] === true;
 

@@ -8,7 +8,7 @@ import {
   isEmbeddedResource,
   isIntOrString,
   itemSchemaOf,
-  preservesUnknown,
+  preservesUnknownFields,
   type Schema,
   mapValueSchemaOf,
 } from "./schema.ts";
@@ -29,7 +29,7 @@ function structOf(schema: Schema, name: string, input: KindInput = {}): StructTy
     isCustom: true,
     ...input,
     mapType: schema["x-kubernetes-map-type"],
-    ...(preservesUnknown(schema) ? { rest: anyType } : {}),
+    ...(preservesUnknownFields(schema) ? { rest: anyType } : {}),
     members: () => {
       const own = Object.entries(schema.properties ?? {}).map(([key, each]) => fieldOf(schema, key, each, name));
       if (!input.isKind && !isEmbeddedResource(schema)) return own;
@@ -76,7 +76,7 @@ function typeOfObject(schema: Schema, name: string): Type {
   const values = mapValueSchemaOf(schema);
   if (values !== undefined) return { kind: "map", name, value: typeOfPart(values, `${name}{}`) };
   const isPlain = schema.properties === undefined && !isEmbeddedResource(schema);
-  return isPlain && (preservesUnknown(schema) || schema.additionalProperties === true)
+  return isPlain && (preservesUnknownFields(schema) || schema.additionalProperties === true)
     ? anyType
     : structOf(schema, name);
 }

@@ -3,7 +3,7 @@
 const PREFIX = '{"name":"';
 
 /** Lines by the `name` that they begin with. Other lines are left out. */
-export function linesByName(text: string): ReadonlyMap<string, string> {
+export function indexLinesByName(text: string): ReadonlyMap<string, string> {
   const lines = new Map<string, string>();
   for (let start = 0; start < text.length;) {
     const found = text.indexOf("\n", start);

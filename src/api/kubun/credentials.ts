@@ -26,5 +26,5 @@ interface TokenUser {
 }
 
 /** A webhook or a changed claim mapping can take a group away from a token that stays valid. */
-export const keepsIdentity = (before: TokenUser, now: TokenUser): boolean =>
+export const isIdentityPreserved = (before: TokenUser, now: TokenUser): boolean =>
   before.username === now.username && before.groups.every((group) => now.groups.includes(group));

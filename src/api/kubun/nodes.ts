@@ -16,7 +16,7 @@ export const reconnectRoleOf = ({ metadata }: Node): ReconnectRole | undefined =
 /** If this label is `true`, the node's pods are not evicted while it is unreachable or not ready. */
 export const keepPodsLabel = "kubun.dev/keep-pods";
 
-export const keepsPods = (node: Node | undefined): boolean => node?.metadata.labels?.[keepPodsLabel] === "true";
+export const hasKeepPodsLabel = (node: Node | undefined): boolean => node?.metadata.labels?.[keepPodsLabel] === "true";
 
 /** Marks a cordon that the node has set itself, to leave the cluster. Uncordoning the node removes it. */
 export const selfCordonedAnnotation = "kubun.dev/self-cordoned";

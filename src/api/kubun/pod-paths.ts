@@ -23,7 +23,7 @@ export interface PodPath {
 }
 
 /** Parses the pod paths annotation. Malformed entries are dropped, because nodes write the annotation themselves. */
-export function podPathsOf(node: Node): readonly PodPath[] {
+export function podNetworkPathsOf(node: Node): readonly PodPath[] {
   const text = node.metadata.annotations?.[podPathsAnnotation];
   if (text === undefined) return [];
   const name = v.pipe(v.string(), v.regex(/^[a-z0-9.-]*$/));

@@ -7,7 +7,7 @@
  */
 import { serverLabel } from "../meta/node-selector.ts";
 import type { Node } from "../types/core.v1.ts";
-import { canonicalIp, cidrHas, cidrOf, joinHostPort, splitHostPort } from "#lib/base/index.ts";
+import { canonicalIp, cidrContainsIpString, cidrOf, joinHostPort, splitHostPort } from "#lib/base/index.ts";
 import { type MetricsComponent, metricsComponents } from "./metrics-components.ts";
 
 /** The value is a list such as `etcd=10.42.0.1:2381,kube-dns=10.42.0.1:9153`. */
@@ -36,7 +36,7 @@ export function metricsAddressOf({ metadata, spec }: Node, component: MetricsCom
   const address = canonicalIp(host);
   const port = Number(digits);
   if (address === undefined || !Number.isInteger(port) || port < 1 || port > 65_535) return undefined;
-  return spec?.podCIDRs?.some((range) => cidrHas(cidrOf(range), address)) ? { address, port } : undefined;
+  return spec?.podCIDRs?.some((range) => cidrContainsIpString(cidrOf(range), address)) ? { address, port } : undefined;
 }
 
 /** Each node's DNS server listens on this port of the DNS address. A rule on the node redirects port 53 to it. */

@@ -26,7 +26,7 @@ export interface ServerPath {
 
 const serversMax = 100;
 
-/** Returns the entries without validating them, so use them only for comparisons. `serverPathsOf` validates. */
+/** Returns the entries without validating them, so use them only for comparisons. `serverNetworkPathsOf` validates. */
 export function uncheckedServerPathsOf({ metadata }: Pick<Node, "metadata">): readonly ServerPath[] {
   const text = metadata.annotations?.[serverPathsAnnotation];
   if (text === undefined) return [];

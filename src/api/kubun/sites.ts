@@ -7,10 +7,11 @@ import { type ServerPath, uncheckedServerPathsOf } from "./server-paths.ts";
 /** Set to `true` by `--remote`. Traffic to and from a remote node is kept to a minimum. */
 export const remoteLabel = "kubun.dev/remote";
 
-export const isRemote = ({ metadata }: Pick<Node, "metadata">): boolean => metadata.labels?.[remoteLabel] === "true";
+export const isRemoteNode = ({ metadata }: Pick<Node, "metadata">): boolean =>
+  metadata.labels?.[remoteLabel] === "true";
 
 /** Parses the server paths annotation. Malformed entries are dropped, because nodes write the annotation themselves. */
-export const serverPathsOf = (node: Pick<Node, "metadata">): readonly ServerPath[] =>
+export const serverNetworkPathsOf = (node: Pick<Node, "metadata">): readonly ServerPath[] =>
   uncheckedServerPathsOf(node).filter((path) => v.is(serverPathSchema, path));
 
 const ipSchema = v.custom<string>((each) => typeof each === "string" && canonicalIp(each) === each);

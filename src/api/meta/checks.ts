@@ -17,7 +17,7 @@ import type { IntOrString } from "./intstr.ts";
 import { validateNonnegative } from "./validate-meta.ts";
 
 /** Returns one error per message. */
-export function invalidEach(path: string, value: unknown, messages: readonly string[]): FieldError[] {
+export function toInvalidFieldErrors(path: string, value: unknown, messages: readonly string[]): FieldError[] {
   return messages.map((message) => invalidValue(path, value, message));
 }
 
@@ -36,15 +36,15 @@ export function validateOptionalOneOf(
 }
 
 export function validateDns1123Label(value: string, path: string): FieldError[] {
-  return invalidEach(path, value, checkDns1123Label(value));
+  return toInvalidFieldErrors(path, value, checkDns1123Label(value));
 }
 
 export function validateDns1123Subdomain(value: string, path: string): FieldError[] {
-  return invalidEach(path, value, checkDns1123Subdomain(value));
+  return toInvalidFieldErrors(path, value, checkDns1123Subdomain(value));
 }
 
 export function validateQualifiedName(value: string, path: string): FieldError[] {
-  return invalidEach(path, value, checkQualifiedName(value));
+  return toInvalidFieldErrors(path, value, checkQualifiedName(value));
 }
 
 export function validateRequiredLabel(value: string | undefined, path: string): FieldError[] {
@@ -60,12 +60,12 @@ export function validateDomainPrefixedPath(value: string, path: string): FieldEr
   if (domain === "" || rest === "") {
     return [invalidValue(path, value, 'must be a domain-prefixed path (such as "acme.io/foo")')];
   }
-  return [...validateDns1123Subdomain(domain, path), ...invalidEach(path, rest, checkHttpPath(rest))];
+  return [...validateDns1123Subdomain(domain, path), ...toInvalidFieldErrors(path, rest, checkHttpPath(rest))];
 }
 
 /** Requires a name that is valid in URLs. */
 export function validateRequiredSegment(value: string | undefined, path: string, missing = ""): FieldError[] {
-  return value ? invalidEach(path, value, checkPathSegment(value)) : [required(path, missing)];
+  return value ? toInvalidFieldErrors(path, value, checkPathSegment(value)) : [required(path, missing)];
 }
 
 export function validateRequired(value: unknown, path: string): FieldError[] {
@@ -83,16 +83,16 @@ export function validateCidr(value: string, path: string): FieldError[] {
 }
 
 export function validatePortNumber(value: number, path: string): FieldError[] {
-  return invalidEach(path, value, checkPortNumber(value));
+  return toInvalidFieldErrors(path, value, checkPortNumber(value));
 }
 
 export function validatePortNumberOrName(value: IntOrString | undefined, path: string): FieldError[] {
-  if (typeof value === "string") return invalidEach(path, value, checkPortName(value));
+  if (typeof value === "string") return toInvalidFieldErrors(path, value, checkPortName(value));
   return validatePortNumber(value ?? 0, path);
 }
 
 export function validateCountOrPercent(value: IntOrString, path: string): FieldError[] {
-  if (typeof value === "string") return invalidEach(path, value, checkPercent(value));
+  if (typeof value === "string") return toInvalidFieldErrors(path, value, checkPercent(value));
   return validateNonnegative(value, path);
 }
 

@@ -5,7 +5,7 @@
  */
 import type { KubeObject, WatchEventType } from "./object.ts";
 
-export interface LocalWatchEvent {
+export interface InProcessWatchEvent {
   readonly type: WatchEventType;
   readonly object: KubeObject;
 }
@@ -15,31 +15,31 @@ const accepting = new WeakSet<Request>();
 const sent = new WeakMap<Request, object>();
 const documents = new WeakMap<Response, object>();
 
-export function acceptLocalObjects(request: Request): void {
+export function acceptInProcessObjects(request: Request): void {
   accepting.add(request);
 }
 
-export function acceptsLocalObjects(request: Request): boolean {
+export function acceptsInProcessObjects(request: Request): boolean {
   return accepting.has(request);
 }
 
 /** Sends an object instead of a body. The API server must be in the same process. */
-export function sendLocalObject(request: Request, object: object): void {
+export function attachInProcessObject(request: Request, object: object): void {
   sent.set(request, object);
 }
 
-export function sentLocalObject(request: Request): object | undefined {
+export function inProcessRequestObject(request: Request): object | undefined {
   return sent.get(request);
 }
 
 /** Returns a response with an object instead of a body, for a request that accepts objects. */
-export function localResponse(document: object, status = 200): Response {
+export function inProcessResponse(document: object, status = 200): Response {
   const response = new Response(null, { status });
   documents.set(response, document);
   return response;
 }
 
 /** Returns the object of a response, or undefined if the response has a body instead. */
-export function localResponseObject(response: Response): object | undefined {
+export function inProcessResponseObject(response: Response): object | undefined {
   return documents.get(response);
 }

@@ -209,7 +209,7 @@ export function conflict(of: ResourceName, name: string, why: string): ApiError 
 }
 
 /** The resourceVersion in an update is not the latest. */
-export const modifiedConflict = (of: ResourceName, name: string): ApiError =>
+export const optimisticLockConflict = (of: ResourceName, name: string): ApiError =>
   conflict(of, name, "the object has been modified; please apply your changes to the latest version and try again");
 
 /** Server-side apply would change fields of other managers. */

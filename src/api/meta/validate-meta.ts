@@ -17,7 +17,7 @@ const groupsWithPlainFinalizers = ["admissionregistration.k8s.io", "apiextension
 const finalizerOrphan = "orphan";
 const finalizerForeground = "foregroundDeletion";
 
-export interface MetaRules {
+export interface ObjectMetaRules {
   readonly namespaced: boolean;
   /** See ResourceDefinition.validateName. */
   readonly validateName?: (name: string) => string[];
@@ -27,7 +27,7 @@ export interface MetaRules {
 }
 
 /** Validates the metadata of a new object. The name and namespace must already be set. */
-export function validateObjectMeta(meta: ObjectMeta, rules: MetaRules, path = "metadata"): FieldError[] {
+export function validateObjectMeta(meta: ObjectMeta, rules: ObjectMetaRules, path = "metadata"): FieldError[] {
   const checkName = rules.validateName ?? checkDns1123Subdomain;
   const errors: FieldError[] = [];
   if (meta.generateName) {
@@ -51,7 +51,7 @@ export function validateObjectMeta(meta: ObjectMeta, rules: MetaRules, path = "m
 export function validateObjectMetaUpdate(
   next: ObjectMeta,
   old: ObjectMeta,
-  rules: Pick<MetaRules, "custom" | "group"> = {},
+  rules: Pick<ObjectMetaRules, "custom" | "group"> = {},
 ): FieldError[] {
   const path = "metadata";
   const errors: FieldError[] = [];
@@ -78,7 +78,7 @@ const immutableFields = [
   "deletionGracePeriodSeconds",
 ] as const;
 
-function validateNamespace(meta: ObjectMeta, rules: MetaRules, path: string): FieldError[] {
+function validateNamespace(meta: ObjectMeta, rules: ObjectMetaRules, path: string): FieldError[] {
   const field = `${path}.namespace`;
   if (!rules.namespaced) return meta.namespace ? [forbiddenField(field, "not allowed on this type")] : [];
   if (!meta.namespace) return [required(field)];
@@ -88,7 +88,7 @@ function validateNamespace(meta: ObjectMeta, rules: MetaRules, path: string): Fi
 /** Skips values that are identical to those in `old`, which were validated before. */
 function validateMutableMeta(
   meta: ObjectMeta,
-  rules: Pick<MetaRules, "custom" | "group">,
+  rules: Pick<ObjectMetaRules, "custom" | "group">,
   path: string,
   old: Partial<ObjectMeta> = {},
 ): FieldError[] {

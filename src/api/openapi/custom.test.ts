@@ -1,11 +1,15 @@
 import { expect, test } from "bun:test";
 import type { JSONSchemaProps } from "../types/apiextensions.v1.ts";
-import { customSchema } from "./custom.ts";
+import { customResourceOpenApiSchema } from "./custom.ts";
 import type { OpenApiDialect } from "./dialect.ts";
 
 function publish(list: JSONSchemaProps, hasAllKeywords: boolean): unknown {
   const common = { typeMeta: {}, metadata: () => ({}) };
-  const schema = customSchema({ type: "object", properties: { list } }, { hasAllKeywords } as OpenApiDialect, common);
+  const schema = customResourceOpenApiSchema(
+    { type: "object", properties: { list } },
+    { hasAllKeywords } as OpenApiDialect,
+    common,
+  );
   return (schema["properties"] as Record<string, unknown>)["list"];
 }
 

@@ -13,7 +13,11 @@ export interface CommonSchemas {
   readonly metadata: () => OpenApiSchema;
 }
 
-export function customSchema(schema: JSONSchemaProps, dialect: OpenApiDialect, common: CommonSchemas): OpenApiSchema {
+export function customResourceOpenApiSchema(
+  schema: JSONSchemaProps,
+  dialect: OpenApiDialect,
+  common: CommonSchemas,
+): OpenApiSchema {
   // Clients that do not support `x-kubernetes-preserve-unknown-fields` would reject undeclared fields.
   if (!dialect.hasAllKeywords && preservesUnknown(schema)) return { type: "object" };
   const published = publish(schema, dialect, common);

@@ -3,7 +3,7 @@
  * @kubernetes/client-node to a file that Git ignores, and the bundler includes the file in the binary. Without the
  * file, OpenAPI documents have no descriptions.
  */
-import { linesByName } from "../data/lines.ts";
+import { indexLinesByName } from "../data/lines.ts";
 
 export interface TypeDescription {
   readonly name: string;
@@ -14,7 +14,7 @@ export interface TypeDescription {
 let lines: ReadonlyMap<string, string> | undefined;
 
 export function describeType(name: string): TypeDescription | undefined {
-  lines ??= linesByName(descriptionsText());
+  lines ??= indexLinesByName(descriptionsText());
   const line = lines.get(name);
   return line === undefined ? undefined : (JSON.parse(line) as TypeDescription);
 }

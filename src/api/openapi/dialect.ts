@@ -20,10 +20,10 @@ export interface OpenApiDialect {
   /** False for v2, which has no keywords for alternatives, null and undeclared fields. */
   readonly hasAllKeywords: boolean;
   pathItem(item: PathItem): OpenApiSchema;
-  document(parts: DocumentParts): OpenApiSchema;
+  document(parts: OpenApiDocumentParts): OpenApiSchema;
 }
 
-export interface DocumentParts {
+export interface OpenApiDocumentParts {
   readonly version: string;
   readonly paths: Readonly<Record<string, OpenApiSchema>>;
   readonly schemas: Readonly<Record<string, OpenApiSchema>>;

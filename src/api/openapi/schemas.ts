@@ -13,7 +13,7 @@ import {
   type TypeReference,
 } from "../schema/index.ts";
 import { listKindOf, type ResourceDefinition } from "../kinds/resource-definition.ts";
-import { type CommonSchemas, customSchema } from "./custom.ts";
+import { type CommonSchemas, customResourceOpenApiSchema } from "./custom.ts";
 import { describeType } from "./descriptions.ts";
 import type { OpenApiDialect, OpenApiSchema } from "./dialect.ts";
 
@@ -40,7 +40,7 @@ export class SchemaCollector {
     const { custom } = resource;
     if (custom === undefined) return this.ref(resource.type);
     return this.#component(customName(resource), () => {
-      const schema = customSchema(custom.schema(), this.#dialect, this.#common());
+      const schema = customResourceOpenApiSchema(custom.schema(), this.#dialect, this.#common());
       return {
         ...schema,
         "x-kubernetes-group-version-kind": [kindNameOf(resource)],

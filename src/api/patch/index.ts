@@ -3,7 +3,7 @@
  * and `twoWayMerge` create patches for clients.
  */
 import { cloneJson, isJsonObject, type JsonObject, parseJson, setKey } from "#lib/base/index.ts";
-import { type DecodeResult, decodePatched } from "../codec/decode.ts";
+import { type DecodeResult, decodePatchedObject } from "../codec/decode.ts";
 import { countKeys, scanJson } from "../codec/json-scan.ts";
 import { DecodeError } from "../codec/errors.ts";
 import { countKeysOf } from "../codec/read-object.ts";
@@ -58,7 +58,7 @@ export function applyPatch<T extends object = KubeObject>(request: PatchRequest)
     for (const key of ["apiVersion", "kind"]) if (key in original) patched[key] = original[key];
   }
   const toRead = type?.isCustom ? undefined : touched;
-  const decoded = decodePatched<T>({ object: patched, type: request.type, patchText: text, touched: toRead });
+  const decoded = decodePatchedObject<T>({ object: patched, type: request.type, patchText: text, touched: toRead });
   return { ...decoded, problems: [...duplicates.map((path) => `duplicate field "${path}"`), ...decoded.problems] };
 }
 
@@ -101,7 +101,7 @@ export function applyAdmissionPatch(
       type === undefined ? undefined : resolveStructType(type),
     );
     if (!isJsonObject(object)) throw new PatchError(422, "the patched document is not an object");
-    return decodePatched<KubeObject>({ object, type, patchText: () => JSON.stringify(operations) }).object;
+    return decodePatchedObject<KubeObject>({ object, type, patchText: () => JSON.stringify(operations) }).object;
   } catch (error) {
     if (error instanceof PatchTestError) return undefined;
     if (error instanceof RangeError) throw new PatchError(422, tooDeep);

@@ -2,7 +2,7 @@
  * `spec.variables` of a policy. Each variable is evaluated once, when an expression uses it, and may use earlier ones.
  */
 import {
-  type SharedBudget,
+  type SharedCostBudget,
   type CelType,
   EvaluationError,
   type ObjectType,
@@ -38,7 +38,7 @@ export function compileVariables(variables: readonly Variable[] | undefined, sco
 export function withCompositedVariables(
   { variables }: CompositedVariables,
   outside: CelVariables,
-  budget: SharedBudget,
+  budget: SharedCostBudget,
 ): CelVariables {
   const all: CelVariables = Object.create(outside, {
     variables: { value: new ComposedVariables(variables, () => all, budget) },
@@ -51,10 +51,10 @@ class ComposedVariables extends StructValue {
   readonly typeName = typeName;
   readonly #variables: CompositedVariables["variables"];
   readonly #outside: () => CelVariables;
-  readonly #budget: SharedBudget;
+  readonly #budget: SharedCostBudget;
   readonly #known = new Map<string, CelValue>();
 
-  constructor(variables: CompositedVariables["variables"], outside: () => CelVariables, budget: SharedBudget) {
+  constructor(variables: CompositedVariables["variables"], outside: () => CelVariables, budget: SharedCostBudget) {
     super();
     this.#variables = variables;
     this.#outside = outside;

@@ -1,6 +1,6 @@
 /** Compiles and evaluates the expressions of policies, with upstream's messages. */
 import {
-  type SharedBudget,
+  type SharedCostBudget,
   type CelType,
   compileCel,
   type CelEnvironment,
@@ -43,7 +43,7 @@ export function compileExpression(
 export function evaluateExpression(
   { text, program, problem }: CompiledExpression,
   variables: CelVariables,
-  budget: SharedBudget,
+  budget: SharedCostBudget,
 ): CelValue {
   if (!program) throw new ExpressionError(`compilation error: ${problem}`);
   try {

@@ -11,5 +11,5 @@ export {
 export { compileMatchConditions, conditionsMatch, type MatchConditions } from "./match-conditions.ts";
 export { type CompiledValidatingPolicy, compileValidatingPolicy, evaluateValidatingPolicy } from "./validating.ts";
 export { type CompiledMutatingPolicy, compileMutatingPolicy, applyMutations } from "./mutating.ts";
-export { type KindType, typeWarnings } from "./type-warnings.ts";
-export { objectValue } from "./object-value.ts";
+export { type KindWithSchemaType, typeCheckWarnings } from "./type-warnings.ts";
+export { objectToCelValue } from "./object-value.ts";

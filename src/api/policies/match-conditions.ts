@@ -1,5 +1,11 @@
 /** `matchConditions` of webhooks and policies, which exclude requests that the rules match. */
-import { SharedBudget, boolType, type CelEnvironment, OutOfBudgetError, type CelVariables } from "#api/cel/index.ts";
+import {
+  SharedCostBudget,
+  boolType,
+  type CelEnvironment,
+  OutOfBudgetError,
+  type CelVariables,
+} from "#api/cel/index.ts";
 import type { MatchCondition } from "#api/types/admissionregistration.v1.ts";
 import {
   compileExpression,
@@ -30,7 +36,7 @@ export function* conditionsMatch(
   variables: CelVariables,
   failurePolicy: string | undefined,
 ): Coroutine<boolean> {
-  const budget = new SharedBudget(limits);
+  const budget = new SharedCostBudget(limits);
   const failures: string[] = [];
   for (const condition of conditions) {
     if (budget.takePause()) yield;

@@ -18,7 +18,7 @@ import {
   jsonPatchType,
   listType,
   OutOfBudgetError,
-  SharedBudget,
+  SharedCostBudget,
   StructValue,
   toJson,
   type CelValue,
@@ -36,7 +36,7 @@ import {
 } from "./expression.ts";
 import { compileMatchConditions, type MatchConditions } from "./match-conditions.ts";
 import { collectItemErrors, compileErrorsOf } from "./problems.ts";
-import { objectValue } from "./object-value.ts";
+import { objectToCelValue } from "./object-value.ts";
 
 interface CompiledMutation {
   readonly patchType: string;
@@ -104,8 +104,8 @@ export function* applyMutations(
   const failures: string[] = [];
   let object = original;
   for (const mutation of mutations) {
-    const outside: CelVariables = Object.create(of.variables, { object: { value: objectValue(object, of.type) } });
-    const budget = new SharedBudget();
+    const outside: CelVariables = Object.create(of.variables, { object: { value: objectToCelValue(object, of.type) } });
+    const budget = new SharedCostBudget();
     try {
       const value = evaluateExpression(
         mutation.expression,

@@ -6,7 +6,7 @@ import { type KubeObject, type Type, resolveStructType, type TypeReference } fro
 import { dynType, fromJson, type CelValue } from "#api/cel/index.ts";
 import { isJsonObject } from "#lib/base/index.ts";
 
-export const objectValue = (object: KubeObject | undefined, type: TypeReference | undefined): CelValue =>
+export const objectToCelValue = (object: KubeObject | undefined, type: TypeReference | undefined): CelValue =>
   fromJson(type ? withEmptyStructs(object, resolveStructType(type)) : object, dynType);
 
 /** Does not modify `value`. */

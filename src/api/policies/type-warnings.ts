@@ -8,15 +8,15 @@ import { celTypeOf, compileCel, dynType, type CelEnvironment } from "#api/cel/in
 import { compileVariables } from "./composition.ts";
 import { policyEnvironmentOf } from "./environment.ts";
 
-export interface KindType {
+export interface KindWithSchemaType {
   readonly kind: KindName;
   readonly type: StructType;
 }
 
 /** `params` is the type of the parameters, if known. */
-export function typeWarnings(
+export function typeCheckWarnings(
   { validations = [], variables, paramKind }: ValidatingAdmissionPolicySpec,
-  kinds: readonly KindType[],
+  kinds: readonly KindWithSchemaType[],
   params: StructType | undefined,
 ): ExpressionWarning[] {
   const known = paramKind && { params: params ? celTypeOf(params) : dynType };

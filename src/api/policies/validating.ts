@@ -1,6 +1,6 @@
 /** Compiles ValidatingAdmissionPolicies and evaluates them for requests. */
 import {
-  SharedBudget,
+  SharedCostBudget,
   boolType,
   dynType,
   nullType,
@@ -81,7 +81,7 @@ export function validatingPolicyProblems(policy: CompiledValidatingPolicy): read
   ];
 }
 
-export interface Denial {
+export interface PolicyDenial {
   /** Index of the validation, or 0 for errors in the policy as a whole. */
   readonly index: number;
   readonly message: string;
@@ -89,7 +89,7 @@ export interface Denial {
 }
 
 export interface PolicyResult {
-  readonly denials: readonly Denial[];
+  readonly denials: readonly PolicyDenial[];
   readonly annotations: readonly { readonly key: string; readonly value: string }[];
   /**
    * Messages from audit annotations that failed to evaluate. They deny the request regardless of the binding's actions.
@@ -123,10 +123,10 @@ function* deny(
   { validations, composition }: CompiledValidatingPolicy,
   outside: CelVariables,
   fails: boolean,
-): Coroutine<readonly Denial[]> {
-  const budget = new SharedBudget();
+): Coroutine<readonly PolicyDenial[]> {
+  const budget = new SharedCostBudget();
   const variables = withCompositedVariables(composition, outside, budget);
-  const denials: Denial[] = [];
+  const denials: PolicyDenial[] = [];
   for (const [index, { source, rule, message }] of validations.entries()) {
     if (budget.takePause()) yield;
     try {
@@ -144,7 +144,11 @@ function* deny(
 }
 
 /** Returns undefined if the expression fails, or if the message is too long or has several lines. */
-function messageFrom(message: CompiledExpression, variables: CelVariables, budget: SharedBudget): string | undefined {
+function messageFrom(
+  message: CompiledExpression,
+  variables: CelVariables,
+  budget: SharedCostBudget,
+): string | undefined {
   try {
     const value = evaluateExpression(message, variables, budget);
     const text = typeof value === "string" ? value.trim() : "";
@@ -161,7 +165,7 @@ function* annotate(
   fails: boolean,
 ): Coroutine<Omit<PolicyResult, "denials">> {
   if (annotations.length === 0) return nothing;
-  const budget = new SharedBudget();
+  const budget = new SharedCostBudget();
   const variables = withCompositedVariables(composition, outside, budget);
   const made: { key: string; value: string }[] = [];
   const annotationFailures: string[] = [];

@@ -1,36 +1,36 @@
 /** The problems that a program can report, as one value that a composition root passes to its consumers. */
 import { getKey } from "#lib/base/index.ts";
-import { nestByCause, type RootProblem } from "./causes.ts";
+import { groupByRootCause, type RootCauseProblem } from "./causes.ts";
 import type { ProblemDefinition, ProblemText } from "./definition.ts";
-import { applyRules, type ProblemScanOptions, type RuleSet } from "./find.ts";
+import { runProblemRules, type ProblemScanOptions, type RuleSet } from "./find.ts";
 import type { Problem } from "./problem.ts";
-import type { CoreState, LocalState, ProblemSource } from "./state.ts";
+import type { CoreClusterState, LocalNodeState, ProblemSource } from "./state.ts";
 
 /** Texts by problem code. */
 export type ProblemTexts = Readonly<Record<string, ProblemText>>;
 
 /** Code that only reads `sources` and passes the result to `find` can use the default type arguments. */
-export interface ProblemCatalog<State extends CoreState = CoreState, Code extends string = string> {
+export interface ProblemCatalog<State extends CoreClusterState = CoreClusterState, Code extends string = string> {
   readonly definitions: Readonly<Record<Code, ProblemDefinition>>;
   /** Where to read each field of the state. */
   readonly sources: Readonly<Record<string, ProblemSource>>;
   /** Returns causes and consequences in one list, critical problems first. */
-  find(state: State & LocalState, observation: ProblemScanOptions): readonly Problem<Code>[];
+  find(state: State & LocalNodeState, observation: ProblemScanOptions): readonly Problem<Code>[];
   /** Returns the problems that no other problem explains, each with its consequences. */
-  groupByCause(problems: readonly Problem[]): readonly RootProblem[];
+  groupByCause(problems: readonly Problem[]): readonly RootCauseProblem[];
   /** Returns what is wrong and how to fix it, in English unless `texts` holds a translation. */
   explain(problem: Explainable, texts?: ProblemTexts): ProblemText;
 }
 
-export function createProblemCatalog<State extends CoreState, Code extends string>(
+export function createProblemCatalog<State extends CoreClusterState, Code extends string>(
   parts: RuleSet<State, Code> & { readonly sources: Readonly<Record<keyof State, ProblemSource>> },
 ): ProblemCatalog<State, Code> {
   const { definitions, sources } = parts;
   return {
     definitions,
     sources,
-    find: (state, observation) => applyRules(parts, state, observation),
-    groupByCause: (problems) => nestByCause(problems, definitions),
+    find: (state, observation) => runProblemRules(parts, state, observation),
+    groupByCause: (problems) => groupByRootCause(problems, definitions),
     explain: (problem, texts = definitions) => fillText(problem, texts[problem.code]!),
   };
 }

@@ -3,7 +3,7 @@ import { getKey } from "#lib/base/index.ts";
 import type { ProblemDefinition } from "./definition.ts";
 import { bySeverity, type Problem } from "./problem.ts";
 
-export interface RootProblem extends Problem {
+export interface RootCauseProblem extends Problem {
   /** The problems caused by this one. Absent if there are none. */
   readonly consequences?: readonly Problem[];
 }
@@ -12,10 +12,10 @@ export interface RootProblem extends Problem {
  * Returns the root causes, critical ones first. A root cause inherits the severity of its most severe consequence. Each
  * input problem appears exactly once in the result.
  */
-export function nestByCause(
+export function groupByRootCause(
   problems: readonly Problem[],
   definitions: Readonly<Record<string, ProblemDefinition>>,
-): readonly RootProblem[] {
+): readonly RootCauseProblem[] {
   const byNode = Map.groupBy(problems, nodeOf);
   const rootOf = (problem: Problem): Problem => {
     const dependsOn = getKey(definitions, problem.code)?.dependsOn ?? [];
@@ -24,7 +24,7 @@ export function nestByCause(
     const cause = byNode.get(node)!.find(({ code }) => dependsOn.includes(code));
     return cause === undefined ? problem : rootOf(cause);
   };
-  return Array.from(Map.groupBy(problems, rootOf), ([root, all]): RootProblem => {
+  return Array.from(Map.groupBy(problems, rootOf), ([root, all]): RootCauseProblem => {
     const consequences = all.filter((each) => each !== root);
     if (consequences.length === 0) return root;
     const severity = all.some((each) => each.severity === "critical") ? "critical" : "warning";

@@ -11,7 +11,7 @@ import {
   type RuleContext,
   involvedObjectIdOf,
 } from "./problem.ts";
-import type { CoreState, LocalState } from "./state.ts";
+import type { CoreClusterState, LocalNodeState } from "./state.ts";
 
 export interface ProblemScanOptions {
   readonly nowMs: number;
@@ -27,10 +27,10 @@ export interface RuleSet<State, Code extends string> {
   readonly rules: readonly ProblemRule<State, Code>[];
 }
 
-/** Runs all rules and returns a flat list, critical problems first. Use `nestByCause` to group it. */
-export function applyRules<State extends CoreState, Code extends string>(
+/** Runs all rules and returns a flat list, critical problems first. Use `groupByRootCause` to group it. */
+export function runProblemRules<State extends CoreClusterState, Code extends string>(
   { definitions, rules }: RuleSet<State, Code>,
-  state: State & LocalState,
+  state: State & LocalNodeState,
   observation: ProblemScanOptions,
 ): readonly Problem<Code>[] {
   const context = contextOf(state, observation);
@@ -51,7 +51,7 @@ function byAge(a: Problem, b: Problem): number {
 }
 
 function contextOf(
-  { events = [] }: CoreState,
+  { events = [] }: CoreClusterState,
   { nowMs, graceMs = 30_000, namespace }: ProblemScanOptions,
 ): RuleContext {
   const ageMs = (time: string | undefined) => Math.max(0, nowMs - (parseTime(time) ?? nowMs));

@@ -1,6 +1,6 @@
 /** The `Problem` type and the rule engine, which also runs in browsers. The rules are in `src/features`. */
 export { createProblemCatalog, type ProblemCatalog, type ProblemTexts } from "./catalog.ts";
-export type { RootProblem } from "./causes.ts";
+export type { RootCauseProblem } from "./causes.ts";
 export {
   type ComponentProblem,
   type ComponentProblemCode,
@@ -21,13 +21,13 @@ export {
   involvedObjectIdOf,
 } from "./problem.ts";
 export {
-  coreSources,
-  type CoreState,
-  listSource,
-  type LocalState,
-  namespacedSource,
+  coreProblemSources,
+  type CoreClusterState,
+  problemListSource,
+  type LocalNodeState,
+  namespacedProblemSource,
   type ProblemSource,
-  type SourcesOf,
+  type ProblemSourcesOf,
   type StoreMember,
 } from "./state.ts";
 export { FailureTracker } from "./failure-tracker.ts";

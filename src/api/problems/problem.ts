@@ -3,7 +3,7 @@ import type { Diagnosis } from "#lib/base/index.ts";
 import type { Event } from "../types/core.v1.ts";
 import type { ObjectMeta } from "../types/meta.v1.ts";
 import type { Severity } from "./definition.ts";
-import type { LocalState } from "./state.ts";
+import type { LocalNodeState } from "./state.ts";
 
 export interface Problem<Code extends string = string> extends Diagnosis<Code> {
   /** Unique within a list, and stable for as long as the problem lasts. */
@@ -40,7 +40,7 @@ export interface ProblemReport<Code extends string = string> extends Omit<
 }
 
 export type ProblemRule<State, Code extends string> = (
-  state: State & LocalState,
+  state: State & LocalNodeState,
   context: RuleContext,
 ) => Iterable<ProblemReport<Code>>;
 

@@ -24,7 +24,7 @@ import type { ComponentProblem } from "./component-definitions.ts";
 /**
  * An absent list means unknown, for example because the user may not read it. Rules that need the list report nothing.
  */
-export interface CoreState {
+export interface CoreClusterState {
   readonly nodes?: readonly Node[];
   readonly nodeLeases?: readonly Lease[];
   readonly pods?: readonly Pod[];
@@ -54,7 +54,7 @@ export interface CoreState {
 }
 
 /** State that only the calling client knows: the node on its machine, and which of its requests failed. */
-export interface LocalState {
+export interface LocalNodeState {
   /** Why the API server is unreachable or not ready. */
   readonly apiFailure?: string | undefined;
   readonly unread?: readonly { readonly source: string; readonly cause: string }[];
@@ -109,36 +109,41 @@ export interface ProblemSource {
   readonly metadataOnly?: true;
 }
 
-export const listSource = (path: string): ProblemSource => ({ path, isList: true });
-export const namespacedSource = (path: string): ProblemSource => ({ ...listSource(path), isPerNamespace: true });
+export const problemListSource = (path: string): ProblemSource => ({ path, isList: true });
+export const namespacedProblemSource = (path: string): ProblemSource => ({
+  ...problemListSource(path),
+  isPerNamespace: true,
+});
 
-export const coreSources: Readonly<Record<keyof CoreState, ProblemSource>> = {
-  nodes: listSource("/api/v1/nodes"),
-  nodeLeases: listSource("/apis/coordination.k8s.io/v1/leases?fieldSelector=metadata.namespace%3Dkube-node-lease"),
-  pods: namespacedSource("/api/v1/pods"),
-  deployments: namespacedSource("/apis/apps/v1/deployments"),
-  statefulSets: namespacedSource("/apis/apps/v1/statefulsets"),
-  daemonSets: namespacedSource("/apis/apps/v1/daemonsets"),
-  jobs: namespacedSource("/apis/batch/v1/jobs"),
-  services: namespacedSource("/api/v1/services"),
-  ingresses: namespacedSource("/apis/networking.k8s.io/v1/ingresses"),
-  networkPolicies: { ...namespacedSource("/apis/networking.k8s.io/v1/networkpolicies"), metadataOnly: true },
-  persistentVolumeClaims: namespacedSource("/api/v1/persistentvolumeclaims"),
-  persistentVolumes: listSource("/api/v1/persistentvolumes"),
-  localVolumeInventories: listSource("/apis/kubun.dev/v1alpha1/localvolumeinventories"),
-  volumeMoves: listSource("/apis/kubun.dev/v1alpha1/volumemoves"),
-  volumeSnapshotContents: listSource("/apis/snapshot.storage.k8s.io/v1/volumesnapshotcontents"),
-  namespaces: listSource("/api/v1/namespaces"),
-  apiServices: listSource("/apis/apiregistration.k8s.io/v1/apiservices"),
-  validatingWebhooks: listSource("/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations"),
-  mutatingWebhooks: listSource("/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations"),
-  clusterImages: listSource("/apis/kubun.dev/v1alpha1/clusterimages"),
-  secrets: { ...namespacedSource("/api/v1/secrets"), metadataOnly: true },
-  events: namespacedSource("/api/v1/events?fieldSelector=type%3DWarning"),
+export const coreProblemSources: Readonly<Record<keyof CoreClusterState, ProblemSource>> = {
+  nodes: problemListSource("/api/v1/nodes"),
+  nodeLeases: problemListSource(
+    "/apis/coordination.k8s.io/v1/leases?fieldSelector=metadata.namespace%3Dkube-node-lease",
+  ),
+  pods: namespacedProblemSource("/api/v1/pods"),
+  deployments: namespacedProblemSource("/apis/apps/v1/deployments"),
+  statefulSets: namespacedProblemSource("/apis/apps/v1/statefulsets"),
+  daemonSets: namespacedProblemSource("/apis/apps/v1/daemonsets"),
+  jobs: namespacedProblemSource("/apis/batch/v1/jobs"),
+  services: namespacedProblemSource("/api/v1/services"),
+  ingresses: namespacedProblemSource("/apis/networking.k8s.io/v1/ingresses"),
+  networkPolicies: { ...namespacedProblemSource("/apis/networking.k8s.io/v1/networkpolicies"), metadataOnly: true },
+  persistentVolumeClaims: namespacedProblemSource("/api/v1/persistentvolumeclaims"),
+  persistentVolumes: problemListSource("/api/v1/persistentvolumes"),
+  localVolumeInventories: problemListSource("/apis/kubun.dev/v1alpha1/localvolumeinventories"),
+  volumeMoves: problemListSource("/apis/kubun.dev/v1alpha1/volumemoves"),
+  volumeSnapshotContents: problemListSource("/apis/snapshot.storage.k8s.io/v1/volumesnapshotcontents"),
+  namespaces: problemListSource("/api/v1/namespaces"),
+  apiServices: problemListSource("/apis/apiregistration.k8s.io/v1/apiservices"),
+  validatingWebhooks: problemListSource("/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations"),
+  mutatingWebhooks: problemListSource("/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations"),
+  clusterImages: problemListSource("/apis/kubun.dev/v1alpha1/clusterimages"),
+  secrets: { ...namespacedProblemSource("/api/v1/secrets"), metadataOnly: true },
+  events: namespacedProblemSource("/api/v1/events?fieldSelector=type%3DWarning"),
   members: { path: "/kubun/v1/members", isList: false },
   certificates: { path: "/kubun/v1/certificates/nodes", isList: false },
   snapshotSchedule: { path: "/kubun/v1/snapshots/schedule", isList: false },
 };
 
 /** The sources of the lists that a feature adds to the state. */
-export type SourcesOf<State> = Readonly<Record<Exclude<keyof State, keyof CoreState>, ProblemSource>>;
+export type ProblemSourcesOf<State> = Readonly<Record<Exclude<keyof State, keyof CoreClusterState>, ProblemSource>>;

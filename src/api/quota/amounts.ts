@@ -24,7 +24,7 @@ export function formatAmounts(amounts: ResourceAmounts): Record<string, string> 
 }
 
 /** Returns a text such as `cpu=1,memory=2Gi`. */
-export function amountsText(amounts: ResourceAmounts): string {
+export function describeResourceAmounts(amounts: ResourceAmounts): string {
   return sortedNames(amounts)
     .map((name) => `${name}=${formatQuantity(amounts.get(name)!)}`)
     .join(",");
@@ -60,7 +60,7 @@ export function positiveAmounts(amounts: ResourceAmounts): ResourceAmounts {
   return new Map([...amounts].filter(([, { nanos }]) => nanos > 0n));
 }
 
-export function withoutZeros(amounts: ResourceAmounts): ResourceAmounts {
+export function withoutZeroAmounts(amounts: ResourceAmounts): ResourceAmounts {
   return new Map([...amounts].filter(([, { nanos }]) => nanos !== 0n));
 }
 

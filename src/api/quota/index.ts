@@ -13,17 +13,17 @@ import type { ResourceClaim } from "../types/resource.v1.ts";
 import {
   addAmounts,
   type ResourceAmounts,
-  amountsText,
+  describeResourceAmounts,
   exceededResourceNames,
   maxAmounts,
   maskAmounts,
   positiveAmounts,
   parseAmounts,
   subtractAmounts,
-  withoutZeros,
+  withoutZeroAmounts,
 } from "./amounts.ts";
-import { missingPodAmounts, podAmounts, podUsage } from "./pod-usage.ts";
-import { isInScope } from "./scopes.ts";
+import { missingPodQuotaResources, podResourceAmounts, podUsage } from "./pod-usage.ts";
+import { matchesQuotaScopes } from "./scopes.ts";
 import { deviceClassSuffix, deviceGroup, type DeviceLookup, deviceUsage } from "./device-usage.ts";
 
 export {
@@ -35,8 +35,8 @@ export {
   type ResourceAmounts,
 } from "./amounts.ts";
 export type { DeviceLookup } from "./device-usage.ts";
-export { podAmounts } from "./pod-usage.ts";
-export { isInScope, quotaScopesOf } from "./scopes.ts";
+export { podResourceAmounts } from "./pod-usage.ts";
+export { matchesQuotaScopes, quotaScopesOf } from "./scopes.ts";
 
 export interface CountedObject {
   readonly group: string;
@@ -122,7 +122,7 @@ const isExtendedRequest = (name: string): boolean =>
   name.startsWith("requests.") && name.includes("/") && !name.includes(`${storageClassSuffix}/`);
 
 /** Returns the resource that `count/<name>` refers to. */
-export function countedResource(name: string): { readonly group: string; readonly plural: string } | undefined {
+export function objectCountResourceName(name: string): { readonly group: string; readonly plural: string } | undefined {
   if (!name.startsWith("count/")) return undefined;
   const [plural = "", ...group] = name.slice("count/".length).split(".");
   return { plural, group: group.join(".") };
@@ -134,7 +134,7 @@ export function usageInQuota(
   counted: CountedObject,
   nowMs: number,
 ): ResourceAmounts {
-  if (!isInScope(spec ?? {}, counted)) return new Map();
+  if (!matchesQuotaScopes(spec ?? {}, counted)) return new Map();
   return maskAmounts(objectUsageOf(counted, nowMs), parseAmounts(spec?.hard));
 }
 
@@ -153,15 +153,15 @@ export type QuotaResult =
 /** Checks whether a write exceeds the quota, and returns the new usage. */
 export function checkQuota({ metadata, spec, status }: ResourceQuota, request: QuotaRequest): QuotaResult {
   const { counted, old, nowMs } = request;
-  if (!isInScope(spec ?? {}, counted)) return { type: "notApplicable" };
+  if (!matchesQuotaScopes(spec ?? {}, counted)) return { type: "notApplicable" };
   const hard = parseAmounts(status?.hard);
   const concerned = new Set([...hard.keys()].filter((name) => appliesToKind(counted, name)));
   if (concerned.size === 0) return { type: "notApplicable" };
   // An update that moves an object into the scope of the quota is charged like a new object.
-  const charged = old && isInScope(spec ?? {}, { ...counted, object: old }) ? old : undefined;
+  const charged = old && matchesQuotaScopes(spec ?? {}, { ...counted, object: old }) ? old : undefined;
   const pod = counted.group === "" && counted.plural === "pods" ? (counted.object as Pod) : undefined;
   const setsPodAmounts = pod !== undefined && (charged === undefined || isResized(pod, charged as Pod));
-  const missing = setsPodAmounts ? missingPodAmounts(pod, concerned) : undefined;
+  const missing = setsPodAmounts ? missingPodQuotaResources(pod, concerned) : undefined;
   if (missing !== undefined) return { type: "refused", why: `failed quota: ${metadata.name}: ${missing}` };
   // An Infeasible condition is about the previous resize, and must not make this one free.
   const usage = setsPodAmounts
@@ -179,12 +179,12 @@ export function checkQuota({ metadata, spec, status }: ResourceQuota, request: Q
   if (unknown.length > 0) {
     return { type: "refused", why: `status unknown for quota: ${metadata.name}, resources: ${unknown.join(",")}` };
   }
-  const requested = withoutZeros(maskAmounts(delta, used));
+  const requested = withoutZeroAmounts(maskAmounts(delta, used));
   if (requested.size === 0) return { type: "notApplicable" };
   const next = addAmounts(used, requested);
   const exceeded = exceededResourceNames(maskAmounts(next, growing), hard);
   if (exceeded.size === 0) return { type: "fits", used: next };
-  const text = (amounts: ResourceAmounts) => amountsText(maskAmounts(amounts, exceeded));
+  const text = (amounts: ResourceAmounts) => describeResourceAmounts(maskAmounts(amounts, exceeded));
   const why = `exceeded quota: ${metadata.name}, requested: ${text(requested)}, used: ${text(used)}, limited: ${text(hard)}`;
   return { type: "refused", why };
 }
@@ -192,7 +192,8 @@ export function checkQuota({ metadata, spec, status }: ResourceQuota, request: Q
 const isResized = (pod: Pod, old: Pod): boolean =>
   pod.spec !== old.spec &&
   (["requests", "limits"] as const).some(
-    (kind) => amountsText(podAmounts(pod, kind)) !== amountsText(podAmounts(old, kind)),
+    (kind) =>
+      describeResourceAmounts(podResourceAmounts(pod, kind)) !== describeResourceAmounts(podResourceAmounts(old, kind)),
   );
 
 const isClaimStatusUpdate = ({ counted: { plural, object }, old }: QuotaRequest): boolean =>

@@ -4,7 +4,14 @@ import { aggregateResources, hasPodLevelResources, type ResourceList } from "../
 import { parseQuantity, type Quantity } from "../meta/quantity.ts";
 import { parseTime } from "../meta/time.ts";
 import type { Container, ContainerStatus, Pod, PodSpec } from "../types/core.v1.ts";
-import { addAmounts, type ResourceAmounts, maxAmounts, maskAmounts, parseAmounts, withoutZeros } from "./amounts.ts";
+import {
+  addAmounts,
+  type ResourceAmounts,
+  maxAmounts,
+  maskAmounts,
+  parseAmounts,
+  withoutZeroAmounts,
+} from "./amounts.ts";
 
 const one = parseQuantity(1);
 const compute = ["cpu", "memory", "ephemeral-storage"];
@@ -50,7 +57,7 @@ function hasEnded({ metadata, status }: Pod, nowMs: number): boolean {
 }
 
 /** Returns the pod-level resources or the sum over containers, plus the RuntimeClass overhead. */
-export function podAmounts({ spec }: Pod, kind: AmountKind): ResourceAmounts {
+export function podResourceAmounts({ spec }: Pod, kind: AmountKind): ResourceAmounts {
   if (spec === undefined) return new Map();
   return withPodLevel(
     spec,
@@ -63,7 +70,7 @@ function withPodLevel(spec: PodSpec, kind: AmountKind, ofContainers: ResourceAmo
   const own = new Map([...ofContainers, ...parseAmounts(spec.resources?.[kind])]);
   const overhead = parseAmounts(spec.overhead);
   // The overhead raises only the limits that the pod has.
-  return addAmounts(own, kind === "requests" ? overhead : maskAmounts(overhead, withoutZeros(own)));
+  return addAmounts(own, kind === "requests" ? overhead : maskAmounts(overhead, withoutZeroAmounts(own)));
 }
 
 /** Converts to quota resource names: `cpu` and `requests.cpu` for requests, `limits.cpu` for limits. */
@@ -90,7 +97,7 @@ const requiredAmounts: ReadonlySet<string> = new Set([
 ]);
 
 /** Returns the error for containers that do not specify required amounts, or undefined if there are none. */
-export function missingPodAmounts({ spec }: Pod, limited: Iterable<string>): string | undefined {
+export function missingPodQuotaResources({ spec }: Pod, limited: Iterable<string>): string | undefined {
   if (spec !== undefined && hasPodLevelResources(spec)) return undefined;
   const wanted = [...limited].filter((name) => requiredAmounts.has(name)).sort();
   const containers = [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])];

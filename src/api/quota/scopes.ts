@@ -9,7 +9,7 @@ import type {
 import type { KubeObject } from "../meta/object.ts";
 
 /** A quota with scopes applies only to pods and PersistentVolumeClaims. */
-export function isInScope(
+export function matchesQuotaScopes(
   spec: ResourceQuotaSpec,
   of: { readonly group: string; readonly plural: string; readonly object: KubeObject },
 ): boolean {

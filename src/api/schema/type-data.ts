@@ -2,7 +2,7 @@
  * The generated type data, one JSON line per type. Each line is parsed on first use: indexing takes a few hundred
  * microseconds at startup, whereas parsing all lines would take milliseconds.
  */
-import { linesByName } from "../data/lines.ts";
+import { indexLinesByName } from "../data/lines.ts";
 import text from "../data/kubernetes-types.jsonl" with { type: "text" };
 
 export interface FieldData {
@@ -46,7 +46,7 @@ export interface PackageData {
 
 const PACKAGE_PREFIX = '{"package":"';
 
-const lines = linesByName(text);
+const lines = indexLinesByName(text);
 
 /** The whole file, for hashes that must change with it. */
 export const typeDataText = text;

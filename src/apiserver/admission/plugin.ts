@@ -2,7 +2,7 @@
 import type { ClusterDns, KubeObject, ResourceDefinition, ResourceName } from "#api/index.ts";
 import type { PolicyRule } from "#api/types/rbac.v1.ts";
 import type { Cidr, Clock, DeepReadonly, Logger } from "#lib/base/index.ts";
-import type { ReviewServer } from "../auth-settings.ts";
+import type { AuthWebhookServer } from "../auth-settings.ts";
 import type { Attributes } from "../authz/attributes.ts";
 import type { MaybeAsyncDecision } from "../authz/authorizer.ts";
 import type { ApiServerMetrics } from "../metrics.ts";
@@ -128,7 +128,7 @@ export interface PluginContext {
   readonly externalIpRanges: readonly Cidr[] | undefined;
   readonly apiAddress?: (() => string | undefined) | undefined;
   readonly clusterDns?: ClusterDns | undefined;
-  readonly staticDirectories: { follow(directory: StaticDirectory): Promise<void> };
+  readonly staticDirectories: { follow(directory: StaticManifestDirectory): Promise<void> };
   readonly log: Logger;
   readonly webhooks: WebhookClient;
   readonly sendReview: SendReview;
@@ -141,12 +141,12 @@ export interface PluginConfiguration {
   /** Undefined if the file has no section for this plugin. */
   readonly document: unknown;
   /** Returns the server of a kubeconfig. */
-  reviewServer(path: string): Promise<ReviewServer>;
+  reviewServer(path: string): Promise<AuthWebhookServer>;
   /** Returns the YAML and JSON files in a directory, sorted by name. */
   readManifests(directory: string): Promise<readonly ManifestFile[]>;
 }
 
-export interface StaticDirectory {
+export interface StaticManifestDirectory {
   readonly path: string;
   readonly definitions: readonly ResourceDefinition[];
   read(): Promise<readonly ManifestFile[]>;

@@ -11,7 +11,7 @@ export interface PodImage {
 }
 
 /** Matches requests that introduce images: new pods, and updates that change an image. */
-export function introducesImages({ definition, subresource, object, old }: AdmissionRequest): boolean {
+export function addsNewImages({ definition, subresource, object, old }: AdmissionRequest): boolean {
   const isPod = definition.group === "" && definition.plural === "pods";
   if (!isPod || !["", "ephemeralcontainers"].includes(subresource)) return false;
   if (old === undefined) return true;

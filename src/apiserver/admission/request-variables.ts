@@ -9,7 +9,7 @@ import {
   ResourceCheck,
   type CelVariables,
 } from "#api/cel/index.ts";
-import { namespaceType, objectValue, admissionRequestType } from "#api/policies/index.ts";
+import { namespaceType, objectToCelValue, admissionRequestType } from "#api/policies/index.ts";
 import { serviceAccountUser } from "../authn/service-account-tokens.ts";
 import type { Attributes } from "../authz/attributes.ts";
 import { syncAuthorizer } from "./awaited-decisions.ts";
@@ -35,8 +35,8 @@ export async function requestVariables(
     decide(query.serviceAccount ? serviceAccountUser({ ...query.serviceAccount, uid: "" }) : user, attributesOf(query));
   const type = typeOfObject({ definition: versioned.definition, subresource });
   return lazily({
-    object: () => objectValue(versioned.object, type),
-    oldObject: () => objectValue(versioned.old, type),
+    object: () => objectToCelValue(versioned.object, type),
+    oldObject: () => objectToCelValue(versioned.old, type),
     request: () =>
       fromJson(
         admissionReviewOf("", request, { ...versioned, object: undefined, old: undefined }).request,
@@ -59,7 +59,7 @@ export async function requestVariables(
 }
 
 /** Returns the same variables and `params`. */
-export const withParam = (variables: CelVariables, param: KubeObject | undefined): CelVariables =>
+export const withParamsVariable = (variables: CelVariables, param: KubeObject | undefined): CelVariables =>
   Object.create(variables, { params: { value: fromJson(param ?? null, dynType) } });
 
 function lazily(values: Readonly<Record<string, () => CelVariables[string]>>): CelVariables {

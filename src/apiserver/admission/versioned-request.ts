@@ -1,6 +1,6 @@
 /** Converts a request's objects to the version that a webhook or policy matched. */
 import { groupVersion, type KindName, type KubeObject, type ResourceDefinition } from "#api/index.ts";
-import { replaceMembers } from "#lib/base/index.ts";
+import { replaceJsonMembers } from "#lib/base/index.ts";
 import { isStoredKind, requestKindOf } from "./kinds.ts";
 import type { AdmissionRequest, PluginContext } from "./plugin.ts";
 
@@ -40,6 +40,6 @@ function withKind(object: KubeObject, { kind, ...of }: KindName): KubeObject {
 }
 
 /** Changes the object in place: the handler and other plugins hold a reference to it. */
-export function replaceContent(object: KubeObject, next: KubeObject): void {
-  replaceMembers(object, next);
+export function replaceObjectContent(object: KubeObject, next: KubeObject): void {
+  replaceJsonMembers(object, next);
 }

@@ -2,7 +2,7 @@
  * Proxies requests for aggregated API groups to their extension servers. The chain has already authenticated and
  * authorized them.
  */
-import { decodeParsed, isConditionTrue } from "#api/index.ts";
+import { decodeParsedObject, isConditionTrue } from "#api/index.ts";
 import type { APIService } from "#api/types/apiregistration.v1.ts";
 import type { APIResource, APIResourceList } from "#api/types/meta.v1.ts";
 import { errorMessage } from "#lib/base/index.ts";
@@ -14,7 +14,7 @@ import type { ExtensionClient } from "./extension-client.ts";
 import { proxyResponseHeaders } from "./headers.ts";
 import { checkPathSegments } from "../request-info.ts";
 import { isBuiltInGroup } from "./priorities.ts";
-import type { RemoteDocument, RemoteDocuments } from "./remote-documents.ts";
+import type { AggregatedDocument, AggregatedDocumentCache } from "./remote-documents.ts";
 
 export interface RemoteApiService extends RemoteVersion {
   readonly service: APIService;
@@ -39,9 +39,9 @@ export function remoteApiServicesOf(services: readonly APIService[]): RemoteApiS
 export class Aggregator {
   readonly #remotes: () => RemoteApiServices;
   readonly #extensions: ExtensionClient;
-  readonly #documents: RemoteDocuments;
+  readonly #documents: AggregatedDocumentCache;
 
-  constructor(remotes: () => RemoteApiServices, extensions: ExtensionClient, documents: RemoteDocuments) {
+  constructor(remotes: () => RemoteApiServices, extensions: ExtensionClient, documents: AggregatedDocumentCache) {
     this.#remotes = remotes;
     this.#extensions = extensions;
     this.#documents = documents;
@@ -98,7 +98,7 @@ export class Aggregator {
   async document(
     { service, isAvailable }: Pick<RemoteApiService, "service" | "isAvailable">,
     path: string,
-  ): Promise<RemoteDocument | undefined> {
+  ): Promise<AggregatedDocument | undefined> {
     return isAvailable ? this.#documents.get(service, path) : undefined;
   }
 }
@@ -114,9 +114,9 @@ async function bodyOf(context: RequestContext): Promise<OutboundRequest["body"]>
 }
 
 /** Returns undefined when the document is not a valid APIResourceList. */
-function readResources({ value }: RemoteDocument): readonly APIResource[] | undefined {
+function readResources({ value }: AggregatedDocument): readonly APIResource[] | undefined {
   try {
-    return decodeParsed<APIResourceList>(value, "meta/v1.APIResourceList").object.resources;
+    return decodeParsedObject<APIResourceList>(value, "meta/v1.APIResourceList").object.resources;
   } catch {
     return undefined;
   }

@@ -17,9 +17,9 @@ import { mutateCopy } from "../registry/copy.ts";
 import { statusStrategy } from "../registry/update-strategy.ts";
 import { internalWriteRequest, type Registry, type WriteRequest } from "../registry/registry.ts";
 import type { ApiScheme } from "../registry/scheme.ts";
-import { discoveryFailed, endpointProblem, availabilityPassed, type Availability } from "./availability.ts";
+import { discoveryFailed, endpointProblem, availableCondition, type Availability } from "./availability.ts";
 import type { ExtensionClient } from "./extension-client.ts";
-import { planRegistrations } from "./registrations.ts";
+import { planAutoRegistration } from "./registrations.ts";
 
 export interface ApiServiceControllerOptions {
   readonly world: World;
@@ -84,7 +84,7 @@ export class ApiServiceController {
   /** Creates the missing APIServices for this server's groups. Ignores errors, because every pass retries this. */
   async register(): Promise<void> {
     const { versions, services, world, registry, definition } = this.#options;
-    const { create } = planRegistrations(versions.all, services());
+    const { create } = planAutoRegistration(versions.all, services());
     await Promise.allSettled(
       create.map((each) => registry.create(definition, each, internalWriteRequest(world.clock.now()))),
     );
@@ -145,7 +145,7 @@ export class ApiServiceController {
   async #reconcile(leaderKey: LeaderKey | undefined): Promise<boolean> {
     const { versions, services, world, registry, definition } = this.#options;
     const request = internalWriteRequest(world.clock.now(), leaderKey);
-    const plan = planRegistrations(versions.all, services());
+    const plan = planAutoRegistration(versions.all, services());
     for (const name of this.#outages.keys()) {
       if (!services().some(({ metadata }) => metadata.name === name)) this.#outages.delete(name);
     }
@@ -187,7 +187,7 @@ export class ApiServiceController {
     const failed = (why: string) => discoveryFailed(`failing or missing response from ${url}: ${why}`);
     try {
       const { status } = await this.#options.extensions.get(service, path, responseTimeoutMs);
-      return status >= 200 && status < 300 ? availabilityPassed : failed(`bad status from ${url}: ${status}`);
+      return status >= 200 && status < 300 ? availableCondition : failed(`bad status from ${url}: ${status}`);
     } catch (error) {
       return failed(`Get ${JSON.stringify(url)}: ${errorMessage(error)}`);
     }

@@ -8,7 +8,7 @@ import { servicePortDefault, type ServiceResolver } from "../outbound/target.ts"
 
 export type Availability = Pick<APIServiceCondition, "status" | "reason" | "message">;
 
-export const availabilityPassed: Availability = { status: "True", reason: "Passed", message: "all checks passed" };
+export const availableCondition: Availability = { status: "True", reason: "Passed", message: "all checks passed" };
 
 export const discoveryFailed = (message: string): Availability => unavailable("FailedDiscoveryCheck", message);
 

@@ -13,7 +13,7 @@ import { publishAuthenticationConfig } from "./authentication-config.ts";
 import { ExtensionClient } from "./extension-client.ts";
 import { ApiServiceController } from "./api-service-controller.ts";
 import { apiRegistrationGroup } from "./registrations.ts";
-import { RemoteDocuments } from "./remote-documents.ts";
+import { AggregatedDocumentCache } from "./remote-documents.ts";
 
 export interface Aggregation {
   readonly aggregator: Aggregator;
@@ -36,7 +36,7 @@ export function createAggregation(of: {
   const configMaps = versions.find({ group: "", version: "v1", resource: "configmaps" })!;
   const services = deriveFromCache<APIService, readonly APIService[]>(cache.resource(definition), (all) => all);
   const extensions = new ExtensionClient(world, backends, transport, frontProxy);
-  const documents = new RemoteDocuments(world, extensions);
+  const documents = new AggregatedDocumentCache(world, extensions);
   const remotes = deriveFromCache(cache.resource(definition), (all: readonly APIService[]) => {
     documents.retain(all);
     return remoteApiServicesOf(all);

@@ -14,7 +14,7 @@ export const apiRegistrationGroup = "apiregistration.k8s.io";
 const unregistered: readonly string[] = [apiRegistrationGroup, "metrics.k8s.io"];
 const managedLabel = "kube-aggregator.kubernetes.io/automanaged";
 
-export interface RegistrationPlan {
+export interface AutoRegistrationPlan {
   readonly create: readonly APIService[];
   readonly remove: readonly string[];
 }
@@ -35,10 +35,10 @@ function validateGroup({ spec }: APIService): FieldError[] {
 }
 
 /** Leaves APIServices registered by others alone. */
-export function planRegistrations(
+export function planAutoRegistration(
   definitions: readonly ResourceDefinition[],
   present: readonly APIService[],
-): RegistrationPlan {
+): AutoRegistrationPlan {
   const wanted = new Map(
     definitions.filter(({ group }) => !unregistered.includes(group)).map((each) => [nameOf(each), each] as const),
   );

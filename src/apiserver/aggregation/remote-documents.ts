@@ -11,7 +11,7 @@ const freshMs = 30_000;
 const failedMs = 3_000;
 const timeoutMs = 5_000;
 
-export interface RemoteDocument {
+export interface AggregatedDocument {
   readonly text: string;
   readonly value: unknown;
 }
@@ -20,10 +20,10 @@ interface CachedDocument {
   /** The APIService's resourceVersion. The document is refetched when it changes. */
   readonly version: string;
   readonly untilMs: number;
-  readonly document: Promise<RemoteDocument | undefined>;
+  readonly document: Promise<AggregatedDocument | undefined>;
 }
 
-export class RemoteDocuments {
+export class AggregatedDocumentCache {
   readonly #world: World;
   readonly #extensions: ExtensionClient;
   readonly #known = new Map<string, CachedDocument>();
@@ -34,7 +34,7 @@ export class RemoteDocuments {
   }
 
   /** Returns undefined if there is no JSON document. Returns the same object until the text changes. */
-  get(service: APIService, path: string): Promise<RemoteDocument | undefined> {
+  get(service: APIService, path: string): Promise<AggregatedDocument | undefined> {
     const key = `${service.metadata.uid} ${path}`;
     const version = service.metadata.resourceVersion ?? "";
     const nowMs = this.#world.clock.monotonicMs();
@@ -54,7 +54,7 @@ export class RemoteDocuments {
     for (const key of this.#known.keys()) if (!uids.has(key.slice(0, key.indexOf(" ")))) this.#known.delete(key);
   }
 
-  async #settle(key: string, pending: CachedDocument, fresh: Promise<RemoteDocument | undefined>): Promise<void> {
+  async #settle(key: string, pending: CachedDocument, fresh: Promise<AggregatedDocument | undefined>): Promise<void> {
     const [before, now] = await Promise.all([pending.document, fresh]);
     if (this.#known.get(key) !== pending) return;
     const untilMs = this.#world.clock.monotonicMs() + (now === undefined ? failedMs : freshMs);
@@ -62,7 +62,7 @@ export class RemoteDocuments {
     this.#known.set(key, { version: pending.version, untilMs, document });
   }
 
-  async #read(service: APIService, path: string): Promise<RemoteDocument | undefined> {
+  async #read(service: APIService, path: string): Promise<AggregatedDocument | undefined> {
     try {
       const { status, text } = await this.#extensions.get(service, path, timeoutMs);
       return status === 200 ? { text, value: JSON.parse(text) } : undefined;

@@ -1,5 +1,5 @@
 /** Bodies for the levels Request and RequestResponse. They are decoded only when an event needs them. */
-import { decodeBody, localResponseObject, parseYamlDocuments, protobufMediaType } from "#api/index.ts";
+import { decodeBody, inProcessResponseObject, parseYamlDocuments, protobufMediaType } from "#api/index.ts";
 import { parseJson } from "#lib/base/index.ts";
 import { readBody, type RequestContext } from "../context.ts";
 import { isLongRunning } from "../request-info.ts";
@@ -24,7 +24,7 @@ export async function recordAuditResponse(
 ): Promise<Response> {
   const { answer } = context.item ?? {};
   if (answer !== undefined) record.noteResponse(() => answer.document());
-  const local = localResponseObject(response);
+  const local = inProcessResponseObject(response);
   if (local !== undefined) record.noteResponse(() => local);
   if (local !== undefined || response.body === null || isLongRunning(context.info)) return response;
   const bytes = new Uint8Array(await response.arrayBuffer());

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { type AuditOutput, type AuditBackendOptions, BufferedBackend } from "./buffered-backend.ts";
-import { webhookOutput } from "./webhook-output.ts";
+import { auditWebhookOutput } from "./webhook-output.ts";
 
 const event = (text: string, short?: string) => ({ text, shortened: short === undefined ? undefined : () => short });
 
@@ -127,7 +127,7 @@ test("the webhook gets an EventList, and failed calls are retried with backoff",
     calls.push([world.clock.monotonicMs(), JSON.parse(body)]);
     return Promise.reject(new Error("down"));
   };
-  const written = webhookOutput(world, send, 10_000)
+  const written = auditWebhookOutput(world, send, 10_000)
     .write(['{"a":1}', '{"a":2}'])
     .catch((error: Error) => error.message);
   await world.advance(200_000);

@@ -5,8 +5,8 @@ import { AuditLog } from "./audit-log.ts";
 import { type AuditBackendOptions, BufferedBackend } from "./buffered-backend.ts";
 import { defaultAuditPolicy } from "./default-policy.ts";
 import { type AuditPolicy, auditPolicyConfigKind } from "./policy.ts";
-import { withheldResources } from "./secrets.ts";
-import { type SendAuditBatch, webhookOutput } from "./webhook-output.ts";
+import { auditRedactedResources } from "./secrets.ts";
+import { type SendAuditBatch, auditWebhookOutput } from "./webhook-output.ts";
 import { LogFile, type LogFileOptions, standardOutput } from "#lib/log-file/index.ts";
 
 export interface AuditSettings {
@@ -36,7 +36,7 @@ export async function openAuditLog(world: World, settings: AuditSettings): Promi
   const backends: BufferedBackend[] = [];
   if (file !== undefined) backends.push(new BufferedBackend(world, await openOutput(world, file), file));
   if (webhook !== undefined) {
-    const output = webhookOutput(world, webhook.send, webhook.initialBackoffMs);
+    const output = auditWebhookOutput(world, webhook.send, webhook.initialBackoffMs);
     backends.push(new BufferedBackend(world, output, webhook));
   }
   const policy = text === undefined ? defaultAuditPolicy(parts) : readPolicy(world, text);
@@ -54,7 +54,7 @@ export async function openAuditLog(world: World, settings: AuditSettings): Promi
 
 function readPolicy({ log }: Pick<World, "log">, text: string): AuditPolicy {
   const policy = auditPolicyConfigKind.parse(text);
-  const resources = withheldResources(policy);
+  const resources = auditRedactedResources(policy);
   if (resources.length > 0) {
     log.warn(
       "the audit policy requests bodies that may contain secrets; logging these requests at the Metadata level",

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { ConfigurationFileError } from "#api/crd/index.ts";
 import { requestInfo } from "../request-info.ts";
 import type { UserInfo } from "../types.ts";
-import { withheldResources } from "./secrets.ts";
+import { auditRedactedResources } from "./secrets.ts";
 import { defaultAuditPolicy } from "./default-policy.ts";
 import { auditedObjectName } from "./event.ts";
 import { compileAuditPolicy, type AuditPolicy, auditPolicyConfigKind } from "./policy.ts";
@@ -156,7 +156,7 @@ test.each([
     ["authentication.k8s.io/tokenreviews"],
   ],
 ])("with the rules %s, the bodies of %j are withheld because they contain secrets", (rules, resources) => {
-  expect(withheldResources(auditPolicyConfigKind.parse(`${head}rules: ${rules}`))).toEqual(resources);
+  expect(auditRedactedResources(auditPolicyConfigKind.parse(`${head}rules: ${rules}`))).toEqual(resources);
 });
 
 test("the default policy logs who changed what, but not the routine work of cluster components", () => {

@@ -19,7 +19,7 @@ interface Stream {
 }
 
 /** Returns the body as a document; undefined if there is none, or none that can be read. */
-export type ReadBody = () => unknown;
+export type AuditBodyReader = () => unknown;
 
 export class AuditRecord {
   readonly treatment: RequestAuditConfig;
@@ -28,8 +28,8 @@ export class AuditRecord {
   readonly hasSecrets: boolean;
   readonly annotations: Record<string, string> = {};
   object: AuditObjectReference | undefined;
-  requestBody: ReadBody | undefined;
-  responseBody: ReadBody | undefined;
+  requestBody: AuditBodyReader | undefined;
+  responseBody: AuditBodyReader | undefined;
   /** The response, if it is a successful Status. */
   status: Partial<Status> = {};
   /** True if there is an annotation other than the authorization decision. */
@@ -60,7 +60,7 @@ export class AuditRecord {
     this.object = { name, namespace, uid, resourceVersion };
   }
 
-  noteRequest(body: ReadBody): void {
+  noteRequest(body: AuditBodyReader): void {
     this.hasBody = true;
     if (this.has("Request")) this.requestBody = body;
   }
@@ -69,7 +69,7 @@ export class AuditRecord {
     this.status = status;
   }
 
-  noteResponse(body: ReadBody): void {
+  noteResponse(body: AuditBodyReader): void {
     if (this.has("RequestResponse")) this.responseBody = body;
   }
 

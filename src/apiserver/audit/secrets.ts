@@ -24,7 +24,7 @@ export function hasSecrets(info: RequestInfo): boolean {
 }
 
 /** Returns the resources whose bodies the policy requests but that are withheld. */
-export function withheldResources(policy: AuditPolicy): readonly string[] {
+export function auditRedactedResources(policy: AuditPolicy): readonly string[] {
   return [...secretResources].filter((key) => {
     const [group = "", resource = "", subresource = ""] = key.split("/");
     return auditsBodiesOf(policy, { group, resource, subresource });

@@ -10,7 +10,7 @@ const triesMax = 5;
 const backoffFactor = 1.5;
 const jitter = 0.2;
 
-export function webhookOutput(world: World, send: SendAuditBatch, initialBackoffMs: number): AuditOutput {
+export function auditWebhookOutput(world: World, send: SendAuditBatch, initialBackoffMs: number): AuditOutput {
   const backoff = { initialMs: initialBackoffMs, maxMs: Infinity, factor: backoffFactor };
   return {
     name: "webhook",

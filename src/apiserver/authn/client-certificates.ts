@@ -33,13 +33,16 @@ export function certificateState(
 export type ClientCertificateCheck = (user: CertificateUser) => Promise<boolean> | undefined;
 
 /** See `ApiServerOptions.isAccepted`. */
-export type MemberCheck = (user: CertificateUser) => Promise<boolean | undefined> | undefined;
+export type NodeMembershipCheck = (user: CertificateUser) => Promise<boolean | undefined> | undefined;
 
 /**
  * `ofMembers` checks the certificates of nodes that joined with a join token. All other nodes registered their keys
  * through a CertificateSigningRequest, and are checked against those keys.
  */
-export function certificateCheck(storage: Storage, ofMembers: MemberCheck | undefined): ClientCertificateCheck {
+export function createClientCertificateCheck(
+  storage: Storage,
+  ofMembers: NodeMembershipCheck | undefined,
+): ClientCertificateCheck {
   return (user) => {
     const node = user.publicKey === undefined ? undefined : nodeNameOf(user);
     const known = ofMembers?.(user);

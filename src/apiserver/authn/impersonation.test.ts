@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { keepHeaderLines } from "#lib/http/index.ts";
+import { preserveRawHeaders } from "#lib/http/index.ts";
 import type { Attributes, ResourceAttributes } from "../authz/attributes.ts";
 import { createAuthorizer } from "../authz/authorizer.ts";
 import { impersonate } from "./impersonation.ts";
@@ -74,7 +74,7 @@ test.each(["first", "second", "third"])(
     for (const header of ["group", "extra-scope"]) {
       const lines = ["first", "second", "third"].map((value): [string, string] => [`impersonate-${header}`, value]);
       const headers = new Headers([["impersonate-user", "bob"], ...lines]);
-      keepHeaderLines(headers, lines);
+      preserveRawHeaders(headers, lines);
       const authorizer = createAuthorizer(() => [
         {
           authorize: (_, asked) => ({ allowed: asked.type === "resource" && asked.name !== name, reason: "" }),

@@ -1,27 +1,27 @@
 /** Keeps authenticating and authorizing the requests that stay open: watches, sessions, logs, proxies and uploads. */
-import { classifyTokenError, keepsIdentity } from "#api/kubun/index.ts";
+import { classifyTokenError, isIdentityPreserved } from "#api/kubun/index.ts";
 import type { Clock, OpenStreams, StreamCredential } from "#lib/base/index.ts";
 import type { OpenExchange } from "#lib/http/index.ts";
 import { type Attributes, requiredAttributes } from "../authz/attributes.ts";
 import type { Authorizer } from "../authz/authorizer.ts";
 import type { RequestContext } from "../context.ts";
-import { exchangeOf } from "../remote-address.ts";
+import { httpExchangeOf } from "../remote-address.ts";
 import { isLongRunning } from "../request-info.ts";
 import type { CertificateUser, UserInfo } from "../types.ts";
 import { certificateState, type ClientCertificateCheck, type UserCertificates } from "./client-certificates.ts";
 import { impersonationAttributes } from "./impersonation.ts";
 import { type Authenticators, bearerTokenOf } from "./index.ts";
-import { type AuthenticatedRequest, authenticatedRequestOf, type Quarantine } from "./quarantine.ts";
+import { type AuthenticatedRequest, authenticatedRequestOf, type CredentialQuarantine } from "./quarantine.ts";
 import { TokenError } from "./token-authenticator.ts";
 
-export interface StreamChecks {
+export interface StreamAuthChecks {
   readonly world: { readonly clock: Clock };
   readonly streams: OpenStreams;
   readonly credentials: Authenticators;
   readonly isAccepted: ClientCertificateCheck;
   readonly userCertificates: UserCertificates | undefined;
   readonly authorizer: Authorizer;
-  readonly quarantine: Quarantine;
+  readonly quarantine: CredentialQuarantine;
 }
 
 type Permission = readonly [UserInfo, Attributes];
@@ -31,9 +31,9 @@ type Permission = readonly [UserInfo, Attributes];
  *
  * @param isAggregated whether an extension server responds, which can stream any response
  */
-export function trackStream(checks: StreamChecks, context: RequestContext, isAggregated: boolean): void {
+export function trackStream(checks: StreamAuthChecks, context: RequestContext, isAggregated: boolean): void {
   const { info, isUpgradable } = context;
-  const exchange = exchangeOf(context.request);
+  const exchange = httpExchangeOf(context.request);
   if (exchange === undefined || !(isAggregated || isUpgradable || exchange.isReceiving || isLongRunning(info))) return;
   const { connectionUser, mountedApi, request, url, user, authenticatedUser = user } = context;
   const permissions = [
@@ -57,7 +57,7 @@ const permissionsOf = (user: UserInfo, all: readonly Attributes[]): Permission[]
 
 /** A separate function, so that an open stream does not retain its request through a closure. */
 function register(
-  { streams, authorizer, quarantine }: StreamChecks,
+  { streams, authorizer, quarantine }: StreamAuthChecks,
   exchange: OpenExchange,
   of: {
     readonly credential: StreamCredential;
@@ -82,7 +82,7 @@ function register(
 }
 
 const certificateCredential = (
-  { world, userCertificates, isAccepted }: StreamChecks,
+  { world, userCertificates, isAccepted }: StreamAuthChecks,
   user: CertificateUser,
 ): StreamCredential => ({
   key: user.certificate?.id ?? user,
@@ -92,7 +92,7 @@ const certificateCredential = (
 
 /** Without a token, the client is anonymous. */
 const tokenCredential = (
-  { credentials }: StreamChecks,
+  { credentials }: StreamAuthChecks,
   token: string | undefined,
   owner: UserInfo,
 ): StreamCredential => ({
@@ -101,7 +101,7 @@ const tokenCredential = (
     if (token === undefined) return "valid";
     try {
       const { user } = await credentials.tokens.authenticate(token, [credentials.audience]);
-      return keepsIdentity(owner, user) ? "valid" : "revoked";
+      return isIdentityPreserved(owner, user) ? "valid" : "revoked";
     } catch (error) {
       if (error instanceof TokenError) return classifyTokenError(error.message);
       throw error;

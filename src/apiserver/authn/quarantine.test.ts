@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { requestInfo } from "../request-info.ts";
 import type { CertificateUser } from "../types.ts";
-import { type AuthenticatedRequest, Quarantine } from "./quarantine.ts";
+import { type AuthenticatedRequest, CredentialQuarantine } from "./quarantine.ts";
 import { workerGroup } from "./worker-group.ts";
 
 function certificate(pem: string | undefined, username: string, ...groups: string[]) {
@@ -37,8 +37,8 @@ function attempt(
   return { ...caller, info: requestInfo(method!, new URL(path!, "https://api"))!, isImpersonating: false };
 }
 
-function begin(): Quarantine {
-  const quarantine = new Quarantine(() => undefined);
+function begin(): CredentialQuarantine {
+  const quarantine = new CredentialQuarantine(() => undefined);
   quarantine.set({ hasSigned: (pem) => pem === "new", tokenKeyId: "new" });
   return quarantine;
 }

@@ -34,7 +34,7 @@ export function authenticatedRequestOf(context: RequestContext): AuthenticatedRe
 
 const trackedPodsMax = 1_000;
 
-export class Quarantine implements QuarantineControl {
+export class CredentialQuarantine implements QuarantineControl {
   readonly #onBegin: () => void;
   #keys: ReplacementKeys | undefined;
   #isOldCertificate = new WeakMap<object, boolean>();

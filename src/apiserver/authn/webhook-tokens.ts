@@ -3,7 +3,7 @@
  *
  * @see k8s.io/apiserver/plugin/pkg/authenticator/token/webhook
  */
-import { decodeParsed } from "#api/index.ts";
+import { decodeParsedObject } from "#api/index.ts";
 import type { TokenReview } from "#api/types/authentication.v1.ts";
 import { type Clock, errorMessage } from "#lib/base/index.ts";
 import { LoadingCache } from "#lib/cache/index.ts";
@@ -51,7 +51,8 @@ export function webhookTokenAuthenticator(
 function readReview(answer: unknown, type: { readonly apiVersion: string; readonly kind: string }): TokenReview {
   try {
     // The status is the same in v1 and v1beta1.
-    return decodeParsed<TokenReview>({ status: reviewStatusOf(answer, type) }, "authentication/v1.TokenReview").object;
+    return decodeParsedObject<TokenReview>({ status: reviewStatusOf(answer, type) }, "authentication/v1.TokenReview")
+      .object;
   } catch (error) {
     throw new TokenError(`the answer of the webhook is no TokenReview: ${errorMessage(error)}`, "unchecked");
   }

@@ -95,7 +95,7 @@ export const accessReviewCelType = objectType("kubernetes.SubjectAccessReviewSpe
   uid: stringType,
 });
 
-export const conditionEnvironment: CelEnvironment = {
+export const matchConditionCelEnvironment: CelEnvironment = {
   variables: { request: accessReviewCelType },
   functions: kubernetesFunctions,
 };

@@ -3,7 +3,7 @@ import { ApiError, forbidden } from "#api/index.ts";
 import type { RequestInfo } from "../request-info.ts";
 import type { UserInfo } from "../types.ts";
 
-export type Attributes = ResourceAttributes | PathAttributes;
+export type Attributes = ResourceAttributes | NonResourceAuthzAttributes;
 
 export interface ResourceAttributes {
   readonly type: "resource";
@@ -23,7 +23,7 @@ export interface ResourceAttributes {
   readonly fields?: Readonly<Record<string, string>>;
 }
 
-export interface PathAttributes {
+export interface NonResourceAuthzAttributes {
   readonly type: "path";
   readonly verb: string;
   readonly path: string;

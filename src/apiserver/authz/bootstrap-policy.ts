@@ -63,7 +63,7 @@ const reviews = [
 const approve = (signer: string) => [rule("approve", "certificates.k8s.io", "signers", `kubernetes.io/${signer}`)];
 
 /** Rules for all kubelets. Node-specific checks are in `node-authorizer.ts`. */
-export const nodeRules: readonly PolicyRule[] = [
+export const nodePolicyRules: readonly PolicyRule[] = [
   ...reviews,
   rule(read, core, "services"),
   rule("create get list watch", core, "nodes"),
@@ -233,7 +233,7 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
   "system:auth-delegator": reviews,
   "system:kube-aggregator": [rule(read, core, "endpoints services")],
   "system:heapster": [rule(read, core, "events namespaces nodes pods"), rule(read, "extensions", "deployments")],
-  "system:node": nodeRules,
+  "system:node": nodePolicyRules,
   "system:node-bootstrapper": [rule("create get list watch", "certificates.k8s.io", "certificatesigningrequests")],
   "system:node-problem-detector": [rule("get", core, "nodes"), rule("patch", core, "nodes/status"), events],
   "system:node-proxier": [

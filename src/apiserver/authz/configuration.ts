@@ -11,7 +11,7 @@ import {
 import { configurationKind } from "#api/crd/index.ts";
 import { compileMatchConditions } from "#api/policies/index.ts";
 import { parseDuration } from "#lib/base/index.ts";
-import { conditionEnvironment } from "./access-review.ts";
+import { matchConditionCelEnvironment } from "./access-review.ts";
 
 export interface AuthorizationConfiguration {
   readonly authorizers: readonly AuthorizerConfiguration[];
@@ -168,7 +168,7 @@ function conditionProblems(
     const at = `${path}[${index}].expression`;
     if (expression.trim() === "") return [required(at)];
     if (texts.indexOf(expression) < index) return [duplicate(at, expression)];
-    const [{ problem } = {}] = compileMatchConditions([{ name: "", expression }], conditionEnvironment);
+    const [{ problem } = {}] = compileMatchConditions([{ name: "", expression }], matchConditionCelEnvironment);
     return problem === undefined ? [] : [invalidValue(at, expression, problem)];
   });
 }

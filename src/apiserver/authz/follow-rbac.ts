@@ -2,7 +2,7 @@
 import type { ClusterRole, ClusterRoleBinding, Role, RoleBinding } from "#api/types/rbac.v1.ts";
 import type { CacheEntry } from "../cache/entry.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
-import { decodeStored } from "../registry/stored.ts";
+import { decodeStoredObject } from "../registry/stored.ts";
 import type { ApiScheme } from "../registry/scheme.ts";
 import { rbacGroup, RbacIndex } from "./rbac-index.ts";
 
@@ -16,11 +16,11 @@ export function watchRbacIndex(cache: WatchCache, versions: ApiScheme): RbacInde
     cache.resource(definition).follow({ set, delete: remove, clear: () => index.clear() });
   };
   for (const resource of ["roles", "clusterroles"]) {
-    const set = (entry: CacheEntry) => index.setRole(decodeStored(entry) as Role | ClusterRole);
+    const set = (entry: CacheEntry) => index.setRole(decodeStoredObject(entry) as Role | ClusterRole);
     follow(resource, set, (entry) => index.deleteRole(entry));
   }
   for (const resource of ["rolebindings", "clusterrolebindings"]) {
-    const set = (entry: CacheEntry) => index.setBinding(decodeStored(entry) as RoleBinding | ClusterRoleBinding);
+    const set = (entry: CacheEntry) => index.setBinding(decodeStoredObject(entry) as RoleBinding | ClusterRoleBinding);
     follow(resource, set, (entry) => index.deleteBinding(entry));
   }
   return index;

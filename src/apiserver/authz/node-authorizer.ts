@@ -10,11 +10,11 @@ import { lookupTable } from "#lib/base/index.ts";
 import type { UserInfo } from "../types.ts";
 import type { Attributes, ResourceAttributes } from "./attributes.ts";
 import type { AuthorizerMode, AuthorizationDecision } from "./authorizer.ts";
-import { nodeRules } from "./bootstrap-policy.ts";
-import { allowsName, matchesPath, matchesResource } from "./rule-match.ts";
+import { nodePolicyRules } from "./bootstrap-policy.ts";
+import { ruleAllowsResourceName, matchesPath, matchesResource } from "./rule-match.ts";
 
 /** Relations between nodes and objects. */
-export interface NodeRelations {
+export interface NodeAuthorizerGraph {
   /** Returns whether a pod on the node refers to the object. */
   refers(
     node: string,
@@ -42,7 +42,7 @@ export function nodeNameOf({ username, groups }: UserInfo): string | undefined {
 /** Reports whether the user is a server's kubelet. No certificate can carry this group. */
 export const isServerKubelet = ({ groups }: UserInfo): boolean => groups.includes("kubun:servers");
 
-export function createNodeAuthorizer(relations: NodeRelations): AuthorizerMode {
+export function createNodeAuthorizer(relations: NodeAuthorizerGraph): AuthorizerMode {
   return {
     authorize(user, attributes) {
       const node = nodeNameOf(user);
@@ -62,15 +62,15 @@ function byRules(attributes: Attributes): AuthorizationDecision {
   const allows = (rule: PolicyRule): boolean =>
     attributes.type === "path"
       ? matchesPath(rule, attributes.verb, attributes.path)
-      : matchesResource(rule, attributes) && allowsName(rule, attributes.name);
-  return { allowed: nodeRules.some(allows), reason: "" };
+      : matchesResource(rule, attributes) && ruleAllowsResourceName(rule, attributes.name);
+  return { allowed: nodePolicyRules.some(allows), reason: "" };
 }
 
 const allowed: AuthorizationDecision = { allowed: true, reason: "" };
 
-/** Returns a decision, a denial reason, or undefined to defer to `nodeRules`. */
+/** Returns a decision, a denial reason, or undefined to defer to `nodePolicyRules`. */
 type Check = (
-  relations: NodeRelations,
+  relations: NodeAuthorizerGraph,
   node: string,
   attributes: ResourceAttributes,
 ) => AuthorizationDecision | string | undefined;
@@ -103,7 +103,7 @@ const getReferred =
   };
 
 function related(
-  relations: NodeRelations,
+  relations: NodeAuthorizerGraph,
   node: string,
   plural: PodReferencedResource,
   { namespace, name }: ResourceAttributes,

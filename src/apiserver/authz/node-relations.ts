@@ -8,11 +8,11 @@ import type { CacheEntry } from "../cache/entry.ts";
 import { nodeNameField, nodeNameGetter } from "../cache/field-index.ts";
 import type { ResourceCache } from "../cache/resource-cache.ts";
 import { objectKey } from "../registry/keys.ts";
-import { decodeStored } from "../registry/stored.ts";
-import type { NodeRelations } from "./node-authorizer.ts";
+import { decodeStoredObject } from "../registry/stored.ts";
+import type { NodeAuthorizerGraph } from "./node-authorizer.ts";
 import { podReferences, type PodReferences } from "./pod-references.ts";
 
-export interface NodeRelationsSource {
+export interface NodeAuthorizerGraphSource {
   readonly podDefinition: ResourceDefinition;
   readonly pods: ResourceCache;
   /** Undefined if the cluster does not serve PVCs. */
@@ -23,14 +23,14 @@ export interface NodeRelationsSource {
   readonly certificateRequests: ResourceCache | undefined;
 }
 
-export function watchNodeRelations(source: NodeRelationsSource): NodeRelations {
+export function watchNodeAuthorizerGraph(source: NodeAuthorizerGraphSource): NodeAuthorizerGraph {
   const { podDefinition, pods, claims, volumes, attachments, slices, certificateRequests } = source;
   const byNode = pods.indexBy(nodeNameField, nodeNameGetter(podDefinition));
   const references = new WeakMap<CacheEntry, PodReferences>();
 
   const referencesOf = (entry: CacheEntry): PodReferences => {
     let found = references.get(entry);
-    if (found === undefined) references.set(entry, (found = readReferences(decodeStored(entry) as Pod)));
+    if (found === undefined) references.set(entry, (found = readReferences(decodeStoredObject(entry) as Pod)));
     return found;
   };
   const isReferred = (node: string, plural: keyof PodReferences, namespace: string, name: string): boolean => {
@@ -76,7 +76,7 @@ export function watchNodeRelations(source: NodeRelationsSource): NodeRelations {
 
 function find<T>(cache: ResourceCache | undefined, namespace: string, name: string): T | undefined {
   const stored = cache?.get(objectKey(cache.prefix, { namespace, name }));
-  return stored && (decodeStored(stored) as T);
+  return stored && (decodeStoredObject(stored) as T);
 }
 
 /** The kubelet creates mirror pods itself, so their references give it no access. */

@@ -5,7 +5,7 @@ import { accessDeniedError, type Attributes } from "./attributes.ts";
 import { createAuthorizer } from "./authorizer.ts";
 import { createRbacAuthorizer } from "./rbac-authorizer.ts";
 import { RbacIndex } from "./rbac-index.ts";
-import { compactRules, missingRules, formatPolicyRule } from "./rule-cover.ts";
+import { compactRules, uncoveredPolicyRules, formatPolicyRule } from "./rule-cover.ts";
 
 /** `verb group/resource namespace name` or `verb /path`; a dash stands for nothing. */
 function attributes(text: string): Attributes {
@@ -173,7 +173,7 @@ describe("privilege escalation check", () => {
     [["get |pods"], ["* |pods"], '{APIGroups:[""], Resources:["pods"], Verbs:["*"]}'],
     [["get *|pods"], ["get |*"], '{APIGroups:[""], Resources:["*"], Verbs:["get"]}'],
   ])("a holder of %p who grants %p lacks %p", (owned, wanted, missing) => {
-    const rules = compactRules(missingRules(owned.map(rule), wanted.map(rule)));
+    const rules = compactRules(uncoveredPolicyRules(owned.map(rule), wanted.map(rule)));
     expect(rules.map(formatPolicyRule).join("\n")).toBe(missing);
   });
 });

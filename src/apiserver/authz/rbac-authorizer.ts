@@ -7,7 +7,7 @@ import type { UserInfo } from "../types.ts";
 import type { Attributes } from "./attributes.ts";
 import type { AuthorizerMode, AuthorizationDecision, GrantedRules } from "./authorizer.ts";
 import { formatRbacGrant, type RbacGrant, type BoundPolicyRule, type RbacIndex } from "./rbac-index.ts";
-import { allowsName, matchesPath, matchesResource } from "./rule-match.ts";
+import { ruleAllowsResourceName, matchesPath, matchesResource } from "./rule-match.ts";
 
 export function createRbacAuthorizer(index: RbacIndex): AuthorizerMode {
   return {
@@ -22,7 +22,7 @@ function decide(index: RbacIndex, user: UserInfo, attributes: Attributes): Autho
   const held = effectiveRules.rules.find(({ rule }) =>
     isPath
       ? matchesPath(rule, attributes.verb, attributes.path)
-      : matchesResource(rule, attributes) && allowsName(rule, attributes.name),
+      : matchesResource(rule, attributes) && ruleAllowsResourceName(rule, attributes.name),
   );
   if (held !== undefined) return new AllowedBy(held.grant);
   return {

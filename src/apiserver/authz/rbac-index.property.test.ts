@@ -6,7 +6,7 @@ import type { UserInfo } from "../types.ts";
 import { createAuthorizer, type AuthorizationDecision } from "./authorizer.ts";
 import { createRbacAuthorizer } from "./rbac-authorizer.ts";
 import { RbacIndex } from "./rbac-index.ts";
-import { allowsName, matchesResource } from "./rule-match.ts";
+import { ruleAllowsResourceName, matchesResource } from "./rule-match.ts";
 
 const names = ["a", "b", "c"] as const;
 const scope = fc.constantFrom("", "n1", "n2");
@@ -66,7 +66,8 @@ class Model {
       });
       const found = this.roles.get(idOf({ name: roleRef.name, namespace: roleRef.kind === "Role" ? own : "" }));
       return (
-        isBound && (found?.rules ?? []).some((rule) => matchesResource(rule, asked) && allowsName(rule, asked.name))
+        isBound &&
+        (found?.rules ?? []).some((rule) => matchesResource(rule, asked) && ruleAllowsResourceName(rule, asked.name))
       );
     });
   }

@@ -7,7 +7,7 @@
 import { semanticallyEqual } from "#api/index.ts";
 import type { ClusterRole, ClusterRoleBinding, Role, RoleBinding, Subject } from "#api/types/rbac.v1.ts";
 import { autoUpdateAnnotation } from "./bootstrap-policy.ts";
-import { compactRules, missingRules } from "./rule-cover.ts";
+import { compactRules, uncoveredPolicyRules } from "./rule-cover.ts";
 
 /** Returns undefined when nothing is missing. */
 export function reconciledRole<T extends Role | ClusterRole>(present: T, wanted: T): T | undefined {
@@ -17,7 +17,7 @@ export function reconciledRole<T extends Role | ClusterRole>(present: T, wanted:
   // A controller writes the rules of aggregated roles.
   if (!isAggregated) {
     delete (next as ClusterRole).aggregationRule;
-    const missing = compactRules(missingRules(present.rules ?? [], wanted.rules ?? []));
+    const missing = compactRules(uncoveredPolicyRules(present.rules ?? [], wanted.rules ?? []));
     if (missing.length > 0) next.rules = [...(present.rules ?? []), ...missing];
   } else {
     const selectors = (present as ClusterRole).aggregationRule?.clusterRoleSelectors ?? [];
@@ -30,10 +30,14 @@ export function reconciledRole<T extends Role | ClusterRole>(present: T, wanted:
   return semanticallyEqual(present, next) ? undefined : next;
 }
 
-export type BindingStep<T> = { readonly type: "keep" } | { readonly type: "update" | "replace"; readonly object: T };
+export type RoleBindingReconcileStep<T> =
+  { readonly type: "keep" } | { readonly type: "update" | "replace"; readonly object: T };
 
 /** A binding to another role has to be replaced, since roleRef is immutable. */
-export function reconciledBinding<T extends RoleBinding | ClusterRoleBinding>(present: T, wanted: T): BindingStep<T> {
+export function reconciledBinding<T extends RoleBinding | ClusterRoleBinding>(
+  present: T,
+  wanted: T,
+): RoleBindingReconcileStep<T> {
   if (isAutoUpdateDisabled(present)) return { type: "keep" };
   // Its subjects were granted another role, and must not inherit the built-in one.
   if (!semanticallyEqual(present.roleRef, wanted.roleRef)) return { type: "replace", object: wanted };

@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import type { PolicyRule } from "#api/types/rbac.v1.ts";
-import { compactRules, missingRules } from "./rule-cover.ts";
-import { allowsName, matchesPath, matchesResource } from "./rule-match.ts";
+import { compactRules, uncoveredPolicyRules } from "./rule-cover.ts";
+import { ruleAllowsResourceName, matchesPath, matchesResource } from "./rule-match.ts";
 
 const some = (...values: string[]) => fc.uniqueArray(fc.constantFrom(...values), { minLength: 1, maxLength: 3 });
 const resourceRule: fc.Arbitrary<PolicyRule> = fc.record(
@@ -34,7 +34,7 @@ const paths = ["get", "post"].flatMap((verb) =>
 
 function allowed(held: readonly PolicyRule[]): string[] {
   const resources = requests.filter((asked) =>
-    held.some((rule) => matchesResource(rule, asked) && allowsName(rule, asked.name)),
+    held.some((rule) => matchesResource(rule, asked) && ruleAllowsResourceName(rule, asked.name)),
   );
   const urls = paths.filter(({ verb, path }) => held.some((rule) => matchesPath(rule, verb, path)));
   return [...resources, ...urls].map((asked) => JSON.stringify(asked));
@@ -43,7 +43,7 @@ function allowed(held: readonly PolicyRule[]): string[] {
 test("if rules cover other rules, they allow every request that the covered rules allow", () => {
   fc.assert(
     fc.property(rules, rules, (owned, wanted) => {
-      if (missingRules(owned, wanted).length > 0) return;
+      if (uncoveredPolicyRules(owned, wanted).length > 0) return;
       const own = new Set(allowed(owned));
       expect(allowed(wanted).filter((asked) => !own.has(asked))).toEqual([]);
     }),
@@ -54,9 +54,9 @@ test("if rules cover other rules, they allow every request that the covered rule
 test("adding the missing rules gives full coverage, and rule coverage is reflexive", () => {
   fc.assert(
     fc.property(rules, rules, (owned, wanted) => {
-      const missing = compactRules(missingRules(owned, wanted));
-      expect(missingRules([...owned, ...missing], wanted)).toEqual([]);
-      expect(missingRules(wanted, wanted)).toEqual([]);
+      const missing = compactRules(uncoveredPolicyRules(owned, wanted));
+      expect(uncoveredPolicyRules([...owned, ...missing], wanted)).toEqual([]);
+      expect(uncoveredPolicyRules(wanted, wanted)).toEqual([]);
     }),
     { numRuns: 500 },
   );
@@ -67,7 +67,7 @@ test("resourceNames comparisons count toward the rule coverage cost budget", () 
   const named = { apiGroups: [""], resources: ["pods"], verbs: ["get"], resourceNames: names };
   const isWithinBudget = (owned: PolicyRule) => {
     const budget = { steps: 100_000 };
-    missingRules([owned], [named], budget);
+    uncoveredPolicyRules([owned], [named], budget);
     return budget.steps >= 0;
   };
   expect(isWithinBudget({ ...named, resourceNames: [] })).toBe(true);

@@ -4,7 +4,7 @@
  * @see k8s.io/component-helpers/auth/rbac/validation
  */
 import type { PolicyRule } from "#api/types/rbac.v1.ts";
-import { allowsName, includesOrWildcard, hasResource, matchesPath } from "./rule-match.ts";
+import { ruleAllowsResourceName, includesOrWildcard, hasResource, matchesPath } from "./rule-match.ts";
 
 /** Bounds a comparison, because a 1 kB rule can expand to millions of permissions. */
 export interface RuleComparisonBudget {
@@ -16,7 +16,7 @@ export interface RuleComparisonBudget {
  * Returns the individual permissions in `wanted` that no rule in `owned` covers. An individual permission is one verb
  * on one resource in one group with at most one name, or one verb on one path.
  */
-export function missingRules(
+export function uncoveredPolicyRules(
   owned: readonly PolicyRule[],
   wanted: readonly PolicyRule[],
   budget: RuleComparisonBudget = { steps: Infinity },
@@ -51,7 +51,11 @@ export function missingRules(
           budget.steps -= ofVerb.length;
           for (const name of names) {
             if ((budget.steps -= cost) < 0) break;
-            if (ofVerb.some((rule) => (name === everyName ? !rule.resourceNames?.length : allowsName(rule, name))))
+            if (
+              ofVerb.some((rule) =>
+                name === everyName ? !rule.resourceNames?.length : ruleAllowsResourceName(rule, name),
+              )
+            )
               continue;
             const single = { apiGroups: [group], resources: [resource], verbs: [verb] };
             note(name === everyName ? single : { ...single, resourceNames: [name] });

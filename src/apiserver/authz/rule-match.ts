@@ -2,7 +2,7 @@
 import type { PolicyRule } from "#api/types/rbac.v1.ts";
 import type { ResourceAttributes } from "./attributes.ts";
 
-/** Ignores resourceNames: see `allowsName`. */
+/** Ignores resourceNames: see `ruleAllowsResourceName`. */
 export function matchesResource(
   rule: PolicyRule,
   { verb, group, resource }: Pick<ResourceAttributes, "verb" | "group" | "resource">,
@@ -15,7 +15,7 @@ export function matchesResource(
 }
 
 /** List and create requests have no name, so a rule with resourceNames does not allow them. */
-export function allowsName(rule: PolicyRule, name: string): boolean {
+export function ruleAllowsResourceName(rule: PolicyRule, name: string): boolean {
   const names = rule.resourceNames ?? [];
   return names.length === 0 || names.includes(name);
 }

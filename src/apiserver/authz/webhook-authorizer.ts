@@ -3,7 +3,7 @@
  *
  * @see k8s.io/apiserver/plugin/pkg/authorizer/webhook
  */
-import { decodeParsed } from "#api/index.ts";
+import { decodeParsedObject } from "#api/index.ts";
 import { fromJson } from "#api/cel/index.ts";
 import { runToCompletion, compileMatchConditions, conditionsMatch, ExpressionError } from "#api/policies/index.ts";
 import type { SubjectAccessReview, SubjectAccessReviewStatus } from "#api/types/authorization.v1.ts";
@@ -11,7 +11,12 @@ import { errorMessage, type World } from "#lib/base/index.ts";
 import { LoadingCache } from "#lib/cache/index.ts";
 import type { AuthorizationWebhook } from "../auth-settings.ts";
 import { reviewStatusOf, type SendReview } from "../outbound/review-server.ts";
-import { conditionEnvironment, type AccessReviewSpec, accessReviewSpec, accessReviewCelType } from "./access-review.ts";
+import {
+  matchConditionCelEnvironment,
+  type AccessReviewSpec,
+  accessReviewSpec,
+  accessReviewCelType,
+} from "./access-review.ts";
 import type { Attributes } from "./attributes.ts";
 import type { AuthorizerMode, AuthorizationDecision } from "./authorizer.ts";
 
@@ -27,7 +32,7 @@ export function createWebhookAuthorizer(
 ): AuthorizerMode {
   const { name, server, timeoutMs, version, deniesOnFailure } = webhook;
   const named = webhook.matchConditions.map(({ expression }) => ({ name: "", expression }));
-  const conditions = compileMatchConditions(named, conditionEnvironment);
+  const conditions = compileMatchConditions(named, matchConditionCelEnvironment);
   const answers = new LoadingCache<SubjectAccessReviewStatus>(world.clock, cacheOptions);
   let isFailing = false;
   const failed = (error: unknown): AuthorizationDecision => {
@@ -84,7 +89,7 @@ function readAnswer(
   const status = reviewStatusOf(answer, type);
   const review = { ...type, apiVersion: "authorization.k8s.io/v1", metadata: {}, spec: {}, status };
   return (
-    decodeParsed<SubjectAccessReview>(review, "authorization/v1.SubjectAccessReview").object.status ?? {
+    decodeParsedObject<SubjectAccessReview>(review, "authorization/v1.SubjectAccessReview").object.status ?? {
       allowed: false,
     }
   );

@@ -1,5 +1,5 @@
 import type { KubeObject } from "#api/index.ts";
-import { decodeStored } from "../registry/stored.ts";
+import { decodeStoredObject } from "../registry/stored.ts";
 import type { ResourceCache } from "./resource-cache.ts";
 
 /**
@@ -14,7 +14,7 @@ export function deriveFromCache<T extends KubeObject, Derived>(
   const forget = () => (derived = undefined);
   resource.follow({ set: forget, delete: forget, clear: forget });
   return () => {
-    derived ??= { value: derive(resource.list("").map((entry) => decodeStored(entry) as T)) };
+    derived ??= { value: derive(resource.list("").map((entry) => decodeStoredObject(entry) as T)) };
     return derived.value;
   };
 }

@@ -1,11 +1,11 @@
 /** A watch cache entry: the stored bytes, plus the labels and fields for selectors, which are parsed lazily. */
-import type { KubeObject, LocalWatchEvent, ResourceDefinition, WatchEventType } from "#api/index.ts";
+import type { KubeObject, InProcessWatchEvent, ResourceDefinition, WatchEventType } from "#api/index.ts";
 import type { HistoryKeyValue } from "#store/mvcc/index.ts";
-import { textOfBinary } from "../registry/keys.ts";
-import { decodeShared } from "../registry/shortcuts/shared-objects.ts";
+import { decodeBinaryString } from "../registry/keys.ts";
+import { decodeSharedObject } from "../registry/shortcuts/shared-objects.ts";
 import type { StoredValue } from "../registry/stored.ts";
 
-export interface Selectable {
+export interface SelectableAttributes {
   /** The definition used to read the fields. A custom resource's definition can change. */
   readonly definition: ResourceDefinition;
   readonly labels: Readonly<Record<string, string>>;
@@ -19,7 +19,7 @@ export class CacheEntry implements StoredValue {
   readonly name: string;
   readonly value: Uint8Array;
   readonly revision: number;
-  #selectable: Selectable | undefined;
+  #selectable: SelectableAttributes | undefined;
 
   constructor(from: { key: string; namespace: string; name: string; value: Uint8Array; revision: number }) {
     this.key = from.key;
@@ -33,8 +33,8 @@ export class CacheEntry implements StoredValue {
   static of(kv: HistoryKeyValue, prefix: string): CacheEntry {
     const path = kv.key.slice(prefix.length);
     const slash = path.indexOf("/");
-    const namespace = textOfBinary(path.slice(0, Math.max(slash, 0)));
-    const name = textOfBinary(path.slice(slash + 1));
+    const namespace = decodeBinaryString(path.slice(0, Math.max(slash, 0)));
+    const name = decodeBinaryString(path.slice(slash + 1));
     return new CacheEntry({ key: kv.key, namespace, name, value: kv.value, revision: kv.modRevision });
   }
 
@@ -45,9 +45,9 @@ export class CacheEntry implements StoredValue {
   }
 
   /** Returns the fields in the storage version. They are parsed once. */
-  selectable(definition: ResourceDefinition): Selectable {
+  selectable(definition: ResourceDefinition): SelectableAttributes {
     if (this.#selectable?.definition !== definition)
-      this.#selectable = selectableOf(definition, decodeShared(this) as KubeObject);
+      this.#selectable = selectableAttributesOf(definition, decodeSharedObject(this) as KubeObject);
     return this.#selectable;
   }
 
@@ -59,7 +59,7 @@ export class CacheEntry implements StoredValue {
   }
 }
 
-export function selectableOf(definition: ResourceDefinition, object: KubeObject): Selectable {
+export function selectableAttributesOf(definition: ResourceDefinition, object: KubeObject): SelectableAttributes {
   const { name = "", namespace, labels = {} } = object.metadata;
   const fields: Record<string, string> = { "metadata.name": name };
   if (definition.namespaced) fields["metadata.namespace"] = namespace ?? "";
@@ -67,7 +67,7 @@ export function selectableOf(definition: ResourceDefinition, object: KubeObject)
 }
 
 /** An encoded event: bytes for a connection, or the event itself for an in-process watcher. */
-export type EncodedWatchEvent = Uint8Array | LocalWatchEvent;
+export type EncodedWatchEvent = Uint8Array | InProcessWatchEvent;
 
 /** Encodes events for a watcher. There is one encoder for each combination of served version, form and encoding. */
 export interface EventEncoder {

@@ -13,7 +13,7 @@ export interface WatchTrigger {
 export const keyField = "key";
 export const nodeNameField = "spec.nodeName";
 
-export const keyTrigger = (key: string): WatchTrigger => ({ field: keyField, value: key, valueOf: keyOf });
+export const keyWatchTrigger = (key: string): WatchTrigger => ({ field: keyField, value: key, valueOf: keyOf });
 
 const keyOf = (entry: CacheEntry): string => entry.key;
 const nodeNameReaders = new WeakMap<ResourceDefinition, WatchTrigger["valueOf"]>();

@@ -3,7 +3,7 @@ import { resources } from "#api/index.ts";
 import { resourcePrefix } from "../registry/keys.ts";
 import { ResourceCache } from "./resource-cache.ts";
 import type { CacheWatcher } from "./watcher-index.ts";
-import { keyTrigger, nodeNameField, nodeNameGetter, type WatchTrigger } from "./field-index.ts";
+import { keyWatchTrigger, nodeNameField, nodeNameGetter, type WatchTrigger } from "./field-index.ts";
 
 const pods = resources.find((each) => each.plural === "pods")!;
 const prefix = resourcePrefix(pods);
@@ -56,7 +56,7 @@ const onNode = (value: string): WatchTrigger => ({ field: nodeNameField, value, 
 describe("an indexed watcher", () => {
   test("for one object receives no events for other objects, even with the same name in another namespace", () => {
     const scene = new Scene();
-    const delivered = scene.watch(keyTrigger(`${prefix}default/a`));
+    const delivered = scene.watch(keyWatchTrigger(`${prefix}default/a`));
     const all = scene.watch(undefined);
     scene.put("a");
     scene.put("b");
@@ -64,8 +64,8 @@ describe("an indexed watcher", () => {
     scene.delete("a");
     expect(delivered).toEqual(["ADDED default/a", "DELETED default/a"]);
     expect(all).toHaveLength(4);
-    expect(scene.candidates(keyTrigger(`${prefix}default/a`))).toEqual([]);
-    expect(scene.candidates(keyTrigger(`${prefix}other/a`))).toEqual(["a"]);
+    expect(scene.candidates(keyWatchTrigger(`${prefix}default/a`))).toEqual([]);
+    expect(scene.candidates(keyWatchTrigger(`${prefix}other/a`))).toEqual(["a"]);
   });
 
   test("for one node receives add, update and delete events for its pods", () => {

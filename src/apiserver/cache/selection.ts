@@ -15,8 +15,8 @@ import {
 import type { YieldIfDue } from "../event-loop.ts";
 import { objectKey, resourcePrefix } from "../registry/keys.ts";
 import type { ApiScheme } from "../registry/scheme.ts";
-import { selectableOf, type CacheEntry } from "./entry.ts";
-import { keyTrigger, nodeNameField, nodeNameGetter, type WatchTrigger } from "./field-index.ts";
+import { selectableAttributesOf, type CacheEntry } from "./entry.ts";
+import { keyWatchTrigger, nodeNameField, nodeNameGetter, type WatchTrigger } from "./field-index.ts";
 
 export class SelectionPredicate {
   readonly definition: ResourceDefinition;
@@ -38,7 +38,7 @@ export class SelectionPredicate {
     this.#fields = parseFields(definition, parameters, name);
     this.#versions = isStorage ? undefined : versions;
     this.key = keyOfOne(definition, this.#fields, namespace);
-    if (this.key) this.trigger = keyTrigger(this.key);
+    if (this.key) this.trigger = keyWatchTrigger(this.key);
     else if (isStorage) this.trigger = triggerOf(definition, this.#fields, namespace);
   }
 
@@ -58,7 +58,7 @@ export class SelectionPredicate {
     if (namespace !== "" && entry.namespace !== namespace) return false;
     if (!this.isFiltered) return true;
     const { labels, fields } = this.#versions
-      ? selectableOf(definition, this.#versions.decode(definition, entry))
+      ? selectableAttributesOf(definition, this.#versions.decode(definition, entry))
       : entry.selectable(definition);
     return selectorMatches(this.#labels, labels) && fieldsMatch(this.#fields, fields);
   }

@@ -10,7 +10,7 @@ import { type Cancel, repeat, type World } from "#lib/base/index.ts";
 import type { ResourceDefinition } from "#api/index.ts";
 import type { KeyValue, Storage, StorageError, StorageEvent, WatchHandle } from "#store/mvcc/index.ts";
 import { isUnreadable } from "#apiserver/encryption/index.ts";
-import { claimPrefix, prefixEnd, registryPrefix, resourcePrefix } from "../registry/keys.ts";
+import { allocationKeyPrefix, prefixEnd, registryPrefix, resourcePrefix } from "../registry/keys.ts";
 import { tooLargeResourceVersion } from "../registry/errors.ts";
 import { ResourceCache } from "./resource-cache.ts";
 import type { ApiServerLimits } from "../limits.ts";
@@ -236,7 +236,7 @@ export class WatchCache {
 
   /** Keys are `/registry/<plural>/…` or `/registry/<group>/<plural>/…`; groups of custom resources have a dot. */
   #resourceOf(key: string): ResourceCache | undefined {
-    if (!key.startsWith(registryPrefix) || key.startsWith(claimPrefix)) return undefined;
+    if (!key.startsWith(registryPrefix) || key.startsWith(allocationKeyPrefix)) return undefined;
     const first = key.indexOf("/", registryPrefix.length) + 1;
     if (first === 0) return undefined;
     const core = this.#resources.get(key.slice(0, first));

@@ -8,7 +8,7 @@
  * list of events.
  */
 import { concatBytes } from "#lib/base/index.ts";
-import type { KubeObject, LocalWatchEvent, WatchEventType } from "#api/index.ts";
+import type { KubeObject, InProcessWatchEvent, WatchEventType } from "#api/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
 import { CacheEntry, type CacheEvent, type EncodedWatchEvent, type EventEncoder } from "./entry.ts";
 import type { ResourceCache } from "./resource-cache.ts";
@@ -28,7 +28,7 @@ export interface WatchEncoders {
 }
 
 /** The start of a watch: existing objects, sent as ADDED, or the events that the client missed. */
-export type WatchStart = readonly CacheEntry[] | readonly CacheEvent[];
+export type WatchInitialEvents = readonly CacheEntry[] | readonly CacheEvent[];
 
 export interface WatchStreamOptions {
   readonly cache: Pick<ResourceCache, "add" | "remove">;
@@ -55,7 +55,7 @@ export interface WatchStreamOptions {
 }
 
 /** Bytes, or events for an in-process watcher. A stream never mixes the two. */
-export type WatchChunk = Uint8Array | readonly LocalWatchEvent[];
+export type WatchChunk = Uint8Array | readonly InProcessWatchEvent[];
 
 /** Approximate bytes per pull. A watch that has more than this buffered is lagging. */
 const chunkBytes = 256 * 1024;
@@ -64,7 +64,7 @@ const bytesPerStartByte = 2;
  * Deliveries smaller than this do not yield to the event loop, because even thousands of them take only milliseconds.
  */
 const largeDeliveryBytes = 16 * 1024;
-const nothing: WatchStart = [];
+const nothing: WatchInitialEvents = [];
 
 /** Is its own underlying source, which saves each watch three closures. */
 export class WatchStream implements CacheWatcher, Bun.UnderlyingSource<WatchChunk> {
@@ -72,7 +72,7 @@ export class WatchStream implements CacheWatcher, Bun.UnderlyingSource<WatchChun
   readonly stream: ReadableStream<WatchChunk>;
   readonly #options: WatchStreamOptions;
   /** Cleared once sent, so that a long-lived watch does not retain old object versions. */
-  #initial: WatchStart;
+  #initial: WatchInitialEvents;
   #initialIndex = 0;
   #isFirst = true;
   #isCancelled = false;
@@ -84,7 +84,7 @@ export class WatchStream implements CacheWatcher, Bun.UnderlyingSource<WatchChun
   /** A reader that has asked for a chunk is `waiting` for events, or `scheduled` to get them. */
   #reader: "served" | "waiting" | "scheduled" = "served";
 
-  constructor(options: WatchStreamOptions, start: WatchStart) {
+  constructor(options: WatchStreamOptions, start: WatchInitialEvents) {
     this.#options = options;
     this.#initial = start.length > 0 ? start : nothing;
     this.trigger = options.selection.trigger;
@@ -262,6 +262,6 @@ const sizeOf = (event: EncodedWatchEvent): number => (event instanceof Uint8Arra
 
 /** All events of one stream are of the same type. */
 function joined(events: readonly EncodedWatchEvent[]): WatchChunk {
-  if (!(events[0] instanceof Uint8Array)) return events as readonly LocalWatchEvent[];
+  if (!(events[0] instanceof Uint8Array)) return events as readonly InProcessWatchEvent[];
   return events.length === 1 ? events[0] : concatBytes(events as readonly Uint8Array[]);
 }

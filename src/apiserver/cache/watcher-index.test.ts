@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { CacheEvent } from "./entry.ts";
-import { keyTrigger } from "./field-index.ts";
+import { keyWatchTrigger } from "./field-index.ts";
 import { type CacheWatcher, WatcherIndex } from "./watcher-index.ts";
 
 function setUp() {
@@ -8,7 +8,7 @@ function setUp() {
   const received: string[] = [];
   function add(name: string, key?: string, onEvent?: () => void): CacheWatcher {
     const watcher: CacheWatcher = {
-      trigger: key === undefined ? undefined : keyTrigger(key),
+      trigger: key === undefined ? undefined : keyWatchTrigger(key),
       deliver() {
         received.push(name);
         onEvent?.();

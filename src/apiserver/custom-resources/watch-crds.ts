@@ -2,10 +2,10 @@
 import { isConditionTrue } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import type { World } from "#lib/base/index.ts";
-import { isBeingDeleted, crdResourcesOf, versionsServed } from "#api/crd/index.ts";
+import { isBeingDeleted, crdResourcesOf, servedVersionsOf } from "#api/crd/index.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
 import type { WebhookClient } from "../outbound/webhook-client.ts";
-import { decodeStored } from "../registry/stored.ts";
+import { decodeStoredObject } from "../registry/stored.ts";
 import type { ApiScheme } from "../registry/scheme.ts";
 import { crdConverterOf } from "./conversion.ts";
 
@@ -35,7 +35,7 @@ export function watchCrds(source: CrdSource): void {
   };
   cache.resource(definition).follow({
     set(entry) {
-      const found = decodeStored(entry) as CustomResourceDefinition;
+      const found = decodeStoredObject(entry) as CustomResourceDefinition;
       const fingerprint = fingerprintOf(found);
       unconfirmed.delete(entry.name);
       if (isBeingDeleted(found)) leaving.add(entry.name);
@@ -46,7 +46,7 @@ export function watchCrds(source: CrdSource): void {
       served.set(entry.name, fingerprint);
       const isTerminating = () => leaving.has(entry.name);
       const convert = crdConverterOf(found.spec.conversion, source);
-      const load = () => decodeStored(entry) as CustomResourceDefinition;
+      const load = () => decodeStoredObject(entry) as CustomResourceDefinition;
       versions.replace(entry.name, crdResourcesOf(found, { convert, load, isTerminating }));
     },
     delete: (entry) => remove(entry.name),
@@ -65,7 +65,7 @@ export function watchCrds(source: CrdSource): void {
 function fingerprintOf(definition: CustomResourceDefinition): string {
   const { metadata, status } = definition;
   const isEstablished = isConditionTrue(status?.conditions, "Established");
-  const names = versionsServed(definition).map(({ name }) => name);
+  const names = servedVersionsOf(definition).map(({ name }) => name);
   // Setting the deletion timestamp increments the generation but does not change the resources.
   const generation = (metadata.generation ?? 1) - (metadata.deletionTimestamp === undefined ? 0 : 1);
   return JSON.stringify([metadata.uid, generation, isEstablished, status?.acceptedNames, names]);

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { HealthChecks, serverHealthChecks, type StartStep } from "./health.ts";
+import { HealthChecks, serverHealthChecks, type StartupStep } from "./health.ts";
 
 test("a post-start hook's health check fails until its startup step completes", async () => {
-  const completed = new Set<StartStep>(["cache"]);
+  const completed = new Set<StartupStep>(["cache"]);
   const health = new HealthChecks(serverHealthChecks({} as never, { isOpen: true, completed }));
   const codeOf = async (hook: string) =>
     (await health.respond("livez", new URL("https://server/"), `poststarthook/${hook}`)).status;

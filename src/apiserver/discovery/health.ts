@@ -57,13 +57,13 @@ const startSteps = {
   },
 } as const;
 
-export type StartStep = keyof typeof startSteps;
+export type StartupStep = keyof typeof startSteps;
 
 export function serverHealthChecks(
   { storage, cache }: { readonly storage: Storage; readonly cache: WatchCache },
-  state: { readonly isOpen: boolean; readonly completed: ReadonlySet<StartStep> },
+  state: { readonly isOpen: boolean; readonly completed: ReadonlySet<StartupStep> },
 ): readonly HealthCheck[] {
-  const stepCheck = (name: string, step: StartStep): HealthCheck => ({
+  const stepCheck = (name: string, step: StartupStep): HealthCheck => ({
     name,
     livez: true,
     check: () => (state.completed.has(step) ? undefined : startSteps[step].problem),
@@ -74,7 +74,7 @@ export function serverHealthChecks(
     // Clients ask for `/readyz/etcd` and `?exclude=etcd`, whatever the store is.
     { name: "etcd", livez: true, check: storeHealthCheck(storage) },
     { name: "informer-sync", livez: false, check: () => (cache.isReady ? undefined : "the watch cache is not filled") },
-    ...(Object.keys(startSteps) as StartStep[]).flatMap((step) =>
+    ...(Object.keys(startSteps) as StartupStep[]).flatMap((step) =>
       startSteps[step].hooks.map((hook) => stepCheck(`poststarthook/${hook}`, step)),
     ),
     stepCheck("autoregister-completion", "aggregation"),

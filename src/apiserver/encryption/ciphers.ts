@@ -71,7 +71,7 @@ const valuesPerInfo = 2 ** 24;
  * random bytes, and HKDF derives the encryption key from those bytes and the seed. This implementation reuses one
  * derived key for many values. Upstream derives a new key per value, but can still read values that share a key.
  */
-export function seededGcm(seed: Uint8Array): Cipher {
+export function seedDerivedAesGcm(seed: Uint8Array): Cipher {
   // Each server start derives one write key, so a few keys cover all stored values.
   const derived = new Cache<string, Cipher>({
     name: "derived-keys",

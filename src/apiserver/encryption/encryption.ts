@@ -4,12 +4,17 @@ import type { Cancel } from "#lib/base/index.ts";
 import type { LeaderKey, History, Storage } from "#store/mvcc/index.ts";
 import { formatLabels, Registry } from "#lib/metrics/index.ts";
 import { encryptedHistory, encryptedStorage } from "./encrypted-storage.ts";
-import { keyRingAfterRewrite, planKeyRotation, differingServers, serversMissingKey } from "./key-plan.ts";
+import {
+  keyRingAfterReencryption,
+  planKeyRotation,
+  serversWithDifferentConfig,
+  serversMissingKey,
+} from "./key-plan.ts";
 import { ClusterKeys, type ClusterKeysOptions } from "./keys.ts";
 import { coalesceRuns } from "./coalesce-runs.ts";
 import { ResourceTransformers, type TransformerRule } from "./resource-transformers.ts";
-import { reencryptAll, type RewriteProgress } from "./rewriter.ts";
-import { type ConfigurationFile, EncryptionSettings, type KmsCheck } from "./settings.ts";
+import { reencryptAll, type ReencryptionProgress } from "./rewriter.ts";
+import { type ConfigurationFile, EncryptionSettings, type KmsHealthCheck } from "./settings.ts";
 import { identityTransformer } from "./transformer.ts";
 import { isUnreadable } from "./unreadable.ts";
 
@@ -38,7 +43,7 @@ export interface EncryptionStatus {
   /** Store keys of the first 100 values that cannot be decrypted. */
   readonly unreadable: readonly string[];
   /** Progress of re-encryption. Set only on the leader. */
-  readonly progress: RewriteProgress | undefined;
+  readonly progress: ReencryptionProgress | undefined;
 }
 
 /** Minimum retention of old keys. A write that was encrypted before a change may still be in flight. */
@@ -53,7 +58,7 @@ export class Encryption {
   readonly #settings: EncryptionSettings;
   readonly #listeners = new Set<() => void>();
   #transformers: ResourceTransformers;
-  #progress: RewriteProgress | undefined;
+  #progress: ReencryptionProgress | undefined;
 
   private constructor(options: EncryptionOptions) {
     this.#options = options;
@@ -71,7 +76,7 @@ export class Encryption {
   }
 
   /** Returns the health checks of KMS plugins. */
-  get checks(): readonly KmsCheck[] {
+  get checks(): readonly KmsHealthCheck[] {
     return this.#settings.checks;
   }
 
@@ -106,7 +111,7 @@ export class Encryption {
     const { records, servers } = await this.#keys.view();
     const { ring } = records;
     const { writeConfiguration } = this.#transformers;
-    const differing = differingServers(writeConfiguration, records, servers);
+    const differing = serversWithDifferentConfig(writeConfiguration, records, servers);
     return {
       keys: (ring?.keys ?? []).map(({ name, createdMs }) => ({
         name,
@@ -190,7 +195,7 @@ export class Encryption {
       return undefined;
     }
     const transformers = (): ResourceTransformers => this.#transformers;
-    const onProgress = (progress: RewriteProgress) => (this.#progress = { ...progress });
+    const onProgress = (progress: ReencryptionProgress) => (this.#progress = { ...progress });
     const outcome = await reencryptAll({ world, storage, transformers, leaderKey, isStopped, onProgress }).finally(
       () => (this.#progress = undefined),
     );
@@ -200,7 +205,7 @@ export class Encryption {
     // The scan's outcome is valid only for the key ring as it was when the scan started. If a key was rotated or
     // imported since then, another scan follows.
     const found = { ...outcome, writeConfiguration, nowMs: world.clock.now(), keepMs };
-    await this.#keys.change(keyRingAfterRewrite(view.records.ring!, found), view.records, leaderKey);
+    await this.#keys.change(keyRingAfterReencryption(view.records.ring!, found), view.records, leaderKey);
     return undefined;
   }
 

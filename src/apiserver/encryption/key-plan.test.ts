@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { formatVersions } from "#lib/base/index.ts";
-import { keyRingAfterRewrite, planKeyRotation } from "./key-plan.ts";
+import { keyRingAfterReencryption, planKeyRotation } from "./key-plan.ts";
 import type { KeyRingRecord } from "./key-records.ts";
 
 const keepMs = 1_000;
@@ -22,18 +22,21 @@ describe("a re-encryption scan after the history retention period", () => {
   };
 
   test("retires only keys that are older than the write key", () => {
-    const { keys, retired } = keyRingAfterRewrite(ringOf(["first", "second", "new"], "second"), found);
+    const { keys, retired } = keyRingAfterReencryption(ringOf(["first", "second", "new"], "second"), found);
     expect([keys.map(({ name }) => name), retired]).toEqual([["second", "new"], ["first"]]);
-    expect(keyRingAfterRewrite(ringOf(["first", "second"]), found).retired).toEqual([]);
+    expect(keyRingAfterReencryption(ringOf(["first", "second"]), found).retired).toEqual([]);
   });
 
   test("keeps a key that still encrypts a stored value", () => {
     const usedKeys = new Set(["first"]);
-    expect(keyRingAfterRewrite(ringOf(["first", "second"], "second"), { ...found, usedKeys }).retired).toEqual([]);
+    expect(keyRingAfterReencryption(ringOf(["first", "second"], "second"), { ...found, usedKeys }).retired).toEqual([]);
   });
 
   test("restarts the retention period if it rewrote a value", () => {
-    const { retired, settled } = keyRingAfterRewrite(ringOf(["first", "second"], "second"), { ...found, rewritten: 1 });
+    const { retired, settled } = keyRingAfterReencryption(ringOf(["first", "second"], "second"), {
+      ...found,
+      rewritten: 1,
+    });
     expect([retired, settled?.timeMs]).toEqual([undefined, keepMs]);
   });
 });

@@ -9,7 +9,7 @@
  * Each step is derived from the state in the store, so a crash between two steps loses nothing.
  */
 import { formatVersions } from "#lib/base/index.ts";
-import { type EncryptionRecords, handoverId, type KeyRingRecord, type ServerKeyRecord } from "./key-records.ts";
+import { type EncryptionRecords, keyTransferId, type KeyRingRecord, type ServerKeyRecord } from "./key-records.ts";
 
 export interface ServerKeyState {
   readonly records: EncryptionRecords;
@@ -34,7 +34,7 @@ export interface ServerKeySteps {
 export function planServerKeySteps({ records, servers, own }: ServerKeyState): ServerKeySteps {
   const { ring, handovers } = records;
   const names = ring?.keys.map(({ name }) => name) ?? [];
-  const isOffered = (key: string, server: string, to: string) => handovers.get(handoverId(server, key))?.to === to;
+  const isOffered = (key: string, server: string, to: string) => handovers.get(keyTransferId(server, key))?.to === to;
   const others = servers.flatMap((server) => {
     const record = records.servers.get(server);
     return server === own.name || record?.secretName !== own.secretName ? [] : [{ server, record }];
@@ -57,7 +57,7 @@ export function planServerKeySteps({ records, servers, own }: ServerKeyState): S
 }
 
 /** Returns the servers with a different write configuration, because they use the previous key or other settings. */
-export function differingServers(
+export function serversWithDifferentConfig(
   writeConfiguration: string,
   records: EncryptionRecords,
   servers: readonly string[],
@@ -107,7 +107,7 @@ export function planKeyRotation(view: LeaderKeyState): KeyRotationStep {
   const done = doneHandovers(view);
   if (done.length > 0) return { type: "forgetHandovers", ids: done };
   // A server without the new key or settings could write stale values that the leader's scan would miss.
-  if (differingServers(writeConfiguration, records, servers).length > 0) {
+  if (serversWithDifferentConfig(writeConfiguration, records, servers).length > 0) {
     if (!ring.settled?.writeConfiguration) return { type: "wait", untilMs: Number.POSITIVE_INFINITY };
     return { type: "change", ring: { ...ring, settled: { ...ring.settled, writeConfiguration: "" } } };
   }
@@ -143,7 +143,7 @@ function doneHandovers({ records, servers }: ServerKeyState): readonly string[] 
     servers.flatMap((server) => {
       const { keys = [] } = records.servers.get(server) ?? {};
       const missing = records.ring?.keys.filter(({ name }) => !keys.includes(name)) ?? [];
-      return missing.map(({ name }) => handoverId(server, name));
+      return missing.map(({ name }) => keyTransferId(server, name));
     }),
   );
   return [...records.handovers.keys()].filter((id) => !awaited.has(id));
@@ -176,7 +176,7 @@ const retiredMax = 100;
  * `keepMs`; until then, in-flight writes and the history may still use them. A key newer than the write key belongs to
  * a rotation that has not taken effect yet.
  */
-export function keyRingAfterRewrite(
+export function keyRingAfterReencryption(
   ring: KeyRingRecord,
   found: {
     readonly writeConfiguration: string;

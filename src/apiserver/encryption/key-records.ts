@@ -9,10 +9,10 @@ export const encryptionPrefix = "/kubun/encryption/";
 export const keyRingStoreKey = `${encryptionPrefix}ring`;
 const serverPrefix = `${encryptionPrefix}servers/`;
 const handoverPrefix = `${encryptionPrefix}handover/`;
-export const serverRecordKey = (name: string): string => serverPrefix + name;
-export const handoverKey = (id: string): string => handoverPrefix + id;
+export const serverKeyRecordStoreKey = (name: string): string => serverPrefix + name;
+export const keyTransferStoreKey = (id: string): string => handoverPrefix + id;
 /** Returns the ID of the record that hands `key` to `server`. */
-export const handoverId = (server: string, key: string): string => `${server}/${key}`;
+export const keyTransferId = (server: string, key: string): string => `${server}/${key}`;
 
 const keyRecordSchema = v.object({
   /** Derived from the key, so that a wrong key is detected. */
@@ -28,9 +28,9 @@ const reencryptionResultSchema = v.object({
   /** Store keys of the first values that could not be decrypted and were left unchanged. */
   unreadable: v.array(v.string()),
 });
-export type CompletedRewrite = Infer<typeof reencryptionResultSchema>;
+export type ReencryptionResult = Infer<typeof reencryptionResultSchema>;
 
-const ringRecordSchema = v.object({
+const keyRingRecordSchema = v.object({
   format: v.number(),
   /** Oldest first. */
   keys: v.array(keyRecordSchema),
@@ -41,10 +41,10 @@ const ringRecordSchema = v.object({
   /** Keys that no value needs anymore. Servers delete them. */
   retired: v.optional(v.array(v.string())),
 });
-export type KeyRingRecord = Infer<typeof ringRecordSchema>;
+export type KeyRingRecord = Infer<typeof keyRingRecordSchema>;
 
 /** The keys and settings of one server. */
-const serverRecordSchema = v.object({
+const serverKeyRecordSchema = v.object({
   keys: v.array(v.string()),
   /** `publicKey` and `secretName` determine how keys for this server are encrypted. See `key-exchange.ts`. */
   publicKey: v.string(),
@@ -52,16 +52,16 @@ const serverRecordSchema = v.object({
   /** See `ResourceTransformers.writeConfiguration`. */
   writeConfiguration: v.string(),
 });
-export type ServerKeyRecord = Infer<typeof serverRecordSchema>;
+export type ServerKeyRecord = Infer<typeof serverKeyRecordSchema>;
 
-const handoverRecordSchema = v.object({
+const keyTransferRecordSchema = v.object({
   /** `from` and `to` are the public keys of the sender and the recipient. */
   from: v.string(),
   to: v.string(),
   /** The encrypted key, in base64. */
   sealed: v.string(),
 });
-export type HandoverRecord = Infer<typeof handoverRecordSchema>;
+export type KeyTransferRecord = Infer<typeof keyTransferRecordSchema>;
 
 /** Everything under `encryptionPrefix`, read at one revision. */
 export interface EncryptionRecords {
@@ -69,8 +69,8 @@ export interface EncryptionRecords {
   /** Revision of `ring`, the precondition for the next change. 0 if there is no ring. */
   readonly ringRevision: number;
   readonly servers: ReadonlyMap<string, ServerKeyRecord>;
-  /** Keyed by `handoverId`. */
-  readonly handovers: ReadonlyMap<string, HandoverRecord>;
+  /** Keyed by `keyTransferId`. */
+  readonly handovers: ReadonlyMap<string, KeyTransferRecord>;
 }
 
 export function decodeEncryptionRecords(
@@ -84,10 +84,10 @@ export function decodeEncryptionRecords(
     );
   const ring = kvs.find(({ key }) => key === keyRingStoreKey);
   return {
-    ring: ring && decodeVersionedJson("keyRing", ringRecordSchema, ring.value, keyRingStoreKey),
+    ring: ring && decodeVersionedJson("keyRing", keyRingRecordSchema, ring.value, keyRingStoreKey),
     ringRevision: ring?.modRevision ?? 0,
-    servers: below(serverPrefix, serverRecordSchema),
-    handovers: below(handoverPrefix, handoverRecordSchema),
+    servers: below(serverPrefix, serverKeyRecordSchema),
+    handovers: below(handoverPrefix, keyTransferRecordSchema),
   };
 }
 

@@ -2,7 +2,7 @@
  * The cluster's own keys, which encrypt Secrets unless configured otherwise. They are on the servers' disks, and the
  * store has only their names (`key-records.ts`).
  */
-import { type Cipher, seededGcm } from "./ciphers.ts";
+import { type Cipher, seedDerivedAesGcm } from "./ciphers.ts";
 import { utf8BytesOf, hasBytePrefix, type Transformer } from "./transformer.ts";
 
 export interface DataKey {
@@ -35,7 +35,7 @@ export class KeyRing implements Transformer {
     this.#ciphers = new Map(
       keys.map(({ name, seed }) => [
         name,
-        known.get(name) ?? { head: utf8BytesOf(`${prefix}${name}:`), cipher: seededGcm(seed) },
+        known.get(name) ?? { head: utf8BytesOf(`${prefix}${name}:`), cipher: seedDerivedAesGcm(seed) },
       ]),
     );
     this.#writeKey = writeKey;

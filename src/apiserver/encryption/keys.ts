@@ -27,12 +27,12 @@ import {
   encodeEncryptionRecord,
   encryptionPrefix,
   type EncryptionRecords,
-  handoverId,
-  handoverKey,
-  type HandoverRecord,
+  keyTransferId,
+  keyTransferStoreKey,
+  type KeyTransferRecord,
   keyRingStoreKey,
   type KeyRingRecord,
-  serverRecordKey,
+  serverKeyRecordStoreKey,
 } from "./key-records.ts";
 import { type DataKey, KeyRing } from "./key-ring.ts";
 import { coalesceRuns } from "./coalesce-runs.ts";
@@ -220,7 +220,7 @@ export class ClusterKeys {
     if (step.type === "change") await this.change(step.ring, basis, leaderKey);
     if (step.type === "forgetHandovers") {
       await this.#write(
-        step.ids.map((id) => ({ type: "delete", key: handoverKey(id) })),
+        step.ids.map((id) => ({ type: "delete", key: keyTransferStoreKey(id) })),
         leaderKey,
       );
     }
@@ -345,12 +345,12 @@ export class ClusterKeys {
   #offer({ key, server, to }: ServerKeySteps["offer"][number]): Op {
     const { seed } = this.#keys.find(({ name }) => name === key)!;
     const from = this.#exchange.publicKey;
-    const record: HandoverRecord = { from, to, sealed: this.#exchange.seal(seed, to, key) };
-    return { type: "put", key: handoverKey(handoverId(server, key)), value: encodeEncryptionRecord(record) };
+    const record: KeyTransferRecord = { from, to, sealed: this.#exchange.seal(seed, to, key) };
+    return { type: "put", key: keyTransferStoreKey(keyTransferId(server, key)), value: encodeEncryptionRecord(record) };
   }
 
   #open(name: string, { records, own }: ServerKeyState): DataKey | undefined {
-    const { sealed, from } = records.handovers.get(handoverId(own.name, name))!;
+    const { sealed, from } = records.handovers.get(keyTransferId(own.name, name))!;
     try {
       const key = named(this.#exchange.open(sealed, from, name));
       if (key.name === name) return key;
@@ -369,7 +369,7 @@ export class ClusterKeys {
 
 const recordOf = ({ name, ...record }: ServerKeyState["own"]): Op => ({
   type: "put",
-  key: serverRecordKey(name),
+  key: serverKeyRecordStoreKey(name),
   value: encodeEncryptionRecord(record),
 });
 

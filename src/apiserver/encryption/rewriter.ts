@@ -15,7 +15,7 @@ import {
 import { KeyRing } from "./key-ring.ts";
 import type { ResourceTransformers } from "./resource-transformers.ts";
 
-export interface RewriteOptions {
+export interface ReencryptionOptions {
   readonly world: Pick<World, "clock" | "log">;
   /** The underlying store, not the encrypted view. */
   readonly storage: Storage;
@@ -23,15 +23,15 @@ export interface RewriteOptions {
   readonly leaderKey: LeaderKey;
   /** Checked between pages. */
   readonly isStopped: () => boolean;
-  readonly onProgress: (progress: RewriteProgress) => void;
+  readonly onProgress: (progress: ReencryptionProgress) => void;
 }
 
-export interface RewriteProgress {
+export interface ReencryptionProgress {
   readonly seen: number;
   readonly rewritten: number;
 }
 
-export interface RewriteOutcome extends RewriteProgress {
+export interface ReencryptionScanResult extends ReencryptionProgress {
   /** Store keys of the first values that cannot be decrypted. */
   readonly unreadable: readonly string[];
   /** Names of the cluster's own keys that values still need. */
@@ -49,7 +49,7 @@ const triesMax = 5;
 const unreadableMax = 100;
 
 /** Returns undefined if stopped. Rejects if the store fails or the leader has changed. */
-export async function reencryptAll(options: RewriteOptions): Promise<RewriteOutcome | undefined> {
+export async function reencryptAll(options: ReencryptionOptions): Promise<ReencryptionScanResult | undefined> {
   const { world, storage, transformers } = options;
   const totals = { seen: 0, rewritten: 0, unreadable: [] as string[], usedKeys: new Set<string>() };
   let key = prefix;
@@ -84,7 +84,7 @@ export async function reencryptAll(options: RewriteOptions): Promise<RewriteOutc
  */
 type Outcome = "rewritten" | "unreadable" | "busy" | "gone";
 
-async function rewrite(options: RewriteOptions, found: KeyValue): Promise<Outcome> {
+async function rewrite(options: ReencryptionOptions, found: KeyValue): Promise<Outcome> {
   const { world, storage, transformers, leaderKey } = options;
   const { key } = found;
   let kv: KeyValue | undefined = found;

@@ -13,13 +13,13 @@ export interface ConfigurationFile {
 }
 
 /** Has the same shape as the API server's health checks. */
-export interface KmsCheck {
+export interface KmsHealthCheck {
   readonly name: string;
   readonly livez: true;
   check(): string | undefined;
 }
 
-export interface ReloadCounts {
+export interface ConfigReloadCounts {
   success: number;
   failure: number;
 }
@@ -29,7 +29,7 @@ const reloadMs = 10_000;
 const retireMs = 60_000;
 
 export class EncryptionSettings {
-  readonly reloads: ReloadCounts = { success: 0, failure: 0 };
+  readonly reloads: ConfigReloadCounts = { success: 0, failure: 0 };
   readonly #world: World;
   readonly #file: ConfigurationFile | undefined;
   readonly #onChange: () => void;
@@ -51,7 +51,7 @@ export class EncryptionSettings {
   }
 
   /** Returns one check per plugin, as upstream, or a single check for all if the configuration can be reloaded. */
-  get checks(): readonly KmsCheck[] {
+  get checks(): readonly KmsHealthCheck[] {
     const problemOf = (kms: readonly KmsTransformer[]) => kms.find(({ problem }) => problem !== undefined)?.problem;
     if (this.#file?.reloads) return [{ name: "kms-providers", livez: true, check: () => problemOf(this.#kms) }];
     return this.#kms.map((each, i) => ({ name: `kms-provider-${i}`, livez: true, check: () => each.problem }));

@@ -6,8 +6,8 @@ import type { UserInfo } from "../types.ts";
 import { flowSchemas, priorityLevels } from "./bootstrap-flows.ts";
 import { FlowClassifier, type FlowRequest } from "./classify.ts";
 import { FlowControl, type Seat } from "./flow-control.ts";
-import { hasSeat, allocateSeats } from "./levels.ts";
-import { dealHand, hashFlow, QueueSet } from "./queue-set.ts";
+import { hasFreeSeat, allocateSeats } from "./levels.ts";
+import { dealShuffleShardHand, hashFlow, QueueSet } from "./queue-set.ts";
 
 const user = (username: string, ...groups: string[]): UserInfo => ({
   username,
@@ -75,7 +75,7 @@ describe("a flow's shuffle-sharded queues", () => {
     const shape = { queues: 16, handSize: 4, queueLengthMax: 1 };
     const seen = Array.from({ length: 16 }, () => 0);
     for (let flow = 0; flow < 4_000; flow++) {
-      const hand = dealHand(hashFlow("schema", `user-${flow}`), shape);
+      const hand = dealShuffleShardHand(hashFlow("schema", `user-${flow}`), shape);
       expect(new Set(hand).size).toBe(4);
       for (const index of hand) seen[index]!++;
     }
@@ -88,7 +88,7 @@ describe("a flow's shuffle-sharded queues", () => {
     const shape = { queues: 64, handSize: 6, queueLengthMax: 1 };
     const hands = new Set(
       Array.from({ length: 500 }, (_, flow) =>
-        dealHand(hashFlow("s", `${flow}`), shape)
+        dealShuffleShardHand(hashFlow("s", `${flow}`), shape)
           .sort()
           .join(),
       ),
@@ -129,7 +129,7 @@ describe("seats", () => {
   ])("%s", (_, executing, nominal, othersExecuting, expected) => {
     const mine = { nominal, lendable: 0, borrowableMax: Infinity, executing };
     const other = { nominal: 10, lendable: 5, borrowableMax: 0, executing: othersExecuting };
-    expect(hasSeat(mine, [mine, other])).toBe(expected);
+    expect(hasFreeSeat(mine, [mine, other])).toBe(expected);
   });
 });
 

@@ -12,7 +12,7 @@ import type { FlowSchema, PriorityLevelConfiguration } from "#api/types/flowcont
 import type { Cancel, Clock } from "#lib/base/index.ts";
 import type { UserInfo } from "../types.ts";
 import { FlowClassifier, type Flow, type FlowRequest, flowUserOf } from "./classify.ts";
-import { hasSeat, concurrencySharesOf, allocateSeats, type LevelSeats } from "./levels.ts";
+import { hasFreeSeat, concurrencySharesOf, allocateSeats, type PriorityLevelSeats } from "./levels.ts";
 import { hashFlow, QueueSet } from "./queue-set.ts";
 
 export interface FlowControlOptions {
@@ -57,7 +57,7 @@ interface Waiter extends SeatRequest {
 
 interface Level {
   config: PriorityLevelConfiguration;
-  seats: LevelSeats;
+  seats: PriorityLevelSeats;
   /** Undefined if requests without a free seat are rejected. */
   queues: QueueSet<Waiter> | undefined;
   executing: number;
@@ -212,7 +212,7 @@ export class FlowControl {
     const usages = new Map(
       [...this.#levels.values()].map((each) => [each, { ...each.seats, executing: each.executing }]),
     );
-    return hasSeat(usages.get(level)!, [...usages.values()]);
+    return hasFreeSeat(usages.get(level)!, [...usages.values()]);
   }
 
   #seat(

@@ -2,7 +2,7 @@
 import type { FlowSchema, PriorityLevelConfiguration } from "#api/types/flowcontrol.v1.ts";
 import type { CacheEntry } from "../cache/entry.ts";
 import type { WatchCache } from "../cache/watch-cache.ts";
-import { decodeStored } from "../registry/stored.ts";
+import { decodeStoredObject } from "../registry/stored.ts";
 import type { ApiScheme } from "../registry/scheme.ts";
 import type { World } from "#lib/base/index.ts";
 import type { ApiServerLimits } from "../limits.ts";
@@ -43,12 +43,12 @@ export function createFlowControl(of: {
   };
   follow(
     "flowschemas",
-    (entry) => control.setSchema(decodeStored(entry) as FlowSchema),
+    (entry) => control.setSchema(decodeStoredObject(entry) as FlowSchema),
     (name) => control.deleteSchema(name),
   );
   follow(
     "prioritylevelconfigurations",
-    (entry) => control.setLevel(decodeStored(entry) as PriorityLevelConfiguration),
+    (entry) => control.setLevel(decodeStoredObject(entry) as PriorityLevelConfiguration),
     (name) => control.deleteLevel(name),
   );
   return control;

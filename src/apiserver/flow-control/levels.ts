@@ -1,7 +1,7 @@
 /** The seats of each priority level, and how levels lend them to each other. Pure. */
 import type { PriorityLevelConfiguration } from "#api/types/flowcontrol.v1.ts";
 
-export interface LevelSeats {
+export interface PriorityLevelSeats {
   /** Seats that the level can always use. */
   readonly nominal: number;
   /** The part of `nominal` that other levels can use while it is idle. */
@@ -10,7 +10,7 @@ export interface LevelSeats {
   readonly borrowableMax: number;
 }
 
-export interface SeatUsage extends LevelSeats {
+export interface SeatUsage extends PriorityLevelSeats {
   readonly executing: number;
 }
 
@@ -25,7 +25,7 @@ export function concurrencySharesOf({ spec }: PriorityLevelConfiguration): numbe
 export function allocateSeats(
   level: PriorityLevelConfiguration,
   of: { readonly totalSeats: number; readonly totalShares: number },
-): LevelSeats {
+): PriorityLevelSeats {
   const nominal = of.totalShares === 0 ? 0 : Math.ceil((of.totalSeats * concurrencySharesOf(level)) / of.totalShares);
   const { limited, exempt } = level.spec ?? {};
   const lendable = Math.round((nominal * (limited?.lendablePercent ?? exempt?.lendablePercent ?? 0)) / 100);
@@ -34,7 +34,7 @@ export function allocateSeats(
 }
 
 /** Reports whether another request can start, on one of the level's own seats or a borrowed one. */
-export function hasSeat(level: SeatUsage, all: readonly SeatUsage[]): boolean {
+export function hasFreeSeat(level: SeatUsage, all: readonly SeatUsage[]): boolean {
   if (level.executing < level.nominal) return true;
   if (level.executing - level.nominal >= level.borrowableMax) return false;
   let spare = 0;

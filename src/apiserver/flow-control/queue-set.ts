@@ -45,7 +45,7 @@ export class QueueSet<T> {
   /** Returns false if the flow's queues are full. */
   enqueue(item: T, flowHash: number, nowMs: number): boolean {
     this.#advance(nowMs);
-    const hand = dealHand(flowHash, this.shape);
+    const hand = dealShuffleShardHand(flowHash, this.shape);
     let best = this.#queues[hand[0]!]!;
     for (const index of hand) {
       const queue = this.#queues[index]!;
@@ -132,7 +132,7 @@ export class QueueSet<T> {
 const load = <T>({ waiting, executing }: Queue<T>): number => waiting.length + executing;
 
 /** Chooses `handSize` different queues by the hash. */
-export function dealHand(hash: number, { queues, handSize }: QueuingConfig): number[] {
+export function dealShuffleShardHand(hash: number, { queues, handSize }: QueuingConfig): number[] {
   const hand: number[] = [];
   let rest = hash;
   for (let dealt = 0; dealt < Math.min(handSize, queues); dealt++) {

@@ -2,7 +2,7 @@
  * A placeholder is a CRD that kubun bundles for another project's API. It is hidden from a client that installs that
  * project's real CRD, so that the installation succeeds (decision 0118).
  */
-import { isPlaceholder, type KubeObject, notFound } from "#api/index.ts";
+import { isPlaceholderCrd, type KubeObject, notFound } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { requiredAttributes } from "../authz/attributes.ts";
 import { resourceName } from "../registry/keys.ts";
@@ -14,7 +14,8 @@ export const isCrdRequest = ({ definition, info }: ResourceRequest): boolean =>
 /** Reports whether `sent` is a complete new CRD that replaces a placeholder. */
 export async function replacesPlaceholder(request: ResourceRequest, sent: object): Promise<boolean> {
   const { metadata, spec } = sent as Partial<CustomResourceDefinition>;
-  if (spec?.versions === undefined || metadata?.uid || metadata?.resourceVersion || isPlaceholder(sent)) return false;
+  if (spec?.versions === undefined || metadata?.uid || metadata?.resourceVersion || isPlaceholderCrd(sent))
+    return false;
   const name = request.info.name || metadata?.name;
   if (!name || !(await hasPlaceholder(request, name))) return false;
   // The new schema applies to existing objects, so permission to create is not enough.
@@ -36,7 +37,7 @@ export async function hidePlaceholderFromHelm(request: ResourceRequest): Promise
 
 async function hasPlaceholder({ parts, definition }: ResourceRequest, name: string): Promise<boolean> {
   const found = await parts.registry.find(definition, { namespace: "", name });
-  return found !== undefined && isPlaceholder(parts.versions.read(definition, found) as KubeObject);
+  return found !== undefined && isPlaceholderCrd(parts.versions.read(definition, found) as KubeObject);
 }
 
 async function isAllowed({ parts, context, info }: ResourceRequest, verb: string, name: string): Promise<boolean> {

@@ -9,10 +9,10 @@ import type { WriteRequest } from "../registry/registry.ts";
 import type { ResourceRequestInfo } from "../request-info.ts";
 import { ClientWrite } from "./write/client-request.ts";
 import { fieldManagerOf } from "./write/field-manager.ts";
-import type { ServerParts } from "./server-parts.ts";
+import type { ApiServerDependencies } from "./server-parts.ts";
 
 export interface ResourceRequest {
-  readonly parts: ServerParts;
+  readonly parts: ApiServerDependencies;
   readonly context: RequestContext;
   readonly info: ResourceRequestInfo;
   readonly definition: ResourceDefinition;
@@ -44,7 +44,7 @@ export function writeRequest(
  * Runs both admission phases for an object that is not stored: connections to a pod, and subresources with their own
  * kind.
  */
-export async function admitUnstoredObject(
+export async function admitVirtualObject(
   request: ResourceRequest,
   of: {
     readonly operation: AdmissionOperation;

@@ -3,7 +3,7 @@ import {
   type KubeObject,
   methodNotAllowed,
   unknownPath,
-  acceptsLocalObjects,
+  acceptsInProcessObjects,
   type ResourceDefinition,
   type Subresource,
   badRequest,
@@ -14,7 +14,7 @@ import { addWarning, type RequestContext } from "../context.ts";
 import type { ApiServerMetrics } from "../metrics.ts";
 import type { StoredObject } from "../registry/object-store.ts";
 import { resourceName } from "../registry/keys.ts";
-import { exchangeOf } from "../remote-address.ts";
+import { httpExchangeOf } from "../remote-address.ts";
 import { checkPathSegments, type ResourceRequestInfo } from "../request-info.ts";
 import { mainStrategy, statusStrategy, subresourceStrategy, type UpdateStrategy } from "../registry/update-strategy.ts";
 import { applyPatchTo } from "./write/apply.ts";
@@ -22,7 +22,7 @@ import { readComponentStatuses } from "./component-statuses.ts";
 import { handleCreate } from "./write/create.ts";
 import { isDryRun } from "./write/decode.ts";
 import { deleteCollection, deleteObject } from "./write/delete.ts";
-import { localEncoders, protobufType, watchEncoders } from "./response/encoders.ts";
+import { inProcessEncoders, protobufType, watchEncoders } from "./response/encoders.ts";
 import { isApply } from "./write/field-manager.ts";
 import { updateResource } from "./write/update.ts";
 import { listCacheEntries } from "./read/list.ts";
@@ -40,18 +40,18 @@ import {
 import {
   includeObjectOf,
   listResponse,
-  localListResponse,
-  negotiateObject,
+  inProcessListResponse,
+  negotiateObjectFormat,
   objectResponse,
 } from "./response/responses.ts";
-import type { ServerParts } from "./server-parts.ts";
+import type { ApiServerDependencies } from "./server-parts.ts";
 import { subresourceHandlers } from "./subresources.ts";
 import { findVirtualResource } from "./unstored-kinds.ts";
 import { openWatchStream } from "./read/watch.ts";
 import { hidePlaceholderFromHelm, isCrdRequest } from "./placeholders.ts";
 
 export async function handleResource(
-  parts: ServerParts,
+  parts: ApiServerDependencies,
   context: RequestContext,
   info: ResourceRequestInfo,
 ): Promise<Response> {
@@ -80,7 +80,7 @@ export async function handleResource(
  * server's cache lacks.
  */
 async function findNew(
-  { versions, cache }: ServerParts,
+  { versions, cache }: ApiServerDependencies,
   info: ResourceRequestInfo,
 ): Promise<ResourceDefinition | undefined> {
   // Custom resource groups always contain a dot.
@@ -101,7 +101,7 @@ function checkAccept({ context, info, definition }: ResourceRequest): void {
   const accept = context.request.headers.get("accept");
   if (Object.hasOwn(subresourceHandlers, info.subresource) || findVirtualResource(definition))
     negotiateEncoding(accept);
-  else negotiateObject(context, definition, info.verb === "deletecollection");
+  else negotiateObjectFormat(context, definition, info.verb === "deletecollection");
 }
 
 const writes: ReadonlySet<string> = new Set(["create", "update", "patch", "delete", "deletecollection"]);
@@ -197,7 +197,7 @@ async function patch(request: ResourceRequest, strategy: UpdateStrategy): Promis
 
 async function listObjects(request: ResourceRequest): Promise<Response> {
   const { parts, context, definition } = request;
-  negotiateObject(context, definition, true);
+  negotiateObjectFormat(context, definition, true);
   const parameters = context.url.searchParams;
   const selection = selectionPredicateOf(request);
   const { entries, metadata } = await listCacheEntries({
@@ -207,9 +207,9 @@ async function listObjects(request: ResourceRequest): Promise<Response> {
     pageKeys: parts.limits.listPageKeys,
   });
   const options = { ...parts, context, definition };
-  if (!acceptsLocalObjects(context.request)) return listResponse(options, entries, metadata);
+  if (!acceptsInProcessObjects(context.request)) return listResponse(options, entries, metadata);
   const nextTurn = () => new Promise<void>((resolve) => void parts.world.clock.after(0, resolve));
-  return localListResponse(options, entries, metadata, nextTurn);
+  return inProcessListResponse(options, entries, metadata, nextTurn);
 }
 
 async function watchObjects(request: ResourceRequest): Promise<Response> {
@@ -218,19 +218,19 @@ async function watchObjects(request: ResourceRequest): Promise<Response> {
   const { form, encoding } = negotiateStream(accept, protobufType(definition) !== undefined);
   const includeObject = includeObjectOf(context);
   const { versions, metrics } = parts;
-  const isLocal = form !== "table" && acceptsLocalObjects(context.request);
+  const isLocal = form !== "table" && acceptsInProcessObjects(context.request);
   const { clock } = parts.world;
   const stream = await openWatchStream({
     ...parts,
     selection: selectionPredicateOf(request),
     encoders: isLocal
-      ? localEncoders({ versions, definition }, form)
+      ? inProcessEncoders({ versions, definition }, form)
       : watchEncoders({ versions, definition, form, encoding, includeObject, clock }),
     parameters: context.url.searchParams,
     signal: context.request.signal,
     isLocal,
     versions,
-    exchange: exchangeOf(context.request),
+    exchange: httpExchangeOf(context.request),
     onOpen: watchObserver(metrics, definition, context.audit),
   });
   return new Response(stream as ReadableStream<Uint8Array>, {

@@ -29,7 +29,7 @@ import { readApplyBody } from "./write/apply.ts";
 import { decodeKind, isDryRun } from "./write/decode.ts";
 import { isApply } from "./write/field-manager.ts";
 import { readPatchOf } from "./write/patch.ts";
-import { admitUnstoredObject, checkName, setNamespace, writeRequest, type ResourceRequest } from "./request.ts";
+import { admitVirtualObject, checkName, setNamespace, writeRequest, type ResourceRequest } from "./request.ts";
 import { scaleFieldsOf } from "./scale-fields.ts";
 import { derivedResponse } from "./response/responses.ts";
 
@@ -113,7 +113,7 @@ async function rescale(
       if (uid) checkPreconditions(definition, current, { uid });
       checkName(scale as KubeObject, info.name);
       setNamespace(scale as KubeObject, definition, info.namespace);
-      await admitUnstoredObject(request, {
+      await admitVirtualObject(request, {
         operation: "UPDATE",
         object: scale as KubeObject,
         old: old as KubeObject,

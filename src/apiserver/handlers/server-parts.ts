@@ -3,9 +3,9 @@ import type { OpenStreams, World } from "#lib/base/index.ts";
 import type { History, Storage } from "#store/mvcc/index.ts";
 import type { AuthChain } from "../auth-chain.ts";
 import type { AdmissionChain } from "../admission/chain.ts";
-import type { StaticDirectories } from "../admission/static/directories.ts";
+import type { StaticManifestDirectories } from "../admission/static/directories.ts";
 import type { ClientCertificateCheck, UserCertificates } from "../authn/client-certificates.ts";
-import type { Quarantine } from "../authn/quarantine.ts";
+import type { CredentialQuarantine } from "../authn/quarantine.ts";
 import type { ServiceAccountTokens } from "../authn/service-account-tokens.ts";
 import type { Authorizer } from "../authz/authorizer.ts";
 import type { CachedObjects } from "../cache/cached-objects.ts";
@@ -26,9 +26,9 @@ import type { StoreQuota } from "../registry/store-quota.ts";
 import type { ApiScheme } from "../registry/scheme.ts";
 import type { UsageReader } from "../resource-metrics/usage-reader.ts";
 import type { KubeletConnector } from "../types.ts";
-import type { MessageCache } from "./response/message-cache.ts";
+import type { ProtobufMessageCache } from "./response/message-cache.ts";
 
-export interface ServerParts {
+export interface ApiServerDependencies {
   readonly world: World;
   readonly storage: Storage;
   /** Undefined if this server keeps no history. */
@@ -40,12 +40,12 @@ export interface ServerParts {
   readonly fieldOwners: FieldOwners;
   readonly cache: WatchCache;
   readonly objects: CachedObjects;
-  readonly messages: MessageCache;
+  readonly messages: ProtobufMessageCache;
   readonly metrics: ApiServerMetrics;
   readonly authorizer: Authorizer;
   /** `access.tokens` authenticates all bearer tokens. */
   readonly access: AuthChain;
-  readonly staticDirectories: StaticDirectories;
+  readonly staticDirectories: StaticManifestDirectories;
   readonly tokens: ServiceAccountTokens;
   readonly components: readonly Pick<HealthCheck, "name" | "check">[];
   readonly kubelet: KubeletConnector;
@@ -53,7 +53,7 @@ export interface ServerParts {
   readonly isAccepted: ClientCertificateCheck;
   readonly userCertificates: UserCertificates | undefined;
   readonly streams: OpenStreams;
-  readonly quarantine: Quarantine;
+  readonly quarantine: CredentialQuarantine;
   readonly webhooks: WebhookClient;
   readonly backends: ServiceResolver;
   readonly transport: Transport;

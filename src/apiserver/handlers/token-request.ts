@@ -20,7 +20,7 @@ import { unverifiedClaims } from "#lib/base/index.ts";
 import { expirationMaxSeconds, type ObjectRef } from "../authn/service-account-tokens.ts";
 import { checkNodeToken } from "./node-token.ts";
 import { decodeKind, isDryRun } from "./write/decode.ts";
-import { admitUnstoredObject, setNamespace, type ResourceRequest } from "./request.ts";
+import { admitVirtualObject, setNamespace, type ResourceRequest } from "./request.ts";
 import { jsonResponse } from "./response/responses.ts";
 
 const expirationDefaultSeconds = 3600;
@@ -45,7 +45,7 @@ export async function handleTokenRequest(request: ResourceRequest): Promise<Resp
   const prepare = () => {
     if (!body.spec?.audiences?.length) body.spec = { ...body.spec, audiences: [parts.tokens.issuer] };
   };
-  await admitUnstoredObject(request, { operation: "CREATE", object: body, dryRun, prepare });
+  await admitVirtualObject(request, { operation: "CREATE", object: body, dryRun, prepare });
   const { metadata, spec = {} } = body;
   const account = parts.registry.decode(definition, await parts.registry.get(definition, info));
   if (metadata.uid && metadata.uid !== account.metadata.uid) {

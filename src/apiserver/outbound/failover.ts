@@ -1,5 +1,5 @@
 import type { Random } from "#lib/base/index.ts";
-import { describeDialError, neverConnected } from "./failure.ts";
+import { describeDialError, isConnectFailure } from "./failure.ts";
 import type { OutboundTarget } from "./target.ts";
 
 /**
@@ -17,7 +17,7 @@ export async function sendWithFailover<T>(
     try {
       return await send(address);
     } catch (error) {
-      if (neverConnected(error) && tries < addresses.length) continue;
+      if (isConnectFailure(error) && tries < addresses.length) continue;
       throw new Error(describeDialError(error, { address, serverName: target.serverName }), { cause: error });
     }
   }

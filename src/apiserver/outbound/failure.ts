@@ -44,7 +44,7 @@ const unknownAuthority: ReadonlySet<string> = new Set([
 ]);
 
 /** Reports whether nothing was sent, so that another address can be tried. */
-export function neverConnected(error: unknown): boolean {
+export function isConnectFailure(error: unknown): boolean {
   return ["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH"].includes(String((error as { readonly code?: unknown }).code));
 }
 

@@ -9,7 +9,7 @@ import type { SendReview } from "./review-server.ts";
  */
 const failureAgeMsMax = 5 * 60_000;
 
-export class ReviewFailures {
+export class AuthWebhookFailures {
   readonly #clock: Clock;
   /** Keyed by the server's configured URL. */
   readonly #failures = new Map<string, { readonly cause: string; readonly atMs: number }>();

@@ -1,6 +1,6 @@
 import { expect, mock, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { reviewSender } from "./review-server.ts";
+import { createReviewSender } from "./review-server.ts";
 
 test.each([
   ["ECONNRESET", 1, 2, "answered"],
@@ -12,7 +12,7 @@ test.each([
     if (send.mock.calls.length <= failures) throw Object.assign(new Error(code), { code });
     return Response.json({});
   });
-  const review = reviewSender(world, { send, upgrade: send });
+  const review = createReviewSender(world, { send, upgrade: send });
   const result = review({ url: "https://hook", trust: {} }, {}, { timeoutMs: 10_000 }).then(
     () => "answered",
     () => "failed",

@@ -1,13 +1,13 @@
 /** Calls token and access review webhooks at the address in a kubeconfig. */
 import { type World, sleep } from "#lib/base/index.ts";
-import type { ReviewServer } from "../auth-settings.ts";
+import type { AuthWebhookServer } from "../auth-settings.ts";
 import { isConnectionReset } from "./failure.ts";
 import type { Transport } from "./http-transport.ts";
 import { sendBuffered, type BufferedResponse } from "./send-buffered.ts";
 import { urlRequestFields } from "./target.ts";
 import { jsonHeaders, parseWebhookResponse } from "./webhook-client.ts";
 
-export type SendReview = (server: ReviewServer, review: object, timeouts: ReviewTimeouts) => Promise<unknown>;
+export type SendReview = (server: AuthWebhookServer, review: object, timeouts: ReviewTimeouts) => Promise<unknown>;
 
 export interface ReviewTimeouts {
   /** Total timeout across all attempts. */
@@ -24,7 +24,7 @@ const pauseFactor = 1.5;
 const inFlightMax = 1_000;
 
 /** The returned function rejects if there is no valid response within the timeout. */
-export function reviewSender(world: World, transport: Transport): SendReview {
+export function createReviewSender(world: World, transport: Transport): SendReview {
   let inFlight = 0;
   return async (server, review, timeouts) => {
     if (inFlight >= inFlightMax) throw new Error(`${server.url} has not answered ${inFlight} requests`);
@@ -39,7 +39,7 @@ export function reviewSender(world: World, transport: Transport): SendReview {
 
 type Request = Omit<Parameters<typeof sendBuffered>[2], "timeoutMs">;
 
-function requestOf({ url, trust, serverName, token }: ReviewServer, review: object): Request {
+function requestOf({ url, trust, serverName, token }: AuthWebhookServer, review: object): Request {
   const { target, ...location } = urlRequestFields(url);
   const credentials = token === undefined ? [] : [["authorization", `Bearer ${token}`] as const];
   return {

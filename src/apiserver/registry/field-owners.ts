@@ -9,14 +9,14 @@ import {
   type ParsedApplyConfiguration,
   type VersionConversion,
   runWithConversions,
-  decodeMerged,
+  decodeMergedObject,
   formatTime,
   groupVersion,
   type KubeObject,
   managedFieldsOf,
   ownersAfterUpdate,
   ownersBeforeUpdate,
-  readOwners,
+  parseFieldOwners,
   type ResourceDefinition,
   resolveStructType,
   type ManagerIdentity,
@@ -92,7 +92,7 @@ export class FieldOwners {
     const { managedFields } = object.metadata;
     if (managedFields === before || managedFields === undefined) return;
     try {
-      readOwners(managedFields);
+      parseFieldOwners(managedFields);
     } catch (error) {
       if (!(error instanceof TypeError || error instanceof SyntaxError)) throw error;
       if (before) object.metadata.managedFields = before;
@@ -127,7 +127,7 @@ class ServedVersions implements ApplyVersions {
   convert = ({ object, from, to }: VersionConversion): JsonObject | Promise<JsonObject> => {
     const source = this.#definitionOf(from)!;
     const target = this.#definitionOf(to)!;
-    const decoded = decodeMerged(object, resolveStructType(source.type));
+    const decoded = decodeMergedObject(object, resolveStructType(source.type));
     if (target.custom === undefined) {
       return asJson(this.#versions.fromStored(target, this.#versions.toStored(source, decoded)));
     }

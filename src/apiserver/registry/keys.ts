@@ -50,19 +50,20 @@ export function prefixEnd(prefix: string): string {
 /**
  * Claims are keys that reserve a unique value, such as an IP. They are written in the same transaction as their holder.
  */
-export const claimPrefix = `${registryPrefix}kubun.dev/claims/`;
+export const allocationKeyPrefix = `${registryPrefix}kubun.dev/claims/`;
 
-export const nodePortClaims = `${claimPrefix}nodeports/`;
+export const nodePortAllocationPrefix = `${allocationKeyPrefix}nodeports/`;
 
 /** Returns the key of the claim that holds the public keys with which a kubelet may authenticate as `node`. */
-export const kubeletKeysClaim = (node: string): string => `${claimPrefix}kubeletkeys/${binaryString(node)}`;
+export const kubeletKeysStoreKey = (node: string): string => `${allocationKeyPrefix}kubeletkeys/${binaryString(node)}`;
 
 /** See `lifecycle/retained-taints.ts`. */
-export const retainedTaintsClaim = (node: string): string => `${claimPrefix}retained-taints/${binaryString(node)}`;
+export const retainedTaintsStoreKey = (node: string): string =>
+  `${allocationKeyPrefix}retained-taints/${binaryString(node)}`;
 
 /** A node port has one claim for all protocols: one Service may use it for several. */
-export function nodePortClaim(port: number): string {
-  return `${nodePortClaims}${port}`;
+export function nodePortAllocationKey(port: number): string {
+  return `${nodePortAllocationPrefix}${port}`;
 }
 
 const encoder = new TextEncoder();
@@ -74,7 +75,7 @@ export function binaryString(text: string): string {
   return isAscii ? text : String.fromCharCode(...encoder.encode(text));
 }
 
-export function textOfBinary(binary: string): string {
+export function decodeBinaryString(binary: string): string {
   let isAscii = true;
   for (let index = 0; index < binary.length && isAscii; index++) isAscii = binary.charCodeAt(index) < 0x80;
   return isAscii ? binary : decoder.decode(Uint8Array.from(binary, (unit) => unit.charCodeAt(0)));

@@ -13,7 +13,7 @@
  */
 import {
   conflict,
-  modifiedConflict,
+  optimisticLockConflict,
   notFound,
   serverTimeout,
   type KubeObject,
@@ -38,18 +38,18 @@ import { mutableCopyOf, isNoOpUpdate, shallowCopyOf, stripManagedFields } from "
 import { convertCustomValues, needsMigration } from "./custom-conversion.ts";
 import { mapStorageErrors, storeValueBytesMax } from "./errors.ts";
 import { storageKeyOf, objectKey, resourceName, resourcePrefix, type ObjectKey } from "./keys.ts";
-import { ExpiryLeases } from "./lifecycle/expiry.ts";
+import { TtlLeaseManager } from "./lifecycle/expiry.ts";
 import type { QuotaLedger } from "./lifecycle/quota.ts";
 import {
   withReservations,
   type AllocationClaim,
   type AllocationChanges,
   type LifecycleRules,
-  type Reserve,
+  type ReserveAllocations,
 } from "./lifecycle/rules.ts";
-import { encodeShared } from "./shortcuts/shared-objects.ts";
+import { encodeSharedObject } from "./shortcuts/shared-objects.ts";
 import type { EncodedObject } from "./shortcuts/template-cache.ts";
-import { encodeStored, type StoredValue } from "./stored.ts";
+import { encodeStoredObject, type StoredValue } from "./stored.ts";
 import type { StoreQuota } from "./store-quota.ts";
 import { finalizersFor, type PropagationPolicy, setGracePeriod } from "./system-metadata.ts";
 import type { ApiScheme } from "./scheme.ts";
@@ -98,7 +98,7 @@ export interface ResolvedDeleteOptions {
   /** Mutates the object as part of its deletion. */
   readonly prepare?: (next: KubeObject) => void;
   /** Returns what another object adds to the transaction. Called for each attempt, with the current object. */
-  readonly reserve?: (current: KubeObject) => ReturnType<Reserve>;
+  readonly reserve?: (current: KubeObject) => ReturnType<ReserveAllocations>;
 }
 
 export interface DeletedObject extends StoredObject {
@@ -112,7 +112,7 @@ interface Replacement {
   readonly old: KubeObject;
   readonly found: StoredObject;
   readonly write: StoreWrite;
-  readonly reserve?: Reserve | undefined;
+  readonly reserve?: ReserveAllocations | undefined;
 }
 
 /** `bytes` is the size of the current object. */
@@ -129,7 +129,7 @@ export class ObjectStore {
   readonly #storage: Storage;
   readonly #versions: ApiScheme;
   readonly #lifecycles: readonly LifecycleRules[];
-  readonly #leases: ExpiryLeases;
+  readonly #leases: TtlLeaseManager;
   readonly #quota: QuotaLedger;
   readonly #storeQuota: StoreQuota;
   readonly #locks = new KeyedLock();
@@ -145,7 +145,7 @@ export class ObjectStore {
     this.#lifecycles = lifecycles;
     this.#quota = quota;
     this.#storeQuota = storeQuota;
-    this.#leases = new ExpiryLeases(storage);
+    this.#leases = new TtlLeaseManager(storage);
   }
 
   /** Returns the latest value. Rejects with NotFound. */
@@ -222,7 +222,7 @@ export class ObjectStore {
       for (let tries = 1; ; tries++) {
         const replaced = await this.#tryReplace(definition, key, change, write);
         if (replaced !== undefined) return replaced;
-        if (tries >= conflictTriesMax) throw modifiedConflict(resourceName(definition), key.name);
+        if (tries >= conflictTriesMax) throw optimisticLockConflict(resourceName(definition), key.name);
       }
     });
   }
@@ -350,7 +350,7 @@ export class ObjectStore {
         failure: [],
       });
       if (!response.succeeded) return undefined;
-      const value = next === of.old ? found.value : encodeShared(this.#versions.toStored(definition, next));
+      const value = next === of.old ? found.value : encodeSharedObject(this.#versions.toStored(definition, next));
       return this.#stored(definition, value, response.revision);
     });
   }
@@ -364,7 +364,7 @@ export class ObjectStore {
       readonly value: Uint8Array;
       readonly claims: AllocationChanges;
       readonly old: KubeObject | undefined;
-      readonly reserve?: Reserve | undefined;
+      readonly reserve?: ReserveAllocations | undefined;
       readonly formerBytes?: number;
     },
   ): Promise<TxnResponse> {
@@ -390,9 +390,9 @@ export class ObjectStore {
     of: {
       readonly claims: AllocationChanges;
       readonly old: KubeObject | undefined;
-      readonly reserve?: Reserve | undefined;
+      readonly reserve?: ReserveAllocations | undefined;
     },
-  ): readonly (Reserve | undefined)[] {
+  ): readonly (ReserveAllocations | undefined)[] {
     const { claims, old, reserve } = of;
     return [() => this.#quota.reserve({ definition, object: claims.object, old, nowMs }), reserve];
   }
@@ -404,7 +404,7 @@ export class ObjectStore {
     of: {
       readonly claims: AllocationChanges;
       readonly old: KubeObject | undefined;
-      readonly reserve?: Reserve | undefined;
+      readonly reserve?: ReserveAllocations | undefined;
     },
   ): Promise<void> {
     for (const claim of of.claims.take) {
@@ -451,14 +451,14 @@ export class ObjectStore {
     const stored = definition.custom
       ? await definition.custom.toStored(object)
       : this.#versions.toStored(definition, object);
-    const value = encodeShared(stored);
+    const value = encodeSharedObject(stored);
     // The object is too large to store with its managedFields. Server-side apply depends on them, but for all other
     // writes, dropping them is better than rejecting the write.
     if (value.length > ownedBytesMax && object.metadata.managedFields && write.manager !== undefined) {
       return this.#encode(definition, stripManagedFields(object), write);
     }
     if (value.length > liveBytesMax && !object.metadata.deletionTimestamp) throw requestEntityTooLarge(liveBytesMax);
-    return { value, returned: definition.custom && stored !== object ? encodeStored(object) : value };
+    return { value, returned: definition.custom && stored !== object ? encodeStoredObject(object) : value };
   }
 
   async #txn(

@@ -2,15 +2,15 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { decodeContinue, encodeContinue } from "../handlers/read/continue-token.ts";
-import { binaryString, objectKey, prefixEnd, textOfBinary } from "./keys.ts";
-import { decodeStored, encodeStored, spliceResourceVersion, spliceOffset } from "./stored.ts";
+import { binaryString, objectKey, prefixEnd, decodeBinaryString } from "./keys.ts";
+import { decodeStoredObject, encodeStoredObject, spliceResourceVersion, resourceVersionOffset } from "./stored.ts";
 
 describe("storage keys", () => {
   test("have one code unit per byte, and can be decoded", () => {
     fc.assert(
       fc.property(fc.string({ unit: "grapheme" }), (text) => {
         const binary = binaryString(text);
-        expect(textOfBinary(binary)).toBe(text);
+        expect(decodeBinaryString(binary)).toBe(text);
         expect([...binary].every((unit) => unit.charCodeAt(0) < 256)).toBe(true);
       }),
     );
@@ -33,21 +33,21 @@ describe("storage encoding", () => {
   };
 
   test("has no resourceVersion; decoding adds it", () => {
-    const value = encodeStored(object);
+    const value = encodeStoredObject(object);
     expect(new TextDecoder().decode(value)).not.toContain("resourceVersion");
-    expect(decodeStored({ value, revision: 42 })).toEqual({
+    expect(decodeStoredObject({ value, revision: 42 })).toEqual({
       ...object,
       metadata: { ...object.metadata, resourceVersion: "42" },
     });
   });
 
   test("splicing in the resourceVersion gives the same result as decoding", () => {
-    const stored = { value: encodeStored(object), revision: 42 };
-    const offset = spliceOffset({ group: "", version: "v1", kind: "ConfigMap" });
+    const stored = { value: encodeStoredObject(object), revision: 42 };
+    const offset = resourceVersionOffset({ group: "", version: "v1", kind: "ConfigMap" });
     const text = spliceResourceVersion(stored, offset)
       .map((piece) => new TextDecoder().decode(piece))
       .join("");
-    expect(JSON.parse(text)).toEqual(decodeStored(stored));
+    expect(JSON.parse(text)).toEqual(decodeStoredObject(stored));
   });
 });
 

@@ -15,7 +15,7 @@ import {
   badRequest,
   dropGatedFields,
   invalid,
-  isPlaceholder,
+  isPlaceholderCrd,
   type KubeObject,
   type ResourceDefinition,
 } from "#api/index.ts";
@@ -163,7 +163,7 @@ export class Registry extends ObjectStore {
     const name = object.metadata.name!;
     const change: ObjectUpdater = async (current) => {
       const old = current as KubeObject;
-      if (!isPlaceholder(old)) throw alreadyExists(resourceName(definition), name);
+      if (!isPlaceholderCrd(old)) throw alreadyExists(resourceName(definition), name);
       const next = cloneJson(object);
       clearSystemMetadata(next);
       await this.prepare(definition, next, old, { ...request, strategy: mainStrategy }, request.size.bytes);

@@ -8,8 +8,8 @@
 import { groupVersion, type KubeObject, type ResourceDefinition } from "#api/index.ts";
 import { assert, type DeepReadonly } from "#lib/base/index.ts";
 import { resourcePrefix } from "./keys.ts";
-import { decodeShared } from "./shortcuts/shared-objects.ts";
-import { decodeStored, spliceOffset, type StoredValue } from "./stored.ts";
+import { decodeSharedObject } from "./shortcuts/shared-objects.ts";
+import { decodeStoredObject, resourceVersionOffset, type StoredValue } from "./stored.ts";
 
 export type ResourceDefinitions = readonly ResourceDefinition[];
 
@@ -104,7 +104,7 @@ export class ApiScheme {
   offsetOf(definition: ResourceDefinition): number {
     const storage = this.storageOf(definition);
     let offset = this.#offsets.get(storage);
-    if (offset === undefined) this.#offsets.set(storage, (offset = spliceOffset(storage)));
+    if (offset === undefined) this.#offsets.set(storage, (offset = resourceVersionOffset(storage)));
     return offset;
   }
 
@@ -124,13 +124,13 @@ export class ApiScheme {
 
   /** Returns a new object in the version of `definition`. */
   decode(definition: ResourceDefinition, stored: StoredValue): KubeObject {
-    return this.fromStored(definition, decodeStored(stored));
+    return this.fromStored(definition, decodeStoredObject(stored));
   }
 
   /** Like `decode`, but all readers share one object. */
   read(definition: ResourceDefinition, stored: StoredValue): DeepReadonly<KubeObject> {
     // Conversions do not mutate their argument.
-    return this.fromStored(definition, decodeShared(stored) as KubeObject);
+    return this.fromStored(definition, decodeSharedObject(stored) as KubeObject);
   }
 
   fromStored(definition: ResourceDefinition, object: KubeObject): KubeObject {

@@ -21,7 +21,7 @@ export interface StoredKind {
   readonly kind: string;
 }
 
-export function encodeStored(object: KubeObject): Uint8Array {
+export function encodeStoredObject(object: KubeObject): Uint8Array {
   const { apiVersion, kind, metadata, spec, status, ...rest } = object as KubeObject & {
     readonly spec?: unknown;
     readonly status?: unknown;
@@ -36,7 +36,7 @@ export function encodeStored(object: KubeObject): Uint8Array {
 }
 
 /** Returns a new object with its resourceVersion. The caller may mutate it. */
-export function decodeStored(stored: StoredValue): KubeObject {
+export function decodeStoredObject(stored: StoredValue): KubeObject {
   const object = parseJson(decoder.decode(stored.value)) as KubeObject;
   object.metadata.resourceVersion = String(stored.revision);
   return object;
@@ -46,7 +46,7 @@ export function decodeStored(stored: StoredValue): KubeObject {
  * Returns the offset of the first metadata field in a kind's stored bytes, which is where the resourceVersion is
  * inserted.
  */
-export function spliceOffset(of: StoredKind): number {
+export function resourceVersionOffset(of: StoredKind): number {
   return encoder.encode(
     `{"apiVersion":${JSON.stringify(groupVersion(of))},"kind":${JSON.stringify(of.kind)},"metadata":{`,
   ).length;

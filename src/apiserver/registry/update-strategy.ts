@@ -3,7 +3,7 @@ import {
   dropGatedFields,
   invalid,
   invalidValue,
-  modifiedConflict,
+  optimisticLockConflict,
   semanticallyEqual,
   validateForStatusUpdate,
   validateForUpdate,
@@ -14,7 +14,7 @@ import {
   type StrategyContext,
   type Subresource,
 } from "#api/index.ts";
-import { type DeepReadonly, equalJson, replaceMembers } from "#lib/base/index.ts";
+import { type DeepReadonly, equalJson, replaceJsonMembers } from "#lib/base/index.ts";
 import type { UserInfo } from "../types.ts";
 import { mutableCopyOf } from "./copy.ts";
 import { resourceName } from "./keys.ts";
@@ -48,7 +48,7 @@ export const statusStrategy: UpdateStrategy = {
   prepare(definition, next, old, context) {
     if (definition.prepareForStatusUpdate) return definition.prepareForStatusUpdate(next, old, context);
     const { status, metadata } = next as WithStatus;
-    replaceMembers(next, { ...mutableCopyOf(old), ...(status !== undefined && { status }) });
+    replaceJsonMembers(next, { ...mutableCopyOf(old), ...(status !== undefined && { status }) });
     keepOldField(next.metadata, metadata, "managedFields");
   },
   validation: "status",
@@ -124,7 +124,7 @@ export function checkResourceVersion(
   const { resourceVersion } = metadata;
   if (resourceVersion && resourceVersion !== "0") {
     if (resourceVersion === current.metadata.resourceVersion) return;
-    throw modifiedConflict(resourceName(definition), current.metadata.name ?? "");
+    throw optimisticLockConflict(resourceName(definition), current.metadata.name ?? "");
   }
   if (definition.allowsUnconditionalUpdate !== false && !definition.custom) return;
   const error = invalidValue("metadata.resourceVersion", 0, "must be specified for an update");

@@ -2,7 +2,7 @@
 import { isConditionTrue } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { kubeletTargetOf } from "../handlers/pods/kubelet-target.ts";
-import type { ServerParts } from "../handlers/server-parts.ts";
+import type { ApiServerDependencies } from "../handlers/server-parts.ts";
 import { readText } from "../outbound/send-buffered.ts";
 import type { UsageReaderOptions } from "./usage-reader.ts";
 
@@ -10,7 +10,7 @@ export function kubeletMetricsReader({
   objects,
   kubelet,
   ...parts
-}: Pick<ServerParts, "kubelet" | "objects" | "registry" | "versions">): UsageReaderOptions["read"] {
+}: Pick<ApiServerDependencies, "kubelet" | "objects" | "registry" | "versions">): UsageReaderOptions["read"] {
   return async (nodeName, signal) => {
     const node = objects.get({ group: "", resource: "nodes" }, { namespace: "", name: nodeName }) as Node | undefined;
     // Skip nodes that are not ready, which would keep the client waiting.

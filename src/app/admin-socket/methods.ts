@@ -11,8 +11,8 @@ import type { ImageCommands } from "#node/images/index.ts";
 import type { ShutdownProgress } from "#node/kubelet/index.ts";
 import type { OfflineStatus } from "#node/offline-mode/index.ts";
 import type { ImportOptions } from "#node/runtime/images/index.ts";
-import type { ClusterSnapshotInfo, SnapshotLocation, ScheduleStatus } from "#store/cluster-snapshot/index.ts";
-import { type ServerAddress, serverAddressSchema, type ServerOfferResponse } from "#store/cluster/index.ts";
+import type { ClusterSnapshotInfo, SnapshotLocation, SnapshotScheduleStatus } from "#store/cluster-snapshot/index.ts";
+import { type ServerAddress, serverAddressSchema, type ServerListOfferResponse } from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import type { ComponentStatus } from "../components/runner.ts";
@@ -21,7 +21,7 @@ import { kubunVersion } from "../config/version.ts";
 import type { RotationAdminContext, rotationMethods } from "./credential-rotation.ts";
 import { startKeyRotation } from "./encryption.ts";
 
-export interface AdministeredNode {
+export interface AdminSocketNode {
   /** While starting, a node serves only `status`, `useServers` and `stopPods`. */
   readonly isStarting?: boolean;
   /** Undefined unless the node uses the embedded runtime. */
@@ -42,13 +42,16 @@ export interface AdministeredNode {
   readonly recordCredentials?: () => Promise<void>;
   /** This field and the next are set only on workers. */
   readonly checkConnection?: () => Promise<WorkerConnection>;
-  readonly offerServers?: (servers: readonly ServerAddress[]) => Promise<ServerOfferResponse>;
+  readonly offerServers?: (servers: readonly ServerAddress[]) => Promise<ServerListOfferResponse>;
   /** This field and the following ones are set only on servers. */
   readonly saveSnapshot?: (
     path: string | undefined,
     options: { readonly mayReplace: boolean },
   ) => Promise<SavedSnapshot>;
-  readonly snapshotSchedule?: { readonly status: () => Promise<ScheduleStatus>; readonly target: SnapshotLocation };
+  readonly snapshotSchedule?: {
+    readonly status: () => Promise<SnapshotScheduleStatus>;
+    readonly target: SnapshotLocation;
+  };
   readonly encryption?: Encryption;
   readonly rotation?: RotationAdminContext;
   readonly storage?: Storage;
@@ -68,19 +71,19 @@ export type WorkerConnection = { readonly node: Node; readonly pods: readonly Po
 export const agentStartingMessage = 'the agent is still starting; run "agent status" to see what it is waiting for';
 
 export const adminMethods = {
-  async status(node: AdministeredNode) {
+  async status(node: AdminSocketNode) {
     const [agent, replica] = await Promise.all([agentStatus(node), replicaStatus(node)]);
     return { agent, replica };
   },
 
-  async workerConnection({ checkConnection }: AdministeredNode) {
+  async workerConnection({ checkConnection }: AdminSocketNode) {
     if (checkConnection === undefined) throw new Error("this node is not a worker");
     return checkConnection();
   },
 
   /** Writes a cluster snapshot to the local file `path`, or by default to the data directory. */
   async saveSnapshot(
-    { saveSnapshot }: AdministeredNode,
+    { saveSnapshot }: AdminSocketNode,
     { path, mayReplace = false }: { readonly path: string | undefined; readonly mayReplace?: boolean },
   ) {
     if (saveSnapshot === undefined) throw new Error("a worker has no replica of the store; run this on a server");
@@ -88,7 +91,7 @@ export const adminMethods = {
   },
 
   /** Returns undefined on a worker. The agent lists the snapshot location because only it has the S3 credentials. */
-  async snapshotSchedule({ snapshotSchedule }: AdministeredNode) {
+  async snapshotSchedule({ snapshotSchedule }: AdminSocketNode) {
     if (snapshotSchedule === undefined) return undefined;
     const { status, target } = snapshotSchedule;
     const listed = await target.list().then(
@@ -98,72 +101,70 @@ export const adminMethods = {
     return { status: await status(), target: target.description, ...listed };
   },
 
-  async encryptionStatus(node: AdministeredNode): Promise<EncryptionStatus> {
+  async encryptionStatus(node: AdminSocketNode): Promise<EncryptionStatus> {
     return encryptionOf(node).status();
   },
   /** Returns the name of the new key. */
-  rotateEncryptionKey: async (node: AdministeredNode) =>
+  rotateEncryptionKey: async (node: AdminSocketNode) =>
     startKeyRotation(encryptionOf(node), await readMemberInfos(node.storage!, node.member)),
   /** Unlike `rotateEncryptionKey`, never resumes an earlier rotation, whose key may be stolen too. */
-  addEncryptionKey: async (node: AdministeredNode) => encryptionOf(node).rotate(),
+  addEncryptionKey: async (node: AdminSocketNode) => encryptionOf(node).rotate(),
   /** Returns the key names. */
-  importEncryptionKeys: async (node: AdministeredNode, { path }: { readonly path: string }) =>
+  importEncryptionKeys: async (node: AdminSocketNode, { path }: { readonly path: string }) =>
     encryptionOf(node).import(readEncryptionKeyFile(path)),
 
   /** Begins a graceful shutdown, unless one has begun. The caller polls, and so notices if the node hangs. */
-  async stopPods({ stopPods }: AdministeredNode) {
+  async stopPods({ stopPods }: AdminSocketNode) {
     if (stopPods === undefined) throw new Error(agentStartingMessage);
     return stopPods();
   },
 
-  planLeave: async (node: AdministeredNode) => departureOf(node).plan(),
-  startVolumeMoves: async (node: AdministeredNode) => departureOf(node).startMoves(),
-  readVolumeMoves: async (node: AdministeredNode) => departureOf(node).readMoves(),
-  evictPods: async (node: AdministeredNode) => departureOf(node).evict(),
+  planLeave: async (node: AdminSocketNode) => departureOf(node).plan(),
+  startVolumeMoves: async (node: AdminSocketNode) => departureOf(node).startMoves(),
+  readVolumeMoves: async (node: AdminSocketNode) => departureOf(node).readMoves(),
+  evictPods: async (node: AdminSocketNode) => departureOf(node).evict(),
   /** The agent exits shortly after it has responded. */
-  leave: async (node: AdministeredNode, options: { readonly willWipe: boolean }) => departureOf(node).finish(options),
+  leave: async (node: AdminSocketNode, options: { readonly willWipe: boolean }) => departureOf(node).finish(options),
 
   /** Called by the kubelet to forward the server list that the leader of a restored cluster sent to it. */
-  async offerServers({ offerServers }: AdministeredNode, { servers }: { readonly servers: unknown }) {
+  async offerServers({ offerServers }: AdminSocketNode, { servers }: { readonly servers: unknown }) {
     if (offerServers === undefined) throw new Error("only a worker accepts a list of servers");
     return offerServers(asServerList(servers));
   },
 
-  async useServers({ useServers }: AdministeredNode, { servers }: { readonly servers: unknown }) {
+  async useServers({ useServers }: AdminSocketNode, { servers }: { readonly servers: unknown }) {
     if (useServers === undefined) throw new Error(agentStartingMessage);
     await useServers(asServerList(servers));
   },
 
-  async rotateCertificates({ rotateCertificates }: AdministeredNode) {
+  async rotateCertificates({ rotateCertificates }: AdminSocketNode) {
     if (rotateCertificates === undefined) throw new Error("the agent has not started yet; try again");
     await rotateCertificates();
   },
 
-  async recordCredentials({ recordCredentials }: AdministeredNode) {
+  async recordCredentials({ recordCredentials }: AdminSocketNode) {
     if (recordCredentials === undefined) throw new Error("the agent has not started yet");
     await recordCredentials();
   },
 
   /** Raises an uncaught error in a component of the agent process, which then restarts. Used by `agent chaos components`. */
-  async injectError({ injectError }: AdministeredNode, { part }: { readonly part: string }) {
+  async injectError({ injectError }: AdminSocketNode, { part }: { readonly part: string }) {
     if (!injectError(part)) throw new Error(`the agent process has no restartable component ${JSON.stringify(part)}`);
   },
 
-  listImages: async (node: AdministeredNode) => imagesOf(node).list(),
-  loadImages: async (node: AdministeredNode, { path }: { readonly path: string }) => imagesOf(node).load(path),
+  listImages: async (node: AdminSocketNode) => imagesOf(node).list(),
+  loadImages: async (node: AdminSocketNode, { path }: { readonly path: string }) => imagesOf(node).load(path),
   /** Writes the archive to a Unix socket on which the caller listens. */
-  saveImages: async (
-    node: AdministeredNode,
-    request: { readonly images: readonly string[]; readonly socket: string },
-  ) => imagesOf(node).save(request.images, request.socket),
-  importImage: async (node: AdministeredNode, { path, ...options }: { readonly path: string } & ImportOptions) =>
+  saveImages: async (node: AdminSocketNode, request: { readonly images: readonly string[]; readonly socket: string }) =>
+    imagesOf(node).save(request.images, request.socket),
+  importImage: async (node: AdminSocketNode, { path, ...options }: { readonly path: string } & ImportOptions) =>
     imagesOf(node).import(path, options),
-  pullImage: async (node: AdministeredNode, { reference }: { readonly reference: string }) =>
+  pullImage: async (node: AdminSocketNode, { reference }: { readonly reference: string }) =>
     imagesOf(node).pull(reference),
-  verifyImages: async (node: AdministeredNode, { timeMsMax }: { readonly timeMsMax?: number | undefined }) =>
+  verifyImages: async (node: AdminSocketNode, { timeMsMax }: { readonly timeMsMax?: number | undefined }) =>
     imagesOf(node).verify({ timeMsMax }),
-  buildSelfImage: async (node: AdministeredNode) => imagesOf(node).buildSelf(),
-  removeImage: async (node: AdministeredNode, { reference }: { readonly reference: string }) =>
+  buildSelfImage: async (node: AdminSocketNode) => imagesOf(node).buildSelf(),
+  removeImage: async (node: AdminSocketNode, { reference }: { readonly reference: string }) =>
     imagesOf(node).remove(reference),
 };
 
@@ -176,17 +177,17 @@ function asServerList(servers: unknown): readonly ServerAddress[] {
   throw new Error("each server in the list must have a name, an address and a port");
 }
 
-function departureOf({ departure }: AdministeredNode): LeaveClient {
+function departureOf({ departure }: AdminSocketNode): LeaveClient {
   if (departure) return departure;
   throw new Error("this node has no cluster to leave");
 }
 
-function encryptionOf({ encryption }: AdministeredNode): Encryption {
+function encryptionOf({ encryption }: AdminSocketNode): Encryption {
   if (encryption) return encryption;
   throw new Error("a worker has no encryption keys; run this on a server");
 }
 
-function imagesOf({ images }: AdministeredNode): ImageCommands {
+function imagesOf({ images }: AdminSocketNode): ImageCommands {
   if (images) return images;
   throw new Error(
     "this command requires the embedded runtime; manage images with the tools of the node's container runtime",
@@ -212,7 +213,7 @@ export interface SubprocessStatus {
   readonly restarts: number;
 }
 
-async function agentStatus({ isStarting, subprocesses, components, offline }: AdministeredNode): Promise<AgentStatus> {
+async function agentStatus({ isStarting, subprocesses, components, offline }: AdminSocketNode): Promise<AgentStatus> {
   return {
     pid: process.pid,
     version: kubunVersion,
@@ -241,7 +242,7 @@ export interface ReplicaStatus {
 }
 
 /** Reads only the local replica, so it works without a leader. Returns undefined on workers. */
-async function replicaStatus({ storage, member }: AdministeredNode): Promise<ReplicaStatus | undefined> {
+async function replicaStatus({ storage, member }: AdminSocketNode): Promise<ReplicaStatus | undefined> {
   if (storage === undefined || member === undefined) return undefined;
   const { clusterId, memberId, term, leader, isRecovering, revision, committedIndex, appliedIndex, configuration } =
     member.status();
@@ -259,7 +260,7 @@ async function replicaStatus({ storage, member }: AdministeredNode): Promise<Rep
   };
 }
 
-/** Returns the minimal `AdministeredNode` that is served before the subprocesses exist. */
-export function startingNode(components: AdministeredNode["components"]): AdministeredNode {
+/** Returns the minimal `AdminSocketNode` that is served before the subprocesses exist. */
+export function startingAdminSocketNode(components: AdminSocketNode["components"]): AdminSocketNode {
   return { isStarting: true, images: undefined, subprocesses: () => [], components, injectError: () => false };
 }

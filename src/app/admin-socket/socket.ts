@@ -7,14 +7,14 @@ import { createRouter, type RouteHandler } from "#lib/router/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { rotationMethods } from "./credential-rotation.ts";
 import { adminResponseFormat, adminRequestFormat, adminSocketPath } from "./format.ts";
-import { type AdministeredNode, adminMethods, agentStartingMessage } from "./methods.ts";
+import { type AdminSocketNode, adminMethods, agentStartingMessage } from "./methods.ts";
 
 export interface AdminSocketServer {
   /**
    * Serves subsequent requests from `node`, which gains methods as startup proceeds. Returns a function that restores
-   * the previously served `AdministeredNode`.
+   * the previously served `AdminSocketNode`.
    */
-  offer(node: AdministeredNode): () => void;
+  offer(node: AdminSocketNode): () => void;
   close(): Promise<void>;
 }
 
@@ -22,11 +22,11 @@ export interface AdminSocketServer {
 const lastAnswerMs = 300;
 
 interface AdminRequest {
-  readonly node: AdministeredNode;
+  readonly node: AdminSocketNode;
   readonly request: Request;
 }
 
-type Method = (node: AdministeredNode, request: unknown) => Promise<unknown>;
+type Method = (node: AdminSocketNode, request: unknown) => Promise<unknown>;
 
 const servedWhileStarting = new Set<unknown>([adminMethods.status, adminMethods.useServers, adminMethods.stopPods]);
 
@@ -52,7 +52,7 @@ const route = createRouter(
   () => new Response("the agent does not support this request; it may be running a different version", { status: 404 }),
 );
 
-export function serveAdminSocket(dataDirectory: string, initial: AdministeredNode): AdminSocketServer {
+export function serveAdminSocket(dataDirectory: string, initial: AdminSocketNode): AdminSocketServer {
   let node = initial;
   const unix = adminSocketPath(dataDirectory);
   rmSync(unix, { force: true });

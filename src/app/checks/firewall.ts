@@ -1,9 +1,17 @@
 /** Builds the firewall command that opens kubun's ports. kubun only suggests the command and never runs it. */
 import { networkInterfaces } from "node:os";
-import { cidrHas, cidrOf, ipFamilyOf, formatCidr, isIp, isLoopbackIp, maskedCidr } from "#lib/base/index.ts";
+import {
+  cidrContainsIpString,
+  cidrOf,
+  ipFamilyOf,
+  formatCidr,
+  isIp,
+  isLoopbackIp,
+  maskedCidr,
+} from "#lib/base/index.ts";
 import { overlayPort } from "#node/network/index.ts";
 import { findBlockingFirewalls } from "#node/network/io.ts";
-import { clusterFamilies, nodeAddress } from "../config/network/addresses.ts";
+import { clusterIpFamilies, nodeAddress } from "../config/network/addresses.ts";
 import { withPreferredAddresses } from "../config/network/preferred-addresses.host.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 
@@ -16,7 +24,7 @@ export async function findFirewallCommand(config: NodeConfig): ReturnType<typeof
   const { apiPort, kubeletPort, peerPort, httpPort, httpsPort, disabled, join } = config;
   const address = nodeAddress(
     config.preferredAddresses ? config : withPreferredAddresses(config, []),
-    clusterFamilies(config),
+    clusterIpFamilies(config),
   );
   const cidr = Object.values(networkInterfaces())
     .flat()
@@ -25,7 +33,7 @@ export async function findFirewallCommand(config: NodeConfig): ReturnType<typeof
   const family = ipFamilyOf(address);
   const network = maskedCidr(cidrOf(cidr));
   const peer = join?.peer.address ?? "";
-  const isElsewhere = isIp(peer) && ipFamilyOf(peer) === family && !cidrHas(network, peer);
+  const isElsewhere = isIp(peer) && ipFamilyOf(peer) === family && !cidrContainsIpString(network, peer);
   const tcp = (...numbers: readonly number[]) => numbers.map((number) => ({ protocol: "tcp", number }) as const);
   const wanted = [
     ...[formatCidr(network), ...(isElsewhere ? [peer] : [])].flatMap((from) => [

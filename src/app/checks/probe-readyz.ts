@@ -14,7 +14,7 @@ export async function probeReadyz(server: ServerAddress): Promise<number | undef
 }
 
 /** Returns true if the server claims to have a quorum of this cluster. Like `probeReadyz`, it is not authenticated. */
-export async function hasQuorumOf(clusterId: string, server: ServerAddress): Promise<boolean> {
+export async function serverReportsQuorum(clusterId: string, server: ServerAddress): Promise<boolean> {
   const response = await fetchReadyz(server);
   return response?.ok === true && response.headers.get(clusterIdHeader) === clusterId;
 }

@@ -2,7 +2,7 @@
 import { networkInterfaces } from "node:os";
 import { repeat } from "#lib/base/index.ts";
 import { defineHostComponent, startedComponent } from "../components/component.ts";
-import { addressesOfMachine, withPreferredAddresses } from "../config/network/preferred-addresses.host.ts";
+import { machineIpAddresses, withPreferredAddresses } from "../config/network/preferred-addresses.host.ts";
 import { endNode, nodeIdentity } from "./node.ts";
 
 const checkMs = 3_000;
@@ -18,7 +18,7 @@ export const addressWatch = defineHostComponent({
     const state = { lost: undefined as string | undefined };
     const check = (): void => {
       // An unplugged interface keeps its address, so the node keeps using it.
-      const isPresent = inUse !== undefined && addressesOfMachine().includes(inUse);
+      const isPresent = inUse !== undefined && machineIpAddresses().includes(inUse);
       state.lost = isPresent ? undefined : inUse;
       if (isPresent) return;
       const { servers } = identity.cluster;

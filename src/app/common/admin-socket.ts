@@ -1,5 +1,5 @@
 /** The admin socket methods shared by servers and workers. */
-import type { AdministeredNode } from "../admin-socket/methods.ts";
+import type { AdminSocketNode } from "../admin-socket/methods.ts";
 import type { ComponentHandle } from "../components/component.ts";
 import type { ComponentRunner } from "../components/runner.ts";
 import type { NodeConfig } from "../config/node-config.ts";
@@ -11,7 +11,7 @@ export function commonAdminHandlers(of: {
   readonly runner: ComponentRunner;
   readonly subprocesses: Subprocesses;
   readonly kubelet: ComponentHandle<unknown>;
-}): AdministeredNode {
+}): AdminSocketNode {
   const { config, runner, subprocesses, kubelet } = of;
   return {
     images: remoteImageCommands(config, kubelet, subprocesses),

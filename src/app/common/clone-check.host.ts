@@ -9,7 +9,7 @@
 import { sleep, untilAborted } from "#lib/base/index.ts";
 import { defineHostComponent, completedOneShot } from "../components/component.ts";
 import { readInstanceId } from "../config/instance.ts";
-import { clusterFamilies, nodeAddress } from "../config/network/addresses.ts";
+import { clusterIpFamilies, nodeAddress } from "../config/network/addresses.ts";
 import { fetchNodeMembership } from "./membership.ts";
 import { nodeIdentity } from "./node.ts";
 
@@ -29,7 +29,7 @@ export const cloneCheck = defineHostComponent({
     const { cluster } = identity;
     const servers = cluster.servers.filter(({ name }) => name !== nodeName);
     if (!identity.hasMoved || servers.length === 0) return completedOneShot;
-    const starting = { instance: readInstanceId(config), address: nodeAddress(config, clusterFamilies(config)) };
+    const starting = { instance: readInstanceId(config), address: nodeAddress(config, clusterIpFamilies(config)) };
     const ask = async (attempt = 1): Promise<Claim | undefined> => {
       const answers = servers.map((peer) => fetchNodeMembership({ nodeName, cluster }, paths, { peer }, starting));
       try {

@@ -1,5 +1,5 @@
 /** Keeps the kubelet in step with the system clock. */
-import { followClockSteps } from "#lib/base/index.ts";
+import { watchClockJumps } from "#lib/base/index.ts";
 import { defineComponent, startedWithCleanup } from "../components/component.ts";
 import { hasKubelet } from "../config/features.ts";
 import { subprocesses } from "./subprocesses.host.ts";
@@ -18,6 +18,6 @@ export const kubeletClock = defineComponent({
       world.log.warn("system clock jumped, restarting the kubelet", { seconds: stepMs / 1000 });
       subprocesses.find("kubelet")?.kill();
     };
-    return startedWithCleanup(followClockSteps(world.clock, onStep));
+    return startedWithCleanup(watchClockJumps(world.clock, onStep));
   },
 });

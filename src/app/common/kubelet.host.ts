@@ -1,5 +1,5 @@
 /** Runs the kubelet subprocess. Its components are listed in `subprocesses/kubelet/methods.ts`. */
-import { KubeletRenewal } from "#cluster/credential-rotation/index.ts";
+import { KubeletCredentialRenewer } from "#cluster/credential-rotation/index.ts";
 import { equalJson, errorMessage } from "#lib/base/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import { Registry } from "#lib/metrics/index.ts";
@@ -60,8 +60,11 @@ function startedKubelet(subprocesses: Subprocesses) {
   return subprocess;
 }
 
-export const createKubeletRenewal = (config: NodeConfig, subprocesses: Subprocesses): KubeletRenewal =>
-  new KubeletRenewal({
+export const createKubeletCredentialRenewer = (
+  config: NodeConfig,
+  subprocesses: Subprocesses,
+): KubeletCredentialRenewer =>
+  new KubeletCredentialRenewer({
     async closeQuarantinedStreams() {
       if (hasKubelet(config)) await startedKubelet(subprocesses).call("closeQuarantinedStreams");
     },

@@ -1,5 +1,5 @@
 /** Asks a server whether the node in a data directory is still a cluster member. */
-import { proveIdentity } from "#cluster/certificates/index.ts";
+import { signIdentityProof } from "#cluster/certificates/index.ts";
 import { queryMembership } from "#cluster/membership/index.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
 import { type MembershipRequest, membershipProofPayload } from "#store/cluster/index.ts";
@@ -16,6 +16,6 @@ export async function fetchNodeMembership(
 ): ReturnType<typeof queryMembership> {
   const directory = openPkiDirectory(paths.pki);
   const trusted = directory.has("ca.crt") ? directory.read("ca.crt") : "";
-  const proofs = proveIdentity(directory, membershipProofPayload(name));
+  const proofs = signIdentityProof(directory, membershipProofPayload(name));
   return queryMembership({ peer, token, trusted, request: { name, role, memberId, proofs, ...starting } });
 }

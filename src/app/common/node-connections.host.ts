@@ -1,8 +1,8 @@
 /** Opens connections from this node to the kubelets and pods of other nodes, which may be at other sites. */
 import {
-  acceptsTcp,
+  isTcpReachable,
   connectTcp,
-  DirectPaths,
+  DirectReachability,
   LocalSockets,
   NodeDialer,
   presentsCertificateFor,
@@ -25,9 +25,9 @@ export const nodeConnections = defineHostComponent({
   start({ world, config: { nodeName }, paths, identity, subprocesses, own }) {
     const { clock } = world;
     const directory = openPkiDirectory(paths.pki);
-    const direct = new DirectPaths({
+    const direct = new DirectReachability({
       clock,
-      accepts: acceptsTcp,
+      accepts: isTcpReachable,
       isKubeletOf: (name, endpoint) =>
         presentsCertificateFor(endpoint, { name, ca: directory.read("kubelet-client-ca.crt") }),
     });

@@ -3,7 +3,7 @@ import type { Client, Transport } from "#api/client/index.ts";
 import type { ProbationResult } from "#cluster/upgrade/io.ts";
 import type { Cancel } from "#lib/base/index.ts";
 import type { AdminSocketServer } from "../admin-socket/socket.ts";
-import { defineSlot } from "../components/component.ts";
+import { defineComponentSlot } from "../components/component.ts";
 import type { NodeIdentity } from "../config/data-directory/node-identity.ts";
 import type { NodeAddressPlan } from "../config/network/addresses.ts";
 import type { NodeCredentials } from "../subprocesses/api-access.host.ts";
@@ -20,12 +20,12 @@ import type { NodeTls } from "../subprocesses/protocol.ts";
 export type NodeStopReason = "left" | "promoted" | "renewed" | "readdressed" | "failed" | "probation" | ProbationResult;
 
 /** Stops all components. `agent up` then uses the reason to decide whether to restart the node. */
-export const endNode = defineSlot<(why: NodeStopReason) => void>("end-node");
+export const endNode = defineComponentSlot<(why: NodeStopReason) => void>("end-node");
 
 /** Called when a server has started its pods in offline mode while the rest of its startup waits for a quorum. */
-export const onStartedOffline = defineSlot<() => void>("on-started-offline");
+export const onStartedOffline = defineComponentSlot<() => void>("on-started-offline");
 
-export const nodeIdentity = defineSlot<NodeIdentity>("node.json");
+export const nodeIdentity = defineComponentSlot<NodeIdentity>("node.json");
 
 export interface PodNetwork {
   /** This node's pod CIDRs, one per IP family, separated by a comma. */
@@ -33,7 +33,7 @@ export interface PodNetwork {
   readonly addresses: NodeAddressPlan;
 }
 
-export const podNetwork = defineSlot<PodNetwork>("pod-network");
+export const podNetwork = defineComponentSlot<PodNetwork>("pod-network");
 
 /** How a node's components reach the API server, and how the API server reaches the kubelet. */
 export interface NodeAccess {
@@ -53,10 +53,10 @@ export interface NodeAccess {
   readonly clientTls: () => { readonly ca: string; readonly cert: string; readonly key: string };
 }
 
-export const nodeAccess = defineSlot<NodeAccess>("node-access");
+export const nodeAccess = defineComponentSlot<NodeAccess>("node-access");
 
 /** A client for the agent process that authenticates as the node. */
-export const nodeClient = defineSlot<Client>("node-client");
+export const nodeClient = defineComponentSlot<Client>("node-client");
 
 /** The socket is opened before the first component starts. Components register their methods on it. */
-export const adminSocketServer = defineSlot<AdminSocketServer>("admin-socket-server");
+export const adminSocketServer = defineComponentSlot<AdminSocketServer>("admin-socket-server");

@@ -1,6 +1,6 @@
 /** Maintains a reverse tunnel to every other server, and records the address at which this node reaches each server. */
 import {
-  acceptsTcp,
+  isTcpReachable,
   connectTcp,
   type Endpoint,
   type HelloMessage,
@@ -10,7 +10,7 @@ import {
   TunnelClient,
   dialTunnel,
 } from "#cluster/reverse-tunnel/index.ts";
-import { type ByteStream, cidrHas, cidrsOf, errorMessage, type World } from "#lib/base/index.ts";
+import { type ByteStream, cidrContainsIpString, cidrsOf, errorMessage, type World } from "#lib/base/index.ts";
 import { splitPem } from "#lib/pki/index.ts";
 import { byteStreamOf } from "#lib/socket/index.ts";
 import { reachableAddress } from "#store/cluster/index.ts";
@@ -98,7 +98,7 @@ export class ReverseTunnels {
         nodeName: config.nodeName,
         serverName,
         pace: connectionTimingsOf(config),
-        accepts: acceptsTcp,
+        accepts: isTcpReachable,
         locate: () => this.#locate(serverName),
         upgrade: (server, path) => dialTunnel(server, path, access.clientTls()),
         connectLocally: (target) => this.#connectLocally(target),
@@ -132,7 +132,8 @@ export class ReverseTunnels {
     // A CNI plugin may divide the cluster's range among the nodes in its own way.
     const podCidr = config.podNetwork === "cni" ? config.podCidr : network.podCidr;
     const isOwn =
-      network.addresses.internal.includes(address) || cidrsOf(podCidr).some((range) => cidrHas(range, address));
+      network.addresses.internal.includes(address) ||
+      cidrsOf(podCidr).some((range) => cidrContainsIpString(range, address));
     if (!isOwn) throw new Error(`${address} belongs neither to this node nor to its pods`);
     return byteStreamOf(await connectTcp({ address, port }));
   }

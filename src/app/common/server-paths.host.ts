@@ -4,7 +4,13 @@
  */
 import { resourceReferences } from "#api/client/index.ts";
 import { isReason } from "#api/index.ts";
-import { isRemote, remoteLabel, type ServerPath, serverPathsAnnotation, serverPathsOf } from "#api/kubun/index.ts";
+import {
+  isRemoteNode,
+  remoteLabel,
+  type ServerPath,
+  serverPathsAnnotation,
+  serverNetworkPathsOf,
+} from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { equalJson, errorMessage, joinHostPort, repeat } from "#lib/base/index.ts";
@@ -68,14 +74,14 @@ function planMetadata(
   measured: readonly { readonly server: string; readonly path: ServerPath | undefined }[],
   config: NodeConfig,
 ): object | undefined {
-  const present = serverPathsOf(node);
+  const present = serverNetworkPathsOf(node);
   const paths = measured
     .flatMap(({ server, path }) => {
       const former = present.find((each) => each.server === server);
       return path ?? (former ? { ...former, canPeer: false } : []);
     })
     .sort((left, right) => (left.server < right.server ? -1 : 1));
-  if (equalJson(paths, present) && isRemote(node) === config.isRemote) return undefined;
+  if (equalJson(paths, present) && isRemoteNode(node) === config.isRemote) return undefined;
   return {
     annotations: { [serverPathsAnnotation]: paths.length > 0 ? JSON.stringify(paths) : null },
     labels: { [remoteLabel]: config.isRemote ? "true" : null },

@@ -38,7 +38,7 @@ export interface ComponentDescriptor<Needs, Value> {
   /**
    * A slot that this component's value also fills. Servers and workers fill the same slot with different components.
    */
-  readonly provides?: Slot<Value>;
+  readonly provides?: ComponentSlot<Value>;
   /**
    * What to do about an uncaught error from the component's timers and promises.
    * - `exit` (default): the process state is unknown, so everything in the process restarts.
@@ -140,9 +140,9 @@ export function defineHostComponent<Needs, Value>(descriptor: ComponentDescripto
  * Defines a dependency that is not a component. Its value comes from `ComponentRunner.provide` or a component's
  * `provides`.
  */
-export const defineSlot = <Value>(name: string): Dependency<Value> & Slot<Value> => ({ name });
+export const defineComponentSlot = <Value>(name: string): Dependency<Value> & ComponentSlot<Value> => ({ name });
 
-export interface Slot<Value> {
+export interface ComponentSlot<Value> {
   readonly name: string;
   /** Phantom field that only carries the type. */
   readonly acceptedType?: (value: Value) => void;

@@ -2,7 +2,7 @@
 export {
   defineComponent,
   defineHostComponent,
-  defineSlot,
+  defineComponentSlot,
   type ComponentEnvironment,
   type ComponentHealthResult,
   type StartedComponent,

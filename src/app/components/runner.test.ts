@@ -6,7 +6,7 @@ import { dataPaths } from "../config/data-directory/paths.ts";
 import {
   type ComponentDescriptor,
   defineComponent,
-  defineSlot,
+  defineComponentSlot,
   completedOneShot,
   type ComponentLifecycle,
   startedComponent,
@@ -84,8 +84,8 @@ describe("a component list", () => {
 
   test("passes a component only the environment and its declared dependencies", async () => {
     const { runner, recording } = setUp();
-    const port = defineSlot<number>("port");
-    const storage = defineSlot<number>("storage");
+    const port = defineComponentSlot<number>("port");
+    const storage = defineComponentSlot<number>("storage");
     runner.provide(port, 6443);
     const api = defineComponent({
       name: "api",

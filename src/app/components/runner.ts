@@ -1,18 +1,18 @@
 /** Starts, stops, restarts and reports on the components of one process. */
 import { problemsPerComponentMax } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
-import { assert, type KeepRunning } from "#lib/base/index.ts";
+import { assert, type RunSupervised } from "#lib/base/index.ts";
 import { validateComponentList, stableDependenciesOf } from "./validate-list.ts";
 import {
   type Component,
   type ComponentList,
   defineComponent,
-  defineSlot,
+  defineComponentSlot,
   type Dependency,
   type ComponentEnvironment,
   type ComponentHandle,
   type ComponentScope,
-  type Slot,
+  type ComponentSlot,
   startedWithCleanup,
 } from "./component.ts";
 import { withUncaughtErrorHandler } from "./escaped-errors.host.ts";
@@ -42,7 +42,7 @@ export interface ComponentStatus {
 }
 
 /** Resolves to the runner that is running the component. */
-export const ownRunner = defineSlot<ComponentRunner>("own-runner");
+export const ownRunner = defineComponentSlot<ComponentRunner>("own-runner");
 
 export class ComponentRunner {
   readonly #options: RunnerOptions;
@@ -64,7 +64,7 @@ export class ComponentRunner {
   }
 
   /** Sets the value of `slot` for the components that need it. */
-  provide<Value>(slot: Slot<Value>, value: Value): void {
+  provide<Value>(slot: ComponentSlot<Value>, value: Value): void {
     this.#values.set(slot, value);
   }
 
@@ -109,7 +109,7 @@ export class ComponentRunner {
   }
 
   /** Runs a component that is not in any list, such as a single controller, until the caller stops it. */
-  readonly keepRunning: KeepRunning = async (name, start) => {
+  readonly keepRunning: RunSupervised = async (name, start) => {
     const component = defineComponent({
       name,
       runsIn: this.#options.scope,

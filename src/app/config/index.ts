@@ -7,7 +7,7 @@ export { peerAddress } from "./flags/read-flag.ts";
 export {
   type NodeAddressPlan,
   bindAddress,
-  clusterFamilies,
+  clusterIpFamilies,
   localAddress,
   proxyBindAddress,
 } from "./network/addresses.ts";

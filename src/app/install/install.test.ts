@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { testDirectory } from "#test/support/test-directory.ts";
 import { mergeSettings } from "./install.ts";
-import { formatUnit, binaryOfUnit } from "./unit.ts";
+import { formatUnit, unitBinaryPath } from "./unit.ts";
 
 test("flags override the config file, and both override saved settings; paths become absolute, and no token is saved", () => {
   const config = join(testDirectory(), "config.yaml");
@@ -29,10 +29,10 @@ test('the log paths "off" and "-" are not treated as file names', () => {
 test.each(["/usr/local/bin/agent", '/opt/my "own" 100%/agent'])(
   "the binary path %s round-trips through the systemd unit",
   (binary) => {
-    expect(binaryOfUnit(formatUnit({ binary, command: "up", dataDirectory: "/data" }))).toBe(binary);
+    expect(unitBinaryPath(formatUnit({ binary, command: "up", dataDirectory: "/data" }))).toBe(binary);
   },
 );
 
 test("a systemd unit written by another tool yields no binary to remove", () => {
-  expect(binaryOfUnit("[Service]\nExecStart=/bin/sh -c agent\n")).toBeUndefined();
+  expect(unitBinaryPath("[Service]\nExecStart=/bin/sh -c agent\n")).toBeUndefined();
 });

@@ -23,7 +23,7 @@ import { hasSystemd, isServiceActive, readJournal, systemctl, unitName } from ".
 import { readConfigFile } from "../config/user-files/config-file.ts";
 import { existingClusterError, planRejoin } from "../maintenance/rejoin-plan.ts";
 import { aliasPathOf, createAlias } from "./command-alias.ts";
-import { formatJoinOverride, formatUnit, installedFiles, joinFiles, binaryOfUnit } from "./unit.ts";
+import { formatJoinOverride, formatUnit, installedFiles, joinFilePaths, unitBinaryPath } from "./unit.ts";
 
 export interface InstallRequest {
   /** The `agent up` and `agent join` flags. They are merged into the settings of an earlier installation. */
@@ -79,7 +79,7 @@ export async function planInstallation(request: InstallRequest): Promise<Install
       `an agent is running on ${paths.root} outside of the service; stop it first (its pods keep running)`,
     );
   }
-  const installed = existsSync(installedFiles.unit) && binaryOfUnit(readFileSync(installedFiles.unit, "utf8"));
+  const installed = existsSync(installedFiles.unit) && unitBinaryPath(readFileSync(installedFiles.unit, "utf8"));
   const binary = request.binDirectory ? join(resolve(request.binDirectory), "agent") : installed || usualBinary;
   const command = joining || node?.cluster.clusterInit === false ? "join" : "up";
   const files = new Map<string, string>([
@@ -208,8 +208,8 @@ async function start({ config, binary, joining }: InstallationPlan, mustRestart:
   removeJoinFiles();
   try {
     if (joining) {
-      replaceFileSync(joinFiles.token, joining.token ?? "");
-      replaceFileSync(joinFiles.override, formatJoinOverride(binary, joining.peer), { mode: unitMode });
+      replaceFileSync(joinFilePaths.token, joining.token ?? "");
+      replaceFileSync(joinFilePaths.override, formatJoinOverride(binary, joining.peer), { mode: unitMode });
     }
     await systemctl("daemon-reload");
     await systemctl("enable", unitName);
@@ -231,7 +231,7 @@ async function start({ config, binary, joining }: InstallationPlan, mustRestart:
 }
 
 function removeJoinFiles(): void {
-  for (const path of Object.values(joinFiles).filter(existsSync)) removeDurablySync(path);
+  for (const path of Object.values(joinFilePaths).filter(existsSync)) removeDurablySync(path);
 }
 
 /** systemd warns about units that other users cannot read. */

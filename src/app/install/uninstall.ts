@@ -11,7 +11,7 @@ import { dataPaths } from "../config/data-directory/paths.ts";
 import { hasSystemd, systemctl, unitName } from "../config/systemd.ts";
 import { resetNode, type ResetOptions, type ResetOutcome } from "../maintenance/reset.ts";
 import { removeAlias } from "./command-alias.ts";
-import { installedFiles, binaryOfUnit } from "./unit.ts";
+import { installedFiles, unitBinaryPath } from "./unit.ts";
 
 export interface InstalledNode {
   readonly binary: string;
@@ -22,7 +22,7 @@ export interface InstalledNode {
 
 export async function findInstalledNode(): Promise<InstalledNode> {
   if (process.getuid?.() !== 0) throw new ConfigError("this needs root; run it with sudo");
-  const binary = existsSync(installedFiles.unit) && binaryOfUnit(readFileSync(installedFiles.unit, "utf8"));
+  const binary = existsSync(installedFiles.unit) && unitBinaryPath(readFileSync(installedFiles.unit, "utf8"));
   if (!binary)
     throw new ConfigError(
       'kubun is not installed as a service; to remove a node started with "agent up", run "agent reset"',

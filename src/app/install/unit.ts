@@ -6,7 +6,7 @@ import { quoteSystemdArgument, unitName } from "../config/systemd.ts";
 export const installedFiles = { unit: installedUnitPath, config: installedConfigPath } as const;
 
 /** These exist only while a node joins. They are on tmpfs, so the token never reaches a disk. */
-export const joinFiles = {
+export const joinFilePaths = {
   token: "/run/kubun/join-token",
   override: `/run/systemd/system/${unitName}.d/join.conf`,
 } as const;
@@ -53,13 +53,13 @@ WantedBy=multi-user.target
 
 /** Returns a drop-in that passes the peer and the token for a joining node's first start. */
 export const formatJoinOverride = (binary: string, peer: string): string =>
-  `[Service]\nExecStart=\nExecStart=${commandLine(binary, "join", peer, "--token-file", joinFiles.token)}\n`;
+  `[Service]\nExecStart=\nExecStart=${commandLine(binary, "join", peer, "--token-file", joinFilePaths.token)}\n`;
 
 const commandLine = (...words: readonly string[]): string =>
   [...words, "--config", installedFiles.config].map(quoteSystemdArgument).join(" ");
 
 /** Returns the binary path from a unit written by `formatUnit`, or undefined for any other unit. */
-export function binaryOfUnit(text: string): string | undefined {
+export function unitBinaryPath(text: string): string | undefined {
   const [, quoted, plain] = /^# Written by "agent install".*^ExecStart=(?:("[^\n]*?[^\\]")|(\S+)) /ms.exec(text) ?? [];
   return plain ?? (quoted && (JSON.parse(quoted) as string).replaceAll("%%", "%"));
 }

@@ -1,7 +1,7 @@
 /** Runs the server's controllers. Each restarts independently. */
 import type { LoadBalancerOptions } from "#control/controllers/index.ts";
-import { placeReplacements, takeSnapshot } from "#control/scheduler/index.ts";
-import { followClockSteps } from "#lib/base/index.ts";
+import { planReplacementPodNodes, takeSnapshot } from "#control/scheduler/index.ts";
+import { watchClockJumps } from "#lib/base/index.ts";
 import { podNetworkPorts } from "#node/network/index.ts";
 import { LiveNodes, NodeProber } from "#store/cluster/index.ts";
 import { nodeConnections } from "../common/node-connections.host.ts";
@@ -83,7 +83,7 @@ export const controllers = defineComponent({
         ...(config.isApiOnly ? {} : { disabledParts: config.disabled }),
         volumeSnapshots: !config.disabled.has("volume-snapshots"),
         liveNodes,
-        placeReplacements: async (pods) => placeReplacements(pods, await schedulerSnapshot(context)),
+        placeReplacements: async (pods) => planReplacementPodNodes(pods, await schedulerSnapshot(context)),
         probeNodes: (targets, onAnswer) => prober.probe(targets, onAnswer),
       },
     });
@@ -93,7 +93,7 @@ export const controllers = defineComponent({
     stack.defer(() => running.stop());
     // Restart on these changes: controllers copy the CAs into objects, and their deadlines use wall time.
     stack.defer(certificates.follow(["ca", "kubeletCa", "tokenKeys"], restart));
-    stack.defer(followClockSteps(world.clock, restart));
+    stack.defer(watchClockJumps(world.clock, restart));
     stack.defer(identity.followServers(() => identity.cluster.apiAddress?.address === apiAddress || restart()));
     return startedWithCleanup(stack);
   },

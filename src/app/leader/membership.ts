@@ -1,5 +1,5 @@
 /** Leader components that decide which servers vote and which nodes belong to the cluster. */
-import { serverPathsOf } from "#api/kubun/index.ts";
+import { serverNetworkPathsOf } from "#api/kubun/index.ts";
 import { findNode, removeWorkersOfDeletedNodes, RestoredNodes } from "#cluster/membership/index.ts";
 import { MembershipReconciler } from "#store/cluster/index.ts";
 import { defineComponent, startedComponent, startedWithCleanup } from "../components/component.ts";
@@ -38,7 +38,7 @@ export const raftMembership = defineComponent({
       replaceAfterMs: config.replaceAfterMs,
       async stateOfWorker(name) {
         const node = await findNode(client, name);
-        const paths = node ? serverPathsOf(node) : [];
+        const paths = node ? serverNetworkPathsOf(node) : [];
         const peers = paths.filter(({ canPeer }) => canPeer).map(({ server }) => server);
         return { isReady: nodeReadinessOf(node) === "ready", peers };
       },

@@ -1,5 +1,9 @@
 /** The leader takes the cluster's scheduled snapshots. */
-import { putScheduleOutcome, readScheduleRecords, startSnapshotScheduler } from "#store/cluster-snapshot/index.ts";
+import {
+  putScheduledSnapshotResult,
+  readSnapshotScheduleRecords,
+  startSnapshotScheduler,
+} from "#store/cluster-snapshot/index.ts";
 import { nodeIdentity } from "../common/node.ts";
 import { defineHostComponent, startedWithCleanup, whileRunning } from "../components/component.ts";
 import { nextScheduledMs, noSchedule } from "../config/flags/snapshot-schedule.ts";
@@ -23,7 +27,7 @@ export const scheduledSnapshots = defineHostComponent({
   onError: "restart",
   async start({ world, config, paths, store, identity, leaderKey, snapshots, warnings }) {
     const clusterSnapshots = new ClusterSnapshots({ world, config, paths, store });
-    const { schedules, outcome } = await readScheduleRecords(store.storage, { serializable: false });
+    const { schedules, outcome } = await readSnapshotScheduleRecords(store.storage, { serializable: false });
     const schedule = startSnapshotScheduler({
       world,
       outcome,
@@ -37,7 +41,7 @@ export const scheduledSnapshots = defineHostComponent({
       isLost: (success) => snapshots.isLost(success),
       save: (name) => clusterSnapshots.saveToTarget(name),
       async record(next) {
-        await putScheduleOutcome(store.storage, next, leaderKey);
+        await putScheduledSnapshotResult(store.storage, next, leaderKey);
         await warnings.current()?.report();
       },
     });

@@ -1,4 +1,4 @@
-import { leadUpgrades } from "#cluster/upgrade/index.ts";
+import { coordinateUpgrades } from "#cluster/upgrade/index.ts";
 import { defineComponent, startedWithCleanup } from "../components/component.ts";
 import { apiServer } from "../server/api/api-server.ts";
 import { controllerManagerUser } from "../server/api/identities.ts";
@@ -12,6 +12,6 @@ export const upgradeRollout = defineComponent({
   onError: "restart",
   start({ world, store: { storage, member }, apiServer, leaderKey }) {
     const client = apiServer.clientFor({ user: controllerManagerUser, userAgent: "agent" });
-    return startedWithCleanup(leadUpgrades({ world, storage, member, client, leaderKey }));
+    return startedWithCleanup(coordinateUpgrades({ world, storage, member, client, leaderKey }));
   },
 });

@@ -18,7 +18,7 @@ import type { NodeFile } from "../config/data-directory/node-file.ts";
 import type { DataPaths } from "../config/data-directory/paths.ts";
 import { readStoreRecord } from "../config/data-directory/store-record.ts";
 
-export interface IntactState extends Pick<ClusterSnapshot, "kvs" | "leases"> {
+export interface RecoverableStoreState extends Pick<ClusterSnapshot, "kvs" | "leases"> {
   readonly revision: number;
   /** Number of log entries that may not have been committed. They are included in the state. */
   readonly uncertainEntries: number;
@@ -42,7 +42,7 @@ export interface StoreCorruption {
 }
 
 /** Does not modify the store. Throws ConfigError if there is no intact state. */
-export async function findIntactState(paths: DataPaths, node: NodeFile): Promise<IntactState> {
+export async function findRecoverableStoreState(paths: DataPaths, node: NodeFile): Promise<RecoverableStoreState> {
   const log = await readLog(paths);
   const recorded = readStoreRecord(paths, node.cluster)?.revision ?? 0;
   const snapshot = await findSnapshot(paths, node.cluster.clusterId, log.revision);

@@ -2,9 +2,9 @@
  * Code shared by `agent snapshot restore` and `agent recover`: builds the new store's contents and decides about the
  * other nodes.
  */
-import { kubeletKeysClaim } from "#apiserver/index.ts";
+import { kubeletKeysStoreKey } from "#apiserver/index.ts";
 import { contentsForNewCluster } from "#store/cluster-snapshot/index.ts";
-import { type PreRestoreNode, preRestoreNodesIn, planRestoredNodes } from "#store/cluster/index.ts";
+import { type PreRestoreNode, findPreRestoreNodes, planRestoredNodes } from "#store/cluster/index.ts";
 import type { KeyValue } from "#store/mvcc/index.ts";
 import { ConfigError } from "../config/config-error.ts";
 
@@ -19,23 +19,23 @@ export interface MissingNodePolicy {
   readonly exclude?: readonly string[] | undefined;
 }
 
-export interface FormerNode extends PreRestoreNode {
+export interface PreviousNode extends PreRestoreNode {
   readonly isExcluded: boolean;
 }
 
-export interface FormerNodesPlan {
-  readonly nodes: readonly FormerNode[];
+export interface PreviousNodesPlan {
+  readonly nodes: readonly PreviousNode[];
   /** False if the user still has to choose. `nodes` is then the same as with `keep`. */
   readonly isDecided: boolean;
 }
 
 /** `nodeName` is the new cluster's only server. Throws ConfigError if an excluded node is unknown. */
-export function planFormerNodes(
+export function planPreviousNodes(
   kvs: readonly KeyValue[],
   nodeName: string,
   choice: MissingNodePolicy,
-): FormerNodesPlan {
-  const all = preRestoreNodesIn(kvs);
+): PreviousNodesPlan {
+  const all = findPreRestoreNodes(kvs);
   const others = all.filter(({ name }) => name !== nodeName);
   const { exclude = [], missingNodes = all.length <= 1 ? "remove" : exclude.length > 0 ? "keep" : undefined } = choice;
   const unknown = exclude.find((name) => !others.some((each) => each.name === name));
@@ -53,12 +53,12 @@ export function planFormerNodes(
 export function newClusterContents(
   old: Parameters<typeof contentsForNewCluster>[0] & { readonly savedTime?: string | undefined },
   nodeName: string,
-  nodes: readonly FormerNode[],
+  nodes: readonly PreviousNode[],
 ): ReturnType<typeof contentsForNewCluster> {
   const contents = contentsForNewCluster(old);
   const excluded = nodes.filter(({ isExcluded }) => isExcluded).map(({ name }) => name);
   // Deleting an excluded node's record is not enough: it could still use a certificate obtained through a CSR.
-  const claims = new Set(excluded.map(kubeletKeysClaim));
+  const claims = new Set(excluded.map(kubeletKeysStoreKey));
   const kvs = planRestoredNodes({ ...contents, nodeName, excluded, savedTime: old.savedTime }).filter(
     ({ key }) => !claims.has(key),
   );

@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { createSystemWorld, makeDirectorySync, readJsonFile, renameDurablySync } from "#lib/base/io.ts";
 import { createFileDisk, restoreMember } from "#store/member/index.ts";
-import { hasQuorumOf } from "../checks/probe-readyz.ts";
+import { serverReportsQuorum } from "../checks/probe-readyz.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { firstUnusedPath } from "../config/data-directory/free-name.ts";
 import { keyFile, readEncryptionKeyFile } from "../config/data-directory/key-file.ts";
@@ -14,8 +14,13 @@ import { type NodeFile, readNodeFile, writeNodeFile } from "../config/data-direc
 import { type DataPaths, dataPaths } from "../config/data-directory/paths.ts";
 import { readStoreRecord, writeStoreRecord } from "../config/data-directory/store-record.ts";
 import { assertAgentNotRunning } from "../preflight/preflight.ts";
-import { type StoreCorruption, findIntactState } from "./intact-state.ts";
-import { newClusterContents, type MissingNodePolicy, planFormerNodes, type FormerNodesPlan } from "./new-cluster.ts";
+import { type StoreCorruption, findRecoverableStoreState } from "./intact-state.ts";
+import {
+  newClusterContents,
+  type MissingNodePolicy,
+  planPreviousNodes,
+  type PreviousNodesPlan,
+} from "./new-cluster.ts";
 import { restoredNodeFile } from "./restore.ts";
 
 /** By default, the new cluster waits for all nodes. */
@@ -25,7 +30,7 @@ export interface RecoveryOptions extends MissingNodePolicy {
   readonly isDry: boolean;
 }
 
-export interface RecoveryReport extends FormerNodesPlan {
+export interface RecoveryReport extends PreviousNodesPlan {
   readonly dataDirectory: string;
   readonly nodeName: string;
   readonly clusterId: string;
@@ -51,8 +56,8 @@ export async function recoverNode(options: RecoveryOptions): Promise<RecoveryRep
   }
   await assertAgentNotRunning(paths);
   await refuseLiveCluster(node);
-  const { kvs, leases, revision, uncertainEntries, members, damage } = await findIntactState(paths, node);
-  const others = planFormerNodes(kvs, node.nodeName, options);
+  const { kvs, leases, revision, uncertainEntries, members, damage } = await findRecoverableStoreState(paths, node);
+  const others = planPreviousNodes(kvs, node.nodeName, options);
   const savedTime = damage?.snapshot?.time;
   const contents = newClusterContents({ kvs, leases, info: { revision }, savedTime }, node.nodeName, others.nodes);
   const kept = firstUnusedPath(`${paths.member}.lost`);
@@ -86,7 +91,7 @@ export async function recoverNode(options: RecoveryOptions): Promise<RecoveryRep
 
 /** A second cluster beside a working one would run the same pods, and compete for the workers. */
 async function refuseLiveCluster({ nodeName, cluster: { clusterId, servers } }: NodeFile): Promise<void> {
-  const answers = await Promise.all(servers.map((server) => hasQuorumOf(clusterId, server)));
+  const answers = await Promise.all(servers.map((server) => serverReportsQuorum(clusterId, server)));
   const live = servers.find((_, index) => answers[index]);
   if (live === undefined) return;
   throw new ConfigError(

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFil
 import { dirname, join } from "node:path";
 import { createFileDisk } from "#store/member/index.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
-import { startingNode } from "../admin-socket/methods.ts";
+import { startingAdminSocketNode } from "../admin-socket/methods.ts";
 import { serveAdminSocket } from "../admin-socket/socket.ts";
 import { writeNodeFile } from "../config/data-directory/node-file.ts";
 import { scanDataDirectory } from "../config/data-directory/ownership.ts";
@@ -48,7 +48,7 @@ test("a reset is refused while a worker is running, although workers hold no sto
   const dataDirectory = dataDirectoryWith(["pki/kubelet.key"]);
   const socket = serveAdminSocket(
     dataDirectory,
-    startingNode(async () => []),
+    startingAdminSocketNode(async () => []),
   );
   const reset = resetNode({ dataDirectory, keepData: false }).finally(() => socket.close());
   await expect(reset).rejects.toThrow(`an agent (process ${process.pid}) is running`);

@@ -9,12 +9,12 @@ import { createSystemWorld, readJsonFile, removeDurablySync, replaceFileSync } f
 import { removeTreeExceptMounts } from "#lib/linux/io.ts";
 import { destroyDns } from "#node/dns/index.ts";
 import { destroyPodLogs, destroySockets } from "#node/kubelet/io.ts";
-import { DestinationLog } from "#node/network/io.ts";
+import { RecentDestinations } from "#node/network/io.ts";
 import { NftPolicyTable } from "#node/policy/io.ts";
 import { createDataplanes, NftPacketCounters, restoreConntrackSettings } from "#node/proxy/io.ts";
 import { removeShutdownUnit } from "../common/shutdown-unit.host.ts";
 import { resolveConfig } from "../config/config.ts";
-import { defaultDataDirectory, forgetInstalledNode } from "../config/data-directory/data-disk.ts";
+import { defaultDataDirectory, removeInstalledNodeRecord } from "../config/data-directory/data-disk.ts";
 import { type NodeFile, readNodeFile } from "../config/data-directory/node-file.ts";
 import {
   type PriorDirectoryState,
@@ -26,7 +26,7 @@ import {
 import { dataPaths, type DataPaths } from "../config/data-directory/paths.ts";
 import { findDetachedProcesses } from "../config/data-directory/sockets-file.ts";
 import { readStoreRecord } from "../config/data-directory/store-record.ts";
-import { clusterFamilies, firstNodeCidr } from "../config/network/addresses.ts";
+import { clusterIpFamilies, firstNodeCidr } from "../config/network/addresses.ts";
 import type { RuntimeName } from "../config/node-config.ts";
 import { lockDataplane } from "../preflight/dataplane-lock.ts";
 import { assertAgentNotRunning } from "../preflight/preflight.ts";
@@ -34,7 +34,7 @@ import { killProcesses } from "../preflight/stray-processes.ts";
 import { removeApiRedirect } from "../server/api/hold-api-address.ts";
 import { createCniNetwork, createNetwork } from "../subprocesses/kubelet/runtime.ts";
 import { isSameDirectory } from "./same-directory.ts";
-import { keptKeysPrefix } from "./user-data.ts";
+import { preservedKeysPrefix } from "./user-data.ts";
 import { unmountVolumes } from "./volume-mounts.ts";
 
 /** Removes what features have created outside the data directory. */
@@ -84,7 +84,7 @@ export async function resetNode(options: ResetOptions): Promise<ResetOutcome> {
   const left = [...foreign, ...(hadNode ? [] : state)].map((path): PreservedPath => ({ type: "foreign", path }));
   // Delete node.json last, so that an interrupted reset can be repeated.
   for (const path of doomed.filter((each) => each !== paths.node)) left.push(...(await removeOwned(path)));
-  const wasRecorded = forgetInstalledNode(paths.root);
+  const wasRecorded = removeInstalledNodeRecord(paths.root);
   if (node) removeDurablySync(paths.node);
   if (hadNode || doomed.length > 0) for (const path of [...shared, paths.root]) removeIfEmpty(path);
   return { hadNode, isChanged: hadNode || doomed.length > 0 || wasRecorded, left };
@@ -114,7 +114,10 @@ function keepKeysOfBackups(paths: DataPaths): void {
   if (!hasBackups || !existsSync(paths.encryptionKeys)) return;
   const time = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, "");
   const files = [paths.retiredEncryptionKeys, paths.encryptionKeys].filter((path) => existsSync(path));
-  replaceFileSync(join(paths.root, keptKeysPrefix + time), files.map((path) => readFileSync(path, "utf8")).join(""));
+  replaceFileSync(
+    join(paths.root, preservedKeysPrefix + time),
+    files.map((path) => readFileSync(path, "utf8")).join(""),
+  );
 }
 
 /**
@@ -180,7 +183,7 @@ async function removeDataplane(paths: DataPaths, node: NodeFile, cleanup: Featur
     const options = { world, config, paths, podCidr: ownCidr };
     await createCniNetwork(options, createNetwork(options)).destroy();
     await destroyDns({ address: dnsAddress });
-    for (const family of clusterFamilies(config)) new NftPolicyTable({ family, dnsAddress: undefined }).destroy();
+    for (const family of clusterIpFamilies(config)) new NftPolicyTable({ family, dnsAddress: undefined }).destroy();
   }
   const dataplanes = await createDataplanes({ world, mode: "auto", clusterCidr: podCidr, serviceCidr });
   for (const dataplane of dataplanes) {
@@ -189,7 +192,7 @@ async function removeDataplane(paths: DataPaths, node: NodeFile, cleanup: Featur
   }
   if (dataplanes[0]?.name !== "nftables") return;
   for (const cidr of cidrsOf(podCidr)) {
-    new DestinationLog(cidr).destroy();
+    new RecentDestinations(cidr).destroy();
     await cleanup?.removeRules(cidr);
   }
 }

@@ -21,9 +21,9 @@ import { type DataPaths, dataPaths } from "../config/data-directory/paths.ts";
 import {
   newClusterContents,
   type MissingNodePolicy,
-  type FormerNode,
-  planFormerNodes,
-  type FormerNodesPlan,
+  type PreviousNode,
+  planPreviousNodes,
+  type PreviousNodesPlan,
 } from "./new-cluster.ts";
 
 export interface RestoreOptions extends MissingNodePolicy {
@@ -40,7 +40,7 @@ export interface RestoreOutcome {
   readonly clusterId: string;
   readonly revision: number;
   readonly keys: number;
-  readonly nodes: readonly FormerNode[];
+  readonly nodes: readonly PreviousNode[];
 }
 
 /**
@@ -50,7 +50,7 @@ export interface RestoreOutcome {
 export function planRestore(
   snapshot: ClusterSnapshot,
   options: RestoreOptions,
-): FormerNodesPlan & { readonly nodeName: string } {
+): PreviousNodesPlan & { readonly nodeName: string } {
   const stray = [...snapshot.files.keys()].find((path) => path.split("/").includes(".."));
   if (stray !== undefined) {
     throw new ConfigError(`the backup is forged: its file ${JSON.stringify(stray)} lies outside of the data directory`);
@@ -65,7 +65,7 @@ export function planRestore(
     );
   }
   const nodeName = options.nodeName ?? hostname().toLowerCase();
-  return { nodeName, ...planFormerNodes(snapshot.kvs, nodeName, options) };
+  return { nodeName, ...planPreviousNodes(snapshot.kvs, nodeName, options) };
 }
 
 /** Exists from the first write of a restore until it is renamed to `node.json`. */

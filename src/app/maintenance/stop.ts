@@ -4,7 +4,7 @@ import { errorMessage, raceTimeout } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { identifyProcess, listeningProcessOf, mountPointsBelow, type ProcessIdentity } from "#lib/linux/io.ts";
 import { createLinuxHost, stopRemainingPods } from "#node/kubelet/io.ts";
-import { withRuntimeForStopping } from "#node/runtime/io.ts";
+import { withRuntimeForShutdown } from "#node/runtime/io.ts";
 import { callAdminSocket } from "../admin-socket/client.ts";
 import { adminSocketPath } from "../admin-socket/format.ts";
 import { agentCommand } from "../config/agent-command.ts";
@@ -16,7 +16,7 @@ import { findDetachedProcesses } from "../config/data-directory/sockets-file.ts"
 import { defaultShutdownMs } from "../config/flags/pod-flags.ts";
 import { hasSystemd, systemctl, unitName } from "../config/systemd.ts";
 import { terminateProcesses } from "../preflight/stray-processes.ts";
-import { probationVariable } from "../probation/probation-protocol.ts";
+import { probationEnvVar } from "../probation/probation-protocol.ts";
 import { removeApiRedirect } from "../server/api/hold-api-address.ts";
 import { isSameDirectory } from "./same-directory.ts";
 import { unmountVolumes, volumeMountDirectories } from "./volume-mounts.ts";
@@ -87,7 +87,7 @@ function findAgent({ root }: DataPaths): readonly ProcessIdentity[] {
   if (agent === undefined) return [];
   const read = (file: string) => readFileSync(`/proc/${agent.pid}/${file}`, "latin1");
   const parent = Number(/^PPid:\s+(\d+)/m.exec(read("status"))?.[1]);
-  const isSupervised = read("environ").split("\0").includes(`${probationVariable}=${parent}`);
+  const isSupervised = read("environ").split("\0").includes(`${probationEnvVar}=${parent}`);
   return [(isSupervised && identifyProcess(parent)) || agent];
 }
 
@@ -103,7 +103,7 @@ async function stopRuntime(paths: DataPaths, { runtime: name, nodeName }: NodeFi
   const world = createSystemWorld({ level: "warn" });
   const directory = paths.kubelet;
   const host = createLinuxHost({ directory });
-  const result = withRuntimeForStopping(
+  const result = withRuntimeForShutdown(
     { name, world, directory: paths.runtime, networkDirectory: paths.network, agentCommand: agentCommand() },
     (runtime) => stopRemainingPods({ world, host, runtime, nodeName, directory }, periodMs),
   ).catch(errorMessage);

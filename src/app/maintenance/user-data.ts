@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { measureDiskUsage } from "#lib/linux/io.ts";
-import { siblingPath, localDirectories, parseVolumeLabel } from "#node/kubelet/index.ts";
+import { siblingPath, localDirectories, parseVolumeMetadata } from "#node/kubelet/index.ts";
 import { scanDataDirectory } from "../config/data-directory/ownership.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";
 
@@ -14,7 +14,7 @@ export interface UserData {
 }
 
 /** After a reset, the node's encryption keys are kept under this prefix plus a timestamp. */
-export const keptKeysPrefix = "encryption.keys.kept-";
+export const preservedKeysPrefix = "encryption.keys.kept-";
 
 /** Includes the data of machines that the autoscaler's local provider created on this machine. */
 export function findUserData(dataDirectory: string): readonly UserData[] {
@@ -22,7 +22,7 @@ export function findUserData(dataDirectory: string): readonly UserData[] {
   const paths = scanDataDirectory(dataDirectory).data.filter((path) => !basename(path).startsWith("."));
   return paths.map((path): UserData => {
     const parent = basename(dirname(path));
-    if (basename(path).startsWith(keptKeysPrefix)) return { type: "keys", path };
+    if (basename(path).startsWith(preservedKeysPrefix)) return { type: "keys", path };
     if (path === dataPaths(dirname(path)).revocations) return { type: "revocations", path };
     if (parent === "kubelet") return { type: "path records", path };
     if (parent === localDirectories.localVolumes) return { type: "volume", path, ...claimOf(path) };
@@ -37,6 +37,6 @@ export async function userDataSizeBytes({ path }: UserData): Promise<number | un
 
 function claimOf(volume: string): Pick<UserData, "claim"> {
   const label = siblingPath(volume, "label");
-  const { claim } = parseVolumeLabel(existsSync(label) ? readFileSync(label) : undefined);
+  const { claim } = parseVolumeMetadata(existsSync(label) ? readFileSync(label) : undefined);
   return claim === undefined ? {} : { claim };
 }

@@ -1,6 +1,6 @@
 /** Finds overlaps between the cluster's CIDRs and the machine's own networks, which would cut the machine off. */
 import { networkInterfaces } from "node:os";
-import { cidrHas, cidrsOf, formatCidr } from "#lib/base/index.ts";
+import { cidrContainsIpString, cidrsOf, formatCidr } from "#lib/base/index.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 
 export interface CidrConflict {
@@ -17,7 +17,7 @@ export function findCidrConflicts({ podCidr, serviceCidr }: NodeConfig): readonl
   return Object.entries({ "--pod-cidr": podCidr, "--service-cidr": serviceCidr }).flatMap(([flag, text]) =>
     cidrsOf(text).flatMap((range) =>
       own
-        .filter(({ address }) => cidrHas(range, address))
+        .filter(({ address }) => cidrContainsIpString(range, address))
         .map(({ device, address }) => {
           const message = `${device} has the address ${address}, which is in the cluster's range ${formatCidr(range)}`;
           return { device, message, flag };

@@ -6,9 +6,9 @@
 /**
  * Environment variable that holds the supervising parent's PID. Grandchildren inherit it, but it has no effect on them.
  */
-export const probationVariable = "KUBUN_PROBATION";
+export const probationEnvVar = "KUBUN_PROBATION";
 
 /** Exit code with which a binary on probation asks to be installed. Any other exit rejects it. */
 export const probationPassedExitCode = 80;
 
-export const isOnProbation = process.env[probationVariable] === String(process.ppid);
+export const isOnProbation = process.env[probationEnvVar] === String(process.ppid);

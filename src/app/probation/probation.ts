@@ -8,7 +8,7 @@ import { errorMessage, sleep, raceTimeout, type World } from "#lib/base/index.ts
 import { renameDurablySync } from "#lib/base/io.ts";
 import { signals } from "#lib/linux/index.ts";
 import { kill } from "#lib/linux/io.ts";
-import { probationPassedExitCode, probationVariable } from "./probation-protocol.ts";
+import { probationPassedExitCode, probationEnvVar } from "./probation-protocol.ts";
 
 export interface ProbationOptions {
   readonly world: Pick<World, "clock" | "log">;
@@ -52,7 +52,7 @@ async function watch({ world, words, stopped }: ProbationOptions, path: string, 
   const child = Bun.spawn([path, ...words], {
     stdio: ["ignore", "pipe", "pipe"],
     // systemd accepts notifications only from this process.
-    env: { ...process.env, NOTIFY_SOCKET: undefined, [probationVariable]: String(process.pid) },
+    env: { ...process.env, NOTIFY_SOCKET: undefined, [probationEnvVar]: String(process.pid) },
     // In its own process group, it receives Ctrl-C only once and can be killed together with its subprocesses.
     detached: true,
   });

@@ -4,7 +4,7 @@ import type { ProblemCatalog } from "#api/problems/index.ts";
 import type { ApiServerExtensions, ApiServerOptions } from "#apiserver/index.ts";
 import type { ClusterApiOptions } from "#cluster/api/index.ts";
 import type { ControllerSet } from "#control/controllers/index.ts";
-import { type ComponentList, defineSlot } from "../components/component.ts";
+import { type ComponentList, defineComponentSlot } from "../components/component.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 
 export interface ControlPlaneComposition {
@@ -22,7 +22,7 @@ export interface ServerComposition extends ControlPlaneComposition {
   readonly controllerOptions: (config: NodeConfig) => object;
 }
 
-export const serverComposition = defineSlot<ServerComposition>("server-composition");
+export const serverComposition = defineComponentSlot<ServerComposition>("server-composition");
 
 /** What features add only on a real machine. */
 export interface HostExtensions
@@ -34,4 +34,4 @@ export interface HostExtensions
   controllerOptions(administrator: Client): object;
 }
 
-export const hostExtensions = defineSlot<HostExtensions>("host-extensions");
+export const hostExtensions = defineComponentSlot<HostExtensions>("host-extensions");

@@ -14,7 +14,7 @@ import {
 } from "../components/component.ts";
 import { ownRunner } from "../components/runner.ts";
 import { connectToApi } from "../subprocesses/api-access.host.ts";
-import { certificatesOfNode } from "./api/api-socket.host.ts";
+import { nodeCertificateAccessOf } from "./api/api-socket.host.ts";
 import { certificates } from "./certificates/certificates.host.ts";
 import { earlyPodNetwork } from "./membership/pod-network.ts";
 import { store } from "./store/store.ts";
@@ -45,7 +45,7 @@ export const withoutQuorum = defineComponent({
       const api = { type: "socket", path: paths.apiSocket, token: "none" } as const;
       nested.provide(podNetwork, network);
       nested.provide(nodeAccess, {
-        ...certificatesOfNode(certificates),
+        ...nodeCertificateAccessOf(certificates),
         credentials: { kubelet: api, proxy: api, dns: api },
         proxyClient: () => connectToApi(api, "agent"),
         proxyTransport: async () => async () => new Response(null, { status: 503 }),

@@ -1,14 +1,14 @@
 /** A subprocess's link to its agent: calls to the agent, and the listeners that keep serving after the agent exits. */
 import { receiveFd, type SocketAddress } from "#lib/linux/io.ts";
 import type { RpcChannel } from "#lib/rpc/index.ts";
-import { defineSlot } from "../components/component.ts";
+import { defineComponentSlot } from "../components/component.ts";
 import { type AgentMethods, fileChannelFd } from "./protocol.ts";
 
-export const agentLink = defineSlot<AgentLink>("agent-link");
+export const agentIpcChannel = defineComponentSlot<AgentIpcChannel>("agent-link");
 
 type Finish = () => Promise<unknown>;
 
-export class AgentLink {
+export class AgentIpcChannel {
   readonly call: RpcChannel<AgentMethods>["call"];
   /** Defined only once the agent has exited. */
   #postponed: Finish[] | undefined;

@@ -10,12 +10,12 @@ import { exitCodes } from "../components/exit-codes.ts";
 import { ComponentRunner } from "../components/runner.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import { AgentLink, agentLink } from "./agent-link.ts";
+import { AgentIpcChannel, agentIpcChannel } from "./agent-link.ts";
 import { offlineCache, openOfflineCache } from "./offline-cache.ts";
 import {
   type AgentMethods,
   type CommonSubprocessMethods,
-  loadedMessage,
+  subprocessLoadedMessage,
   type SubprocessMethods,
   type SubprocessName,
 } from "./protocol.ts";
@@ -40,7 +40,7 @@ export async function runSubprocess(subprocesses: SubprocessLoaders, [name = ""]
   for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => undefined);
   const methodsFor = await subprocesses[name]();
   process.once("message", (config: NodeConfig) => serve(name, config, methodsFor));
-  process.send(loadedMessage);
+  process.send(subprocessLoadedMessage);
   releaseMemoryWhenIdle();
 }
 
@@ -52,7 +52,7 @@ const orphanMsMax = 10 * 60_000;
 const stopMsMax = 5_000;
 
 /** Stops everything but the listeners. They keep serving until the next agent sends SIGTERM, or for `orphanMsMax`. */
-async function outliveAgent(link: AgentLink, runner: ComponentRunner): Promise<void> {
+async function outliveAgent(link: AgentIpcChannel, runner: ComponentRunner): Promise<void> {
   const due = new Promise((resolve) => {
     process.once("SIGTERM", resolve);
     setTimeout(resolve, orphanMsMax);
@@ -94,8 +94,8 @@ function serve(scope: SubprocessName, config: NodeConfig, methodsFor: (runner: C
     },
     functions: { ...common, ...methodsFor(runner) },
   });
-  const link: AgentLink = new AgentLink(channel);
-  runner.provide(agentLink, link);
+  const link: AgentIpcChannel = new AgentIpcChannel(channel);
+  runner.provide(agentIpcChannel, link);
   const cache = openOfflineCache(world, config.nodeName, link);
   runner.provide(offlineCache, cache);
   if (scope !== "kubelet") {

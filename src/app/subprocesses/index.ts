@@ -1,6 +1,6 @@
 /** What a component in a subprocess uses to reach the agent and the API. */
-export { AgentLink, agentLink } from "./agent-link.ts";
+export { AgentIpcChannel, agentIpcChannel } from "./agent-link.ts";
 export { type ApiAccess, connectToApi } from "./api-access.host.ts";
 export { egressInputOf } from "./egress-input.ts";
-export { offlineCache, offlineCacheIn } from "./offline-cache.ts";
+export { offlineCache, offlineCacheComponentFor } from "./offline-cache.ts";
 export type { AgentMethods, IngressSetup, SubprocessMethods } from "./protocol.ts";

@@ -4,13 +4,13 @@
  */
 import type { World } from "#lib/base/index.ts";
 import { type CacheFiles, OfflineCache } from "#node/offline-mode/index.ts";
-import { defineComponent, defineSlot, startedComponent } from "../components/component.ts";
-import type { AgentLink } from "./agent-link.ts";
+import { defineComponent, defineComponentSlot, startedComponent } from "../components/component.ts";
+import type { AgentIpcChannel } from "./agent-link.ts";
 import type { SubprocessName } from "./protocol.ts";
 
-export const offlineCache = defineSlot<OfflineCache>("offline-cache");
+export const offlineCache = defineComponentSlot<OfflineCache>("offline-cache");
 
-export function openOfflineCache({ clock }: World, nodeName: string, agent: AgentLink): OfflineCache {
+export function openOfflineCache({ clock }: World, nodeName: string, agent: AgentIpcChannel): OfflineCache {
   const files: CacheFiles = {
     async read(part) {
       const bytes = await agent.call("readCache", part);
@@ -25,7 +25,7 @@ export function openOfflineCache({ clock }: World, nodeName: string, agent: Agen
 }
 
 /** List this component first, so that it stops last and flushes the final changes. */
-export const offlineCacheIn = (runsIn: SubprocessName) =>
+export const offlineCacheComponentFor = (runsIn: SubprocessName) =>
   defineComponent({
     name: `${runsIn}-offline-cache`,
     runsIn,

@@ -10,13 +10,13 @@ import type { KeyPair } from "#lib/pki/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import type { ShutdownProgress } from "#node/kubelet/index.ts";
 import type { KubeletTls } from "#node/kubelet/io.ts";
-import type { OfflineModeMethods, LinkState } from "#node/offline-mode/index.ts";
+import type { OfflineModeMethods, ConnectivityState } from "#node/offline-mode/index.ts";
 import type { ComponentEnvironment } from "../components/component.ts";
 import type { ComponentStatus } from "../components/runner.ts";
 import type { NodeAddressPlan } from "../config/network/addresses.ts";
 import type { ApiAccess, NodeCredentials } from "./api-access.host.ts";
 
-export const loadedMessage = "loaded";
+export const subprocessLoadedMessage = "loaded";
 /** A subprocess that serves ports receives their sockets over this descriptor. */
 export const fileChannelFd = 3;
 
@@ -57,7 +57,7 @@ export type SubprocessName = keyof SubprocessMethods;
 /** Methods that every subprocess has. */
 export interface CommonSubprocessMethods {
   readonly ping: () => void;
-  readonly setLinkState: (state: LinkState) => Promise<void>;
+  readonly setLinkState: (state: ConnectivityState) => Promise<void>;
   /** Returns the lines that the components printed during startup. */
   readonly lines: () => readonly Parameters<ComponentEnvironment["print"]>[];
   readonly status: () => Promise<readonly ComponentStatus[]>;

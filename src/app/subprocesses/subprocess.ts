@@ -10,7 +10,12 @@ import { standardKubeletDirectory } from "#node/kubelet/layout/index.ts";
 import type { OfflineModeMethods } from "#node/offline-mode/index.ts";
 import { agentCommand } from "../config/agent-command.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import { type AgentMethods, type CommonSubprocessMethods, loadedMessage, type SubprocessName } from "./protocol.ts";
+import {
+  type AgentMethods,
+  type CommonSubprocessMethods,
+  subprocessLoadedMessage,
+  type SubprocessName,
+} from "./protocol.ts";
 import type { ServerSockets } from "./server-sockets.ts";
 
 const pingMs = 5_000;
@@ -86,7 +91,7 @@ export class Subprocess<Methods> {
       detached: this.#isDetached,
       serialization: "advanced",
       ipc: (message: unknown) => {
-        if (message !== loadedMessage) return this.#channel.receive(message);
+        if (message !== subprocessLoadedMessage) return this.#channel.receive(message);
         this.#send(config);
         this.#loaded.resolve();
       },

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { serverOnlyName } from "#cluster/reverse-tunnel/index.ts";
+import { serverOnlySni } from "#cluster/reverse-tunnel/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { connectionTimingsOf } from "../config/network/connection-timings.ts";
@@ -62,5 +62,5 @@ test("a worker's API forwarder never forwards to itself, or for a client that is
   await expect(ask("")).rejects.toThrow();
   forwarder.setServers([twin, server]);
   expect(await ask("")).toBe("server");
-  await expect(ask(serverOnlyName)).rejects.toThrow();
+  await expect(ask(serverOnlySni)).rejects.toThrow();
 });

@@ -4,14 +4,14 @@
  * not hang.
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
-import { serverOnlyName, type TunnelClient } from "#cluster/reverse-tunnel/index.ts";
+import { serverOnlySni, type TunnelClient } from "#cluster/reverse-tunnel/index.ts";
 import { anyAddress, type Cancel, ipFamilyOf, repeat, type World } from "#lib/base/index.ts";
 import type { LimitedConnection } from "#lib/http/index.ts";
 import { createClientLimits } from "#lib/http/io.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
 import { probeReadyz } from "../checks/probe-readyz.ts";
 import type { ConnectionTimings } from "../config/network/connection-timings.ts";
-import { addressesOfMachine } from "../config/network/preferred-addresses.host.ts";
+import { machineIpAddresses } from "../config/network/preferred-addresses.host.ts";
 
 export interface ApiForwarderOptions {
   readonly world: Pick<World, "clock" | "random" | "log">;
@@ -130,7 +130,7 @@ export class ApiForwarder {
   /** A server at another site may advertise this very address and port, which would create a forwarding loop. */
   #withoutItself(servers: readonly ServerAddress[]): readonly ServerAddress[] {
     const { hostname, port } = this.#options;
-    const own = hostname === anyAddress[ipFamilyOf(hostname)] ? addressesOfMachine() : [hostname];
+    const own = hostname === anyAddress[ipFamilyOf(hostname)] ? machineIpAddresses() : [hostname];
     return servers.filter((server) => server.port !== port || !own.includes(server.address));
   }
 
@@ -222,7 +222,7 @@ function pipe(client: Socket, server: Socket, upstream: Upstream): void {
   });
   client.on("close", () => server.destroy());
   if (client.destroyed) server.destroy();
-  client.once("data", (hello: Buffer) => hello.includes(serverOnlyName) && server.destroy());
+  client.once("data", (hello: Buffer) => hello.includes(serverOnlySni) && server.destroy());
   client.pipe(server);
   server.pipe(client);
 }

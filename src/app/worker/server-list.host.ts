@@ -5,12 +5,12 @@
 import { join } from "node:path";
 import { FailureTracker } from "#api/problems/index.ts";
 import { rotateWorkerCredentials } from "#cluster/credential-rotation/index.ts";
-import { handleServerOffer, ServerListFollower } from "#cluster/membership/index.ts";
+import { handleServerListOffer, ServerListWatcher } from "#cluster/membership/index.ts";
 import { locateServer } from "#cluster/reverse-tunnel/index.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
 import { mergeServerAddresses, type ServerAddress } from "#store/cluster/index.ts";
-import { createKubeletRenewal } from "../common/kubelet.host.ts";
+import { createKubeletCredentialRenewer } from "../common/kubelet.host.ts";
 import { fetchNodeMembership } from "../common/membership.ts";
 import { endNode, nodeClient, nodeIdentity } from "../common/node.ts";
 import { reverseTunnels } from "../common/reverse-tunnels.host.ts";
@@ -61,18 +61,18 @@ export const serverList = defineHostComponent({
         entry: identity.cluster.entry,
       };
       const offered = await Promise.all(listed.map((server) => locateServer(server, options)));
-      const answer = await handleServerOffer({ offered, present: identity.cluster.servers, isWorking });
+      const answer = await handleServerListOffer({ offered, present: identity.cluster.servers, isWorking });
       if (answer === "taken")
         world.log.warn("ignoring a restored cluster's servers because this node's current servers are still working");
       else use(offered);
       return answer;
     };
     const { clock, log } = world;
-    const kubelet = createKubeletRenewal(config, subprocesses);
+    const kubelet = createKubeletCredentialRenewer(config, subprocesses);
     const worker = { log, client, kubelet, nodeName: config.nodeName, directory: openPkiDirectory(paths.pki) };
     const rotationFailure = new FailureTracker(clock, "follow the credential rotation");
     let following: Promise<void> | undefined;
-    const follower = new ServerListFollower({
+    const follower = new ServerListWatcher({
       world,
       client,
       nodeName: config.nodeName,

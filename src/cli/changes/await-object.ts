@@ -1,5 +1,5 @@
 /** Polls an object until the cluster has finished working on it, tolerating leader changes and server restarts. */
-import { type Client, ifFound, type ResourceReference } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound, type ResourceReference } from "#api/client/index.ts";
 import { isReason, type KubeObject } from "#api/index.ts";
 import { sleep } from "#lib/base/index.ts";
 import { oneLine } from "../output/text.ts";
@@ -29,7 +29,7 @@ export function awaitObject<T extends KubeObject>(
     let hasWarned = false;
     for (let answeredMs = performance.now(); ; await sleep(io.clock, pollMs)) {
       try {
-        const object = await ifFound(client.get(resource, { name }));
+        const object = await undefinedIfNotFound(client.get(resource, { name }));
         if (object === undefined || object.metadata.uid !== uid) return undefined;
         if (isDone(object)) return object;
         answeredMs = performance.now();

@@ -12,7 +12,7 @@ import { throwIfAnyErrors, UsageError } from "../errors.ts";
 import { type DryRun, dryRunNote, formatObject, isDataFormat } from "../output/format.ts";
 import type { Io } from "../terminal/io.ts";
 
-export interface ChangeOptions extends ConnectionOptions, SelectorOptions {
+export interface PatchObjectsOptions extends ConnectionOptions, SelectorOptions {
   readonly filename?: readonly string[];
   readonly dryRun?: DryRun;
   readonly output?: "json" | "yaml" | "name";
@@ -31,9 +31,9 @@ export interface ObjectPatchPlan {
   readonly outcome: string | ((result: KubeObject) => string) | undefined;
 }
 
-export interface ChangeRequest {
+export interface PatchObjectsRequest {
   readonly objects: readonly SelectedObject[];
-  readonly options: ChangeOptions;
+  readonly options: PatchObjectsOptions;
   /** Default for --field-manager. */
   readonly manager: string;
   /** Called again after a conflict with another writer. */
@@ -43,7 +43,7 @@ export interface ChangeRequest {
 const attemptsMax = 5;
 
 /** Continues past objects that fail, and reports all errors at the end. */
-export async function changeObjects(io: Io, session: Session, request: ChangeRequest): Promise<void> {
+export async function patchSelectedObjects(io: Io, session: Session, request: PatchObjectsRequest): Promise<void> {
   const { output, dryRun } = request.options;
   const errors: unknown[] = [];
   let separator = "";
@@ -61,7 +61,7 @@ export async function changeObjects(io: Io, session: Session, request: ChangeReq
   throwIfAnyErrors(errors);
 }
 
-async function changeOne(session: Session, chosen: SelectedObject, { options, manager, decide }: ChangeRequest) {
+async function changeOne(session: Session, chosen: SelectedObject, { options, manager, decide }: PatchObjectsRequest) {
   const { dryRun, fieldManager = manager, subresource } = options;
   for (let attempt = 1; ; attempt += 1) {
     const object = await readObject(session, chosen, subresource);
@@ -96,11 +96,11 @@ export async function readObject(
 }
 
 /** Returns the objects from `-f`, or else those selected by the arguments and selectors. */
-export async function objectsToChange(
+export async function objectsToPatch(
   io: Io,
   session: Session,
   words: readonly string[],
-  options: ChangeOptions,
+  options: PatchObjectsOptions,
 ): Promise<readonly SelectedObject[]> {
   const { filename = [] } = options;
   if (filename.length > 0) {

@@ -3,7 +3,7 @@ import { controllerOf, isEmptyDirOnDisk, isMirrorPod, keyOf, usesVolume } from "
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import { volumeDisplayName } from "#cluster/membership/index.ts";
 
-export interface DrainPermissions {
+export interface DrainOverrides {
   readonly ignoreDaemonsets?: boolean;
   readonly deleteEmptydirData?: boolean;
   readonly force?: boolean;
@@ -36,7 +36,7 @@ const isOfDaemonSet = (pod: Pod) => !hasEnded(pod) && controllerOf(pod)?.kind ==
 
 export function planDrain(
   pods: readonly Pod[],
-  permissions: DrainPermissions,
+  permissions: DrainOverrides,
   { pins, volumes: local, isOnlyNode, isReady, hasTarget }: DrainConstraints,
 ): DrainPlan {
   const evicted = pods.filter((pod) => !isOfDaemonSet(pod) && !isMirrorPod(pod));

@@ -1,5 +1,5 @@
 /** Shows the progress of VolumeMoves. The moves run in the cluster, so Ctrl-C only stops the display. */
-import { hasMoveEnded, type VolumeMove, type VolumeMoveStatus } from "#api/index.ts";
+import { isVolumeMoveFinished, type VolumeMove, type VolumeMoveStatus } from "#api/index.ts";
 import { sleep } from "#lib/base/index.ts";
 import { UsageError } from "../errors.ts";
 import { oneLine } from "../output/text.ts";
@@ -41,7 +41,7 @@ export function waitForVolumeMoves(
       const moves = new Map((await read()).map((move) => [move.metadata.name, move]));
       for (const name of left) {
         const move = moves.get(name);
-        if (move !== undefined && !hasMoveEnded(move)) continue;
+        if (move !== undefined && !isVolumeMoveFinished(move)) continue;
         left.delete(name);
         if (move?.status?.phase === "Succeeded")
           out(`persistentvolume/${move.spec.volumeName} moved to ${move.status.targetNodeName}\n`);

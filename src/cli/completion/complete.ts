@@ -7,7 +7,7 @@ import { openSession, type Session } from "../connection/session.ts";
 import { type CommandDefinition, defineCommand } from "../program/syntax.ts";
 import type { Io } from "../terminal/io.ts";
 import { type Completion, completionAt } from "./completion-at.ts";
-import { filesMarker } from "./scripts.ts";
+import { fileCompletionMarker } from "./scripts.ts";
 
 /** `createProgram` must load the commands that `words` need. */
 export function completeCommand(
@@ -26,7 +26,7 @@ const answerWithinMs = 2000;
 async function complete(io: Io, program: Command, words: readonly string[]): Promise<void> {
   const asked = completionAt(program, words);
   if (asked.source.type === "files") {
-    io.out(`${filesMarker}\n`);
+    io.out(`${fileCompletionMarker}\n`);
     return;
   }
   const signal = AbortSignal.any([io.signal, AbortSignal.timeout(answerWithinMs)]);

@@ -3,7 +3,7 @@ import type { Command, Option } from "commander";
 import { lookupTable } from "#lib/base/index.ts";
 import { choicesByParser } from "../program/command.ts";
 
-export type CandidateSource =
+export type CompletionSource =
   | { readonly type: "words"; readonly words: readonly string[] }
   | { readonly type: "files" }
   | { readonly type: "namespaces" }
@@ -15,7 +15,7 @@ export type CandidateSource =
   | { readonly type: "nothing" };
 
 export interface Completion {
-  readonly source: CandidateSource;
+  readonly source: CompletionSource;
   /** The part of the word that is already typed. */
   readonly typed: string;
   /** Prefix for every candidate, such as `--output=` if the shell treats flag and value as one word. */
@@ -37,7 +37,7 @@ export function completionAt(program: Command, words: readonly string[]): Comple
   const [, flag, value] = /^(--[a-z-]+)=(.*)$/s.exec(typed) ?? [];
   if (flag !== undefined && !line.ended) {
     const option = line.findOption(flag);
-    const source: CandidateSource = option ? valueOf(option) : { type: "nothing" };
+    const source: CompletionSource = option ? valueOf(option) : { type: "nothing" };
     return { ...context, source, typed: value ?? "", before: complete.assigned ? "" : `${flag}=` };
   }
   if (typed.startsWith("-") && !line.ended) {
@@ -108,7 +108,7 @@ class CommandLine {
     return [...own, "--help"];
   }
 
-  operand(): CandidateSource {
+  operand(): CompletionSource {
     if (this.ended && this.#command.name() === "exec") return { type: "nothing" };
     const visible = this.#command.createHelp().visibleCommands(this.#command);
     const names = visible.map((each) => each.name());
@@ -127,7 +127,7 @@ class CommandLine {
 
 const fileOptions = new Set(["filename", "config", "kubeconfig", "writeKubeconfig", "dataDir"]);
 
-function valueOf(option: Option): CandidateSource {
+function valueOf(option: Option): CompletionSource {
   const choices = option.parseArg ? choicesByParser.get(option.parseArg) : undefined;
   if (choices) return { type: "words", words: choices };
   const name = option.attributeName();
@@ -137,7 +137,7 @@ function valueOf(option: Option): CandidateSource {
 }
 
 /** Keyed by the argument name in the command's declaration. */
-const argumentValues = lookupTable<CandidateSource>({
+const argumentValues = lookupTable<CompletionSource>({
   archive: { type: "files" },
   image: { type: "images" },
   "kind/name": { type: "resources" },
@@ -148,7 +148,7 @@ const argumentValues = lookupTable<CandidateSource>({
   tar: { type: "files" },
 });
 
-function operandOf({ registeredArguments }: Command, operands: readonly string[]): CandidateSource {
+function operandOf({ registeredArguments }: Command, operands: readonly string[]): CompletionSource {
   const argument = registeredArguments[operands.length] ?? registeredArguments.find(({ variadic }) => variadic);
   const name = argument?.name() ?? "";
   if (name !== "resource" && name !== "deployment") return argumentValues[name] ?? { type: "nothing" };

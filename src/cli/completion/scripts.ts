@@ -3,7 +3,7 @@
  */
 import { lookupTable } from "#lib/base/index.ts";
 
-export const filesMarker = ":files";
+export const fileCompletionMarker = ":files";
 
 export const completionScripts = lookupTable<string>({
   bash: `# agent completion for bash; load it with: source <(agent completion bash)
@@ -11,7 +11,7 @@ _agent() {
   local IFS=$'\\n'
   local found=($("\${COMP_WORDS[0]}" __complete -- "\${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null))
   COMPREPLY=()
-  if [[ "\${found[0]}" == "${filesMarker}" ]]; then
+  if [[ "\${found[0]}" == "${fileCompletionMarker}" ]]; then
     compopt -o default
     return
   fi
@@ -27,7 +27,7 @@ complete -F _agent agent
 _agent() {
   local -a found
   found=("\${(@f)$("\${words[1]}" __complete -- "\${(@)words[2,CURRENT]}" 2>/dev/null)}")
-  if [[ "\${found[1]}" == "${filesMarker}" ]]; then
+  if [[ "\${found[1]}" == "${fileCompletionMarker}" ]]; then
     _files
   elif [[ \${#found} -eq 1 && "\${found[1]}" == */ ]]; then
     compadd -S '' -- "\${found[@]}"
@@ -41,7 +41,7 @@ if [[ "\${funcstack[1]}" == "_agent" ]]; then _agent "$@"; else compdef _agent a
 function __agent_complete
   set -l words (commandline -opc)
   set -l found ($words[1] __complete -- $words[2..-1] (commandline -ct) 2>/dev/null)
-  if test "$found[1]" = "${filesMarker}"
+  if test "$found[1]" = "${fileCompletionMarker}"
     __fish_complete_path (commandline -ct)
   else
     printf '%s\\n' $found

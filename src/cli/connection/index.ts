@@ -12,7 +12,7 @@ export {
   kubeconfigFromEnv,
   type LocalNodeOptions,
   locateNode,
-  nodeOfThisMachine,
+  findLocalNodeName,
   kubeconfigDataDirectory,
 } from "./local-node.ts";
 export { readLog } from "./read-log.ts";

@@ -18,7 +18,7 @@ export function findDataDirectory({ dataDir, kubeconfig }: LocalNodeOptions): st
   const chosen = kubeconfig ?? kubeconfigFromEnv();
   const usual = defaultDataDirectory();
   if (chosen !== undefined) return kubeconfigDataDirectory(chosen) ?? usual;
-  return hasNode(usual) ? usual : (onlyRunningNode() ?? usual);
+  return hasNode(usual) ? usual : (findSingleRunningNode() ?? usual);
 }
 
 /** Finds the node for commands that query both a node and its cluster. `--data-dir` also selects the kubeconfig. */
@@ -44,7 +44,7 @@ export function kubeconfigDataDirectory(kubeconfig: string): string | undefined 
   return [defaultDataDirectory(), ...runningNodes()].find((each) => readText(dataPaths(each).kubeconfig) === text);
 }
 
-export function onlyRunningNode(): string | undefined {
+export function findSingleRunningNode(): string | undefined {
   const [only, ...others] = runningNodes();
   return others.length === 0 ? only : undefined;
 }
@@ -53,7 +53,7 @@ export function onlyRunningNode(): string | undefined {
  * Returns the name of the node that runs directly on this machine. Both the address and the boot ID must match:
  * machines on other networks can have the same address, and containers share the boot ID.
  */
-export function nodeOfThisMachine(
+export function findLocalNodeName(
   nodes: readonly {
     readonly name: string;
     readonly address: string | undefined;

@@ -2,7 +2,7 @@
 import type { KubeObject } from "#api/index.ts";
 import type { Event } from "#api/types/core.v1.ts";
 import type { Describer, RelatedObjects } from "./describer.ts";
-import { eventsLine } from "./events.ts";
+import { describeEventsSection } from "./events.ts";
 import { describeGeneric, describers, metadataLines } from "./kinds.ts";
 import { renderDescription } from "./text.ts";
 
@@ -17,6 +17,6 @@ export function describeObject(
   return renderDescription([
     ...metadataLines(object, nowMs),
     ...describe(object, related, nowMs),
-    eventsLine(events, nowMs),
+    describeEventsSection(events, nowMs),
   ]);
 }

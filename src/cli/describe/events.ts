@@ -8,7 +8,7 @@ export function eventTimeMs(event: Event): number {
   return Date.parse(series?.lastObservedTime ?? lastTimestamp ?? eventTime ?? metadata.creationTimestamp ?? "") || 0;
 }
 
-export function eventsLine(events: readonly Event[], nowMs: number): DescribeLine {
+export function describeEventsSection(events: readonly Event[], nowMs: number): DescribeLine {
   const rows = events
     .toSorted((a, b) => eventTimeMs(a) - eventTimeMs(b))
     .map((event) => [

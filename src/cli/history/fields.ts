@@ -15,7 +15,7 @@ export interface FieldChange {
   readonly after: string | undefined;
 }
 
-export interface BlamedField {
+export interface FieldBlame {
   readonly path: string;
   readonly value: string;
   readonly since: ObjectVersion;
@@ -72,10 +72,10 @@ export function fieldChangesBetween(
 }
 
 /** Returns each field of the newest version, with the version that set its value. `versions` starts with the newest. */
-export function blame(versions: readonly ObjectVersion[]): readonly BlamedField[] {
+export function blame(versions: readonly ObjectVersion[]): readonly FieldBlame[] {
   const [newest, ...older] = versions;
   if (newest?.object === undefined) return [];
-  const blamed = new Map<string, BlamedField>();
+  const blamed = new Map<string, FieldBlame>();
   const open = new Map(fieldValuesByPath(newest.object));
   let since = newest;
   for (const version of [...older, undefined]) {

@@ -17,11 +17,11 @@ import {
 import { type Endpoint, unauthorizedErrorOf } from "../connection/connection-errors.ts";
 import type { Connection, ConnectionOptions } from "../connection/connection.ts";
 import { FailoverUpstream } from "../connection/failover.ts";
-import { kubeconfigFromEnv, onlyRunningNode } from "../connection/local-node.ts";
+import { kubeconfigFromEnv, findSingleRunningNode } from "../connection/local-node.ts";
 import { WebSocketUpgradeError } from "../connection/websocket.ts";
 import { UsageError } from "../errors.ts";
 
-export async function connectByKubeconfig(options: ConnectionOptions): Promise<Connection> {
+export async function connectWithKubeconfig(options: ConnectionOptions): Promise<Connection> {
   const kubeconfig = findKubeconfig(options.kubeconfig ?? kubeconfigIn(options.dataDir));
   const loaded = await loadKubeconfig(kubeconfig, options.context ? { context: options.context } : {});
   const { connection, credentials } = loaded;
@@ -95,7 +95,7 @@ export function findKubeconfig(explicit: string | undefined): string {
   const candidates = [dataPaths(defaultDataDirectory()).kubeconfig, join(homedir(), ".kube", "config")];
   const found = candidates.find((path) => existsSync(path));
   if (found) return readable(found);
-  const running = onlyRunningNode();
+  const running = findSingleRunningNode();
   if (running && existsSync(dataPaths(running).kubeconfig)) return readable(dataPaths(running).kubeconfig);
   throw new UsageError(`no kubeconfig: neither ${candidates.join(" nor ")} exists; ${adviceWithoutKubeconfig()}`);
 }

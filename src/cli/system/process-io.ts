@@ -9,7 +9,7 @@ import { enterRawMode } from "./raw-mode.ts";
 export const systemIoDefaults: Pick<Io, "clock" | "files" | "connect"> = {
   clock: systemClock,
   files: systemFiles,
-  connect: async (options) => (await import("./kubeconfig.ts")).connectByKubeconfig(options),
+  connect: async (options) => (await import("./kubeconfig.ts")).connectWithKubeconfig(options),
 };
 
 /** The exit code that shells report for a process killed by SIGPIPE. */

@@ -13,7 +13,7 @@ import {
   readNodeRecords,
 } from "#store/cluster/index.ts";
 import { listCertificates } from "./certificate-handlers.ts";
-import { type ClusterCall, conflict, readJson } from "./cluster-call.ts";
+import { type ClusterApiRequest, conflict, readJson } from "./cluster-call.ts";
 
 /**
  * Whether clients outside the nodes depend on the CA: kubeconfigs, etcd clients, and ServiceAccount tokens, which
@@ -31,7 +31,7 @@ const overlapDefaultMs = 25 * 3_600_000;
 const overlapMsMax = 365 * 86_400_000;
 
 /** The body lists the CAs to rotate, and how long the old ones stay trusted. */
-export async function rotateCas(call: ClusterCall): Promise<Response> {
+export async function rotateCas(call: ClusterApiRequest): Promise<Response> {
   const { storage, world } = call;
   const body = await readJson(call);
   const names = readNames(body);
@@ -54,7 +54,7 @@ export async function rotateCas(call: ClusterCall): Promise<Response> {
 }
 
 /** Updates the rotations in progress. The body has `without`, the workers not to wait for, and `overlapMs`. */
-export async function expediteCaRotations(call: ClusterCall): Promise<Response> {
+export async function expediteCaRotations(call: ClusterApiRequest): Promise<Response> {
   const body = await readJson(call);
   const overlapMs = readOverlap(body);
   const { without = [] } = body;
@@ -92,7 +92,11 @@ function readOverlap({ overlapMs }: Record<string, unknown>): number | undefined
   throw badRequest("the overlap must be a number of milliseconds (overlapMs), a year at most");
 }
 
-async function put({ storage }: ClusterCall, stored: readonly CaRecord[], next: readonly CaRecord[]): Promise<void> {
+async function put(
+  { storage }: ClusterApiRequest,
+  stored: readonly CaRecord[],
+  next: readonly CaRecord[],
+): Promise<void> {
   if ((await readCredentialRotation(storage)) !== undefined)
     throw conflict('all credentials are being replaced; run "agent rotate-credentials" on a server to follow that');
   const { succeeded } = await storage.txn({ ...replaceCaRecords(stored, next), failure: [] });

@@ -2,16 +2,16 @@
 import { badRequest } from "#api/index.ts";
 import { parseCertificateReport, putCertificates, readCertificateList } from "#cluster/certificates/index.ts";
 import { encodeRecord } from "#store/cluster/index.ts";
-import { callingNode, type ClusterCall, findNodeRecord, readJson } from "./cluster-call.ts";
+import { callingNode, type ClusterApiRequest, findNodeRecord, readJson } from "./cluster-call.ts";
 
-export const listCertificates = async ({ storage, world }: ClusterCall): Promise<Response> =>
+export const listCertificates = async ({ storage, world }: ClusterApiRequest): Promise<Response> =>
   Response.json(await readCertificateList(storage, { nowMs: world.clock.now() }));
 
 /** Far more than a worker needs. */
 const reportBytesMax = 65_536;
 
 /** Stores a worker's certificate report. Servers write theirs directly. */
-export async function reportCertificates(call: ClusterCall): Promise<Response> {
+export async function reportCertificates(call: ClusterApiRequest): Promise<Response> {
   const name = callingNode(call);
   if (name === undefined) throw badRequest("only nodes report their certificates");
   await findNodeRecord(call, name);

@@ -4,7 +4,7 @@ import { ApiError, badRequest, requestEntityTooLarge } from "#api/index.ts";
 import type { ApiEndpoints } from "#api/kubun/index.ts";
 import type { ExtensionRequest } from "#apiserver/index.ts";
 import type { LeaveBlocker, LeaveInput } from "#cluster/membership/index.ts";
-import type { DirectPaths, NodeDialer, TunnelServer } from "#cluster/reverse-tunnel/index.ts";
+import type { DirectReachability, NodeDialer, TunnelServer } from "#cluster/reverse-tunnel/index.ts";
 import type { BinaryStore } from "#cluster/upgrade/io.ts";
 import type { CredentialRegistry } from "#cluster/users/index.ts";
 import type { PerClientCounter, IpFamily, World } from "#lib/base/index.ts";
@@ -32,7 +32,7 @@ export interface ClusterContext {
   readonly clusterId: string;
   /** This server's name. */
   readonly nodeName: string;
-  readonly nodes: { readonly tunnels: TunnelServer; readonly direct: DirectPaths; readonly dialer: NodeDialer };
+  readonly nodes: { readonly tunnels: TunnelServer; readonly direct: DirectReachability; readonly dialer: NodeDialer };
   /** Number of connections that each worker is relaying through this server. */
   readonly relays: PerClientCounter;
   readonly join: JoinService;
@@ -50,14 +50,14 @@ export interface ClusterContext {
   readonly client: Client;
 }
 
-export interface ClusterCall extends ClusterContext {
+export interface ClusterApiRequest extends ClusterContext {
   readonly request: ExtensionRequest;
 }
 
 /** Workers send these bodies, and parsed JSON can take 60 times the memory of its text. */
 const jsonBytesMax = 128 * 1024;
 
-export async function readJson({ request }: ClusterCall): Promise<Record<string, unknown>> {
+export async function readJson({ request }: ClusterApiRequest): Promise<Record<string, unknown>> {
   const bytes = await request.body();
   if (bytes.length > jsonBytesMax) throw requestEntityTooLarge(jsonBytesMax);
   const text = new TextDecoder().decode(bytes);
@@ -71,21 +71,21 @@ export async function readJson({ request }: ClusterCall): Promise<Record<string,
 }
 
 /** Returns a client whose requests are authorized, admitted and audited under the caller's identity. */
-export const callerClient = ({ request }: ClusterCall): Client =>
+export const callerClient = ({ request }: ClusterApiRequest): Client =>
   createClient({ transport: request.sendAsCaller, userAgent: "agent" });
 
 /** Returns the calling node's name, or undefined if the caller is not a node. */
-export function callingNode({ request }: Pick<ClusterCall, "request">): string | undefined {
+export function callingNode({ request }: Pick<ClusterApiRequest, "request">): string | undefined {
   return /^system:node:(.+)$/.exec(request.user.username)?.[1];
 }
 
-export async function findNodeRecord({ storage }: ClusterCall, name: string): Promise<NodeRecord> {
+export async function findNodeRecord({ storage }: ClusterApiRequest, name: string): Promise<NodeRecord> {
   const record = await readNodeRecord(storage, name);
   if (record === undefined) throw notFound(`there is no node ${JSON.stringify(name)} in the cluster`);
   return record;
 }
 
-export async function deleteKey({ storage }: ClusterCall, key: string): Promise<void> {
+export async function deleteKey({ storage }: ClusterApiRequest, key: string): Promise<void> {
   await storage.txn({ compare: [], success: [{ type: "delete", key }], failure: [] });
 }
 

@@ -3,9 +3,9 @@ import { badRequest } from "#api/index.ts";
 import { type NodeHeartbeatResponse, heartbeatTtlMs } from "#api/kubun/index.ts";
 import { isIp } from "#lib/base/index.ts";
 import { checkDuplicateInstance, type NodeInstance, recordHeartbeat } from "#store/cluster/index.ts";
-import { callingNode, type ClusterCall } from "./cluster-call.ts";
+import { callingNode, type ClusterApiRequest } from "./cluster-call.ts";
 
-export async function handleNodeHeartbeat(call: Pick<ClusterCall, "request" | "storage">): Promise<Response> {
+export async function handleNodeHeartbeat(call: Pick<ClusterApiRequest, "request" | "storage">): Promise<Response> {
   const node = callingNode(call);
   if (node === undefined) throw badRequest("only nodes send heartbeats");
   const query = call.request.url.searchParams;

@@ -3,7 +3,7 @@
  * certificates.
  */
 import { workerGroup } from "#apiserver/index.ts";
-import type { ServingNames } from "#cluster/certificates/index.ts";
+import type { ServingCertificateSans } from "#cluster/certificates/index.ts";
 import { caFiles, type ClusterPki, signCertificate } from "#lib/pki/index.ts";
 import type { JoinResponse, NodeRecord, WorkerKeys } from "#store/cluster/index.ts";
 
@@ -13,7 +13,7 @@ const certificateDays = 365;
 export async function workerPkiFiles(
   { name, keys }: Omit<NodeRecord, "keys"> & { readonly keys: WorkerKeys },
   pki: ClusterPki,
-  { nowMs, names }: { readonly nowMs: number; readonly names: ServingNames },
+  { nowMs, names }: { readonly nowMs: number; readonly names: ServingCertificateSans },
 ): Promise<JoinResponse["files"]> {
   const times = { nowMs, validDays: certificateDays };
   const user = `system:node:${name}`;

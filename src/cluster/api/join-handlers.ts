@@ -9,12 +9,12 @@ import { workerGroup } from "#apiserver/index.ts";
 import { isReservedDnsName } from "#cluster/certificates/index.ts";
 import {
   acceptWorkerReport,
-  isWorkerExposed,
+  isWorkerKeyExposed,
   withApprovedKeys,
-  workerReportSchema,
+  workerRotationReportSchema,
 } from "#cluster/credential-rotation/index.ts";
 import { findNode, joinResponseFormat, promotionFormat, rejoinAdvice } from "#cluster/membership/index.ts";
-import { type CertificateAuthority, fingerprintOf, isPublicKey, keyProof } from "#lib/pki/index.ts";
+import { type CertificateAuthority, fingerprintOf, isPublicKey, proofOfPossession } from "#lib/pki/index.ts";
 import {
   checkDuplicateInstance,
   JoinRejection,
@@ -31,10 +31,16 @@ import {
   renewalProofPayload,
   workerCertificates,
 } from "#store/cluster/index.ts";
-import { callingNode, type ClusterCall, conflict, findNodeRecord, readJson } from "./cluster-call.ts";
+import { callingNode, type ClusterApiRequest, conflict, findNodeRecord, readJson } from "./cluster-call.ts";
 import { parseNodeInstance } from "./heartbeat-handler.ts";
 
-export async function sendCaBundle({ pki, request, storage, families, nodeName }: ClusterCall): Promise<Response> {
+export async function serveCaBundle({
+  pki,
+  request,
+  storage,
+  families,
+  nodeName,
+}: ClusterApiRequest): Promise<Response> {
   if (request.url.searchParams.get("format") !== "json") {
     return new Response(pki.ca.trusted, { headers: { "content-type": "application/x-pem-file" } });
   }
@@ -48,9 +54,9 @@ export async function sendCaBundle({ pki, request, storage, families, nodeName }
   } satisfies PublicCas);
 }
 
-export async function joinNode(call: ClusterCall): Promise<Response> {
+export async function joinNode(call: ClusterApiRequest): Promise<Response> {
   const request = checkJoinRequest(await readJson(call));
-  if (!keyProof.isValid(request.keys.kubelet, joinProofPayload(request), request.proof)) {
+  if (!proofOfPossession.isValid(request.keys.kubelet, joinProofPayload(request), request.proof)) {
     throw badRequest("the request is not signed by the kubelet key; is the other node running the same version?");
   }
   const answer = await call.join.join(request, call.request.connection?.address).catch((error: unknown) => {
@@ -67,7 +73,7 @@ export async function joinNode(call: ClusterCall): Promise<Response> {
   return new Response(joinResponseFormat.pack({ ...answer, ...(nodePodCidr && { nodePodCidr }) }), { status: 201 });
 }
 
-export async function sendMembership(call: ClusterCall): Promise<Response> {
+export async function handleMembershipRequest(call: ClusterApiRequest): Promise<Response> {
   const body = await readJson(call);
   if (!v.is(membershipRequestSchema, body)) {
     throw badRequest("the body must have the name, the role, the member id and the proofs of a node");
@@ -80,13 +86,13 @@ export async function sendMembership(call: ClusterCall): Promise<Response> {
 }
 
 /** Issues new certificates for the keys in a worker's record. */
-export async function renewCertificates(call: ClusterCall): Promise<Response> {
+export async function renewCertificates(call: ClusterApiRequest): Promise<Response> {
   const body = await readJson(call);
   if (!v.is(renewalRequestSchema, body)) throw badRequest("name and proof must be strings");
   const { name, proof } = body;
   const stored = await readNodeRecord(call.storage, name);
   const isProven = [stored?.keys, stored?.formerKeys].some(
-    (keys) => keys !== undefined && keyProof.isValid(keys.kubelet, renewalProofPayload(name), proof),
+    (keys) => keys !== undefined && proofOfPossession.isValid(keys.kubelet, renewalProofPayload(name), proof),
   );
   if (!isProven) throw unauthorized(`no node called ${name} has joined with this key; ${rejoinAdvice}`);
   const record = await withApprovedKeys(call.storage, stored!);
@@ -95,10 +101,12 @@ export async function renewCertificates(call: ClusterCall): Promise<Response> {
 }
 
 /** Receives a worker's new keys and its progress during a credential rotation. */
-export async function reportRotation(call: ClusterCall): Promise<Response> {
+export async function reportRotation(call: ClusterApiRequest): Promise<Response> {
   const name = callingNode(call);
   if (name === undefined) throw badRequest("only workers report on a rotation");
-  const { success, output: report } = v.safeParse(workerReportSchema, await readJson(call), { abortEarly: true });
+  const { success, output: report } = v.safeParse(workerRotationReportSchema, await readJson(call), {
+    abortEarly: true,
+  });
   if (!success) throw badRequest("the body is not a report on a rotation");
   const record = await findNodeRecord(call, name);
   if (!(await acceptWorkerReport(call.storage, record, { report, nowMs: call.world.clock.now() })))
@@ -110,12 +118,12 @@ export async function reportRotation(call: ClusterCall): Promise<Response> {
  * Sends the CA keys to a worker that the leader has promoted (promotion-plan.ts). The group in its certificate proves
  * that the caller holds the key in the record, not just the name.
  */
-export async function sendServerFiles(call: ClusterCall): Promise<Response> {
+export async function serveServerPkiFiles(call: ClusterApiRequest): Promise<Response> {
   const record = await findNodeRecord(call, callingNode(call) ?? "");
   const { name, role, memberId, isEligible } = record;
   if (!call.request.user.groups.includes(workerGroup(name))) throw conflict(`this is not the worker ${name}`);
   if (role !== "server" || !isEligible) throw conflict(`${name} is a worker and has not been promoted`);
-  if (await isWorkerExposed(call.storage, record)) throw conflict(`${name} has not switched to its new keys yet`);
+  if (await isWorkerKeyExposed(call.storage, record)) throw conflict(`${name} has not switched to its new keys yet`);
   return new Response(promotionFormat.pack({ memberId, clusterId: call.clusterId, files: call.serverFiles() }));
 }
 

@@ -18,22 +18,22 @@ import {
 } from "#cluster/membership/index.ts";
 import { isUpgradeInProgress, readUpgrade } from "#cluster/upgrade/index.ts";
 import { type NodeRecord, readNodeRecords } from "#store/cluster/index.ts";
-import { callerClient, callingNode, type ClusterCall, conflict, readJson } from "./cluster-call.ts";
-import { checkMemberRemoval, findMember, removeNodeRecord, resignAsVoter } from "./member-handlers.ts";
+import { callerClient, callingNode, type ClusterApiRequest, conflict, readJson } from "./cluster-call.ts";
+import { checkMemberRemoval, findMember, removeNodeRecord, transferVoterRole } from "./member-handlers.ts";
 
-const steps: Readonly<Record<LeaveStep, (call: ClusterCall, node: NodeRecord) => Promise<unknown>>> = {
+const steps: Readonly<Record<LeaveStep, (call: ClusterApiRequest, node: NodeRecord) => Promise<unknown>>> = {
   plan,
   startMoves,
   readMoves: async ({ client }, { name }) =>
     (await client.list(volumeMoves)).items.filter(({ spec }) => spec.sourceNodeName === name),
   evict: (call, { name }) => evictPods(callerClient(call), name),
-  resign: resignAsVoter,
+  resign: transferVoterRole,
   forget,
   forgetAndWipe: (call, node) => forget(call, node, { willWipe: true }),
 };
 
 /** A node calls this for itself. */
-export async function leaveNode(call: ClusterCall): Promise<Response> {
+export async function handleNodeLeave(call: ClusterApiRequest): Promise<Response> {
   const name = callingNode(call);
   if (name === undefined) throw badRequest("only nodes can leave; to remove another node, use agent member remove");
   const { step } = await readJson(call);
@@ -41,7 +41,7 @@ export async function leaveNode(call: ClusterCall): Promise<Response> {
   return Response.json((await steps[step](call, await findMember(call, name))) ?? {});
 }
 
-async function plan(call: ClusterCall, node: NodeRecord): Promise<LeavePlan> {
+async function plan(call: ClusterApiRequest, node: NodeRecord): Promise<LeavePlan> {
   const { client, storage } = call;
   const nodeName = node.name;
   await checkMemberRemoval(call, node);
@@ -66,7 +66,10 @@ async function plan(call: ClusterCall, node: NodeRecord): Promise<LeavePlan> {
  * Cordons the node first, so that it gets no new volumes. The volume moves are forced, which deletes even pods that
  * have no controller. Those pods would be lost with the node anyway.
  */
-async function startMoves(call: ClusterCall, { name: sourceNodeName }: NodeRecord): Promise<readonly VolumeMove[]> {
+async function startMoves(
+  call: ClusterApiRequest,
+  { name: sourceNodeName }: NodeRecord,
+): Promise<readonly VolumeMove[]> {
   const { client } = call;
   await cordon(callerClient(call), sourceNodeName);
   const volumes = await findMovableVolumes(client, sourceNodeName);
@@ -76,7 +79,7 @@ async function startMoves(call: ClusterCall, { name: sourceNodeName }: NodeRecor
 }
 
 /** The record goes last, because the node cannot repeat this request without it. */
-async function forget(call: ClusterCall, node: NodeRecord, { willWipe = false } = {}): Promise<void> {
+async function forget(call: ClusterApiRequest, node: NodeRecord, { willWipe = false } = {}): Promise<void> {
   await checkMemberRemoval(call, node);
   const object = await findNode(call.client, node.name);
   if (object !== undefined && node.role === "worker") await retainTaints(call.storage, object);

@@ -1,14 +1,14 @@
 /** Handlers that list the cluster's nodes, change their Raft role, and remove them. */
 import { badRequest, isNodeReady } from "#api/index.ts";
-import { kubeletKeysClaim } from "#apiserver/index.ts";
+import { kubeletKeysStoreKey } from "#apiserver/index.ts";
 import { readRotationNotice } from "#cluster/credential-rotation/index.ts";
 import { findNode, readMemberInfos } from "#cluster/membership/index.ts";
 import { isUpgradeInProgress, readUpgrade } from "#cluster/upgrade/index.ts";
 import {
   encodeRecord,
-  type FormerMember,
-  formerMemberKey,
-  identifyingKeys,
+  type RemovedMember,
+  removedMemberKey,
+  identityPublicKeys,
   nodeRecordKey,
   type NodeRecord,
   onlyServerMessage,
@@ -19,10 +19,10 @@ import {
   serverAddresses,
   type ServerList,
 } from "#store/cluster/index.ts";
-import { callingNode, type ClusterCall, conflict, findNodeRecord, readJson, timeout } from "./cluster-call.ts";
+import { callingNode, type ClusterApiRequest, conflict, findNodeRecord, readJson, timeout } from "./cluster-call.ts";
 
 /** Workers poll this to keep their server list up to date. */
-export async function listServers(call: ClusterCall): Promise<Response> {
+export async function listServers(call: ClusterApiRequest): Promise<Response> {
   const records = await readNodeRecords(call.storage, true);
   const caller = records.find(({ name }) => name === callingNode(call));
   return Response.json({
@@ -34,12 +34,12 @@ export async function listServers(call: ClusterCall): Promise<Response> {
   } satisfies ServerList);
 }
 
-export async function listMembers({ storage, member }: ClusterCall): Promise<Response> {
+export async function listMembers({ storage, member }: ClusterApiRequest): Promise<Response> {
   return Response.json(await readMemberInfos(storage, member));
 }
 
 /** Responds with all members once the server has its new role. */
-export async function changeMember(call: ClusterCall, name: string): Promise<Response> {
+export async function changeMember(call: ClusterApiRequest, name: string): Promise<Response> {
   const record = await findMember(call, name);
   const { requestedRole } = await readJson(call);
   if (requestedRole !== "voter" && requestedRole !== "learner") throw badRequest('wants must be "voter" or "learner"');
@@ -50,9 +50,9 @@ export async function changeMember(call: ClusterCall, name: string): Promise<Res
 }
 
 /** Responds once the node is no longer a member. Can be repeated until its Node is deleted. */
-export async function removeMember(call: ClusterCall, name: string): Promise<Response> {
+export async function removeMember(call: ClusterApiRequest, name: string): Promise<Response> {
   const isFormerMember = async (serializable: boolean): Promise<boolean> =>
-    (await call.storage.range({ key: formerMemberKey(name), serializable })).kvs.length > 0;
+    (await call.storage.range({ key: removedMemberKey(name), serializable })).kvs.length > 0;
   // Ask the local replica first, so that a missing quorum gets the better error of `checkMemberRemoval`.
   if ((await isFormerMember(true)) && (await isFormerMember(false))) return Response.json({ name });
   const record = await findMember(call, name);
@@ -65,13 +65,16 @@ export async function removeMember(call: ClusterCall, name: string): Promise<Res
 }
 
 /** Reads a Raft member's record even without a quorum. It may be stale, but `RoleChanger` reads it again. */
-export async function findMember(call: ClusterCall, name: string): Promise<NodeRecord> {
+export async function findMember(call: ClusterApiRequest, name: string): Promise<NodeRecord> {
   const local = await readNodeRecord(call.storage, name, { serializable: true });
   return local?.memberId ? local : findNodeRecord(call, name);
 }
 
 /** Throws Conflict if the cluster cannot do without this node now. */
-export async function checkMemberRemoval({ roles, storage, client }: ClusterCall, record: NodeRecord): Promise<void> {
+export async function checkMemberRemoval(
+  { roles, storage, client }: ClusterApiRequest,
+  record: NodeRecord,
+): Promise<void> {
   if (record.role !== "server") return;
   if (roles) return roles.check(record, "learner").catch(throwAsApiError);
   const others = (await readNodeRecords(storage)).filter(({ role, name }) => role === "server" && name !== record.name);
@@ -83,7 +86,7 @@ export async function checkMemberRemoval({ roles, storage, client }: ClusterCall
 }
 
 /** Hands the node's vote to another server, if it has one. */
-export async function resignAsVoter({ roles }: ClusterCall, record: NodeRecord): Promise<void> {
+export async function transferVoterRole({ roles }: ClusterApiRequest, record: NodeRecord): Promise<void> {
   if (record.role === "server") await roles?.assign(record, "learner").catch(throwAsApiError);
 }
 
@@ -93,18 +96,18 @@ export async function resignAsVoter({ roles }: ClusterCall, record: NodeRecord):
  * become valid once the record is gone.
  */
 export async function removeNodeRecord(
-  { roles, storage, client }: ClusterCall,
+  { roles, storage, client }: ClusterApiRequest,
   record: NodeRecord,
   { willWipe = false } = {},
 ): Promise<void> {
   const { name } = record;
-  const former: FormerMember = { keys: identifyingKeys(record) };
+  const former: RemovedMember = { keys: identityPublicKeys(record) };
   // A former member's keys are kept only until its Node is deleted.
   const hasNode = (await findNode(client, name)) !== undefined;
   const keyChanges = [
-    { type: "delete", key: kubeletKeysClaim(name) } as const,
+    { type: "delete", key: kubeletKeysStoreKey(name) } as const,
     ...(record.role === "server" && !willWipe ? [putRemovedServerOp(name)] : []),
-    ...(hasNode ? [{ type: "put", key: formerMemberKey(name), value: encodeRecord(former) } as const] : []),
+    ...(hasNode ? [{ type: "put", key: removedMemberKey(name), value: encodeRecord(former) } as const] : []),
   ];
   if (roles && record.role === "server") return roles.remove(record, keyChanges).catch(throwAsApiError);
   await storage.txn({

@@ -6,10 +6,10 @@ import type { Client } from "#api/client/index.ts";
 import { unknownPath } from "#api/index.ts";
 import { heartbeatPath, revocationsPath, usersPath } from "#api/kubun/index.ts";
 import type { ExtensionRequest } from "#apiserver/index.ts";
-import { servingNames } from "#cluster/certificates/index.ts";
+import { servingCertificateSans } from "#cluster/certificates/index.ts";
 import type { BinaryStore } from "#cluster/upgrade/io.ts";
 import { cidrsOf, PerClientCounter, type World } from "#lib/base/index.ts";
-import { type ClusterPki, keyProof, sha256Hex } from "#lib/pki/index.ts";
+import { type ClusterPki, proofOfPossession, sha256Hex } from "#lib/pki/index.ts";
 import { createRouter, type RouteHandler } from "#lib/router/index.ts";
 import {
   clusterApiPaths,
@@ -23,45 +23,45 @@ import type { Member } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { expediteCaRotations, rotateCas } from "./ca-handlers.ts";
 import { listCertificates, reportCertificates } from "./certificate-handlers.ts";
-import type { ClusterCall, ClusterContext } from "./cluster-call.ts";
+import type { ClusterApiRequest, ClusterContext } from "./cluster-call.ts";
 import { handleNodeHeartbeat } from "./heartbeat-handler.ts";
 import { serverPkiFiles, workerPkiFiles } from "./join-files.ts";
 import {
   joinNode,
   renewCertificates,
   reportRotation,
-  sendCaBundle,
-  sendMembership,
-  sendServerFiles,
+  serveCaBundle,
+  handleMembershipRequest,
+  serveServerPkiFiles,
 } from "./join-handlers.ts";
-import { leaveNode } from "./leave-handlers.ts";
+import { handleNodeLeave } from "./leave-handlers.ts";
 import { changeMember, listMembers, listServers, removeMember } from "./member-handlers.ts";
 import { createToken, deleteToken, listTokens } from "./token-handlers.ts";
 import { openTunnel, relayToNode, acceptTunnelStream } from "./tunnel-handlers.ts";
 import {
   abortUpgrade,
   handleUpgradeReport,
-  sendBinary,
-  showUpgrade,
+  serveUpgradeBinary,
+  getUpgradeStatus,
   startUpgrade,
   uploadBinary,
 } from "./upgrade-handlers.ts";
-import { addUser, listUsers, revokeUser, sendRevocations } from "./user-handlers.ts";
+import { addUser, listUsers, revokeUser, serveRevocationList } from "./user-handlers.ts";
 
-const routes: Readonly<Record<string, RouteHandler<ClusterCall>>> = {
+const routes: Readonly<Record<string, RouteHandler<ClusterApiRequest>>> = {
   [`POST ${heartbeatPath}`]: handleNodeHeartbeat,
-  [`GET ${clusterApiPaths.ca}`]: sendCaBundle,
+  [`GET ${clusterApiPaths.ca}`]: serveCaBundle,
   [`POST ${clusterApiPaths.join}`]: joinNode,
-  [`POST ${clusterApiPaths.membership}`]: sendMembership,
+  [`POST ${clusterApiPaths.membership}`]: handleMembershipRequest,
   [`POST ${clusterApiPaths.certificates}`]: renewCertificates,
   [`GET ${clusterApiPaths.nodeCertificates}`]: listCertificates,
   [`POST ${clusterApiPaths.nodeCertificates}`]: reportCertificates,
   [`POST ${clusterApiPaths.authorities}`]: rotateCas,
   [`PATCH ${clusterApiPaths.authorities}`]: expediteCaRotations,
   [`POST ${clusterApiPaths.rotationReports}`]: reportRotation,
-  [`POST ${clusterApiPaths.promotion}`]: sendServerFiles,
+  [`POST ${clusterApiPaths.promotion}`]: serveServerPkiFiles,
   [`GET ${clusterApiPaths.servers}`]: listServers,
-  [`POST ${clusterApiPaths.leave}`]: leaveNode,
+  [`POST ${clusterApiPaths.leave}`]: handleNodeLeave,
   [`GET ${clusterApiPaths.tunnel}`]: openTunnel,
   [`GET ${clusterApiPaths.tunnelStreams}/:id`]: acceptTunnelStream,
   [`GET ${clusterApiPaths.tunnelRelay}/:name`]: relayToNode,
@@ -71,17 +71,17 @@ const routes: Readonly<Record<string, RouteHandler<ClusterCall>>> = {
   [`GET ${usersPath}`]: listUsers,
   [`POST ${usersPath}`]: addUser,
   [`DELETE ${usersPath}`]: revokeUser,
-  [`GET ${revocationsPath}`]: sendRevocations,
+  [`GET ${revocationsPath}`]: serveRevocationList,
   [`GET ${clusterApiPaths.members}`]: listMembers,
   [`PATCH ${clusterApiPaths.members}/:name`]: changeMember,
   [`DELETE ${clusterApiPaths.members}/:name`]: removeMember,
   [`GET ${clusterApiPaths.snapshotSchedule}`]: async ({ readSnapshotSchedule }) =>
     Response.json(await readSnapshotSchedule()),
-  [`GET ${clusterApiPaths.upgrade}`]: showUpgrade,
+  [`GET ${clusterApiPaths.upgrade}`]: getUpgradeStatus,
   [`POST ${clusterApiPaths.upgrade}`]: startUpgrade,
   [`DELETE ${clusterApiPaths.upgrade}`]: abortUpgrade,
   [`PUT ${clusterApiPaths.upgradeBinaries}/:sum`]: uploadBinary,
-  [`GET ${clusterApiPaths.upgradeBinaries}/:sum`]: sendBinary,
+  [`GET ${clusterApiPaths.upgradeBinaries}/:sum`]: serveUpgradeBinary,
   [`POST ${clusterApiPaths.upgradeReports}`]: handleUpgradeReport,
 };
 
@@ -125,7 +125,7 @@ export function createClusterApi(options: ClusterApiOptions): (request: Extensio
   const filesOfServer = () => serverPkiFiles(pki, options.readEncryptionKeys());
   const filesOfWorker: ClusterContext["workerFiles"] = async (record) => {
     const nodes = await readNodeRecords(storage);
-    const names = servingNames(record, { nodes, serviceCidrs: cidrsOf(settings.serviceCidr) });
+    const names = servingCertificateSans(record, { nodes, serviceCidrs: cidrsOf(settings.serviceCidr) });
     return workerPkiFiles(record, pki, { nowMs: world.clock.now(), names });
   };
   const context: ClusterContext = {
@@ -157,7 +157,7 @@ export function createClusterApi(options: ClusterApiOptions): (request: Extensio
       maxVoters: options.maxVoters,
       sha256Hex,
       isRevoked: (secretSha256) => options.users.isRevoked(secretSha256),
-      isSignature: keyProof.isValid,
+      isSignature: proofOfPossession.isValid,
       nodeState: options.nodeState,
       answersAt: options.answersAt,
       files: async (record) => (record.role === "server" ? filesOfServer() : filesOfWorker(record)),

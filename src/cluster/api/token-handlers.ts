@@ -11,7 +11,7 @@ import {
   tokenRecordSchema,
   type TokenRole,
 } from "#store/cluster/index.ts";
-import { type ClusterCall, deleteKey, notFound, readJson } from "./cluster-call.ts";
+import { type ClusterApiRequest, deleteKey, notFound, readJson } from "./cluster-call.ts";
 
 export interface TokenInfo {
   readonly id: string;
@@ -34,7 +34,7 @@ const usesLimit = 1_000;
 /** How long expired tokens remain listed. */
 const expiredMs = 7 * 86_400_000;
 
-export async function listTokens(call: ClusterCall): Promise<Response> {
+export async function listTokens(call: ClusterApiRequest): Promise<Response> {
   const nowMs = call.world.clock.now();
   return Response.json((await readTokens(call)).map((record) => tokenInfo(record, nowMs)));
 }
@@ -42,7 +42,7 @@ export async function listTokens(call: ClusterCall): Promise<Response> {
 /**
  * With `replaces`, the new token copies that token's settings, and the old token is revoked in the same transaction.
  */
-export async function createToken(call: ClusterCall): Promise<Response> {
+export async function createToken(call: ClusterApiRequest): Promise<Response> {
   const { storage, world, pki } = call;
   const { replaces, ...given } = await readJson(call);
   const all = await readTokens(call);
@@ -101,7 +101,7 @@ function readSettings(given: Record<string, unknown>): TokenSettings {
 }
 
 /** Omits the deleted tokens that a restore has brought back. */
-async function readTokens({ storage, users }: ClusterCall): Promise<readonly TokenRecord[]> {
+async function readTokens({ storage, users }: ClusterApiRequest): Promise<readonly TokenRecord[]> {
   const { kvs } = await storage.range({ key: tokenPrefix, rangeEnd: "/kubun/tokens0" });
   return kvs
     .map((kv) => decodeRecord(tokenRecordSchema, kv))
@@ -109,7 +109,7 @@ async function readTokens({ storage, users }: ClusterCall): Promise<readonly Tok
 }
 
 /** Adds the tokens to the revocation list, which outlives a restore, and deletes their records. */
-async function revokeTokens(call: ClusterCall, tokens: readonly TokenRecord[]): Promise<void> {
+async function revokeTokens(call: ClusterApiRequest, tokens: readonly TokenRecord[]): Promise<void> {
   await call.users.revoke(
     tokens.map(({ secretSha256, expiresMs }) => ({
       digest: secretSha256,
@@ -119,7 +119,7 @@ async function revokeTokens(call: ClusterCall, tokens: readonly TokenRecord[]): 
   for (const { id } of tokens) await deleteKey(call, tokenKey(id));
 }
 
-export async function deleteToken(call: ClusterCall, id: string): Promise<Response> {
+export async function deleteToken(call: ClusterApiRequest, id: string): Promise<Response> {
   const tokens = (await readTokens(call)).filter((each) => each.id === id);
   if (tokens.length === 0) throw notFound(`there is no token ${JSON.stringify(id)}`);
   await revokeTokens(call, tokens);
@@ -127,7 +127,7 @@ export async function deleteToken(call: ClusterCall, id: string): Promise<Respon
 }
 
 /** Deletes the tokens that a user created, and returns their IDs. */
-export async function deleteTokensOf(call: ClusterCall, username: string): Promise<readonly string[]> {
+export async function deleteTokensOf(call: ClusterApiRequest, username: string): Promise<readonly string[]> {
   const tokens = (await readTokens(call)).filter(({ createdBy }) => createdBy === username);
   await revokeTokens(call, tokens);
   return tokens.map(({ id }) => id);

@@ -8,7 +8,7 @@ import {
   isEndpoint,
   type ReachabilityRequest,
   type ReachabilityResponse,
-  sendsNonce,
+  respondsWithNonce,
   tunnelProtocol,
 } from "#cluster/reverse-tunnel/index.ts";
 import {
@@ -20,13 +20,13 @@ import {
   streamPair,
 } from "#lib/base/index.ts";
 import { type NodeRecord, readNodeRecord, replaceNodeRecord } from "#store/cluster/index.ts";
-import { callingNode, type ClusterCall, conflict, findNodeRecord, notFound } from "./cluster-call.ts";
+import { callingNode, type ClusterApiRequest, conflict, findNodeRecord, notFound } from "./cluster-call.ts";
 
 /** Keeps one node from using up the connections of another node's tunnel. */
 const relaysOfNodeMax = 64;
 const errorLengthMax = 200;
 
-export async function openTunnel(call: ClusterCall): Promise<Response> {
+export async function openTunnel(call: ClusterApiRequest): Promise<Response> {
   const { request, storage, nodeName: server, nodes } = call;
   const nodeName = callerOf(call);
   // The node dialed an address that may now belong to a different server than it intended. Reject the request, or it
@@ -49,7 +49,7 @@ export async function openTunnel(call: ClusterCall): Promise<Response> {
   return new Response();
 }
 
-export async function acceptTunnelStream(call: ClusterCall, id: string): Promise<Response> {
+export async function acceptTunnelStream(call: ClusterApiRequest, id: string): Promise<Response> {
   const query = call.request.url.searchParams;
   const answer = call.nodes.tunnels.takeDial(callerOf(call), id);
   if (answer === undefined) throw notFound("the server is not waiting for this stream");
@@ -63,7 +63,7 @@ export async function acceptTunnelStream(call: ClusterCall, id: string): Promise
  * Relays a connection to another node. A worker may request only a connection to a kubelet, and that kubelet
  * authenticates the worker itself.
  */
-export async function relayToNode(call: ClusterCall, name: string): Promise<Response> {
+export async function relayToNode(call: ClusterApiRequest, name: string): Promise<Response> {
   const { request, client, nodes, relays } = call;
   const query = request.url.searchParams;
   const isOfServer = isServer(call);
@@ -89,20 +89,20 @@ export async function relayToNode(call: ClusterCall, name: string): Promise<Resp
 }
 
 /** Servers call each other with the administrator's certificate. */
-const isServer = ({ request }: ClusterCall): boolean => request.user.groups.includes("system:masters");
+const isServer = ({ request }: ClusterApiRequest): boolean => request.user.groups.includes("system:masters");
 
-function callerOf(call: ClusterCall): string {
+function callerOf(call: ClusterApiRequest): string {
   const name = isServer(call) ? call.request.url.searchParams.get("node") : callingNode(call);
   if (!name) throw badRequest("only nodes have tunnels");
   return name;
 }
 
-function checkUpgrade({ request }: ClusterCall): void {
+function checkUpgrade({ request }: ClusterApiRequest): void {
   if (request.upgrade?.protocol !== tunnelProtocol)
     throw badRequest(`the request must ask for an upgrade to ${tunnelProtocol}`);
 }
 
-function upgrade(call: ClusterCall): ByteStream {
+function upgrade(call: ClusterApiRequest): ByteStream {
   checkUpgrade(call);
   const [own, ofListener] = streamPair();
   call.request.upgrade!.accept(ofListener);
@@ -111,7 +111,7 @@ function upgrade(call: ClusterCall): ByteStream {
 
 /** Rejects for a node that was removed, which closes its tunnel. */
 async function measure(
-  call: ClusterCall,
+  call: ClusterApiRequest,
   nodeName: string,
   request: ReachabilityRequest,
 ): Promise<ReachabilityResponse> {
@@ -131,14 +131,14 @@ async function measure(
  * record, so a successful probe counts only once the probed address is in that record.
  */
 async function reachesCandidate(
-  { world, storage }: ClusterCall,
+  { world, storage }: ClusterApiRequest,
   record: NodeRecord,
   { peer, externalAddresses }: ReachabilityRequest,
 ): Promise<boolean> {
   if (peer === undefined || record.peerAddress === "") return false;
   const { address, port, nonce } = peer;
   const addresses = [address, ...externalAddresses.slice(0, 1)];
-  if (!(await raceByPreference(world.clock, addresses, (each) => sendsNonce({ address: each, port }, nonce))))
+  if (!(await raceByPreference(world.clock, addresses, (each) => respondsWithNonce({ address: each, port }, nonce))))
     return false;
   const next: NodeRecord = {
     ...record,

@@ -5,7 +5,7 @@ import {
   type Binary,
   ChecksumError,
   upgradeInstructionFor,
-  inUpgradeOrder,
+  sortByUpgradeOrder,
   isUpgradeInProgress,
   formatNodeNames,
   type NodeUpgradeReport,
@@ -22,7 +22,7 @@ import {
 import type { BinaryStore } from "#cluster/upgrade/io.ts";
 import { equalJson, isJsonObject } from "#lib/base/index.ts";
 import { encodeRecord, nodePrefix, nodePrefixEnd } from "#store/cluster/index.ts";
-import { callingNode, type ClusterCall, conflict, findNodeRecord, notFound, readJson } from "./cluster-call.ts";
+import { callingNode, type ClusterApiRequest, conflict, findNodeRecord, notFound, readJson } from "./cluster-call.ts";
 
 export interface UpgradeStatus {
   /** The latest upgrade, which may have finished. */
@@ -35,16 +35,17 @@ const binaryBytesMax = 1024 ** 3;
 const periodMsMax = 3_600_000;
 const textLengthMax = 500;
 
-export async function showUpgrade(call: ClusterCall): Promise<Response> {
+export async function getUpgradeStatus(call: ClusterApiRequest): Promise<Response> {
   const { upgrade } = await readUpgrade(call.storage);
   const nodes = await observe(call, isUpgradeInProgress(upgrade) ? upgrade : undefined);
   return Response.json({ upgrade, nodes } satisfies UpgradeStatus);
 }
 
-const observe = async (call: ClusterCall, upgrade?: Upgrade) => inUpgradeOrder(await observeNodes(call, upgrade));
+const observe = async (call: ClusterApiRequest, upgrade?: Upgrade) =>
+  sortByUpgradeOrder(await observeNodes(call, upgrade));
 
 /** With `?dryRun=All`, only runs the checks and needs no upload. */
-export async function startUpgrade(call: ClusterCall): Promise<Response> {
+export async function startUpgrade(call: ClusterApiRequest): Promise<Response> {
   const { world, storage, request } = call;
   const binaries = binariesOf(call);
   const wanted = parseRequest(await readJson(call));
@@ -116,7 +117,7 @@ function parseBinary(value: unknown): Binary {
   throw badRequest("a binary needs architecture, sha256 and sizeBytes");
 }
 
-export async function abortUpgrade(call: ClusterCall): Promise<Response> {
+export async function abortUpgrade(call: ClusterApiRequest): Promise<Response> {
   for (;;) {
     const stored = await readUpgrade(call.storage);
     const { upgrade } = stored;
@@ -131,7 +132,7 @@ export async function abortUpgrade(call: ClusterCall): Promise<Response> {
  * The query has `offset` and `size` in bytes. The response gives the offset to resume from, so an upload survives lost
  * and repeated requests.
  */
-export async function uploadBinary(call: ClusterCall, sha256: string): Promise<Response> {
+export async function uploadBinary(call: ClusterApiRequest, sha256: string): Promise<Response> {
   const offset = bytesParameter(call, "offset");
   const sizeBytes = bytesParameter(call, "size");
   if (!isChecksum(sha256)) throw badRequest("a binary's name must be its SHA-256 checksum");
@@ -144,7 +145,7 @@ export async function uploadBinary(call: ClusterCall, sha256: string): Promise<R
 }
 
 /** Sends one chunk of a binary of the current upgrade, starting at `?offset=`. */
-export async function sendBinary(call: ClusterCall, sha256: string): Promise<Response> {
+export async function serveUpgradeBinary(call: ClusterApiRequest, sha256: string): Promise<Response> {
   const { upgrade } = await readUpgrade(call.storage, true);
   const isListed = isUpgradeInProgress(upgrade) && upgrade.binaries.some((binary) => binary.sha256 === sha256);
   const piece = isListed ? await binariesOf(call).read(upgrade.id, sha256, bytesParameter(call, "offset")) : undefined;
@@ -153,7 +154,7 @@ export async function sendBinary(call: ClusterCall, sha256: string): Promise<Res
 }
 
 /** Receives a node's progress as `{ report? }`, and responds with its next instruction as `{ order? }`. */
-export async function handleUpgradeReport(call: ClusterCall): Promise<Response> {
+export async function handleUpgradeReport(call: ClusterApiRequest): Promise<Response> {
   const { storage } = call;
   const name = callingNode(call);
   if (name === undefined) throw badRequest("only nodes report on an upgrade");
@@ -189,12 +190,12 @@ function parseReport(report: object): NodeUpgradeReport {
   return { ...output, version: printable(output.version), problem: output.problem && printable(output.problem) };
 }
 
-function binariesOf({ binaries }: ClusterCall): BinaryStore {
+function binariesOf({ binaries }: ClusterApiRequest): BinaryStore {
   if (binaries === undefined) throw conflict("this server runs with --disable upgrade or --api-only");
   return binaries;
 }
 
-function bytesParameter({ request }: ClusterCall, name: string): number {
+function bytesParameter({ request }: ClusterApiRequest, name: string): number {
   const value = Number(request.url.searchParams.get(name) ?? Number.NaN);
   if (!isCount(value, binaryBytesMax)) throw badRequest(`${name} must be a number of bytes, at most ${binaryBytesMax}`);
   return value;

@@ -19,7 +19,7 @@ import {
   type CredentialRecord,
   derivedCredentialsOf,
   grantDigestOf,
-  isGrantTo,
+  isBindingForUser,
   isPublicBinding,
   isRevokedGrant,
   grantLabelPrefix,
@@ -31,21 +31,21 @@ import {
 import { errorMessage, raceTimeout } from "#lib/base/index.ts";
 import { isPublicKey, sha256Hex, signCertificate } from "#lib/pki/index.ts";
 import { readNodeRecords } from "#store/cluster/index.ts";
-import { callerClient, type ClusterCall, conflict, notFound, readJson } from "./cluster-call.ts";
+import { callerClient, type ClusterApiRequest, conflict, notFound, readJson } from "./cluster-call.ts";
 import { deleteTokensOf } from "./token-handlers.ts";
 
 const dayMs = 86_400_000;
 const yearMs = 365 * dayMs;
 const ttlMsMax = 10 * yearMs;
 
-export async function listUsers({ users, client }: ClusterCall): Promise<Response> {
+export async function listUsers({ users, client }: ClusterApiRequest): Promise<Response> {
   const [records, bindings] = await Promise.all([users.list(), listBindings(client)]);
   const validity = users.validity();
   return Response.json(records.map((record) => describe(record, validity, bindings)));
 }
 
 /** Open to every authenticated user, because it checks the caller's permissions itself. */
-export async function addUser(call: ClusterCall): Promise<Response> {
+export async function addUser(call: ClusterApiRequest): Promise<Response> {
   const { world, pki, users, client, request } = call;
   const { name, publicKey, role, namespace, groups = [], ttlMs = yearMs } = parseRequest(await readJson(call));
   const caller = callerClient(call);
@@ -53,7 +53,7 @@ export async function addUser(call: ClusterCall): Promise<Response> {
   for (const group of groups) await checkImpersonation(caller, "groups", group);
   // An interrupted revocation or a restore may have left bindings, which must not apply to the new credential.
   await users.readRevocations();
-  const applying = (await listBindings(client)).filter((each) => isGrantTo(name, each));
+  const applying = (await listBindings(client)).filter((each) => isBindingForUser(name, each));
   for (const each of applying) if (isRevokedGrant(users, each)) await removeGrant(client, each);
   const label = grantLabelPrefix(users, name) + world.random.uuid();
   const grant = role && grantDigestOf(await createGrant(caller, { name, role, namespace, label }));
@@ -114,12 +114,12 @@ async function checkImpersonation(caller: Client, resource: "users" | "groups", 
 }
 
 /** With an ID, revokes only that credential, and leaves the user's bindings and join tokens. Idempotent. */
-export async function revokeUser(call: ClusterCall): Promise<Response> {
+export async function revokeUser(call: ClusterApiRequest): Promise<Response> {
   const { users, client, request } = call;
   const name = request.url.searchParams.get("name") ?? "";
   if (name === "" || name.length > 256) throw badRequest("name must have 1 to 256 characters");
   const id = request.url.searchParams.get("id");
-  const grants = id === null ? (await listBindings(client)).filter((each) => isGrantTo(name, each)) : [];
+  const grants = id === null ? (await listBindings(client)).filter((each) => isBindingForUser(name, each)) : [];
   const revoked = id === null ? await revokeAll(call, name, grants) : await revokeOne(call, name, id);
   const deletedJoinTokens = id === null ? await deleteTokensOf(call, name) : [];
   const [unconfirmedNodes, [reconciled], removals] = await Promise.all([
@@ -147,7 +147,7 @@ export async function revokeUser(call: ClusterCall): Promise<Response> {
   return Response.json(result);
 }
 
-async function revokeOne({ users }: ClusterCall, name: string, id: string): Promise<readonly CredentialRecord[]> {
+async function revokeOne({ users }: ClusterApiRequest, name: string, id: string): Promise<readonly CredentialRecord[]> {
   const records = (await users.list()).filter(
     (each) => each.name === name && [each.id, shortCredentialId(each.id)].includes(id),
   );
@@ -160,7 +160,7 @@ const roundsMax = 10;
 
 /** Repeats until no credential is left, because the user may be requesting new ones at the same time. */
 async function revokeAll(
-  { users, world }: ClusterCall,
+  { users, world }: ClusterApiRequest,
   name: string,
   grants: readonly RbacBinding[],
 ): Promise<readonly CredentialRecord[]> {
@@ -194,7 +194,7 @@ const confirmationMs = 2_000;
  * Makes every kubelet fetch the revocations, and returns the nodes that did not confirm. A server's kubelet fetches them
  * from its own server, so its confirmation covers both.
  */
-async function notifyNodes({ world, client, storage, nodeName }: ClusterCall): Promise<readonly string[]> {
+async function notifyNodes({ world, client, storage, nodeName }: ClusterApiRequest): Promise<readonly string[]> {
   const [nodes, members] = await Promise.all([client.list(resourceReferences.nodes), readNodeRecords(storage)]);
   const others = members.map(({ name }) => name).filter((name) => name !== nodeName);
   const unconfirmed = new Set([...nodes.items.map(({ metadata }) => metadata.name!), ...others]);
@@ -216,7 +216,7 @@ async function notifyNodes({ world, client, storage, nodeName }: ClusterCall): P
 }
 
 /** Responds only after this server has saved the revocations and acted on them. */
-export async function sendRevocations({ users }: ClusterCall): Promise<Response> {
+export async function serveRevocationList({ users }: ClusterApiRequest): Promise<Response> {
   await users.readRevocations();
   await users.reconcile();
   return new Response(users.revocations.encode(), { headers: { "content-type": "application/json" } });

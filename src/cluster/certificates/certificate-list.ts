@@ -1,10 +1,10 @@
 /** Reads all nodes' certificate reports, and the CA rotations in progress. */
 import {
   type CaName,
-  certificatesKey,
+  nodeCertificatesStoreKey,
   encodeRecord,
   type NodeCertificates,
-  planRotation,
+  planCaRotation,
   readCaRecords,
   readCertificates,
   readNodeRecords,
@@ -47,7 +47,7 @@ export async function readCertificateList(
     const { name, replacement } = record;
     if (replacement === undefined) return [];
     const { step, startedMs, stepStartedMs, overlapMs, without } = replacement;
-    const { waitingFor } = planRotation({ record: { ...record, replacement }, nodes, certificates, nowMs });
+    const { waitingFor } = planCaRotation({ record: { ...record, replacement }, nodes, certificates, nowMs });
     const overlapEnds = step === "sign" && overlapMs > 0 ? time(stepStartedMs + overlapMs) : "";
     return [{ authority: name, step, started: time(startedMs), overlapEnds, waitingFor, without }];
   });
@@ -57,6 +57,6 @@ export async function readCertificateList(
 }
 
 export async function putCertificates(storage: Storage, report: NodeCertificates): Promise<void> {
-  const put = { type: "put", key: certificatesKey(report.node), value: encodeRecord(report) } as const;
+  const put = { type: "put", key: nodeCertificatesStoreKey(report.node), value: encodeRecord(report) } as const;
   await storage.txn({ compare: [], success: [put], failure: [] });
 }

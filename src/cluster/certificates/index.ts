@@ -2,23 +2,28 @@ export { type CertificateList, putCertificates, readCertificateList } from "./ce
 export { parseCertificateReport } from "./certificate-report.ts";
 export { certificateSource } from "./certificate-source.ts";
 export { certificateWarnings, earliestNotAfterMs } from "./certificate-warnings.ts";
-export { isReservedDnsName, rejectReservedSans, type ServingNames, servingNames } from "./kubelet-names.ts";
-export { LiveCertificates } from "./live-certificates.ts";
+export {
+  isReservedDnsName,
+  rejectReservedSans,
+  type ServingCertificateSans,
+  servingCertificateSans,
+} from "./kubelet-names.ts";
+export { DynamicCertificates } from "./live-certificates.ts";
 export { createCaRecord, replaceCaRecords } from "./new-ca.ts";
 export { nextWorkerKeys } from "./next-keys.ts";
 export { inspectNodeCertificates } from "./node-certificates.ts";
 export { certificatePurposeOf } from "./purposes.ts";
 export { startCaRotationTask } from "./rotation-task.ts";
-export { renewAllCertificates, renewCertificates, type RenewingServer } from "./server-renewal.ts";
+export { renewAllCertificates, renewCertificates, type ServerRenewalContext } from "./server-renewal.ts";
 export { withSuccessorCas } from "./rotation-proofs.ts";
 export { reportCertificateWarnings } from "./warning-events.ts";
 export {
   isIdentityFile,
   isWorkerKey,
-  joiningKeys,
-  type JoiningKeys,
+  loadOrCreateJoinKeys,
+  type JoinKeyPairs,
   startCertificateRenewal,
-  proveIdentity,
+  signIdentityProof,
   readWorkerKeyPair,
   removeWorkerKeys,
   renewWorkerCertificates,

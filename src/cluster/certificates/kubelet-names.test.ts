@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { cidrsOf } from "#lib/base/index.ts";
 import { createCa, issueCertificate } from "#lib/pki/index.ts";
 import type { NodeRecord } from "#store/cluster/index.ts";
-import { isReservedDnsName, rejectReservedSans, servingNames } from "./kubelet-names.ts";
+import { isReservedDnsName, rejectReservedSans, servingCertificateSans } from "./kubelet-names.ts";
 
 const serviceCidrs = cidrsOf("10.43.0.0/16,fd00:43::/112");
 
@@ -17,7 +17,7 @@ test("API server and Service DNS names are reserved and cannot be node names", (
 test("a kubelet certificate includes only its own node's address", () => {
   const server = { name: "m1", address: "10.0.0.1", endpoint: "10.0.1.1" } as NodeRecord;
   const cluster = { nodes: [server], serviceCidrs };
-  const addressesOf = (address: string, name = "w1") => servingNames({ name, address }, cluster).ipAddresses;
+  const addressesOf = (address: string, name = "w1") => servingCertificateSans({ name, address }, cluster).ipAddresses;
   expect(addressesOf("10.0.0.9")).toEqual(["10.0.0.9"]);
   expect(addressesOf("2001:db8::9")).toEqual(["2001:db8::9"]);
   expect(addressesOf("10.0.0.1", "m1")).toEqual(["10.0.0.1"]);

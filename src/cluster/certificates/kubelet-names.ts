@@ -4,7 +4,7 @@
  * pods reach an API server.
  */
 import { checkDns1123Subdomain } from "#api/index.ts";
-import { canonicalIp, type Cidr, cidrHas, isIp, unmapIpv4 } from "#lib/base/index.ts";
+import { canonicalIp, type Cidr, cidrContainsIpString, isIp, unmapIpv4 } from "#lib/base/index.ts";
 import { describeCertificate } from "#lib/pki/index.ts";
 import type { NodeRecord } from "#store/cluster/index.ts";
 
@@ -14,7 +14,7 @@ export const isReservedDnsName = (name: string): boolean =>
 
 /** Clients treat `::ffff:10.43.0.1` as 10.43.0.1. */
 const isOfService = (address: string, serviceCidrs: readonly Cidr[]): boolean =>
-  serviceCidrs.some((range) => cidrHas(range, unmapIpv4(canonicalIp(address) ?? "")));
+  serviceCidrs.some((range) => cidrContainsIpString(range, unmapIpv4(canonicalIp(address) ?? "")));
 
 /** Checks a certificate issued for a CertificateSigningRequest. Returns it, or throws if it has a forbidden name. */
 export function rejectReservedSans(certificate: string, serviceCidrs: readonly Cidr[]): string {
@@ -30,7 +30,7 @@ export function rejectReservedSans(certificate: string, serviceCidrs: readonly C
   return certificate;
 }
 
-export interface ServingNames {
+export interface ServingCertificateSans {
   readonly dnsNames: readonly string[];
   readonly ipAddresses: readonly string[];
 }
@@ -39,10 +39,10 @@ export interface ServingNames {
  * Returns the names for a worker's certificate, omitting its address if that belongs to a Service or another node. The
  * worker still works, because API servers verify only the DNS name.
  */
-export function servingNames(
+export function servingCertificateSans(
   { name, address }: Pick<NodeRecord, "name" | "address">,
   { nodes, serviceCidrs }: { readonly nodes: readonly NodeRecord[]; readonly serviceCidrs: readonly Cidr[] },
-): ServingNames {
+): ServingCertificateSans {
   const spelled = (text: string): string => unmapIpv4(canonicalIp(text) ?? "");
   const isForeign =
     !isIp(address) ||

@@ -4,7 +4,7 @@ import type { ClusterPki } from "#lib/pki/index.ts";
 
 type Field = keyof ClusterPki;
 
-export class LiveCertificates {
+export class DynamicCertificates {
   /** The fields of `pki` change, so read them when they are used. */
   readonly pki: ClusterPki;
   /** The CAs that are no longer trusted, in PEM. Also changes at runtime. */

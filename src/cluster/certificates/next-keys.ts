@@ -5,10 +5,12 @@ import { createKey, type PkiDirectory, extractPublicKey, publicKeyOf } from "#li
 import { type RenewalResponse, workerCertificates, type WorkerKeys, workerKeysSchema } from "#store/cluster/index.ts";
 
 export const nextKeysFile = "next-keys.json";
-const nextKeysSchema = v.object({ rotationId: v.string(), privateKeys: workerKeysSchema });
+const nextWorkerKeysSchema = v.object({ rotationId: v.string(), privateKeys: workerKeysSchema });
 
 const read = (directory: PkiDirectory) =>
-  directory.has(nextKeysFile) ? decodeJson(nextKeysSchema, directory.read(nextKeysFile), nextKeysFile) : undefined;
+  directory.has(nextKeysFile)
+    ? decodeJson(nextWorkerKeysSchema, directory.read(nextKeysFile), nextKeysFile)
+    : undefined;
 
 const mapKeys = (keyOf: (name: keyof WorkerKeys) => string): WorkerKeys =>
   Object.fromEntries(workerCertificates.map((name) => [name, keyOf(name)])) as WorkerKeys;

@@ -2,7 +2,7 @@
  * Derives a cluster's current CAs from a replaced one. Each CA signs its successor, so a node that was offline during a
  * rotation, or the holder of an older join token, needs no other proof.
  */
-import { fingerprintOf, keyProof, extractPublicKey, splitPem } from "#lib/pki/index.ts";
+import { fingerprintOf, proofOfPossession, extractPublicKey, splitPem } from "#lib/pki/index.ts";
 import { type RotationProof, rotationProofPayload } from "#store/cluster/index.ts";
 
 export function signRotation(
@@ -10,7 +10,7 @@ export function signRotation(
   after: string,
 ): RotationProof {
   const text = rotationProofPayload(fingerprintOf(before.certificate), fingerprintOf(after));
-  return { before: before.certificate, after, proof: keyProof.create(before.key, text) };
+  return { before: before.certificate, after, proof: proofOfPossession.create(before.key, text) };
 }
 
 /** Returns `trusted` (PEM) together with all successors. */
@@ -22,7 +22,7 @@ export function withSuccessorCas(trusted: string, rotationProofs: readonly Rotat
       const from = fingerprintOf(before);
       const to = fingerprintOf(after);
       const isTrusted = known.has(from) && !known.has(to);
-      if (isTrusted && keyProof.isValid(extractPublicKey(before), rotationProofPayload(from, to), proof))
+      if (isTrusted && proofOfPossession.isValid(extractPublicKey(before), rotationProofPayload(from, to), proof))
         known.set(to, after);
     }
   }

@@ -1,11 +1,11 @@
 /** Leader task that advances each CA rotation once all nodes have completed its current step. */
-import { isFromFuture, repeat, type World } from "#lib/base/index.ts";
+import { isFutureTimestamp, repeat, type World } from "#lib/base/index.ts";
 import {
   caRecordKey,
   type CaRecord,
-  certificatesKey,
+  nodeCertificatesStoreKey,
   encodeRecord,
-  planRotation,
+  planCaRotation,
   readCaRecords,
   readCertificates,
   readCredentialRotation,
@@ -38,9 +38,9 @@ export async function advanceCaRotations({ world, storage, leaderKey }: Rotation
     const { name, replacement } = record;
     if (replacement === undefined) continue;
     const nowMs = world.clock.now();
-    const plan = planRotation({ record: { ...record, replacement }, nodes, certificates, nowMs, phase });
+    const plan = planCaRotation({ record: { ...record, replacement }, nodes, certificates, nowMs, phase });
     // Restart the step if the clock was set back.
-    const next = isFromFuture(replacement.stepStartedMs, nowMs) ? replacement.step : plan.next;
+    const next = isFutureTimestamp(replacement.stepStartedMs, nowMs) ? replacement.step : plan.next;
     if (next === undefined) continue;
     const { replacement: _, ...rest } = record;
     const moved: CaRecord =
@@ -52,7 +52,7 @@ export async function advanceCaRotations({ world, storage, leaderKey }: Rotation
     world.log.info("CA rotation advanced", { authority: name, step: next });
   }
   const names = new Set(nodes.map(({ name }) => name));
-  const gone = certificates.filter(({ node }) => !names.has(node)).map(({ node }) => certificatesKey(node));
+  const gone = certificates.filter(({ node }) => !names.has(node)).map(({ node }) => nodeCertificatesStoreKey(node));
   if (gone.length === 0) return;
   const success = gone.map((key) => ({ type: "delete", key }) as const);
   await txnAsLeader(storage, { compare: [], success, failure: [] }, leaderKey);

@@ -1,20 +1,20 @@
 /** Renews a running server's certificates: every minute, when a node joins, and when a CA is rotated. */
 import { errorMessage, type World } from "#lib/base/index.ts";
 import { type ClusterPki, type PkiDirectory, restoreCaFiles } from "#lib/pki/index.ts";
-import { certificatesKey, encodeRecord, type NodeRecord, readNodeRecords } from "#store/cluster/index.ts";
+import { nodeCertificatesStoreKey, encodeRecord, type NodeRecord, readNodeRecords } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { putCertificates } from "./certificate-list.ts";
-import type { LiveCertificates } from "./live-certificates.ts";
+import type { DynamicCertificates } from "./live-certificates.ts";
 import { inspectNodeCertificates } from "./node-certificates.ts";
 import { certificatePurposes } from "./purposes.ts";
 import { syncCaFiles } from "./server-ca-files.ts";
 
-export interface RenewingServer {
+export interface ServerRenewalContext {
   readonly world: Pick<World, "log">;
   readonly nodeName: string;
   readonly storage: Storage;
   readonly directory: PkiDirectory;
-  readonly certificates: LiveCertificates;
+  readonly certificates: DynamicCertificates;
   /**
    * Reads the directory, and issues each certificate that is missing, expires soon, or lacks the name of one of
    * `nodes`.
@@ -23,7 +23,7 @@ export interface RenewingServer {
 }
 
 /** Renews what is due, and reports the certificates to the cluster. A failed renewal becomes part of that report. */
-export function renewCertificates(server: RenewingServer, nodes: readonly NodeRecord[]): Promise<void> {
+export function renewCertificates(server: ServerRenewalContext, nodes: readonly NodeRecord[]): Promise<void> {
   return server.certificates.exclusively(async () => report(server, await renew(server, nodes)));
 }
 
@@ -31,7 +31,7 @@ export function renewCertificates(server: RenewingServer, nodes: readonly NodeRe
  * Reissues all of this server's certificates, for `agent certs rotate`. Rejects if that fails. It needs no quorum,
  * because a bad certificate may be why there is none.
  */
-export function renewAllCertificates(server: RenewingServer): Promise<void> {
+export function renewAllCertificates(server: ServerRenewalContext): Promise<void> {
   return server.certificates.exclusively(async () => {
     const nodes = await readNodeRecords(server.storage, true);
     for (const name of Object.keys(certificatePurposes)) server.directory.remove(`${name}.crt`);
@@ -46,7 +46,7 @@ export function renewAllCertificates(server: RenewingServer): Promise<void> {
 }
 
 /** Returns why the renewal failed, if it did. */
-async function renew(server: RenewingServer, nodes: readonly NodeRecord[]): Promise<string | undefined> {
+async function renew(server: ServerRenewalContext, nodes: readonly NodeRecord[]): Promise<string | undefined> {
   const { world, directory, certificates } = server;
   const problem = await attempt(world, async () => {
     if (restoreCaFiles(directory, certificates.pki)) {
@@ -61,9 +61,12 @@ async function renew(server: RenewingServer, nodes: readonly NodeRecord[]): Prom
 }
 
 /** Call this only once the components use the certificates, because the cluster relies on the report. */
-async function report({ nodeName, storage, directory }: RenewingServer, problem: string | undefined): Promise<void> {
+async function report(
+  { nodeName, storage, directory }: ServerRenewalContext,
+  problem: string | undefined,
+): Promise<void> {
   const own = { ...inspectNodeCertificates(directory, nodeName), ...(problem === undefined ? {} : { problem }) };
-  const { kvs } = await storage.range({ key: certificatesKey(own.node), serializable: true });
+  const { kvs } = await storage.range({ key: nodeCertificatesStoreKey(own.node), serializable: true });
   const isKnown = kvs[0] !== undefined && Buffer.from(kvs[0].value).equals(encodeRecord(own));
   if (!isKnown) await putCertificates(storage, own);
 }

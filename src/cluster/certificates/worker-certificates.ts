@@ -8,7 +8,7 @@ import {
   fingerprintOf,
   isValidFor,
   type KeyPair,
-  keyProof,
+  proofOfPossession,
   type PkiDirectory,
   publicKeyOf,
   renewBeforeDays,
@@ -26,7 +26,7 @@ import { installRenewedKeys, matchesPrivateKey, nextKeysFile } from "./next-keys
 import { inspectNodeCertificates } from "./node-certificates.ts";
 
 /** The keys that a node uses for its join request. */
-export interface JoiningKeys {
+export interface JoinKeyPairs {
   /** The public keys. */
   readonly keys: WorkerKeys;
   /** True if no earlier join attempt used these keys. */
@@ -36,14 +36,14 @@ export interface JoiningKeys {
 }
 
 /** Persists the keys before the node joins, so that it retries with the same keys after a crash. */
-export function joiningKeys(directory: PkiDirectory): JoiningKeys {
+export function loadOrCreateJoinKeys(directory: PkiDirectory): JoinKeyPairs {
   const areNew = !directory.has("kubelet.key");
   const entries = workerCertificates.map((name) => {
     if (!directory.has(`${name}.key`)) directory.write(`${name}.key`, createKey().key);
     return [name, publicKeyOf(directory.read(`${name}.key`))] as const;
   });
   const keys = Object.fromEntries(entries) as WorkerKeys;
-  return { keys, areNew, prove: (text) => keyProof.create(directory.read("kubelet.key"), text) };
+  return { keys, areNew, prove: (text) => proofOfPossession.create(directory.read("kubelet.key"), text) };
 }
 
 /**
@@ -97,7 +97,7 @@ export async function renewWorkerCertificates(
   const isOutdated = present !== undefined && !usesAuthorities(read, present);
   if (!isDue && !isOutdated) return false;
   try {
-    const proof = keyProof.create(read("kubelet.key"), renewalProofPayload(nodeName));
+    const proof = proofOfPossession.create(read("kubelet.key"), renewalProofPayload(nodeName));
     const { files } = await source.renew({ name: nodeName, proof }, read("ca.crt"));
     // During a CA rotation, some servers are a step behind the others.
     const isUseful = isDue || usesAuthorities((file) => files[`pki/${file}`] ?? "", present!);
@@ -165,5 +165,7 @@ export const isIdentityFile = (file: string): boolean =>
   [...identityKeys, nextKeysFile].some((name) => file.startsWith(name));
 
 /** Signs a text with each of the node's identity keys. */
-export const proveIdentity = (directory: PkiDirectory, text: string): readonly string[] =>
-  identityKeys.filter((file) => directory.has(file)).map((file) => keyProof.create(directory.read(file), text));
+export const signIdentityProof = (directory: PkiDirectory, text: string): readonly string[] =>
+  identityKeys
+    .filter((file) => directory.has(file))
+    .map((file) => proofOfPossession.create(directory.read(file), text));

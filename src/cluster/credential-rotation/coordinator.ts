@@ -8,17 +8,17 @@ import type { ClusterPki } from "#lib/pki/index.ts";
 import {
   clusterCaNames,
   type CredentialRotation,
-  exposureRange,
+  credentialExposureKeyRange,
   readCaRecords,
   readCredentialRotation,
-  readExposures,
-  rotationKey,
-  rotationRange,
+  readCredentialExposures,
+  rotationStoreKey,
+  rotationKeyRange,
   type RotationStep,
 } from "#store/cluster/index.ts";
 import type { Compare, Op, Storage } from "#store/mvcc/index.ts";
 import { newKeysOf, type RotationPhasePlan, planRotationPhase, type RotationInput } from "./plan.ts";
-import { fingerprintOfKeys, unchangedRecordGuard, putRotation, readRotationInput } from "./state.ts";
+import { keySetFingerprint, unchangedRecordGuard, putRotation, readRotationInput } from "./state.ts";
 
 export interface NodeFingerprint {
   readonly node: string;
@@ -59,7 +59,7 @@ export class RotationCoordinator {
       waitingFor,
       contested,
       fingerprints: fingerprintsOf(input),
-      isExposed: (await readExposures(storage)).length > 0,
+      isExposed: (await readCredentialExposures(storage)).length > 0,
       step: input.replacements.find(({ authority }) => authority === "ca")?.step,
     };
   }
@@ -90,12 +90,12 @@ export class RotationCoordinator {
     const { compare, success } = replaceCaRecords(records, created);
     const approved = putRotation({ ...rotation, phase: "authorities", phaseStartedMs: nowMs });
     // A server that is removed from now on has the new keys, and is a new exposure.
-    await this.#write(rotation, [...success, approved, { type: "delete", ...exposureRange }], compare);
+    await this.#write(rotation, [...success, approved, { type: "delete", ...credentialExposureKeyRange }], compare);
     world.log.info("started to replace all credentials", { id });
   }
 
   async cancel(id: string): Promise<void> {
-    await this.#write(await this.#read(id, "nodeKeys"), [{ type: "delete", ...rotationRange }]);
+    await this.#write(await this.#read(id, "nodeKeys"), [{ type: "delete", ...rotationKeyRange }]);
   }
 
   async completeStep(id: string, step: string): Promise<void> {
@@ -104,12 +104,12 @@ export class RotationCoordinator {
   }
 
   async finish(id: string): Promise<void> {
-    await this.#write(await this.#read(id, "secrets"), [{ type: "delete", ...rotationRange }]);
+    await this.#write(await this.#read(id, "secrets"), [{ type: "delete", ...rotationKeyRange }]);
   }
 
   /** Withdraws the advice to rotate. Returns whether there was any. */
   async dismissAdvice(): Promise<boolean> {
-    const success = [{ type: "delete", ...exposureRange }] as const;
+    const success = [{ type: "delete", ...credentialExposureKeyRange }] as const;
     const { responses } = await this.#options.storage.txn({ compare: [], success, failure: [] });
     return responses[0]?.type === "delete" && responses[0].deleted > 0;
   }
@@ -121,7 +121,7 @@ export class RotationCoordinator {
   }
 
   async #write(basis: CredentialRotation | undefined, success: readonly Op[], more: readonly Compare[] = []) {
-    const compare = [unchangedRecordGuard(rotationKey, basis), ...more];
+    const compare = [unchangedRecordGuard(rotationStoreKey, basis), ...more];
     const { succeeded } = await this.#options.storage.txn({ compare, success, failure: [] });
     if (!succeeded) throw new Error(concurrentChange);
   }
@@ -132,5 +132,5 @@ const concurrentChange = "another command has changed the rotation in the meanti
 const fingerprintsOf = ({ nodes, reports }: RotationInput): readonly NodeFingerprint[] =>
   nodes.flatMap((node) => {
     const keys = newKeysOf(node, reports.get(node.name));
-    return keys === undefined ? [] : [{ node: node.name, fingerprint: fingerprintOfKeys(keys) }];
+    return keys === undefined ? [] : [{ node: node.name, fingerprint: keySetFingerprint(keys) }];
   });

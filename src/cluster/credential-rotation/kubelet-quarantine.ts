@@ -4,7 +4,7 @@
  */
 import { describeCertificate, type PkiDirectory } from "#lib/pki/index.ts";
 import type { RotationNotice } from "#store/cluster/index.ts";
-import type { KubeletRenewal } from "./kubelet-renewal.ts";
+import type { KubeletCredentialRenewer } from "./kubelet-renewal.ts";
 
 /** Holds the CAs whose clients are admitted. It is empty until the new CAs exist. */
 const file = "quarantine.crt";
@@ -13,7 +13,7 @@ const read = (directory: PkiDirectory): string | undefined => (directory.has(fil
 
 /** Resolves when it is safe to generate keys on this node. */
 export async function updateKubeletQuarantine(
-  { kubelet, directory }: { readonly kubelet: KubeletRenewal; readonly directory: PkiDirectory },
+  { kubelet, directory }: { readonly kubelet: KubeletCredentialRenewer; readonly directory: PkiDirectory },
   { rotation }: RotationNotice,
 ): Promise<void> {
   const wanted = rotation?.phase === "secrets" ? undefined : rotation?.newCas;

@@ -11,7 +11,7 @@ export interface KubeletCredentials {
   replaceNetworkKeys(rotationId: string): Promise<boolean>;
 }
 
-export class KubeletRenewal {
+export class KubeletCredentialRenewer {
   readonly #kubelet: KubeletCredentials;
   /** The key that has signed the tokens of all pods. */
   #tokenKeyId: string | undefined;

@@ -1,15 +1,15 @@
 /** The leader's part of a credential rotation: it advances the phases, and reports what needs the administrator. */
-import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { podNetworkAnnotation } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { World } from "#lib/base/index.ts";
 import {
   type NodeRecord,
   readCredentialRotation,
-  readExposures,
+  readCredentialExposures,
   putExposureOp,
-  rotationKey,
-  rotationRange,
+  rotationStoreKey,
+  rotationKeyRange,
   tokenPrefix,
 } from "#store/cluster/index.ts";
 import { type LeaderKey, type Op, type Storage, txnAsLeader } from "#store/mvcc/index.ts";
@@ -39,10 +39,10 @@ export async function advanceCredentialRotation(options: LeaderTaskOptions): Pro
   const rotation = await readCredentialRotation(storage, true);
   if (rotation === undefined) return;
   if (rotation.phase === "nodeKeys" && Math.abs(world.clock.now() - rotation.startedMs) > approvalMsMax) {
-    const success = [{ type: "delete", ...rotationRange }, putExposureOp({ type: "abandonedRotation" })] as const;
+    const success = [{ type: "delete", ...rotationKeyRange }, putExposureOp({ type: "abandonedRotation" })] as const;
     await txnAsLeader(
       storage,
-      { compare: [unchangedRecordGuard(rotationKey, rotation)], success, failure: [] },
+      { compare: [unchangedRecordGuard(rotationStoreKey, rotation)], success, failure: [] },
       leaderKey,
     );
     return;
@@ -56,7 +56,7 @@ export async function advanceCredentialRotation(options: LeaderTaskOptions): Pro
   const success = [putRotation(next), ...(isLast ? joinRevocations : [])];
   await txnAsLeader(
     storage,
-    { compare: [unchangedRecordGuard(rotationKey, rotation)], success, failure: [] },
+    { compare: [unchangedRecordGuard(rotationStoreKey, rotation)], success, failure: [] },
     leaderKey,
   );
   world.log.info("credential rotation advanced", { phase: next.phase });
@@ -67,13 +67,14 @@ async function revokeObjects(client: Client, members: readonly NodeRecord[]): Pr
   const { secrets, nodes } = resourceReferences;
   const namespace = "kube-system";
   const tokens = await client.list(secrets, { namespace, fieldSelector: "type=bootstrap.kubernetes.io/token" });
-  for (const { metadata } of tokens.items) await ifFound(client.delete(secrets, { namespace, name: metadata.name! }));
+  for (const { metadata } of tokens.items)
+    await undefinedIfNotFound(client.delete(secrets, { namespace, name: metadata.name! }));
 
   const names = new Set(members.map(({ name }) => name));
   const patch = { metadata: { annotations: { [podNetworkAnnotation]: null } } };
   for (const { metadata } of (await client.list(nodes, { metadataOnly: true })).items) {
     if (names.has(metadata.name!) || metadata.annotations?.[podNetworkAnnotation] === undefined) continue;
-    await ifFound(client.patch(nodes, { name: metadata.name! }, patch, { type: "merge" }));
+    await undefinedIfNotFound(client.patch(nodes, { name: metadata.name! }, patch, { type: "merge" }));
   }
 }
 
@@ -86,7 +87,7 @@ export async function findCredentialProblems(storage: Storage, failure?: string)
   }
   const problems: ComponentProblem[] = [];
   const servers: string[] = [];
-  for (const exposure of await readExposures(storage)) {
+  for (const exposure of await readCredentialExposures(storage)) {
     if (exposure.type === "removedServer") servers.push(exposure.node);
     else if (exposure.type === "abandonedRotation")
       problems.push({

@@ -12,20 +12,20 @@ import {
 } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { updateKubeletQuarantine } from "./kubelet-quarantine.ts";
-import type { KubeletRenewal } from "./kubelet-renewal.ts";
-import { fingerprintOfKeys, readRotationNotice, replaceRotationReport } from "./state.ts";
+import type { KubeletCredentialRenewer } from "./kubelet-renewal.ts";
+import { keySetFingerprint, readRotationNotice, replaceRotationReport } from "./state.ts";
 
-export interface RotatingServer {
+export interface ServerRotationContext {
   readonly log: Logger;
   readonly nodeName: string;
   readonly directory: PkiDirectory;
   readonly storage: Storage;
-  readonly kubelet: KubeletRenewal;
+  readonly kubelet: KubeletCredentialRenewer;
   readonly tokenUsers: () => NonNullable<RotationReport["tokenUsers"]>;
 }
 
 /** Does what the current phase asks, and reports it. Call it every few seconds until it returns `idle`. */
-export async function rotateServerCredentials(server: RotatingServer): Promise<"busy" | "idle"> {
+export async function rotateServerCredentials(server: ServerRotationContext): Promise<"busy" | "idle"> {
   const { storage, kubelet } = server;
   const notice = await readRotationNotice(storage);
   await updateKubeletQuarantine(server, notice);
@@ -37,7 +37,7 @@ export async function rotateServerCredentials(server: RotatingServer): Promise<"
 }
 
 async function report(
-  server: RotatingServer,
+  server: ServerRotationContext,
   rotation: CredentialRotation,
   unrefreshedPods: readonly string[] | undefined,
 ): Promise<void> {
@@ -46,7 +46,7 @@ async function report(
   if (rotation.phase === "nodeKeys" && stored?.nodeKey === undefined) {
     const { key, publicKey } = createKey();
     directory.write("node.key", key);
-    log.warn("generated new node keys", { fingerprint: fingerprintOfKeys(publicKey) });
+    log.warn("generated new node keys", { fingerprint: keySetFingerprint(publicKey) });
   }
   const nodeKey = publicKeyOf(directory.read("node.key"));
   const record = await readNodeRecord(storage, node);

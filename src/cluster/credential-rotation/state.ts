@@ -10,7 +10,7 @@ import {
   readCredentialRotation,
   readNodeRecords,
   readRotationReports,
-  rotationKey,
+  rotationStoreKey,
   type RotationNotice,
   type RotationReport,
   rotationReportKey,
@@ -61,7 +61,7 @@ export const unchangedRecordGuard = (key: string, record: object | undefined): C
 
 export const putRotation = (rotation: CredentialRotation): Op => ({
   type: "put",
-  key: rotationKey,
+  key: rotationStoreKey,
   value: encodeRecord(rotation),
 });
 
@@ -74,11 +74,11 @@ export async function replaceRotationReport(
   if (equalJson(stored, next)) return;
   const key = rotationReportKey(next.node);
   await storage.txn({
-    compare: [unchangedRecordGuard(rotationKey, rotation), unchangedRecordGuard(key, stored)],
+    compare: [unchangedRecordGuard(rotationStoreKey, rotation), unchangedRecordGuard(key, stored)],
     success: [{ type: "put", key, value: encodeRecord(next) }],
     failure: [],
   });
 }
 
 /** Returns the 128 bits by which the administrator compares a node's new keys with that node's own log. */
-export const fingerprintOfKeys = (publicKeys: string): string => sha256Hex(publicKeys).slice(0, 32);
+export const keySetFingerprint = (publicKeys: string): string => sha256Hex(publicKeys).slice(0, 32);

@@ -5,7 +5,7 @@
 import * as v from "valibot";
 import { equalJson } from "#lib/base/index.ts";
 import type { Infer } from "#lib/base/schema/index.ts";
-import { isPublicKey, keyProof } from "#lib/pki/index.ts";
+import { isPublicKey, proofOfPossession } from "#lib/pki/index.ts";
 import {
   type NodeRecord,
   readCredentialRotation,
@@ -18,7 +18,7 @@ import type { Storage } from "#store/mvcc/index.ts";
 import { acceptsOldKeys, newKeysOf } from "./plan.ts";
 import { replaceRotationReport } from "./state.ts";
 
-export const workerReportSchema = v.object({
+export const workerRotationReportSchema = v.object({
   ...v.pick(rotationReportSchema, ["rotationId", "unrefreshedPods"]).entries,
   workerKeys: v.pipe(
     workerKeysSchema,
@@ -27,9 +27,9 @@ export const workerReportSchema = v.object({
   /** Signature of `reportSigningPayload` by the kubelet key, because the holder of the CA key can impersonate any node. */
   proof: v.string(),
 });
-export type WorkerReport = Infer<typeof workerReportSchema>;
+export type WorkerRotationReport = Infer<typeof workerRotationReportSchema>;
 
-export const reportSigningPayload = (node: string, report: Omit<WorkerReport, "proof">): string =>
+export const reportSigningPayload = (node: string, report: Omit<WorkerRotationReport, "proof">): string =>
   `the keys of ${node} in the rotation ${report.rotationId} are ${newKeysOf({ role: "worker" }, report)}`;
 
 /**
@@ -42,12 +42,12 @@ export const oldKeyGraceMs = 30_000;
 export async function acceptWorkerReport(
   storage: Storage,
   record: NodeRecord,
-  { report, nowMs }: { readonly report: WorkerReport; readonly nowMs: number },
+  { report, nowMs }: { readonly report: WorkerRotationReport; readonly nowMs: number },
 ): Promise<boolean> {
   const { name: node, keys, formerKeys } = record;
   const { rotationId, workerKeys, unrefreshedPods, proof } = report;
   const signer = [keys, formerKeys].find(
-    (each) => each && keyProof.isValid(each.kubelet, reportSigningPayload(node, report), proof),
+    (each) => each && proofOfPossession.isValid(each.kubelet, reportSigningPayload(node, report), proof),
   );
   if (signer === undefined) return false;
   const rotation = await readCredentialRotation(storage);
@@ -80,7 +80,7 @@ export async function withApprovedKeys(storage: Storage, record: NodeRecord): Pr
 }
 
 /** Reports whether the holder of a stolen key could act as this worker while new CA keys exist. */
-export async function isWorkerExposed(storage: Storage, record: NodeRecord): Promise<boolean> {
+export async function isWorkerKeyExposed(storage: Storage, record: NodeRecord): Promise<boolean> {
   const approved = await readApproved(storage, record);
   return approved !== undefined && (acceptsOldKeys(record, approved.report) || approved.report?.isContested === true);
 }

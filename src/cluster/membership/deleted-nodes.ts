@@ -1,7 +1,7 @@
 /** Leader task that makes `kubectl delete node` remove a worker from the cluster. */
 import { type Client, createInformerSet, resourceReferences } from "#api/client/index.ts";
 import type { World } from "#lib/base/index.ts";
-import { encodeRecord, formerMemberKey, nodeRecordKey, readNodeRecord } from "#store/cluster/index.ts";
+import { encodeRecord, removedMemberKey, nodeRecordKey, readNodeRecord } from "#store/cluster/index.ts";
 import { type LeaderKey, type Storage, txnAsLeader } from "#store/mvcc/index.ts";
 
 export interface DeletedNodesOptions {
@@ -19,7 +19,7 @@ export function removeWorkersOfDeletedNodes({ world, storage, leaderKey, client 
   const removeWorker = async (name: string): Promise<void> => {
     const record = await readNodeRecord(storage, name);
     if (record === undefined) {
-      const success = [{ type: "delete", key: formerMemberKey(name) }] as const;
+      const success = [{ type: "delete", key: removedMemberKey(name) }] as const;
       await txnAsLeader(storage, { compare: [], success, failure: [] }, leaderKey);
     }
     if (record?.role !== "worker") return;

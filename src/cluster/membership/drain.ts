@@ -1,5 +1,5 @@
 /** Cordons a leaving node and evicts its pods, respecting disruption budgets. */
-import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { isReason, keyOf } from "#api/index.ts";
 import { selfCordonedAnnotation } from "#api/kubun/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
@@ -15,15 +15,15 @@ export async function evictPods(client: Client, nodeName: string): Promise<reado
 
 /** Does nothing if there is no such Node, or if it is cordoned already. `client` acts as the node. */
 export async function cordon(client: Client, name: string): Promise<void> {
-  const node = await ifFound(client.get(resourceReferences.nodes, { name }));
+  const node = await undefinedIfNotFound(client.get(resourceReferences.nodes, { name }));
   if (node === undefined || node.spec?.unschedulable) return;
   const patch = { metadata: { annotations: { [selfCordonedAnnotation]: "true" } }, spec: { unschedulable: true } };
-  await ifFound(client.patch(resourceReferences.nodes, { name }, patch, { type: "merge" }));
+  await undefinedIfNotFound(client.patch(resourceReferences.nodes, { name }, patch, { type: "merge" }));
 }
 
 /** Deletes a lost node's Node object, and force-deletes its pods. */
 export async function deleteNodeAndPods(client: Client, nodeName: string): Promise<void> {
-  await ifFound(client.delete(resourceReferences.nodes, { name: nodeName }));
+  await undefinedIfNotFound(client.delete(resourceReferences.nodes, { name: nodeName }));
   const { items } = await client.list(resourceReferences.pods, { fieldSelector: `spec.nodeName=${nodeName}` });
   const remove = async ({ metadata: { name, namespace, uid } }: Pod) => {
     const options = { gracePeriodSeconds: 0, preconditions: { uid } };

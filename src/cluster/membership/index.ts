@@ -9,6 +9,6 @@ export { type MemberInfo, readMemberInfos } from "./member-info.ts";
 export { NodeRecordWatcher } from "./node-record-watcher.ts";
 export { findNode, requestPodCidr } from "./pod-cidr.ts";
 export { RestoredNodes } from "./restored-nodes.ts";
-export { handleServerOffer } from "./server-offer.ts";
-export { ServerListFollower } from "./server-list.ts";
+export { handleServerListOffer } from "./server-offer.ts";
+export { ServerListWatcher } from "./server-list.ts";
 export { canReceiveVolumes, findMovableVolumes, startVolumeMove, volumeDisplayName } from "./volume-moves.ts";

@@ -1,6 +1,6 @@
 /** Joins a cluster: sends the token to one of its nodes, and receives certificates and the cluster's settings. */
 import * as v from "valibot";
-import { withSuccessorCas, type JoiningKeys } from "#cluster/certificates/index.ts";
+import { withSuccessorCas, type JoinKeyPairs } from "#cluster/certificates/index.ts";
 import { type Clock, errorMessage, type IpFamily, joinHostPort, sleep, type World } from "#lib/base/index.ts";
 import { type Infer, readJsonResponse } from "#lib/base/schema/index.ts";
 import { fingerprintOf, splitPem } from "#lib/pki/index.ts";
@@ -35,7 +35,7 @@ export interface JoinOptions {
   readonly token: string;
   /** This node's Kubernetes version, which must be compatible with the cluster's. */
   readonly version: string;
-  readonly keys: JoiningKeys;
+  readonly keys: JoinKeyPairs;
   /** Signs a text with each of the node's former keys, if it joins with an existing data directory. */
   readonly proveFormerKeys?: ((text: string) => readonly string[]) | undefined;
   /** Describes this node. Its address depends on the cluster's IP families, which are passed primary first. */

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import {
-  affinityToNode,
+  volumeNodeAffinityFor,
   type ClusterImage,
   imageKey,
   imageReportAnnotation,
@@ -37,7 +37,7 @@ const volume = (nodeName: string, driver: string): PersistentVolume => ({
   metadata: { name: "pv" },
   spec: {
     csi: { driver, volumeHandle: "1" },
-    nodeAffinity: affinityToNode(nodeName),
+    nodeAffinity: volumeNodeAffinityFor(nodeName),
     claimRef: { namespace: "shop", name: "db" },
   },
 });

@@ -3,17 +3,17 @@ import * as v from "valibot";
 import {
   type ClusterImage,
   controllerOf,
-  copyBlockerOf,
-  holdsImage,
+  imageCopyBlockerOf,
+  nodeHasImage,
   isLocalVolume,
   isNodeReady,
-  isPinned,
+  isPinnedToNode,
   keyOf,
   localVolumeNodeOf,
   localNodeOfSnapshot,
   type VolumeSnapshotContent,
 } from "#api/index.ts";
-import { serverPathsOf } from "#api/kubun/index.ts";
+import { serverNetworkPathsOf } from "#api/kubun/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import type { Infer } from "#lib/base/schema/index.ts";
 import type { NodeRecord } from "#store/cluster/index.ts";
@@ -81,7 +81,7 @@ function* pinnedPods(input: LeaveInput): Iterable<LeaveBlocker> {
   const node = ownNode(input);
   for (const pod of input.pods) {
     // Volumes pin no pod here, because they move or are reported themselves.
-    if (!node || !isEvictable(pod) || !controllerOf(pod) || !isPinned(pod, node, () => undefined)) continue;
+    if (!node || !isEvictable(pod) || !controllerOf(pod) || !isPinnedToNode(pod, node, () => undefined)) continue;
     const remedy = "Remove the workload's node selector or bind mounts, or deploy it on another node.";
     yield { type: "volume", what: `The pod ${keyOf(pod)} can run only on this node.`, remedy };
   }
@@ -93,14 +93,14 @@ function* lastImageCopies(input: LeaveInput): Iterable<LeaveBlocker> {
   const others = otherNodes(input);
   for (const image of input.images) {
     // The node that loaded the image may not have reported its copy yet.
-    const isHere = image.spec.nodeName === input.nodeName || (node !== undefined && holdsImage(node, image));
-    if (!isHere || others.some((other) => isNodeReady(other) && holdsImage(other, image))) continue;
+    const isHere = image.spec.nodeName === input.nodeName || (node !== undefined && nodeHasImage(node, image));
+    if (!isHere || others.some((other) => isNodeReady(other) && nodeHasImage(other, image))) continue;
     const { reference, architecture } = image.spec;
     yield {
       type: "image",
       what: `No other ready node has a copy of the loaded image ${reference}.`,
       remedy: `Start another ${architecture} node with free disk space, or remove the image with "agent image rm".`,
-      isTransient: others.some((other) => copyBlockerOf(other, image) === undefined),
+      isTransient: others.some((other) => imageCopyBlockerOf(other, image) === undefined),
     };
   }
 }
@@ -110,7 +110,7 @@ function* dependentWorkers(input: LeaveInput): Iterable<LeaveBlocker> {
   const roles = new Map(input.records.map(({ name, role }) => [name, role]));
   for (const node of otherNodes(input)) {
     const name = node.metadata.name!;
-    const paths = serverPathsOf(node).filter(({ server }) => roles.get(server) === "server");
+    const paths = serverNetworkPathsOf(node).filter(({ server }) => roles.get(server) === "server");
     if (roles.get(name) !== "worker" || paths.length !== 1 || paths[0]!.server !== input.nodeName) continue;
     yield {
       type: "worker",

@@ -6,7 +6,7 @@ import {
   nodePrefixEnd,
   type NodeRecord,
   readNodeRecords,
-  rotationKey,
+  rotationStoreKey,
 } from "#store/cluster/index.ts";
 import type { Storage, WatchHandle } from "#store/mvcc/index.ts";
 
@@ -55,7 +55,7 @@ export class NodeRecordWatcher {
     const ranges = [
       { key: nodePrefix, rangeEnd: nodePrefixEnd },
       { key: caRecordPrefix, rangeEnd: "/kubun/authorities0" },
-      { key: rotationKey },
+      { key: rotationStoreKey },
     ];
     this.#watches = ranges.map((range) => this.#options.storage.watch(range, callbacks));
     this.refresh();

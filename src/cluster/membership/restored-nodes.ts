@@ -20,7 +20,7 @@ import {
   restoredNodePrefixEnd,
   restoredNodeSchema,
   serverAddresses,
-  serverOfferResponseSchema,
+  serverListOfferResponseSchema,
 } from "#store/cluster/index.ts";
 import { type LeaderKey, type Storage, txnAsLeader } from "#store/mvcc/index.ts";
 import { deleteNodeAndPods } from "./drain.ts";
@@ -145,7 +145,7 @@ export class RestoredNodes {
         method: "PUT",
         signal: AbortSignal.any([late.signal, this.#stopped.signal]),
       });
-      if ((await readJsonResponse(serverOfferResponseSchema, response, name)) !== "taken") return;
+      if ((await readJsonResponse(serverListOfferResponseSchema, response, name)) !== "taken") return;
     } finally {
       cancel();
     }

@@ -4,7 +4,7 @@ import { createFakeWorld } from "#lib/base/fake-world.ts";
 import type { ServerList } from "#store/cluster/index.ts";
 import { statusResponse } from "#test/support/status-response.ts";
 import { promotionFormat } from "./formats.ts";
-import { ServerListFollower } from "./server-list.ts";
+import { ServerListWatcher } from "./server-list.ts";
 
 const servers = ["m1", "w1"].map((name) => ({ name, address: name, port: 6443 }));
 const promotion = { clusterId: "c", memberId: 7, files: {} };
@@ -19,7 +19,7 @@ function follow() {
   const transport = async ({ method }: Request) =>
     method === "POST" ? new Response(promotionFormat.pack(promotion)) : respond();
   const client = createClient({ transport, userAgent: "test" });
-  const follower = new ServerListFollower({ world, client, nodeName: "w1", periodMs: 1_000, ...callbacks });
+  const follower = new ServerListWatcher({ world, client, nodeName: "w1", periodMs: 1_000, ...callbacks });
   const poll = (response: () => Response) => {
     respond = response;
     return world.advance(1_000);

@@ -34,7 +34,7 @@ export interface ServerListOptions {
 
 const removal = `the cluster does not know this node any more; ${rejoinAdvice}`;
 
-export class ServerListFollower {
+export class ServerListWatcher {
   readonly #options: ServerListOptions;
   readonly #cancel: Cancel;
   #state: "member" | "removed" | "stopped" = "member";

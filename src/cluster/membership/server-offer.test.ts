@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import { handleServerOffer } from "./server-offer.ts";
+import { handleServerListOffer } from "./server-offer.ts";
 
 const server = (address: string, port: number) => ({ name: "", address, port });
 const answer = (working: readonly string[]) =>
-  handleServerOffer({
+  handleServerListOffer({
     present: [server("a", 1), server("a", 2), server("b", 1)],
     offered: [server("a", 1), server("c", 3)],
     isWorking: async ({ address, port }) => working.includes(`${address}:${port}`),

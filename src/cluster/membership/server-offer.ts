@@ -1,7 +1,7 @@
 /** Decides whether a worker switches to the servers that a restored cluster offers it. */
-import type { ServerAddress, ServerOfferResponse } from "#store/cluster/index.ts";
+import type { ServerAddress, ServerListOfferResponse } from "#store/cluster/index.ts";
 
-export interface ServerOffer {
+export interface ServerListOffer {
   readonly offered: readonly ServerAddress[];
   readonly present: readonly ServerAddress[];
   /** Returns whether the server has a quorum and knows this node as a member. */
@@ -13,7 +13,11 @@ export interface ServerOffer {
  * workers. A worker therefore stays with its current servers while any of them works. Rejects if none of the offered
  * servers is reachable.
  */
-export async function handleServerOffer({ offered, present, isWorking }: ServerOffer): Promise<ServerOfferResponse> {
+export async function handleServerListOffer({
+  offered,
+  present,
+  isWorking,
+}: ServerListOffer): Promise<ServerListOfferResponse> {
   const isAnyWorking = async (servers: readonly ServerAddress[]): Promise<boolean> =>
     (await Promise.all(servers.map(isWorking))).includes(true);
   const others = present.filter(

@@ -1,7 +1,7 @@
 /** Requests moves of a node's local volumes. The VolumeMove controller performs them. */
-import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import {
-  hasMoveEnded,
+  isVolumeMoveFinished,
   isLocalVolume,
   isLocalVolumeUsed,
   isNodeReady,
@@ -29,7 +29,9 @@ async function outlivesPod(client: Client, { spec }: PersistentVolume): Promise<
   if (spec!.persistentVolumeReclaimPolicy !== "Delete") return true;
   const { namespace, name = "", uid } = spec!.claimRef ?? {};
   const claim =
-    name === "" ? undefined : await ifFound(client.get(resourceReferences.persistentVolumeClaims, { namespace, name }));
+    name === ""
+      ? undefined
+      : await undefinedIfNotFound(client.get(resourceReferences.persistentVolumeClaims, { namespace, name }));
   if (claim === undefined || claim.metadata.uid !== uid || claim.metadata.deletionTimestamp) return false;
   return !claim.metadata.ownerReferences?.some(({ kind, controller }) => controller && kind === "Pod");
 }
@@ -44,13 +46,15 @@ export const volumeDisplayName = ({ metadata, spec }: PersistentVolume): string 
 /** A move is named after its volume. A move in progress is returned as is, and a finished one is replaced. */
 export async function startVolumeMove(client: Client, spec: VolumeMove["spec"]): Promise<VolumeMove> {
   const name = spec.volumeName;
-  const present = await ifFound(client.get(volumeMoves, { name }));
-  if (present !== undefined && !hasMoveEnded(present)) return present;
+  const present = await undefinedIfNotFound(client.get(volumeMoves, { name }));
+  if (present !== undefined && !isVolumeMoveFinished(present)) return present;
   if (present !== undefined) {
     const { uid } = present.metadata;
     // The controller may not have removed its finalizer yet.
-    await ifFound(client.patch(volumeMoves, { name }, { metadata: { uid, finalizers: null } }, { type: "merge" }));
-    await ifFound(client.delete(volumeMoves, { name }, { preconditions: { uid } }));
+    await undefinedIfNotFound(
+      client.patch(volumeMoves, { name }, { metadata: { uid, finalizers: null } }, { type: "merge" }),
+    );
+    await undefinedIfNotFound(client.delete(volumeMoves, { name }, { preconditions: { uid } }));
   }
   return client.create(volumeMoves, { metadata: { name }, spec });
 }

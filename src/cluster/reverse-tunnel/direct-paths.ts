@@ -14,7 +14,7 @@ export interface KubeletAddresses {
   readonly port: number;
 }
 
-export interface DirectPathsOptions {
+export interface DirectReachabilityOptions {
   readonly clock: Clock;
   /** Neither function rejects. */
   readonly isKubeletOf: (nodeName: string, endpoint: Endpoint) => Promise<boolean>;
@@ -30,8 +30,8 @@ interface Reachability {
 /** How long a result is cached, which bounds the delay when a firewall starts dropping packets. */
 const validMs = 10_000;
 
-export class DirectPaths {
-  readonly #options: DirectPathsOptions;
+export class DirectReachability {
+  readonly #options: DirectReachabilityOptions;
   readonly #reachability = new Cache<string, Reachability>({
     name: "direct-paths",
     bytesMax: 4 * 1024 * 1024,
@@ -39,7 +39,7 @@ export class DirectPaths {
     bytesOf: () => 100,
   });
 
-  constructor(options: DirectPathsOptions) {
+  constructor(options: DirectReachabilityOptions) {
     this.#options = options;
   }
 

@@ -1,4 +1,4 @@
-export { DirectPaths } from "./direct-paths.ts";
+export { DirectReachability } from "./direct-paths.ts";
 export { raceByPreference } from "./first-preferred.ts";
 export { LocalSockets } from "./local-sockets.ts";
 export { locateServer } from "./locate-server.ts";
@@ -11,15 +11,15 @@ export {
   type ReachabilityRequest,
   type ReachabilityResponse,
   type DialRoute,
-  serverOnlyName,
+  serverOnlySni,
   tunnelProtocol,
 } from "./protocol.ts";
 export {
-  acceptsTcp,
+  isTcpReachable,
   connectTcp,
   isAcknowledged,
   presentsCertificateFor,
-  sendsNonce,
+  respondsWithNonce,
   serveNonce,
   dialTunnel,
 } from "./sockets.ts";

@@ -7,7 +7,7 @@ import { raceByPreference } from "./first-preferred.ts";
 import type { Endpoint } from "./protocol.ts";
 import { serverOnlyTlsOptions } from "./sockets.ts";
 
-export interface LocateOptions {
+export interface LocateServerOptions {
   readonly clock: Clock;
   /** The cluster CA in PEM. */
   readonly ca: string;
@@ -21,7 +21,10 @@ const answerMsMax = 4_000;
  * Returns the server with the first address at which it responds under its own name: its advertised address, the last
  * one that worked, its external addresses, or the join entry. Returns `server` unchanged if none works. Never rejects.
  */
-export async function locateServer(server: ServerAddress, { clock, ca, entry }: LocateOptions): Promise<ServerAddress> {
+export async function locateServer(
+  server: ServerAddress,
+  { clock, ca, entry }: LocateServerOptions,
+): Promise<ServerAddress> {
   const own = server.advertised ?? server;
   const external = (server.externalAddresses ?? []).map((address) => ({ address, port: own.port }));
   const all = [own, server, ...external, ...(entry ? await resolve(clock, entry) : [])];

@@ -3,7 +3,7 @@ import { serverPathsAnnotation } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { errorMessage, sleep, streamPair } from "#lib/base/index.ts";
-import { DirectPaths } from "./direct-paths.ts";
+import { DirectReachability } from "./direct-paths.ts";
 import { NodeDialer } from "./node-dialer.ts";
 import { DialError, type Endpoint, type DialRoute } from "./protocol.ts";
 
@@ -43,7 +43,7 @@ function dialerWith(...hops: readonly string[]) {
   const dialer = new NodeDialer({
     clock,
     nodeName: "s",
-    direct: new DirectPaths({ clock, accepts: answers, isKubeletOf: (_name, endpoint) => answers(endpoint) }),
+    direct: new DirectReachability({ clock, accepts: answers, isKubeletOf: (_name, endpoint) => answers(endpoint) }),
     sockets: {
       open: async (_key, connect) => {
         await connect();

@@ -3,10 +3,10 @@
  * or relayed through another server.
  */
 import { internalAddressOf, kubeletEndpointOf, kubeletPortDefault } from "#api/index.ts";
-import { serverPathsOf } from "#api/kubun/index.ts";
+import { serverNetworkPathsOf } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { type ByteStream, type Clock, errorMessage, isIp, joinHostPort, raceTimeout } from "#lib/base/index.ts";
-import type { DirectPaths, KubeletAddresses } from "./direct-paths.ts";
+import type { DirectReachability, KubeletAddresses } from "./direct-paths.ts";
 import type { LocalSockets } from "./local-sockets.ts";
 import { DialError, type Endpoint, type DialRoute } from "./protocol.ts";
 import type { TunnelClient } from "./tunnel-client.ts";
@@ -15,7 +15,7 @@ import type { TunnelServer } from "./tunnel-server.ts";
 export interface NodeDialerOptions {
   readonly clock: Clock;
   readonly nodeName: string;
-  readonly direct: Pick<DirectPaths, "find" | "measure">;
+  readonly direct: Pick<DirectReachability, "find" | "measure">;
   readonly sockets: Pick<LocalSockets, "open">;
   readonly connect: (endpoint: Endpoint) => Promise<ByteStream>;
   /** Present only on servers. */
@@ -40,7 +40,8 @@ export class NodeDialer {
     const kubelet = kubeletAddressesOf(node);
     const { addresses, port } = kubelet;
     // A kubelet from another distribution opens no tunnel.
-    const hasNoTunnel = tunnels && tunnels.idOf(kubelet.nodeName) === undefined && serverPathsOf(node).length === 0;
+    const hasNoTunnel =
+      tunnels && tunnels.idOf(kubelet.nodeName) === undefined && serverNetworkPathsOf(node).length === 0;
     if (kubelet.nodeName === nodeName || hasNoTunnel) return { address: addresses[0]!, port };
     const known = await this.#directAddress(kubelet);
     if (known !== undefined) return { address: known, port };
@@ -63,7 +64,7 @@ export class NodeDialer {
   async toPort(node: Node, target: Endpoint): Promise<DialRoute> {
     const { nodeName, sockets, connect } = this.#options;
     const name = node.metadata.name!;
-    const paths = serverPathsOf(node);
+    const paths = serverNetworkPathsOf(node);
     const isNear = paths.some(
       ({ server, reachableAddress }) => server === nodeName && reachableAddress === internalAddressOf(node),
     );

@@ -25,7 +25,7 @@ export const tunnelProtocol = "kubun-tunnel/1";
  * so looks like one, and the worker may have the same private address as a server at another site. Clients that must
  * reach a particular server directly therefore send this name.
  */
-export const serverOnlyName = "server-only.kubun.invalid";
+export const serverOnlySni = "server-only.kubun.invalid";
 
 const ipSchema = v.pipe(v.string(), v.check(isIp));
 
@@ -41,7 +41,7 @@ export interface DialRoute extends Endpoint {
   readonly socketPath?: string | undefined;
 }
 
-const helloSchema = v.object({
+const helloMessageSchema = v.object({
   type: v.literal("hello"),
   server: v.string(),
   /** The control connection's source address as the server sees it. */
@@ -49,15 +49,15 @@ const helloSchema = v.object({
   /** The server's Raft peer port. Present if the node is a member too, or may become one. */
   peerPort: v.optional(v.number()),
 });
-export type HelloMessage = Infer<typeof helloSchema>;
+export type HelloMessage = Infer<typeof helloMessageSchema>;
 
 /** The server asks for a connection to `target`, a port of the node or one of its pods. Defaults to the kubelet. */
-const dialSchema = v.object({
+const dialMessageSchema = v.object({
   type: v.literal("dial"),
   id: v.string(),
   target: v.optional(endpointSchema),
 });
-export type DialMessage = Infer<typeof dialSchema>;
+export type DialMessage = Infer<typeof dialMessageSchema>;
 
 /** The node asks the server to test whether it can be reached directly. */
 export const reachabilityRequestSchema = v.object({
@@ -69,15 +69,19 @@ export const reachabilityRequestSchema = v.object({
 });
 export type ReachabilityRequest = Infer<typeof reachabilityRequestSchema>;
 
-const measuredSchema = v.object({
+const reachabilityResponseSchema = v.object({
   type: v.literal("measured"),
   /** The address at which the kubelet presented the node's certificate. Absent if there is none. */
   reachableAddress: v.optional(v.string()),
   reachesPeerPort: v.boolean(),
 });
-export type ReachabilityResponse = Infer<typeof measuredSchema>;
+export type ReachabilityResponse = Infer<typeof reachabilityResponseSchema>;
 
-export const serverMessageSchema = v.variant("type", [helloSchema, dialSchema, measuredSchema]);
+export const serverMessageSchema = v.variant("type", [
+  helloMessageSchema,
+  dialMessageSchema,
+  reachabilityResponseSchema,
+]);
 export type ServerMessage = Infer<typeof serverMessageSchema>;
 
 /** A tunneled connection failed. The codes match those of a direct connection, so callers can try another endpoint. */

@@ -13,7 +13,7 @@ import { Cache } from "#lib/cache/index.ts";
 import { formatHead, sendUpgrade } from "#lib/http/http1/index.ts";
 import { unacknowledgedBytes } from "#lib/linux/io.ts";
 import { byteStreamOf } from "#lib/socket/index.ts";
-import { type Endpoint, serverOnlyName, tunnelProtocol } from "./protocol.ts";
+import { type Endpoint, serverOnlySni, tunnelProtocol } from "./protocol.ts";
 
 /** All fields are in PEM. */
 export interface ClientTls {
@@ -70,7 +70,7 @@ type ServerName = Pick<ConnectionOptions, "servername" | "checkServerIdentity">;
 
 /** TLS options that connect only to a real server, never through a worker's forwarder. */
 export const serverOnlyTlsOptions = {
-  servername: serverOnlyName,
+  servername: serverOnlySni,
   checkServerIdentity: (_name, certificate) => checkServerIdentity("kubernetes", certificate),
 } satisfies ServerName;
 
@@ -96,7 +96,7 @@ const succeeds = (connecting: Promise<Socket>): Promise<boolean> =>
     () => false,
   );
 
-export const acceptsTcp = (endpoint: Endpoint): Promise<boolean> => succeeds(connectTcp(endpoint));
+export const isTcpReachable = (endpoint: Endpoint): Promise<boolean> => succeeds(connectTcp(endpoint));
 
 /** Returns whether the endpoint presents a certificate for this name that is signed by `ca`. */
 export const presentsCertificateFor = (
@@ -114,7 +114,7 @@ export async function serveNonce({ address, port }: Endpoint, nonce: string): Pr
   return { [Symbol.dispose]: () => void server.close() };
 }
 
-export async function sendsNonce(endpoint: Endpoint, nonce: string): Promise<boolean> {
+export async function respondsWithNonce(endpoint: Endpoint, nonce: string): Promise<boolean> {
   const socket = await connectTcp(endpoint).catch(() => undefined);
   if (socket === undefined) return false;
   const bytes = await inTime(socket, connectMsMax, createByteReader(byteStreamOf(socket).readable).read(nonce.length));

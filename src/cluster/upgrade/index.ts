@@ -1,6 +1,6 @@
 export { type ObservedNode, observeNodes } from "./nodes.ts";
-export { leadUpgrades, OnDemandTask, watchUpgrade } from "./on-demand.ts";
-export { inUpgradeOrder, formatNodeNames, upgradeInstructionFor, rollBackUpgrade } from "./plan.ts";
+export { coordinateUpgrades, OnDemandTask, watchUpgrade } from "./on-demand.ts";
+export { sortByUpgradeOrder, formatNodeNames, upgradeInstructionFor, rollBackUpgrade } from "./plan.ts";
 export {
   type Binary,
   ChecksumError,

@@ -13,7 +13,7 @@ export interface ObservedNode extends UpgradeNode {
   readonly version?: string | undefined;
 }
 
-export interface NodeSources {
+export interface UpgradeNodeSources {
   readonly storage: Storage;
   readonly member: Member | undefined;
   /** Must be allowed to list Nodes. */
@@ -23,7 +23,7 @@ export interface NodeSources {
 /** A busy replica is always some entries behind. */
 const behindMax = 1_000;
 
-export async function observeNodes(sources: NodeSources, upgrade?: Upgrade): Promise<readonly ObservedNode[]> {
+export async function observeNodes(sources: UpgradeNodeSources, upgrade?: Upgrade): Promise<readonly ObservedNode[]> {
   // Read the reports before the nodes' health, so that the health is never older than a report.
   const reports = upgrade && (await readUpgradeReports(sources.storage, upgrade.id));
   const members = await readMemberInfos(sources.storage, sources.member);

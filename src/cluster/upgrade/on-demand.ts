@@ -1,11 +1,11 @@
 /** Starts upgrade work only while an upgrade is in progress, so that no timer runs otherwise. */
 import type { Cancel, World } from "#lib/base/index.ts";
 import type { Storage, WatchHandle } from "#store/mvcc/index.ts";
-import { isUpgradeInProgress, readUpgrade, upgradeKey } from "./records.ts";
+import { isUpgradeInProgress, readUpgrade, upgradeStoreKey } from "./records.ts";
 import { rollOutUpgrade, type RolloutOptions } from "./rollout.ts";
 
 /** Rolls out each upgrade on the leader. Returns a function that stops it. */
-export function leadUpgrades(options: RolloutOptions): Cancel {
+export function coordinateUpgrades(options: RolloutOptions): Cancel {
   const work = new OnDemandTask(options.world, (signal) => rollOutUpgrade(options, signal));
   const cancel = watchUpgrade(options.world, options.storage, () => work.start());
   return () => {
@@ -30,7 +30,7 @@ export function watchUpgrade({ clock }: WatchWorld, storage: Storage, onInProgre
     void readUpgrade(storage, true).then(({ upgrade }) => isUpgradeInProgress(upgrade) && onInProgress(), retry);
   const open = (): void => {
     watch?.cancel();
-    watch = storage.watch({ key: upgradeKey }, { onEvents: check, onClosed: retry });
+    watch = storage.watch({ key: upgradeStoreKey }, { onEvents: check, onClosed: retry });
     check();
   };
   open();

@@ -27,7 +27,7 @@ export class UpgradePlanner {
   /** Returns the upgrade's next state. `nowMs` is monotonic, so a new leader restarts all timers. */
   next(upgrade: Upgrade, all: readonly UpgradeNode[], nowMs: number): Upgrade {
     const { id, phase, step, without, lost = [] } = upgrade;
-    const nodes = inUpgradeOrder(all.filter(({ name }) => !without.includes(name) && !lost.includes(name)));
+    const nodes = sortByUpgradeOrder(all.filter(({ name }) => !without.includes(name) && !lost.includes(name)));
     const prepared = phase === "preparing" ? nodes.filter(({ report }) => report?.isPrepared).length : 0;
     const waitedMs = this.#progress.sameForMs([id, phase, step, prepared], nowMs);
     if (phase === "preparing") return planPreparation(upgrade, nodes, waitedMs);
@@ -49,7 +49,7 @@ export class UpgradePlanner {
  * Servers come before workers, because a kubelet may need an API server that is at least as new. The leader is the last
  * server, so the leadership moves only once.
  */
-export function inUpgradeOrder<Node extends UpgradeNode>(nodes: readonly Node[]): readonly Node[] {
+export function sortByUpgradeOrder<Node extends UpgradeNode>(nodes: readonly Node[]): readonly Node[] {
   const rank = ({ role }: UpgradeNode): number => ["server", "leader", "worker"].indexOf(role);
   return nodes.toSorted((left, right) => rank(left) - rank(right));
 }

@@ -4,7 +4,7 @@ import { type Infer } from "#lib/base/schema/index.ts";
 import { decodeRecord, encodeRecord } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 
-export const upgradeKey = "/kubun/upgrade/current";
+export const upgradeStoreKey = "/kubun/upgrade/current";
 /** Node reports, keyed by node name. */
 export const upgradeReportRange = { key: "/kubun/upgrade/nodes/", rangeEnd: "/kubun/upgrade/nodes0" } as const;
 
@@ -109,15 +109,15 @@ export interface StoredUpgrade {
 
 /** With `serializable`, only this replica is read. */
 export async function readUpgrade(storage: Storage, serializable = false): Promise<StoredUpgrade> {
-  const [kv] = (await storage.range({ key: upgradeKey, serializable })).kvs;
+  const [kv] = (await storage.range({ key: upgradeStoreKey, serializable })).kvs;
   return { upgrade: kv && decodeRecord(upgradeSchema, kv), modRevision: kv?.modRevision ?? 0 };
 }
 
 /** Returns a transaction that fails if the record has changed since it was read. */
 export const replaceUpgrade = ({ modRevision }: StoredUpgrade, next: Upgrade) =>
   ({
-    compare: [{ key: upgradeKey, target: "modRevision", result: "=", value: modRevision }],
-    success: [{ type: "put", key: upgradeKey, value: encodeRecord(next) }],
+    compare: [{ key: upgradeStoreKey, target: "modRevision", result: "=", value: modRevision }],
+    success: [{ type: "put", key: upgradeStoreKey, value: encodeRecord(next) }],
     failure: [],
   }) as const;
 

@@ -1,11 +1,11 @@
 /** Leader task that advances an upgrade according to plan.ts. */
 import { sleep, type World } from "#lib/base/index.ts";
 import { type LeaderKey, txnAsLeader } from "#store/mvcc/index.ts";
-import { type NodeSources, observeNodes } from "./nodes.ts";
+import { type UpgradeNodeSources, observeNodes } from "./nodes.ts";
 import { UpgradePlanner } from "./plan.ts";
 import { isUpgradeInProgress, readUpgrade, replaceUpgrade } from "./records.ts";
 
-export interface RolloutOptions extends NodeSources {
+export interface RolloutOptions extends UpgradeNodeSources {
   readonly world: Pick<World, "clock" | "log">;
   readonly leaderKey: LeaderKey;
 }

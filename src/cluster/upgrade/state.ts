@@ -24,7 +24,7 @@ const upgradeStateSchema = v.object({
 });
 export type UpgradeState = Infer<typeof upgradeStateSchema>;
 
-const stateFileSchema = v.object({ ...upgradeStateSchema.entries, format: v.number() });
+const upgradeStateFileSchema = v.object({ ...upgradeStateSchema.entries, format: v.number() });
 
 /** Uploaded binaries wait in this directory. When their upgrade starts, they move to a directory named after its ID. */
 export const uploadDirectory = (directory: string): string => join(directory, "uploads");
@@ -36,7 +36,12 @@ export const hasUpgradeState = (directory: string): boolean => existsSync(upgrad
 export function readUpgradeState(directory: string): UpgradeState | undefined {
   const path = upgradeStatePath(directory);
   if (!existsSync(path)) return undefined;
-  const { format: _format, ...state } = decodeVersionedJson("upgradeState", stateFileSchema, readFileSync(path), path);
+  const { format: _format, ...state } = decodeVersionedJson(
+    "upgradeState",
+    upgradeStateFileSchema,
+    readFileSync(path),
+    path,
+  );
   return state;
 }
 

@@ -36,7 +36,7 @@ export function grantDigestOf({ metadata: { namespace = "", name, labels } }: Rb
 }
 
 /** Also true without the label, which a user with the `admin` role can remove. */
-export const isGrantTo = (user: string, { metadata }: RbacBinding): boolean =>
+export const isBindingForUser = (user: string, { metadata }: RbacBinding): boolean =>
   userRoles.some((role) => metadata.name === bindingName(user, role));
 
 export const bindingAppliesTo = (
@@ -115,7 +115,8 @@ export const grantLabelPrefix = (registry: CredentialRegistry, user: string): st
 export function isRevokedGrant(registry: CredentialRegistry, binding: RbacBinding): boolean {
   if (registry.isRevoked(grantDigestOf(binding) ?? "")) return true;
   const user = /^kubun:user:(.+):[a-z-]+$/.exec(binding.metadata.name!)?.[1];
-  if (user === undefined || !isGrantTo(user, binding) || !registry.revocations.revokedUsers.has(user)) return false;
+  if (user === undefined || !isBindingForUser(user, binding) || !registry.revocations.revokedUsers.has(user))
+    return false;
   return !binding.metadata.labels?.[grantLabel]?.startsWith(grantLabelPrefix(registry, user));
 }
 

@@ -6,7 +6,7 @@ export {
   boundRoleOf,
   createGrant,
   grantDigestOf,
-  isGrantTo,
+  isBindingForUser,
   isPublicBinding,
   isRevokedGrant,
   grantLabelPrefix,

@@ -48,7 +48,7 @@ interface ControllerIdentity {
 
 /** `More` is the type of any options that a feature's controllers need in addition to `ControllerOptions`. */
 export interface ControllerDescriptor<More = unknown> extends ControllerIdentity {
-  readonly setUp: (context: ControllerContext<More>) => ControllerParts;
+  readonly setUp: (context: ControllerContext<More>) => ControllerImplementation;
 }
 
 export interface ControllerContext<More = unknown> {
@@ -63,7 +63,7 @@ export interface ControllerContext<More = unknown> {
   readonly options: ControllerOptions & More;
 }
 
-export interface ControllerParts {
+export interface ControllerImplementation {
   readonly watches: readonly Watch[];
   reconcile(key: string): Promise<ReconcileResult>;
   /** Stops anything that `setUp` started other than the watches. */
@@ -75,10 +75,10 @@ export interface KindController<T extends KubeObject, More> extends ControllerId
   readonly for: ResourceReference<T>;
   /** Selects the objects whose changes are enqueued. Defaults to all objects. */
   readonly filter?: (object: T) => boolean;
-  setUp(context: ControllerContext<More>, objects: Informer<T>): KindControllerParts<T>;
+  setUp(context: ControllerContext<More>, objects: Informer<T>): KindControllerImplementation<T>;
 }
 
-export interface KindControllerParts<T extends KubeObject> {
+export interface KindControllerImplementation<T extends KubeObject> {
   /** Additional watches that enqueue keys. */
   readonly watches?: readonly Watch[];
   /** Per-key controller state, which is cleared when the object is deleted. */

@@ -13,12 +13,12 @@ export {
   watchChanges,
 } from "./controller.ts";
 export { preferredNodeAddresses, affectsLoadBalancers, isLoadBalancerNode } from "./load-balancer/node-addresses.ts";
-export { removeFromNode } from "./local-volumes/node-disks.ts";
+export { removeVolumeFromNode } from "./local-volumes/node-disks.ts";
 export { ensurePlaceholderCrds, placeholderPermission } from "./shared/placeholders.ts";
 export {
   createIfAbsent,
   deleteObject,
-  ifFound,
+  undefinedIfNotFound,
   ignoreConflictOrNotFound,
   writeAll,
   writeStatus,

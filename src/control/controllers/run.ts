@@ -8,7 +8,7 @@ import {
   type WorkQueueStats,
 } from "#api/client/index.ts";
 import { informerIdentity } from "#api/kubun/index.ts";
-import { assert, type KeepRunning, type Stoppable, type World } from "#lib/base/index.ts";
+import { assert, type RunSupervised, type Stoppable, type World } from "#lib/base/index.ts";
 import type { ControllerDescriptor, ControllerOptions } from "./controller.ts";
 import { createServedKinds } from "./shared/served-kinds.ts";
 
@@ -19,7 +19,7 @@ export interface StartControllersOptions<More> {
   readonly options: ControllerOptions & More;
   readonly controllers: readonly ControllerDescriptor<More>[];
   /** Supervises each controller. By default, errors that escape a controller are left unhandled. */
-  readonly keepRunning?: KeepRunning;
+  readonly keepRunning?: RunSupervised;
   readonly metrics?: QueueMetrics;
 }
 

@@ -14,7 +14,7 @@ export {
 } from "./explain/explain.ts";
 export type { SchedulerProfile } from "./configuration/profile.ts";
 export { watchSchedulerSnapshot, takeSnapshot } from "./explain/take-snapshot.ts";
-export { placeReplacements } from "./explain/replacements.ts";
+export { planReplacementPodNodes } from "./explain/replacements.ts";
 export { planVolumeMove } from "./explain/volume-move.ts";
 export { SchedulingSimulator } from "./explain/simulator.ts";
 export { withPlannedStorage } from "./explain/planned-storage.ts";

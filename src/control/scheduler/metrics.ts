@@ -1,8 +1,8 @@
 /** Scheduler metrics, named as upstream. One instance can be reused by successive schedulers. */
-import { exponentialBounds, formatLabels, Registry } from "#lib/metrics/index.ts";
+import { exponentialBuckets, formatLabels, Registry } from "#lib/metrics/index.ts";
 import type { QueuedPod, SchedulingQueue } from "./queue/scheduling-queue.ts";
 
-const bounds = exponentialBounds({ first: 0.0001, factor: 4, count: 13 });
+const bounds = exponentialBuckets({ first: 0.0001, factor: 4, count: 13 });
 
 export class SchedulerMetrics {
   /** The running scheduler's queue. */

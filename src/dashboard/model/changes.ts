@@ -75,7 +75,7 @@ function ofControllerRevision({ revision = 0, data }: ControllerRevision) {
 }
 
 /** Builds the same Job as `kubectl create job --from=cronjob/NAME`. */
-export function manualJob({ metadata, spec }: CronJob): Job {
+export function jobFromCronJob({ metadata, spec }: CronJob): Job {
   const { name = "", namespace, uid = "" } = metadata;
   const { labels, annotations } = spec?.jobTemplate.metadata ?? {};
   return {
@@ -104,7 +104,7 @@ export function drainPlan(pods: readonly Pod[]): { readonly evicted: readonly Po
 export function withoutServerMetadata(object: KubeObject, status: "with status" | "without status"): KubeObject {
   const { apiVersion, kind, metadata, status: state, ...rest } = object as KubeObject & { status?: unknown };
   const { managedFields: _fields, resourceVersion: _version, generation: _generation, ...kept } = metadata;
-  const annotations = shownAnnotations(object);
+  const annotations = visibleAnnotations(object);
   if (annotations) kept.annotations = annotations;
   else delete kept.annotations;
   return { apiVersion, kind, metadata: kept, ...rest, ...(status === "with status" && state ? { status: state } : {}) };
@@ -114,7 +114,7 @@ export function withoutServerMetadata(object: KubeObject, status: "with status" 
  * Omits kubectl's last-applied-configuration, which can contain Secret values. Returns undefined if no annotation is
  * left.
  */
-export function shownAnnotations({ metadata }: KubeObject): Record<string, string> | undefined {
+export function visibleAnnotations({ metadata }: KubeObject): Record<string, string> | undefined {
   const { "kubectl.kubernetes.io/last-applied-configuration": _, ...others } = metadata.annotations ?? {};
   return Object.keys(others).length > 0 ? others : undefined;
 }

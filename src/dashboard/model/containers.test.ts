@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { requiredSourcesOf } from "#api/index.ts";
+import { requiredPodDependencies } from "#api/index.ts";
 import type { PodSpec } from "#api/types/core.v1.ts";
 import { mountsOf, envVarSummaryOf } from "./containers.ts";
 
@@ -39,7 +39,7 @@ test("volume mounts show their volume sources", () => {
 });
 
 test("lists each object that a pod references once, excluding optional references", () => {
-  expect(requiredSourcesOf(spec)).toEqual([
+  expect(requiredPodDependencies(spec)).toEqual([
     { kind: "PersistentVolumeClaim", name: "web-data" },
     { kind: "Secret", name: "env" },
   ]);

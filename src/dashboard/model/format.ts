@@ -14,7 +14,7 @@ export function formatCores(cores: number): string {
 export type TimeUnit = "second" | "minute" | "hour" | "day";
 
 /** Uses the largest unit that gives a count of at least two. */
-export function roughDuration(ms: number): readonly [count: number, unit: TimeUnit] {
+export function approximateDuration(ms: number): readonly [count: number, unit: TimeUnit] {
   const seconds = Math.max(0, Math.floor(ms / 1000));
   if (seconds < 120) return [seconds, "second"];
   if (seconds < 2 * 3600) return [Math.floor(seconds / 60), "minute"];

@@ -11,7 +11,7 @@ export {
   nodeState,
   podState,
   workloadPodTemplate,
-  type Tone,
+  type StatusTone,
   type Workload,
   workloadOfPod,
   type WorkloadState,

@@ -14,7 +14,7 @@ export interface ListState<T> {
   readonly error?: unknown;
 }
 
-export const loadingList: ListState<never> = { items: [], isComplete: false };
+export const loadingListState: ListState<never> = { items: [], isComplete: false };
 
 export interface ListEvent<T> {
   readonly type: WatchEventType;

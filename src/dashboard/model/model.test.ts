@@ -17,7 +17,7 @@ import { wellKnownResources } from "./resources.ts";
 import { formatRoute, parseRoute } from "./routes.ts";
 import { bestMatches, parsePaletteQuery } from "./search.ts";
 import { workloadSummary } from "./summaries.ts";
-import { sumOfSeries } from "./usage.ts";
+import { sumUsageSeries } from "./usage.ts";
 
 test("the known resources match the API", () => {
   for (const resource of Object.values(wellKnownResources))
@@ -118,7 +118,7 @@ test("a drain skips DaemonSet pods, and warns about unmanaged pods", () => {
 test("time series with misaligned samples are summed without dips", () => {
   const series = (offsetMs: number, minutes: readonly number[]) =>
     minutes.map((minute) => [minute * 60_000 + offsetMs, 1, 10] as const);
-  expect(sumOfSeries([series(0, [0, 1, 2, 3, 4]), series(20_000, [0, 1])]).map(([, cores]) => cores)).toEqual([
+  expect(sumUsageSeries([series(0, [0, 1, 2, 3, 4]), series(20_000, [0, 1])]).map(([, cores]) => cores)).toEqual([
     2, 2, 2, 1, 1,
   ]);
 });

@@ -3,7 +3,7 @@ import { type Labels, selectorFromLabelSelector, selectorMatches } from "#api/in
 import type { Pod } from "#api/types/core.v1.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
 import type { NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort } from "#api/types/networking.v1.ts";
-import { cidrHas, cidrOf } from "#lib/base/index.ts";
+import { cidrContainsIpString, cidrOf } from "#lib/base/index.ts";
 
 export interface PolicyContext {
   readonly policies: readonly NetworkPolicy[];
@@ -81,7 +81,9 @@ function isPeer(
 ) {
   if (ipBlock) {
     return (peer.status?.podIPs ?? []).some(
-      ({ ip }) => cidrHas(cidrOf(ipBlock.cidr), ip) && !ipBlock.except?.some((cidr) => cidrHas(cidrOf(cidr), ip)),
+      ({ ip }) =>
+        cidrContainsIpString(cidrOf(ipBlock.cidr), ip) &&
+        !ipBlock.except?.some((cidr) => cidrContainsIpString(cidrOf(cidr), ip)),
     );
   }
   const namespace = peer.metadata.namespace ?? "";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { Node } from "#api/types/core.v1.ts";
 import { previousVersionOf, type Revision } from "./changes.ts";
-import { outOfServicePatch, remedyOf } from "./remedies.ts";
+import { outOfServicePatch, quickFixFor } from "./remedies.ts";
 
 const key = "node.kubernetes.io/out-of-service";
 
@@ -11,7 +11,7 @@ test.each([
   [`agent taint node m3 ${key}-`, { type: "outOfService", node: "m3", isOut: false }],
   ["agent volume include m1:/srv", { type: "page", pageRef: { page: "feature", name: "volumes" } }],
   ["agent volume restore shop/data", undefined],
-] as const)("maps the remedy %s to a button", (command, remedy) => expect(remedyOf(command)).toEqual(remedy));
+] as const)("maps the remedy %s to a button", (command, remedy) => expect(quickFixFor(command)).toEqual(remedy));
 
 test("removing a node's out-of-service taint keeps its other taints", () => {
   const other = { key: "gpu", effect: "NoSchedule" } as const;

@@ -3,7 +3,7 @@ import type { Node } from "#api/types/core.v1.ts";
 import type { Patch } from "./changes.ts";
 import type { PageRef } from "./routes.ts";
 
-export type Remedy =
+export type QuickFix =
   | { readonly type: "rollBack" }
   | { readonly type: "outOfService"; readonly node: string; readonly isOut: boolean }
   /** The page that has the command's output or its button. */
@@ -19,7 +19,7 @@ const pages: readonly (readonly [RegExp, PageRef])[] = [
 ];
 
 /** Returns undefined if the command needs a terminal. */
-export function remedyOf(command: string): Remedy | undefined {
+export function quickFixFor(command: string): QuickFix | undefined {
   if (/^agent .*\brollout undo deployment\//.test(command)) return { type: "rollBack" };
   const [, node, taint] = /^agent taint node (\S+) (\S+)$/.exec(command) ?? [];
   if (node && taint?.startsWith(outOfServiceTaint)) return { type: "outOfService", node, isOut: !taint.endsWith("-") };

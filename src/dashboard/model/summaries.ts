@@ -6,7 +6,7 @@ import type { Event, Node, Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
 import { memoizeByIdentity } from "./filter.ts";
 
 /** A status color. `busy` means in progress, and `idle` means not meant to be running. */
-export type Tone = "good" | "busy" | "bad" | "idle";
+export type StatusTone = "good" | "busy" | "bad" | "idle";
 
 export const podState = memoizeByIdentity((pod: Pod) => {
   const summary = podSummary(pod);
@@ -14,7 +14,7 @@ export const podState = memoizeByIdentity((pod: Pod) => {
   return { ...summary, tone, text: searchText(pod, summary.status, pod.spec?.nodeName, pod.status?.podIP) };
 });
 
-function podTone(status: string, isReady: boolean): Tone {
+function podTone(status: string, isReady: boolean): StatusTone {
   if (status === "Running") return isReady ? "good" : "busy";
   if (status === "Completed" || status === "Succeeded") return "idle";
   const inProgress = /^(Pending|ContainerCreating|PodInitializing|Terminating|SchedulingGated|NotReady|Init:\d.*)$/;
@@ -28,7 +28,7 @@ export function searchText({ metadata }: KubeObject, ...more: readonly unknown[]
 
 export type NodeState = "ready" | "cordoned" | "notReady";
 
-export function nodeState({ spec, status }: Node): { readonly state: NodeState; readonly tone: Tone } {
+export function nodeState({ spec, status }: Node): { readonly state: NodeState; readonly tone: StatusTone } {
   if (!isConditionTrue(status?.conditions, "Ready")) return { state: "notReady", tone: "bad" };
   return spec?.unschedulable ? { state: "cordoned", tone: "busy" } : { state: "ready", tone: "good" };
 }
@@ -47,13 +47,13 @@ const workloadTones = {
   complete: "idle",
   failed: "bad",
   scheduled: "good",
-} as const satisfies Record<string, Tone>;
+} as const satisfies Record<string, StatusTone>;
 
 export type WorkloadState = keyof typeof workloadTones;
 
 export interface WorkloadSummary {
   readonly state: WorkloadState;
-  readonly tone: Tone;
+  readonly tone: StatusTone;
   /** Ready and desired pods, or for a Job, succeeded pods and required completions. Absent for a CronJob. */
   readonly pods?: readonly [have: number, want: number];
 }

@@ -3,7 +3,7 @@ import { keyOf, labelPairs, selectorFromLabels, selectorMatches } from "#api/ind
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import { sortedBy } from "./filter.ts";
-import { isPodCompleted, podState, type Tone, workloadOfPod } from "./summaries.ts";
+import { isPodCompleted, podState, type StatusTone, workloadOfPod } from "./summaries.ts";
 
 export interface PodGroup {
   readonly id: string;
@@ -36,7 +36,7 @@ export interface TopologyNode {
   readonly title: string;
   /** Paths, ports or ready pods. Undefined for a Service that does not exist. */
   readonly note: string | undefined;
-  readonly tone: Tone;
+  readonly tone: StatusTone;
   /** IDs of the boxes that requests are forwarded to. */
   readonly targets: readonly string[];
 }
@@ -125,7 +125,7 @@ function groupBox({ id, kind, namespace, name, pods }: PodGroup): TopologyNode {
   return { id, column: 2, object: { kind, namespace, name }, title: name, note, tone, targets: [] };
 }
 
-export interface PlacedTopologyNode extends TopologyNode {
+export interface PositionedTopologyNode extends TopologyNode {
   readonly row: number;
 }
 
@@ -136,13 +136,13 @@ export interface PlacedTopologyNode extends TopologyNode {
 export function layOutTopology(
   boxes: readonly TopologyNode[],
   isWanted: (box: TopologyNode) => boolean,
-): readonly PlacedTopologyNode[] {
+): readonly PositionedTopologyNode[] {
   const byId = new Map(boxes.map((box) => [box.id, box]));
   const sources = Map.groupBy(
     boxes.flatMap((box) => box.targets.map((target) => ({ target, box }))),
     ({ target }) => target,
   );
-  const placed = [] as PlacedTopologyNode[];
+  const placed = [] as PositionedTopologyNode[];
   const seen = new Set<TopologyNode>();
   let firstRow = 0;
   for (const start of boxes) {

@@ -35,12 +35,12 @@ export const requestsOf = memoizeByIdentity((pod: Pod): CpuAndMemory => {
   return { cores: amount("cpu"), bytes: amount("memory") };
 });
 
-export interface TimedUsage extends CpuAndMemory {
+export interface TimestampedUsage extends CpuAndMemory {
   readonly timeMs: number;
 }
 
 /** Keyed by `namespace/name`, or by node name. */
-export function usageFromMetrics(items: readonly (NodeMetrics | PodMetrics)[]): ReadonlyMap<string, TimedUsage> {
+export function usageFromMetrics(items: readonly (NodeMetrics | PodMetrics)[]): ReadonlyMap<string, TimestampedUsage> {
   return new Map(
     items.map((each) => {
       const parts = "containers" in each ? each.containers : [each];
@@ -58,7 +58,7 @@ const minuteMs = 60_000;
  * Sums series that have one point per minute, each at a different second. To avoid dips, a point is carried forward for
  * up to 90 seconds, and a series' first point is carried back by up to a minute.
  */
-export function sumOfSeries(all: readonly (readonly UsageDataPoint[])[]): readonly UsageDataPoint[] {
+export function sumUsageSeries(all: readonly (readonly UsageDataPoint[])[]): readonly UsageDataPoint[] {
   const series = all.filter((points) => points.length > 0);
   if (series.length <= 1) return series[0] ?? [];
   const firstMs = Math.min(...series.map((each) => each[0]![0]));

@@ -4,9 +4,9 @@ import type { KubeObject } from "#api/index.ts";
 import type { Controllers } from "#control/controllers/index.ts";
 
 /** Rates by name, in descending order. */
-export type CallRates = Readonly<Record<string, number>>;
+export type ApiCallRates = Readonly<Record<string, number>>;
 
-export class CallCounter {
+export class ApiCallCounter {
   #counts = new Map<string, number>();
 
   counted(who: string, client: Client): Client {
@@ -48,7 +48,7 @@ export class CallCounter {
   }
 
   /** Returns the call counts by `client verb resource`, divided by `per`, and resets them. */
-  take(per: number): CallRates {
+  take(per: number): ApiCallRates {
     const counts = this.#counts;
     this.#counts = new Map();
     return ratesOf(counts, per);
@@ -56,7 +56,7 @@ export class CallCounter {
 }
 
 /** Returns each controller's number of reconciles between two samples, divided by `per`. */
-export function reconcileRatesBetween(before: QueueStats, after: QueueStats, per: number): CallRates {
+export function reconcileRatesBetween(before: QueueStats, after: QueueStats, per: number): ApiCallRates {
   return ratesOf(
     Object.entries(after).map(([name, { runs }]) => [name, runs - (before[name]?.runs ?? 0)]),
     per,
@@ -66,7 +66,7 @@ export function reconcileRatesBetween(before: QueueStats, after: QueueStats, per
 type QueueStats = ReturnType<Controllers["stats"]>;
 
 /** Omits rates below 0.001. */
-function ratesOf(counts: Iterable<readonly [string, number]>, per: number): CallRates {
+function ratesOf(counts: Iterable<readonly [string, number]>, per: number): ApiCallRates {
   const rates = [...counts].map(([name, count]) => [name, Number((count / per).toPrecision(3))] as const);
   return Object.fromEntries(rates.filter(([, rate]) => rate >= 0.001).sort(([, a], [, b]) => b - a));
 }

@@ -12,7 +12,7 @@ import { type ApiServer, createApiServer, type ApiServerLimits, type UserInfo } 
 import type { ControlPlaneComposition } from "#app/index.ts";
 import type { Controllers } from "#control/controllers/index.ts";
 import { type Scheduler, startScheduler } from "#control/scheduler/index.ts";
-import { type HollowNodes, type HollowOptions, startHollowNodes } from "#lab/hollow/index.ts";
+import { type HollowNodes, type HollowNodesOptions, startHollowNodes } from "#lab/hollow/index.ts";
 import type { World } from "#lib/base/index.ts";
 import { createCa, createKey, issueCertificate } from "#lib/pki/index.ts";
 import {
@@ -23,7 +23,7 @@ import {
   peerCertificate,
   startConsensusThread,
 } from "#store/member/index.ts";
-import { CallCounter } from "./calls.ts";
+import { ApiCallCounter } from "./calls.ts";
 
 export interface ControlPlaneOptions {
   readonly world: World;
@@ -43,10 +43,10 @@ export interface ControlPlane {
   clientAs(user: UserInfo): Client;
   /** Returns the number of requests served, excluding watches. */
   readonly requests: () => number;
-  readonly calls: Pick<CallCounter, "take">;
+  readonly calls: Pick<ApiCallCounter, "take">;
   /** Returns the current and the oldest available revision. */
   readonly store: () => Pick<MemberStatus, "revision" | "compactRevision">;
-  startHollowNodes(options: Pick<HollowOptions, "nodes" | "heartbeatMs" | "lifeOf">): Promise<HollowNodes>;
+  startHollowNodes(options: Pick<HollowNodesOptions, "nodes" | "heartbeatMs" | "lifeOf">): Promise<HollowNodes>;
   /** Starts the named controllers, or all of them by default. */
   startControllers(names?: readonly string[]): Promise<Controllers>;
   startScheduler(): Promise<Scheduler>;
@@ -64,7 +64,7 @@ export async function startControlPlane(options: ControlPlaneOptions): Promise<C
   const leader = await leaderOf(world, members);
   const apiServer = await serve(options, leader);
   const parts: { stop(): Promise<void> }[] = [];
-  const calls = new CallCounter();
+  const calls = new ApiCallCounter();
   let requests = 0;
 
   const clientAs = (user: UserInfo): Client => {

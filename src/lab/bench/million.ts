@@ -9,7 +9,7 @@ import type { PodSpec } from "#api/types/core.v1.ts";
 import { sleep, type World } from "#lib/base/index.ts";
 import { podLifecyclesWithFailures, type PodFailures } from "#lab/hollow/index.ts";
 import { createApplication, namespace } from "./application.ts";
-import { reconcileRatesBetween, type CallRates } from "./calls.ts";
+import { reconcileRatesBetween, type ApiCallRates } from "./calls.ts";
 import { type ControlPlaneOptions, startControlPlane } from "./control-plane.ts";
 import { rssMegabytes, trackProcessUsage } from "./usage.ts";
 import { quantile, round } from "./statistics.ts";
@@ -51,9 +51,9 @@ export interface MillionPodsResults {
   readonly furtherPodBoundP50Ms: number;
   readonly furtherPodBoundP99Ms: number;
   readonly requestsPerPod: number;
-  readonly callsPerPod: CallRates;
+  readonly callsPerPod: ApiCallRates;
   /** Reconciles by controller. */
-  readonly runsPerPod: CallRates;
+  readonly runsPerPod: ApiCallRates;
   /** Number of Event objects at the end. */
   readonly events: number;
   /**

@@ -12,7 +12,7 @@ import type { Node, Pod, PodSpec } from "#api/types/core.v1.ts";
 import type { World } from "#lib/base/index.ts";
 import { type HollowNodes, podLifecyclesWithFailures, type PodFailures } from "#lab/hollow/index.ts";
 import { createApplication, namespace } from "./application.ts";
-import { reconcileRatesBetween, type CallRates } from "./calls.ts";
+import { reconcileRatesBetween, type ApiCallRates } from "./calls.ts";
 import { type ControlPlaneOptions, startControlPlane } from "./control-plane.ts";
 import { trackProcessUsage } from "./usage.ts";
 import { quantile, round } from "./statistics.ts";
@@ -32,7 +32,7 @@ export interface ReconcileBenchOptions extends ControlPlaneOptions {
 }
 
 /** Results by name. Names include the unit, as in `change100SettledP99Ms`. */
-export type ReconcileBenchResults = Readonly<Record<string, number | CallRates>>;
+export type ReconcileBenchResults = Readonly<Record<string, number | ApiCallRates>>;
 
 const {
   deployments: deploymentResource,
@@ -46,7 +46,7 @@ export async function runReconcileBench(options: ReconcileBenchOptions): Promise
   const { world, nodes, deployments, replicas, idleSeconds, onProgress } = options;
   const plane = await startControlPlane(options);
   const informers = createInformerSet({ client: plane.client, world });
-  const results: Record<string, number | CallRates> = { nodes, replicas, members: options.members };
+  const results: Record<string, number | ApiCallRates> = { nodes, replicas, members: options.members };
 
   /** Runs a step and records its CPU time, API calls and reconciles, divided by `count`. */
   async function step<T>(name: string, count: number, thing: string, work: () => Promise<T>): Promise<T> {

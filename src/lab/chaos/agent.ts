@@ -17,7 +17,7 @@ import { removeTreeSync, unmountTree } from "#lib/linux/io.ts";
 import { createEtcdStorage, type EtcdStorage } from "#store/etcd/index.ts";
 import { killProcessesOf, stopProcessesOf } from "./machine-processes.ts";
 import type { Machine, SegmentMachine } from "./segment.ts";
-import { programMsMax, runProgramSync, searchPath } from "./programs.ts";
+import { commandTimeoutMs, runProgramSync, searchPath } from "./programs.ts";
 import { LoopDisk } from "./loop-disk.ts";
 import { createBootNamespace } from "./boot.ts";
 
@@ -292,7 +292,7 @@ export class Agent<Host extends Machine = SegmentMachine> {
   async attempt(command: readonly string[], signal?: AbortSignal): ReturnType<typeof runProgram> {
     return runProgram(await this.#onMachine(command), {
       signal,
-      timeoutMs: programMsMax,
+      timeoutMs: commandTimeoutMs,
       env: { ...process.env, PATH: searchPath },
       isDetached: this.#options.isDetached ?? false,
       exitCodes: "any",

@@ -4,7 +4,7 @@
 import { sleep, type World } from "#lib/base/index.ts";
 import type { SeededRandom } from "#lab/sim/index.ts";
 import type { Agent } from "./agent.ts";
-import { type ApiRequest, adminRequesterOf } from "./api-request.ts";
+import { type ApiRequest, createAdminRequester } from "./api-request.ts";
 
 const path = "/api/v1/namespaces/default/configmaps";
 const pauseMs = 100;
@@ -26,7 +26,7 @@ export class ApiClients {
     this.#betweenMs = betweenMs;
     this.#world = world;
     this.#agents = agents;
-    this.#fetch = adminRequesterOf(agents[0]!);
+    this.#fetch = createAdminRequester(agents[0]!);
     this.#lastMs = world.clock.monotonicMs();
   }
 

@@ -14,7 +14,7 @@ export interface ApiRequestInit {
 const timeoutMs = 8_000;
 
 /** Uses the administrator certificate of this agent. */
-export function adminRequesterOf(agent: Agent<Machine>): ApiRequest {
+export function createAdminRequester(agent: Agent<Machine>): ApiRequest {
   const credentials = { ca: agent.pem("ca.crt"), cert: agent.pem("admin.crt"), key: agent.pem("admin.key") };
   return (address, path, { method, body, contentType = "application/json" }) =>
     fetch(`https://${address}:6443${path}`, {

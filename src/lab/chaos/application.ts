@@ -6,7 +6,7 @@ import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessage } from "#lib/base/index.ts";
 import { type Agent, selfImage } from "./agent.ts";
-import { type ApiRequest, adminRequesterOf } from "./api-request.ts";
+import { type ApiRequest, createAdminRequester } from "./api-request.ts";
 import {
   requestEcho,
   type ChaosRequestResult,
@@ -61,7 +61,7 @@ export class ChaosApplication {
   constructor(agents: readonly Agent[], directory: string) {
     this.#agents = agents;
     this.#directory = directory;
-    this.#request = adminRequesterOf(agents[0]!);
+    this.#request = createAdminRequester(agents[0]!);
   }
 
   /** The cluster must have the image of this program. The volume is created on `volumeNode`. */

@@ -17,7 +17,7 @@ import {
   type FaultDomain,
   repeatRequests,
 } from "./component-probes.ts";
-import { programMsMax } from "./programs.ts";
+import { commandTimeoutMs } from "./programs.ts";
 import type { Machine } from "./segment.ts";
 
 export interface ComponentFaultsOptions {
@@ -146,7 +146,7 @@ export async function runComponentFaults(options: ComponentFaultsOptions): Promi
     return { seed, seconds, ...checkFaultIsolation(clients, told, inflicted) };
   } finally {
     await agent.signal("SIGTERM");
-    Bun.spawnSync([...command, "reset", "--yes", "--data-dir", agent.dataDirectory], { timeout: programMsMax });
+    Bun.spawnSync([...command, "reset", "--yes", "--data-dir", agent.dataDirectory], { timeout: commandTimeoutMs });
     rmSync(directory, { recursive: true, force: true });
   }
 }

@@ -2,7 +2,7 @@
 import { Resolver } from "node:dns/promises";
 import { sleep, type World } from "#lib/base/index.ts";
 import { type Agent, dnsAddress } from "./agent.ts";
-import { type ApiRequestInit, adminRequesterOf } from "./api-request.ts";
+import { type ApiRequestInit, createAdminRequester } from "./api-request.ts";
 import type { Machine } from "./segment.ts";
 
 /**
@@ -32,7 +32,7 @@ const deployment = "/apis/apps/v1/namespaces/default/deployments/web";
 
 /** `serviceAddress` is the cluster IP of the `web` Service. */
 export function componentProbes(agent: Agent<Machine>, serviceAddress: string): readonly ComponentProbe[] {
-  const request = adminRequesterOf(agent);
+  const request = createAdminRequester(agent);
   const call = async (path: string, init: ApiRequestInit = { method: "GET" }): Promise<Response> => {
     const response = await request(agent.machine.address, path, init);
     if (!response.ok) throw new Error(`${init.method} ${path}: ${response.status} ${await response.text()}`);

@@ -5,7 +5,7 @@ import type { ChaosApplication, PodReadinessSummary } from "./application.ts";
 import { outageGapMs } from "./status-accuracy.ts";
 import {
   recordStatusSample,
-  type FailedRound,
+  type FailedProbeRound,
   type FaultSpan,
   type StatusSpan,
   type ChaosTimeline,
@@ -44,7 +44,7 @@ export class ChaosMonitor implements Disposable {
   victim: Agent | undefined;
   readonly #options: ChaosMonitorOptions;
   readonly #stack = new DisposableStack();
-  readonly #failedRounds: FailedRound[] = [];
+  readonly #failedRounds: FailedProbeRound[] = [];
   readonly #statuses: StatusSpan[] = [];
   readonly #podsMissingMs: number[] = [];
   readonly #lastStatuses = new Map<Agent, Seen<StatusLine>>();

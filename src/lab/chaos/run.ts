@@ -16,7 +16,7 @@ import type { Fault } from "./fault.ts";
 import { chooseFaults, type SkippedFault, faultScheduleOf } from "./faults.ts";
 import { packHistory, historyViolationsOf } from "./history-file.ts";
 import { ChaosMonitor, type ChaosMonitorOptions } from "./observer.ts";
-import { hasProgram } from "./programs.ts";
+import { hasExecutable } from "./programs.ts";
 import { NetworkSegment } from "./segment.ts";
 import {
   type FaultImpact,
@@ -109,7 +109,7 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   const { chosen, leftOut } = chooseFaults({
     only,
     nodes,
-    hasProgram,
+    hasProgram: hasExecutable,
     hasLoopDevices: existsSync("/dev/loop-control"),
   });
   const reasons = leftOut.map(({ name, why }) => `skipping "${name}" because ${why}`);

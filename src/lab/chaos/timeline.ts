@@ -18,7 +18,7 @@ export interface FaultSpan extends TimeSpan {
 }
 
 /** A round with failed requests. A round sends one request of each kind to each node. */
-export interface FailedRound {
+export interface FailedProbeRound {
   /** When the requests were sent. */
   readonly atMs: number;
   readonly failed: number;
@@ -36,7 +36,7 @@ export interface StatusSpan extends TimeSpan {
 export interface ChaosTimeline {
   readonly endMs: number;
   readonly faults: readonly FaultSpan[];
-  readonly failedRounds: readonly FailedRound[];
+  readonly failedRounds: readonly FailedProbeRound[];
   readonly statuses: readonly StatusSpan[];
   /** Times at which the Deployment had fewer ready pods than replicas. */
   readonly podsMissingMs: readonly number[];

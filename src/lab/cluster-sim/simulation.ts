@@ -7,7 +7,7 @@ import {
   type Platform,
   resources,
   type SimulationComposition,
-  startClusterOn,
+  startClusterOnPlatform,
 } from "#lab/library/index.ts";
 import { type NetworkProfile, SeededRandom, type Simulator, InvariantViolation } from "#lab/sim/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
@@ -37,7 +37,7 @@ export async function simulateCluster(
   };
   const witness = new ContainerChecker(random.fork("containers"), note);
   const servers = random.pick([1, 3, 3, 3]);
-  await using cluster = await startClusterOn(
+  await using cluster = await startClusterOnPlatform(
     platform,
     composition,
     {

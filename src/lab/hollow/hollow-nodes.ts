@@ -25,7 +25,7 @@ import {
 } from "./pod.ts";
 import { TimingWheel } from "./wheel.ts";
 
-export interface HollowOptions {
+export interface HollowNodesOptions {
   readonly world: World;
   /**
    * Client shared by all nodes. Needs permission to create Nodes and Leases, write node and pod status, and delete
@@ -102,14 +102,14 @@ const registrationsMax = 500;
 const immediate: HollowPodLifecycle = { startMs: 0, stopMs: 0 };
 const { nodes: nodeResource, leases: leaseResource, pods: podResource } = resourceReferences;
 
-export function startHollowNodes(options: HollowOptions): HollowNodes {
+export function startHollowNodes(options: HollowNodesOptions): HollowNodes {
   return new HollowKubelets(options);
 }
 
 class HollowKubelets implements HollowNodes {
   readonly registered: Promise<void>;
   readonly stats = { started: 0, finished: 0, stopped: 0, heartbeats: 0, errors: 0 };
-  readonly #options: HollowOptions;
+  readonly #options: HollowNodesOptions;
   readonly #log: Logger;
   readonly #periodMs: number;
   readonly #nodes = new Map<string, NodeState>();
@@ -122,7 +122,7 @@ class HollowKubelets implements HollowNodes {
   #addressCount = 0;
   #isStopped = false;
 
-  constructor(options: HollowOptions) {
+  constructor(options: HollowNodesOptions) {
     const { world, client, nodes, heartbeatMs = heartbeatPeriodMs(nodes.length) } = options;
     this.#options = options;
     this.#log = world.log.with({ component: "hollow-nodes" });

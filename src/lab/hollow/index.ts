@@ -1,4 +1,4 @@
-export { type HollowNodes, type HollowOptions, type HollowStats, startHollowNodes } from "./hollow-nodes.ts";
+export { type HollowNodes, type HollowNodesOptions, type HollowStats, startHollowNodes } from "./hollow-nodes.ts";
 export { type HollowNode, nodeObject } from "./node.ts";
 export { type HollowPodLifecycle } from "./pod.ts";
 export { podLifecyclesWithFailures, type PodFailures } from "./pod-failures.ts";

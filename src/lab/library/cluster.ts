@@ -12,7 +12,7 @@ import { millisecondsOf } from "./duration.ts";
 import type { Machine } from "./machine/machine.ts";
 import { observeRequests } from "./machine/messages.ts";
 import { NetworkError } from "./machine/network.ts";
-import { portOfUrl } from "./machine/routing.ts";
+import { portFromUrl } from "./machine/routing.ts";
 import { canReachPeer, simulatedNetworkSettings } from "./machine/context.ts";
 import { Machines, type MachinesOptions } from "./machines.ts";
 import { checkNodeOptions, resolveNodeOptions } from "./options.ts";
@@ -22,7 +22,7 @@ import type { Cluster, ClusterClock, ClusterOptions, Duration, Fetch, NodeOption
 import type { SimulationComposition } from "./machine/composition.ts";
 
 /** Starts a cluster and waits until all nodes are schedulable. */
-export async function startClusterOn(
+export async function startClusterOnPlatform(
   platform: Platform,
   composition: SimulationComposition,
   options: ClusterOptions,
@@ -146,7 +146,7 @@ class SimulatedCluster implements Cluster {
     return routing.connect(
       address,
       routing.resolve(url.hostname, searches) ?? named?.address ?? address,
-      portOfUrl(url),
+      portFromUrl(url),
     )(request);
   };
 

@@ -1,5 +1,5 @@
 /** An in-memory WebSocket client for the API server. */
-import { errorOfResponse } from "#api/client/index.ts";
+import { errorFromResponse } from "#api/client/index.ts";
 import type { Tunnel } from "#apiserver/index.ts";
 import { createWebSocket } from "#lib/websocket/index.ts";
 import type { Cluster, Socket } from "./types.ts";
@@ -23,7 +23,7 @@ export async function openSocket(
     "sec-websocket-protocol": protocol,
   };
   const answer = await upgrade(new Request(url, { headers, signal: closing.signal }));
-  if (answer instanceof Response) throw await errorOfResponse(answer);
+  if (answer instanceof Response) throw await errorFromResponse(answer);
   const { readable, writable } = answer.stream;
   const incoming = readable.pipeThrough(new TransformStream<Uint8Array, Uint8Array>(), { signal: closing.signal });
   const connection = createWebSocket({ readable: incoming, writable }, { type: "client", newMask });

@@ -6,7 +6,7 @@ import { AssertionError } from "#lib/base/index.ts";
 import { CorruptionError, DiskError, FaultyDisk, LocalConsensus, openMember } from "#store/member/index.ts";
 import type {
   CommittedEntry,
-  ConsensusStart,
+  ConsensusInitialState,
   DiskOperation,
   DiskFault,
   RecoveredLog,
@@ -401,7 +401,7 @@ class WatchedConsensus extends LocalConsensus {
     return found;
   }
 
-  override async start(start: ConsensusStart, events: ConsensusHostEvents): Promise<void> {
+  override async start(start: ConsensusInitialState, events: ConsensusHostEvents): Promise<void> {
     const { onFound, onCommitted, onInstalled, onLeader, onEntriesLost } = this.#observer;
     const snapshotIndex = start.snapshot?.index ?? 0;
     onInstalled(snapshotIndex);

@@ -11,7 +11,7 @@ import {
   readNodeRecords,
   RoleChangeError,
   RoleChanger,
-  TermElection,
+  RaftTermElection,
 } from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
 import { assertInvariant, InvariantViolation } from "./checkers/violation.ts";
@@ -301,7 +301,7 @@ function runLeaderTasks(machine: Machine): void {
       return reconciler;
     },
   });
-  const election = new TermElection(world);
+  const election = new RaftTermElection(world);
   election.start(storage, `m${machine.id}`, tasks);
   repeat(world.clock, pollMs, () => {
     const { role, term } = member.status();

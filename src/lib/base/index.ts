@@ -7,7 +7,7 @@ export { quietWorld } from "./quiet-world.ts";
 export { randomId } from "./random-id.ts";
 export { timerMsMax } from "./world.ts";
 export type { Cancel, Clock, LogFields, Logger, Random, World } from "./world.ts";
-export { firstIndexes, duplicateChecker } from "./collections/duplicates.ts";
+export { firstIndexByElement, duplicateChecker } from "./collections/duplicates.ts";
 export { Heap } from "./collections/heap.ts";
 export { lookupTable } from "./collections/lookup-table.ts";
 export { mapValues } from "./collections/map-values.ts";
@@ -15,7 +15,7 @@ export { freezeShared, markShared, type DeepReadonly } from "./collections/reado
 export { CompactHashMap } from "./collections/table.ts";
 export { ApplyLoop } from "./concurrency/apply-loop.ts";
 export { type Backoff, backoffMs, exactBackoffMs, pollDelayMs } from "./concurrency/backoff.ts";
-export type { KeepRunning, Stoppable } from "./concurrency/keep-running.ts";
+export type { RunSupervised, Stoppable } from "./concurrency/keep-running.ts";
 export { KeyedLock } from "./concurrency/keyed-lock.ts";
 export { repeat } from "./concurrency/repeat.ts";
 export { Semaphore } from "./concurrency/semaphore.ts";
@@ -42,7 +42,7 @@ export {
   isJsonObject,
   jsonLength,
   type JsonObject,
-  replaceMembers,
+  replaceJsonMembers,
   setKey,
 } from "./encoding/json.ts";
 export { linesOf } from "./encoding/lines.ts";
@@ -50,7 +50,7 @@ export { unverifiedClaims } from "./encoding/unverified-claims.ts";
 export { ConnectionLimiter, ConnectionsByAddress, type ConnectionUsage } from "./limits/connections.ts";
 export { compare } from "./compare.ts";
 export { PerClientCounter } from "./limits/counts.ts";
-export { largestClient, networkOfClient } from "./limits/largest-client.ts";
+export { heaviestClient, clientSubnetOf } from "./limits/largest-client.ts";
 export { type CredentialState, OpenStreams, type StreamCredential } from "./limits/open-streams.ts";
 export { TokenBucket, type Rate } from "./limits/token-bucket.ts";
 export {
@@ -59,7 +59,7 @@ export {
   closeStream,
   createByteReader,
   joinStreams,
-  streamOf,
+  streamFromChunks,
   streamPair,
 } from "./net/byte-stream.ts";
 export * from "./net/egress.ts";
@@ -69,7 +69,7 @@ export { tlsCiphers } from "./net/tls-ciphers.ts";
 export type { DiskReserve } from "./os/disk-reserve.ts";
 export { isWithin } from "./os/paths.ts";
 export * from "./os/process-usage.ts";
-export { followClockSteps, isFromFuture } from "./time/clock-steps.ts";
+export { watchClockJumps, isFutureTimestamp } from "./time/clock-steps.ts";
 export {
   durationUnits,
   formatDuration,

@@ -9,12 +9,12 @@ import { type Clock, type Random, timerMsMax, type World } from "./world.ts";
 
 export { findDiskShortage, statFileSystem } from "./os/disk-reserve.ts";
 export * from "./os/files.ts";
-export { ownerDigestOf, pinOwner } from "./os/owner.ts";
+export { directoryOwnerDigest, persistOwnerDigest } from "./os/owner.ts";
 export { createTextLogger, type LogLevel };
 export { lookupAddresses } from "./net/lookup.ts";
 export { isProxied, proxyOptionFor } from "./net/proxy-option.ts";
 export { type ListenAddress, reopenListener } from "./net/reopen-listener.ts";
-export { ProgramError, runProgram, watchIdleness } from "./os/run-program.ts";
+export { ProgramError, runProgram, watchProcessIdle } from "./os/run-program.ts";
 
 export const systemClock: Clock = {
   now: () => Date.now(),

@@ -3,7 +3,7 @@
  * fails, `RpcError.isUnsent` is true if the server cannot have seen it.
  */
 import { errorCodes, type Header, Http2Connection, type Http2Limits } from "#lib/http/index.ts";
-import { writeMessagePrefix, isOneMessage, MessageBuffer, messagePrefixBytes } from "./message-buffer.ts";
+import { writeMessagePrefix, isSingleGrpcMessage, MessageBuffer, messagePrefixBytes } from "./message-buffer.ts";
 import type { MessageInit, MessageType } from "./proto.ts";
 import { grpcCodeOf, decodeGrpcMessage, RpcError } from "./status.ts";
 
@@ -244,7 +244,7 @@ export class ClientConnection {
     const call = this.#calls.get(stream);
     if (call === undefined) return;
     try {
-      if (call.buffer === undefined && isOneMessage(bytes)) {
+      if (call.buffer === undefined && isSingleGrpcMessage(bytes)) {
         call.events.onMessage(call.method.response.decode(bytes.subarray(messagePrefixBytes)));
       } else {
         call.buffer ??= new MessageBuffer(this.#options.messageBytesMax ?? messageBytesMaxDefault);

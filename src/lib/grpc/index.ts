@@ -1,5 +1,5 @@
 export type { CallEvents, ClientCall, ClientMethod } from "./client-connection.ts";
-export { callSocket, type SocketWatch, watchSocket } from "./sockets/call-socket.ts";
+export { callUnixGrpc, type UnixGrpcStream, streamUnixGrpc } from "./sockets/call-socket.ts";
 export { connectGrpc } from "./sockets/connect.ts";
 export type { ClientTls, GrpcConnection } from "./sockets/connect.ts";
 export { listenGrpc } from "./sockets/listen.ts";

@@ -73,7 +73,7 @@ export class MessageBuffer {
 }
 
 /** Checks whether the bytes are exactly one uncompressed message, as most are. */
-export function isOneMessage(bytes: Uint8Array): boolean {
+export function isSingleGrpcMessage(bytes: Uint8Array): boolean {
   return (
     bytes.length >= messagePrefixBytes && bytes[0] === 0 && uint32At(bytes, 1) === bytes.length - messagePrefixBytes
   );

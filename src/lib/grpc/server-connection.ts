@@ -5,7 +5,7 @@
 import type { Logger } from "#lib/base/index.ts";
 import { errorCodes, type Header, Http2Connection, type Http2Error, type Http2Limits } from "#lib/http/index.ts";
 import { ProtoError } from "#lib/protobuf/index.ts";
-import { writeMessagePrefix, isOneMessage, MessageBuffer, messagePrefixBytes } from "./message-buffer.ts";
+import { writeMessagePrefix, isSingleGrpcMessage, MessageBuffer, messagePrefixBytes } from "./message-buffer.ts";
 import type { GrpcMethod, ServerCall, StreamHandler, StreamMethod, UnaryMethod } from "./method.ts";
 import { grpcCodes, encodeGrpcMessage, RpcError } from "./status.ts";
 
@@ -165,7 +165,7 @@ export class ServerConnection {
       this.#http2.consume(stream, bytes.length);
       return;
     }
-    if (call.buffer === undefined && isOneMessage(bytes)) {
+    if (call.buffer === undefined && isSingleGrpcMessage(bytes)) {
       this.#guard(call, () => this.#onMessage(call, bytes.subarray(messagePrefixBytes)));
     } else {
       const buffer = (call.buffer ??= new MessageBuffer(this.#options.messageBytesMax ?? messageBytesMaxDefault));

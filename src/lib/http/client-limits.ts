@@ -2,7 +2,7 @@
  * Process-wide limits on client connections and the memory that they hold. One address may use half of each limit. When
  * a limit is exceeded, the address that holds the most loses connections, so that one client cannot lock others out.
  */
-import { largestClient, networkOfClient } from "#lib/base/index.ts";
+import { heaviestClient, clientSubnetOf } from "#lib/base/index.ts";
 
 export interface LimitedConnection {
   readonly address: string;
@@ -68,7 +68,7 @@ export class ClientLimits implements ConnectionLimits {
 
   add(connection: LimitedConnection): void {
     const holder = this.#holders.get(connection.address) ?? {
-      network: networkOfClient(connection.address),
+      network: clientSubnetOf(connection.address),
       connections: new Map(),
       heldBytes: 0,
     };
@@ -76,7 +76,7 @@ export class ClientLimits implements ConnectionLimits {
     holder.connections.set(connection, 0);
     const isOverShare = !connection.isShared && holder.connections.size > this.#connectionsMax * shareOfClient;
     if (++this.#connections <= this.#connectionsMax && !isOverShare) return;
-    const { connections } = isOverShare ? holder : largestClient(this.#holders, (each) => each.connections.size);
+    const { connections } = isOverShare ? holder : heaviestClient(this.#holders, (each) => each.connections.size);
     const count = Math.min(this.#connectionsMax * freedShare, connections.size / 2);
     for (const each of [...connections.keys()].slice(0, Math.ceil(count))) this.#terminate(each);
   }
@@ -109,7 +109,7 @@ export class ClientLimits implements ConnectionLimits {
     const overAll = this.#heldBytes - this.#heldBytesMax;
     if (overAll > 0)
       this.#shed(
-        largestClient(this.#holders, (each) => each.heldBytes),
+        heaviestClient(this.#holders, (each) => each.heldBytes),
         overAll,
       );
   }

@@ -9,7 +9,7 @@ export interface HttpClient {
 }
 
 export interface ClientCertificate {
-  /** The `authority` from the connection's `TlsChoice`. */
+  /** The `authority` from the connection's `ClientHelloDecision`. */
   readonly authority: string;
   /** Undefined if the client sent no certificate. `toString` returns PEM. */
   readonly presented:
@@ -19,7 +19,7 @@ export interface ClientCertificate {
 }
 
 /** How a listener handles a ClientHello. */
-export type TlsChoice =
+export type ClientHelloDecision =
   | {
       readonly type: "terminate";
       readonly context: TlsContext;

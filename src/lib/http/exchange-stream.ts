@@ -1,10 +1,10 @@
-import type { Header, InterimHead, ResponseHead, ServerStream } from "./message.ts";
+import type { Header, InterimResponseHead, ResponseHead, ServerStream } from "./message.ts";
 
 /** The methods of `ServerStream`, on a connection that serves several exchanges. */
 interface ExchangeOwner<Exchange> {
   isFull(exchange: Exchange): boolean;
   respond(exchange: Exchange, head: ResponseHead): void;
-  inform(exchange: Exchange, head: InterimHead): void;
+  inform(exchange: Exchange, head: InterimResponseHead): void;
   write(exchange: Exchange, bytes: Uint8Array): void;
   end(exchange: Exchange, trailers: readonly Header[]): void;
   abort(exchange: Exchange): void;
@@ -29,7 +29,7 @@ export class ExchangeStream<Exchange> implements ServerStream {
     this.#connection.respond(this.#exchange, head);
   }
 
-  inform(head: InterimHead): void {
+  inform(head: InterimResponseHead): void {
     this.#connection.inform(this.#exchange, head);
   }
 

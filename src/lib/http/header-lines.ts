@@ -7,7 +7,7 @@ import type { Header } from "./message.ts";
 const repeated = new WeakMap<Headers, ReadonlyMap<string, readonly Header[]>>();
 
 /** Records the lines, with lowercase names, that `headers` was built from. A copy of `headers` does not have them. */
-export function keepHeaderLines(headers: Headers, lines: readonly Header[]): void {
+export function preserveRawHeaders(headers: Headers, lines: readonly Header[]): void {
   // This runs for every request, and few have a repeated name, so the common case allocates nothing.
   if (lines.length <= searchedLinesMax && !hasRepeatedName(lines)) return;
   repeated.set(

@@ -1,10 +1,10 @@
 export { ClientLimits, type LimitedConnection } from "./client-limits.ts";
-export { decodeHeaderText, encodeHeaderText, headerValues, keepHeaderLines } from "./header-lines.ts";
+export { decodeHeaderText, encodeHeaderText, headerValues, preserveRawHeaders } from "./header-lines.ts";
 export { Http2Connection } from "./http2/connection.ts";
 export type { Http2Limits } from "./http2/limits.ts";
 export { uint32At } from "./http2/frames.ts";
 export { errorCodes, Http2Error } from "./http2/http2-error.ts";
-export type { HttpClient, TlsChoice } from "./client.ts";
+export type { HttpClient, ClientHelloDecision } from "./client.ts";
 export type { GzipEncoder } from "./gzip.ts";
 export type { ClientHello } from "./client-hello.ts";
 export { ConnectionError } from "./message.ts";

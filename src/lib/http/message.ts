@@ -61,18 +61,18 @@ export interface ServerStream extends BodyWriter {
   /** Sends the head. If the response has no body, this also ends it. */
   respond(head: ResponseHead): void;
   /** Sends an interim response, such as `100 Continue`. It does nothing after `respond`, or while `isFull` is true. */
-  inform(head: InterimHead): void;
+  inform(head: InterimResponseHead): void;
 }
 
 /** An interim response has a status from 100 to 199, other than 101 (RFC 9110 §15.2). */
-export type InterimHead = Pick<ResponseHead, "status" | "headers">;
+export type InterimResponseHead = Pick<ResponseHead, "status" | "headers">;
 
 export type OnRequest = (head: RequestHead, stream: ServerStream) => BodyEvents;
 
 /** The client's side of an exchange. */
 export interface ResponseEvents extends BodyEvents {
   onResponse(head: ResponseHead): void;
-  onInterim?(head: InterimHead): void;
+  onInterim?(head: InterimResponseHead): void;
 }
 
 /** One side of a connection, without its socket. */
@@ -114,7 +114,7 @@ export interface Tunnel {
 }
 
 /** Estimated memory per proxied exchange, including its upstream connection. */
-export const exchangeBytes = 6 * 1024;
+export const exchangeOverheadBytes = 6 * 1024;
 
 export interface ClientConnection extends HttpConnection {
   /** `request` may be called only while this is true. */

@@ -14,7 +14,7 @@ export interface DiskSpace {
   readonly inodes: number;
 }
 
-export interface MeasureOptions {
+export interface DiskUsageOptions {
   /** Idle time after every `sliceMs` of work. */
   readonly pauseMs: number;
   /** The walk gives up after about this many directory entries. Unlimited by default. */
@@ -30,7 +30,7 @@ const bytesPerBlock = 512;
 /** Returns zero for a missing path. Rejects with a RangeError if the tree is too deep or too large. */
 export async function measureDiskUsage(
   path: string,
-  { pauseMs, entriesMax = Infinity }: MeasureOptions,
+  { pauseMs, entriesMax = Infinity }: DiskUsageOptions,
 ): Promise<DiskSpace> {
   const walk = new Walk();
   try {

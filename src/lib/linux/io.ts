@@ -6,10 +6,10 @@ export { irreversibleRestrictions, resetProcess, resetScheduling } from "./inher
 export { watchDirectory } from "./inotify.ts";
 export * from "./mounts.ts";
 export * from "./namespaces.ts";
-export { notifyService } from "./notify-service.ts";
+export { notifySystemd } from "./notify-service.ts";
 export { joinMulticastGroup, PacketSocket } from "./packet-socket.ts";
 export { Pinger } from "./ping.ts";
-export { setOutOfMemoryScore } from "./out-of-memory.ts";
+export { setOomScoreAdj } from "./out-of-memory.ts";
 export * from "./processes.ts";
 export {
   throwIfMounted,

@@ -123,7 +123,7 @@ export async function makeMountShared(path: string): Promise<void> {
  * Bind-mounts `source` at `target` with private propagation, so that later mounts under one do not appear under the
  * other.
  */
-export function bindPrivately(source: string, target: string): void {
+export function bindMountPrivate(source: string, target: string): void {
   mount({ source, target, flags: MS.BIND });
   mount({ source: "none", target, flags: MS.PRIVATE });
 }

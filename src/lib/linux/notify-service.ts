@@ -8,7 +8,7 @@ const datagramNonblockCloexec = 0x2 | 0x800 | 0x80000;
  * Sends a state such as `READY=1` to the service manager, like sd_notify(3). Does nothing without $NOTIFY_SOCKET. Uses
  * raw system calls because Bun has no Unix datagram sockets.
  */
-export function notifyService(state: string, socketPath = process.env["NOTIFY_SOCKET"]): void {
+export function notifySystemd(state: string, socketPath = process.env["NOTIFY_SOCKET"]): void {
   if (!socketPath) return;
   // `@` stands for the zero byte of an abstract address.
   const address = Buffer.from(`${String.fromCharCode(AF_UNIX, 0)}${socketPath.replace(/^@/, "\0")}`);

@@ -93,7 +93,7 @@ export function sendDatagram(fd: number, bytes: Uint8Array, to: Omit<SocketAddre
  * Configures a socket for path MTU probes: datagrams are never fragmented, regardless of the cached path MTU, and an
  * ICMP error does not fail the next send.
  */
-export function prepareForProbes(fd: number, { hopsMax }: { readonly hopsMax: number }): void {
+export function configureProbeSocket(fd: number, { hopsMax }: { readonly hopsMax: number }): void {
   for (const { level, hops, mtuDiscovery, receiveErrors } of ipOptions) {
     setOption(fd, level, hops, hopsMax);
     setOption(fd, level, mtuDiscovery, PMTUDISC_PROBE);

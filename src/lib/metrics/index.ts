@@ -1,4 +1,4 @@
-export { LoopLag } from "./loop-lag.ts";
+export { EventLoopLag } from "./loop-lag.ts";
 export { formatProcessMetrics } from "./process-metrics.ts";
 export { NativeHistogram } from "./native-histogram.ts";
 export {
@@ -7,5 +7,5 @@ export {
   prefersProtobuf,
   prometheusProtobufType,
 } from "./protobuf-format.ts";
-export { exponentialBounds, Histogram, latencyBounds, Registry } from "./registry.ts";
+export { exponentialBuckets, Histogram, latencyBuckets, Registry } from "./registry.ts";
 export * from "./text-format.ts";

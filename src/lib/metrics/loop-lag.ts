@@ -6,7 +6,7 @@ import type { Cancel, Clock } from "#lib/base/index.ts";
 import { Histogram } from "./registry.ts";
 import type { HistogramData } from "./text-format.ts";
 
-export const lagBoundsSeconds = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1];
+export const loopLagBucketsSeconds = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1];
 
 /**
  * Sampling interval. It is long because each sample wakes a thread, and such wakeups are most of an idle node's CPU
@@ -14,9 +14,9 @@ export const lagBoundsSeconds = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0
  */
 const everyMs = 1_000;
 
-export class LoopLag {
+export class EventLoopLag {
   readonly #clock: Clock;
-  readonly #seconds = new Histogram(lagBoundsSeconds);
+  readonly #seconds = new Histogram(loopLagBucketsSeconds);
   #cancel: Cancel | undefined;
 
   constructor(clock: Clock) {

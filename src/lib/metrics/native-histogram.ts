@@ -1,10 +1,10 @@
 import { Histogram } from "./registry.ts";
 
 /**
- * Each power of two is split into `2 ** nativeSchema` buckets, so each bucket is 9% wider than the last, as in
+ * Each power of two is split into `2 ** nativeHistogramSchema` buckets, so each bucket is 9% wider than the last, as in
  * Kubernetes.
  */
-export const nativeSchema = 3;
+export const nativeHistogramSchema = 3;
 /**
  * Values up to this threshold count as zero. The range from here to one day, in seconds, needs fewer than 300 buckets.
  */
@@ -15,7 +15,7 @@ export const zeroThreshold = 2 ** -20;
  * exposes them.
  */
 export class NativeHistogram extends Histogram {
-  /** Counts by bucket index. Bucket `i` ends at `2 ** (i / 2 ** nativeSchema)`. Empty buckets are omitted. */
+  /** Counts by bucket index. Bucket `i` ends at `2 ** (i / 2 ** nativeHistogramSchema)`. Empty buckets are omitted. */
   readonly exponential = new Map<number, number>();
   zeroCount = 0;
 
@@ -25,7 +25,7 @@ export class NativeHistogram extends Histogram {
       this.zeroCount++;
       return;
     }
-    const index = Math.ceil(Math.log2(value) * 2 ** nativeSchema);
+    const index = Math.ceil(Math.log2(value) * 2 ** nativeHistogramSchema);
     this.exponential.set(index, (this.exponential.get(index) ?? 0) + 1);
   }
 }

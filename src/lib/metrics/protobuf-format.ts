@@ -3,7 +3,7 @@
  * text format, because several modules and processes contribute to a scrape as text.
  */
 import { WireWriter } from "#lib/protobuf/index.ts";
-import { type NativeHistogram, nativeSchema, zeroThreshold } from "./native-histogram.ts";
+import { type NativeHistogram, nativeHistogramSchema, zeroThreshold } from "./native-histogram.ts";
 import { parseMetricFamilies, type Series } from "./text-format.ts";
 
 export const prometheusProtobufType =
@@ -85,7 +85,7 @@ function writeExponential(out: WireWriter, { exponential, zeroCount }: NativeHis
   }
   out.varint(7, zeroCount);
   out.double(6, zeroThreshold);
-  out.varint(5, zigzag(nativeSchema));
+  out.varint(5, zigzag(nativeHistogramSchema));
 }
 
 const zigzag = (value: number): number => (value < 0 ? -2 * value - 1 : 2 * value);

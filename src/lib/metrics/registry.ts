@@ -105,7 +105,7 @@ export class Histogram implements HistogramData {
 }
 
 /** In seconds. Upstream's alerting rules use the 1, 5 and 30 buckets. */
-export const latencyBounds: readonly number[] = [0.005, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
+export const latencyBuckets: readonly number[] = [0.005, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
 
-export const exponentialBounds = (of: { readonly first: number; readonly factor: number; readonly count: number }) =>
+export const exponentialBuckets = (of: { readonly first: number; readonly factor: number; readonly count: number }) =>
   Array.from({ length: of.count }, (_, index) => Number((of.first * of.factor ** index).toPrecision(10)));

@@ -1,7 +1,7 @@
 /** Lists and deletes conntrack entries through ctnetlink. */
 import { formatIpBytes, type IpFamily } from "#lib/base/index.ts";
 import { decodeAttributes, decodeU16be, decodeU32be, type NetlinkAttributes } from "./codec.ts";
-import { familyNumbers } from "./families.ts";
+import { addressFamilyNumbers } from "./families.ts";
 import { isErrno, NETLINK, NetlinkSocket } from "./socket.ts";
 
 const NFNL_SUBSYS_CTNETLINK = 1;
@@ -56,7 +56,7 @@ function forget(
   let forgotten = 0;
   const get = IPCTNL_MSG_CT.get | (NFNL_SUBSYS_CTNETLINK << 8);
   for (const message of netlink.dump("list connections", get, (writer) => {
-    writer.u8(familyNumbers[family], 0).u16be(0);
+    writer.u8(addressFamilyNumbers[family], 0).u16be(0);
     if (status.mask !== 0) writer.attributeU32be(CTA.status, status.bits).attributeU32be(CTA.statusMask, status.mask);
   })) {
     const attributes = decodeAttributes(message.body.subarray(4));
@@ -67,7 +67,7 @@ function forget(
     try {
       const remove = IPCTNL_MSG_CT.delete | (NFNL_SUBSYS_CTNETLINK << 8);
       netlink.change("forget connection", remove, 0, (writer) => {
-        writer.u8(familyNumbers[family], 0).u16be(0);
+        writer.u8(addressFamilyNumbers[family], 0).u16be(0);
         writer.nested(CTA.tupleOriginal, () => void writer.raw(tuple));
       });
       forgotten++;

@@ -8,6 +8,6 @@ export { RouteSocket, RTPROT_KERNEL, RTPROT_KUBUN, routeScopes } from "./route.t
 export type { Link, Route, RouteRequest, RouteScope } from "./route.ts";
 export { isErrno, NetlinkError } from "./socket.ts";
 export { kernelSupportsFamily, readSysctl, writeSysctl } from "./sysctl.ts";
-export { changeWireGuard, kernelHasWireGuard, readWireGuard } from "./wireguard.ts";
+export { configureWireGuard, kernelHasWireGuard, readWireGuard } from "./wireguard.ts";
 export type { WireGuardChange, WireGuardPeerChange, WireGuardState } from "./wireguard.ts";
 export { ensurePortRedirect, removePortRedirect } from "./port-redirect.ts";

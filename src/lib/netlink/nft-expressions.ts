@@ -4,9 +4,9 @@
  * consecutive registers. An expression that does not match (a failed comparison, a lookup miss) ends the rule, and the
  * chain continues with the next rule.
  */
-import { addressBits, bytesOfIp, type Cidr, type IpFamily, maskedCidr } from "#lib/base/index.ts";
+import { addressBits, ipAddressToBytes, type Cidr, type IpFamily, maskedCidr } from "#lib/base/index.ts";
 import { decodeAttributes, decodeAttributeList, decodeString, decodeU32be, type MessageWriter } from "./codec.ts";
-import { familyNumbers } from "./families.ts";
+import { addressFamilyNumbers } from "./families.ts";
 
 export type Expression = (writer: MessageWriter) => void;
 
@@ -234,7 +234,7 @@ export const destinationNat = (
 ): Expression =>
   expression("nat", (writer) => {
     writer.attributeU32be(1, 1);
-    writer.attributeU32be(2, familyNumbers[family]);
+    writer.attributeU32be(2, addressFamilyNumbers[family]);
     writer.attributeU32be(3, options.address);
     if (options.port !== undefined) writer.attributeU32be(5, options.port);
   });
@@ -242,7 +242,7 @@ export const destinationNat = (
 /** Rewrites the source to the address in the register. */
 export const sourceNat = (family: IpFamily, address: number): Expression =>
   expression("nat", (writer) =>
-    writer.attributeU32be(1, 0).attributeU32be(2, familyNumbers[family]).attributeU32be(3, address),
+    writer.attributeU32be(1, 0).attributeU32be(2, addressFamilyNumbers[family]).attributeU32be(3, address),
   );
 
 /** Rewrites the source to an address of the outgoing device. */
@@ -308,13 +308,13 @@ export function hostU32(value: number): Uint8Array {
 /** Clears the host bits of the address in `register`. */
 export function truncateAddress(family: IpFamily, register: number, prefixLength: number): Expression {
   const { value } = maskedCidr({ family, prefixLength, value: (1n << BigInt(addressBits[family])) - 1n });
-  const mask = bytesOfIp({ family, value });
+  const mask = ipAddressToBytes({ family, value });
   return bitwise({ register, mask, xor: new Uint8Array(mask.length) });
 }
 
 /** Sets the host bits of the address in `register`. */
 export function fillAddress(family: IpFamily, register: number, prefixLength: number): Expression {
-  const xor = bytesOfIp({ family, value: (1n << BigInt(addressBits[family] - prefixLength)) - 1n });
+  const xor = ipAddressToBytes({ family, value: (1n << BigInt(addressBits[family] - prefixLength)) - 1n });
   return bitwise({ register, mask: xor.map((byte) => ~byte), xor });
 }
 
@@ -327,7 +327,7 @@ export function inNetwork(side: "source" | "destination", how: "==" | "!=", netw
   return [
     loadAddress(family, side, first),
     truncateAddress(family, first, prefixLength),
-    compare(first, how, bytesOfIp(maskedCidr(network))),
+    compare(first, how, ipAddressToBytes(maskedCidr(network))),
   ];
 }
 
@@ -349,7 +349,7 @@ export const connectionIs = (key: keyof typeof ctKeys, bits: number, scratch: nu
 /** A rule of an `inet` table must check the family before it loads an address. */
 export const isFamily = (family: IpFamily, scratch: number): Expression[] => [
   loadMeta("nfproto", scratch),
-  compare(scratch, "==", Uint8Array.of(familyNumbers[family])),
+  compare(scratch, "==", Uint8Array.of(addressFamilyNumbers[family])),
 ];
 
 export const isProtocol = (protocol: "tcp" | "udp", scratch: number): Expression[] => [

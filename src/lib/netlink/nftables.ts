@@ -12,7 +12,7 @@ import {
   decodeU64be,
 } from "./codec.ts";
 import { MessageWriter, NLM_F, NLMSG, type NetlinkMessage } from "./codec.ts";
-import { familyNumbers } from "./families.ts";
+import { addressFamilyNumbers } from "./families.ts";
 import { decodeUnconditional, writeVerdict, type Expression, type Verdict } from "./nft-expressions.ts";
 import { encodeSetUserData } from "./set-description.ts";
 import { isErrno, NETLINK, NetlinkError, NetlinkSocket } from "./socket.ts";
@@ -43,7 +43,7 @@ export type NftHook = keyof typeof hookNumbers;
 
 /** An `inet` table sees the packets of both IP families. */
 export type TableFamily = IpFamily | "inet";
-const tableFamilyNumbers = { ...familyNumbers, inet: 1 } as const;
+const tableFamilyNumbers = { ...addressFamilyNumbers, inet: 1 } as const;
 
 /** Maximum size of one message's element list, because nested attributes have 16-bit lengths. */
 const elementListBytesMax = 60_000;

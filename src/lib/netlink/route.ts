@@ -12,7 +12,7 @@ import {
   type IpFamily,
 } from "#lib/base/index.ts";
 import { decodeAttributes, decodeString, decodeU32, NLM_F, type NetlinkMessage, type MessageWriter } from "./codec.ts";
-import { familyNumbers } from "./families.ts";
+import { addressFamilyNumbers } from "./families.ts";
 import { isErrno, NETLINK, NetlinkSocket } from "./socket.ts";
 
 const RTM = {
@@ -276,7 +276,9 @@ export class RouteSocket implements Disposable {
     this.#netlink.change(`configure link ${index}`, RTM.newLink, 0, (writer) => {
       linkHeader(writer, { index });
       writer.nested(IFLA.afSpec, () =>
-        writer.nested(familyNumbers.IPv6, () => writer.attributeU8(IFLA_INET6_ADDR_GEN_MODE, ADDR_GEN_MODE_NONE)),
+        writer.nested(addressFamilyNumbers.IPv6, () =>
+          writer.attributeU8(IFLA_INET6_ADDR_GEN_MODE, ADDR_GEN_MODE_NONE),
+        ),
       );
     });
   }
@@ -329,7 +331,7 @@ export class RouteSocket implements Disposable {
 
   addresses(family: IpFamily): { readonly interfaceIndex: number; readonly address: string; readonly scope: number }[] {
     return this.#netlink
-      .dump("list addresses", RTM.getAddress, (writer) => writer.u8(familyNumbers[family], 0, 0, 0).u32(0))
+      .dump("list addresses", RTM.getAddress, (writer) => writer.u8(addressFamilyNumbers[family], 0, 0, 0).u32(0))
       .map((message) => {
         const attributes = decodeAttributes(message.body.subarray(8));
         const address = attributes.get(IFA.local) ?? attributes.get(IFA.address);
@@ -399,7 +401,7 @@ export class RouteSocket implements Disposable {
   #routeTo(address: string): Route {
     const answer = this.#netlink.get(`look up the route to ${address}`, RTM.getRoute, (writer) => {
       const family = ipFamilyOf(address);
-      writer.u8(familyNumbers[family], addressBits[family], 0, 0, 0, 0, 0, 0).u32(0);
+      writer.u8(addressFamilyNumbers[family], addressBits[family], 0, 0, 0, 0, 0, 0).u32(0);
       writer.attribute(RTA.destination, ipBytes(address));
     });
     return decodeRoute(answer);
@@ -408,8 +410,12 @@ export class RouteSocket implements Disposable {
   /** Returns the unicast routes of a table. */
   routes(family: IpFamily, table = RT_TABLE_MAIN): Route[] {
     return this.#netlink
-      .dump("list routes", RTM.getRoute, (writer) => writer.u8(familyNumbers[family], 0, 0, 0, 0, 0, 0, 0).u32(0))
-      .filter(({ body }) => body[0] === familyNumbers[family] && body[7] === RTN.unicast && tableOf(body) === table)
+      .dump("list routes", RTM.getRoute, (writer) =>
+        writer.u8(addressFamilyNumbers[family], 0, 0, 0, 0, 0, 0, 0).u32(0),
+      )
+      .filter(
+        ({ body }) => body[0] === addressFamilyNumbers[family] && body[7] === RTN.unicast && tableOf(body) === table,
+      )
       .map(decodeRoute);
   }
 
@@ -418,7 +424,7 @@ export class RouteSocket implements Disposable {
     const flags = NLM_F.create | NLM_F.replace;
     this.#netlink.change(`add neighbour ${options.address}`, RTM.newNeighbour, flags, (writer) => {
       writer
-        .u8(familyNumbers[ipFamilyOf(options.address)], 0, 0, 0)
+        .u8(addressFamilyNumbers[ipFamilyOf(options.address)], 0, 0, 0)
         .u32(options.interfaceIndex)
         .u16(NUD_PERMANENT)
         .u8(0, 1);
@@ -474,7 +480,7 @@ function decodeLink(message: NetlinkMessage): Link {
 function addressBody(writer: MessageWriter, request: AddressRequest): void {
   const { family, address, prefixLength } = splitPrefix(request.address);
   const { scope = "universe", interfaceIndex } = request;
-  writer.u8(familyNumbers[family], prefixLength, family === "IPv6" ? IFA_F_NODAD : 0, routeScopes[scope]);
+  writer.u8(addressFamilyNumbers[family], prefixLength, family === "IPv6" ? IFA_F_NODAD : 0, routeScopes[scope]);
   writer.u32(interfaceIndex).attribute(IFA.local, address).attribute(IFA.address, address);
   // In IPv6, an address's scope cannot be set, because the address itself determines it. To keep the address from being
   // chosen as a source, set its preferred lifetime to zero, which marks it as deprecated (RFC 6724).
@@ -500,7 +506,7 @@ function routeScope(route: RouteRequest): number {
 function routeBody(writer: MessageWriter, route: RouteRequest, scope = routeScope(route)): void {
   const { family, address, prefixLength } = splitPrefix(route.destination);
   const { type = "unicast", table = type === "local" ? RT_TABLE_LOCAL : RT_TABLE_MAIN, mtu } = route;
-  writer.u8(familyNumbers[family], prefixLength, 0, 0, 0, RTPROT_KUBUN, scope, RTN[type]);
+  writer.u8(addressFamilyNumbers[family], prefixLength, 0, 0, 0, RTPROT_KUBUN, scope, RTN[type]);
   writer.u32(route.onlink === true ? RTNH_F_ONLINK : 0);
   writer.attributeU32(RTA.table, table);
   if (mtu !== undefined) {
@@ -529,7 +535,7 @@ function routeBody(writer: MessageWriter, route: RouteRequest, scope = routeScop
 
 function ruleBody(writer: MessageWriter, { source, table, priority }: RoutingRule): void {
   const { family, address, prefixLength } = splitPrefix(source);
-  writer.u8(familyNumbers[family], 0, prefixLength, 0, 0, 0, 0, FR_ACT_TO_TBL).u32(0);
+  writer.u8(addressFamilyNumbers[family], 0, prefixLength, 0, 0, 0, 0, FR_ACT_TO_TBL).u32(0);
   writer.attribute(FRA.source, address).attributeU32(FRA.priority, priority).attributeU32(FRA.table, table);
   // systemd-networkd deletes rules with any other protocol.
   writer.attributeU8(FRA.protocol, RTPROT_KERNEL);
@@ -544,7 +550,7 @@ function decodeRoute(message: NetlinkMessage): Route {
   const index = attributes.get(RTA.interface);
   const gateway = attributes.get(RTA.gateway);
   const source = attributes.get(RTA.preferredSource);
-  const any = message.body[0] === familyNumbers.IPv6 ? anyAddress.IPv6 : anyAddress.IPv4;
+  const any = message.body[0] === addressFamilyNumbers.IPv6 ? anyAddress.IPv6 : anyAddress.IPv4;
   return {
     destination: `${destination === undefined ? any : formatIpBytes(destination)}/${message.body[1] ?? 0}`,
     interfaceIndex: index === undefined ? 0 : decodeU32(index),

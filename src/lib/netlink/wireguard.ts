@@ -1,8 +1,8 @@
 /** The kernel's WireGuard, over generic netlink (include/uapi/linux/wireguard.h). Keys are written in base64. */
-import { bytesOfIp, cidrOf, formatIpBytes } from "#lib/base/index.ts";
+import { ipAddressToBytes, cidrOf, formatIpBytes } from "#lib/base/index.ts";
 import { encodeSocketAddress } from "#lib/linux/io.ts";
 import { decodeAttributes, decodeAttributeList, type MessageWriter } from "./codec.ts";
-import { familyNumbers } from "./families.ts";
+import { addressFamilyNumbers } from "./families.ts";
 import { isErrno, NETLINK, NetlinkSocket } from "./socket.ts";
 
 const GENL_CTRL = { id: 16, getFamily: 3, familyId: 1, familyName: 2 } as const;
@@ -83,7 +83,7 @@ export function readWireGuard(device: string): WireGuardState {
   };
 }
 
-export function changeWireGuard(device: string, { identity, peers }: WireGuardChange): void {
+export function configureWireGuard(device: string, { identity, peers }: WireGuardChange): void {
   using netlink = new NetlinkSocket(NETLINK.generic);
   const family = findFamily(netlink);
   const set = (body: (writer: MessageWriter) => void) =>
@@ -122,8 +122,8 @@ function writePeer(writer: MessageWriter, peer: WireGuardPeerChange): void {
   writer.nested(WGPEER_A.allowedIps, () => {
     for (const range of allowedIps.map(cidrOf)) {
       writer.nested(0, () => {
-        writer.attributeU16(WGALLOWEDIP_A.family, familyNumbers[range.family]);
-        writer.attribute(WGALLOWEDIP_A.address, bytesOfIp(range));
+        writer.attributeU16(WGALLOWEDIP_A.family, addressFamilyNumbers[range.family]);
+        writer.attribute(WGALLOWEDIP_A.address, ipAddressToBytes(range));
         writer.attributeU8(WGALLOWEDIP_A.prefixLength, range.prefixLength);
       });
     }

@@ -1,6 +1,6 @@
 /** Creates and checks the certificates and keys issued by the cluster's CAs. */
 import { createPrivateKey, createPublicKey, generateKeyPairSync, sign, verify, X509Certificate } from "node:crypto";
-import type { CertificateContent, LeafContent } from "./encode-certificate.ts";
+import type { CertificateContent, LeafCertificateContent } from "./encode-certificate.ts";
 
 /** The certificate and the private key are both in PEM. */
 export interface KeyPair {
@@ -8,7 +8,7 @@ export interface KeyPair {
   readonly key: string;
 }
 
-export type CertificateRequest = LeafContent;
+export type CertificateRequest = LeafCertificateContent;
 
 const dayMs = 86_400_000;
 
@@ -98,7 +98,7 @@ export function isPublicKey(pem: string): boolean {
 }
 
 /** Signs and verifies proofs that the sender of `text` holds a private key. `publicKey` is SPKI in PEM. */
-export const keyProof = {
+export const proofOfPossession = {
   create: (key: string, text: string): string => sign("sha256", Buffer.from(text), key).toString("base64"),
   isValid: (publicKey: string, text: string, proof: string): boolean =>
     verify("sha256", Buffer.from(text), publicKey, Buffer.from(proof, "base64")),

@@ -15,7 +15,7 @@ export interface CertificateContent {
   readonly validDays: number;
 }
 
-export interface LeafContent extends CertificateContent {
+export interface LeafCertificateContent extends CertificateContent {
   readonly dnsNames?: readonly string[];
   readonly ipAddresses?: readonly string[];
   readonly usages: readonly ("client" | "server")[];
@@ -71,7 +71,7 @@ function authorityKeyIdOf({ subjectPublicKeyInfo }: asn.TBSCertificate): asn.Ext
 export function encodeLeaf(
   authority: { readonly certificate: string; readonly key: string },
   publicKey: string,
-  content: LeafContent,
+  content: LeafCertificateContent,
 ): string {
   const issuer = contentOf(authority.certificate);
   const names = [

@@ -7,7 +7,7 @@ export {
   issueCertificate,
   isPublicKey,
   isValidFor,
-  keyProof,
+  proofOfPossession,
   type KeyPair,
   publicKeyOf,
   signCertificate,
@@ -27,7 +27,12 @@ export {
   rotateCaFiles,
   restoreCaFiles,
 } from "./cluster-pki.ts";
-export { createKeyRequest, createSigningRequest, isSignedByOwnKey, signCertificateRequest } from "./signing-request.ts";
+export {
+  generateKeyAndCsr,
+  createSigningRequest,
+  hasValidCsrSignature,
+  signCertificateRequest,
+} from "./signing-request.ts";
 export { type CertificateInfo, describeCertificates, describeCertificate, extractPublicKey } from "./describe.ts";
 export type { RotationStep } from "./rotate-ca.ts";
 export { seal, unseal } from "./seal.ts";

@@ -9,7 +9,7 @@ import { replaceFileSync } from "#lib/base/io.ts";
 import { decodeVersionedJson } from "#lib/base/schema/index.ts";
 import { type Revocation, revocationSchema } from "./revocation.ts";
 
-const listSchema = v.object({ revocations: v.array(revocationSchema) });
+const revocationListSchema = v.object({ revocations: v.array(revocationSchema) });
 
 /** Expired entries are dropped only beyond this number, so that a wrong clock revives no certificate. */
 const keptMax = 10_000;
@@ -74,4 +74,4 @@ export class RevocationList {
 }
 
 const decode = (text: string, what: string) =>
-  decodeVersionedJson("revocationList", listSchema, text, what).revocations;
+  decodeVersionedJson("revocationList", revocationListSchema, text, what).revocations;

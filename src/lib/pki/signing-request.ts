@@ -70,7 +70,7 @@ function checkSubject(certificate: string, { commonName, organizations }: Subjec
 }
 
 /** Reports whether a DER request proves possession of its private key. */
-export async function isSignedByOwnKey(request: Uint8Array<ArrayBuffer>): Promise<boolean> {
+export async function hasValidCsrSignature(request: Uint8Array<ArrayBuffer>): Promise<boolean> {
   const x509 = await loadX509();
   try {
     return await new x509.Pkcs10CertificateRequest(request).verify();
@@ -79,7 +79,7 @@ export async function isSignedByOwnKey(request: Uint8Array<ArrayBuffer>): Promis
   }
 }
 
-export interface KeyAndRequest {
+export interface KeyAndCsr {
   /** PEM-encoded PKCS #8. */
   readonly key: string;
   /** DER-encoded. */
@@ -87,7 +87,7 @@ export interface KeyAndRequest {
 }
 
 /** Returns a new key, and a request for its certificate. */
-export async function createSigningRequest(dnsNames: readonly string[]): Promise<KeyAndRequest> {
+export async function createSigningRequest(dnsNames: readonly string[]): Promise<KeyAndCsr> {
   const x509 = await loadX509();
   const names = dnsNames.map((value) => ({ type: "dns" as const, value }));
   return createRequest(signingAlgorithm, [new x509.SubjectAlternativeNameExtension(names)]);
@@ -106,7 +106,7 @@ const algorithms = lookupTable<KeyAlgorithm>({
 type KeyAlgorithm = { readonly name: string; readonly [parameter: string]: unknown };
 
 /** Returns a new key of a type such as `ED25519`, `ECDSAP256` or `RSA3072`, and a request without names. */
-export function createKeyRequest(keyType: string): Promise<KeyAndRequest> {
+export function generateKeyAndCsr(keyType: string): Promise<KeyAndCsr> {
   const algorithm = algorithms[keyType];
   return algorithm ? createRequest(algorithm, []) : Promise.reject(new Error(`unknown key type ${keyType}`));
 }
@@ -114,7 +114,7 @@ export function createKeyRequest(keyType: string): Promise<KeyAndRequest> {
 async function createRequest(
   algorithm: KeyAlgorithm,
   extensions: InstanceType<X509["Extension"]>[],
-): Promise<KeyAndRequest> {
+): Promise<KeyAndCsr> {
   const x509 = await loadX509();
   const keys = (await crypto.subtle.generateKey(algorithm, true, ["sign", "verify"])) as CryptoKeyPair;
   const request = await x509.Pkcs10CertificateRequestGenerator.create({

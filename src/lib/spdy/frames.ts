@@ -1,5 +1,5 @@
 /** Encodes and decodes SPDY/3.1 frames. Header blocks need their connection's compression state. */
-import type { BlockCodec } from "./header-compression.ts";
+import type { HeaderBlockCodec } from "./header-compression.ts";
 
 export type SpdyHeaders = Readonly<Record<string, string>>;
 
@@ -40,7 +40,7 @@ const initialWindowSetting = 7;
 /** Returns the length of the body that follows this frame header. */
 export const bodyLengthOf = (head: Uint8Array): number => (head[5]! << 16) | (head[6]! << 8) | head[7]!;
 
-export function decodeFrame(head: Uint8Array, body: Uint8Array, decompress: BlockCodec): SpdyFrame {
+export function decodeFrame(head: Uint8Array, body: Uint8Array, decompress: HeaderBlockCodec): SpdyFrame {
   const headView = viewOf(head);
   const view = viewOf(body);
   const fin = (head[4]! & finFlag) !== 0;
@@ -82,7 +82,7 @@ function decodeSettings(view: DataView): SpdyFrame {
   return { type: "settings" };
 }
 
-export function encodeFrame(frame: SendableFrame, compress: BlockCodec): Uint8Array {
+export function encodeFrame(frame: SendableFrame, compress: HeaderBlockCodec): Uint8Array {
   switch (frame.type) {
     case "data":
       return withHead(frame.streamId, frame.fin ? finFlag : 0, frame.payload);
@@ -162,7 +162,7 @@ function decodeHeaders(block: Uint8Array): SpdyHeaders {
   return headers;
 }
 
-function encodeHeaders(headers: SpdyHeaders, compress: BlockCodec): Uint8Array {
+function encodeHeaders(headers: SpdyHeaders, compress: HeaderBlockCodec): Uint8Array {
   const entries = Object.entries(headers);
   const parts = [words(entries.length)];
   for (const [name, value] of entries) {

@@ -8,13 +8,13 @@ import { concatBytes } from "#lib/base/index.ts";
 import { spdyDictionary } from "./dictionary.ts";
 
 /** Compresses or decompresses one direction's blocks. Must be called in stream order. */
-export type BlockCodec = (block: Uint8Array) => Uint8Array;
+export type HeaderBlockCodec = (block: Uint8Array) => Uint8Array;
 
 /** Applies both before and after decompression. kubectl's header blocks are under 1 KiB. */
 const blockBytesMax = 4 * 1024;
 
 /** The returned codec throws if a block is too large or corrupt. */
-export function createDecompressor(): BlockCodec {
+export function createDecompressor(): HeaderBlockCodec {
   let parts: Uint8Array[] = [];
   const stream = new Unzlib({ dictionary: spdyDictionary }, (bytes) => void parts.push(bytes));
   return (block) => {
@@ -30,7 +30,7 @@ function checked(block: Uint8Array): Uint8Array {
   return block;
 }
 
-export function createCompressor(): BlockCodec {
+export function createCompressor(): HeaderBlockCodec {
   let parts: Uint8Array[] = [];
   const stream = new Zlib({ dictionary: spdyDictionary, level: 1 }, (bytes) => void parts.push(bytes));
   return (block) => {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import zlib from "node:zlib";
 import fc from "fast-check";
-import { type ByteStream, streamOf } from "#lib/base/index.ts";
+import { type ByteStream, streamFromChunks } from "#lib/base/index.ts";
 import { splitIntoChunks, arbitraryChunkSizes } from "#test/support/splits.ts";
 import { createCompressor, createDecompressor } from "./header-compression.ts";
 import { SpdyConnection } from "./connection.ts";
@@ -128,7 +128,10 @@ describe("a connection", () => {
       const found: Promise<unknown>[] = [];
       const onStream = ({ headers, readable }: SpdyStream): void =>
         void found.push(new Response(readable).bytes().then((payload) => [headers["index"], payload]));
-      const stream = { readable: streamOf(splitIntoChunks(bytes, sizes)), writable: new WritableStream<Uint8Array>() };
+      const stream = {
+        readable: streamFromChunks(splitIntoChunks(bytes, sizes)),
+        writable: new WritableStream<Uint8Array>(),
+      };
       await new SpdyConnection(stream, { role: "server", onStream }).closed;
       expect(await Promise.all(found)).toEqual(sent.map((payload, index) => [String(index), payload]));
     });
@@ -271,7 +274,7 @@ describe("a hostile peer", () => {
     const compress = createCompressor();
     const opened: SpdyStream[] = [];
     const bytes = {
-      readable: streamOf(frames((frame) => encodeFrame(frame, compress))),
+      readable: streamFromChunks(frames((frame) => encodeFrame(frame, compress))),
       writable: new WritableStream(),
     };
     const { closed } = new SpdyConnection(bytes, { role: "server", onStream: (stream) => void opened.push(stream) });

@@ -9,7 +9,7 @@ import {
   parsePax,
   type TarEntry,
 } from "./header.ts";
-import { readGnuMap, readPaxMap, type SparseMap } from "./sparse.ts";
+import { readGnuSparseMap, readPaxSparseMap, type SparseMap } from "./sparse.ts";
 
 export interface TarEntryWithContent {
   readonly entry: TarEntry;
@@ -68,13 +68,14 @@ async function readSparseMap(
   { block, pax }: { readonly block: Uint8Array; readonly pax: ReadonlyMap<string, Uint8Array> },
 ): Promise<Omit<TarEntryWithContent, "content">> {
   const next = () => reader.need(blockBytes);
-  if (entry.type === "gnuSparse") return { entry: { ...entry, type: "file" }, sparse: await readGnuMap(block, next) };
+  if (entry.type === "gnuSparse")
+    return { entry: { ...entry, type: "file" }, sparse: await readGnuSparseMap(block, next) };
   if (pax.has("GNU.sparse.size"))
     throw new RangeError("tar: sparse files of the formats 0.0 and 0.1 are not supported");
   const realSize = pax.get("GNU.sparse.realsize");
   if (realSize === undefined) return { entry };
   let { size } = entry;
-  const sparse = await readPaxMap(realSize, () => {
+  const sparse = await readPaxSparseMap(realSize, () => {
     if ((size -= blockBytes) < 0) throw new RangeError("tar: damaged sparse map");
     return next();
   });

@@ -14,7 +14,7 @@ const numbersMax = 200_000;
 const fieldBytes = 12;
 
 /** Reads a map in GNU's old format, which stores it in the header and in the following blocks. */
-export async function readGnuMap(header: Uint8Array, next: NextBlock): Promise<SparseMap> {
+export async function readGnuSparseMap(header: Uint8Array, next: NextBlock): Promise<SparseMap> {
   const numbers: number[] = [];
   for (let part = header.subarray(386, 483); ; part = (await next()).subarray(0, 505)) {
     for (let at = 0; at < part.length - 1 && part[at] !== 0; at += fieldBytes) {
@@ -26,7 +26,7 @@ export async function readGnuMap(header: Uint8Array, next: NextBlock): Promise<S
 }
 
 /** Reads a map in pax format 1.0, where the content starts with the region count and the map as decimal lines. */
-export async function readPaxMap(realSize: Uint8Array, next: NextBlock): Promise<SparseMap> {
+export async function readPaxSparseMap(realSize: Uint8Array, next: NextBlock): Promise<SparseMap> {
   const numbers: number[] = [];
   for (let rest = ""; numbers.length <= 2 * (numbers[0] ?? 0) && numbers.length <= numbersMax + 1;) {
     const lines = (rest + cString(await next())).split("\n");

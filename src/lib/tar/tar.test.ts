@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { streamOf } from "#lib/base/index.ts";
+import { streamFromChunks } from "#lib/base/index.ts";
 import { splitIntoChunks, arbitraryChunkSizes } from "#test/support/splits.ts";
 import { fileEntry, readTar, writeTar } from "./index.ts";
 
@@ -10,7 +10,7 @@ test("names and contents of any size round-trip with any chunking, even if some 
   const roundTrip = fc.asyncProperty(fc.array(file, { maxLength: 4 }), arbitraryChunkSizes, async (files, sizes) => {
     const archive = await Array.fromAsync(writeTar(files.map((each) => fileEntry(each.name, 0o644, each.content))));
     const found: unknown[] = [];
-    for await (const { entry, content } of readTar(streamOf(splitIntoChunks(Buffer.concat(archive), sizes)))) {
+    for await (const { entry, content } of readTar(streamFromChunks(splitIntoChunks(Buffer.concat(archive), sizes)))) {
       const { isRead } = files[found.length]!;
       found.push([entry.name, isRead && Buffer.concat(await Array.fromAsync(content))]);
     }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { concatBytes, createByteReader, streamOf } from "#lib/base/index.ts";
+import { concatBytes, createByteReader, streamFromChunks } from "#lib/base/index.ts";
 import { splitIntoChunks, arbitraryChunkSizes } from "#test/support/splits.ts";
 import { acceptKeyOf, createWebSocket, fragmentsMax, type WebSocketRole } from "./connection.ts";
 import { encodeFrame, opcodes, readFrame, WebSocketError } from "./frames.ts";
@@ -33,7 +33,7 @@ describe.each([...roles])("a $type", (role) => {
 
   async function receive(frames: readonly Uint8Array[], sizes: readonly number[] = [Infinity]) {
     const written: Uint8Array[] = [];
-    const readable = streamOf(splitIntoChunks(concatBytes(frames), sizes));
+    const readable = streamFromChunks(splitIntoChunks(concatBytes(frames), sizes));
     const writable = new WritableStream<Uint8Array>({ write: (chunk) => void written.push(chunk) });
     const messages: string[] = [];
     let error: unknown;

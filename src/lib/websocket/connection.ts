@@ -5,7 +5,7 @@
 import { type ByteStream, concatBytes, createByteReader, digestOf } from "#lib/base/index.ts";
 import {
   closeCodes,
-  controlBytesMax,
+  controlFrameBytesMax,
   encodeFrame,
   opcodes,
   readFrame,
@@ -54,7 +54,7 @@ export function createWebSocket(stream: ByteStream, role: WebSocketRole = { type
 
   async function close(code: number = closeCodes.normal, reason = ""): Promise<void> {
     if (isClosed) return;
-    const text = new TextEncoder().encode(reason).subarray(0, controlBytesMax - 2);
+    const text = new TextEncoder().encode(reason).subarray(0, controlFrameBytesMax - 2);
     const payload = new Uint8Array(2 + text.length);
     new DataView(payload.buffer).setUint16(0, code);
     payload.set(text, 2);

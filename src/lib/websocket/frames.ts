@@ -7,7 +7,7 @@ export const opcodes = { continuation: 0, text: 1, binary: 2, close: 8, ping: 9,
 export const closeCodes = { normal: 1000, protocolError: 1002, messageTooBig: 1009 } as const;
 
 /** RFC 6455 §5.5 limits the payload of close, ping and pong frames. */
-export const controlBytesMax = 125;
+export const controlFrameBytesMax = 125;
 
 export interface Frame {
   readonly isFinal: boolean;
@@ -51,7 +51,7 @@ export async function readFrame(reader: ByteReader, rules: FrameRules): Promise<
   }
   let length = head[1]! & 0x7f;
   const isControl = opcode >= opcodes.close;
-  if (isControl && (!isFinal || length > controlBytesMax))
+  if (isControl && (!isFinal || length > controlFrameBytesMax))
     throw webSocketProtocolError("a control frame is fragmented or too long");
   if (length >= 126) {
     const extended = await reader.read(length === 126 ? 2 : 8);

@@ -3,7 +3,7 @@
  * an announcer node that has gone down. The leader records the assignment in the Service. The state machine is in
  * `address.ts`.
  */
-import { announcersOf, keyOf, nodeAddressOf } from "#api/index.ts";
+import { announcingNodesOf, keyOf, nodeAddressOf } from "#api/index.ts";
 import { type Client, type Informer, resourceReferences } from "#api/client/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
@@ -108,7 +108,7 @@ class NodeAnnouncer implements Announcer {
   #follow(service: Service, ips: readonly string[]): void {
     const key = keyOf(service);
     const { nodeName } = this.#options;
-    const announcers = announcersOf(service);
+    const announcers = announcingNodesOf(service);
     const wanted = announcers.includes(nodeName) ? ips : [];
     for (const [present, address] of this.#addresses) {
       if (address.service !== key || wanted.includes(present)) continue;
@@ -134,7 +134,7 @@ class NodeAnnouncer implements Announcer {
   #otherServiceAt(ip: string, key: string): Service | undefined {
     const { services, nodeName } = this.#options;
     return [...services.list()].find(
-      (each) => keyOf(each) !== key && announcersOf(each).includes(nodeName) && ipsOf(each).includes(ip),
+      (each) => keyOf(each) !== key && announcingNodesOf(each).includes(nodeName) && ipsOf(each).includes(ip),
     );
   }
 

@@ -1,5 +1,5 @@
 /** Finds the network interface for an address, and sends and receives ARP or NDP packets on it. */
-import { cidrHas, cidrOf, ipFamilyOf, ipBytes, type IpFamily } from "#lib/base/index.ts";
+import { cidrContainsIpString, cidrOf, ipFamilyOf, ipBytes, type IpFamily } from "#lib/base/index.ts";
 import { joinMulticastGroup, PacketSocket } from "#lib/linux/io.ts";
 import { type Link, RouteSocket } from "#lib/netlink/index.ts";
 import type { NeighborDevice } from "./announcer.ts";
@@ -15,7 +15,7 @@ export function neighborDeviceFor(address: string): string | undefined {
   const [best] = route
     .routes(ipFamilyOf(address))
     .map(({ destination, interfaceIndex }) => ({ cidr: cidrOf(destination), interfaceIndex }))
-    .filter(({ cidr }) => cidrHas(cidr, address))
+    .filter(({ cidr }) => cidrContainsIpString(cidr, address))
     .sort((a, b) => b.cidr.prefixLength - a.cidr.prefixLength);
   const link = route.links().find(({ index }) => index === best?.interfaceIndex);
   return link?.address.length === ethernetAddressBytes && link.name !== "lo" ? link.name : undefined;

@@ -14,7 +14,7 @@ import { MemoryInformer } from "#test/netns/memory-informer.ts";
 import { notReady, service, slice } from "#test/netns/objects.ts";
 import { resolveName, type Zone } from "./answers.ts";
 import { recordTypes } from "./wire.ts";
-import { createLiveZone } from "./zone.ts";
+import { createClusterDnsZone } from "./zone.ts";
 
 const services = new MemoryInformer<Service>().put(
   service("web", "10.43.0.80", [
@@ -45,7 +45,7 @@ const annotations = { [aliasesAnnotation]: "my_db,db.internal,web", [preferReady
 services.put({ ...aliased, metadata: { ...aliased.metadata, annotations } });
 const serving = (address: string, isServing: boolean) => ({ address, conditions: { ready: true, serving: isServing } });
 endpointSlices.put(slice("my-db", [serving("10.42.3.1", false), serving("10.42.3.2", true)], []));
-const zone = createLiveZone({
+const zone = createClusterDnsZone({
   clock: systemClock,
   services,
   endpointSlices,
@@ -195,7 +195,7 @@ describe("Docker-compatible service names", () => {
     address: "10.43.0.10",
     networks: [],
   };
-  const withProxy = createLiveZone(options);
+  const withProxy = createClusterDnsZone(options);
   const addressesOf = (name: string, of: Zone = withProxy) => {
     const found = resolveName({ name: `${name}.svc.cluster.local`, type: recordTypes.A }, of);
     return found.type === "answer" ? found.answers.flatMap((each) => (each.type === "A" ? each.address : [])) : found;

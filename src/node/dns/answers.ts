@@ -20,7 +20,15 @@
  * SOA, so that resolvers can cache them. With `ndots:5`, a pod queries several nonexistent names before the real one,
  * and those queries must not leave the node.
  */
-import { canonicalIp, type Cidr, cidrHas, ipFamilyOf, formatIpBytes, isIp, parseIp } from "#lib/base/index.ts";
+import {
+  canonicalIp,
+  type Cidr,
+  cidrContainsIpString,
+  ipFamilyOf,
+  formatIpBytes,
+  isIp,
+  parseIp,
+} from "#lib/base/index.ts";
 import { keyOf, preferReadyAnnotation, serviceNameLabel, virtualIpAnnotation } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { Endpoint, EndpointSlice } from "#api/types/discovery.v1.ts";
@@ -72,12 +80,12 @@ export function resolveName(question: NameAndType, zone: Zone): Resolution {
   if (name.endsWith(`.${zone.domain}`)) {
     return below(name.slice(0, -zone.domain.length - 1).split("."), question, zone);
   }
-  const address = reversedAddress(name);
+  const address = addressFromPtrName(name);
   return address === undefined ? forward : reverse(address, question, zone);
 }
 
 /** Returns the address encoded in an `in-addr.arpa` or `ip6.arpa` name (RFC 1035 §3.5, RFC 3596 §2.5). */
-export function reversedAddress(name: string): string | undefined {
+export function addressFromPtrName(name: string): string | undefined {
   if (!name.endsWith(".arpa")) return undefined;
   const [, zone, ...parts] = name.split(".").reverse();
   if (zone === "in-addr") return parseIp(parts.join("."))?.family === "IPv4" ? parts.join(".") : undefined;
@@ -298,7 +306,7 @@ function reverse(address: string, question: NameAndType, zone: Zone): Resolution
   ];
   const records = [...new Set(targets)].map((target): DnsRecord => ({ name, ttl, type: "PTR", target }));
   if (records.length > 0) return found(records, question, zone);
-  return zone.networks.some((network) => cidrHas(network, address)) ? absent(zone) : forward;
+  return zone.networks.some((network) => cidrContainsIpString(network, address)) ? absent(zone) : forward;
 }
 
 /** Returns the host names of an endpoint. Only endpoints of headless Services have one. */

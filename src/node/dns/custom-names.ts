@@ -8,7 +8,7 @@ import {
   type NameAndType,
   type Resolution,
   resolveName,
-  reversedAddress,
+  addressFromPtrName,
   type Zone,
 } from "./answers.ts";
 import { type DnsAnswer, type DnsRecord, recordTypes } from "./wire.ts";
@@ -28,7 +28,7 @@ export type CustomResolution =
 
 type Entry = { readonly addresses: readonly string[] } | { readonly to: string };
 
-export interface CustomNamesOptions {
+export interface CustomDnsRecordsOptions {
   readonly zone: Zone;
   readonly nodes: NodeNames;
   /** Must contain only valid entries (see `checkDnsConfig`). */
@@ -41,8 +41,8 @@ const forward: Resolution = { type: "forward" };
 export const nxdomainAnswer: DnsAnswer = { code: "NXDOMAIN", authoritative: true, answers: [] };
 const nameLengthMax = 253;
 
-export class CustomNames {
-  readonly #options: CustomNamesOptions;
+export class CustomDnsRecords {
+  readonly #options: CustomDnsRecordsOptions;
   readonly #exact = new Map<string, Entry>();
   /** Keyed by the domain after `*.`. */
   readonly #wildcards = new Map<string, Entry>();
@@ -50,7 +50,7 @@ export class CustomNames {
   readonly #hostsAt = new Map<string, string>();
   readonly #clusterLabels: string;
 
-  constructor(options: CustomNamesOptions) {
+  constructor(options: CustomDnsRecordsOptions) {
     const { forward: zones, hosts, rewrites } = options.config;
     this.#options = options;
     this.#clusterLabels = `.${options.zone.domain}.`;
@@ -100,7 +100,7 @@ export class CustomNames {
   isOutsideName(name: string): boolean {
     const labels = (this.#typedName(name) ?? name).split(".");
     const last = labels.at(-1)!;
-    const isReverse = reversedAddress(name) !== undefined;
+    const isReverse = addressFromPtrName(name) !== undefined;
     return labels.length > 1 && !isReverse && last !== "svc" && !this.#options.zone.hasNamespace(last);
   }
 
@@ -154,7 +154,7 @@ export class CustomNames {
 
   #reverse(question: NameAndType): Resolution | undefined {
     const { name } = question;
-    const address = reversedAddress(name);
+    const address = addressFromPtrName(name);
     const target = address && (this.#hostsAt.get(address) ?? this.#options.nodes.nameAt(address));
     if (!target) return undefined;
     const answers = renameRecords([{ name, ttl: this.#options.zone.ttl, type: "PTR", target }], question);

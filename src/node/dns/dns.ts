@@ -24,15 +24,15 @@ import {
 } from "#lib/base/index.ts";
 import type { SocketAddress } from "#lib/linux/index.ts";
 import { isErrno, NetlinkError, RouteSocket } from "#lib/netlink/index.ts";
-import { CustomNames } from "./custom-names.ts";
+import { CustomDnsRecords } from "./custom-names.ts";
 import { Forwarders } from "./forwarders.ts";
-import { ensureRedirect, removeRedirect } from "./redirect.ts";
+import { ensureDnsRedirect, removeDnsRedirect } from "./redirect.ts";
 import { DnsServer, type DnsServerStats } from "./server.ts";
 import { DnsTcpListener } from "./tcp-listener.ts";
 import { DnsUdpListener } from "./udp-listener.ts";
 import { readResolvConf, RemoteNameServers } from "./upstream.ts";
 import { WildcardWatch } from "./wildcards.ts";
-import { createLiveZone, type LiveZone } from "./zone.ts";
+import { createClusterDnsZone, type ClusterDnsZone } from "./zone.ts";
 
 export interface DnsOptions {
   readonly world: World;
@@ -121,7 +121,7 @@ export function createDns(options: DnsOptions): Dns {
 class NodeDns implements Dns {
   readonly #options: DnsOptions;
   readonly #log: Logger;
-  readonly #zone: LiveZone;
+  readonly #zone: ClusterDnsZone;
   readonly #forwarders: Forwarders;
   readonly #wildcards: WildcardWatch;
   readonly #server: DnsServer;
@@ -129,7 +129,7 @@ class NodeDns implements Dns {
   #config: ReturnType<typeof checkDnsConfig> = { usable: { forward: [], hosts: [], rewrites: [] }, errors: [] };
   #resolvConf: { readonly text: string | undefined; readonly readMs: number } = { text: undefined, readMs: -Infinity };
   /** Reset on every configuration change, and rebuilt on demand. */
-  #names: CustomNames | undefined;
+  #names: CustomDnsRecords | undefined;
   #udp: DnsUdpListener | undefined;
   #cancelRepair: Cancel | undefined;
   #tcp: DnsTcpListener | undefined;
@@ -139,7 +139,7 @@ class NodeDns implements Dns {
     const { world, address, domain = "cluster.local", networks = [] } = options;
     this.#options = options;
     this.#log = world.log;
-    this.#zone = createLiveZone({
+    this.#zone = createClusterDnsZone({
       clock: world.clock,
       services: options.services,
       endpointSlices: options.endpointSlices,
@@ -174,10 +174,10 @@ class NodeDns implements Dns {
     return [...ignored, ...this.#forwarders.problems(), ...this.#wildcards.problems()];
   }
 
-  #current(): CustomNames {
+  #current(): CustomDnsRecords {
     this.#followResolvConf();
     const zone = this.#zone;
-    return (this.#names ??= new CustomNames({
+    return (this.#names ??= new CustomDnsRecords({
       zone,
       nodes: zone.nodes,
       config: this.#config.usable,
@@ -240,10 +240,10 @@ class NodeDns implements Dns {
    */
   #keepRedirect(): boolean {
     const { world, address } = this.#options;
-    if (!withNftables(() => ensureRedirect(address))) return false;
+    if (!withNftables(() => ensureDnsRedirect(address))) return false;
     this.#cancelRepair = repeat(world.clock, repairMs, () => {
       claimAddress(address);
-      if (ensureRedirect(address)) this.#log.warn("restored missing cluster DNS rules");
+      if (ensureDnsRedirect(address)) this.#log.warn("restored missing cluster DNS rules");
     });
     return true;
   }
@@ -353,7 +353,7 @@ function withNftables(work: () => unknown): boolean {
 /** Removes the DNS address and the redirect rules left by a previous run. */
 export async function destroyDns({ address }: { readonly address: string }): Promise<void> {
   if (isLoopbackIp(address)) return;
-  withNftables(() => removeRedirect(address));
+  withNftables(() => removeDnsRedirect(address));
   using route = new RouteSocket();
   const loopback = route.link("lo");
   if (loopback !== undefined) route.deleteAddress({ interfaceIndex: loopback.index, address: hostCidr(address) });

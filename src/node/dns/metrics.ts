@@ -1,10 +1,10 @@
 /** DNS server metrics, with the same names as in CoreDNS. */
 import type { Clock } from "#lib/base/index.ts";
-import { exponentialBounds, formatLabels, Registry } from "#lib/metrics/index.ts";
+import { exponentialBuckets, formatLabels, Registry } from "#lib/metrics/index.ts";
 import { decodeQuery, recordTypes, responseCodeOf, responseCodes } from "./wire.ts";
 
 const sizeBounds = [50, 100, 200, 300, 400, 511, 1023, 2047, 4095, 16_000, 64_000];
-const secondBounds = exponentialBounds({ first: 0.00025, factor: 2, count: 16 });
+const secondBounds = exponentialBuckets({ first: 0.00025, factor: 2, count: 16 });
 const namesOf = (numbers: Readonly<Record<string, number>>): ReadonlyMap<number, string> =>
   new Map(Object.entries(numbers).map(([name, number]) => [number, name]));
 const typeNames = namesOf(recordTypes);

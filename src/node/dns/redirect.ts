@@ -14,9 +14,9 @@ const priority = -106;
  *
  * @throws NetlinkError if the kernel lacks nf_tables NAT
  */
-export function ensureRedirect(address: string): boolean {
+export function ensureDnsRedirect(address: string): boolean {
   const ports = { from: { address, port: 53 }, to: { address, port: dnsServerPort } };
   return ensurePortRedirect({ table, priority, protocols: ["udp", "tcp"], ...ports });
 }
 
-export const removeRedirect = (address: string): void => removePortRedirect(table, address);
+export const removeDnsRedirect = (address: string): void => removePortRedirect(table, address);

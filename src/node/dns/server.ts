@@ -2,11 +2,11 @@
  * Answers DNS messages: cluster names locally, and other names by forwarding. It does no I/O of its own; the listeners
  * pass in each message with a reply callback.
  */
-import { cidrHas, type World } from "#lib/base/index.ts";
+import { cidrContainsIpString, type World } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
-import { type NameAndType, resolveName, reversedAddress } from "./answers.ts";
+import { type NameAndType, resolveName, addressFromPtrName } from "./answers.ts";
 import { AnswerCache } from "./cache.ts";
-import { nxdomainAnswer, type CustomNames, type CustomResolution, renameRecords } from "./custom-names.ts";
+import { nxdomainAnswer, type CustomDnsRecords, type CustomResolution, renameRecords } from "./custom-names.ts";
 import {
   AnswerEncoder,
   dnsClassIn,
@@ -19,7 +19,7 @@ import {
   isTruncated,
   locateRecords,
   messageBytesMax,
-  plainDatagramBytes,
+  nonEdnsUdpBytesMax,
   recordTypes,
   responseCodeOf,
   responseCodes,
@@ -30,7 +30,7 @@ import {
   type DnsRecord,
   type DnsQuery,
 } from "./wire.ts";
-import type { LiveZone } from "./zone.ts";
+import type { ClusterDnsZone } from "./zone.ts";
 import { DnsMetrics } from "./metrics.ts";
 
 export type DnsTransport = "udp" | "tcp";
@@ -45,10 +45,10 @@ export interface DnsUpstream {
 
 export interface DnsServerOptions {
   readonly world: World;
-  readonly zone: LiveZone;
+  readonly zone: ClusterDnsZone;
   readonly upstream: DnsUpstream;
   /** Returns the current custom names. Call `DnsServer.forget` when they change. */
-  readonly names: () => CustomNames;
+  readonly names: () => CustomDnsRecords;
   /** Returns the namespace in which a client's short names resolve, if the client is a pod that asked for that. */
   readonly namespaceOf?: ((client: string) => string | undefined) | undefined;
 }
@@ -172,8 +172,8 @@ export class DnsServer {
   #isOurs(name: string): boolean {
     const { domain, networks } = this.#options.zone;
     if (name === domain || name.endsWith(`.${domain}`)) return true;
-    const address = reversedAddress(name);
-    return address !== undefined && networks.some((network) => cidrHas(network, address));
+    const address = addressFromPtrName(name);
+    return address !== undefined && networks.some((network) => cidrContainsIpString(network, address));
   }
 
   /** Rotates the records (round robin), because clients use the first address. */
@@ -337,7 +337,7 @@ class Repeats {
   #serial = -1;
 
   /** Returns undefined for long queries, which are not cached. */
-  keyOf(message: Uint8Array, zone: LiveZone): string | undefined {
+  keyOf(message: Uint8Array, zone: ClusterDnsZone): string | undefined {
     if (message.length > repeatBytesMax) return undefined;
     if (zone.serial !== this.#serial) {
       this.#answers.clear();
@@ -361,7 +361,7 @@ class Repeats {
 }
 
 function bytesMax(query: DnsQuery, transport: DnsTransport): number {
-  return transport === "tcp" ? messageBytesMax : (query.edns?.datagramBytes ?? plainDatagramBytes);
+  return transport === "tcp" ? messageBytesMax : (query.edns?.datagramBytes ?? nonEdnsUdpBytesMax);
 }
 
 /** Extracts the records of an upstream answer whose types can be re-encoded. Names inside records may be compressed. */

@@ -7,7 +7,7 @@ import {
   decodeQuery,
   encodeQuery,
   locateRecords,
-  plainDatagramBytes,
+  nonEdnsUdpBytesMax,
   recordTypes,
   type DnsAnswer,
   type DnsRecord,
@@ -108,10 +108,10 @@ describe("answers", () => {
     }));
     const answer: DnsAnswer = { code: "NOERROR", authoritative: true, answers: many };
     const question: Packet = { questions: [{ type: "A", name: "x.y" }] };
-    const small = answered(question, answer, plainDatagramBytes);
-    expect(small.bytes.length).toBeLessThanOrEqual(plainDatagramBytes);
+    const small = answered(question, answer, nonEdnsUdpBytesMax);
+    expect(small.bytes.length).toBeLessThanOrEqual(nonEdnsUdpBytesMax);
     expect(small.decoded.flag_tc).toBe(true);
-    expect(small.decoded.answers).toHaveLength(Math.floor((plainDatagramBytes - 12 - 9) / 16));
+    expect(small.decoded.answers).toHaveLength(Math.floor((nonEdnsUdpBytesMax - 12 - 9) / 16));
     const whole = answered(question, answer, 65_535);
     expect(whole.decoded.flag_tc).toBe(false);
     expect(whole.decoded.answers).toHaveLength(200);

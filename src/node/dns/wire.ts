@@ -24,7 +24,7 @@ export type ResponseCode = keyof typeof responseCodes;
 export const dnsHeaderBytes = 12;
 export const dnsClassIn = 1;
 /** Maximum datagram size for clients without EDNS (RFC 1035 §4.2.1). */
-export const plainDatagramBytes = 512;
+export const nonEdnsUdpBytesMax = 512;
 /**
  * Maximum datagram size with EDNS, even if the client offers more. It fits in one Ethernet frame, even inside a tunnel.
  */
@@ -136,7 +136,7 @@ function decodeEdns(message: Uint8Array, start: number): DnsQuery["edns"] | "FOR
     const end = skipName(message, at);
     if (end === undefined || end + 10 > message.length) return "FORMERR";
     if (u16(message, end) === recordTypes.OPT) {
-      const datagramBytes = Math.min(Math.max(u16(message, end + 2), plainDatagramBytes), datagramBytesMax);
+      const datagramBytes = Math.min(Math.max(u16(message, end + 2), nonEdnsUdpBytesMax), datagramBytesMax);
       return { datagramBytes, dnssecOk: (byte(message, end + 6) & 0x80) !== 0 };
     }
     at = end + 10 + u16(message, end + 8);

@@ -1,13 +1,13 @@
 /** The cluster zone, backed by informers. */
 import { canonicalIp, type Cidr, type Clock, ipFamilies } from "#lib/base/index.ts";
-import { aliasesOf, joinedNetworksOf, networkNamesOf, nodeAddressOf, serviceNameLabel } from "#api/index.ts";
+import { serviceAliasesOf, joinedNetworksOf, networkNamesOf, nodeAddressOf, serviceNameLabel } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Informer } from "#api/client/index.ts";
 import { clusterIps, tasksPrefix, type Zone } from "./answers.ts";
 import type { NodeNames } from "./custom-names.ts";
 
-export interface LiveZoneOptions {
+export interface ClusterDnsZoneOptions {
   readonly clock: Clock;
   readonly services: Informer<Service>;
   readonly endpointSlices: Informer<EndpointSlice>;
@@ -24,7 +24,7 @@ const ttlSeconds = 5;
 
 const none: readonly string[] = [];
 
-export interface LiveZone extends Zone {
+export interface ClusterDnsZone extends Zone {
   /** Until this is true, the server must not return NXDOMAIN, because the Service may simply not be cached yet. */
   readonly hasSynced: boolean;
   readonly nodes: NodeNames;
@@ -33,7 +33,7 @@ export interface LiveZone extends Zone {
   close(): void;
 }
 
-export function createLiveZone(options: LiveZoneOptions): LiveZone {
+export function createClusterDnsZone(options: ClusterDnsZoneOptions): ClusterDnsZone {
   const { clock, services, endpointSlices } = options;
   let serial = Math.floor(clock.now() / 1000);
   const bump = () => void serial++;
@@ -45,12 +45,14 @@ export function createLiveZone(options: LiveZoneOptions): LiveZone {
     (slice.endpoints ?? []).map((each) => canonicalIp(each.addresses[0] ?? "") ?? ""),
   );
   services.addIndex("clusterIP", clusterIps);
-  services.addIndex("alias", (service) => aliasesOf(service).map((name) => `${service.metadata.namespace}/${name}`));
+  services.addIndex("alias", (service) =>
+    serviceAliasesOf(service).map((name) => `${service.metadata.namespace}/${name}`),
+  );
   services.addIndex("network", (service) =>
     joinedNetworksOf(service).map((network) => `${service.metadata.namespace}/${network}`),
   );
   services.addIndex("networkName", (service) => networkNamesOf(service).map(({ name }) => name));
-  services.addIndex("shortName", (service) => [service.metadata.name!, ...aliasesOf(service)]);
+  services.addIndex("shortName", (service) => [service.metadata.name!, ...serviceAliasesOf(service)]);
   const isOnNetwork = (namespace: string, network: string) =>
     services.byIndex("network", `${namespace}/${network}`).length > 0;
   const perNamespace = new Map<string, number>();

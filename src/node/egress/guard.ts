@@ -2,13 +2,13 @@
  * Decides where a node may connect on behalf of a namespace. This check is needed because NetworkPolicies do not apply
  * to the node itself (decision 0140).
  */
-import { hasBuiltInBalancer, sourceRangesOf } from "#api/index.ts";
+import { usesBuiltInLoadBalancer, sourceRangesOf } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import {
   type AddressCheck,
   checkNotNodeLocal,
   type Cidr,
-  cidrHas,
+  cidrContainsIpString,
   type Clock,
   canonicalDialAddress,
   joinHostPort,
@@ -83,7 +83,7 @@ export class EgressGuard {
     const { clusterRanges, webPorts, hasNetworkPolicies, mayReachPod } = this.#input;
     const { nodeAddresses, services } = this.#currentSnapshot();
     const isNode = nodeAddresses.has(address);
-    const isInternal = clusterRanges.some((range) => cidrHas(range, address));
+    const isInternal = clusterRanges.some((range) => cidrContainsIpString(range, address));
     const hosts = [address, ...(isNode ? [anyNode] : []), ...(isNode || !isInternal ? [anywhere] : [])];
     const targets = hosts.flatMap((host) => services.get(joinHostPort(host, port)) ?? []);
     if (targets.length > 0) {
@@ -144,7 +144,7 @@ function frontendsOf(service: Service): readonly string[] {
   const { spec, status } = service;
   const ingress = status?.loadBalancer?.ingress ?? [];
   const dedicated = ingress
-    .filter(({ ports }) => !ports?.length || !hasBuiltInBalancer(service))
+    .filter(({ ports }) => !ports?.length || !usesBuiltInLoadBalancer(service))
     .map(({ ip = "" }) => ip);
   const addresses = [...(spec?.clusterIPs ?? []), ...(spec?.externalIPs ?? []), ...dedicated].flatMap(
     (each) => canonicalDialAddress(each) ?? [],

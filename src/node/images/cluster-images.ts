@@ -3,7 +3,7 @@ import {
   type Client,
   compareResourceVersions,
   createInformer,
-  ifFound,
+  undefinedIfNotFound,
   type Informer,
   type RunningInformer,
 } from "#api/client/index.ts";
@@ -11,7 +11,7 @@ import {
   type ClusterImage,
   clusterImages,
   formatTime,
-  holdsImage,
+  nodeHasImage,
   isReason,
   loadedAtAnnotation,
   unclaimedImagePrefix,
@@ -23,7 +23,7 @@ import {
   normalizeImageName,
   type ImageToSave,
   type LoadOptions,
-  type OnSkipped,
+  type OnImageSkipped,
   type LocalImage,
   type LocalImageService,
   parseReference,
@@ -226,7 +226,7 @@ export class ClusterImages {
     const entries = Map.groupBy(this.#entries.list(), ({ spec }) => spec.id);
     const otherHoldersOf = (id: string) =>
       others
-        .filter((node) => entries.get(id)?.some((each) => holdsImage(node, each)))
+        .filter((node) => entries.get(id)?.some((each) => nodeHasImage(node, each)))
         .map((node) => node.metadata.name!);
     const here = local.map((image) => {
       const own = image.repoTags.some((tag) => tags.get(tag)?.isLoaded) ? [nodeName] : [];
@@ -266,7 +266,7 @@ export class ClusterImages {
    * Like `archive`, but skips unusable images. For backups: a worker's bad ClusterImage must not fail the whole
    * archive.
    */
-  async *archiveUsable(references: readonly string[], onSkipped: OnSkipped): AsyncIterable<Uint8Array> {
+  async *archiveUsable(references: readonly string[], onSkipped: OnImageSkipped): AsyncIterable<Uint8Array> {
     const found: ImageToSave[] = [];
     for (const reference of references) {
       try {
@@ -407,7 +407,7 @@ export class ClusterImages {
       );
     }
     for (const { metadata, spec } of entries.filter((entry) => entry.spec.nodeName === nodeName)) {
-      await ifFound(client.delete(clusterImages, { name: metadata.name! }));
+      await undefinedIfNotFound(client.delete(clusterImages, { name: metadata.name! }));
       // While the informer still has the entry, this node would fetch the image again.
       await this.#untilEntries(() => this.#entryOf(spec.reference)?.metadata.uid !== metadata.uid);
     }

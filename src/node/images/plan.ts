@@ -5,12 +5,12 @@
 import {
   type ClusterImage,
   findCondition,
-  holdsImage,
+  nodeHasImage,
   imageKey,
   imageReportOf,
   isNodeReady,
   kubeletEndpointOf,
-  copyBlockerOf,
+  imageCopyBlockerOf,
   parseTime,
 } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
@@ -57,8 +57,8 @@ export function replicaNodesOf(image: ClusterImage, nodes: readonly Node[], nowM
   let copies = 0;
   for (const node of inOrderOfKeeping(image, nodes)) {
     if (copies === imageReplicaCount || replicaNodes.length === replicasMax) break;
-    const isHolder = holdsImage(node, image);
-    if (isHolder ? absenceMsOf(node, nowMs) > absenceMsMax : copyBlockerOf(node, image) !== undefined) continue;
+    const isHolder = nodeHasImage(node, image);
+    if (isHolder ? absenceMsOf(node, nowMs) > absenceMsMax : imageCopyBlockerOf(node, image) !== undefined) continue;
     replicaNodes.push(node.metadata.name!);
     if (isHolder || !imageReportOf(node)?.failures.has(imageKey(image))) copies++;
   }
@@ -72,7 +72,7 @@ export function replicaNodesOf(image: ClusterImage, nodes: readonly Node[], nowM
 export function preferredReplicaNodes(image: ClusterImage, nodes: readonly Node[], own: string): readonly Node[] {
   const order = [...inOrderOfKeeping(image, nodes)];
   const position = order.findIndex(({ metadata }) => metadata.name === own);
-  return order.slice(0, Math.max(0, position)).filter((node) => isNodeReady(node) && holdsImage(node, image));
+  return order.slice(0, Math.max(0, position)).filter((node) => isNodeReady(node) && nodeHasImage(node, image));
 }
 
 /**
@@ -118,7 +118,7 @@ export function imagePeersOf(image: ClusterImage, shuffled: readonly Node[], own
   const others = shuffled.filter(({ metadata }) => metadata.name !== own);
   const origin = others.filter(({ metadata }) => metadata.name === image.spec.nodeName);
   const ready = others.filter(isNodeReady);
-  const holders = ready.filter((node) => holdsImage(node, image));
+  const holders = ready.filter((node) => nodeHasImage(node, image));
   const order = new Set([...holders.slice(0, peersMax / 2), ...origin.filter(isNodeReady), ...ready]);
   return [...new Set([...[...order].slice(0, peersMax - 1), ...origin])].flatMap(peerAddressesOf);
 }

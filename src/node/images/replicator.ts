@@ -7,7 +7,7 @@ import {
   type ClusterImage,
   formatImageReport,
   formatTime,
-  holdsImage,
+  nodeHasImage,
   imageKey,
   imageReportAnnotation,
   isConditionTrue,
@@ -106,7 +106,7 @@ export class ImageReplicator {
   }
 
   #sourcesOf(image: ClusterImage): string {
-    const holders = [...this.#options.nodes.list()].filter((node) => isNodeReady(node) && holdsImage(node, image));
+    const holders = [...this.#options.nodes.list()].filter((node) => isNodeReady(node) && nodeHasImage(node, image));
     return holders.map(({ metadata }) => metadata.name).join();
   }
 

@@ -1,6 +1,6 @@
 /** Writes the ClusterImage that publishes an image under its name. */
 import { type ClusterImage, clusterImages, isReason } from "#api/index.ts";
-import { type Client, ifFound, type WriteOptions } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound, type WriteOptions } from "#api/client/index.ts";
 import { clusterImageNameOf } from "./plan.ts";
 
 const conflictsMax = 5;
@@ -14,7 +14,7 @@ export async function upsertClusterImage(
   const name = clusterImageNameOf(spec.reference, spec.architecture);
   for (let conflicts = 0; ; conflicts++) {
     try {
-      const old = await ifFound(client.get(clusterImages, { name }));
+      const old = await undefinedIfNotFound(client.get(clusterImages, { name }));
       if (!old) return await client.create(clusterImages, { metadata: { name, annotations }, spec }, options);
       // Drop finalizers and owners, which a worker may have set on a name that a server now takes over.
       const { resourceVersion = "" } = old.metadata;

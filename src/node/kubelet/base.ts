@@ -6,7 +6,7 @@ import type { KubeletEvents } from "./events.ts";
 import type { KubeletHost } from "./host.ts";
 import type { PodWorkerMetrics } from "./stats/work-metrics.ts";
 
-export interface KubeletBase {
+export interface KubeletDependencies {
   readonly world: World;
   readonly client: Client;
   readonly runtime: Runtime;

@@ -4,30 +4,30 @@
  */
 import type { Hono, MiddlewareHandler } from "hono";
 import type { Pod } from "#api/types/core.v1.ts";
-import type { KubeletBase } from "./base.ts";
+import type { KubeletDependencies } from "./base.ts";
 import type { RuntimePod } from "./pod/runtime-cache.ts";
 import type { NodeSubresource } from "./server/access/kubelet-auth.ts";
-import type { PeerEnv } from "./server/local-volume-routes.ts";
-import type { PathGuard } from "./storage/identity/path-guard.ts";
+import type { PeerRouteEnv } from "./server/local-volume-routes.ts";
+import type { VolumePathGuard } from "./storage/identity/path-guard.ts";
 import type { LocalVolumes } from "./storage/local-volumes.ts";
 
 export interface KubeletExtension {
   /** Returns extra routes for port 10250. Called once. Each route must authorize its caller, usually with `needs`. */
-  routes?(kubelet: KubeletExtensionContext, needs: RequireAccess): Hono<PeerEnv>;
+  routes?(kubelet: KubeletExtensionContext, needs: RequireAccess): Hono<PeerRouteEnv>;
   /** Returns extra metrics for `/metrics`, in the Prometheus text format. */
   metrics?(): Promise<string>;
   /** Rejects to keep a pod from mounting these host paths. The kubelet reports the error in an Event, and retries. */
-  admitHostPaths?(kubelet: KubeletBase, paths: readonly string[], signal: AbortSignal): Promise<void>;
+  admitHostPaths?(kubelet: KubeletDependencies, paths: readonly string[], signal: AbortSignal): Promise<void>;
 }
 
 /** Returns a middleware that admits callers with access to any of these subresources of the Node. */
-export type RequireAccess = (subresources: readonly NodeSubresource[]) => MiddlewareHandler<PeerEnv>;
+export type RequireAccess = (subresources: readonly NodeSubresource[]) => MiddlewareHandler<PeerRouteEnv>;
 
-export interface KubeletExtensionContext extends KubeletBase {
+export interface KubeletExtensionContext extends KubeletDependencies {
   readonly pods: () => readonly Pod[];
   readonly runtimePod: (podUid: string) => Promise<RuntimePod>;
   readonly localVolumes: LocalVolumes;
-  readonly paths: Pick<PathGuard, "check" | "accept" | "distrust">;
+  readonly paths: Pick<VolumePathGuard, "check" | "accept" | "distrust">;
   /** Returns the path of a pod's PersistentVolumeClaim or NFS share, or undefined unless it is mounted. */
   readonly mountPathOf: (pod: Pod, volumeName: string) => string | undefined;
   /** Resolves once the kubelet has received its pods from the API server. */

@@ -1,10 +1,10 @@
 export { createKubelet, type Kubelet } from "./kubelet.ts";
 export type { KubeletOptions } from "./options.ts";
 export type { HttpProbeRequest, HttpProbeResponse, KubeletHost, MachineInfo, VolumeFile, VolumeOwner } from "./host.ts";
-export { createMemoryHost, type MemoryHost, testMachine } from "./memory-host.ts";
+export { createInMemoryKubeletHost, type InMemoryKubeletHost, testMachine } from "./memory-host.ts";
 export type { KubeletApi } from "./server/routes.ts";
 export type { ShutdownPeriod, ShutdownProgress } from "./shutdown/plan.ts";
-export { hostForSimulation } from "./simulation-host.ts";
-export { siblingPath, localDirectories, parseVolumeLabel } from "./storage/local-directories.ts";
+export { createSimulatedKubeletHost } from "./simulation-host.ts";
+export { siblingPath, localDirectories, parseVolumeMetadata } from "./storage/local-directories.ts";
 export { openSessionTunnel } from "./server/session.ts";
 export type { KubeletExtension } from "./extension.ts";

@@ -8,7 +8,7 @@ import { createEventRecorder, createInformer, type Informer, resourceReferences 
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node, Pod, Service } from "#api/types/core.v1.ts";
 import type { LocalPod } from "#node/offline-mode/index.ts";
-import { type KubeletBase, podDirectoriesOf } from "./base.ts";
+import { type KubeletDependencies, podDirectoriesOf } from "./base.ts";
 import { createContainerSubsystem } from "./containers/subsystem.ts";
 import { createKubeletEvents } from "./events.ts";
 import { createEvictionSubsystem } from "./eviction/subsystem.ts";
@@ -72,7 +72,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
   const events = createKubeletEvents(recorder, nodeName);
   const driverDirectory = options.driverDirectory ?? directory;
   const metrics = new PodWorkerMetrics(world.clock);
-  const base: KubeletBase = {
+  const base: KubeletDependencies = {
     world,
     client,
     runtime,

@@ -5,7 +5,7 @@ import type { Disk, NfsShare } from "./storage/storage-host.ts";
 import type { DiskSpace, DnsConfig } from "#node/runtime/index.ts";
 import type { HttpProbeRequest, HttpProbeResponse, KubeletHost, MachineInfo, VolumeFile } from "./host.ts";
 
-export interface MemoryHost extends KubeletHost {
+export interface InMemoryKubeletHost extends KubeletHost {
   readonly files: ReadonlyMap<string, string>;
   readonly directories: ReadonlySet<string>;
   /** Volume files, by directory. */
@@ -71,9 +71,9 @@ const testUsage: MachineUsage = {
   diskNames: new Map([["8:0", "/dev/sda"]]),
 };
 
-export function createMemoryHost(
+export function createInMemoryKubeletHost(
   options: { readonly machine?: MachineInfo; readonly dns?: DnsConfig } = {},
-): MemoryHost {
+): InMemoryKubeletHost {
   const files = new Map<string, string>();
   const directories = new Set<string>();
   const volumes = new Map<string, readonly VolumeFile[]>();
@@ -90,7 +90,7 @@ export function createMemoryHost(
   };
   const put = async (path: string, content: Uint8Array | string) => void files.set(path, text(content));
 
-  const host: MemoryHost = {
+  const host: InMemoryKubeletHost = {
     mounts,
     storage: {
       makeMountPoint: async (path) => void directories.add(path),

@@ -14,7 +14,7 @@ const nothing = async (): Promise<undefined> => undefined;
  * real machine on the user's network. Volume ownership is left unchanged, because only root could change it and no
  * process reads the files.
  */
-export const hostForSimulation = (host: KubeletHost, directory: string): KubeletHost => ({
+export const createSimulatedKubeletHost = (host: KubeletHost, directory: string): KubeletHost => ({
   ...host,
   storage: storageForSimulation(host, directory),
   httpGet: async () => ({ status: 200, body: "" }),

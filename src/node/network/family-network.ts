@@ -4,7 +4,7 @@ import {
   addressBits,
   type Cidr,
   cidrContains,
-  cidrHas,
+  cidrContainsIpString,
   cidrSize,
   equalJson,
   ipFamilyOf,
@@ -37,7 +37,7 @@ import type { IpReservation } from "./pool.ts";
 import { Router } from "./router.ts";
 import type { PeerRoute } from "./types.ts";
 
-export interface FamilyNetworkOptions extends Omit<NetworkRules, "table"> {
+export interface IpFamilyNetworkOptions extends Omit<NetworkRules, "table"> {
   readonly log: Logger;
   /** Where the original sysctl values are saved. */
   readonly directory: string;
@@ -52,11 +52,11 @@ export interface HostDevices {
   readonly lanBridges: readonly number[];
 }
 
-export class FamilyNetwork {
+export class IpFamilyNetwork {
   readonly family: IpFamily;
   /** The node's address as seen by its pods. */
   readonly gateway: string;
-  readonly #options: FamilyNetworkOptions;
+  readonly #options: IpFamilyNetworkOptions;
   readonly #firewalls: HostFirewalls;
   readonly #router: Router;
   #traffic: PodTraffic;
@@ -66,7 +66,7 @@ export class FamilyNetwork {
   #socket: NftSocket | undefined;
 
   /** Throws if the CIDRs are unusable. */
-  constructor(options: FamilyNetworkOptions) {
+  constructor(options: IpFamilyNetworkOptions) {
     const { podCidr, clusterCidr, devicePrefix, log } = options;
     const range = `the pod CIDR ${formatCidr(podCidr)}`;
     if (cidrSize(podCidr) < 8n) {
@@ -109,7 +109,7 @@ export class FamilyNetwork {
     const clashes = addresses.flatMap(
       ({ interfaceIndex, address: withPrefix }): Diagnosis<"HostNetworkConflict"> | [] => {
         const address = withPrefix.split("/")[0]!;
-        const range = ranges.find((each) => cidrHas(each, address));
+        const range = ranges.find((each) => cidrContainsIpString(each, address));
         if (range === undefined || interfaceIndex === devices.loopback || address === formatIp(podCidr)) return [];
         return {
           code: "HostNetworkConflict",

@@ -6,7 +6,7 @@ export { type AppliedPath, Mesh } from "./paths/mesh.ts";
 export { readDnsNamespace, recordDnsNamespace } from "./pool.ts";
 export { CniNetwork, releasePodNamespaces } from "./cni/cni-network.ts";
 export type { CniDirectories } from "./cni/directories.ts";
-export { ConfigurationMonitor } from "./cni/monitor.ts";
+export { CniConfigMonitor } from "./cni/monitor.ts";
 export {
   installLoopbackStub,
   installBuiltInPlugin,
@@ -14,4 +14,4 @@ export {
   serveBuiltInPlugin,
 } from "./cni/built-in-plugin.ts";
 export { redirectDockerDns } from "./docker-dns.ts";
-export { DestinationLog } from "./outliers/destination-log.ts";
+export { RecentDestinations } from "./outliers/destination-log.ts";

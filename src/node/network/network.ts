@@ -2,7 +2,7 @@
 import {
   type Cancel,
   type Cidr,
-  cidrHas,
+  cidrContainsIpString,
   cidrOf,
   cidrsOf,
   type Diagnosis,
@@ -13,7 +13,7 @@ import {
   type IpFamily,
   type World,
 } from "#lib/base/index.ts";
-import { ownerDigestOf } from "#lib/base/io.ts";
+import { directoryOwnerDigest } from "#lib/base/io.ts";
 import { existsSync, readFileSync } from "node:fs";
 import { removeTreeSync } from "#lib/linux/io.ts";
 import {
@@ -30,7 +30,7 @@ import { addressHashOf, echoAddressOf, proberAddressOf } from "./ranges.ts";
 import { avoidHostListeners, hostPortConflict, isReservedHostPort, type ReservedHostPorts } from "./rules.ts";
 import type { AttachRequest, PeerRoute, PodNetwork, PathProbeConfig } from "./types.ts";
 import { redirectDockerDns } from "./docker-dns.ts";
-import { FamilyNetwork, type HostDevices } from "./family-network.ts";
+import { IpFamilyNetwork, type HostDevices } from "./family-network.ts";
 import type { FirewallPort } from "./firewall/plan.ts";
 import { lanBridgesOf } from "./forward-guard.ts";
 import { PodProbe, type ProbeRole } from "./probe.ts";
@@ -115,7 +115,7 @@ const ethernetMtu = 1_500;
 const reapDelayMs = 2000;
 
 /** Returns the part of interface and namespace names that tells the agents on one host apart. */
-export const ownerIdOf = (directory: string): string => ownerDigestOf(directory).toString("hex").slice(0, 5);
+export const ownerIdOf = (directory: string): string => directoryOwnerDigest(directory).toString("hex").slice(0, 5);
 
 export function createPodNetwork(options: PodNetworkOptions): NodePodNetwork {
   return new RoutedPodNetwork(options);
@@ -131,7 +131,7 @@ class RoutedPodNetwork implements NodePodNetwork {
   readonly #tunnelDevices: readonly string[];
   readonly #options: PodNetworkOptions;
   readonly #pool: AddressPool;
-  readonly #families: readonly FamilyNetwork[];
+  readonly #families: readonly IpFamilyNetwork[];
   readonly #devicePrefix: string;
   readonly #reserved: ReservedHostPorts | undefined;
   #route: RouteSocket | undefined;
@@ -147,14 +147,14 @@ class RoutedPodNetwork implements NodePodNetwork {
 
   constructor(options: PodNetworkOptions) {
     const { world, directory, ownPorts = [], routedNetworks = [] } = options;
-    const hash = ownerDigestOf(directory);
+    const hash = directoryOwnerDigest(directory);
     const devicePrefix = `kub${ownerIdOf(directory)}`;
     const reserved = options.reserved && { ...options.reserved, serviceCidrs: cidrsOf(options.reserved.serviceCidr) };
     const podCidrs = cidrsOf(options.podCidr);
     const clusterCidrs = cidrsOf(options.clusterCidr);
     this.#families = podCidrs.map((podCidr) => {
       const clusterCidr = clusterCidrs.find(({ family }) => family === podCidr.family) ?? clusterCidrs[0]!;
-      return new FamilyNetwork({
+      return new IpFamilyNetwork({
         log: world.log,
         directory,
         devicePrefix,
@@ -337,7 +337,9 @@ class RoutedPodNetwork implements NodePodNetwork {
     const route = this.#started();
     const own = route
       .routes(ipFamilyOf(address))
-      .filter(({ destination, protocol }) => protocol === RTPROT_KUBUN && cidrHas(cidrOf(destination), address));
+      .filter(
+        ({ destination, protocol }) => protocol === RTPROT_KUBUN && cidrContainsIpString(cidrOf(destination), address),
+      );
     const chosen = route.routeTowards(address)?.interfaceIndex;
     if (own.length === 0 || chosen === undefined || own.some(({ interfaceIndex }) => interfaceIndex === chosen))
       return undefined;

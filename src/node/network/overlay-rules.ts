@@ -6,7 +6,7 @@
  * firewall therefore sees the same ports as the wire.
  */
 import {
-  bytesOfIp,
+  ipAddressToBytes,
   type Cidr,
   cidrOf,
   concatBytes,
@@ -157,7 +157,7 @@ function checkSources(table: Table, { devices }: OverlayLayout, own: Cidr, peers
   const isRouteProbe = (side: Side) => [
     ...nft.isForPort("udp", routeProbePort, 8),
     nft.loadAddress(family, side, 8),
-    nft.compare(8, "==", bytesOfIp(own)),
+    nft.compare(8, "==", ipAddressToBytes(own)),
   ];
   for (const device of Object.values(devices))
     table.rule("arriving", isDevice("iifname", device), isRouteProbe("destination"), drop);
@@ -168,7 +168,7 @@ function checkSources(table: Table, { devices }: OverlayLayout, own: Cidr, peers
     const isSender = table.set(
       `sources-${length}`,
       ["address", "number"],
-      ranges.map(({ peer, range }) => [bytesOfIp(range), idOf(peer)]),
+      ranges.map(({ peer, range }) => [ipAddressToBytes(range), idOf(peer)]),
     );
     const mac = nft.payload({ into: next, base: "link", offset: 8, length: 4 });
     table.rule("arriving", fromVxlan, loadPrefix(family, "source", length), mac, isSender, accept);
@@ -185,7 +185,7 @@ function checkSources(table: Table, { devices }: OverlayLayout, own: Cidr, peers
     const isEncrypted = table.set(
       `encrypted-${length}`,
       ["address"],
-      ranges.map(({ range }) => [bytesOfIp(range)]),
+      ranges.map(({ range }) => [ipAddressToBytes(range)]),
     );
     table.rule("arriving", loadPrefix(family, "source", length), isEncrypted, drop);
     table.rule("leaving", loadPrefix(family, "destination", length), isEncrypted, drop);

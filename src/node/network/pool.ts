@@ -27,7 +27,7 @@ type HostPort = AttachRequest["portMappings"][number] & {
   readonly skipsLoopback?: true;
 };
 
-const reservationSchema = v.object({
+const ipReservationSchema = v.object({
   sandboxId: v.string(),
   /** One address per pod CIDR of the node. */
   addresses: v.array(v.string()),
@@ -35,7 +35,7 @@ const reservationSchema = v.object({
   /** The namespace in which the DNS server resolves this pod's short names. */
   dnsNamespace: v.optional(v.string()),
 });
-export type IpReservation = Infer<typeof reservationSchema>;
+export type IpReservation = Infer<typeof ipReservationSchema>;
 
 /** Skips the network address and the gateway. */
 const firstOffset = 2;
@@ -190,7 +190,7 @@ function readReservation(path: string, address: string): IpReservation {
   try {
     const { sandboxId, addresses, portMappings, dnsNamespace } = decodeVersionedJson(
       "addressRecord",
-      reservationSchema,
+      ipReservationSchema,
       readFileSync(path),
       path,
     );

@@ -19,7 +19,7 @@ const acceptRa = (device: string): string => `net/ipv6/conf/${device}/accept_ra`
  * Returns whether forwarding is off, or was enabled by kubun during this boot. If neither is the case, someone else has
  * made the host a router.
  */
-export function ownsForwarding(family: IpFamily, directory: string): boolean {
+export function managesIpForwarding(family: IpFamily, directory: string): boolean {
   const { setting, mark, boot } = forwarding[family];
   if (readSysctl(setting) !== "1") return true;
   const markPath = join(directory, mark);
@@ -55,7 +55,7 @@ export function enableForwarding(family: IpFamily, directory: string): void {
 export function restoreForwarding(family: IpFamily, directory: string): void {
   const { setting, mark } = forwarding[family];
   const path = join(directory, mark);
-  if (!existsSync(path) || !ownsForwarding(family, directory)) return;
+  if (!existsSync(path) || !managesIpForwarding(family, directory)) return;
   writeSysctl(setting, "0");
   for (const device of recordedDevices(path)) {
     if (readSysctl(acceptRa(device)) === "2") writeSysctl(acceptRa(device), "1");

@@ -1,7 +1,7 @@
 /** Enables forwarding for one IP family, and keeps the forward guard installed. */
 import { hookNumbers, NftBatch, type NftSocket } from "#lib/netlink/index.ts";
 import { type ForwardGuard, forwardGuardBatch, nodeAddressesBatch } from "./forward-guard.ts";
-import { enableForwarding, ownsForwarding, restoreForwarding } from "./router-settings.ts";
+import { enableForwarding, managesIpForwarding, restoreForwarding } from "./router-settings.ts";
 
 export interface RouterOptions extends Omit<ForwardGuard, "table" | "lanBridges" | "guardsForwarding"> {
   /** Where the original sysctl values are saved. */
@@ -28,7 +28,7 @@ export class Router {
    */
   ensure(lanBridges: readonly number[]): void {
     const { directory, clusterCidr } = this.#options;
-    const guardsForwarding = ownsForwarding(clusterCidr.family, directory);
+    const guardsForwarding = managesIpForwarding(clusterCidr.family, directory);
     if (guardsForwarding || this.#isClosedByOthers()) {
       this.#setGuard({ ...this.#options, table: this.#table, lanBridges, guardsForwarding });
     } else {

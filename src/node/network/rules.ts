@@ -3,7 +3,7 @@ import {
   anyAddress,
   canonicalIp,
   type Cidr,
-  cidrHas,
+  cidrContainsIpString,
   cidrOf,
   concatBytes,
   ipFamilyOf,
@@ -207,7 +207,7 @@ export function avoidHostListeners(
   const { hostPort, hostIp } = mapping;
   const affected = listeners.filter(({ address, port }) => {
     if (port !== hostPort) return false;
-    if (reserved?.serviceCidrs.some((range) => cidrHas(range, address))) return false;
+    if (reserved?.serviceCidrs.some((range) => cidrContainsIpString(range, address))) return false;
     return overlap(hostIp, address === anyAddress.IPv6 ? "" : address);
   });
   if (affected.length === 0) return mapping;

@@ -1,14 +1,14 @@
 /** The offline cache's view of one informer. In offline mode, the cache supplies the informer's objects. */
 import type { CachedInformer } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
-import { isWorthSaving, type SavedList } from "./snapshot.ts";
+import { shouldPersistChange, type PersistedList } from "./snapshot.ts";
 
 export class CachedInformerList {
   readonly key: string;
   readonly plural: string;
   readonly #informer: CachedInformer;
   /** The last objects from the API, kept while the informer serves the cache's objects. */
-  #original: SavedList | undefined;
+  #original: PersistedList | undefined;
   #isDetached = false;
 
   /**
@@ -21,7 +21,7 @@ export class CachedInformerList {
     this.key = `${informer.plural} ${informer.selection}`;
     informer.copy.subscribe((change) => {
       if (this.#isDetached || !isSaved()) return;
-      if (change.type !== "updated" || isWorthSaving(this.plural, change)) onChange();
+      if (change.type !== "updated" || shouldPersistChange(this.plural, change)) onChange();
     });
     void informer.copy.current.then(onChange);
   }
@@ -31,7 +31,7 @@ export class CachedInformerList {
   }
 
   /** The last list received from the API. Requires `hasObjects`. */
-  get content(): SavedList {
+  get content(): PersistedList {
     const { copy } = this.#informer;
     if (copy.isStale) return this.#original!;
     this.#original = undefined;
@@ -39,7 +39,7 @@ export class CachedInformerList {
   }
 
   /** Detaches the informer from the API. `items` may be corrections of `original`. */
-  show(original: SavedList, items: readonly KubeObject[] = original.items): void {
+  show(original: PersistedList, items: readonly KubeObject[] = original.items): void {
     this.#original = original;
     this.#isDetached = true;
     this.#informer.show(items, original.resourceVersion);

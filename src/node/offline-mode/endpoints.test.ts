@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type { ServiceSpec } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { adjustOfflineEndpoints } from "./endpoints.ts";
-import type { LocalView } from "./types.ts";
+import type { LocalNodeView } from "./types.ts";
 
 const sliceOn = (name: string): EndpointSlice => ({
   metadata: { name, namespace: "shop", labels: { "kubernetes.io/service-name": "web" } },
@@ -11,12 +11,12 @@ const sliceOn = (name: string): EndpointSlice => ({
     { addresses: [name], hostname: name, nodeName: name, targetRef: { kind: "Pod", namespace: "shop", name } },
   ],
 });
-const view = (isReady: boolean, ...reachable: string[]): LocalView => ({
+const view = (isReady: boolean, ...reachable: string[]): LocalNodeView => ({
   pods: [{ name: "shop/here", status: "Running", isReady, addresses: ["fd00::9", "10.0.0.9"] }],
   reachable,
 });
 
-test.each<[string, LocalView | undefined, ServiceSpec, string[]]>([
+test.each<[string, LocalNodeView | undefined, ServiceSpec, string[]]>([
   ["a local pod has its present address", view(true), {}, ["10.0.0.9"]],
   ["a neighbor's endpoint is kept", view(true, "near"), {}, ["10.0.0.9", "near"]],
   ["a request fails at once while the local pod starts", view(false), {}, []],

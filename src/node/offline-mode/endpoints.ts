@@ -3,11 +3,11 @@ import { keyOf } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { Endpoint, EndpointSlice } from "#api/types/discovery.v1.ts";
 import { equalJson, ipFamilyOf } from "#lib/base/index.ts";
-import type { LocalPod, LocalView } from "./types.ts";
+import type { LocalPod, LocalNodeView } from "./types.ts";
 
 export interface OfflineEndpointsInput {
   /** Undefined until the kubelet has reported. */
-  readonly local: LocalView | undefined;
+  readonly local: LocalNodeView | undefined;
   readonly nodeName: string;
   readonly services: readonly Service[];
 }

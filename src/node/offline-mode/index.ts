@@ -5,8 +5,8 @@ export type {
   OfflineStatus,
   OfflineModeMethods,
   CacheFiles,
-  CachePart,
-  LinkState,
+  OfflineCacheSection,
+  ConnectivityState,
   LocalPod,
-  LocalView,
+  LocalNodeView,
 } from "./types.ts";

@@ -12,8 +12,8 @@ import { TerminatedPods } from "./terminated-pods.ts";
 import { adjustOfflineEndpoints } from "./endpoints.ts";
 import { CachedInformerList } from "./cached-informer-list.ts";
 import { ThrottledWriter } from "./throttled-writer.ts";
-import { formatSnapshot, parseSnapshot, type SavedList } from "./snapshot.ts";
-import type { CacheFiles, LinkState } from "./types.ts";
+import { formatSnapshot, parseSnapshot, type PersistedList } from "./snapshot.ts";
+import type { CacheFiles, ConnectivityState } from "./types.ts";
 
 export interface OfflineCacheOptions {
   readonly clock: Clock;
@@ -40,13 +40,13 @@ export class OfflineCache {
   readonly #ended: TerminatedPods;
   readonly #lists = new Set<CachedInformerList>();
   /** Lists without an informer: those loaded from disk, as JSON, and those of stopped informers. */
-  readonly #unused = new Map<string, SavedList | string>();
+  readonly #unused = new Map<string, PersistedList | string>();
   /** JSON responses, keyed by `answerPrefix`, the pod UID and the request. */
   readonly #answers = new Map<string, string>();
   readonly #timers = new Map<"sweep" | "endpoints", Cancel>();
   readonly #listeners = new Set<() => void>();
   readonly #loaded: Promise<void>;
-  #state: LinkState = { type: "unknown", owner: undefined };
+  #state: ConnectivityState = { type: "unknown", owner: undefined };
   /** Aborted when the node enters offline mode. */
   #requests = new AbortController();
   #readFailure: string | undefined;
@@ -77,7 +77,7 @@ export class OfflineCache {
     return failure === undefined ? undefined : { code, detail: `the offline cache was not written: ${failure}` };
   }
 
-  async setState(state: LinkState): Promise<void> {
+  async setState(state: ConnectivityState): Promise<void> {
     await this.#loaded;
     const before = this.#state;
     this.#state = state;
@@ -224,7 +224,7 @@ export class OfflineCache {
   }
 
   /** Returns the lists of one kind, or of all, by their keys. */
-  #contents(plural?: string): Map<string, SavedList | string> {
+  #contents(plural?: string): Map<string, PersistedList | string> {
     const isWanted = (key: string) => plural === undefined || key.startsWith(`${plural} `);
     const contents = new Map([...this.#unused].filter(([key]) => isWanted(key)));
     for (const list of this.#lists) if (list.hasObjects && isWanted(list.key)) contents.set(list.key, list.content);
@@ -282,8 +282,8 @@ export class OfflineCache {
   }
 }
 
-const listOf = (content: SavedList | string): SavedList =>
-  typeof content === "string" ? (parseJson(content) as SavedList) : content;
+const listOf = (content: PersistedList | string): PersistedList =>
+  typeof content === "string" ? (parseJson(content) as PersistedList) : content;
 
 const copyOf = (text: string): string => new TextDecoder().decode(new TextEncoder().encode(text));
 

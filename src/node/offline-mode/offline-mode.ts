@@ -2,13 +2,19 @@
 import { formatTime } from "#api/index.ts";
 import { type Cancel, equalJson, repeat, type World } from "#lib/base/index.ts";
 import type { CacheDirectory } from "./cache-directory.ts";
-import { type ServerProbe, ServerLink } from "./server-link.ts";
-import type { OfflineStatus, OfflineModeMethods, CachePart, LinkState, LocalView } from "./types.ts";
+import { type ServerProbe, ServerConnectivity } from "./server-link.ts";
+import type {
+  OfflineStatus,
+  OfflineModeMethods,
+  OfflineCacheSection,
+  ConnectivityState,
+  LocalNodeView,
+} from "./types.ts";
 
 export interface OfflineModeOptions {
   readonly world: World;
   readonly directory: CacheDirectory;
-  readonly pace: ConstructorParameters<typeof ServerLink>[1];
+  readonly pace: ConstructorParameters<typeof ServerConnectivity>[1];
   /**
    * Returns the identity that the caches belong to, or undefined if the node needs no caches. This function is polled.
    */
@@ -23,11 +29,11 @@ const sinceFile = "alone-since";
 export class OfflineMode {
   readonly #world: World;
   readonly #directory: CacheDirectory;
-  readonly #link: ServerLink;
+  readonly #link: ServerConnectivity;
   readonly #ownerOf: () => string | undefined;
   readonly #listeners = new Set<() => void>();
   readonly #cancel: Cancel;
-  #state: LinkState;
+  #state: ConnectivityState;
   #since: string | undefined;
   /** Resolves when the files reflect the latest state change. */
   #disk: Promise<void> = Promise.resolve();
@@ -35,13 +41,13 @@ export class OfflineMode {
   constructor({ world, directory, pace, ownerOf }: OfflineModeOptions) {
     this.#world = world;
     this.#directory = directory;
-    this.#link = new ServerLink(world.clock, pace, () => this.#update());
+    this.#link = new ServerConnectivity(world.clock, pace, () => this.#update());
     this.#ownerOf = () => (this.#link.type === "refused" ? undefined : ownerOf());
     this.#state = { type: "unknown", owner: this.#ownerOf() };
     this.#cancel = repeat(world.clock, ownerMs, () => this.#update());
   }
 
-  get state(): LinkState {
+  get state(): ConnectivityState {
     return this.#state;
   }
 
@@ -50,7 +56,7 @@ export class OfflineMode {
     return type === "offline" ? { since: this.#since!, pods: local?.pods ?? [] } : undefined;
   }
 
-  /** See `ServerLink.use`. */
+  /** See `ServerConnectivity.use`. */
   use(probe: ServerProbe): void {
     this.#link.use(probe);
   }
@@ -103,7 +109,7 @@ export class OfflineMode {
     await this.#disk;
   }
 
-  #update(local: LocalView | undefined = this.#state.local): void {
+  #update(local: LocalNodeView | undefined = this.#state.local): void {
     const { clock, log } = this.#world;
     const before = this.#state;
     const owner = this.#ownerOf();
@@ -125,7 +131,7 @@ export class OfflineMode {
    * Persists the time at which offline mode began, so that this time survives a reboot. The clock may be wrong after a
    * reboot.
    */
-  async #record({ type, owner }: LinkState): Promise<void> {
+  async #record({ type, owner }: ConnectivityState): Promise<void> {
     if (owner === undefined) return this.#directory.destroy();
     if (type !== "offline") return this.#directory.remove(sinceFile);
     const file = { owner, name: sinceFile };
@@ -136,4 +142,4 @@ export class OfflineMode {
 }
 
 /** The HTTP proxy is untrusted, so no string from a subprocess may become part of a path. */
-const fileOf = (name: string, part: CachePart): string => (part === "ended" ? `${name}.ended` : name);
+const fileOf = (name: string, part: OfflineCacheSection): string => (part === "ended" ? `${name}.ended` : name);

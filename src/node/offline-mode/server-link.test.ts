@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { sleep } from "#lib/base/index.ts";
-import { ServerLink } from "./server-link.ts";
+import { ServerConnectivity } from "./server-link.ts";
 
 const pace = { patienceMs: 4_000, retryMs: 2_000 };
 
@@ -11,7 +11,7 @@ test.each([
 ])("a server that responds after %d ms leads to %j, and probing stops", async (delayMs, expected) => {
   const world = createFakeWorld();
   const seen: string[] = [];
-  const link: ServerLink = new ServerLink(world.clock, pace, () => seen.push(link.type));
+  const link: ServerConnectivity = new ServerConnectivity(world.clock, pace, () => seen.push(link.type));
   link.use(() => sleep(world.clock, delayMs).then(() => "connected"));
   await world.advance(60_000);
   expect([seen, world.pendingTimers]).toEqual([expected, 0]);
@@ -19,7 +19,7 @@ test.each([
 
 test("a node whose credentials were rejected does not enter offline mode when it loses its server connection", async () => {
   const world = createFakeWorld();
-  const link = new ServerLink(world.clock, pace, () => undefined);
+  const link = new ServerConnectivity(world.clock, pace, () => undefined);
   link.use(async () => "refused");
   await world.settle();
   link.use(async () => undefined);

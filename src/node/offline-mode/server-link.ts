@@ -6,13 +6,13 @@
  *        └► offline ◄─┘                         no probe response for `patienceMs`
  */
 import { type Cancel, type Clock, repeat } from "#lib/base/index.ts";
-import type { LinkState } from "./types.ts";
+import type { ConnectivityState } from "./types.ts";
 
 /** Returns undefined if no server with a quorum responds. Must time out on its own and never throw. */
 export type ServerProbe = () => Promise<"connected" | "refused" | undefined>;
 
 /** Both durations must be whole seconds. */
-export interface ServerLinkTimings {
+export interface ServerConnectivityTimings {
   readonly patienceMs: number;
   /** The probe interval after `patienceMs` has elapsed. */
   readonly retryMs: number;
@@ -20,21 +20,21 @@ export interface ServerLinkTimings {
 
 const probePeriodMs = 1_000;
 
-export class ServerLink {
+export class ServerConnectivity {
   readonly #clock: Clock;
-  readonly #pace: ServerLinkTimings;
+  readonly #pace: ServerConnectivityTimings;
   readonly #onChange: () => void;
-  #type: LinkState["type"] = "unknown";
+  #type: ConnectivityState["type"] = "unknown";
   #probe: ServerProbe | undefined;
   #cancelProbes: Cancel | undefined;
 
-  constructor(clock: Clock, pace: ServerLinkTimings, onChange: () => void) {
+  constructor(clock: Clock, pace: ServerConnectivityTimings, onChange: () => void) {
     this.#clock = clock;
     this.#pace = pace;
     this.#onChange = onChange;
   }
 
-  get type(): LinkState["type"] {
+  get type(): ConnectivityState["type"] {
     return this.#type;
   }
 
@@ -75,7 +75,7 @@ export class ServerLink {
     this.#become(answer);
   }
 
-  #become(type: LinkState["type"]): void {
+  #become(type: ConnectivityState["type"]): void {
     if (type === this.#type) return;
     this.#type = type;
     this.#onChange();

@@ -3,7 +3,7 @@ import type { KubeObject } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { type Clock, equalJson, lookupTable, sleep } from "#lib/base/index.ts";
 
-export interface SavedList {
+export interface PersistedList {
   readonly resourceVersion: string;
   readonly items: readonly KubeObject[];
 }
@@ -13,7 +13,10 @@ const lengthMax = 64 * 1024 * 1024;
 const objectsPerTurn = 200;
 
 /** Encodes a snapshot. String values are already JSON. Throws if the result would be too large. */
-export async function formatSnapshot(clock: Clock, entries: ReadonlyMap<string, SavedList | string>): Promise<string> {
+export async function formatSnapshot(
+  clock: Clock,
+  entries: ReadonlyMap<string, PersistedList | string>,
+): Promise<string> {
   let text = "";
   const add = (more: string): void => {
     text += more;
@@ -48,7 +51,7 @@ const neededStatus = lookupTable<(object: never) => unknown>({
   servicetraffic: () => undefined,
 });
 
-export function isWorthSaving(plural: string, change: { readonly old: KubeObject; readonly object: KubeObject }) {
+export function shouldPersistChange(plural: string, change: { readonly old: KubeObject; readonly object: KubeObject }) {
   const statusOf = neededStatus[plural];
   if (statusOf === undefined) return true;
   const needed = (object: KubeObject) => {

@@ -9,7 +9,7 @@ export type Direction = "ingress" | "egress";
 export const directions: readonly Direction[] = ["ingress", "egress"];
 
 /** Equal definitions have equal keys. */
-export type SetDefinition = PodAddresses | NamedPorts | FixedRanges<"blocks"> | FixedRanges<"ports">;
+export type SetDefinition = PodAddresses | NamedPorts | StaticRanges<"blocks"> | StaticRanges<"ports">;
 
 /** The addresses of the pods that a peer selects. */
 export interface PodAddresses {
@@ -31,7 +31,7 @@ export interface NamedPorts {
   readonly isLocal: boolean;
 }
 
-export interface FixedRanges<Type extends string> {
+export interface StaticRanges<Type extends string> {
   readonly type: Type;
   readonly key: string;
   readonly ranges: Ranges;
@@ -40,9 +40,9 @@ export interface FixedRanges<Type extends string> {
 /** The connections that a rule allows. An absent part matches everything. */
 export interface AllowRule {
   /** The other end of the connection. */
-  readonly peers?: PodAddresses | FixedRanges<"blocks">;
+  readonly peers?: PodAddresses | StaticRanges<"blocks">;
   /** Ports at the end that accepts the connection. */
-  readonly ports?: NamedPorts | FixedRanges<"ports">;
+  readonly ports?: NamedPorts | StaticRanges<"ports">;
 }
 
 export interface CompiledPolicy {
@@ -150,7 +150,7 @@ function namedPorts(name: string, protocol: Protocol, direction: Direction): Nam
   return { type: "namedPorts", key: `named ${protocol} ${name} ${isLocal}`, name, protocol, isLocal };
 }
 
-function fixedRanges<Type extends string>(type: Type, given: Ranges): FixedRanges<Type> {
+function fixedRanges<Type extends string>(type: Type, given: Ranges): StaticRanges<Type> {
   const ranges = mergeRanges(given);
   return { type, key: `${type} ${ranges.map(({ first, last }) => `${first}-${last}`).join()}`, ranges };
 }

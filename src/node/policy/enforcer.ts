@@ -5,7 +5,7 @@ import { type Client, createInformer, type Informer, resourceReferences } from "
 import type { NetworkPolicy } from "#api/types/networking.v1.ts";
 import { addressAt, ApplyLoop, canonicalIpsOf, equalJson, maskedCidr, parseCidr, type World } from "#lib/base/index.ts";
 import { PolicyPlanner } from "./planner.ts";
-import { podInfoOf, slimPod } from "./pod-info.ts";
+import { podInfoOf, trimPodForPolicy } from "./pod-info.ts";
 import type { PolicyTable } from "./policy-table.ts";
 
 export interface PolicyEnforcerOptions {
@@ -34,7 +34,7 @@ export class PolicyEnforcer {
     const { world, client, nodeName, policies, nodes, tables, onChange } = options;
     const planners = tables.map(({ family }) => new PolicyPlanner(family));
     this.#planners = planners;
-    const pods = createInformer({ world, client, resource: resourceReferences.pods, transform: slimPod });
+    const pods = createInformer({ world, client, resource: resourceReferences.pods, transform: trimPodForPolicy });
     this.#pods = pods;
     const namespaces = createInformer({ world, client, resource: resourceReferences.namespaces, metadataOnly: true });
     this.#loop = new ApplyLoop({

@@ -14,7 +14,7 @@
  * addresses, and match no rule.
  */
 import { dnsServerPort } from "#api/kubun/index.ts";
-import { bytesOfIp, concatBytes, ipBytes, type IpFamily } from "#lib/base/index.ts";
+import { ipAddressToBytes, concatBytes, ipBytes, type IpFamily } from "#lib/base/index.ts";
 import { type NftElement, type Expression, type KeyType, nft, NftBatch } from "#lib/netlink/index.ts";
 import { type Direction, directions, type SetDefinition } from "./allow-rules.ts";
 import {
@@ -170,8 +170,8 @@ export class PolicyRules {
       type === "ports"
         ? { key: portKey(range.first), keyEnd: portKey(range.last) }
         : {
-            key: concatBytes([bytesOfIp({ family, value: range.first }), Uint8Array.of(0, 0, 0, 0)]),
-            keyEnd: concatBytes([bytesOfIp({ family, value: range.last }), Uint8Array.of(255, 0, 0, 0)]),
+            key: concatBytes([ipAddressToBytes({ family, value: range.first }), Uint8Array.of(0, 0, 0, 0)]),
+            keyEnd: concatBytes([ipAddressToBytes({ family, value: range.last }), Uint8Array.of(255, 0, 0, 0)]),
           },
     );
   }

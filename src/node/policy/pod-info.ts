@@ -43,7 +43,7 @@ const namedPortsOf = ({ ports = [] }: Container): PodInfo["ports"] =>
   );
 
 /** Strips the fields that `podInfoOf` ignores, to save memory in large clusters. */
-export function slimPod({ metadata, spec, status }: Pod): Pod {
+export function trimPodForPolicy({ metadata, spec, status }: Pod): Pod {
   const { namespace, name, uid, resourceVersion, labels } = metadata;
   const slim = ({ name: container, ports, restartPolicy }: Container): Container => ({
     name: container,

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { serverPathsAnnotation } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
-import { reachableApiSlices } from "./api-endpoints.ts";
+import { reachableApiServerSlices } from "./api-endpoints.ts";
 
 /** A node is named after its InternalIP. */
 const nodeOf = (address: string): Node => ({ metadata: {}, status: { addresses: [{ type: "InternalIP", address }] } });
@@ -16,7 +16,7 @@ const slice: EndpointSlice = {
 function endpointsFor(own: string, ...paths: readonly object[]): string {
   const text = JSON.stringify(paths.map((path) => ({ observedAddress: own, port: 6443, ...path })));
   const node = { ...nodeOf(own), metadata: { annotations: { [serverPathsAnnotation]: text } } };
-  return reachableApiSlices([slice], { own: node, nodeOf })
+  return reachableApiServerSlices([slice], { own: node, nodeOf })
     .flatMap(({ endpoints, ports }) => endpoints!.map(({ addresses }) => `${addresses[0]}:${ports![0]!.port}`))
     .join(" ");
 }

@@ -1,6 +1,6 @@
 /** Rewrites the endpoints of the `kubernetes` Service to the addresses that this node's pods can reach. Pure. */
 import { internalAddressOf } from "#api/index.ts";
-import { serverPathsOf } from "#api/kubun/index.ts";
+import { serverNetworkPathsOf } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { ipFamilyOf, isLoopbackIp } from "#lib/base/index.ts";
@@ -11,11 +11,11 @@ export const kubernetesServiceKey = "default/kubernetes";
  * The slices list the servers' InternalIPs, but a node at another site reaches a server at a different address, or not
  * at all. If there is no NAT between the node and any server, the slices are returned unchanged.
  */
-export function reachableApiSlices(
+export function reachableApiServerSlices(
   slices: readonly EndpointSlice[],
   { own, nodeOf }: { readonly own: Node; readonly nodeOf: (name: string) => Node | undefined },
 ): readonly EndpointSlice[] {
-  const serverPaths = serverPathsOf(own)
+  const serverPaths = serverNetworkPathsOf(own)
     .filter(({ address }) => !isLoopbackIp(address))
     .map((path) => ({ ...path, internal: internalAddressOf(nodeOf(path.server) ?? {}) }));
   if (

@@ -6,4 +6,4 @@ export type { Proxy, ProxyOptions, ProxyStats } from "./proxy.ts";
 export { respondWithStatus } from "./status.ts";
 export { PortConflicts } from "./port-conflicts.ts";
 export { TrafficReporter } from "./traffic-reporter.ts";
-export { EndpointChooser } from "./rules/sessions.ts";
+export { EndpointPicker } from "./rules/sessions.ts";

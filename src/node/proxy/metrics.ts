@@ -1,7 +1,7 @@
 /** Service proxy metrics, with the same names as in kube-proxy. */
-import { exponentialBounds, Registry } from "#lib/metrics/index.ts";
+import { exponentialBuckets, Registry } from "#lib/metrics/index.ts";
 
-const bounds = exponentialBounds({ first: 0.001, factor: 2, count: 17 });
+const bounds = exponentialBuckets({ first: 0.001, factor: 2, count: 17 });
 
 export class ProxyMetrics {
   readonly #registry = new Registry();

@@ -20,7 +20,7 @@ import { anyAddress, canonicalIp, canonicalIpsOf, type IpFamily, parseCidr } fro
 import {
   allPortsAnnotation,
   serviceIpFamiliesOf,
-  hasBuiltInBalancer,
+  usesBuiltInLoadBalancer,
   keyOf,
   onLoopbackAnnotation,
   sourceRangesOf,
@@ -278,7 +278,7 @@ function balancedAddresses(
     ...(protocol === "TCP" && yieldedPorts.includes(port) ? {} : { yieldsToHostListeners: true }),
   }));
   const isDedicated = ({ ip = "", ports }: LoadBalancerIngress) =>
-    !ports?.length || !(hasBuiltInBalancer(service) || ownAddresses.includes(ip));
+    !ports?.length || !(usesBuiltInLoadBalancer(service) || ownAddresses.includes(ip));
   const dedicated = ingress.filter(isDedicated).map(({ ip = "" }) => ip);
   return [...ofFamily(dedicated, family).map((address) => ({ address })), ...shared];
 }

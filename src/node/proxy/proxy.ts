@@ -14,7 +14,7 @@ import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { IngressClass } from "#api/types/networking.v1.ts";
 import { ApplyLoop, canonicalIp, equalJson, type IpFamily, type Logger, type World } from "#lib/base/index.ts";
-import { kubernetesServiceKey, reachableApiSlices } from "./api-endpoints.ts";
+import { kubernetesServiceKey, reachableApiServerSlices } from "./api-endpoints.ts";
 import type { ConnectionMeter } from "./connection-meter.ts";
 import type { Dataplane } from "./dataplane.ts";
 import { healthCheckOf, type HealthCheckServer } from "./health-check.ts";
@@ -322,7 +322,8 @@ class ServiceProxy implements Proxy {
     for (const key of this.#dirty) {
       const service = services.get(key);
       const listed = endpointSlices.byIndex(serviceIndex, key);
-      const slices = key === kubernetesServiceKey && node ? reachableApiSlices(listed, { own: node, nodeOf }) : listed;
+      const slices =
+        key === kubernetesServiceKey && node ? reachableApiServerSlices(listed, { own: node, nodeOf }) : listed;
       const traffic = measured?.traffic.get(key);
       const holdsConnections = traffic?.spec.holdRequests === true;
       const yieldedPorts = this.#yieldsTo.has(key) ? this.#options.httpProxy!.ports : [];

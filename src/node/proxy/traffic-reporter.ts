@@ -5,13 +5,13 @@
 import type { Client } from "#api/client/index.ts";
 import {
   formatMicroTime,
-  noTraffic,
+  zeroTrafficCounts,
   parseKey,
   serviceTraffic,
-  sumOfTraffic,
+  sumTrafficCounts,
   type TrafficCounts,
   type TrafficReport,
-  trafficReportMs,
+  trafficReportIntervalMs,
 } from "#api/index.ts";
 import type { Cancel, World } from "#lib/base/index.ts";
 
@@ -44,7 +44,7 @@ export class TrafficReporter {
   /** Without `counts`, only marks the Service as in use. */
   count(service: string, counts: Partial<TrafficCounts> = {}): void {
     const activity = this.#activityOf(service);
-    activity.counts = sumOfTraffic(activity.counts ?? noTraffic, counts);
+    activity.counts = sumTrafficCounts(activity.counts ?? zeroTrafficCounts, counts);
   }
 
   /** A Service is in use while any of its requests is in flight. */
@@ -61,7 +61,7 @@ export class TrafficReporter {
     let activity = this.#activities.get(service);
     if (activity === undefined) {
       // A single request must not look like a high rate.
-      const reportedMs = this.#options.world.clock.monotonicMs() - trafficReportMs;
+      const reportedMs = this.#options.world.clock.monotonicMs() - trafficReportIntervalMs;
       activity = { counts: undefined, running: 0, reportedMs, cancel: () => undefined };
       this.#activities.set(service, activity);
       this.#reportIn(0, service, activity);
@@ -82,11 +82,11 @@ export class TrafficReporter {
       if (isIdle()) return void this.#activities.delete(service);
     }
     const periodMs = Math.max(1, Math.round(clock.monotonicMs() - activity.reportedMs));
-    const report = { ...(activity.counts ?? noTraffic), periodMs, time: formatMicroTime(clock.now()) };
+    const report = { ...(activity.counts ?? zeroTrafficCounts), periodMs, time: formatMicroTime(clock.now()) };
     activity.counts = undefined;
     activity.reportedMs = clock.monotonicMs();
     await this.#write(service, report);
-    this.#reportIn(trafficReportMs, service, activity);
+    this.#reportIn(trafficReportIntervalMs, service, activity);
   }
 
   /** A failed report is dropped, because the next report has the current rate. */

@@ -1,7 +1,7 @@
 /** Limits and measures the cgroup that contains all pods. */
 import { join } from "node:path";
 import { type CgroupLayout, cpuWeight, readIfExists, writeCgroupSettings } from "./embedded/cgroup.ts";
-import { type AllPodsCgroup, RuntimeError } from "./types.ts";
+import { type KubepodsCgroup, RuntimeError } from "./types.ts";
 
 const versions = {
   1: {
@@ -21,7 +21,7 @@ const versions = {
 } as const;
 
 /** `layout` is undefined if the pods have no common cgroup. */
-export function allPodsCgroupAt(layout: CgroupLayout | undefined, path: string): AllPodsCgroup {
+export function kubepodsCgroupAt(layout: CgroupLayout | undefined, path: string): KubepodsCgroup {
   const { cpu, limit, unlimited, usage, cache } = versions[layout?.version ?? 2];
   return {
     async setLimits({ cpuShares, memoryBytes, pids }) {

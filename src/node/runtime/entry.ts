@@ -26,8 +26,8 @@ export async function runInit(argv: readonly string[]): Promise<void> {
       return runCniPlugin();
     }
     case "node": {
-      const { runAsNode } = await import("./embedded/agent/in-container.ts");
-      return runAsNode(rest);
+      const { execAgentInContainer } = await import("./embedded/agent/in-container.ts");
+      return execAgentInContainer(rest);
     }
     default:
       throw new Error(`init: unknown command ${JSON.stringify(what)}`);

@@ -12,4 +12,4 @@ export { findUnmetRequirements, readHostInfo } from "./embedded/agent/preflight.
 export { detectCgroups } from "./embedded/cgroup.ts";
 export type { EmbeddedImages } from "./images/service.ts";
 export { createCriRuntime, destroyCriRuntime } from "./cri/cri-runtime.ts";
-export { withRuntimeForStopping } from "./stopping.ts";
+export { withRuntimeForShutdown } from "./stopping.ts";

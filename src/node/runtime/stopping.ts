@@ -9,7 +9,7 @@ import { releaseEmbeddedRuntime } from "./embedded/agent/destroy.ts";
 import { createEmbeddedRuntime } from "./embedded/agent/embedded-runtime.ts";
 import type { Runtime } from "./types.ts";
 
-export interface StoppingOptions {
+export interface ShutdownRuntimeOptions {
   /** The value of `--runtime`. */
   readonly name: string;
   readonly world: World;
@@ -22,8 +22,8 @@ export interface StoppingOptions {
  * Calls `stopPods`, and then ends the runtime's own processes and mounts. Does nothing if the runtime is simulated, or
  * has never started.
  */
-export async function withRuntimeForStopping(
-  options: StoppingOptions,
+export async function withRuntimeForShutdown(
+  options: ShutdownRuntimeOptions,
   stopPods: (runtime: Runtime) => Promise<void>,
 ): Promise<void> {
   const runtime = existsSync(options.directory) ? open(options) : undefined;
@@ -38,7 +38,7 @@ export async function withRuntimeForStopping(
   if (options.name === "embedded") await releaseEmbeddedRuntime(options.directory);
 }
 
-function open({ name, ...options }: StoppingOptions): Runtime | undefined {
+function open({ name, ...options }: ShutdownRuntimeOptions): Runtime | undefined {
   if (name === "embedded") return createEmbeddedRuntime({ ...options, network: untouchedNetwork });
   if (name === "docker") return createDockerRuntime({ ...options, network: untouchedNetwork });
   return name === "cri" ? reopenCriRuntime(options) : undefined;

@@ -97,7 +97,7 @@ export interface Runtime {
   ): Promise<ContainerDiskSpace>;
 
   /** Absent if containers are simulated. */
-  readonly allPodsCgroup?: AllPodsCgroup;
+  readonly allPodsCgroup?: KubepodsCgroup;
   readonly images: ImageService;
   /**
    * Calls `listener` when a sandbox may have changed, so that the kubelet can relist. Returns a function that
@@ -120,15 +120,15 @@ export type EvictionSignal =
   | "pid.available";
 
 /** The `kubepods` cgroup. */
-export interface AllPodsCgroup {
+export interface KubepodsCgroup {
   /** Does nothing while the cgroup does not exist. Rejects if the runtime puts pods elsewhere. */
-  setLimits(limits: AllPodsLimits): Promise<void>;
+  setLimits(limits: KubepodsLimits): Promise<void>;
   /** Excludes the page cache, like `memory.available`. */
   usedMemoryBytes(): number;
 }
 
 /** An undefined limit is lifted, and an undefined CPU weight is left unchanged. */
-export interface AllPodsLimits {
+export interface KubepodsLimits {
   readonly cpuShares?: number | undefined;
   readonly memoryBytes?: number | undefined;
   readonly pids?: number | undefined;

@@ -9,11 +9,11 @@ import type {
   ClusterDiagram,
   SlowMotionSteps,
 } from "../engine/index.ts";
-import { type Lesson, lessonWithId } from "../lessons/index.ts";
+import { type Lesson, lessonById } from "../lessons/index.ts";
 import type { EditorFiles, Scenario } from "../scenario.ts";
 import { type TranscriptEntry, appendToTranscript } from "../transcript.ts";
 import { openPortChannel } from "../port-channel.ts";
-import { markSolved, rememberLesson } from "./progress.ts";
+import { markSolved, saveLastLesson } from "./progress.ts";
 import { openSandbox, type Sandbox } from "./sandbox.ts";
 import { simulatedHost } from "./simulated-host.tsx";
 
@@ -41,8 +41,8 @@ export class LessonSession {
 
   constructor(scenario: Scenario, workerUrl: string) {
     this.scenario = scenario;
-    this.lesson = lessonWithId(scenario.lesson);
-    rememberLesson(this.lesson.id);
+    this.lesson = lessonById(scenario.lesson);
+    saveLastLesson(this.lesson.id);
     this.files.value = scenario.files ?? this.lesson.files ?? {};
     this.#worker = new Worker(workerUrl, { type: "module" });
     this.#worker.addEventListener(

@@ -18,7 +18,7 @@ export function markSolved(id: string): void {
 /** Returns an empty string on the first visit. */
 export const lastLesson = (): string => read(lastKey);
 
-export const rememberLesson = (id: string): void => write(lastKey, id);
+export const saveLastLesson = (id: string): void => write(lastKey, id);
 
 function read(key: string): string {
   try {

@@ -1,13 +1,13 @@
 /** Routes requests from the dashboard and the editor to the cluster in the worker. */
 import { type DashboardHost, Notice, SocketError } from "#dashboard/browser/index.ts";
-import type { ApiClient, ApiService } from "../engine/index.ts";
+import type { ApiClient, PlaygroundApiBridge } from "../engine/index.ts";
 import { openPortChannel } from "../port-channel.ts";
 import { localizedTexts } from "./words.ts";
 
 export function simulatedHost(port: MessagePort): DashboardHost {
   const sockets = new Map<number, (message: Uint8Array | undefined) => void>();
   const client: ApiClient = { onSocket: (id, message) => sockets.get(id)?.(message) };
-  const api = openPortChannel<Pick<ApiService, keyof ApiService>>(port, client);
+  const api = openPortChannel<Pick<PlaygroundApiBridge, keyof PlaygroundApiBridge>>(port, client);
   let socketCount = 0;
   return {
     async fetch(path, { method = "GET", headers, body }) {

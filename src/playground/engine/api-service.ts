@@ -21,7 +21,7 @@ export interface ApiClient {
   onSocket(id: number, message: Uint8Array | undefined): void;
 }
 
-export class ApiService {
+export class PlaygroundApiBridge {
   readonly #cluster: Cluster;
   readonly #world: World;
   readonly #client: ApiClient;

@@ -4,7 +4,7 @@ import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Node, Pod, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
-import { nodeState, podState, ingressRoutesOf, type Tone } from "#dashboard/model/index.ts";
+import { nodeState, podState, ingressRoutesOf, type StatusTone } from "#dashboard/model/index.ts";
 import type { ClusterNode } from "#lab/library/public.ts";
 
 export interface ClusterDiagram {
@@ -28,7 +28,7 @@ export interface PodModel {
   readonly namespace: string;
   readonly name: string;
   readonly status: string;
-  readonly tone: Tone;
+  readonly tone: StatusTone;
   /** Color index from 0 to 5, which is the same for all pods of one owner. */
   readonly color: number;
 }

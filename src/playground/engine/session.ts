@@ -3,10 +3,10 @@ import { createInformerSet, type Informer, type InformerSet, resourceReferences 
 import type { KubeObject } from "#api/index.ts";
 import type { Cluster, ClusterOptions, Fetch } from "#lab/library/public.ts";
 import { type Cancel, type Clock, errorMessage, quietWorld, repeat, type World } from "#lib/base/index.ts";
-import { GoalContext, type Lesson, lessonWithId } from "../lessons/index.ts";
+import { GoalContext, type Lesson, lessonById } from "../lessons/index.ts";
 import { type EditorFiles, playgroundLimits, type Scenario } from "../scenario.ts";
-import { answeredByHeader, playgroundImages, type ShellStreams } from "../shell/index.ts";
-import { type ApiClient, ApiService } from "./api-service.ts";
+import { servedByHeader, playgroundImages, type ShellStreams } from "../shell/index.ts";
+import { type ApiClient, PlaygroundApiBridge } from "./api-service.ts";
 import { exportUserObjects } from "./user-objects.ts";
 import { type ClusterState, type ClusterDiagram, clusterDiagramOf } from "./diagram.ts";
 import { sandboxSourceOf, UserScript } from "./script.ts";
@@ -76,7 +76,7 @@ export class PlaygroundSession {
   /** Resolves when all nodes are ready and the scenario's objects exist. */
   static async start(options: PlaygroundSessionOptions): Promise<PlaygroundSession> {
     const { startCluster, page, scenario } = options;
-    const lesson = lessonWithId(scenario.lesson);
+    const lesson = lessonById(scenario.lesson);
     const { servers = 1 } = lesson;
     const limitPods = podLimit();
     const slowMotion = new SlowMotion(
@@ -106,7 +106,7 @@ export class PlaygroundSession {
     this.#cluster = cluster;
     this.#page = page;
     this.#slowMotion = slowMotion;
-    this.#goals = lessonWithId(scenario.lesson).goals;
+    this.#goals = lessonById(scenario.lesson).goals;
     this.#world = quietWorld({ ...realClock, now: () => cluster.clock.now().getTime() });
     this.#evidence = new GoalContext(cluster);
     this.#informers = createInformerSet({ client: cluster.client, world: this.#world });
@@ -155,8 +155,8 @@ export class PlaygroundSession {
     void this.#script?.receive(message);
   }
 
-  serveApi(client: ApiClient): ApiService {
-    return new ApiService(this.#cluster, this.#world, client);
+  serveApi(client: ApiClient): PlaygroundApiBridge {
+    return new PlaygroundApiBridge(this.#cluster, this.#world, client);
   }
 
   async share(): Promise<Pick<Scenario, "objects" | "nodeCount">> {
@@ -266,7 +266,7 @@ export class PlaygroundSession {
 
   readonly #visit: Fetch = async (input, init) => {
     const response = await this.#cluster.visit(input, init);
-    const podUid = response.headers.get(answeredByHeader);
+    const podUid = response.headers.get(servedByHeader);
     if (podUid !== null) this.#page.showAnswer(podUid);
     return response;
   };

@@ -46,4 +46,4 @@ export const lessons: readonly Lesson[] = [
 ];
 
 /** Falls back to the first lesson for an unknown ID. */
-export const lessonWithId = (id: string): Lesson => lessons.find((each) => each.id === id) ?? lessons[0]!;
+export const lessonById = (id: string): Lesson => lessons.find((each) => each.id === id) ?? lessons[0]!;

@@ -31,7 +31,7 @@ const nginx: Image = async (container) => {
     const status = page === undefined ? 404 : 200;
     requests++;
     log(`"${method} ${pathname}" ${status}`);
-    return new Response(page ?? "404 Not Found\n", { status, headers: { [answeredByHeader]: pod.uid } });
+    return new Response(page ?? "404 Not Found\n", { status, headers: { [servedByHeader]: pod.uid } });
   });
   for (;;) {
     container.use({ cpus: 0.001 + (requests * cpuSecondsPerRequest) / meterSeconds, memoryBytes: 6 * mebibyte });
@@ -54,12 +54,12 @@ const bootcamp: Image = async (container) => {
   let requests = 0;
   container.serve(8080, () => {
     log(`Running On: ${pod.name} | Total Requests: ${++requests}`);
-    return new Response(page, { headers: { [answeredByHeader]: pod.uid } });
+    return new Response(page, { headers: { [servedByHeader]: pod.uid } });
   });
 };
 
 /** Response header with the pod's UID, which the diagram uses to show which pod answered. */
-export const answeredByHeader = "x-simulated-pod";
+export const servedByHeader = "x-simulated-pod";
 
 export const playgroundImages: ClusterOptions["images"] = {
   nginx,

@@ -6,9 +6,9 @@ export { filterSnapshotFiles, unusedSnapshotName, hasSnapshotOrLater } from "./n
 export {
   evaluateSnapshotSchedule,
   putMissingSnapshot,
-  putScheduleOutcome,
-  putServerSchedule,
-  readScheduleRecords,
+  putScheduledSnapshotResult,
+  putServerSnapshotSchedule,
+  readSnapshotScheduleRecords,
 } from "./schedule-status.ts";
-export type { MissingSnapshot, ScheduleOutcome, ScheduleStatus } from "./schedule-status.ts";
+export type { MissingSnapshot, ScheduledSnapshotResult, SnapshotScheduleStatus } from "./schedule-status.ts";
 export { startSnapshotScheduler } from "./schedule.ts";

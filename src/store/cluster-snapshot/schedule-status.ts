@@ -3,20 +3,20 @@
  * therefore report whether snapshots succeed, even after a restart or a leader change.
  */
 import * as v from "valibot";
-import { dueAtMs, isFromFuture, overdueAtMs } from "#lib/base/index.ts";
+import { dueAtMs, isFutureTimestamp, overdueAtMs } from "#lib/base/index.ts";
 import { decodeVersionedJson, type Infer } from "#lib/base/schema/index.ts";
 import { type KeyValue, type LeaderKey, type Storage, txnAsLeader } from "#store/mvcc/index.ts";
 
 /** One server's snapshot flags. */
-const serverScheduleSchema = v.object({
+const serverSnapshotScheduleSchema = v.object({
   node: v.string(),
   schedule: v.string(),
   target: v.string(),
   sinceMs: v.number(),
 });
-export type ServerSchedule = Infer<typeof serverScheduleSchema>;
+export type ServerSnapshotSchedule = Infer<typeof serverSnapshotScheduleSchema>;
 
-const scheduleOutcomeSchema = v.object({
+const scheduledSnapshotResultSchema = v.object({
   success: v.optional(
     v.object({
       atMs: v.number(),
@@ -38,7 +38,7 @@ const scheduleOutcomeSchema = v.object({
     }),
   ),
 });
-export type ScheduleOutcome = Infer<typeof scheduleOutcomeSchema>;
+export type ScheduledSnapshotResult = Infer<typeof scheduledSnapshotResultSchema>;
 
 /** Recorded by the server that took the last good snapshot if the file disappears. */
 const missingSnapshotSchema = v.object({
@@ -48,19 +48,19 @@ const missingSnapshotSchema = v.object({
 });
 export type MissingSnapshot = Infer<typeof missingSnapshotSchema>;
 
-export interface ScheduleRecords {
-  readonly schedules: readonly ServerSchedule[];
-  readonly outcome: ScheduleOutcome;
+export interface SnapshotScheduleRecords {
+  readonly schedules: readonly ServerSnapshotSchedule[];
+  readonly outcome: ScheduledSnapshotResult;
   readonly missing?: MissingSnapshot | undefined;
 }
 
-export interface ScheduleStatus extends ScheduleOutcome {
+export interface SnapshotScheduleStatus extends ScheduledSnapshotResult {
   /** Empty if no server has a schedule. */
-  readonly schedules: readonly ServerSchedule[];
-  readonly warnings: readonly ScheduleWarning[];
+  readonly schedules: readonly ServerSnapshotSchedule[];
+  readonly warnings: readonly SnapshotScheduleWarning[];
 }
 
-export interface ScheduleWarning {
+export interface SnapshotScheduleWarning {
   readonly reason:
     "ScheduledSnapshotFailed" | "ScheduledSnapshotOverdue" | "ScheduledSnapshotMissing" | "OldSnapshotsNotDeleted";
   readonly node: string;
@@ -68,7 +68,7 @@ export interface ScheduleWarning {
   readonly message: string;
 }
 
-export interface ScheduleStatusInput {
+export interface SnapshotScheduleStatusInput {
   readonly nowMs: number;
   /**
    * How long this server has run without a leader change or a clock step. Only this time counts toward lateness, so a
@@ -93,7 +93,7 @@ const graceMs = 5 * 60_000;
  * immediately.
  */
 export function snapshotDueAtMs(
-  { success }: ScheduleOutcome,
+  { success }: ScheduledSnapshotResult,
   {
     sinceMs,
     nowMs,
@@ -101,13 +101,13 @@ export function snapshotDueAtMs(
   }: { readonly sinceMs: number; readonly nowMs: number; readonly nextAfter: (ms: number) => number },
 ): number {
   const fromMs = success?.atMs ?? sinceMs;
-  return isFromFuture(fromMs, nowMs) ? 0 : dueAtMs(nextAfter, { lastMs: fromMs });
+  return isFutureTimestamp(fromMs, nowMs) ? 0 : dueAtMs(nextAfter, { lastMs: fromMs });
 }
 
 export function evaluateSnapshotSchedule(
-  records: ScheduleRecords,
-  { nowMs, steadyMs, servers, nextAfter }: ScheduleStatusInput,
-): ScheduleStatus {
+  records: SnapshotScheduleRecords,
+  { nowMs, steadyMs, servers, nextAfter }: SnapshotScheduleStatusInput,
+): SnapshotScheduleStatus {
   const schedules = records.schedules.filter(({ node }) => servers.includes(node));
   if (schedules.length === 0) return { schedules, warnings: [] };
   const { success, failure } = records.outcome;
@@ -116,7 +116,7 @@ export function evaluateSnapshotSchedule(
   const last = success
     ? `The last good snapshot was taken at ${time(success.atMs)}.`
     : "No scheduled snapshot has been taken yet.";
-  const warnings: ScheduleWarning[] = [];
+  const warnings: SnapshotScheduleWarning[] = [];
   if (failure) {
     const reason = failure.isSaved ? "OldSnapshotsNotDeleted" : "ScheduledSnapshotFailed";
     warnings.push({ reason, node: failure.node, since: time(failure.sinceMs), message: `${failure.message}. ${last}` });
@@ -147,29 +147,31 @@ export function evaluateSnapshotSchedule(
 }
 
 /** With `serializable`, reads only the local replica, which works without a quorum. */
-export async function readScheduleRecords(
+export async function readSnapshotScheduleRecords(
   storage: Storage,
   { serializable }: { readonly serializable: boolean },
-): Promise<ScheduleRecords> {
+): Promise<SnapshotScheduleRecords> {
   const { kvs } = await storage.range({ key: prefix, rangeEnd: `${prefix.slice(0, -1)}0`, serializable });
   const outcome = kvs.find(({ key }) => key === outcomeKey);
   const missing = kvs.find(({ key }) => key === missingKey);
   return {
     missing: missing && decode(missingSnapshotSchema, missing),
-    schedules: kvs.filter(({ key }) => key.startsWith(serverKey(""))).map((kv) => decode(serverScheduleSchema, kv)),
-    outcome: outcome ? decode(scheduleOutcomeSchema, outcome) : {},
+    schedules: kvs
+      .filter(({ key }) => key.startsWith(serverKey("")))
+      .map((kv) => decode(serverSnapshotScheduleSchema, kv)),
+    outcome: outcome ? decode(scheduledSnapshotResultSchema, outcome) : {},
   };
 }
 
 /** Records a server's schedule, or deletes the record if `next` is undefined. Skips the write if nothing changed. */
-export async function putServerSchedule(
+export async function putServerSnapshotSchedule(
   storage: Storage,
   node: string,
-  next: ServerSchedule | undefined,
+  next: ServerSnapshotSchedule | undefined,
 ): Promise<void> {
   const key = serverKey(node);
   const [kv] = (await storage.range({ key })).kvs;
-  const old = kv && decode(serverScheduleSchema, kv);
+  const old = kv && decode(serverSnapshotScheduleSchema, kv);
   if (old?.schedule === next?.schedule && old?.target === next?.target) return;
   await putOrDelete(storage, key, next);
 }
@@ -182,9 +184,9 @@ async function putOrDelete(storage: Storage, key: string, record: object | undef
   await storage.txn({ compare: [], success: [change], failure: [] });
 }
 
-export async function putScheduleOutcome(
+export async function putScheduledSnapshotResult(
   storage: Storage,
-  outcome: ScheduleOutcome,
+  outcome: ScheduledSnapshotResult,
   leaderKey: LeaderKey,
 ): Promise<void> {
   const put = { type: "put", key: outcomeKey, value: encode(outcome) } as const;

@@ -4,9 +4,9 @@ import { createMemoryStorage } from "#store/mvcc/index.ts";
 import type { SnapshotLocation } from "./location.ts";
 import {
   evaluateSnapshotSchedule,
-  putServerSchedule,
-  readScheduleRecords,
-  type ScheduleOutcome,
+  putServerSnapshotSchedule,
+  readSnapshotScheduleRecords,
+  type ScheduledSnapshotResult,
 } from "./schedule-status.ts";
 import { type SnapshotSchedulerOptions, startSnapshotScheduler } from "./schedule.ts";
 
@@ -29,7 +29,7 @@ function createCluster(present: readonly string[] = []) {
     read: () => Promise.reject(new Error("not here")),
     remove: async (name) => void files.delete(name),
   };
-  const state: { outcome: ScheduleOutcome; fault?: (() => Promise<never>) | undefined } = { outcome: {} };
+  const state: { outcome: ScheduledSnapshotResult; fault?: (() => Promise<never>) | undefined } = { outcome: {} };
   let revision = 0;
   const lead = (options: Partial<SnapshotSchedulerOptions> = {}) =>
     startSnapshotScheduler({
@@ -228,10 +228,10 @@ test("under a leader without a schedule, snapshots are overdue until a leader wi
 test("a restart does not postpone the overdue warning, and omitting the schedule flag disables the schedule", async () => {
   const storage = createMemoryStorage(createFakeWorld());
   const flags = { node: "m1", schedule: "@daily", target: "/b" };
-  const schedules = async () => (await readScheduleRecords(storage, { serializable: true })).schedules;
-  for (const sinceMs of [1, 2]) await putServerSchedule(storage, "m1", { ...flags, sinceMs });
+  const schedules = async () => (await readSnapshotScheduleRecords(storage, { serializable: true })).schedules;
+  for (const sinceMs of [1, 2]) await putServerSnapshotSchedule(storage, "m1", { ...flags, sinceMs });
   expect(await schedules()).toEqual([{ ...flags, sinceMs: 1 }]);
-  await putServerSchedule(storage, "m1", undefined);
+  await putServerSnapshotSchedule(storage, "m1", undefined);
   expect(await schedules()).toEqual([]);
 });
 

@@ -15,7 +15,7 @@ import {
   scheduledSnapshotName,
   scheduledSnapshotSuffix,
 } from "./names.ts";
-import { type ScheduleOutcome, snapshotDueAtMs } from "./schedule-status.ts";
+import { type ScheduledSnapshotResult, snapshotDueAtMs } from "./schedule-status.ts";
 
 export interface SnapshotSchedulerOptions {
   readonly world: Pick<World, "clock" | "log" | "random">;
@@ -28,14 +28,14 @@ export interface SnapshotSchedulerOptions {
   /** Returns the store's current revision. */
   readonly revision: () => number;
   /** Reports whether the last good snapshot is known to be gone. */
-  readonly isLost: (success: NonNullable<ScheduleOutcome["success"]>) => boolean;
+  readonly isLost: (success: NonNullable<ScheduledSnapshotResult["success"]>) => boolean;
   readonly location: SnapshotLocation;
   readonly keep: number;
   /** When the schedule took effect. */
   readonly sinceMs: number;
   /** The outcome recorded by earlier leaders. */
-  readonly outcome: ScheduleOutcome;
-  readonly record: (outcome: ScheduleOutcome) => Promise<void>;
+  readonly outcome: ScheduledSnapshotResult;
+  readonly record: (outcome: ScheduledSnapshotResult) => Promise<void>;
 }
 
 export interface SnapshotScheduler {
@@ -105,7 +105,10 @@ export function startSnapshotScheduler(options: SnapshotSchedulerOptions): Snaps
 }
 
 /** Never rejects. */
-async function attempt(options: SnapshotSchedulerOptions, before: ScheduleOutcome): Promise<ScheduleOutcome> {
+async function attempt(
+  options: SnapshotSchedulerOptions,
+  before: ScheduledSnapshotResult,
+): Promise<ScheduledSnapshotResult> {
   const { world, location, clusterId, nodeName: node } = options;
   const atMs = world.clock.now();
   const name = scheduledSnapshotName({ time: new Date(atMs).toISOString(), revision: options.revision(), clusterId });

@@ -7,14 +7,14 @@ import { decodeRecord, encodeRecord, readNodeRecords } from "./records.ts";
 
 export const apiAddressKey = "/kubun/api-address";
 
-const apiAddressSchema = v.object({
+const apiAddressRecordSchema = v.object({
   /** Each server's `--api-address` at its last start: an IP address or `none`. */
   flags: v.array(v.object({ node: v.string(), value: v.string() })),
   endpoint: v.optional(v.object({ address: v.string(), port: v.number() })),
   /** `hardwareAddress` is in hex. */
   holder: v.optional(v.object({ name: v.string(), hardwareAddress: v.string() })),
 });
-type ApiAddressRecord = Infer<typeof apiAddressSchema>;
+type ApiAddressRecord = Infer<typeof apiAddressRecordSchema>;
 type Holder = ApiAddressRecord["holder"];
 
 interface Setting {
@@ -26,7 +26,7 @@ interface Setting {
 /** With `serializable`, reads from the local replica, which may be stale. */
 export async function readApiAddress(storage: Storage, serializable = false) {
   const [kv] = (await storage.range({ key: apiAddressKey, serializable })).kvs;
-  const record: ApiAddressRecord = kv ? decodeRecord(apiAddressSchema, kv) : { flags: [] };
+  const record: ApiAddressRecord = kv ? decodeRecord(apiAddressRecordSchema, kv) : { flags: [] };
   return { record, modRevision: kv?.modRevision ?? 0 };
 }
 

@@ -26,7 +26,7 @@ const caNameSchema = v.picklist(clusterCaNames);
 const rotationStepSchema = v.picklist(["trust", "sign", "serve", "remove"]);
 export type RotationStep = Infer<typeof rotationStepSchema>;
 
-const rotationSchema = v.object({
+const caRotationStateSchema = v.object({
   step: rotationStepSchema,
   startedMs: v.number(),
   /** When the current step began. */
@@ -40,7 +40,7 @@ const rotationSchema = v.object({
   /** Workers that the rotation does not wait for. */
   without: v.array(v.string()),
 });
-export type CaRotationState = Infer<typeof rotationSchema>;
+export type CaRotationState = Infer<typeof caRotationStateSchema>;
 
 /**
  * A signed statement that lets a node which trusts the CA `before` also trust its successor `after`. Both are
@@ -59,7 +59,7 @@ const caRecordSchema = v.object({
   /** Fingerprint of the newest CA. */
   newest: v.string(),
   /** The rotation in progress. Absent when only one CA is trusted. */
-  replacement: v.optional(rotationSchema),
+  replacement: v.optional(caRotationStateSchema),
   /** Chain of proofs from the first replaced CA to the newest. */
   rotationProofs: v.array(rotationProofSchema),
   /** The newest CA, signed by its predecessor, in PEM. Only `ca` has one. */
@@ -113,7 +113,7 @@ export type NodeCertificates = Infer<typeof nodeCertificatesSchema>;
 export const caRecordPrefix = "/kubun/authorities/";
 export const caRecordKey = (name: CaName): string => caRecordPrefix + name;
 export const certificatesPrefix = "/kubun/certificates/";
-export const certificatesKey = (node: string): string => certificatesPrefix + node;
+export const nodeCertificatesStoreKey = (node: string): string => certificatesPrefix + node;
 
 /** Only CAs that have been rotated have a record. */
 export function readCaRecords(storage: Storage, serializable = false): Promise<readonly CaRecord[]> {

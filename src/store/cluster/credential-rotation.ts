@@ -64,8 +64,8 @@ export const rotationReportSchema = v.object({
 });
 export type RotationReport = Infer<typeof rotationReportSchema>;
 
-export const rotationRange = { key: "/kubun/rotation/", rangeEnd: "/kubun/rotation0" } as const;
-export const rotationKey = "/kubun/rotation/state";
+export const rotationKeyRange = { key: "/kubun/rotation/", rangeEnd: "/kubun/rotation0" } as const;
+export const rotationStoreKey = "/kubun/rotation/state";
 export const rotationReportKey = (node: string): string => `/kubun/rotation/reports/${node}`;
 
 /** Returns undefined unless a rotation is in progress. */
@@ -73,7 +73,7 @@ export async function readCredentialRotation(
   storage: Storage,
   serializable = false,
 ): Promise<CredentialRotation | undefined> {
-  const { kvs } = await storage.range({ key: rotationKey, serializable });
+  const { kvs } = await storage.range({ key: rotationStoreKey, serializable });
   return kvs[0] && decodeRecord(credentialRotationSchema, kvs[0]);
 }
 

@@ -8,7 +8,7 @@ import {
   type MemoryStorage,
   type TxnRequest,
 } from "#store/mvcc/index.ts";
-import { leaderKeyName, type LeaderCallbacks, LeaseElection, TermElection } from "./election.ts";
+import { leaderKeyName, type LeaderCallbacks, LeaseElection, RaftTermElection } from "./election.ts";
 
 /** Records the callbacks. `leaderKey` is from the last election. */
 class Recorder implements LeaderCallbacks {
@@ -38,7 +38,7 @@ async function refusal(work: Promise<unknown>): Promise<string> {
 
 describe("leader election by Raft term", () => {
   function member(world: FakeWorld, storage: MemoryStorage, name: string) {
-    const election = new TermElection(world);
+    const election = new RaftTermElection(world);
     const callbacks = new Recorder();
     return { election, callbacks, start: () => election.start(storage, name, callbacks) };
   }
@@ -131,7 +131,7 @@ test("a retry detects that an earlier attempt with an unknown outcome succeeded"
     },
   });
   const callbacks = new Recorder();
-  const election = new TermElection(world);
+  const election = new RaftTermElection(world);
   election.start(silent, "a", callbacks);
   election.setTerm(3);
   await world.advance(1_000);

@@ -2,7 +2,7 @@
  * Elects the server that runs the leader tasks: scheduler, controllers and membership changes. The new leader writes
  * the leader key, and the revision of that write fences all its later writes (store/mvcc/leader-key.ts).
  *
- * - `TermElection` is for the embedded store. Raft has already elected a leader, and its term orders the writes.
+ * - `RaftTermElection` is for the embedded store. Raft has already elected a leader, and its term orders the writes.
  * - `LeaseElection` is for an external etcd. The leader holds the key with a lease, and etcd deletes it on expiry.
  */
 import type { Cancel, World } from "#lib/base/index.ts";
@@ -45,7 +45,7 @@ const transientErrors: ReadonlySet<StorageErrorType> = new Set([
   "NoSpace",
 ]);
 
-export class TermElection implements Election {
+export class RaftTermElection implements Election {
   readonly #world: Pick<World, "clock" | "log">;
   #participant: { readonly storage: Storage; readonly callbacks: LeaderCallbacks; readonly name: string } | undefined;
   /** The term in which this member is the Raft leader, or undefined if it is not the leader. */

@@ -4,7 +4,7 @@ import type { Infer } from "#lib/base/schema/index.ts";
 import type { Op, Storage } from "#store/mvcc/index.ts";
 import { decodeRecord, encodeRecord } from "./records.ts";
 
-const exposureSchema = v.variant("type", [
+const credentialExposureSchema = v.variant("type", [
   /** A server left the cluster with the keys on its disk. */
   v.object({ type: v.literal("removedServer"), node: v.string() }),
   /** The cluster was restored, and cannot know which access was revoked after `time` (RFC 3339). */
@@ -12,16 +12,16 @@ const exposureSchema = v.variant("type", [
   /** An administrator started a credential rotation, but never approved it. */
   v.object({ type: v.literal("abandonedRotation") }),
 ]);
-export type CredentialExposure = Infer<typeof exposureSchema>;
+export type CredentialExposure = Infer<typeof credentialExposureSchema>;
 
-export const exposureRange = { key: "/kubun/exposures/", rangeEnd: "/kubun/exposures0" } as const;
+export const credentialExposureKeyRange = { key: "/kubun/exposures/", rangeEnd: "/kubun/exposures0" } as const;
 
-export const exposureKey = (exposure: CredentialExposure): string =>
-  exposureRange.key + (exposure.type === "removedServer" ? `servers/${exposure.node}` : exposure.type);
+export const credentialExposureStoreKey = (exposure: CredentialExposure): string =>
+  credentialExposureKeyRange.key + (exposure.type === "removedServer" ? `servers/${exposure.node}` : exposure.type);
 
 export const putExposureOp = (exposure: CredentialExposure): Op => ({
   type: "put",
-  key: exposureKey(exposure),
+  key: credentialExposureStoreKey(exposure),
   value: encodeRecord(exposure),
 });
 
@@ -30,11 +30,11 @@ export const putRemovedServerOp = (node: string): Op => putExposureOp({ type: "r
 /** For a server that has rejoined with the same disk. */
 export const deleteRemovedServerOp = (node: string): Op => ({
   type: "delete",
-  key: exposureKey({ type: "removedServer", node }),
+  key: credentialExposureStoreKey({ type: "removedServer", node }),
 });
 
 /** Reads the local replica. */
-export async function readExposures(storage: Storage): Promise<readonly CredentialExposure[]> {
-  const { kvs } = await storage.range({ ...exposureRange, serializable: true });
-  return kvs.map((kv) => decodeRecord(exposureSchema, kv));
+export async function readCredentialExposures(storage: Storage): Promise<readonly CredentialExposure[]> {
+  const { kvs } = await storage.range({ ...credentialExposureKeyRange, serializable: true });
+  return kvs.map((kv) => decodeRecord(credentialExposureSchema, kv));
 }

@@ -2,7 +2,7 @@ export {
   clusterCaNames,
   caRecordKey,
   caRecordPrefix,
-  certificatesKey,
+  nodeCertificatesStoreKey,
   nodeCertificatesSchema,
   readCaRecords,
   readCertificates,
@@ -18,9 +18,9 @@ export type {
   RotationStep,
   RotationProof,
 } from "./ca-records.ts";
-export { planRotation } from "./rotation-plan.ts";
-export type { RotationPlan } from "./rotation-plan.ts";
-export { LeaseElection, TermElection } from "./election.ts";
+export { planCaRotation } from "./rotation-plan.ts";
+export type { CaRotationPlan } from "./rotation-plan.ts";
+export { LeaseElection, RaftTermElection } from "./election.ts";
 export type { LeaderCallbacks, Election } from "./election.ts";
 export { JoinRejection, JoinService, type NodeState, serverAddresses } from "./join.ts";
 export { MembershipReconciler } from "./membership.ts";
@@ -45,7 +45,7 @@ export {
   renewalProofPayload,
   serverAddressSchema,
   serverListSchema,
-  serverOfferResponseSchema,
+  serverListOfferResponseSchema,
 } from "./protocol.ts";
 export type {
   ClusterSettings,
@@ -59,13 +59,13 @@ export type {
   RenewalRequest,
   ServerAddress,
   ServerList,
-  ServerOfferResponse,
+  ServerListOfferResponse,
 } from "./protocol.ts";
 export {
   decodeRecord,
   encodeRecord,
-  formerMemberKey,
-  identifyingKeys,
+  removedMemberKey,
+  identityPublicKeys,
   nodeRecordKey,
   nodePrefix,
   nodePrefixEnd,
@@ -80,9 +80,9 @@ export {
 } from "./records.ts";
 export { onlyServerMessage } from "./role-change-plan.ts";
 export { RoleChangeError, RoleChanger } from "./role-changer.ts";
-export type { FormerMember, NodeRecord, WorkerKeys } from "./records.ts";
+export type { RemovedMember, NodeRecord, WorkerKeys } from "./records.ts";
 export {
-  preRestoreNodesIn,
+  findPreRestoreNodes,
   planRestoredNodes,
   restoredNodeKey,
   restoredNodePrefix,
@@ -108,11 +108,11 @@ export {
   readCredentialRotation,
   readRotationReports,
   reportedPodsMax,
-  rotationKey,
+  rotationStoreKey,
   type RotationNotice,
-  rotationRange,
+  rotationKeyRange,
   type RotationReport,
   rotationReportKey,
   rotationReportSchema,
 } from "./credential-rotation.ts";
-export { exposureRange, readExposures, putExposureOp, putRemovedServerOp } from "./exposures.ts";
+export { credentialExposureKeyRange, readCredentialExposures, putExposureOp, putRemovedServerOp } from "./exposures.ts";

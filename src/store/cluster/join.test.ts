@@ -7,7 +7,7 @@ import { JoinRejection, JoinService, type JoinOptions, serverAddresses } from ".
 import { type JoinRequest, type MembershipRequest, membershipProofPayload, rejoinProofPayload } from "./protocol.ts";
 import {
   encodeRecord,
-  formerMemberKey,
+  removedMemberKey,
   nodeRecordKey,
   type NodeRecord,
   putNodeRecord,
@@ -224,7 +224,7 @@ describe("joining", () => {
     let state: "absent" | "ready" = "absent";
     const { service, storage, request } = await setUp({ nodeState: () => Promise.resolve(state) });
     for (const name of ["a", "b"]) await service.join(request(name, {}, "worker", `key of ${name}`));
-    const former = { type: "put", key: formerMemberKey("c"), value: encodeRecord({ keys: ["key of c"] }) } as const;
+    const former = { type: "put", key: removedMemberKey("c"), value: encodeRecord({ keys: ["key of c"] }) } as const;
     await storage.txn({ compare: [], success: [former], failure: [] });
     state = "ready";
     for (const name of ["b", "c"]) {
@@ -373,10 +373,10 @@ describe("a new node's member record", () => {
   test("allows promotion only after a join with a server token", async () => {
     const { service, storage, request } = await setUp();
     const own = request("a", { address: "192.0.2.100" }, "worker");
-    await putRecord(storage, formerMemberKey("a"), { keys: [] });
+    await putRecord(storage, removedMemberKey("a"), { keys: [] });
     await service.join(own);
     expect(await readNodeRecords(storage)).toEqual([workerRecord("a", { keys: own.keys })]);
-    expect(await readRecord(storage, formerMemberKey("a"))).toBeUndefined();
+    expect(await readRecord(storage, removedMemberKey("a"))).toBeUndefined();
     expect((await service.join(request("a"))).role).toBe("server");
     // A worker token must not fetch the server's files by repeating its request.
     expect(await refusal(service.join(own))).toEndWith(
@@ -445,7 +445,7 @@ test.each([
   ["demoted", "server"],
 ] as const)("a %s %s is recognized as a former member", async (name, role) => {
   const { service, storage } = await setUp();
-  await putRecord(storage, formerMemberKey("removed"), { keys: ["other key", "key"] });
+  await putRecord(storage, removedMemberKey("removed"), { keys: ["other key", "key"] });
   await putNodeRecord(storage, serverRecord(0, { name: "promoted", nodeKey: "key" }));
   await putNodeRecord(storage, workerRecord("demoted", { nodeKey: "key" }));
   const proofs = ["invalid", sign("key", membershipProofPayload(name))];

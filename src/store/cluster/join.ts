@@ -21,9 +21,9 @@ import { desiredServerCount } from "./promotion-plan.ts";
 import {
   decodeRecord,
   encodeRecord,
-  formerMemberKey,
-  formerMemberSchema,
-  identifyingKeys,
+  removedMemberKey,
+  removedMemberSchema,
+  identityPublicKeys,
   nodeRecordKey,
   nodePrefix,
   nodePrefixEnd,
@@ -171,9 +171,9 @@ export class JoinService {
   ): Promise<boolean> {
     const { storage, isSignature } = this.#options;
     if (proofs.length === 0) return false;
-    const [former] = record === undefined ? (await storage.range({ key: formerMemberKey(name) })).kvs : [];
+    const [former] = record === undefined ? (await storage.range({ key: removedMemberKey(name) })).kvs : [];
     const keys =
-      record === undefined ? former && decodeRecord(formerMemberSchema, former).keys : identifyingKeys(record);
+      record === undefined ? former && decodeRecord(removedMemberSchema, former).keys : identityPublicKeys(record);
     return keys?.some((key) => proofs.some((proof) => isSignature(key, text, proof))) ?? false;
   }
 
@@ -273,7 +273,7 @@ export class JoinService {
         ],
         success: [
           { type: "put", key: nodeRecordKey(node.name), value: encodeRecord(record) },
-          { type: "delete", key: formerMemberKey(node.name) },
+          { type: "delete", key: removedMemberKey(node.name) },
           ...(previous?.nodeKey !== undefined && !isOwner ? [putRemovedServerOp(node.name)] : []),
           ...(isOwner && previous === undefined && token.role === "server" ? [deleteRemovedServerOp(node.name)] : []),
           { type: "put", key: tokenKey(token.id), value: encodeRecord(withTokenUse(token, user, world.clock.now())) },

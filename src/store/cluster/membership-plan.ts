@@ -48,7 +48,7 @@ export interface MembershipStep {
 const aliveMs = 3_000;
 
 /** A member that lags by fewer log entries than this counts as caught up. */
-export const entriesBehindMax = 1_000;
+export const replicationLagEntriesMax = 1_000;
 
 /** Returns how many of the servers should vote. The number is always odd. */
 export function desiredVoterCount(servers: number, maxVoters: number): number {
@@ -155,7 +155,7 @@ function removeSurplusVoters(input: MembershipInput): Change | undefined {
   // A retiring voter that is still here is needed for the quorum.
   const isRetiring = (id: number): boolean => (stateOf(input.servers, id)?.requestedRole ?? "learner") === "learner";
   if (input.voters.length <= needed || input.voters.some(isRetiring)) return undefined;
-  const voters = inDemotionOrder(input, input.voters).slice(-needed);
+  const voters = sortByDemotionOrder(input, input.voters).slice(-needed);
   return withVoters(input, voters, `${needed} ${needed === 1 ? "voter is" : "voters are"} enough`);
 }
 
@@ -181,7 +181,7 @@ function swapVoter(
   const { servers, voters } = input;
   if (voters.length !== votersNeeded(input)) return undefined;
   const volunteer = candidates(input).find(({ requestedRole }) => requestedRole === wanted)?.memberId;
-  const replaced = inDemotionOrder(input, voters).find((id) => stateOf(servers.filter(mayYield), id));
+  const replaced = sortByDemotionOrder(input, voters).find((id) => stateOf(servers.filter(mayYield), id));
   if (volunteer === undefined || replaced === undefined) return undefined;
   return withVoters(input, [...without(voters, replaced), volunteer], `member ${volunteer} asked to vote`);
 }
@@ -197,7 +197,7 @@ function votersWithout(input: MembershipInput, retiring: readonly number[]): rea
   const needed = votersNeeded(input);
   const rest = input.voters.filter((id) => !retiring.includes(id));
   const voters = filledUp(input, rest, Math.min(needed, input.voters.length));
-  return hasLiveQuorum(input, voters) ? inDemotionOrder(input, voters).slice(-needed) : undefined;
+  return hasLiveQuorum(input, voters) ? sortByDemotionOrder(input, voters).slice(-needed) : undefined;
 }
 
 /** Appends the best learners to `voters`, until there are `count` voters or no candidates. */
@@ -207,7 +207,7 @@ function filledUp(input: MembershipInput, voters: readonly number[], count: numb
 }
 
 /** Sorts unresponsive voters first, then those that did not ask to vote, and the leader last. */
-export function inDemotionOrder({ servers, self }: MembershipInput, voters: readonly number[]): readonly number[] {
+export function sortByDemotionOrder({ servers, self }: MembershipInput, voters: readonly number[]): readonly number[] {
   const silentMs = (id: number): number => stateOf(servers, id)?.silentMs ?? Number.MAX_VALUE;
   const rank = (id: number): number => {
     if (silentMs(id) > aliveMs) return 0;

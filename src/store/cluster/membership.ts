@@ -4,7 +4,7 @@
  */
 import { type Cancel, randomId, type World } from "#lib/base/index.ts";
 import { type LeaderKey, txnAsLeader, type Storage, type WatchHandle } from "#store/mvcc/index.ts";
-import { entriesBehindMax, planMembership, type MembershipStep, type ServerState } from "./membership-plan.ts";
+import { replicationLagEntriesMax, planMembership, type MembershipStep, type ServerState } from "./membership-plan.ts";
 import { isPromotableWorker, type WorkerState, workersToPromote } from "./promotion-plan.ts";
 import {
   decodeRecord,
@@ -184,7 +184,9 @@ export class MembershipReconciler {
         zone: record.zone,
         requestedRole: record.requestedRole === "worker" ? "auto" : record.requestedRole,
         silentMs: isSelf || lastActiveMs === undefined ? 0 : nowMs - lastActiveMs,
-        isCaughtUp: isSelf || (matches.get(record.memberId) ?? -entriesBehindMax) > committedIndex - entriesBehindMax,
+        isCaughtUp:
+          isSelf ||
+          (matches.get(record.memberId) ?? -replicationLagEntriesMax) > committedIndex - replicationLagEntriesMax,
       };
     });
     const alive = new Set(servers.filter((each) => each.silentMs < silentMs).map((each) => each.memberId));

@@ -83,11 +83,11 @@ export async function checkDuplicateInstance(
  * leader resets lease TTLs. A second instance of the node therefore writes a challenge to the store. That instance is
  * rejected as a clone only after the first instance's heartbeats have answered the challenge.
  */
-const challengeSchema = v.object({
+const duplicateNodeChallengeSchema = v.object({
   ...nodeInstanceSchema.entries,
   answers: v.number(),
 });
-type Challenge = Infer<typeof challengeSchema>;
+type Challenge = Infer<typeof duplicateNodeChallengeSchema>;
 
 const challengePrefix = "/kubun/clones/";
 const challengeTtlSeconds = 20;
@@ -105,7 +105,7 @@ async function challenge(storage: Storage, node: string, instance: NodeInstance)
     await storage.txn({ compare: [], success: [putChallenge(key, { ...instance, answers: 0 }, lease)], failure: [] });
     return "contested";
   }
-  const { id, answers } = decodeRecord(challengeSchema, found);
+  const { id, answers } = decodeRecord(duplicateNodeChallengeSchema, found);
   if (id !== instance.id) return "contested";
   await renew(storage, found.lease);
   return answers >= answersMin ? "refused" : "contested";
@@ -115,7 +115,7 @@ async function answerChallenge(storage: Storage, { node, instance }: Heartbeat):
   const key = challengePrefix + node;
   const [found] = (await storage.range({ key, serializable: true })).kvs;
   if (found === undefined) return { type: "taken" };
-  const asked = decodeRecord(challengeSchema, found);
+  const asked = decodeRecord(duplicateNodeChallengeSchema, found);
   if (asked.id === instance.id) return { type: "taken" };
   if (asked.answers >= answersMin) return { type: "taken", cloneAddress: asked.address };
   await storage.txn({

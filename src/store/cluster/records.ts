@@ -120,14 +120,14 @@ export async function replaceNodeRecord(
  * restore. The public keys stored here grant no access. They only let the machine prove that the Node is its own when
  * it rejoins with a token.
  */
-export const formerMemberSchema = v.object({
+export const removedMemberSchema = v.object({
   /** Public keys, SPKI PEM. */
   keys: v.array(v.string()),
 });
-export type FormerMember = Infer<typeof formerMemberSchema>;
+export type RemovedMember = Infer<typeof removedMemberSchema>;
 
-export const formerMemberKey = (name: string): string => `/kubun/former-members/${name}`;
+export const removedMemberKey = (name: string): string => `/kubun/former-members/${name}`;
 
 /** Returns the public keys that identify a node. */
-export const identifyingKeys = ({ keys, nodeKey }: NodeRecord): readonly string[] =>
+export const identityPublicKeys = ({ keys, nodeKey }: NodeRecord): readonly string[] =>
   [keys?.kubelet, nodeKey].filter((key) => key !== undefined);

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import * as v from "valibot";
 import type { KeyValue } from "#store/mvcc/index.ts";
-import { rotationKey } from "./credential-rotation.ts";
+import { rotationStoreKey } from "./credential-rotation.ts";
 import { decodeRecord, encodeRecord, nodeRecordKey } from "./records.ts";
-import { preRestoreNodesIn, planRestoredNodes } from "./restored-nodes.ts";
+import { findPreRestoreNodes, planRestoredNodes } from "./restored-nodes.ts";
 
 const kv = (key: string, value: unknown = {}): KeyValue => ({
   key,
@@ -29,7 +29,7 @@ const kvs = [
 ];
 
 test("only a worker with a member record and a Node object reconnects automatically", () => {
-  expect(Object.fromEntries(preRestoreNodesIn(kvs).map(({ name, role }) => [name, role]))).toEqual({
+  expect(Object.fromEntries(findPreRestoreNodes(kvs).map(({ name, role }) => [name, role]))).toEqual({
     chosen: "worker",
     deleted: "other",
     excluded: "worker",
@@ -55,7 +55,7 @@ test("the restored store keeps the records of expected workers, and the keys of 
   expect(below("/kubun/former-members/")).toEqual({ server: { keys: ["node key"] } });
   expect(Object.keys(below("/kubun/exposures/"))).toEqual(["servers/server"]);
   const restored = below("/kubun/restored-nodes/");
-  expect(Object.keys(restored)).toEqual(preRestoreNodesIn(kvs).map(({ name }) => name));
+  expect(Object.keys(restored)).toEqual(findPreRestoreNodes(kvs).map(({ name }) => name));
   expect(restored).toMatchObject({ excluded: { state: "excluded" }, worker: { state: "awaited", revision: 9 } });
 });
 
@@ -64,7 +64,7 @@ test.each([
   ["authorities", true],
   ["secrets", false],
 ])("a credential rotation in the phase %s is restored: %p", (phase, isKept) => {
-  const rotation = kv(rotationKey, {
+  const rotation = kv(rotationStoreKey, {
     id: "",
     phase,
     startedMs: 0,

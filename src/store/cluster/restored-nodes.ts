@@ -2,21 +2,21 @@
 import * as v from "valibot";
 import { type Infer } from "#lib/base/schema/index.ts";
 import type { KeyValue } from "#store/mvcc/index.ts";
-import { credentialRotationSchema, rotationKey, rotationReportKey } from "./credential-rotation.ts";
-import { type CredentialExposure, exposureKey } from "./exposures.ts";
+import { credentialRotationSchema, rotationStoreKey, rotationReportKey } from "./credential-rotation.ts";
+import { type CredentialExposure, credentialExposureStoreKey } from "./exposures.ts";
 import {
   decodeRecord,
   encodeRecord,
-  type FormerMember,
-  formerMemberKey,
-  identifyingKeys,
+  type RemovedMember,
+  removedMemberKey,
+  identityPublicKeys,
   nodeRecordKey,
   nodePrefix,
   type NodeRecord,
   nodeRecordSchema,
 } from "./records.ts";
 
-const oldNodeSchema = v.object({
+const preRestoreNodeSchema = v.object({
   name: v.string(),
   /**
    * A `worker` reconnects automatically. A `server` holds the old cluster's log, so it must rejoin. `other` covers
@@ -24,11 +24,11 @@ const oldNodeSchema = v.object({
    */
   role: v.picklist(["worker", "server", "other"]),
 });
-export type PreRestoreNode = Infer<typeof oldNodeSchema>;
+export type PreRestoreNode = Infer<typeof preRestoreNodeSchema>;
 
 /** The leader acts on this record, and deletes it when the node is back or its Node is gone. */
 export const restoredNodeSchema = v.object({
-  ...oldNodeSchema.entries,
+  ...preRestoreNodeSchema.entries,
   /** `taken` means that the node reported that its old cluster still works. */
   state: v.picklist(["awaited", "excluded", "taken"]),
   /** First revision of the new store. Any later heartbeat comes from a node that has reconnected. */
@@ -44,7 +44,7 @@ export const restoredNodeKey = (name: string): string => restoredNodePrefix + na
 const nodeObjectPrefix = "/registry/nodes/";
 
 /** Returns all nodes that have a record or a Node object, sorted by name. */
-export function preRestoreNodesIn(kvs: readonly KeyValue[]): readonly PreRestoreNode[] {
+export function findPreRestoreNodes(kvs: readonly KeyValue[]): readonly PreRestoreNode[] {
   const records = recordsIn(kvs);
   const objects = new Set(
     kvs.filter(({ key }) => key.startsWith(nodeObjectPrefix)).map(({ key }) => key.slice(nodeObjectPrefix.length)),
@@ -78,26 +78,26 @@ export function planRestoredNodes(input: RestoredNodesInput): readonly KeyValue[
   const { kvs, revision, nodeName, excluded, savedTime } = input;
   const records = recordsIn(kvs);
   const kept = new Map(kvs.filter(({ key }) => !isReplaced(key)).map((kv) => [kv.key, kv]));
-  const put = (key: string, record: NodeRecord | RestoredNode | FormerMember | CredentialExposure): void => {
+  const put = (key: string, record: NodeRecord | RestoredNode | RemovedMember | CredentialExposure): void => {
     const value = encodeRecord(record);
     kept.set(key, { key, value, createRevision: revision, modRevision: revision, version: 1, lease: 0 });
   };
-  const expose = (exposure: CredentialExposure): void => put(exposureKey(exposure), exposure);
+  const expose = (exposure: CredentialExposure): void => put(credentialExposureStoreKey(exposure), exposure);
   if (savedTime !== undefined) expose({ type: "restore", time: savedTime });
   // A saved rotation would keep the other servers from joining. It is needed only to finish a replacement of the CAs.
-  const rotation = kept.get(rotationKey);
+  const rotation = kept.get(rotationStoreKey);
   const phase = rotation && decodeRecord(credentialRotationSchema, rotation).phase;
-  if (savedTime !== undefined && (phase === "nodeKeys" || phase === "secrets")) kept.delete(rotationKey);
+  if (savedTime !== undefined && (phase === "nodeKeys" || phase === "secrets")) kept.delete(rotationStoreKey);
   // A snapshot has no node key, so the restored server would contest its own report.
   kept.delete(rotationReportKey(nodeName));
-  for (const { name, role } of preRestoreNodesIn(kvs)) {
+  for (const { name, role } of findPreRestoreNodes(kvs)) {
     const state = excluded.includes(name) ? "excluded" : "awaited";
     put(restoredNodeKey(name), { name, role, state, revision });
     const record = records.get(name);
     if (role === "server" && name !== nodeName) expose({ type: "removedServer", node: name });
-    if (state === "excluded" || name === nodeName) kept.delete(formerMemberKey(name));
+    if (state === "excluded" || name === nodeName) kept.delete(removedMemberKey(name));
     else if (role === "worker") put(nodeRecordKey(name), { ...record!, role, memberId: 0 });
-    else if (role === "server") put(formerMemberKey(name), { keys: identifyingKeys(record!) });
+    else if (role === "server") put(removedMemberKey(name), { keys: identityPublicKeys(record!) });
   }
   return [...kept.values()].sort((left, right) => (left.key < right.key ? -1 : 1));
 }

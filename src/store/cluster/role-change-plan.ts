@@ -3,7 +3,7 @@
  * records, so it accepts exactly the changes that the leader will carry out. Pure.
  */
 import {
-  inDemotionOrder,
+  sortByDemotionOrder,
   isServerAlive,
   type MembershipInput,
   planMembership,
@@ -32,7 +32,7 @@ export function planRoleChange(live: LiveMembership, server: NamedServer, role: 
 
 function planPromotion(live: LiveMembership, { name, memberId }: NamedServer): RoleChangePlan {
   // If every voter was promoted too, the latest promotion wins.
-  const [displaced] = inDemotionOrder(live, live.voters);
+  const [displaced] = sortByDemotionOrder(live, live.voters);
   const attempts: readonly Preferences[] = [
     new Map([[memberId, "promoted"]]),
     new Map([

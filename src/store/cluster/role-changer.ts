@@ -4,7 +4,7 @@
  */
 import { equalJson, sleep, type World } from "#lib/base/index.ts";
 import { type Storage, StorageError, type TxnRequest } from "#store/mvcc/index.ts";
-import { entriesBehindMax } from "./membership-plan.ts";
+import { replicationLagEntriesMax } from "./membership-plan.ts";
 import type { LeaderMember } from "./membership.ts";
 import {
   decodeRecord,
@@ -166,7 +166,10 @@ export class RoleChanger {
       const servers = records.map((record): NamedServer => {
         const { match = 0, isActive = false } = progressOf(record) ?? {};
         const { name, memberId, zone, peerAddress: address, requestedRole } = record;
-        const state = { silentMs: isActive ? 0 : Number.MAX_VALUE, isCaughtUp: match > indexBefore - entriesBehindMax };
+        const state = {
+          silentMs: isActive ? 0 : Number.MAX_VALUE,
+          isCaughtUp: match > indexBefore - replicationLagEntriesMax,
+        };
         return {
           name,
           memberId,

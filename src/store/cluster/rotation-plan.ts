@@ -3,7 +3,7 @@ import type { CaName, CaRecord, NodeCertificates, CaRotationState, RotationStep 
 import type { CredentialRotation } from "./credential-rotation.ts";
 import type { NodeRecord } from "./records.ts";
 
-export interface RotationPlan {
+export interface CaRotationPlan {
   /** Undefined if the rotation cannot advance yet. */
   readonly next: RotationStep | "done" | undefined;
   /** Nodes that have not completed the current step. */
@@ -20,14 +20,14 @@ const following: Readonly<Record<RotationStep, RotationStep | "done">> = {
 export const rotationStepMsMin = 10_000;
 const ofWorkers: ReadonlySet<CaName> = new Set(["ca", "kubelet-client-ca"]);
 
-export function planRotation(of: {
+export function planCaRotation(of: {
   readonly record: CaRecord & { readonly replacement: CaRotationState };
   readonly nodes: readonly Pick<NodeRecord, "name" | "role">[];
   readonly certificates: readonly NodeCertificates[];
   readonly nowMs: number;
   /** The phase of the credential rotation that this rotation belongs to, if any. */
   readonly phase?: CredentialRotation["phase"] | undefined;
-}): RotationPlan {
+}): CaRotationPlan {
   const { record, nodes, certificates, nowMs, phase } = of;
   const { step, stepStartedMs, overlapMs, without } = record.replacement;
   const waitingFor = nodes

@@ -4,7 +4,7 @@
  * not enough to join.
  */
 import * as v from "valibot";
-import { isFromFuture, type Random } from "#lib/base/index.ts";
+import { isFutureTimestamp, type Random } from "#lib/base/index.ts";
 import { type Infer } from "#lib/base/schema/index.ts";
 
 /** A server receives a store replica and the CA keys, so a server token is equivalent to administrator access. */
@@ -83,7 +83,7 @@ export function tokenRejectionReason(
     return 'the token has expired; create another with "agent token create"';
   }
   // Otherwise the token would be valid for longer than requested.
-  if (isFromFuture(record.createdMs, presented.nowMs)) {
+  if (isFutureTimestamp(record.createdMs, presented.nowMs)) {
     return 'the token was created before the clock was set back; create another with "agent token create"';
   }
   return hasUsed(record, presented.user) ? undefined : tokenExhaustedReason(record);

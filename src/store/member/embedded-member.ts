@@ -17,7 +17,7 @@ import { DiskError } from "./log/disk.ts";
 import type { DiskLock } from "./log/disk.ts";
 import { initialConfiguration, randomSeedFrom } from "./log/identity.ts";
 import type { MemberIdentity } from "./log/identity.ts";
-import { LeaderRequests } from "./leader-requests.ts";
+import { ForwardedRequests } from "./leader-requests.ts";
 import { PendingProposals, PendingReads } from "./pending-requests.ts";
 import type { PendingProposal } from "./pending-requests.ts";
 import type { ReplicationStatus, Member, MemberOptions, MemberStatus } from "./member.ts";
@@ -61,8 +61,8 @@ export class EmbeddedMember implements Member {
   readonly #replica: Replica;
   readonly #consensus: ConsensusHost;
   readonly #compactor: Compactor;
-  readonly #leaseRequests: LeaderRequests<{ readonly ttlSeconds: number }>;
-  readonly #followerRequests: LeaderRequests<ReplicationStatus>;
+  readonly #leaseRequests: ForwardedRequests<{ readonly ttlSeconds: number }>;
+  readonly #followerRequests: ForwardedRequests<ReplicationStatus>;
   readonly #stateCheck: CorruptionChecker;
   readonly #proposals = new PendingProposals();
   readonly #reads = new PendingReads();
@@ -100,8 +100,8 @@ export class EmbeddedMember implements Member {
     this.#configuration = snapshot?.meta.configuration ?? initialConfiguration(identity);
     this.#snapshotIndex = this.#applied.index;
     this.#snapshotBytes = snapshot?.sizeBytes ?? 0;
-    this.#leaseRequests = new LeaderRequests(world.clock);
-    this.#followerRequests = new LeaderRequests(world.clock);
+    this.#leaseRequests = new ForwardedRequests(world.clock);
+    this.#followerRequests = new ForwardedRequests(world.clock);
     this.#stateCheck = new CorruptionChecker({
       memberId: identity.memberId,
       ...(options.stateCheckEntries === undefined ? {} : { everyEntries: options.stateCheckEntries }),

@@ -1,6 +1,6 @@
 export type { CompactionPolicy } from "./compactor.ts";
 export type { CommittedEntry } from "./consensus/events.ts";
-export type { ConsensusStart, RecoveredLog, ConsensusHostEvents } from "./consensus/consensus-host.ts";
+export type { ConsensusInitialState, RecoveredLog, ConsensusHostEvents } from "./consensus/consensus-host.ts";
 export { startConsensusThread } from "./thread/consensus-thread.ts";
 export type { ConsensusThread, ThreadSetup } from "./thread/consensus-thread.ts";
 export { DiskError } from "./log/disk.ts";
@@ -8,7 +8,7 @@ export type { Disk, DiskErrorType, DiskFile, DiskLock } from "./log/disk.ts";
 export { FaultyDisk } from "./log/faulty-disk.ts";
 export type { DiskOperation, DiskFault, FaultyDiskOptions } from "./log/faulty-disk.ts";
 export { createFileDisk } from "./log/file-disk.ts";
-export { SyncTimes } from "./log/sync-times.ts";
+export { FsyncDurations } from "./log/sync-times.ts";
 export { CorruptionError, randomIdentity } from "./log/identity.ts";
 export type { MemberIdentity } from "./log/identity.ts";
 export { LocalConsensus } from "./consensus/local-consensus.ts";

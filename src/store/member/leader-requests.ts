@@ -10,7 +10,7 @@ interface PendingRequest<Answer> {
 
 const answerTimeoutMs = 2_000;
 
-export class LeaderRequests<Answer> {
+export class ForwardedRequests<Answer> {
   readonly #clock: Clock;
   readonly #pending = new Map<number, PendingRequest<Answer>>();
   #nextRequest = 1;

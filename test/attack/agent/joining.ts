@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { joinResponseFormat } from "#cluster/membership/index.ts";
 import { kubernetesVersion } from "#app/config/version.ts";
-import { createKey, keyProof } from "#lib/pki/index.ts";
+import { createKey, proofOfPossession } from "#lib/pki/index.ts";
 import {
   clusterApiPaths,
   type JoinRequest,
@@ -42,7 +42,7 @@ export function joinRequest(token: string, { node, ...changes }: JoinRequestOver
       ...node,
     } as JoinRequest["node"],
   };
-  const body: JoinRequest = { proof: keyProof.create(key, joinProofPayload(request)), ...request };
+  const body: JoinRequest = { proof: proofOfPossession.create(key, joinProofPayload(request)), ...request };
   return { body, key };
 }
 

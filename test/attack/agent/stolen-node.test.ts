@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { CertificateSigningRequest } from "#api/types/certificates.v1.ts";
 import { formatVersions } from "#lib/base/index.ts";
-import { issueCertificate, keyProof } from "#lib/pki/index.ts";
+import { issueCertificate, proofOfPossession } from "#lib/pki/index.ts";
 import { clusterApiPaths, renewalProofPayload } from "#store/cluster/index.ts";
 import { peerCertificate } from "#store/member/index.ts";
 import { PeerFrameQueue } from "#store/member/peers/peer-frame.ts";
@@ -151,7 +151,10 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
   test("loses all access when an administrator removes it", async () => {
     const node = await joinAs(cluster, token, "removed");
     const other = await renewed(node, "removed");
-    const body = JSON.stringify({ name: "removed", proof: keyProof.create(node.key, renewalProofPayload("removed")) });
+    const body = JSON.stringify({
+      name: "removed",
+      proof: proofOfPossession.create(node.key, renewalProofPayload("removed")),
+    });
     const renew = () => cluster.fetch(clusterApiPaths.certificates, { method: "POST", body });
     expect((await renew()).status).toBe(200);
     expect((await fetchAs(cluster, node, clusterApiPaths.servers)).status).toBe(200);

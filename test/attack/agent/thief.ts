@@ -7,7 +7,7 @@ import {
   type CertificateRequest,
   fingerprintOf,
   issueCertificate,
-  keyProof,
+  proofOfPossession,
   extractPublicKey,
   publicKeyOf,
 } from "#lib/pki/index.ts";
@@ -132,9 +132,12 @@ export async function pathsAcceptingStolenKeys(
   const post = (path: string, body: object) => send(`https://${server}:6443/kubun/v1/${path}`, {}, body);
   for (const { value: key } of distinct(loot, "privateKey")) {
     for (const name of nodes) {
-      const renewal = await post("certificates", { name, proof: keyProof.create(key, renewalProofPayload(name)) });
+      const renewal = await post("certificates", {
+        name,
+        proof: proofOfPossession.create(key, renewalProofPayload(name)),
+      });
       if (renewal.status !== 401) opened.add(`certificates of ${name}`);
-      const proofs = [keyProof.create(key, membershipProofPayload(name))];
+      const proofs = [proofOfPossession.create(key, membershipProofPayload(name))];
       const membership = await post("membership", { name, role: "worker", memberId: 0, proofs });
       if (!(await membership.text()).includes('"unknown"')) opened.add(`membership of ${name}`);
     }

@@ -4,7 +4,7 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { joinResponseFormat } from "#cluster/membership/index.ts";
-import { keyProof, publicKeyOf, signCertificate } from "#lib/pki/index.ts";
+import { proofOfPossession, publicKeyOf, signCertificate } from "#lib/pki/index.ts";
 import { workerGroup } from "#apiserver/index.ts";
 import {
   clusterApiPaths,
@@ -145,7 +145,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
 
   test("does not renew the certificates of others", async () => {
     const renew = (name: string) => {
-      const body = JSON.stringify({ name, proof: keyProof.create(outsider.key, renewalProofPayload(name)) });
+      const body = JSON.stringify({ name, proof: proofOfPossession.create(outsider.key, renewalProofPayload(name)) });
       return cluster.fetch(clusterApiPaths.certificates, { method: "POST", body });
     };
     await joinAs(cluster, token, "neighbor");
@@ -186,7 +186,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
 
   test("cannot use its own node's key to replace another node or discover the servers", async () => {
     const { body } = joinRequest(token, { node: { name: "n2" } });
-    const formerProofs = [keyProof.create(outsider.key, rejoinProofPayload(body))];
+    const formerProofs = [proofOfPossession.create(outsider.key, rejoinProofPayload(body))];
     await cluster.refuses([409, "node called n2"], () => sendJoin(cluster, { ...body, formerProofs }));
     await cluster.refuses([400, "is not a request to join"], () =>
       sendJoin(cluster, { ...body, formerProofs: Array(10).fill(formerProofs[0]) }),
@@ -195,7 +195,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
       name: "n2",
       role: "worker",
       memberId: 0,
-      proofs: [keyProof.create(outsider.key, membershipProofPayload("n2"))],
+      proofs: [proofOfPossession.create(outsider.key, membershipProofPayload("n2"))],
     };
     const answer = await cluster.fetch(clusterApiPaths.membership, { method: "POST", body: JSON.stringify(question) });
     expect(await answer.json()).toEqual({ type: "unknown" });

@@ -1,6 +1,6 @@
 /** Regression tests for objects that kubun once handled differently from kube-apiserver 1.37. */
 import { expect, test } from "bun:test";
-import { decodeParsed } from "#api/index.ts";
+import { decodeParsedObject } from "#api/index.ts";
 import { KindTester, type UntypedJson } from "./harness.ts";
 import { kindSamples } from "./samples/index.ts";
 import { withTypeMetaDefaults } from "./samples/sample.ts";
@@ -95,7 +95,7 @@ test("an HPA's empty scaling policy list is not defaulted", () => {
   const check = checkOf("HorizontalPodAutoscaler", "v2");
   const errors = check.create((autoscaler) => {
     autoscaler.spec.behavior = { scaleDown: { policies: [] } };
-    decodeParsed(autoscaler, check.resource.type);
+    decodeParsedObject(autoscaler, check.resource.type);
   });
   expect(errors).toEqual([expect.stringContaining("must specify at least one Policy")]);
 });

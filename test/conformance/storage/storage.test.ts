@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { LoopLag } from "#lib/metrics/index.ts";
+import { EventLoopLag } from "#lib/metrics/index.ts";
 import { createFileDisk, FaultyDisk, openMember, startConsensusThread } from "#store/member/index.ts";
 import type { Disk, MemberOptions } from "#store/member/index.ts";
 import type { ConsensusHost } from "#store/member/consensus/consensus-host.ts";
@@ -77,7 +77,13 @@ async function behindBorder(disk: Disk, directory: string): Promise<ConsensusHos
     peers: undefined,
     onCrashPoint: () => {},
   });
-  void new ThreadServer({ port: theirs, host, clock: world.clock, lag: new LoopLag(world.clock), peers: undefined });
+  void new ThreadServer({
+    port: theirs,
+    host,
+    clock: world.clock,
+    lag: new EventLoopLag(world.clock),
+    peers: undefined,
+  });
   return new ThreadClient(ours, () => {}, setImmediate);
 }
 

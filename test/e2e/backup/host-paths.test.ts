@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { affinityToNode } from "#api/index.ts";
+import { volumeNodeAffinityFor } from "#api/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { Cluster, skipReason } from "../harness.ts";
@@ -70,7 +70,7 @@ describe.skipIf(cannotRun(skipReason))("host paths", () => {
     const local = { path: onMachine("disk") };
     const claimRef = { namespace: "default", name: "data-own-0" };
     const size = { accessModes: ["ReadWriteOnce"], capacity: { storage: "1Gi" }, storageClassName: "local" };
-    const spec = { ...size, local, claimRef, nodeAffinity: affinityToNode("m1") };
+    const spec = { ...size, local, claimRef, nodeAffinity: volumeNodeAffinityFor("m1") };
     await apply({ apiVersion: "v1", kind: "PersistentVolume", metadata: { name: "own" }, spec });
     await apply(secret);
     await apply(database("own", { node: "m1" }));

@@ -3,7 +3,7 @@ import { Database } from "bun:sqlite";
 import { expect } from "bun:test";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { Problem, RootProblem } from "#api/problems/index.ts";
+import type { Problem, RootCauseProblem } from "#api/problems/index.ts";
 import type { Backup } from "#features/backup/api/index.ts";
 import type { VolumeListRow } from "#features/volumes/problems/index.ts";
 import type { Cluster } from "../../support/cluster.ts";
@@ -79,7 +79,7 @@ export function shopFixtureOf(nodes: Record<string, Cluster>) {
   };
   const read = async <T>(...words: string[]): Promise<T> => JSON.parse(await agent(...words, "-o", "json"));
   const problems = async (): Promise<readonly Problem[]> =>
-    withConsequences<RootProblem>(JSON.parse((await server().cli(["status", "-o", "json"])).stdout).problems);
+    withConsequences<RootCauseProblem>(JSON.parse((await server().cli(["status", "-o", "json"])).stdout).problems);
   const pathOf = ({ node, directory }: VolumeListRow) => join(nodes[node]!.dataDirectory, "kubelet/volumes", directory);
   const volume = (claim: string, fits = (found: VolumeListRow) => found.state === "Present") => {
     const find = async () =>

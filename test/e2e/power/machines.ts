@@ -3,7 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { callAdminSocket } from "#app/index.ts";
 import type { VolumeListRow } from "#features/volumes/problems/index.ts";
-import { adminRequesterOf } from "#lab/chaos/api-request.ts";
+import { createAdminRequester } from "#lab/chaos/api-request.ts";
 import { Agent, NetworkSegment } from "#lab/chaos/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -65,7 +65,7 @@ export class Machines implements AsyncDisposable {
   /** Sends an API request as the administrator. Throws if it fails. */
   async api<T>(method: string, path: string, object?: object): Promise<T> {
     const init = { method, ...(object && { body: JSON.stringify(object) }) };
-    const response = await adminRequesterOf(this.m1)(this.m1.machine.address, path, init);
+    const response = await createAdminRequester(this.m1)(this.m1.machine.address, path, init);
     if (!response.ok) throw new Error(`${method} ${path}: ${await response.text()}`);
     return (await response.json()) as T;
   }

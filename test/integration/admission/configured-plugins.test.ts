@@ -1,7 +1,7 @@
 /** The plugins that need a section in the admission configuration file, and static manifests. */
 import { describe, expect, test } from "bun:test";
 import { kinds } from "#api/index.ts";
-import { StaticDirectories } from "#apiserver/admission/static/directories.ts";
+import { StaticManifestDirectories } from "#apiserver/admission/static/directories.ts";
 import { parseManifests } from "#apiserver/admission/static/manifests.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { admitted, startPlugin, type AdmissionTestRequest } from "./harness.ts";
@@ -215,7 +215,7 @@ describe("static manifests", () => {
 
   test("are reloaded when they change, and each error is logged once", async () => {
     const world = createFakeWorld();
-    const directories = new StaticDirectories(world);
+    const directories = new StaticManifestDirectories(world);
     const counts: number[] = [];
     let present = files();
     await directories.follow({

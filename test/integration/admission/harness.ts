@@ -8,7 +8,7 @@ import { AdmissionChain } from "#apiserver/admission/chain.ts";
 import { allAdmissionPlugins } from "#apiserver/admission/index.ts";
 import { createPluginContext, type PluginContextOptions } from "#apiserver/admission/plugin-context.ts";
 import type { AdmissionRequest, PluginConfiguration } from "#apiserver/admission/plugin.ts";
-import { StaticDirectories } from "#apiserver/admission/static/directories.ts";
+import { StaticManifestDirectories } from "#apiserver/admission/static/directories.ts";
 import { createAuthorizer } from "#apiserver/authz/authorizer.ts";
 import { watchRbacIndex } from "#apiserver/authz/follow-rbac.ts";
 import { createRbacAuthorizer } from "#apiserver/authz/rbac-authorizer.ts";
@@ -19,7 +19,7 @@ import { ApiServerMetrics } from "#apiserver/metrics.ts";
 import type { Transport } from "#apiserver/outbound/http-transport.ts";
 import { WebhookClient } from "#apiserver/outbound/webhook-client.ts";
 import { objectKey, resourcePrefix } from "#apiserver/registry/keys.ts";
-import { encodeStored } from "#apiserver/registry/stored.ts";
+import { encodeStoredObject } from "#apiserver/registry/stored.ts";
 import { ApiScheme } from "#apiserver/registry/scheme.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createMemoryStorage } from "#store/mvcc/index.ts";
@@ -86,7 +86,12 @@ export async function startCache(stored: readonly SeededObject[] = []) {
         uid: `uid-${name}`,
         ...fields?.metadata,
       };
-      const value = encodeStored({ apiVersion: groupVersion(definition), kind: definition.kind, ...fields, metadata });
+      const value = encodeStoredObject({
+        apiVersion: groupVersion(definition),
+        kind: definition.kind,
+        ...fields,
+        metadata,
+      });
       await storage.txn({
         compare: [],
         success: [{ type: "put", key: objectKey(resourcePrefix(definition), metadata), value }],
@@ -117,7 +122,7 @@ export async function startPlugins({ stored = [], send = offline, context: overr
     ),
     sendReview: offline,
     metrics: new ApiServerMetrics(() => true),
-    staticDirectories: new StaticDirectories(world),
+    staticDirectories: new StaticManifestDirectories(world),
     findStored: async () => undefined,
     yieldToEventLoop: async () => {},
     defaultTolerationSeconds: {},

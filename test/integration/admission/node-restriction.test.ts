@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { clusterImages, kinds, mirrorAnnotation, serverLabel } from "#api/index.ts";
 import type { PodReferencedResource } from "#apiserver/authz/node-authorizer.ts";
-import { watchNodeRelations } from "#apiserver/authz/node-relations.ts";
+import { watchNodeAuthorizerGraph } from "#apiserver/authz/node-relations.ts";
 import { newCsr } from "../../support/certificate-request.ts";
 import {
   admitted,
@@ -357,7 +357,7 @@ test("a node is authorized only for objects that its regular pods and their boun
     [kinds.volumeAttachments, "attachment", on("n1")],
     [kinds.resourceSlices, "slice", on("n1")],
   ]);
-  const relations = watchNodeRelations({
+  const relations = watchNodeAuthorizerGraph({
     podDefinition: kinds.pods,
     pods: cache.resource(kinds.pods),
     claims: cache.resource(kinds.persistentVolumeClaims),

@@ -1,7 +1,7 @@
 /** Tests who may request and issue pod certificates, and publish trust bundles. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { PodCertificateRequest, PodCertificateRequestSpec } from "#api/types/certificates.v1.ts";
-import { createKeyRequest } from "#lib/pki/index.ts";
+import { generateKeyAndCsr } from "#lib/pki/index.ts";
 import { withDeniedCondition, withIssuedCertificate, signerName } from "../../support/pod-signer.ts";
 import { testCaCertificate } from "../../support/test-ca.ts";
 import { startServer, type TestServer } from "./harness.ts";
@@ -16,7 +16,7 @@ let spec: PodCertificateRequestSpec;
 
 const uidOf = async (path: string, name: string, content = {}): Promise<string> =>
   (await api.call("POST", path, { metadata: { name }, ...content })).body.metadata.uid;
-const stub = async () => (await createKeyRequest("ED25519")).request.toBase64();
+const stub = async () => (await generateKeyAndCsr("ED25519")).request.toBase64();
 const request = (own: Partial<PodCertificateRequestSpec> = {}, node = "a") =>
   api.call("POST", requests, { metadata: { generateName: "req-" }, spec: { ...spec, ...own } }, asNode(node));
 const answer = (next: PodCertificateRequest, options = {}) =>

@@ -1,5 +1,5 @@
 /** An HTTPS server on loopback that responds to token and access reviews. */
-import type { ReviewServer } from "#apiserver/auth-settings.ts";
+import type { AuthWebhookServer } from "#apiserver/auth-settings.ts";
 import { testPki } from "./certificates.ts";
 
 // Tests read reviews of several kinds.
@@ -7,7 +7,7 @@ import { testPki } from "./certificates.ts";
 export type Review = any;
 
 export interface ReviewWebhook extends Disposable {
-  readonly server: ReviewServer;
+  readonly server: AuthWebhookServer;
   /** The specs of all reviews, in order. */
   readonly asked: Review[];
   /** Returns the status, or the whole response. */

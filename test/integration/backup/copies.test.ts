@@ -6,8 +6,8 @@ import {
   backupSchedules,
   isBackupFinished,
   newestBackupOf,
-  newestCopies,
-  stateOfBackup,
+  latestVolumeCopies,
+  backupStateOf,
 } from "#features/backup/api/index.ts";
 import { BackupCluster, volumeCopyLocations, testBackupTarget } from "./harness.ts";
 
@@ -25,7 +25,7 @@ afterEach(() => cluster.reset());
 
 afterAll(() => cluster[Symbol.asyncDispose]());
 
-const states = async () => (await cluster.listBackups()).map(stateOfBackup);
+const states = async () => (await cluster.listBackups()).map(backupStateOf);
 const untilStates = (...wanted: string[]) =>
   cluster.until(wanted.join(), async () => (await states()).join() === wanted.join(), 5_000);
 
@@ -68,7 +68,7 @@ describe("a lost backup copy", () => {
       severity: "critical",
       command: `agent backup create --to ${directory} --recreate`,
     });
-    expect(newestCopies(await cluster.listBackups()).size).toBe(0);
+    expect(latestVolumeCopies(await cluster.listBackups()).size).toBe(0);
     for (const [key, repository] of disk) cluster.restic.repositories.set(key, repository);
     await cluster.untilHealthy();
     expect(await states()).toEqual(["Completed"]);
@@ -147,7 +147,7 @@ test("a backup that was made while the clock was ahead is reported, and does not
 
   cluster.files.set("m1/db", "db v2");
   const later = await cluster.backUp(directory);
-  expect(newestCopies(await cluster.listBackups()).get("db")!.backup.metadata.name).toBe(later.metadata.name!);
+  expect(latestVolumeCopies(await cluster.listBackups()).get("db")!.backup.metadata.name).toBe(later.metadata.name!);
   const { snapshots } = cluster.restic.repositories.get(`${directory} _cluster`)!;
   expect(snapshots.flatMap(({ tags }) => tags!.filter((tag) => tag.startsWith("sequence=")))).toEqual([
     "sequence=1",

@@ -6,7 +6,7 @@ import {
   type RepositoryAccess,
   type Restic,
   ResticError,
-  type SaveOptions,
+  type ResticBackupOptions,
   type ResticSnapshot,
 } from "#features/backup/restic/index.ts";
 
@@ -49,7 +49,7 @@ export class FakeRestic implements Restic {
       if (!found.passwords.has(password)) throw new ResticError("WrongPassword", `${label} has a different password`);
       return found;
     };
-    const save = (content: string | undefined, { tags }: SaveOptions) => {
+    const save = (content: string | undefined, { tags }: ResticBackupOptions) => {
       if (content === undefined) throw new ResticError("Other", "the directory does not exist");
       const id = this.#newId();
       find("append").snapshots.push({ id, time: new Date(nowMs()).toISOString(), tags, content });

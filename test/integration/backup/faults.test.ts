@@ -1,6 +1,6 @@
 /** Backups, restores and failovers while repository hosts, nodes and the leader fail. */
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
-import { ifFound } from "#api/client/index.ts";
+import { undefinedIfNotFound } from "#api/client/index.ts";
 import { localVolumeAnnotations } from "#api/index.ts";
 import { backups, isBackupFinished } from "#features/backup/api/index.ts";
 import { BackupCluster, volumeCopyLocations } from "./harness.ts";
@@ -97,7 +97,7 @@ test("a repository that cannot be pruned blocks only the backups that have data 
   cluster.unreachable.add("node:m3");
   await cluster.client.patch(backups, { name: onBoth }, { spec: { discard: true } }, merge);
   await cluster.untilBackup(onBoth, ({ status }) => status!.discardError);
-  const isGone = async (name: string) => !(await ifFound(cluster.client.get(backups, { name })));
+  const isGone = async (name: string) => !(await undefinedIfNotFound(cluster.client.get(backups, { name })));
   await cluster.client.patch(backups, { name: onOne.metadata.name! }, { spec: { discard: true } }, merge);
   await cluster.until("the other backup is deleted", () => isGone(onOne.metadata.name!), 10_000);
   expect(await isGone(onBoth)).toBe(false);

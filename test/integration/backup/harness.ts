@@ -2,9 +2,9 @@
  * The real controllers of backups, restores and failovers with the real API server, in one process. restic, the
  * kubelets and the clock are fakes, into which tests inject faults.
  */
-import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import {
-  affinityToNode,
+  volumeNodeAffinityFor,
   formatTime,
   type KubeObject,
   localVolumeAnnotations,
@@ -23,16 +23,16 @@ import {
   backupSecretNamespace,
   isBackupFinished,
   isRestoreFinished,
-  type HostPathJob,
-  type HostPathOutcome,
+  type HostPathRestoreJob,
+  type HostPathRestoreOutcome,
   type PathQuery,
   type RepositoryGrant,
   type Restore,
-  type RestoreJob,
+  type VolumeRestoreJob,
   restores,
   type VolumeBackupJob,
-  targetOnNode,
-  type VolumeToSave,
+  nodeBackupTarget,
+  type VolumeToBackUp,
 } from "#features/backup/api/index.ts";
 import type { BackupEngine } from "#features/backup/controllers/index.ts";
 import type { Repository } from "#features/backup/restic/index.ts";
@@ -169,7 +169,10 @@ export class BackupCluster implements AsyncDisposable {
   /** Creates a claim with a local volume, whose content is `NAME v1`. */
   async addVolume(name: string, nodeName: string, metadata: Partial<KubeObject["metadata"]> = {}): Promise<void> {
     this.files.set(`${nodeName}/${name}`, `${name} v1`);
-    const source = { csi: { driver: localVolumeDriver, volumeHandle: name }, nodeAffinity: affinityToNode(nodeName) };
+    const source = {
+      csi: { driver: localVolumeDriver, volumeHandle: name },
+      nodeAffinity: volumeNodeAffinityFor(nodeName),
+    };
     await this.addClaim(name, source, metadata);
   }
 
@@ -221,7 +224,7 @@ export class BackupCluster implements AsyncDisposable {
   async reset(): Promise<void> {
     for (const resource of [backupSchedules, backups, restores] as (typeof backups)[]) {
       for (const { metadata } of (await this.client.list(resource, {})).items)
-        await ifFound(this.client.delete(resource, { name: metadata.name! }));
+        await undefinedIfNotFound(this.client.delete(resource, { name: metadata.name! }));
     }
     this.restic.repositories.clear();
     this.unreachable.clear();
@@ -312,13 +315,13 @@ export class BackupCluster implements AsyncDisposable {
   }
 
   #list(nodeName: string, { directory, name }: RepositoryGrant) {
-    const location = targetOnNode(nodeName, directory);
+    const location = nodeBackupTarget(nodeName, directory);
     const repository = this.restic.repositories.get(`${location} ${name}`);
     return { snapshotIds: repository?.snapshots.map(({ id }) => id) ?? [], dataFileCount: repository?.dataFileCount };
   }
 
   async #save(nodeName: string, { volumes: wanted, repositories }: VolumeBackupJob): Promise<object> {
-    const saveCopies = ({ directory, hostPath, mount, tags }: VolumeToSave) => {
+    const saveCopies = ({ directory, hostPath, mount, tags }: VolumeToBackUp) => {
       const other = hostPath?.path ?? (mount && `${mount.podUid}/${mount.volumeName}`);
       const path = other === undefined ? `${nodeName}/${directory}` : `${nodeName}:${other}`;
       const saveTo = (repository: Repository) =>
@@ -328,7 +331,7 @@ export class BackupCluster implements AsyncDisposable {
     return { snapshots: await Promise.all(wanted.map(saveCopies)), hookErrors: [] };
   }
 
-  async #fill(nodeName: string, { repository, snapshotId, directory }: RestoreJob): Promise<unknown> {
+  async #fill(nodeName: string, { repository, snapshotId, directory }: VolumeRestoreJob): Promise<unknown> {
     const path = `${nodeName}/${directory}`;
     if (!this.files.has(path)) await this.restic.open(repository).restore(snapshotId, path);
     return true;
@@ -341,7 +344,10 @@ export class BackupCluster implements AsyncDisposable {
     }));
   }
 
-  async #fillHostPath(nodeName: string, { path, asideSuffix, snapshot }: HostPathJob): Promise<HostPathOutcome> {
+  async #fillHostPath(
+    nodeName: string,
+    { path, asideSuffix, snapshot }: HostPathRestoreJob,
+  ): Promise<HostPathRestoreOutcome> {
     if (this.files.has(`${nodeName}:${path}`) && asideSuffix === undefined) return { isKept: true };
     if (snapshot === undefined) return { needsSnapshot: true };
     await this.restic.open(snapshot.repository).restore(snapshot.snapshotId, `${nodeName}:${path}`);
@@ -353,7 +359,7 @@ export class BackupCluster implements AsyncDisposable {
     if (this.unreachable.has(location)) throw new Error(`${label} cannot be used: connection refused`);
     const grant = this.#grants.get(credentials["RESTIC_REST_PASSWORD"] ?? "");
     if (grant === undefined) return { key: `${location} ${name}`, access: "full" as const };
-    return { key: `${targetOnNode(grant.nodeName, grant.directory)} ${grant.name}`, access: grant.access };
+    return { key: `${nodeBackupTarget(grant.nodeName, grant.directory)} ${grant.name}`, access: grant.access };
   }
 }
 

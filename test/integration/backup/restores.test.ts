@@ -6,7 +6,7 @@ import type { ChooseNodeForVolumes } from "#control/controllers/controller.ts";
 import {
   backupRules,
   backups,
-  type HostPathJob,
+  type HostPathRestoreJob,
   newBackupRule,
   type Restore,
   restores,
@@ -62,13 +62,13 @@ async function start(spec: Partial<Restore["spec"]>, changes: Partial<BackupEngi
     backups: { ...engine, ...changes },
     chooseNodeForVolumes,
   });
-  const kubelet = { jobs: [] as object[], answer: (_job: HostPathJob): object => ({ result: {} }) };
+  const kubelet = { jobs: [] as object[], answer: (_job: HostPathRestoreJob): object => ({ result: {} }) };
   /** The response for each request that should fail. */
   const faults = new Map<string, Response>();
   controller.intercept = async (line, request) => {
     if (!line.includes("/proxy/")) return faults.get(line);
     if (request.method === "DELETE") return new Response();
-    const job = (await request.json()) as HostPathJob;
+    const job = (await request.json()) as HostPathRestoreJob;
     kubelet.jobs.push(job);
     return new Response(`${JSON.stringify(kubelet.answer(job))}\n`);
   };

@@ -1,7 +1,7 @@
 /** A backup must save all storage that pods write to, or report it. Only administrators may select host paths. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { affinityToNode, localVolumeNodeOf } from "#api/index.ts";
+import { volumeNodeAffinityFor, localVolumeNodeOf } from "#api/index.ts";
 import type { PodSpec, Volume } from "#api/types/core.v1.ts";
 import { type BackupRule, backupRules, newBackupRule, restores } from "#features/backup/api/index.ts";
 import { newDeployment } from "../controllers/cluster.ts";
@@ -45,7 +45,7 @@ const commands = async () => (await cluster.problems()).map(({ command }) => com
 
 beforeAll(async () => {
   cluster = await BackupCluster.start("m1", "m2");
-  await cluster.addClaim("disk", { local: { path: "/mnt/disk" }, nodeAffinity: affinityToNode("m2") });
+  await cluster.addClaim("disk", { local: { path: "/mnt/disk" }, nodeAffinity: volumeNodeAffinityFor("m2") });
   await cluster.addClaim("share", { nfs: { server: "nas", path: "/share" } });
   await cluster.addClaim("cloud", { csi: { driver: "csi.example", volumeHandle: "1" } });
   const inline = [...onHost("/srv/shop/pgdata/", "/srv/app.ipc"), { nfs: { server: "nas", path: "/inline" } }];

@@ -4,9 +4,9 @@
  */
 import { join } from "node:path";
 import { expediteCaRotations, rotateCas } from "#cluster/api/ca-handlers.ts";
-import type { ClusterCall } from "#cluster/api/cluster-call.ts";
+import type { ClusterApiRequest } from "#cluster/api/cluster-call.ts";
 import { workerPkiFiles } from "#cluster/api/join-files.ts";
-import { renewCertificates, sendCaBundle } from "#cluster/api/join-handlers.ts";
+import { renewCertificates, serveCaBundle } from "#cluster/api/join-handlers.ts";
 import { putCertificates } from "#cluster/certificates/certificate-list.ts";
 import type { CertificateSource } from "#cluster/certificates/certificate-source.ts";
 import { inspectNodeCertificates } from "#cluster/certificates/node-certificates.ts";
@@ -184,7 +184,7 @@ abstract class TestNode {
   /** Returns a source that queries the chosen server, with TLS verification. */
   protected sourceAt(choose: () => Server): CertificateSource {
     const ask = async <T>(server: Server, path: string, body = new Uint8Array()): Promise<T> => {
-      const handler = path.includes("?") ? sendCaBundle : renewCertificates;
+      const handler = path.includes("?") ? serveCaBundle : renewCertificates;
       return (await (await handler(server.call(path, body))).json()) as T;
     };
     const authorities: CertificateSource["authorities"] = () => ask(choose(), "/kubun/v1/ca?format=json");
@@ -228,7 +228,7 @@ export class Server extends TestNode {
     return { certificate, trusted, nowMs: this.now() };
   }
 
-  call(path: string, body: Uint8Array): ClusterCall {
+  call(path: string, body: Uint8Array): ClusterApiRequest {
     if (this.isOff) throw new Error(`${this.name} is off`);
     const { pki, world } = this;
     const request = {
@@ -237,7 +237,7 @@ export class Server extends TestNode {
       body: async () => body,
       user: { username: "admin", groups: [] },
     };
-    const signFiles: ClusterCall["workerFiles"] = (record) =>
+    const signFiles: ClusterApiRequest["workerFiles"] = (record) =>
       workerPkiFiles(record, pki, { nowMs: this.now(), names: namesOf(record) });
     return {
       pki,
@@ -245,7 +245,7 @@ export class Server extends TestNode {
       request,
       storage: this.cluster.storage,
       workerFiles: signFiles,
-    } as unknown as ClusterCall;
+    } as unknown as ClusterApiRequest;
   }
 }
 

@@ -8,8 +8,8 @@ import {
   findCredentialProblems,
   rotateServerCredentials,
   rotateWorkerCredentials,
-  isWorkerExposed,
-  KubeletRenewal,
+  isWorkerKeyExposed,
+  KubeletCredentialRenewer,
   readReplacementKeys,
   readRotationNotice,
   RotationCoordinator,
@@ -31,7 +31,7 @@ async function setUp() {
   const progress = async () => (await coordinator.progress())!;
 
   async function follow(node: Server | Worker, closeQuarantinedStreams = async () => {}): Promise<unknown> {
-    const kubelet = new KubeletRenewal({
+    const kubelet = new KubeletCredentialRenewer({
       closeQuarantinedStreams,
       refreshTokens: async () => pods.unrefreshed,
       replaceNetworkKeys: async () => true,
@@ -100,7 +100,7 @@ test("a copy of a member's disk gets no new key or certificate", async () => {
     expect(() => unseal(serverCopy.directory.read("node.key"), replacement!.keys["s2"]!)).toThrow();
     expect(unseal(second.directory.read("node.key"), replacement!.keys["s2"]!)).toContain("PRIVATE KEY");
   }
-  const isExposed = async () => isWorkerExposed(storage, (await readNodeRecord(storage, "w1"))!);
+  const isExposed = async () => isWorkerKeyExposed(storage, (await readNodeRecord(storage, "w1"))!);
   expect(await workerCopy.renew()).toEqual({
     problem: expect.stringContaining("another machine has replaced its keys"),
   });

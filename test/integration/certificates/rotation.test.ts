@@ -1,6 +1,6 @@
 /** Tests CA rotation with all nodes online, and with some offline. */
 import { expect, test } from "bun:test";
-import { LiveCertificates, renewAllCertificates } from "#cluster/certificates/index.ts";
+import { DynamicCertificates, renewAllCertificates } from "#cluster/certificates/index.ts";
 import { clusterCaNames, caRecordKey, nodeRecordKey, readCaRecords } from "#store/cluster/index.ts";
 import { isLongRun } from "../../support/long-run.ts";
 import { deleteRecord, putRecord } from "../../support/node-records.ts";
@@ -100,6 +100,6 @@ test("a failed on-demand renewal returns an error", async () => {
   const fail = (): never => {
     throw new Error("the disk is full");
   };
-  const server = { world, nodeName, directory, storage: cluster.storage, certificates: new LiveCertificates(pki) };
+  const server = { world, nodeName, directory, storage: cluster.storage, certificates: new DynamicCertificates(pki) };
   await expect(renewAllCertificates({ ...server, load: fail })).rejects.toThrow("the disk is full");
 });

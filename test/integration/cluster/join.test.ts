@@ -12,17 +12,17 @@ import {
   JoinNoResponseError,
 } from "#cluster/membership/index.ts";
 import type { JoinOptions, MembershipQuery } from "#cluster/membership/join-client.ts";
-import { createKey, fingerprintOf, keyProof, extractPublicKey } from "#lib/pki/index.ts";
+import { createKey, fingerprintOf, proofOfPossession, extractPublicKey } from "#lib/pki/index.ts";
 import {
   caRecordKey,
   clusterApiPaths,
   formatToken,
-  formerMemberKey,
+  removedMemberKey,
   joinProofPayload,
   membershipProofPayload,
   parseToken,
   putNodeRecord,
-  readExposures,
+  readCredentialExposures,
   readNodeRecord,
   recordHeartbeat,
   putRemovedServerOp,
@@ -43,7 +43,7 @@ const keys = {
   proxy: other.publicKey,
   dns: other.publicKey,
 };
-const prove = (text: string) => keyProof.create(own.key, text);
+const prove = (text: string) => proofOfPossession.create(own.key, text);
 const node = {
   name: "w1",
   requestedRole: "auto",
@@ -91,11 +91,11 @@ test.each([
   "the credential exposure warning clears only if the removed server rejoins as a server: %s",
   async (_, role, former, exposures) => {
     const { join, storage, token, world } = await setUp(role);
-    await putRecord(storage, formerMemberKey("w1"), { keys: [other.publicKey] });
+    await putRecord(storage, removedMemberKey("w1"), { keys: [other.publicKey] });
     await storage.txn({ compare: [], success: [putRemovedServerOp("w1")], failure: [] });
     const text = rejoinProofPayload({ token: parseToken(token)!, version: "", nowMs: world.clock.now(), node, keys });
-    expect((await join({ formerProofs: [keyProof.create(former.key, text)] })).code).toBe(201);
-    expect(await readExposures(storage)).toHaveLength(exposures);
+    expect((await join({ formerProofs: [proofOfPossession.create(former.key, text)] })).code).toBe(201);
+    expect(await readCredentialExposures(storage)).toHaveLength(exposures);
   },
 );
 
@@ -317,7 +317,7 @@ describe("a joining node", () => {
       spec: { podCIDR: podCIDRs[0], podCIDRs },
     });
     await expect(cluster.join()).rejects.toThrow("the cluster refuses this node: a node called w1 has joined before");
-    const answer = await cluster.join({ proveFormerKeys: (text) => [keyProof.create(other.key, text)] });
+    const answer = await cluster.join({ proveFormerKeys: (text) => [proofOfPossession.create(other.key, text)] });
     expect(answer.nodePodCidr).toBe("10.42.7.0/24,fd00::/64");
     expect((await readNodeRecord(cluster.storage, "w1"))?.keys).toEqual(keys);
   });
@@ -347,7 +347,10 @@ describe("a joining node", () => {
   test("follows a CA rotation from the CA that it knows", async () => {
     await using cluster = await listen();
     const newest = fingerprintOf(pki.ca.certificate);
-    const proof = keyProof.create(pki.frontProxyCa.key, rotationProofPayload(fingerprintOf(foreignCa), newest));
+    const proof = proofOfPossession.create(
+      pki.frontProxyCa.key,
+      rotationProofPayload(fingerprintOf(foreignCa), newest),
+    );
     const rotationProofs = [{ before: foreignCa, after: pki.ca.certificate, proof }];
     await putRecord(cluster.storage, caRecordKey("ca"), { name: "ca", newest, rotationProofs });
     await cluster.join({ token: cluster.tokenFor(foreignCa) });

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { affinityToNode, localVolumeAnnotations, localVolumeDriver, volumeMoves } from "#api/index.ts";
+import { volumeNodeAffinityFor, localVolumeAnnotations, localVolumeDriver, volumeMoves } from "#api/index.ts";
 import type { PersistentVolumeSpec, Pod } from "#api/types/core.v1.ts";
-import { kubeletKeysClaim } from "#apiserver/index.ts";
+import { kubeletKeysStoreKey } from "#apiserver/index.ts";
 import {
   createLeaveClient,
   deleteNodeAndPods,
@@ -15,10 +15,10 @@ import {
   startVolumeMove,
 } from "#cluster/membership/index.ts";
 import {
-  formerMemberKey,
+  removedMemberKey,
   nodeRecordKey,
   putNodeRecord,
-  readExposures,
+  readCredentialExposures,
   readNodeRecord,
   readNodeRecords,
   registerServer,
@@ -166,14 +166,14 @@ describe("members", () => {
     const record = serverRecord(2, { nodeKey: "key" });
     await addNode(record);
     await putNodeRecord(storage, workerRecord("w1"));
-    await putRecord(storage, kubeletKeysClaim("m2"), {});
+    await putRecord(storage, kubeletKeysStoreKey("m2"), {});
     expect((await call("DELETE", "members/m2")).body).toEqual(record);
     expect((await call("DELETE", "members/m2")).code).toBe(200);
     await call("DELETE", "members/w1");
     expect(await readNodeRecords(storage)).toEqual([serverRecord(1)]);
-    expect(await readRecord(storage, kubeletKeysClaim("m2"))).toBeUndefined();
-    expect(await readRecord(storage, formerMemberKey("m2"))).toEqual({ keys: ["key"] });
-    expect(await readRecord(storage, formerMemberKey("w1"))).toBeUndefined();
+    expect(await readRecord(storage, kubeletKeysStoreKey("m2"))).toBeUndefined();
+    expect(await readRecord(storage, removedMemberKey("m2"))).toEqual({ keys: ["key"] });
+    expect(await readRecord(storage, removedMemberKey("w1"))).toBeUndefined();
     expect(await findNode(client, "m2")).toBeDefined();
   });
 });
@@ -186,7 +186,7 @@ describe("leaving the cluster", () => {
     const { call, storage, addNode } = await newCluster({ member: undefined });
     await addNode(serverRecord(2));
     expect((await call("POST", "leave", { step }, nodeUser("m2"))).code).toBe(200);
-    expect(await readExposures(storage)).toHaveLength(count);
+    expect(await readCredentialExposures(storage)).toHaveLength(count);
   });
 
   test("is rejected for the only server, for other users, and with invalid steps", async () => {
@@ -333,7 +333,7 @@ describe("leaving the cluster", () => {
           accessModes,
           capacity,
           csi: { driver: localVolumeDriver, volumeHandle: name },
-          nodeAffinity: affinityToNode("w1"),
+          nodeAffinity: volumeNodeAffinityFor("w1"),
           persistentVolumeReclaimPolicy: "Delete",
           claimRef: { name, namespace, uid: claim.metadata.uid },
           ...spec,
@@ -345,7 +345,7 @@ describe("leaving the cluster", () => {
     await addVolume("stateful", {}, ownedBy("StatefulSet"));
     await addVolume("uncontrolled", {}, ownedBy("Pod", false));
     await addVolume("ephemeral", {}, ownedBy("Pod"));
-    await addVolume("elsewhere", { nodeAffinity: affinityToNode("w2") });
+    await addVolume("elsewhere", { nodeAffinity: volumeNodeAffinityFor("w2") });
     await addVolume("foreign", { csi: { driver: "example.com", volumeHandle: "1" } });
     await addVolume("unclaimed", { claimRef: undefined });
     await addVolume("released", { claimRef: { namespace, name: "gone", uid: "1" } });
@@ -391,7 +391,7 @@ test("deleting a Node removes a worker, but neither a server nor a worker that h
   for (const record of [serverRecord(1), ...["w1", "w2", "w3"].map((name) => workerRecord(name))])
     await addNode(record);
   await client.create(nodes, { metadata: { name: "former" } });
-  await putRecord(storage, formerMemberKey("former"), { keys: [] });
+  await putRecord(storage, removedMemberKey("former"), { keys: [] });
   const watching = Promise.withResolvers<void>();
   const watcher = clientOf(admin, async (request) => {
     const response = await cluster.api.server.handle(request, admin);
@@ -405,7 +405,7 @@ test("deleting a Node removes a worker, but neither a server nor a worker that h
   expect(world.logs).toEqual([
     { level: "info", message: "removed a worker because its Node was deleted", fields: { node: "w1" } },
   ]);
-  expect(await readRecord(storage, formerMemberKey("former"))).toBeUndefined();
+  expect(await readRecord(storage, removedMemberKey("former"))).toBeUndefined();
 
   const rejoined = workerRecord("w2", { zone: "new" });
   beforeNextWrite(() => putNodeRecord(storage, rejoined));

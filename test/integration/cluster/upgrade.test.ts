@@ -3,7 +3,7 @@ import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { NodeSystemInfo } from "#api/types/core.v1.ts";
 import {
-  leadUpgrades,
+  coordinateUpgrades,
   OnDemandTask,
   readUpgrade,
   upgradeReportRange,
@@ -11,7 +11,7 @@ import {
   watchUpgrade,
 } from "#cluster/upgrade/index.ts";
 import { BinaryStore } from "#cluster/upgrade/io.ts";
-import { upgradeKey } from "#cluster/upgrade/records.ts";
+import { upgradeStoreKey } from "#cluster/upgrade/records.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { sha256Hex } from "#lib/pki/index.ts";
 import { putNodeRecord } from "#store/cluster/index.ts";
@@ -46,7 +46,7 @@ async function setUp() {
     directory,
     upload: (text = "binary", offset = 0, name = sha256) =>
       call("PUT", `upgrade/binaries/${name}?offset=${offset}&size=6`, text),
-    store: (fields: Partial<Upgrade> = {}) => putRecord(storage, upgradeKey, { ...begun, ...fields }),
+    store: (fields: Partial<Upgrade> = {}) => putRecord(storage, upgradeStoreKey, { ...begun, ...fields }),
     stored: async () => (await readUpgrade(storage)).upgrade,
     report: (report: unknown, node = "m1") => call("POST", "upgrade/reports", { report }, nodeUser(node)),
     addWorker: (name: string, architecture = "amd64", ready = "True") => {
@@ -311,7 +311,7 @@ describe("the leader", () => {
   test("advances an upgrade as the nodes report, writes only changes, and then stops polling", async () => {
     const cluster = await setUp();
     const { world, store, stored, report } = cluster;
-    const stop = leadUpgrades(cluster);
+    const stop = coordinateUpgrades(cluster);
     const asleep = () => until(() => world.pendingTimers > 0);
     await store();
     for (const change of [
@@ -344,7 +344,7 @@ describe("the leader", () => {
     const { world, storage, store, stored, faults } = cluster;
     await store();
     await electLeader(storage);
-    const stop = leadUpgrades(cluster);
+    const stop = coordinateUpgrades(cluster);
     await until(() => world.logs.length > 0);
     expect(world.logs).toEqual([
       { level: "warn", message: "failed to advance the upgrade, retrying", fields: { error: expect.any(Error) } },

@@ -5,7 +5,7 @@ import { convertTestProject } from "#features/compose/api/test-project.ts";
 import { HostOwners } from "#features/ingress/api/routing/hosts.ts";
 import { planIngresses } from "#features/ingress/api/routing/ingress/plan.ts";
 import { RouteTable } from "#features/ingress/api/routing/table.ts";
-import { hostOfAuthority, parseRequestTarget } from "#features/ingress/proxy/request/request-target.ts";
+import { hostFromAuthority, parseRequestTarget } from "#features/ingress/proxy/request/request-target.ts";
 import { caddyCases, splitRawUrl, traefikCases } from "../../peers/proxy-label-cases.ts";
 
 test.each([...traefikCases, ...caddyCases])("converts the labels: $name", ({ services, answers, withheld = [] }) => {
@@ -18,7 +18,7 @@ test.each([...traefikCases, ...caddyCases])("converts the labels: $name", ({ ser
     const { isSecure, host, target } = splitRawUrl(url);
     const route = table.find({
       method: "GET",
-      host: hostOfAuthority(host),
+      host: hostFromAuthority(host),
       path: parseRequestTarget(target)!.path,
       target,
       headers: [],

@@ -1,6 +1,6 @@
 /** Tests the controller and scheduler behavior that CSI sidecars rely on, against the real API server. */
 import { expect, test } from "bun:test";
-import { attachmentName, isReason, uniqueVolumeName } from "#api/index.ts";
+import { volumeAttachmentName, isReason, uniqueVolumeName } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import type { PersistentVolumeSpec } from "#api/types/core.v1.ts";
 import { driverName, startFakeAttacher } from "../../support/csi-driver.ts";
@@ -69,7 +69,7 @@ test("an exclusive volume moves to another node only after the first one has unm
   await bind(cluster);
   await client.create(pods, newPod("first", { nodeName: "n1", volumes }));
   await attached.become("n1");
-  await client.get(volumeAttachments, { name: await attachmentName(csi, "n1") });
+  await client.get(volumeAttachments, { name: await volumeAttachmentName(csi, "n1") });
   await cluster.until(() => cluster.nodes.get("n1")?.status?.volumesAttached?.[0]?.name === uniqueVolumeName(csi));
   await client.patch(nodes, { name: "n1" }, { status: { volumesInUse: [uniqueVolumeName(csi)] } }, status);
 

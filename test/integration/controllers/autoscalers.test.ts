@@ -1,7 +1,7 @@
 /** Tests HorizontalPodAutoscalers with the real API server and the other controllers. */
 import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { findCondition, noTraffic, serviceTraffic } from "#api/index.ts";
+import { findCondition, zeroTrafficCounts, serviceTraffic } from "#api/index.ts";
 import type { HorizontalPodAutoscalerSpec } from "#api/types/autoscaling.v2.ts";
 import { workerGroup } from "#apiserver/index.ts";
 import { newDeployment, startFakeKubelet, startCluster, type TestCluster } from "./cluster.ts";
@@ -89,7 +89,7 @@ test("a worker can write and remove only the traffic reports of its own proxies"
         { type: "merge", subresource: "status" },
       )
       .then(({ status }) => Object.keys(status?.reports ?? {}).sort(), String);
-  const report = { ...noTraffic, periodMs: 1000, time: "1" };
+  const report = { ...zeroTrafficCounts, periodMs: 1000, time: "1" };
   expect(await write("n1", { "n1/ingress": report })).toEqual(["n1/ingress"]);
   expect(await write("n2", { "n2/proxy": report })).toEqual(["n1/ingress", "n2/proxy"]);
   const forgeries = [

@@ -1,6 +1,6 @@
 /** A pod returns to a node while the controller is detaching its volume. */
 import { expect, test } from "bun:test";
-import { attachmentName, isDetaching } from "#api/index.ts";
+import { volumeAttachmentName, isDetaching } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { attachDetachController } from "#control/controllers/volumeattachment/controller.ts";
 import { newNode, newPod } from "./cluster.ts";
@@ -29,7 +29,7 @@ test("a detach is announced before the Node is checked, and a delayed deletion f
   const controller = new ControllerStepper(api, attachDetachController);
   await controller.settle();
 
-  const name = await attachmentName(csi, "n1");
+  const name = await volumeAttachmentName(csi, "n1");
   let wasAnnounced = false;
   let deleteOptions = {};
   controller.intercept = async (line, request) => {

@@ -6,7 +6,7 @@ import type { Node, Pod } from "#api/types/core.v1.ts";
 import { planNodeHealth } from "#control/controllers/node/health.ts";
 import { withEffectiveTolerations } from "#control/controllers/node/pinned-pods.ts";
 import { evictionTimeMs, effectiveTaints } from "#control/controllers/node/taints.ts";
-import { placeReplacements, takeSnapshot } from "#control/scheduler/index.ts";
+import { planReplacementPodNodes, takeSnapshot } from "#control/scheduler/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { addNode, newDeployment, newNode, newPod, startCluster, type TestCluster } from "./cluster.ts";
 
@@ -21,7 +21,7 @@ test("a shutdown replaces the pods that fit elsewhere, exclusive ones only after
     controllerOptions: {
       nodeMonitorGraceMs: 3_600_000,
       placeReplacements: async (leaving) =>
-        placeReplacements(leaving, await takeSnapshot({ client: cluster.client, world })),
+        planReplacementPodNodes(leaving, await takeSnapshot({ client: cluster.client, world })),
     },
   });
   const { client } = cluster;

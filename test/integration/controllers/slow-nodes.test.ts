@@ -9,7 +9,7 @@ import { formatTime, setCondition } from "#api/index.ts";
 import { heartbeatPath, heartbeatTtlMs } from "#api/kubun/index.ts";
 import type { Pod, PodSpec } from "#api/types/core.v1.ts";
 import { createFakeWorld, type FakeWorld, mulberry32 } from "#lib/base/fake-world.ts";
-import { createMemoryHost } from "#node/kubelet/index.ts";
+import { createInMemoryKubeletHost } from "#node/kubelet/index.ts";
 import { NodeAgent } from "#node/kubelet/node/node-agent.ts";
 import { createSimulatedRuntime } from "#node/runtime/index.ts";
 import {
@@ -59,7 +59,7 @@ class TestNode {
     this.#cluster = cluster;
     this.#world = world;
     this.#random = random;
-    const machine = createMemoryHost().machine();
+    const machine = createInMemoryKubeletHost().machine();
     this.#agent = new NodeAgent({
       world: {
         ...world,

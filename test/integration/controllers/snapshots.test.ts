@@ -1,7 +1,7 @@
 /** Tests VolumeSnapshots against the real API server. The test simulates a driver's snapshotter. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type KubeObject, snapshotGroup, snapshotResources, type VolumeSnapshot } from "#api/index.ts";
-import { ifFound, type ObjectName, type ResourceReference, resourceReferences } from "#api/client/index.ts";
+import { undefinedIfNotFound, type ObjectName, type ResourceReference, resourceReferences } from "#api/client/index.ts";
 import type { PersistentVolumeClaimSpec } from "#api/types/core.v1.ts";
 import { driverName } from "../../support/csi-driver.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -34,7 +34,7 @@ const until = <T extends KubeObject>(
   });
 
 const gone = (resource: ResourceReference<KubeObject>, name: ObjectName) =>
-  eventually(`${name.name} is gone`, async () => !(await ifFound(cluster.client.get(resource, name))));
+  eventually(`${name.name} is gone`, async () => !(await undefinedIfNotFound(cluster.client.get(resource, name))));
 
 async function boundClaim(name: string, driver: string): Promise<ObjectName> {
   const metadata = { namespace: "default", name };

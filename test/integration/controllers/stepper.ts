@@ -17,7 +17,11 @@ import { Subscribers } from "#api/client/informer/subscribers.ts";
 import { isConditionTrue, type KubeObject } from "#api/index.ts";
 import { controllerUser } from "#api/kubun/index.ts";
 import { controllerSet, type FeatureControllerOptions } from "#cmd/agent/controllers.ts";
-import type { ControllerContext, ControllerDescriptor, ControllerParts } from "#control/controllers/controller.ts";
+import type {
+  ControllerContext,
+  ControllerDescriptor,
+  ControllerImplementation,
+} from "#control/controllers/controller.ts";
 import type { ServedKinds } from "#control/controllers/shared/served-kinds.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createSystemWorld, systemClock } from "#lib/base/io.ts";
@@ -110,7 +114,7 @@ export class ControllerStepper {
   readonly events: string[] = [];
   /** Runs before each request, and may return its response. `line` has the format of `writes`. */
   intercept: (line: string, request: Request) => unknown = () => undefined;
-  readonly parts: ControllerParts;
+  readonly parts: ControllerImplementation;
   readonly #api: SharedApiServer;
   readonly #informers = new Map<string, Informer<KubeObject> & { relist(): Promise<void> }>();
   readonly #queued = new Set<string>();

@@ -1,6 +1,6 @@
 /** Fixtures for tests of the controllers that bind, move, restore and delete volumes. */
 import {
-  affinityToNode,
+  volumeNodeAffinityFor,
   localVolumeAnnotations,
   localDirectoryOf,
   localVolumeNodeOf,
@@ -46,7 +46,7 @@ export const volumeOf = (name: string, { metadata, spec, status }: FixtureOverri
     capacity: { storage: "1Ki" },
     claimRef: { namespace: "default", name },
     csi: { driver: localVolumeDriver, volumeHandle: name },
-    nodeAffinity: affinityToNode("m1"),
+    nodeAffinity: volumeNodeAffinityFor("m1"),
     ...spec,
   },
   status: status ?? { phase: "Bound" },

@@ -1,6 +1,6 @@
 /** A Service for the pods of `newDeployment`, and a proxy that reports its traffic. */
 import { resourceReferences } from "#api/client/index.ts";
-import { noTraffic, serviceTraffic, type TrafficCounts } from "#api/index.ts";
+import { zeroTrafficCounts, serviceTraffic, type TrafficCounts } from "#api/index.ts";
 import type { TestCluster } from "./cluster.ts";
 
 export async function exposeWeb(cluster: TestCluster) {
@@ -15,7 +15,7 @@ export async function exposeWeb(cluster: TestCluster) {
     spec: () => informer.get("default/web")?.spec,
     /** Reports one second's counts, or `null` if the traffic has stopped. */
     report(counts: Partial<TrafficCounts> | null) {
-      const report = counts && { ...noTraffic, ...counts, periodMs: 1000, time: String(count++) };
+      const report = counts && { ...zeroTrafficCounts, ...counts, periodMs: 1000, time: String(count++) };
       const patch = { status: { reports: { "n1/ingress": report } } };
       return proxy.patch(serviceTraffic, name, patch, { type: "merge", subresource: "status" });
     },

@@ -1,8 +1,14 @@
 import { beforeEach, describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { affinityToNode, formatTime, localVolumeAnnotations, type VolumeMoveStatus, volumeMoves } from "#api/index.ts";
+import {
+  volumeNodeAffinityFor,
+  formatTime,
+  localVolumeAnnotations,
+  type VolumeMoveStatus,
+  volumeMoves,
+} from "#api/index.ts";
 import { volumeMoveController } from "#control/controllers/volume-move/controller.ts";
-import { precedingMoveOf, moveBlockerOf } from "#control/controllers/volume-move/plan.ts";
+import { precedingVolumeMoveOf, volumeMoveBlockerOf } from "#control/controllers/volume-move/plan.ts";
 import { SharedApiServer, startMs, ControllerStepper } from "./stepper.ts";
 import {
   claimOf,
@@ -59,7 +65,7 @@ const place = (nodeName: string, directory: string, moving: string | null = null
     metadata: {
       annotations: { [localVolumeAnnotations.directory]: directory, [localVolumeAnnotations.moving]: moving },
     },
-    spec: { nodeAffinity: affinityToNode(nodeName) },
+    spec: { nodeAffinity: volumeNodeAffinityFor(nodeName) },
   });
 
 async function volumeState(): Promise<string> {
@@ -288,7 +294,7 @@ test("only --force deletes a bare pod or an ephemeral volume", () => {
     spec: { volumes: [{ name: "a" }, { name: "b", ephemeral: {} }] },
   });
   const refusal = (force: boolean) =>
-    moveBlockerOf({ volumes: [], pods: [pod] }, { metadata: {}, spec: { ...spec, force } });
+    volumeMoveBlockerOf({ volumes: [], pods: [pod] }, { metadata: {}, spec: { ...spec, force } });
   expect(refusal(false)).toBe(
     "the pod db has an ephemeral volume, which would be deleted with it; allow that with --force",
   );
@@ -307,5 +313,5 @@ test.each<[string, string, VolumeMoveStatus, boolean]>([
     { metadata: { name: "a" }, spec: { ...spec, sourceNodeName: "m4" } },
     { metadata: { name }, spec: { ...spec, sourceNodeName }, status },
   ];
-  expect(precedingMoveOf({ metadata: { name: "move" }, spec }, others) !== undefined).toBe(waits);
+  expect(precedingVolumeMoveOf({ metadata: { name: "move" }, spec }, others) !== undefined).toBe(waits);
 });

@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import {
   CostBudget,
   compileCel,
-  deviceEnvironment,
-  deviceSizeAt,
+  deviceCelEnvironment,
+  estimateDeviceFieldSize,
   estimateCost,
   evaluateCel,
   fromJson,
@@ -33,7 +33,7 @@ test("CEL validation rules match upstream's estimated cost, runtime cost and res
 test("device selectors match upstream's CEL cost estimate", () => {
   const found = upstream.selectors.map(({ selector }) => ({
     selector,
-    estimate: formatCost(estimateCost(selector, deviceEnvironment, deviceSizeAt)),
+    estimate: formatCost(estimateCost(selector, deviceCelEnvironment, estimateDeviceFieldSize)),
   }));
   expect<unknown>(found).toEqual(upstream.selectors);
 });

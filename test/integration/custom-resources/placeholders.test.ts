@@ -1,6 +1,6 @@
 /** CRDs that a user installs must replace the bundled third-party placeholders. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { isPlaceholder, snapshotCrds } from "#api/index.ts";
+import { isPlaceholderCrd, snapshotCrds } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { ensurePlaceholderCrds } from "#control/controllers/shared/placeholders.ts";
 import { gatewayDefinitions } from "#features/ingress/api/index.ts";
@@ -46,7 +46,7 @@ const apply = (sent: CustomResourceDefinition, query = "") =>
   });
 
 test("all preinstalled third-party CRDs are placeholders", () => {
-  expect([...gatewayDefinitions(), ...snapshotCrds()].filter((each) => !isPlaceholder(each))).toEqual([]);
+  expect([...gatewayDefinitions(), ...snapshotCrds()].filter((each) => !isPlaceholderCrd(each))).toEqual([]);
 });
 
 test.each(Object.entries({ create, patch, apply }))(
@@ -115,5 +115,5 @@ test("Helm can neither find nor delete a placeholder", async () => {
 test("a rejected placeholder CRD does not block other placeholders", async () => {
   await keep(placeholder("unapproved.k8s.io"), placeholder("next.example.com"));
   expect((await stored("unapproved.k8s.io")).reason).toBe("NotFound");
-  expect(isPlaceholder(await stored("next.example.com"))).toBe(true);
+  expect(isPlaceholderCrd(await stored("next.example.com"))).toBe(true);
 });

@@ -5,7 +5,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { createLocalClient } from "#api/client/io.ts";
 import { resourceReferences } from "#api/client/index.ts";
-import { type HollowNodes, type HollowOptions, startHollowNodes } from "#lab/hollow/index.ts";
+import { type HollowNodes, type HollowNodesOptions, startHollowNodes } from "#lab/hollow/index.ts";
 import { admin } from "../apiserver/harness.ts";
 import { startCluster, type TestCluster } from "../controllers/cluster.ts";
 
@@ -17,7 +17,7 @@ afterEach(async () => {
   }
 });
 
-async function start(options: Partial<HollowOptions> = {}) {
+async function start(options: Partial<HollowNodesOptions> = {}) {
   const cluster = await startCluster({ controllers: true, scheduler: true });
   const names = Array.from({ length: 20 }, (_, index) => `hollow-${index}`);
   const client = () => createLocalClient({ transport: cluster.transportAs(admin), userAgent: "test" });

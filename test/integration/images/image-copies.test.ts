@@ -6,7 +6,7 @@ import { resourceReferences } from "#api/client/index.ts";
 import { clusterImages } from "#api/index.ts";
 import { imageCommands } from "#node/images/index.ts";
 import { clusterImageNameOf } from "#node/images/plan.ts";
-import { ImageCollector, type ImageCollectorOptions } from "#node/kubelet/eviction/image-collector.ts";
+import { ImageGcManager, type ImageGcManagerOptions } from "#node/kubelet/eviction/image-collector.ts";
 import { mustRun } from "#scripts/run.ts";
 import { until } from "../../support/eventually.ts";
 import {
@@ -30,14 +30,14 @@ async function untilCopies({ nodes }: ImageCluster, expected: string): Promise<v
 /** Frees disk space as eviction does under disk pressure. `onListed` runs before the first removal. */
 function freeDisk(cluster: ImageCluster, name: string, onListed?: () => Promise<unknown>): Promise<void> {
   const { images, shared } = cluster.node(name);
-  const options: Partial<ImageCollectorOptions> = {
+  const options: Partial<ImageGcManagerOptions> = {
     world: cluster.world,
     runtime: { images, listContainers: async () => [] } as never,
     pods: () => [],
     isNeeded: (image) => shared.isNeeded(image).finally(onListed),
     onRemoved: () => undefined,
   };
-  return new ImageCollector(options as ImageCollectorOptions).removeUnused();
+  return new ImageGcManager(options as ImageGcManagerOptions).removeUnused();
 }
 
 async function fileOf(bytes: AsyncIterable<Uint8Array>): Promise<string> {

@@ -2,14 +2,14 @@
 import { expect, test } from "bun:test";
 import type { Client } from "#api/client/index.ts";
 import {
-  noTraffic,
+  zeroTrafficCounts,
   type ServiceTraffic,
   type ServiceTrafficSpec,
-  sumOfTraffic,
+  sumTrafficCounts,
   type TrafficReport,
 } from "#api/index.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
-import { MeasuredServices } from "#features/ingress/proxy/index.ts";
+import { ServiceTrafficMeter } from "#features/ingress/proxy/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { TrafficReporter } from "#node/proxy/index.ts";
 import { MemoryInformer } from "../../netns/memory-informer.ts";
@@ -34,7 +34,7 @@ async function start(spec: ServiceTrafficSpec) {
   });
   const bad = Bun.serve({ hostname: "127.0.0.2", port: 0, fetch: () => new Response("", { status: 500 }) });
   const defaultBackend = { service: { name: "web", port: { number: 80 } } };
-  const front = await startTestProxy({ world, endpointSlices, measured: new MeasuredServices(traffic, reporter) });
+  const front = await startTestProxy({ world, endpointSlices, measured: new ServiceTrafficMeter(traffic, reporter) });
   front.service("web", []);
   front.ingresses.put({ metadata, spec: { ingressClassName: "kubun", defaultBackend } });
   return {
@@ -89,7 +89,7 @@ test("a canary receives its traffic weight regardless of pod count, and its erro
   for (let count = 0; count < 300; count++) failed += Number(!(await proxy.post()).ok);
   expect(failed).toBeWithin(15, 50);
   await proxy.world.advance(10_000);
-  expect(proxy.reports.reduce((sum, each) => sumOfTraffic(sum, each ?? {}), noTraffic)).toEqual({
+  expect(proxy.reports.reduce((sum, each) => sumTrafficCounts(sum, each ?? {}), zeroTrafficCounts)).toEqual({
     requests: 300,
     responses: 300,
     errors: failed,

@@ -4,7 +4,7 @@ import type { ConfigMap, Secret, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import type { HostClaim } from "#features/ingress/api/index.ts";
-import { nameOfReference, nginxPrefix } from "#features/ingress/api/routing/index.ts";
+import { formatDataReference, nginxPrefix } from "#features/ingress/api/routing/index.ts";
 import { type IngressOptions, IngressProxy } from "#features/ingress/proxy/index.ts";
 import { acceptConnections, nativeProxyOptions } from "#features/ingress/proxy/io.ts";
 import { cidrsOf } from "#lib/base/index.ts";
@@ -67,7 +67,7 @@ export async function startTestProxy(
     claims,
     defaultCertificate: await createTestKeyPair("default"),
     watch(reference, onChange) {
-      const name = nameOfReference(reference);
+      const name = formatDataReference(reference);
       watchers.set(name, onChange);
       onChange(data.get(name));
       return { synced: Promise.resolve(), stop: () => void watchers.delete(name) };

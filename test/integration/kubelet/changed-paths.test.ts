@@ -4,7 +4,7 @@ import { resourceReferences } from "#api/client/index.ts";
 import { isNodeReady } from "#api/index.ts";
 import type { KubeletExtensionContext } from "#node/kubelet/extension.ts";
 import { type FileSystemMount, UnresponsiveError } from "#node/kubelet/storage/storage-host.ts";
-import { VolumeCaptures } from "#features/backup/node/volume-captures.ts";
+import { PointInTimeVolumeCopies } from "#features/backup/node/volume-captures.ts";
 import { Hono } from "hono";
 import { nodeName, startKubelet } from "./harness.ts";
 import { isReady, containerStatusByName, waitingReason } from "./pods.ts";
@@ -70,7 +70,9 @@ test.each([
   await s.untilProblem();
   expect(s.codes()).toEqual(["FileSystemMissing"]);
   expect(prepare).not.toHaveBeenCalled();
-  await expect(new VolumeCaptures(s.parts()).view([{ directory: "db", path }], signal)).rejects.toThrow("belongs on");
+  await expect(new PointInTimeVolumeCopies(s.parts()).view([{ directory: "db", path }], signal)).rejects.toThrow(
+    "belongs on",
+  );
 
   s.disk.mount = before;
   await s.untilRestarted();
@@ -136,7 +138,7 @@ test("a backup detects a replaced directory, and a restart is enough if the orig
   await using s = await start();
   s.disk.inode = "2";
   s.t.host.storage.findMountSource = async () => ({ isDeleted: true, candidates: [] });
-  await expect(new VolumeCaptures(s.parts()).stage([{ directory: "db", path }], [], signal)).rejects.toThrow(
+  await expect(new PointInTimeVolumeCopies(s.parts()).stage([{ directory: "db", path }], [], signal)).rejects.toThrow(
     "was replaced",
   );
   expect(s.codes()).toEqual(["VolumeReplaced"]);

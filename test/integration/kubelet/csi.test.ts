@@ -1,6 +1,6 @@
 /** Tests CSI and NFS volumes with the kubelet on a simulated host. The test simulates the controllers. */
 import { expect, test } from "bun:test";
-import { affinityToNode, attachmentName, detachingAnnotation } from "#api/index.ts";
+import { volumeNodeAffinityFor, volumeAttachmentName, detachingAnnotation } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { RpcError } from "#lib/grpc/index.ts";
 import { nodeCapabilities } from "#node/kubelet/storage/csi/node-api.ts";
@@ -59,7 +59,7 @@ test("a volume is marked in use, attached, staged once, published per pod, and t
   await s.pass(async () => (await s.inUse()).length > 0);
   expect([await s.inUse(), driver.order]).toEqual([[`kubernetes.io/csi/${driverName}^disk-1`], []]);
 
-  const name = await attachmentName(csiVolumeSource, nodeName);
+  const name = await volumeAttachmentName(csiVolumeSource, nodeName);
   await client.create(volumeAttachments, {
     metadata: { name },
     spec: { attacher: driverName, nodeName, source: { persistentVolumeName: "pv" } },
@@ -94,7 +94,7 @@ test("a volume is marked in use, attached, staged once, published per pod, and t
 test("a volume is not mounted while the controller is about to detach it", async () => {
   await using s = await startCsiKubelet({ attachRequired: true });
   await s.bind();
-  const name = await attachmentName(csiVolumeSource, nodeName);
+  const name = await volumeAttachmentName(csiVolumeSource, nodeName);
   await s.client.create(volumeAttachments, {
     metadata: { name, annotations: { [detachingAnnotation]: "true" } },
     spec: { attacher: driverName, nodeName, source: { persistentVolumeName: "pv" } },
@@ -128,7 +128,7 @@ test("a pod stops waiting for its attachment when the CSIDriver no longer sets a
 test("a pod fails at the node's attach limit if its driver reports mutable limits", async () => {
   await using s = await startCsiKubelet({ nodeAllocatableUpdatePeriodSeconds: 600 });
   await s.bind();
-  const name = await attachmentName(csiVolumeSource, nodeName);
+  const name = await volumeAttachmentName(csiVolumeSource, nodeName);
   const spec = { attacher: driverName, nodeName, source: { persistentVolumeName: "pv" } };
   await s.client.create(volumeAttachments, { metadata: { name }, spec });
   const attachError = { errorCode: 8, message: "no free slot" };
@@ -263,7 +263,10 @@ test.each([
 
 test.each([
   { source: { csi: csiVolumeSource }, expected: [2000, 3000] },
-  { source: { csi: undefined, local: { path: "/disk" }, nodeAffinity: affinityToNode(nodeName) }, expected: [2000] },
+  {
+    source: { csi: undefined, local: { path: "/disk" }, nodeAffinity: volumeNodeAffinityFor(nodeName) },
+    expected: [2000],
+  },
 ])("fsGroup is applied once per pod, and never to a local volume in use: $expected", async ({ source, expected }) => {
   await using s = await startCsiKubelet({ attachRequired: false, fsGroupPolicy: "File" });
   const groups: number[] = [];
@@ -298,7 +301,7 @@ test("a local volume passes its GID annotation and ro mount option to the contai
     csi: undefined,
     local: { path: "/disk" },
     mountOptions: ["ro"],
-    nodeAffinity: affinityToNode(nodeName),
+    nodeAffinity: volumeNodeAffinityFor(nodeName),
   });
   const volume = (await s.client.list(resourceReferences.persistentVolumes)).items[0]!;
   volume.metadata.annotations = { "pv.beta.kubernetes.io/gid": "1234" };
@@ -311,7 +314,7 @@ test("a local volume passes its GID annotation and ro mount option to the contai
 
 test("a local volume of another node is not mounted", async () => {
   await using s = await startCsiKubelet();
-  await s.bind({ csi: undefined, local: { path: "/disk" }, nodeAffinity: affinityToNode("other") });
+  await s.bind({ csi: undefined, local: { path: "/disk" }, nodeAffinity: volumeNodeAffinityFor("other") });
   await s.t.createPod("user", podSpecWithClaim);
   await s.t.eventually(async () => (await s.t.events("user")).length > 0);
   expect(await s.t.events("user")).toEqual([expect.stringMatching(/^FailedMount.*node affinity/)]);
@@ -465,7 +468,7 @@ test("a local directory is rejected until its host mount has the restrictions in
   await t.host.makeDirectory("/data", 0o755);
   t.host.storage.mountOptionsOf = async () => ["rw", "nodev"];
   const mountOptions = ["noatime", "nodev,noexec,ro"];
-  await s.bind({ local: { path: "/data" }, mountOptions, nodeAffinity: affinityToNode(nodeName) });
+  await s.bind({ local: { path: "/data" }, mountOptions, nodeAffinity: volumeNodeAffinityFor(nodeName) });
   await t.createPod("user", podSpecWithClaim);
   await s.pass(async () => (await t.events("user")).join().includes("/data is not mounted with noexec;"));
   expect(await t.runtime.listContainers()).toEqual([]);

@@ -4,10 +4,10 @@ import { createFakeWorld, type FakeWorld } from "#lib/base/fake-world.ts";
 import { type Client, createClient, resourceReferences } from "#api/client/index.ts";
 import {
   createKubelet,
-  createMemoryHost,
+  createInMemoryKubeletHost,
   type Kubelet,
   type KubeletOptions,
-  type MemoryHost,
+  type InMemoryKubeletHost,
 } from "#node/kubelet/index.ts";
 import { createSimulatedRuntime, type SimulatedRuntime, type SimulatedRuntimeOptions } from "#node/runtime/index.ts";
 import type { ApiServerOptions } from "#apiserver/index.ts";
@@ -20,7 +20,7 @@ export interface TestKubelet extends AsyncDisposable {
   readonly api: TestServer;
   readonly client: Client;
   readonly runtime: SimulatedRuntime;
-  readonly host: MemoryHost;
+  readonly host: InMemoryKubeletHost;
   readonly kubelet: Kubelet;
   /**
    * Selects kubelet requests that are dropped or stop receiving responses. The test's own requests are never dropped.
@@ -62,7 +62,7 @@ export async function startKubelet(
   });
   await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "default" } });
   const runtime = createSimulatedRuntime({ world, images: ["busybox:1.36"], ...simulation });
-  const host = createMemoryHost();
+  const host = createInMemoryKubeletHost();
   const make = async () =>
     createKubelet({
       world,

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { createMemoryHost, testMachine } from "#node/kubelet/memory-host.ts";
+import { createInMemoryKubeletHost, testMachine } from "#node/kubelet/memory-host.ts";
 import type { ContainerConfig } from "#node/runtime/index.ts";
 import { startKubelet } from "./harness.ts";
 
@@ -17,7 +17,7 @@ const app = (limits: Record<string, string>) => ({
 const volumes = [{ name: "pages", emptyDir: { medium: "HugePages" } }];
 
 test("pods get only the huge pages that they request", async () => {
-  const host = createMemoryHost({ machine: { ...testMachine, memoryBytes: 1024 * mebibyte, hugePages } });
+  const host = createInMemoryKubeletHost({ machine: { ...testMachine, memoryBytes: 1024 * mebibyte, hugePages } });
   const mounted: object[] = [];
   host.mountTmpfs = async (_path, options) => mounted.push(options) > 0;
   const limits: unknown[] = [];

@@ -3,7 +3,7 @@ import { expect, spyOn, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { type Client, createClient, resourceReferences } from "#api/client/index.ts";
 import type { World } from "#lib/base/index.ts";
-import { createMemoryHost } from "#node/kubelet/index.ts";
+import { createInMemoryKubeletHost } from "#node/kubelet/index.ts";
 import { createSimulatedRuntime } from "#node/runtime/index.ts";
 import { NodeAgent } from "#node/kubelet/node/node-agent.ts";
 import { admin, startServer } from "../apiserver/harness.ts";
@@ -24,7 +24,7 @@ test("an extended resource is allocatable exactly while it is in the node's capa
 });
 
 async function createAgent(world: World, client: Client, address: string): Promise<NodeAgent> {
-  const machine = await createMemoryHost().machine();
+  const machine = await createInMemoryKubeletHost().machine();
   return new NodeAgent({
     world,
     client,

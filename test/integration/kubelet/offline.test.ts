@@ -1,14 +1,20 @@
 /** Tests a kubelet that starts from an offline cache, especially a stale one. */
 import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { type CacheFiles, type CachePart, type LinkState, OfflineCache, withCache } from "#node/offline-mode/index.ts";
+import {
+  type CacheFiles,
+  type OfflineCacheSection,
+  type ConnectivityState,
+  OfflineCache,
+  withCache,
+} from "#node/offline-mode/index.ts";
 import { nodeName, startKubelet } from "./harness.ts";
 import { container, containerNamesInState, deleteTestPod, containerStatusByName } from "./pods.ts";
 
 const { configMaps, nodes, pods, secrets } = resourceReferences;
 
 async function startNode() {
-  const disk = { texts: new Map<CachePart, string | undefined>(), writes: 0, isBehind: false, isFull: false };
+  const disk = { texts: new Map<OfflineCacheSection, string | undefined>(), writes: 0, isBehind: false, isFull: false };
   const files: CacheFiles = {
     read: async (part) => disk.texts.get(part),
     async write(part, text) {
@@ -18,7 +24,7 @@ async function startNode() {
       if (disk.isFull && text !== undefined) throw new Error("the disk is full");
     },
   };
-  let state: LinkState = { type: "connected", owner: "test" };
+  let state: ConnectivityState = { type: "connected", owner: "test" };
   let cache: OfflineCache | undefined;
   const t = await startKubelet({
     async atEachStart({ clock }, client) {

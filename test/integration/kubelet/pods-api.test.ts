@@ -5,7 +5,7 @@ import { readProtobufMessage } from "#api/codec/protobuf-read.ts";
 import { kinds, resolveStructType } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { bytes, byteArrays, callSocket, connectGrpc, int, message, string } from "#lib/grpc/index.ts";
+import { bytes, byteArrays, callUnixGrpc, connectGrpc, int, message, string } from "#lib/grpc/index.ts";
 import { serveSockets } from "#node/kubelet/io.ts";
 import { until } from "../../support/eventually.ts";
 import { testDirectory } from "../../support/test-directory.ts";
@@ -30,9 +30,9 @@ test("host processes read and watch pods, even while the API server is unavailab
   const socket = { path: join(root, "pods-api/pods-api.sock"), timeoutMs: 60_000 };
   const { metadata } = await node.createPod("job", { restartPolicy: "Never" });
   await node.untilPhase("job", "Running");
-  expect((await callSocket(world, socket, listPods, {})).pods.map(summaryOf)).toEqual(["job Running"]);
-  expect(summaryOf((await callSocket(world, socket, getPod, { podUID: metadata.uid })).pod)).toBe("job Running");
-  await expect(callSocket(world, socket, getPod, { podUID: "other" })).rejects.toMatchObject({ code: "NotFound" });
+  expect((await callUnixGrpc(world, socket, listPods, {})).pods.map(summaryOf)).toEqual(["job Running"]);
+  expect(summaryOf((await callUnixGrpc(world, socket, getPod, { podUID: metadata.uid })).pod)).toBe("job Running");
+  await expect(callUnixGrpc(world, socket, getPod, { podUID: "other" })).rejects.toMatchObject({ code: "NotFound" });
 
   const address = { hostname: "localhost", port: 0, path: socket.path, tls: undefined };
   const connection = await connectGrpc({ world, ...address, onClosed: () => undefined });
@@ -55,5 +55,5 @@ test("host processes read and watch pods, even while the API server is unavailab
   node.isLost = () => false;
   await node.api.call("DELETE", "/api/v1/namespaces/default/pods/job");
   await node.until("job", () => events.includes("3 job Succeeded"));
-  expect((await callSocket(world, socket, listPods, {})).pods).toEqual([]);
+  expect((await callUnixGrpc(world, socket, listPods, {})).pods).toEqual([]);
 });

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { allocatableOf } from "#node/kubelet/eviction/allocatable.ts";
 import type { Reservations } from "#node/kubelet/eviction/reserved.ts";
-import type { AllPodsCgroup, AllPodsLimits } from "#node/runtime/index.ts";
+import type { KubepodsCgroup, KubepodsLimits } from "#node/runtime/index.ts";
 import { startKubelet } from "./harness.ts";
 import { diagnosesText } from "../../support/problems.ts";
 
@@ -19,8 +19,8 @@ test("reserved resources are not allocatable, and are enforced by limits and evi
     "ephemeral-storage": "85Gi",
   });
 
-  const written: AllPodsLimits[] = [];
-  const allPodsCgroup: AllPodsCgroup = {
+  const written: KubepodsLimits[] = [];
+  const allPodsCgroup: KubepodsCgroup = {
     setLimits: async (limits) => void written.push(limits),
     usedMemoryBytes: () => 0,
   };
@@ -47,7 +47,7 @@ test("a node cannot reserve more than its capacity", () => {
 test("a failure to remove old reservations is reported as a problem until a retry succeeds", async () => {
   let reservations: Reservations = { kubeReserved: { memory: "1Gi" } };
   await using t = await startKubelet({ atEachStart: async () => reservations });
-  const allPodsCgroup: AllPodsCgroup = {
+  const allPodsCgroup: KubepodsCgroup = {
     setLimits: () => Promise.reject(new Error("EROFS")),
     usedMemoryBytes: () => 0,
   };

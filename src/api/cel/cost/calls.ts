@@ -5,8 +5,15 @@ import type { NamedFormat } from "../library/formats.ts";
 import type { Cidr } from "../library/network.ts";
 import { bytesType, type CelType, formatType, stringType } from "../types.ts";
 import { type CostBudget, isList, MapValue, OpaqueValue, Optional, StructValue, type CelValue } from "../values.ts";
-import { creationCosts } from "./constructs.ts";
-import { sizeBetween, exactSize, type SizeEstimate, sizeOfValue, unboundedSize, sizeUpTo } from "./sizes.ts";
+import { literalCreationCosts } from "./constructs.ts";
+import {
+  sizeEstimateBetween,
+  exactSize,
+  type SizeEstimate,
+  sizeOfValue,
+  unboundedSize,
+  sizeEstimateUpTo,
+} from "./sizes.ts";
 
 /** What is known about a receiver or argument before evaluation. */
 export interface CallOperand extends SizeEstimate {
@@ -53,7 +60,7 @@ function costOf({ name, params }: Overload): CallCost {
 const scan = (size: number): number => Math.ceil(size * 0.1);
 const scanTwice = (size: number): number => scan(2 * size);
 const match = (text: number, pattern: number): number => scan(text + 1) * Math.ceil(pattern * 0.25);
-const newList = (work: number): number => 1 + creationCosts.list + work;
+const newList = (work: number): number => 1 + literalCreationCosts.list + work;
 
 const isText = (type: CelType): boolean => type === stringType || type === bytesType;
 
@@ -71,8 +78,8 @@ function bySizes(
   };
 }
 
-const sameSize = ({ min, max }: SizeEstimate): SizeEstimate => sizeBetween(min, max);
-const bothSizes = (a: SizeEstimate, b: SizeEstimate): SizeEstimate => sizeBetween(a.min + b.min, a.max + b.max);
+const sameSize = ({ min, max }: SizeEstimate): SizeEstimate => sizeEstimateBetween(min, max);
+const bothSizes = (a: SizeEstimate, b: SizeEstimate): SizeEstimate => sizeEstimateBetween(a.min + b.min, a.max + b.max);
 
 const comparison = bySizes((a, b) => scan(Math.min(a, b)));
 
@@ -131,20 +138,22 @@ function sizeAfterReplace(text: SizeEstimate, part: SizeEstimate, by: SizeEstima
     if (partSize === 0) return (text[end] + 1) * by[end] + text[end];
     return staysAsItIs ? text[end] : Math.ceil(text[end] / partSize) * by[end];
   };
-  return sizeBetween(length("min", part.max, part.max <= by.min), length("max", part.min, by.max <= part.min));
+  return sizeEstimateBetween(length("min", part.max, part.max <= by.min), length("max", part.min, by.max <= part.min));
 }
 
 /** Upstream reads a negative count as an unsigned number. */
 const unsigned = (count: number): number => (count < 0 ? unboundedSize : count);
 const countOf = ({ literal }: CallOperand, otherwise: number): number => Math.max(literal ?? otherwise, 0);
 
-const split = bySizes(scanTwice, (text, _, limit?: CallOperand) => sizeUpTo(unsigned(limit?.literal ?? text.max)));
+const split = bySizes(scanTwice, (text, _, limit?: CallOperand) =>
+  sizeEstimateUpTo(unsigned(limit?.literal ?? text.max)),
+);
 
 const join: CallCost = {
   estimate(list, separator?: CallOperand) {
     const items = list.type.kind === "list" ? list.max * list.itemSizeMax() : 0;
     const separators = (end: keyof SizeEstimate): number => (separator?.[end] ?? 0) * Math.max(list[end] - 1, 0);
-    const size = sizeBetween(separators("min"), items + separators("max"));
+    const size = sizeEstimateBetween(separators("min"), items + separators("max"));
     return { cost: scan(size.max), size };
   },
   actual: (_, result) => scanTwice(sizeOfValue(result)),
@@ -168,7 +177,7 @@ const pairWork = (length: number, hasText: boolean): number => length * length *
 
 /** Upstream assumes that all pairs of elements are compared, and uses the number of pairs as the result size. */
 function estimatePairs(length: number, hasText: boolean): CallEstimate {
-  return { cost: newList(Math.ceil(pairWork(length, hasText))), size: sizeUpTo(length * length) };
+  return { cost: newList(Math.ceil(pairWork(length, hasText))), size: sizeEstimateUpTo(length * length) };
 }
 
 export const estimateSort = (length: number, key: CelType): CallEstimate =>
@@ -220,8 +229,8 @@ const validate: CallCost = {
 
 /** A selector can have a requirement for every two characters. */
 const selector = bySizes((_, length) => {
-  const requirements = Math.ceil(length / 2) * (creationCosts.list + creationCosts.struct);
-  return creationCosts.list + scan(length) + requirements;
+  const requirements = Math.ceil(length / 2) * (literalCreationCosts.list + literalCreationCosts.struct);
+  return literalCreationCosts.list + scan(length) + requirements;
 });
 
 const orderings = ["_<_", "_<=_", "_>_", "_>=_"].flatMap((name) => [
@@ -238,13 +247,13 @@ const table: readonly (readonly [calls: readonly string[], cost: CallCost])[] = 
   [["_+_(list, list)"], bySizes(() => 1, bothSizes)],
   [["@in(parameter, list)"], bySizes((_, list) => list)],
 
-  [["bytes(string)"], bySizes(scan, ({ min, max }) => sizeBetween(min, 4 * max))],
-  [["string(bytes)"], bySizes(scan, ({ min, max }) => sizeBetween(Math.floor(min / 4), max))],
-  [["strings.quote"], bySizes(scan, ({ min, max }) => sizeBetween(min + 2, 2 * max + 2))],
+  [["bytes(string)"], bySizes(scan, ({ min, max }) => sizeEstimateBetween(min, 4 * max))],
+  [["string(bytes)"], bySizes(scan, ({ min, max }) => sizeEstimateBetween(Math.floor(min / 4), max))],
+  [["strings.quote"], bySizes(scan, ({ min, max }) => sizeEstimateBetween(min + 2, 2 * max + 2))],
   [["startsWith", "endsWith"], bySizes((_, part) => scan(part))],
   [["contains"], bySizes((text, part) => scan(text) * scan(part))],
   [["matches"], bySizes(match)],
-  [["find", "findAll"], bySizes(match, ({ max }) => sizeUpTo(max))],
+  [["find", "findAll"], bySizes(match, ({ max }) => sizeEstimateUpTo(max))],
   [["lowerAscii", "upperAscii", "substring", "trim", "url", "jsonpatch.escapeKey"], bySizes(scan, sameSize)],
   [["replace"], bySizes(scanTwice, sizeAfterReplace)],
   [["split"], split],

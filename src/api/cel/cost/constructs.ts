@@ -2,7 +2,7 @@
 import type { CallExpr, Expr, Macro } from "../ast.ts";
 import type { CheckedExpr } from "../checker.ts";
 
-export const creationCosts = { list: 10, map: 30, struct: 40 } as const;
+export const literalCreationCosts = { list: 10, map: 30, struct: 40 } as const;
 
 export type LoopMacro = Exclude<Macro, "optMap" | "optFlatMap" | "bind">;
 
@@ -16,7 +16,7 @@ interface LoopCost {
   readonly builds?: "list" | "map";
 }
 
-const appending = { condition: 0, step: 2 + creationCosts.list, result: 1, builds: "list" } as const;
+const appending = { condition: 0, step: 2 + literalCreationCosts.list, result: 1, builds: "list" } as const;
 
 export const loopCosts: Readonly<Record<LoopMacro, LoopCost>> = {
   all: { condition: 2, step: 1, result: 1 },
@@ -69,7 +69,7 @@ export function isConstant(expr: Expr, checked: CheckedExpr): boolean {
 }
 
 /** A lookup in a constant list is also free, because cel-go converts the list to a set. */
-export function isFreeCall(expr: CallExpr, checked: CheckedExpr): boolean {
+export function isZeroCostCall(expr: CallExpr, checked: CheckedExpr): boolean {
   if (expr.name !== "@in") return isConstant(expr, checked);
   const container = expr.args[1]!;
   return container.kind === "list" && isConstant(container, checked);

@@ -14,9 +14,17 @@ import {
   uintType,
 } from "../types.ts";
 import { estimateCall, estimateSort, type CallOperand } from "./calls.ts";
-import { creationCosts, type LoopMacro, loopCosts } from "./constructs.ts";
+import { literalCreationCosts, type LoopMacro, loopCosts } from "./constructs.ts";
 import { VariablePath } from "./path.ts";
-import { sizeUnion, exactSize, type SizeEstimate, sizeOfValue, unboundedSize, unknownSize, sizeUpTo } from "./sizes.ts";
+import {
+  sizeUnion,
+  exactSize,
+  type SizeEstimate,
+  sizeOfValue,
+  unboundedSize,
+  unknownSize,
+  sizeEstimateUpTo,
+} from "./sizes.ts";
 
 /**
  * Returns the largest size of the value at a path, or undefined if it is not known. The parts of lists and maps are
@@ -87,7 +95,7 @@ class Estimator {
 
   #sizeOn(path: VariablePath | undefined, ...below: string[]): SizeEstimate | undefined {
     const max = path && this.#sizeAt([...path.names, ...below]);
-    return max === undefined ? undefined : sizeUpTo(max);
+    return max === undefined ? undefined : sizeEstimateUpTo(max);
   }
 
   #visit(expr: Expr): Costed {
@@ -109,16 +117,20 @@ class Estimator {
       case "list": {
         const values = expr.elements.map(({ value }) => this.#sized(value));
         const entries = listEntries(rangeOf(values));
-        return { cost: creationCosts.list + totalOf(values), size: exactSize(values.length), entries };
+        return { cost: literalCreationCosts.list + totalOf(values), size: exactSize(values.length), entries };
       }
       case "map": {
         const keys = expr.entries.map(({ key }) => this.#sized(key));
         const values = expr.entries.map(({ value }) => this.#sized(value));
         const entries = { kind: "map", key: rangeOf(keys), value: rangeOf(values) } as const;
-        return { cost: creationCosts.map + totalOf(keys) + totalOf(values), size: exactSize(keys.length), entries };
+        return {
+          cost: literalCreationCosts.map + totalOf(keys) + totalOf(values),
+          size: exactSize(keys.length),
+          entries,
+        };
       }
       case "struct":
-        return { cost: creationCosts.struct + totalOf(expr.fields.map(({ value }) => this.estimate(value))) };
+        return { cost: literalCreationCosts.struct + totalOf(expr.fields.map(({ value }) => this.estimate(value))) };
       case "macro":
         return this.#macro(expr);
     }
@@ -182,7 +194,7 @@ class Estimator {
         const value = this.#sized(expr.target);
         this.#locals[slot] = { path: value.path, boundSize: value.size, entries: value.entries };
         const { cost, size, entries } = this.#sized(expr.args[0]!);
-        return { cost: creationCosts.list + value.cost + cost, size, entries };
+        return { cost: literalCreationCosts.list + value.cost + cost, size, entries };
       }
       case "optMap":
       case "optFlatMap": {
@@ -190,7 +202,7 @@ class Estimator {
         const target = 2 * (this.estimate(expr.target).cost + 1);
         this.#locals[slot] = {};
         const wrapping = expr.macro === "optMap" ? 1 : 0;
-        return { cost: target + creationCosts.list + this.estimate(expr.args[0]!).cost + wrapping };
+        return { cost: target + literalCreationCosts.list + this.estimate(expr.args[0]!).cost + wrapping };
       }
       default:
         return this.#loop(expr, expr.macro, slot);
@@ -205,16 +217,16 @@ class Estimator {
     const args = expr.args.map((arg) => this.#sized(arg));
     const size = this.#sizeOf(range);
     const perElement = condition + step + totalOf(args);
-    const cost = range.cost + (builds ? creationCosts[builds] : 0) + size.max * perElement + result;
+    const cost = range.cost + (builds ? literalCreationCosts[builds] : 0) + size.max * perElement + result;
     if (builds !== "list") return { cost, size: builds && size };
     const made = args.at(-1)!;
     if (loop === "sortBy") {
       const sorting = estimateSort(size.max, made.type);
-      return { cost: cost + creationCosts.list + sorting.cost, size: sorting.size };
+      return { cost: cost + literalCreationCosts.list + sorting.cost, size: sorting.size };
     }
     const list = this.#types.get(expr)!;
     const element = loop === "filter" ? { ...names[0], type: list.kind === "list" ? list.element : dynType } : made;
-    return { cost, size, entries: listEntries(sizeUpTo(this.#sizeOf(element).max)) };
+    return { cost, size, entries: listEntries(sizeEstimateUpTo(this.#sizeOf(element).max)) };
   }
 }
 

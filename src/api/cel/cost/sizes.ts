@@ -11,16 +11,16 @@ export interface SizeEstimate {
 /** Upstream uses saturating 64-bit arithmetic. Unlike Infinity, this number gives 0 when multiplied by 0. */
 export const unboundedSize = 2 ** 64;
 
-export const sizeBetween = (min: number, max: number): SizeEstimate => ({
+export const sizeEstimateBetween = (min: number, max: number): SizeEstimate => ({
   min: Math.min(min, unboundedSize),
   max: Math.min(max, unboundedSize),
 });
-export const exactSize = (size: number): SizeEstimate => sizeBetween(size, size);
-export const sizeUpTo = (max: number): SizeEstimate => sizeBetween(0, max);
-export const unknownSize = sizeUpTo(unboundedSize);
+export const exactSize = (size: number): SizeEstimate => sizeEstimateBetween(size, size);
+export const sizeEstimateUpTo = (max: number): SizeEstimate => sizeEstimateBetween(0, max);
+export const unknownSize = sizeEstimateUpTo(unboundedSize);
 
 export const sizeUnion = (a: SizeEstimate, b: SizeEstimate): SizeEstimate =>
-  sizeBetween(Math.min(a.min, b.min), Math.max(a.max, b.max));
+  sizeEstimateBetween(Math.min(a.min, b.min), Math.max(a.max, b.max));
 
 export function sizeOfValue(value: CelValue): number {
   if (typeof value === "string") return codePointCount(value);

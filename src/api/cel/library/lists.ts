@@ -1,5 +1,5 @@
 /** List functions from Kubernetes and cel-go, including the set functions, which operate on lists. */
-import { areEqual } from "../equality.ts";
+import { celValuesEqual } from "../equality.ts";
 import { EvaluationError } from "../errors.ts";
 import { globalOverload, memberOverload, type Overload } from "../functions.ts";
 import { sortByKeys } from "../sort.ts";
@@ -62,7 +62,7 @@ function sumOf(list: List, budget: CostBudget): CelValue {
 }
 
 function contains(list: List, value: CelValue, budget: CostBudget): boolean {
-  return each(list, budget).some((other) => areEqual(other, value, budget));
+  return each(list, budget).some((other) => celValuesEqual(other, value, budget));
 }
 
 const containsAll = (list: List, others: List, budget: CostBudget): boolean =>
@@ -118,10 +118,10 @@ export const listLibrary: readonly Overload[] = [
   memberOverload("list(double).sum(): double", sumOfDoubles),
   memberOverload("list(duration).sum(): duration", sumOfDurations),
   memberOverload("list(A).indexOf(A): int", (list: List, value: CelValue, budget: CostBudget) =>
-    BigInt(each(list, budget).findIndex((other) => areEqual(other, value, budget))),
+    BigInt(each(list, budget).findIndex((other) => celValuesEqual(other, value, budget))),
   ),
   memberOverload("list(A).lastIndexOf(A): int", (list: List, value: CelValue, budget: CostBudget) =>
-    BigInt(each(list, budget).findLastIndex((other) => areEqual(other, value, budget))),
+    BigInt(each(list, budget).findLastIndex((other) => celValuesEqual(other, value, budget))),
   ),
   memberOverload("list(A).slice(int, int): list(A)", slice),
   memberOverload("list(list(A)).flatten(): list(A)", (list: List, budget: CostBudget) => flatten(list, 1n, budget)),

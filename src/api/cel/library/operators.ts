@@ -1,6 +1,6 @@
 /** Arithmetic, comparison and indexing. `&&`, `||` and `?:` are in the evaluator, because they can skip operands. */
 import { EvaluationError } from "../errors.ts";
-import { areEqual } from "../equality.ts";
+import { celValuesEqual } from "../equality.ts";
 import { globalOverload, type Overload } from "../functions.ts";
 import { mergeByListMapKeys } from "../merging-lists.ts";
 import { timestampOf } from "../time.ts";
@@ -112,15 +112,15 @@ export const operatorOverloads: readonly Overload[] = [
   globalOverload("-_(int): int", (a: bigint) => toInt(-a)),
   globalOverload("-_(double): double", (a: number) => -a),
   globalOverload("!_(bool): bool", (a: boolean) => !a),
-  globalOverload("_==_(A, A): bool", areEqual),
-  globalOverload("_!=_(A, A): bool", (a: CelValue, b: CelValue, budget: CostBudget) => !areEqual(a, b, budget)),
+  globalOverload("_==_(A, A): bool", celValuesEqual),
+  globalOverload("_!=_(A, A): bool", (a: CelValue, b: CelValue, budget: CostBudget) => !celValuesEqual(a, b, budget)),
   ...comparison("_<_", (order) => order < 0),
   ...comparison("_<=_", (order) => order <= 0),
   ...comparison("_>_", (order) => order > 0),
   ...comparison("_>=_", (order) => order >= 0),
   globalOverload("@in(A, list(A)): bool", (value: CelValue, list: readonly CelValue[], budget: CostBudget) => {
     budget.spend(list.length / 10);
-    return list.some((each) => areEqual(value, each, budget));
+    return list.some((each) => celValuesEqual(value, each, budget));
   }),
   globalOverload("@in(A, map(A, B)): bool", (key: CelValue, map: MapValue) => map.has(key)),
   globalOverload("_[_](list(A), int): A", (list: readonly CelValue[], index: bigint) => {

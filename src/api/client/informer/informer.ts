@@ -3,7 +3,7 @@
  */
 import type { KubeObject } from "#api/index.ts";
 import type { World } from "#lib/base/index.ts";
-import type { Client, Informer, ResourceReference, Staleness, WatchEvent } from "../types.ts";
+import type { Client, Informer, ResourceReference, InformerStaleness, WatchEvent } from "../types.ts";
 import { InformerCache } from "./informer-cache.ts";
 import { Reflector } from "./reflector.ts";
 import { Subscribers } from "./subscribers.ts";
@@ -25,7 +25,7 @@ export interface InformerOptions<T extends KubeObject> {
   readonly indexes?: Readonly<Record<string, (object: T) => readonly string[]>>;
 }
 
-export interface RunningInformer<T extends KubeObject> extends Informer<T>, Staleness {
+export interface RunningInformer<T extends KubeObject> extends Informer<T>, InformerStaleness {
   /** Starts to list and watch. A second call does nothing. */
   start(): void;
   /** Permanently stops the watch and timers. The cache remains readable, but subscribers receive no more changes. */

@@ -37,7 +37,7 @@ export type ReflectorInput =
 
 export const reflectorBackoff = { initialMs: 50, maxMs: 10_000 };
 /** A watch without events that ends earlier than this counts as a failure. */
-export const shortWatchMs = 1_000;
+export const shortWatchThresholdMs = 1_000;
 
 export const initialReflectorState: ReflectorState = { type: "listing", failures: 0 };
 
@@ -50,7 +50,7 @@ export function stepReflector(state: ReflectorState, input: ReflectorInput): Ref
       return { ...state, resourceVersion: input.resourceVersion, events: state.events + 1, failures: 0 };
     case "closed":
       if (state.type !== "watching") return state;
-      if (state.events > 0 || input.nowMs - state.sinceMs >= shortWatchMs) {
+      if (state.events > 0 || input.nowMs - state.sinceMs >= shortWatchThresholdMs) {
         return watching(state.resourceVersion, input.nowMs, 0);
       }
       return waiting(state, input.chance);

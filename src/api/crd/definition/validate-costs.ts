@@ -12,7 +12,7 @@ const schemaCostMax = 100_000_000;
 const contributorsMax = 4;
 
 /** The schema must already have passed the other checks, so that all its rules compile. */
-export function validateCosts(schema: Schema, path: string): FieldError[] {
+export function validateCelRuleCosts(schema: Schema, path: string): FieldError[] {
   const costs = estimateCosts(schema, path);
   const errors = costs
     .filter(({ cost }) => cost > expressionCostMax)

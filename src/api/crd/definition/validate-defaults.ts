@@ -1,9 +1,9 @@
 /** Validation of the defaults in a schema. A default must be valid for its own schema. */
 import { equalJson, isJsonObject } from "#lib/base/index.ts";
 import { type FieldError, invalidValue } from "#api/index.ts";
-import { validateEmbedded } from "../object/validate-embedded.ts";
+import { validateEmbeddedResources } from "../object/validate-embedded.ts";
 import { validateCelRules } from "../object/validate-rules.ts";
-import { isEmbeddedResource, itemSchemaOf, preservesUnknown, propertySchemaOf, type Schema } from "../schema.ts";
+import { isEmbeddedResource, itemSchemaOf, preservesUnknownFields, propertySchemaOf, type Schema } from "../schema.ts";
 import { validateValue } from "../object/validate-values.ts";
 import { ValidationBudget } from "../object/validation-budget.ts";
 
@@ -20,7 +20,7 @@ export function validateDefaults(schema: Schema, path: string, budget = new Vali
 
 function validateDefault(schema: Schema, value: unknown, path: string, budget: ValidationBudget): FieldError[] {
   if (!equalJson(value, pruned(value, schema))) return [invalidValue(path, value, "must not have unknown fields")];
-  const errors = validateEmbedded(schema, value, path);
+  const errors = validateEmbeddedResources(schema, value, path);
   if (errors.length > 0) return errors;
   const wrong = validateValue(schema, value, undefined, { path, budget });
   if (wrong.length > 0) return wrong;
@@ -36,7 +36,7 @@ function pruned(value: unknown, schema: Schema | undefined): unknown {
       return [[key, each]];
     const own = propertySchemaOf(schema, key);
     if (own !== undefined) return [[key, pruned(each, own)]];
-    return preservesUnknown(schema) || schema.additionalProperties === true ? [[key, each]] : [];
+    return preservesUnknownFields(schema) || schema.additionalProperties === true ? [[key, each]] : [];
   });
   return Object.fromEntries(kept);
 }

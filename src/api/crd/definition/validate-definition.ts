@@ -4,8 +4,8 @@
  */
 import { equalJson } from "#lib/base/index.ts";
 import {
-  approvalField,
-  approvalOf,
+  apiApprovalFieldPath,
+  apiApprovalOf,
   checkDns1035Label,
   checkDns1123Subdomain,
   type FieldError,
@@ -21,7 +21,7 @@ import type {
   CustomResourceDefinitionNames,
   CustomResourceDefinitionVersion,
 } from "#api/types/apiextensions.v1.ts";
-import { patternCost } from "#api/cel/index.ts";
+import { regexCompileCost } from "#api/cel/index.ts";
 import { someSubschema } from "../schema.ts";
 import { validateConversion } from "./validate-conversion.ts";
 import { validateColumns, validateSchema, validateSelectableFields, validateSubresources } from "./validate-version.ts";
@@ -146,7 +146,7 @@ function patternCostOf(versions: Versions): number {
   let cost = 0;
   for (const { schema } of versions) {
     someSubschema(schema?.openAPIV3Schema ?? {}, ({ pattern }) => {
-      if (pattern) cost += patternCost(pattern);
+      if (pattern) cost += regexCompileCost(pattern);
       return false;
     });
   }
@@ -221,9 +221,9 @@ function validatePreservation(next: CustomResourceDefinition, old: CustomResourc
 
 /** Reports an error only if the approval changed. */
 function validateApproval(next: CustomResourceDefinition, old: CustomResourceDefinition | undefined): FieldError[] {
-  const approval = approvalOf(next.spec.group ?? "", next.metadata.annotations);
-  const before = old && approvalOf(old.spec.group ?? "", old.metadata.annotations);
+  const approval = apiApprovalOf(next.spec.group ?? "", next.metadata.annotations);
+  const before = old && apiApprovalOf(old.spec.group ?? "", old.metadata.annotations);
   if (approval === undefined || approval.state === before?.state) return [];
-  if (approval.state === "missing") return [required(approvalField, approval.reason)];
-  return approval.state === "invalid" ? [invalidValue(approvalField, approval.text, approval.reason)] : [];
+  if (approval.state === "missing") return [required(apiApprovalFieldPath, approval.reason)];
+  return approval.state === "invalid" ? [invalidValue(apiApprovalFieldPath, approval.text, approval.reason)] : [];
 }

@@ -9,7 +9,7 @@ import {
   isEmbeddedResource,
   isIntOrString,
   itemSchemaOf,
-  preservesUnknown,
+  preservesUnknownFields,
   type Schema,
   mapValueSchemaOf,
 } from "../schema.ts";
@@ -50,7 +50,9 @@ function validateExtensions(schema: Schema, path: string): FieldError[] {
   if (!isIntOrString(schema)) return [];
   const why = "must be false if x-kubernetes-int-or-string is true";
   return [
-    ...(preservesUnknown(schema) ? [invalidValue(`${path}.x-kubernetes-preserve-unknown-fields`, true, why)] : []),
+    ...(preservesUnknownFields(schema)
+      ? [invalidValue(`${path}.x-kubernetes-preserve-unknown-fields`, true, why)]
+      : []),
     ...(isEmbeddedResource(schema) ? [invalidValue(`${path}.x-kubernetes-embedded-resource`, true, why)] : []),
   ];
 }
@@ -66,12 +68,12 @@ function validateSpineType(schema: Schema, level: Level, path: string): FieldErr
       const detail = "must not be used if x-kubernetes-embedded-resource is set";
       errors.push(forbiddenField(`${path}.additionalProperties`, detail));
     }
-    if (!preservesUnknown(schema) && Object.keys(schema.properties ?? {}).length === 0) {
+    if (!preservesUnknownFields(schema) && Object.keys(schema.properties ?? {}).length === 0) {
       const detail =
         "must not be empty if x-kubernetes-embedded-resource is true without x-kubernetes-preserve-unknown-fields";
       errors.push(required(`${path}.properties`, detail));
     }
-  } else if (type === "" && !isIntOrString(schema) && !preservesUnknown(schema)) {
+  } else if (type === "" && !isIntOrString(schema) && !preservesUnknownFields(schema)) {
     errors.push(required(`${path}.type`, missingType[level]));
   }
   if (level === "root" && type !== "" && type !== "object") {

@@ -1,7 +1,7 @@
 /** Validation of one version in a CustomResourceDefinition: schema, subresources, columns and selectable fields. */
 import { duplicate, type FieldError, forbiddenField, invalidValue, required, tooMany } from "#api/index.ts";
 import type { CustomResourceDefinitionVersion } from "#api/types/apiextensions.v1.ts";
-import { validateCosts } from "./validate-costs.ts";
+import { validateCelRuleCosts } from "./validate-costs.ts";
 import { validateDefaults } from "./validate-defaults.ts";
 import { findField } from "../field-path.ts";
 import { someSubschema, type Schema } from "../schema.ts";
@@ -21,7 +21,7 @@ export function validateSchema({ schema: validation, subresources }: Version, pa
   const structural = validateStructural(schema, path);
   errors.push(...structural, ...validateSchemaRules(schema, path));
   // Defaults and costs are validated with the schema, so it must be valid first.
-  return errors.length > 0 ? errors : [...validateDefaults(schema, path), ...validateCosts(schema, path)];
+  return errors.length > 0 ? errors : [...validateDefaults(schema, path), ...validateCelRuleCosts(schema, path)];
 }
 
 /**

@@ -11,17 +11,17 @@ import {
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import { isEmbeddedResource, itemSchemaOf, type Schema, mapValueSchemaOf } from "../schema.ts";
 
-export function validateEmbedded(schema: Schema, value: unknown, path = ""): FieldError[] {
+export function validateEmbeddedResources(schema: Schema, value: unknown, path = ""): FieldError[] {
   if (Array.isArray(value)) {
     const items = itemSchemaOf(schema);
-    return items ? value.flatMap((each, index) => validateEmbedded(items, each, `${path}[${index}]`)) : [];
+    return items ? value.flatMap((each, index) => validateEmbeddedResources(items, each, `${path}[${index}]`)) : [];
   }
   if (!isJsonObject(value)) return [];
   const values = mapValueSchemaOf(schema);
   const inside = Object.entries(value).flatMap(([key, each]) => {
     const own = getKey(schema.properties, key);
-    if (own !== undefined) return validateEmbedded(own, each, path === "" ? key : `${path}.${key}`);
-    return values ? validateEmbedded(values, each, `${path}[${key}]`) : [];
+    if (own !== undefined) return validateEmbeddedResources(own, each, path === "" ? key : `${path}.${key}`);
+    return values ? validateEmbeddedResources(values, each, `${path}[${key}]`) : [];
   });
   return isEmbeddedResource(schema) ? [...validateResource(value, path), ...inside] : inside;
 }

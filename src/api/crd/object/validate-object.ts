@@ -10,7 +10,7 @@ import {
 } from "#api/index.ts";
 import { isNumeric } from "#lib/base/index.ts";
 import type { Schema } from "../schema.ts";
-import { validateEmbedded } from "./validate-embedded.ts";
+import { validateEmbeddedResources } from "./validate-embedded.ts";
 import { validateLists } from "./validate-lists.ts";
 import { validateCelRules } from "./validate-rules.ts";
 import { validateValue } from "./validate-values.ts";
@@ -28,7 +28,7 @@ export function validateCustomResource({ schema, scale }: CustomResourceRules, o
   const errors = [
     ...validateValue(schema, object),
     ...validateScale(scale, object),
-    ...validateEmbedded(schema, object),
+    ...validateEmbeddedResources(schema, object),
     ...validateLists(schema, object),
   ];
   return withRules(schema, errors, object, undefined);
@@ -42,7 +42,7 @@ export function validateCustomResourceUpdate(
   const errors = [
     ...validateValue(schema, next, old),
     ...validateScale(scale, next),
-    ...validateEmbedded(schema, next),
+    ...validateEmbeddedResources(schema, next),
     ...validateNewRepeats(schema, next, old),
   ];
   return withRules(schema, errors, next, old);

@@ -1,7 +1,7 @@
 /** The CEL rules of a schema (`x-kubernetes-validations`). They are compiled once for each schema. */
 import { equalJson, getKey, isJsonObject } from "#lib/base/index.ts";
 import {
-  type SharedBudget,
+  type SharedCostBudget,
   type CelType,
   compileCel,
   type CelEnvironment,
@@ -129,10 +129,10 @@ interface Position {
 
 class RuleRun {
   readonly errors: FieldError[] = [];
-  readonly #budget: SharedBudget;
+  readonly #budget: SharedCostBudget;
   #isOver = false;
 
-  constructor(budget: SharedBudget) {
+  constructor(budget: SharedCostBudget) {
     this.#budget = budget;
   }
 

@@ -1,5 +1,5 @@
 /** Bounds the time spent validating an object, because both the CRD and the object's strings are user-controlled. */
-import { CostBudget, SharedBudget } from "#api/cel/index.ts";
+import { CostBudget, SharedCostBudget } from "#api/cel/index.ts";
 
 /** Enough steps for the largest object that fits in a request, given patterns of typical size. */
 const patternSteps = 20_000_000;
@@ -16,7 +16,7 @@ let brief: ValidationBudget[] | undefined;
 
 export class ValidationBudget {
   readonly patterns = new CostBudget(brief ? briefPatternSteps : patternSteps);
-  readonly rules = new SharedBudget(brief ? { steps: briefRuleSteps } : ruleSteps);
+  readonly rules = new SharedCostBudget(brief ? { steps: briefRuleSteps } : ruleSteps);
 
   constructor() {
     brief?.push(this);

@@ -72,7 +72,7 @@ export const localVolumeNodeOf = ({ spec }: PersistentVolume): string =>
 export const isLocalVolumeUsed = ({ metadata }: PersistentVolume): boolean =>
   metadata.annotations?.[localVolumeAnnotations.used] !== undefined;
 
-export const affinityToNode = (nodeName: string): VolumeNodeAffinity => ({
+export const volumeNodeAffinityFor = (nodeName: string): VolumeNodeAffinity => ({
   required: { nodeSelectorTerms: [{ matchExpressions: [{ key: hostnameLabel, operator: "In", values: [nodeName] }] }] },
 });
 
@@ -87,7 +87,7 @@ export interface LocalVolumeLocation {
  * Returns the merge patch that points the volume at another directory. The patch fails if the volume changed since it
  * was read.
  */
-export function locationPatchOf(
+export function volumeLocationPatchOf(
   { metadata }: PersistentVolume,
   { nodeName, directory, annotations }: LocalVolumeLocation,
 ) {
@@ -96,7 +96,7 @@ export function locationPatchOf(
       resourceVersion: metadata.resourceVersion,
       annotations: { [localVolumeAnnotations.directory]: directory, ...annotations },
     },
-    spec: { nodeAffinity: affinityToNode(nodeName) },
+    spec: { nodeAffinity: volumeNodeAffinityFor(nodeName) },
   };
 }
 
@@ -104,7 +104,7 @@ export function locationPatchOf(
  * Returns a merge patch for a claim that makes a waiting pod recheck its volume, because kubelets watch claims but not
  * volumes. `change` must differ from the previous patch.
  */
-export const claimPatchOf = (nodeName: string, change: string): object => ({
+export const pvcResyncPatchOf = (nodeName: string, change: string): object => ({
   metadata: { annotations: { "volume.kubernetes.io/selected-node": nodeName, "local.kubun.dev/last-change": change } },
 });
 
@@ -137,7 +137,7 @@ export function newLocalVolume(
         resourceVersion,
       },
       csi: { driver: localVolumeDriver, volumeHandle: name },
-      nodeAffinity: affinityToNode(nodeName),
+      nodeAffinity: volumeNodeAffinityFor(nodeName),
       persistentVolumeReclaimPolicy: reclaimPolicy,
       storageClassName:
         metadata.annotations?.["volume.beta.kubernetes.io/storage-class"] ?? spec!.storageClassName ?? "",
@@ -199,7 +199,7 @@ export function volumeGroupOf(
  * Reports whether the pod must be replaced to pick up a volume's new directory. A pod that is still waiting on the
  * right node mounts it without a restart.
  */
-export function mustRestartFor({ spec, status }: Pod, nodeName: string): boolean {
+export function mustRestartForVolume({ spec, status }: Pod, nodeName: string): boolean {
   if (!spec?.nodeName) return false;
   const hasSandbox = isConditionTrue(status?.conditions, "PodReadyToStartContainers") || status?.phase === "Running";
   return spec.nodeName !== nodeName || hasSandbox;

@@ -25,7 +25,7 @@ export const needsAttachment = (driver: string, object: CSIDriver | undefined): 
   driver !== localVolumeDriver && object?.spec.attachRequired !== false;
 
 /** Returns the name of the VolumeAttachment. Sidecars and backup tools compute it, too. */
-export const attachmentName = async ({ driver, volumeHandle }: CsiVolume, nodeName: string): Promise<string> =>
+export const volumeAttachmentName = async ({ driver, volumeHandle }: CsiVolume, nodeName: string): Promise<string> =>
   `csi-${await csiDigest(volumeHandle + driver + nodeName)}`;
 
 /** Returns SHA-256 as hexadecimal digits, as in the names and paths of CSI volumes. */

@@ -7,14 +7,14 @@
 import { invalid, notSupported } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { AdmissionPlugin } from "../plugin.ts";
-import { introducesImages, podImagesOf } from "../pod-images.ts";
+import { addsNewImages, podImagesOf } from "../pod-images.ts";
 
 export const alwaysPullImages: AdmissionPlugin = {
   name: "AlwaysPullImages",
   isOptional: true,
   isReusable: true,
   operations: ["CREATE", "UPDATE"],
-  matches: introducesImages,
+  matches: addsNewImages,
   admit({ object }) {
     for (const image of podImagesOf(object as Pod)) image.setPolicy("Always");
   },

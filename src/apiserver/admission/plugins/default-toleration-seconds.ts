@@ -7,7 +7,7 @@
 import {
   controllerOf,
   defaultTolerationsAnnotation,
-  fenceAfterMs,
+  fenceTimeoutMsOf,
   formatDefaultTolerations,
   impliedDefaultTolerations,
   notReadyTaint,
@@ -54,7 +54,7 @@ export function defaultTolerationSeconds(configured: DefaultTolerationSeconds): 
 }
 
 function timeFor(pod: Pod, isNew: boolean, configured: number | undefined): Pick<Toleration, "tolerationSeconds"> {
-  if (fenceAfterMs(pod) !== undefined) return { tolerationSeconds: configured ?? replacedSeconds };
+  if (fenceTimeoutMsOf(pod) !== undefined) return { tolerationSeconds: configured ?? replacedSeconds };
   if (controllerOf(pod) === undefined) return { tolerationSeconds: configured ?? barePodTolerationSeconds };
   // The controller pinned this pod to its node and would pin the replacement there too, so never evict it.
   if (isNew && pod.spec?.nodeName) return {};

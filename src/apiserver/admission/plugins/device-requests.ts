@@ -13,8 +13,8 @@ import type {
 } from "#api/types/resource.v1.ts";
 import {
   compileCel,
-  deviceEnvironment,
-  deviceSizeAt,
+  deviceCelEnvironment,
+  estimateDeviceFieldSize,
   estimateCost,
   expressionCostMax,
   formatType,
@@ -83,14 +83,14 @@ function requestErrors({ exactly, firstAvailable = [] }: DeviceRequest, path: st
 function selectorErrors(selectors: readonly DeviceSelector[] = [], path: string): FieldError[] {
   return selectors.flatMap(({ cel }, index) => {
     const expression = cel?.expression ?? "";
-    const { program, text } = compileCel(expression, deviceEnvironment);
+    const { program, text } = compileCel(expression, deviceCelEnvironment);
     const field = `${path}[${index}].cel.expression`;
     if (!program) return [invalidValue(field, expression, `compilation failed: ${text}`)];
     const type = formatType(program.type);
     if (type !== "bool" && type !== "dyn") {
       return [invalidValue(field, expression, `must evaluate to bool or the unknown type, not ${type}`)];
     }
-    const cost = estimateCost(expression, deviceEnvironment, deviceSizeAt);
+    const cost = estimateCost(expression, deviceCelEnvironment, estimateDeviceFieldSize);
     return cost > expressionCostMax ? [forbiddenField(field, "too complex, exceeds cost limit")] : [];
   });
 }

@@ -10,7 +10,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { LoadingCache } from "#lib/cache/index.ts";
 import { resourceName } from "../../registry/keys.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginConfiguration, PluginContext } from "../plugin.ts";
-import { introducesImages, podImagesOf } from "../pod-images.ts";
+import { addsNewImages, podImagesOf } from "../pod-images.ts";
 import { reviewStatusOf } from "../../outbound/review-server.ts";
 
 interface ImagePolicy {
@@ -78,7 +78,7 @@ export function imagePolicyWebhook(context: PluginContext): AdmissionPlugin {
       review = await reviewer(context, imagePolicy, given);
       allowsOnFailure = imagePolicy.defaultAllow;
     },
-    matches: introducesImages,
+    matches: addsNewImages,
     async validate(request) {
       const { definition, name, client } = request;
       const refuse = (why: string) => forbidden(resourceName(definition), name, why);

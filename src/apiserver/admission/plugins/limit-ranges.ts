@@ -3,7 +3,7 @@ import {
   compareQuantities,
   formatQuantity,
   parseAmounts,
-  podAmounts,
+  podResourceAmounts,
   tryParseQuantity,
   type ResourceAmounts,
   type Quantity,
@@ -57,7 +57,10 @@ export function podLimitViolations(pod: Pod, range: LimitRange): string[] {
     if (item.type === "Pod") {
       // The overhead belongs to the RuntimeClass, so the pod's author cannot reduce it.
       const own = { ...pod, spec: pod.spec && { ...pod.spec, overhead: undefined } };
-      return problems(item, { requests: podAmounts(own, "requests"), limits: podAmounts(own, "limits") });
+      return problems(item, {
+        requests: podResourceAmounts(own, "requests"),
+        limits: podResourceAmounts(own, "limits"),
+      });
     }
     if (item.type !== "Container") return [];
     return [...(pod.spec?.containers ?? []), ...(pod.spec?.initContainers ?? [])].flatMap(({ resources }) =>

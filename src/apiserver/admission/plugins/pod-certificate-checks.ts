@@ -4,7 +4,7 @@
  */
 import { type FieldError, forbiddenField, invalid, invalidValue, parseTime, semanticallyEqual } from "#api/index.ts";
 import type { PodCertificateRequest } from "#api/types/certificates.v1.ts";
-import { isSignedByOwnKey } from "#lib/pki/index.ts";
+import { hasValidCsrSignature } from "#lib/pki/index.ts";
 import { groupKindNameOf } from "../../registry/update-strategy.ts";
 import { type AdmissionPlugin, type AdmissionRequest, forResource, type PluginContext } from "../plugin.ts";
 import { isAuthorizedForSigner } from "./certificates.ts";
@@ -29,7 +29,7 @@ export function podCertificateChecks(context: PluginContext): AdmissionPlugin {
 
 async function checkProof({ object }: AdmissionRequest): Promise<FieldError | undefined> {
   const stub = Uint8Array.fromBase64((object as PodCertificateRequest).spec.stubPKCS10Request);
-  if (await isSignedByOwnKey(stub)) return undefined;
+  if (await hasValidCsrSignature(stub)) return undefined;
   return invalidValue("spec.stubPKCS10Request", "<value omitted>", "invalid signature");
 }
 

@@ -3,7 +3,14 @@
  *
  * @see k8s.io/kubernetes/plugin/pkg/admission/podresize
  */
-import { ApiError, forbidden, parseQuantity, podAmounts, quantityMilliValue, quantityValue } from "#api/index.ts";
+import {
+  ApiError,
+  forbidden,
+  parseQuantity,
+  podResourceAmounts,
+  quantityMilliValue,
+  quantityValue,
+} from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
 import { type AdmissionPlugin, forResource, type PluginContext } from "../plugin.ts";
@@ -31,7 +38,7 @@ export function podResizeValidator(context: PluginContext): AdmissionPlugin {
 }
 
 function lacksOf(pod: Pod, node: Node): string[] {
-  const requests = podAmounts(pod, "requests");
+  const requests = podResourceAmounts(pod, "requests");
   return ["cpu", "memory"].flatMap((name) => {
     const requested = requests.get(name);
     const allocatable = parseQuantity(getKey(node.status?.allocatable, name) ?? "0");

@@ -8,7 +8,7 @@
 import { forbidden, notFound, semanticallyEqual, type KubeObject } from "#api/index.ts";
 import type { ClusterRole, PolicyRule, Role, RoleBinding, RoleRef } from "#api/types/rbac.v1.ts";
 import { rbacGroup } from "../../authz/rbac-index.ts";
-import { compactRules, missingRules, quotedList, formatPolicyRule } from "../../authz/rule-cover.ts";
+import { compactRules, uncoveredPolicyRules, quotedList, formatPolicyRule } from "../../authz/rule-cover.ts";
 import { resourceName } from "../../registry/keys.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
 
@@ -40,7 +40,7 @@ async function checkRole(context: PluginContext, request: AdmissionRequest): Pro
   if (!isAggregated(object) && !isAggregated(old)) return;
   // An aggregated role can end up with any rule, because any role can be labeled to match its selector.
   const held = context.rulesHeld(user, namespace);
-  if (missingRules(held, everything).length === 0) return;
+  if (uncoveredPolicyRules(held, everything).length === 0) return;
   throw forbidden(resourceName(definition), name, "must have cluster-admin privileges to use the aggregationRule");
 }
 
@@ -76,7 +76,7 @@ function confirmHeld(
   rules: readonly PolicyRule[],
 ): void {
   const budget = { steps: stepsMax };
-  const missing = missingRules(context.rulesHeld(user, namespace), rules, budget);
+  const missing = uncoveredPolicyRules(context.rulesHeld(user, namespace), rules, budget);
   if (missing.length === 0 && budget.steps >= 0) return;
   if (missing.length === 0) {
     const why =

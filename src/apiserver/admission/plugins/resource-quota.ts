@@ -7,7 +7,7 @@
 import {
   type CountedObject,
   forbidden,
-  isInScope,
+  matchesQuotaScopes,
   positiveAmounts,
   quotaScopesOf,
   subtractAmounts,
@@ -69,7 +69,7 @@ function uncoveredResources(
   usedNames: readonly string[],
 ): string | undefined {
   const covered = quotas.flatMap(({ spec = {}, status }) =>
-    isInScope(spec, counted) ? Object.keys(status?.hard ?? {}) : [],
+    matchesQuotaScopes(spec, counted) ? Object.keys(status?.hard ?? {}) : [],
   );
   const missing = usedNames.filter(
     (name) => matchContains.some((part) => name.includes(part)) && !covered.includes(name),
@@ -84,7 +84,7 @@ function uncoveredScopes(
 ): string | undefined {
   const matching = (scopes: readonly ScopedResourceSelectorRequirement[]) =>
     scopes
-      .filter((scope) => isInScope({ scopeSelector: { matchExpressions: [scope] } }, counted))
+      .filter((scope) => matchesQuotaScopes({ scopeSelector: { matchExpressions: [scope] } }, counted))
       .map(({ scopeName }) => scopeName);
   const covered = quotas.flatMap(({ spec = {} }) => matching(quotaScopesOf(spec)));
   const missing = matching(matchScopes).filter((name) => !covered.includes(name));

@@ -19,8 +19,8 @@ import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin
 import { isStoredKind, typeOfObject } from "../kinds.ts";
 import { InvocationRound } from "../reinvocation.ts";
 import { runYielding } from "../run-yielding.ts";
-import { requestVariables, withParam } from "../request-variables.ts";
-import { convertObject, convertRequest, replaceContent } from "../versioned-request.ts";
+import { requestVariables, withParamsVariable } from "../request-variables.ts";
+import { convertObject, convertRequest, replaceObjectContent } from "../versioned-request.ts";
 import { type BoundPolicy, candidatePolicies, policySources } from "./bound-policies.ts";
 import { type PolicyInvocation, policyInvocationsOf } from "./invocations.ts";
 
@@ -92,7 +92,7 @@ async function runPolicy(
   const { subresource } = request;
   const of = { definition, subresource };
   const versioned = await convertRequest(context, request, definition);
-  const variables = withParam(await requestVariables(context, request, versioned), param);
+  const variables = withParamsVariable(await requestVariables(context, request, versioned), param);
   try {
     const matching = () => conditionsMatch(compiled.conditions, variables, policy.spec?.failurePolicy);
     if (!(await withAuthorizerDecisions(() => runYielding(context, matching())))) return undefined;
@@ -112,7 +112,7 @@ async function runPolicy(
   );
   const hasChanged = !equalJson(object, mutated.object);
   const back = { from: definition, to: request.definition, subresource };
-  if (hasChanged) replaceContent(request.object!, await convertObject(context, mutated.object, back));
+  if (hasChanged) replaceObjectContent(request.object!, await convertObject(context, mutated.object, back));
   return { hasChanged, failures: mutated.failures };
 }
 

@@ -19,7 +19,7 @@ import { resourceName } from "../../registry/keys.ts";
 import { withAuthorizerDecisions } from "../awaited-decisions.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
 import { runYielding } from "../run-yielding.ts";
-import { requestVariables, withParam } from "../request-variables.ts";
+import { requestVariables, withParamsVariable } from "../request-variables.ts";
 import { convertRequest } from "../versioned-request.ts";
 import { type BoundPolicy, candidatePolicies, policySources } from "./bound-policies.ts";
 import { policyInvocationsOf } from "./invocations.ts";
@@ -90,7 +90,7 @@ async function evaluate(
       if (compiled.failurePolicy !== "Ignore") report.deny({ policy: name, binding, message: invocation.message });
       continue;
     }
-    const known = withParam(await variables(invocation.definition), invocation.param);
+    const known = withParamsVariable(await variables(invocation.definition), invocation.param);
     const result = await withAuthorizerDecisions(() => runYielding(context, evaluateValidatingPolicy(compiled, known)));
     const actions = invocation.binding.spec?.validationActions ?? [];
     for (const { index, message, reason } of result.denials) {

@@ -1,11 +1,11 @@
 /** Polls the static manifest directories. A directory with an invalid manifest keeps its last valid objects. */
 import { type Cancel, repeat, type World } from "#lib/base/index.ts";
-import type { StaticDirectory } from "../plugin.ts";
+import type { StaticManifestDirectory } from "../plugin.ts";
 import { parseManifests } from "./manifests.ts";
 
 const rereadMs = 10_000;
 
-export class StaticDirectories {
+export class StaticManifestDirectories {
   /** Incremented whenever a directory's contents change. */
   changes = 0;
   readonly #world: World;
@@ -16,7 +16,7 @@ export class StaticDirectories {
   }
 
   /** Rejects if the initial load fails. */
-  async follow({ path, definitions, read, onChange }: StaticDirectory): Promise<void> {
+  async follow({ path, definitions, read, onChange }: StaticManifestDirectory): Promise<void> {
     const { clock, log, random } = this.#world;
     let known: string | undefined;
     let lastProblem: string | undefined;

@@ -1,6 +1,6 @@
 /** Parses the files in a `staticManifestsDir` into policies, bindings and webhook configurations (KEP-5793). Pure. */
 import {
-  decodeParsed,
+  decodeParsedObject,
   groupVersion,
   invalid,
   type KubeObject,
@@ -52,7 +52,7 @@ function decode(document: unknown, definitions: readonly ResourceDefinition[]): 
     const wanted = `${definitions.map((each) => each.kind).join(" or ")} of ${groupVersion(definitions[0]!)}`;
     throw new Error(`expected ${wanted}, found ${kind} of ${apiVersion}`);
   }
-  const { object, problems } = decodeParsed<KubeObject>(document, definition.type);
+  const { object, problems } = decodeParsedObject<KubeObject>(document, definition.type);
   if (problems.length > 0) throw new Error(problems.join(", "));
   const name = object.metadata?.name ?? "";
   if (!name.endsWith(staticNameSuffix)) throw new Error(`the name "${name}" must end with ${staticNameSuffix}`);

@@ -9,7 +9,7 @@ import { applyPatch, internalError, kinds, type KubeObject, type ResourceDefinit
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
 import { isStoredKind, typeOfObject } from "../kinds.ts";
 import { InvocationRound, type Reinvocation } from "../reinvocation.ts";
-import { convertObject, replaceContent } from "../versioned-request.ts";
+import { convertObject, replaceObjectContent } from "../versioned-request.ts";
 import { callWebhook, matchWebhook, mayMatchWebhooks, type WebhookInvocation } from "./call-webhook.ts";
 import { type AdmissionWebhook, webhookSources } from "./hooks.ts";
 
@@ -62,7 +62,7 @@ async function mutate(context: PluginContext, of: Omit<WebhookInvocation, "mayPa
   const patched = patchedObject(object, patch, { definition, subresource });
   if (equalJson(object, patched)) return false;
   const back = { from: definition, to: request.definition, subresource };
-  replaceContent(request.object, await convertObject(context, patched, back));
+  replaceObjectContent(request.object, await convertObject(context, patched, back));
   return true;
 }
 

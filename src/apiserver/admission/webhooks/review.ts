@@ -1,5 +1,5 @@
 /** AdmissionReview: the request to a webhook and its response. Pure. */
-import { ApiError, decodeParsed, type ResourceDefinition } from "#api/index.ts";
+import { ApiError, decodeParsedObject, type ResourceDefinition } from "#api/index.ts";
 import type { AdmissionResponse, AdmissionReview } from "#api/types/admission.v1.ts";
 import type { Status } from "#api/types/meta.v1.ts";
 import { isJsonObject } from "#lib/base/index.ts";
@@ -77,7 +77,7 @@ export function parseAdmissionResponse(answer: unknown, of: Expectation): Admiss
 
 function decodeResponse(answer: unknown): AdmissionResponse {
   const review = { response: (answer as Partial<AdmissionReview> | null)?.response ?? null };
-  const { response } = decodeParsed<AdmissionReview>(review, "admission/v1.AdmissionReview").object;
+  const { response } = decodeParsedObject<AdmissionReview>(review, "admission/v1.AdmissionReview").object;
   if (!response) throw new Error("webhook response was absent");
   return response;
 }

@@ -1,10 +1,16 @@
 /** Maps the claims of a JWT with a verified signature to a user. Pure. */
-import { boolType, fromJson, OutOfBudgetError, SharedBudget, toJson, type CelVariables } from "#api/cel/index.ts";
+import { boolType, fromJson, OutOfBudgetError, SharedCostBudget, toJson, type CelVariables } from "#api/cel/index.ts";
 import { type CompiledExpression, ExpressionError, evaluateExpression } from "#api/policies/index.ts";
 import { getKey } from "#lib/base/index.ts";
 import type { UserInfo } from "../../types.ts";
 import { TokenError } from "../token-authenticator.ts";
-import { claimsType, compileClaimsExpression, compileUserExpression, type JwtIssuer, userType } from "./issuer.ts";
+import {
+  jwtClaimsCelType,
+  compileClaimsExpression,
+  compileUserExpression,
+  type JwtIssuer,
+  userInfoCelType,
+} from "./issuer.ts";
 
 export type JwtClaims = Readonly<Record<string, unknown>>;
 
@@ -55,7 +61,7 @@ export function createClaimMapper(of: JwtIssuer): ClaimMapper {
   }));
 
   return (claims) => {
-    const evaluation = new Evaluation({ claims: fromJson(claims, claimsType) });
+    const evaluation = new Evaluation({ claims: fromJson(claims, jwtClaimsCelType) });
     const more = Object.fromEntries([
       ...credentialId(claims),
       ...expressions.extra.flatMap(({ key, value }) => {
@@ -83,7 +89,7 @@ export function createClaimMapper(of: JwtIssuer): ClaimMapper {
       if (getKey(claims, claim) !== requiredValue) throw new TokenError(`required claim ${claim} value does not match`);
     }
     evaluation.check(claimRules);
-    new Evaluation({ user: fromJson({ uid: "", extra: {}, ...user }, userType) }).check(userRules);
+    new Evaluation({ user: fromJson({ uid: "", extra: {}, ...user }, userInfoCelType) }).check(userRules);
     return user;
   };
 }
@@ -96,7 +102,7 @@ const stepsMax = 1_000_000;
 
 class Evaluation {
   readonly #variables: CelVariables;
-  readonly #budget = new SharedBudget({ steps: stepsMax });
+  readonly #budget = new SharedCostBudget({ steps: stepsMax });
 
   constructor(variables: CelVariables) {
     this.#variables = variables;

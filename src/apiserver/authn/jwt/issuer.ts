@@ -80,15 +80,15 @@ export const issuerSchema: Schema = {
 
 const strings = listType(stringType);
 const functions = kubernetesFunctions;
-export const userType = objectType("kubernetes.UserInfo", {
+export const userInfoCelType = objectType("kubernetes.UserInfo", {
   username: stringType,
   uid: stringType,
   groups: strings,
   extra: mapType(stringType, strings),
 });
-export const claimsType = mapType(stringType, dynType);
-const onClaims: CelEnvironment = { variables: { claims: claimsType }, functions };
-const onUser: CelEnvironment = { variables: { user: userType }, functions };
+export const jwtClaimsCelType = mapType(stringType, dynType);
+const onClaims: CelEnvironment = { variables: { claims: jwtClaimsCelType }, functions };
+const onUser: CelEnvironment = { variables: { user: userInfoCelType }, functions };
 
 export const compileClaimsExpression = (text: string, ...returns: readonly CelType[]): CompiledExpression =>
   compileExpression(text, onClaims, returns);

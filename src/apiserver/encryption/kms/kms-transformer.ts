@@ -12,24 +12,24 @@
 import { errorMessage, repeat, type World } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import type { KmsConfiguration } from "../configuration.ts";
-import { aesGcm, type Cipher, generateEncryptionKey, seededGcm } from "../ciphers.ts";
+import { aesGcm, type Cipher, generateEncryptionKey, seedDerivedAesGcm } from "../ciphers.ts";
 import { utf8BytesOf, hasBytePrefix, type Transformer } from "../transformer.ts";
 import { type KmsAnnotation, dekSourceTypes, EncryptedObject, type KmsStatus } from "./kms-api.ts";
 
 /** A client of the plugin. Calls reject on timeout. */
 export interface KmsService {
   status(): Promise<KmsStatus>;
-  encrypt(plain: Uint8Array): Promise<SealedSeed>;
-  decrypt(sealed: SealedSeed): Promise<Uint8Array>;
+  encrypt(plain: Uint8Array): Promise<EncryptedDekSeed>;
+  decrypt(sealed: EncryptedDekSeed): Promise<Uint8Array>;
 }
 
-export interface SealedSeed {
+export interface EncryptedDekSeed {
   readonly ciphertext: Uint8Array;
   readonly keyId: string;
   readonly annotations: readonly KmsAnnotation[];
 }
 
-interface WriteSeed extends SealedSeed {
+interface WriteSeed extends EncryptedDekSeed {
   readonly cipher: Cipher;
   /** Expiry on the monotonic clock. After it, nothing is encrypted until the plugin confirms the key. */
   readonly expiresMs: number;
@@ -156,7 +156,7 @@ export class KmsTransformer implements Transformer {
       request = this.#service
         .decrypt({ ciphertext, keyId, annotations })
         .then(
-          (source) => (type === dekSourceTypes.seed ? seededGcm(source) : aesGcm(source)),
+          (source) => (type === dekSourceTypes.seed ? seedDerivedAesGcm(source) : aesGcm(source)),
           (cause: unknown) => {
             throw new Error(`failed to decrypt DEK, error: ${errorMessage(cause)}`, { cause });
           },
@@ -202,7 +202,7 @@ export class KmsTransformer implements Transformer {
     if (!Buffer.from(await this.#service.decrypt(sealed)).equals(source)) {
       throw new Error("the plugin does not decrypt its own ciphertext correctly");
     }
-    const cipher = seededGcm(source);
+    const cipher = seedDerivedAesGcm(source);
     this.#ciphers.set(`${dekSourceTypes.seed} ${sealed.keyId} ${sealed.ciphertext.toBase64()}`, cipher);
     const isChange = this.#seed?.keyId !== sealed.keyId;
     this.#seed = { ...sealed, cipher, expiresMs };

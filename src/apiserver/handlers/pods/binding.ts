@@ -20,7 +20,7 @@ import type { DeepReadonly } from "#lib/base/index.ts";
 import { shallowCopyOf } from "../../registry/copy.ts";
 import { internalStrategy, prepareUpdate } from "../../registry/update-strategy.ts";
 import { decodeKind, isDryRun } from "../write/decode.ts";
-import { admitUnstoredObject, checkName, setNamespace, writeRequest, type ResourceRequest } from "../request.ts";
+import { admitVirtualObject, checkName, setNamespace, writeRequest, type ResourceRequest } from "../request.ts";
 import { jsonResponse, successStatus } from "../response/responses.ts";
 
 const pods = { group: "", resource: "pods" };
@@ -45,8 +45,8 @@ export async function bindPodToNode(request: ResourceRequest, binding: Binding):
   const ofPod = { ...request, definition, info: { ...info, name, subresource: "binding" } };
   const creation = { operation: "CREATE", object: binding as KubeObject, dryRun } as const;
   // A request for `bindings` is admitted under both names, so that it cannot bypass a policy for either.
-  if (info.subresource === "") await admitUnstoredObject({ ...request, info: { ...info, name } }, creation);
-  await admitUnstoredObject(ofPod, creation);
+  if (info.subresource === "") await admitVirtualObject({ ...request, info: { ...info, name } }, creation);
+  await admitVirtualObject(ofPod, creation);
   checkTarget(binding);
   const write = {
     ...writeRequest(request, dryRun),

@@ -9,7 +9,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import type { DeleteOptions } from "#api/types/meta.v1.ts";
 import { decodeKind, isDryRun, unsafeDeleteOption } from "../write/decode.ts";
 import { resolveDeleteOptions } from "../write/delete.ts";
-import { admitUnstoredObject, checkName, setNamespace, writeRequest, type ResourceRequest } from "../request.ts";
+import { admitVirtualObject, checkName, setNamespace, writeRequest, type ResourceRequest } from "../request.ts";
 import { jsonResponse, successStatus } from "../response/responses.ts";
 
 interface Eviction extends KubeObject {
@@ -29,7 +29,7 @@ export async function handleEviction(request: ResourceRequest): Promise<Response
     throw invalid({ group: "policy", kind: "Eviction", name: info.name }, [error]);
   }
   const dryRun = isDryRun(context, eviction.deleteOptions?.dryRun);
-  await admitUnstoredObject(request, { operation: "CREATE", object: eviction, dryRun });
+  await admitVirtualObject(request, { operation: "CREATE", object: eviction, dryRun });
   const deletion = {
     ...resolveDeleteOptions(definition, eviction.deleteOptions ?? {}),
     prepare: (pod: KubeObject) => setDisruptionTarget(pod as Pod, context.nowMs),

@@ -3,10 +3,10 @@ import { errorMessage, joinHostPort } from "#lib/base/index.ts";
 import { ApiError, kubeletEndpointOf, kubeletPortDefault, notFound, serviceUnavailable } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { KubeletTarget } from "../../types.ts";
-import type { ServerParts } from "../server-parts.ts";
+import type { ApiServerDependencies } from "../server-parts.ts";
 
 export async function kubeletTargetOf(
-  parts: Pick<ServerParts, "registry" | "versions">,
+  parts: Pick<ApiServerDependencies, "registry" | "versions">,
   nodeName: string,
 ): Promise<KubeletTarget> {
   const definition = parts.versions.find({ group: "", version: "v1", resource: "nodes" });

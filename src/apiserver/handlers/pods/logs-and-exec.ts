@@ -15,7 +15,7 @@ import { parseBooleanParam } from "../../request-info.ts";
 import { kubeletTargetOf, dialKubelet } from "./kubelet-target.ts";
 import { logQueryOf } from "./log-options.ts";
 import { authorizeRunAs } from "./run-as.ts";
-import { admitUnstoredObject, type ResourceRequest } from "../request.ts";
+import { admitVirtualObject, type ResourceRequest } from "../request.ts";
 
 export async function handleLog(request: ResourceRequest): Promise<Response> {
   const { parts, context, info } = request;
@@ -40,7 +40,7 @@ export async function handleLog(request: ResourceRequest): Promise<Response> {
 export async function handleExec(request: ResourceRequest, subresource: Subresource): Promise<Response> {
   const { info } = request;
   const options = execOptions(request, subresource);
-  await admitUnstoredObject(request, { operation: "CONNECT", object: options as unknown as KubeObject, dryRun: false });
+  await admitVirtualObject(request, { operation: "CONNECT", object: options as unknown as KubeObject, dryRun: false });
   const pod = await podOf(request);
   const container = containerOf(pod, options.container ?? "");
   const query = new URLSearchParams();
@@ -85,7 +85,7 @@ export async function handlePortForward(request: ResourceRequest): Promise<Respo
   const { context, info } = request;
   const ports = context.url.searchParams.getAll("ports").flatMap((each) => each.split(",").map(Number));
   const options: PodPortForwardOptions = { kind: "PodPortForwardOptions", apiVersion: "v1", ports };
-  await admitUnstoredObject(request, { operation: "CONNECT", object: options as KubeObject, dryRun: false });
+  await admitVirtualObject(request, { operation: "CONNECT", object: options as KubeObject, dryRun: false });
   const pod = await podOf(request);
   const query = new URLSearchParams();
   for (const port of options.ports ?? []) query.append("port", String(port));

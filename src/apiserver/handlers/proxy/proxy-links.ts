@@ -11,7 +11,7 @@ interface Origin {
 
 export function rewriteLinks(prefix: string, answer: Response, origin: Origin): Response {
   const location = answer.headers.get("location");
-  if (location !== null) answer.headers.set("location", proxiedLink(prefix, location, origin));
+  if (location !== null) answer.headers.set("location", rewriteProxiedUrl(prefix, location, origin));
   const isPage = answer.headers.get("content-type")?.startsWith("text/html") ?? false;
   if (!isPage || answer.body === null || answer.headers.has("content-encoding")) return answer;
   answer.headers.delete("content-length");
@@ -20,7 +20,7 @@ export function rewriteLinks(prefix: string, answer: Response, origin: Origin): 
     rewriter.on(`[${name}]`, {
       element(element) {
         const link = element.getAttribute(name);
-        if (link !== null) element.setAttribute(name, proxiedLink(prefix, link, origin));
+        if (link !== null) element.setAttribute(name, rewriteProxiedUrl(prefix, link, origin));
       },
     });
   }
@@ -28,7 +28,7 @@ export function rewriteLinks(prefix: string, answer: Response, origin: Origin): 
 }
 
 /** Relative links and links to other hosts are unchanged. */
-export function proxiedLink(prefix: string, link: string, { host, addresses }: Origin): string {
+export function rewriteProxiedUrl(prefix: string, link: string, { host, addresses }: Origin): string {
   const absolute = /^(?:https?:)?\/\/([^/?#]*)(.*)$/i.exec(link);
   if (absolute && absolute[1] !== host && !addresses.includes(absolute[1]!)) return link;
   const path = absolute ? absolute[2] || "/" : link;

@@ -4,7 +4,7 @@ import { badRequest, findCondition, notFound, serviceUnavailable, type KubeObjec
 import type { Pod } from "#api/types/core.v1.ts";
 import { serviceAddresses, type ServiceResolver } from "../../outbound/target.ts";
 
-export interface ProxyName {
+export interface ProxyTargetName {
   readonly isTls: boolean;
   readonly name: string;
   /** A port number or name. Empty for the default port. */
@@ -12,7 +12,7 @@ export interface ProxyName {
 }
 
 /** Parses `name`, `name:port` or `scheme:name:port`. */
-export function parseProxyName(text: string, resource: string): ProxyName {
+export function parseProxyName(text: string, resource: string): ProxyTargetName {
   const parts = text.split(":");
   const [scheme, name, port] = parts.length === 3 ? parts : ["", ...parts];
   if (!name || parts.length > 3 || !["", "http", "https"].includes(scheme!)) {
@@ -28,28 +28,28 @@ export function splitProxyPath(path: string, plural: string): { readonly own: st
 }
 
 /** Returns `host:port`. */
-export function podAddress(pod: Pod, { port }: ProxyName): string {
+export function podAddress(pod: Pod, { port }: ProxyTargetName): string {
   const ports = (pod.spec?.containers ?? []).flatMap((container) => container.ports ?? []);
   const number = /^\d+$/.test(port)
     ? Number(port)
     : ports.find((each) => port === "" || each.name === port)?.containerPort;
   const address = pod.status?.podIP ?? "";
   if (address === "") throw serviceUnavailable(`pod ${JSON.stringify(pod.metadata.name)} has no address yet`);
-  if (!holdsPodIp(pod)) throw serviceUnavailable(`pod ${JSON.stringify(pod.metadata.name)} is not running`);
+  if (!ownsPodIp(pod)) throw serviceUnavailable(`pod ${JSON.stringify(pod.metadata.name)} is not running`);
   if (number === undefined && port !== "")
     throw notFound({ group: "", resource: "pods" }, `${pod.metadata.name}:${port}`);
   return joinHostPort(address, number ?? 80);
 }
 
 /** A pod's address is released with its sandbox, but may stay in its status. */
-export const holdsPodIp = ({ status }: Pod): boolean =>
+export const ownsPodIp = ({ status }: Pod): boolean =>
   status?.phase !== "Succeeded" &&
   status?.phase !== "Failed" &&
   findCondition(status?.conditions, "PodReadyToStartContainers")?.status !== "False";
 
 export function serviceEndpoints(
   service: KubeObject,
-  { name, port }: ProxyName,
+  { name, port }: ProxyTargetName,
   backends: ServiceResolver,
 ): readonly string[] {
   const { namespace = "" } = service.metadata;

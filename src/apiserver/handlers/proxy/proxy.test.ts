@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { rewriteLinks, proxiedLink } from "./proxy-links.ts";
+import { rewriteLinks, rewriteProxiedUrl } from "./proxy-links.ts";
 import { checkProxyableAddress, parseProxyName, podAddress, splitProxyPath } from "./proxy-target.ts";
 
 const own = "/api/v1/namespaces/default/services/web/proxy";
@@ -53,7 +53,7 @@ describe("links in proxied responses", () => {
     ["https://elsewhere/x", "https://elsewhere/x"],
     ["//elsewhere/x", "//elsewhere/x"],
     ["mailto:a@b", "mailto:a@b"],
-  ])("%s is rewritten to %s", (link, expected) => expect(proxiedLink(own, link, origin)).toBe(expected));
+  ])("%s is rewritten to %s", (link, expected) => expect(rewriteProxiedUrl(own, link, origin)).toBe(expected));
 
   test("are rewritten only in HTML pages and redirects", async () => {
     const page = '<a href="/x">x</a><img src="y.png">';

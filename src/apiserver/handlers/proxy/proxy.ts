@@ -15,15 +15,15 @@ import { kubeletTargetOf, dialKubelet } from "../pods/kubelet-target.ts";
 import { rewriteLinks } from "./proxy-links.ts";
 import {
   checkProxyableAddress,
-  holdsPodIp,
+  ownsPodIp,
   parseProxyName,
   podAddress,
   serviceEndpoints,
   splitProxyPath,
 } from "./proxy-target.ts";
-import type { ProxyName } from "./proxy-target.ts";
+import type { ProxyTargetName } from "./proxy-target.ts";
 import { withSandboxCsp } from "./sandbox.ts";
-import { admitUnstoredObject, type ResourceRequest } from "../request.ts";
+import { admitVirtualObject, type ResourceRequest } from "../request.ts";
 
 export async function handleProxy(request: ResourceRequest, subresource: Subresource): Promise<Response> {
   return withSandboxCsp(await forward(request, subresource), request.context);
@@ -40,7 +40,7 @@ async function forward(request: ResourceRequest, { kind }: Subresource): Promise
     return new Response(null, { status: 301, headers: { location: `${own}/${context.url.search}` } });
   }
   const options = { kind, apiVersion: "v1", path: passed } as unknown as KubeObject;
-  await admitUnstoredObject(request, { operation: "CONNECT", object: options, dryRun: false });
+  await admitVirtualObject(request, { operation: "CONNECT", object: options, dryRun: false });
 
   const target = parseProxyName(info.name, definition.plural);
   const kubelet = definition.plural === "nodes" ? await kubeletTargetOf(request.parts, target.name) : undefined;
@@ -56,7 +56,7 @@ async function forward(request: ResourceRequest, { kind }: Subresource): Promise
 
 async function addressesOf(
   request: ResourceRequest,
-  target: ProxyName,
+  target: ProxyTargetName,
 ): Promise<Pick<Outbound, "addresses" | "destination">> {
   const { parts, definition, info } = request;
   const found = parts.registry.decode(definition, await parts.registry.get(definition, { ...info, name: target.name }));
@@ -82,7 +82,7 @@ function checkSoleHolder({ parts, definition }: ResourceRequest, { metadata, spe
     .list("")
     .filter((entry) => entry.selectable(definition).fields["status.podIP"] === status!.podIP)
     .map((entry) => parts.versions.decode(definition, entry) as Pod)
-    .some((other) => other.metadata.namespace !== metadata.namespace && holdsPodIp(other));
+    .some((other) => other.metadata.namespace !== metadata.namespace && ownsPodIp(other));
   if (isShared) throw serviceUnavailable(`another pod has the address of pod ${JSON.stringify(metadata.name)}`);
 }
 

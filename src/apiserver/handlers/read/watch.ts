@@ -6,7 +6,7 @@ import {
   type WatchChunk,
   WatchStream,
   type WatchEncoders,
-  type WatchStart,
+  type WatchInitialEvents,
   type WatchStreamOptions,
 } from "../../cache/watch-stream.ts";
 import type { CacheEntry, CacheEvent, EncodedWatchEvent } from "../../cache/entry.ts";
@@ -118,7 +118,7 @@ async function becomeFresh(cache: WatchCache, parameters: WatchParameters): Prom
 }
 
 interface Beginning {
-  readonly start: WatchStart;
+  readonly start: WatchInitialEvents;
   readonly source: WatchStreamOptions["cache"];
   /** Holds events that are waiting for conversion. */
   readonly queue?: CacheWatcher;
@@ -142,7 +142,7 @@ async function beginCustom(request: WatchRequest, parameters: WatchParameters): 
   const { definition, trigger } = selection;
   const { revision } = cache;
   const source = new ConvertingWatcher(definition, cache.resource(definition), trigger);
-  let start: WatchStart | undefined;
+  let start: WatchInitialEvents | undefined;
   try {
     const stored = startOf(request, parameters);
     if (stored?.events) start = await convertEvents(definition, stored.events);

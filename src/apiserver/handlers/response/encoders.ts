@@ -7,7 +7,7 @@ import {
   wrapInEnvelope,
   groupVersion,
   type KubeObject,
-  type LocalWatchEvent,
+  type InProcessWatchEvent,
   protobufMediaType,
   type ResourceDefinition,
   type StructType,
@@ -35,7 +35,7 @@ export interface ServedVersion {
  * Returns the object in the version of the definition. If that is the storage version, the JSON is the stored bytes
  * with the resourceVersion inserted.
  */
-export function objectBytes(
+export function encodedObjectBytes(
   served: ServedVersion,
   stored: StoredValue,
   encoding: "json" | "protobuf",
@@ -83,7 +83,7 @@ export function servedObjectOf({ versions, definition }: ServedVersion, stored: 
  * Returns the object for in-process clients, without managedFields. If no conversion is needed, all clients share the
  * same object.
  */
-export function localObjectOf(served: ServedVersion, stored: StoredValue): DeepReadonly<KubeObject> {
+export function inProcessObjectOf(served: ServedVersion, stored: StoredValue): DeepReadonly<KubeObject> {
   if (stored.revision > 0 && served.versions.isStorage(served.definition)) return decodeWithoutManagedFields(stored);
   return stripManagedFields(servedObjectOf(served, stored));
 }
@@ -127,7 +127,7 @@ function createWatchEncoders(options: WatchForm): WatchEncoders {
     case "object": {
       const plain: EventEncoder = {
         key: of,
-        encode: (type, entry) => frame(type, objectBytes(options, entry, streamed)),
+        encode: (type, entry) => frame(type, encodedObjectBytes(options, entry, streamed)),
       };
       return { error, first: plain, rest: plain, bookmark: (object) => event("BOOKMARK", object) };
     }
@@ -155,13 +155,13 @@ function createWatchEncoders(options: WatchForm): WatchEncoders {
 }
 
 /** Returns the encoders for in-process watchers, which share the same objects. Nothing is serialized. */
-export function localEncoders(served: ServedVersion, form: "object" | "metadata"): WatchEncoders {
-  const event = (type: WatchEventType, object: object): LocalWatchEvent => ({ type, object: object as KubeObject });
+export function inProcessEncoders(served: ServedVersion, form: "object" | "metadata"): WatchEncoders {
+  const event = (type: WatchEventType, object: object): InProcessWatchEvent => ({ type, object: object as KubeObject });
   const inForm = (object: DeepReadonly<KubeObject>) =>
     form === "metadata" ? partialMetadata(object as KubeObject) : object;
   const plain: EventEncoder = {
     key: `local ${form} ${groupVersion(served.definition)}`,
-    encode: (type, entry) => event(type, inForm(localObjectOf(served, entry))),
+    encode: (type, entry) => event(type, inForm(inProcessObjectOf(served, entry))),
   };
   return {
     first: plain,
@@ -181,7 +181,7 @@ export interface ObjectFormat extends NegotiatedFormat {
 
 export function encodeObject(served: ServedVersion, stored: StoredValue, format: ObjectFormat): Uint8Array {
   const { form, encoding, isIndented } = format;
-  if (form === "object" && encoding === "protobuf") return concatBytes(objectBytes(served, stored, "protobuf"));
+  if (form === "object" && encoding === "protobuf") return concatBytes(encodedObjectBytes(served, stored, "protobuf"));
   const object = servedObjectOf(served, stored);
   const { resourceVersion } = object.metadata;
   const { definition } = served;

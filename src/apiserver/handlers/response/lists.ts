@@ -22,14 +22,14 @@ import {
   type ServedVersion,
 } from "./encoders.ts";
 import { toResponseForm } from "./forms.ts";
-import type { MessageCache } from "./message-cache.ts";
+import type { ProtobufMessageCache } from "./message-cache.ts";
 
 export interface EncodedList {
   readonly entries: readonly CacheEntry[];
   readonly metadata: ListMeta;
   readonly format: ObjectFormat;
   readonly pause: YieldIfDue;
-  readonly messages: MessageCache | undefined;
+  readonly messages: ProtobufMessageCache | undefined;
 }
 
 export async function encodeEntries(served: ServedVersion, list: EncodedList): Promise<readonly Uint8Array[]> {

@@ -2,13 +2,13 @@ import { expect, test } from "bun:test";
 import { kinds } from "#api/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { CacheEntry } from "../../cache/entry.ts";
-import { MessageCache } from "./message-cache.ts";
+import { ProtobufMessageCache } from "./message-cache.ts";
 
 const newEntry = () => new CacheEntry({ key: "k", namespace: "", name: "n", value: new Uint8Array(), revision: 1 });
 
 test("caches a message per entry and version, for a minute, up to the size limit", async () => {
   const world = createFakeWorld();
-  const cache = new MessageCache(world.clock);
+  const cache = new ProtobufMessageCache(world.clock);
   const isKept = (entry: CacheEntry, definition = kinds.events, bytes = 1) => {
     const fresh = new Uint8Array(bytes);
     return cache.get(definition, entry, () => fresh) !== fresh;

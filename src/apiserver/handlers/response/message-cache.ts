@@ -10,7 +10,7 @@ const keptMs = 60_000;
 /** Maximum cache size, enough for 25,000 small pods. */
 const bytesMax = 32 * 1024 * 1024;
 
-export class MessageCache {
+export class ProtobufMessageCache {
   readonly #clock: Pick<Clock, "after">;
   /** A changed object gets a new cache entry, so a message is never stale. */
   readonly #messages = new Map<ResourceDefinition, WeakMap<CacheEntry, Uint8Array>>();

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { negotiateMediaType, negotiateStream, wantsIndentation } from "./negotiate.ts";
+import { negotiateMediaType, negotiateStream, wantsPrettyPrint } from "./negotiate.ts";
 
 const outcome = (negotiated: () => { readonly encoding: string; readonly form: string }): string => {
   try {
@@ -77,5 +77,5 @@ test.each([
   ["?pretty=true", "kubectl/v1.36", true],
   ["?pretty=0", "curl/8.1", false],
 ])("decides whether to pretty-print for %s %s", (query, agent, expected) => {
-  expect(wantsIndentation(new URL(`https://api/${query}`), new Headers({ "user-agent": agent }))).toBe(expected);
+  expect(wantsPrettyPrint(new URL(`https://api/${query}`), new Headers({ "user-agent": agent }))).toBe(expected);
 });

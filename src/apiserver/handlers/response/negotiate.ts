@@ -134,7 +134,7 @@ function formOf({ parameters }: MediaType, isList: boolean): ObjectForm | undefi
 }
 
 /** Reports whether to indent JSON: if the query requests it, and for browsers and command-line tools. */
-export function wantsIndentation(url: URL, headers: Headers): boolean {
+export function wantsPrettyPrint(url: URL, headers: Headers): boolean {
   const asked = url.search.includes("pretty") ? url.searchParams.get("pretty") : null;
   if (asked) return /^(1|t|true)$/i.test(asked);
   return /^(curl|Wget|Mozilla\/5\.0)/.test(headers.get("user-agent") ?? "");

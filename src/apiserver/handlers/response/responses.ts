@@ -2,8 +2,8 @@
 import { concatBytes } from "#lib/base/index.ts";
 import {
   typeOfObject,
-  localResponse,
-  acceptsLocalObjects,
+  inProcessResponse,
+  acceptsInProcessObjects,
   type ApiError,
   type KubeObject,
   type ResourceDefinition,
@@ -15,22 +15,22 @@ import type { StoredObject } from "../../registry/object-store.ts";
 import {
   encodeDocument,
   encodeObject,
-  localObjectOf,
+  inProcessObjectOf,
   newline,
-  objectBytes,
+  encodedObjectBytes,
   type ObjectFormat,
   protobufType,
   type ServedVersion,
 } from "./encoders.ts";
 import { toResponseForm } from "./forms.ts";
 import { encodeEntries } from "./lists.ts";
-import type { MessageCache } from "./message-cache.ts";
+import type { ProtobufMessageCache } from "./message-cache.ts";
 import {
   acceptedEncoding,
   contentTypes,
   negotiateMediaType,
   negotiateEncoding,
-  wantsIndentation,
+  wantsPrettyPrint,
   type Encoding,
   type NegotiatedFormat,
 } from "./negotiate.ts";
@@ -41,7 +41,7 @@ export interface ObjectResponseOptions extends ServedVersion {
 }
 
 /** Returns the encoding and form for the client. Throws NotAcceptable. */
-export function negotiateObject(
+export function negotiateObjectFormat(
   context: RequestContext,
   definition: ResourceDefinition,
   isList: boolean,
@@ -60,15 +60,15 @@ export function objectResponse(
   const { item } = context;
   if (item !== undefined) {
     item.answer = {
-      bytes: () => objectBytes(options, stored, "json"),
-      document: () => localObjectOf(options, stored),
+      bytes: () => encodedObjectBytes(options, stored, "json"),
+      document: () => inProcessObjectOf(options, stored),
     };
     return itemResponse(code);
   }
-  if (acceptsLocalObjects(context.request)) return localResponse(localObjectOf(options, stored), code);
-  const { encoding, form } = negotiateObject(context, definition, false);
-  if (form === "object" && encoding === "json" && !wantsIndentation(context.url, context.request.headers)) {
-    return bytesResponse(objectBytes(options, stored, "json"), { encoding, code });
+  if (acceptsInProcessObjects(context.request)) return inProcessResponse(inProcessObjectOf(options, stored), code);
+  const { encoding, form } = negotiateObjectFormat(context, definition, false);
+  if (form === "object" && encoding === "json" && !wantsPrettyPrint(context.url, context.request.headers)) {
+    return bytesResponse(encodedObjectBytes(options, stored, "json"), { encoding, code });
   }
   const format = { ...formatOf(context), form, encoding };
   const { offloader } = context;
@@ -84,17 +84,17 @@ export function objectResponse(
 function formatOf({ url, request, nowMs }: RequestContext): Omit<ObjectFormat, "form" | "encoding"> {
   const asked = url.searchParams.get("includeObject");
   const includeObject = asked === "None" || asked === "Object" ? asked : "Metadata";
-  return { includeObject, nowMs, isIndented: wantsIndentation(url, request.headers) };
+  return { includeObject, nowMs, isIndented: wantsPrettyPrint(url, request.headers) };
 }
 
 /** Responds with `entries` in order. Later changes of the cache do not affect the response. */
 export async function listResponse(
-  options: ObjectResponseOptions & { readonly messages?: MessageCache },
+  options: ObjectResponseOptions & { readonly messages?: ProtobufMessageCache },
   entries: readonly CacheEntry[],
   metadata: ListMeta,
 ): Promise<Response> {
   const { context, definition, messages } = options;
-  const negotiated = negotiateObject(context, definition, true);
+  const negotiated = negotiateObjectFormat(context, definition, true);
   const format = { ...formatOf(context), ...negotiated };
   const chunks = await encodeEntries(options, {
     entries,
@@ -113,20 +113,20 @@ const objectsPerTurn = 1_000;
  * Responds with a list to an in-process client. There may be a million objects to decode, so it yields to other
  * requests.
  */
-export async function localListResponse(
+export async function inProcessListResponse(
   options: ObjectResponseOptions,
   entries: readonly CacheEntry[],
   metadata: ListMeta,
   nextTurn: () => Promise<void>,
 ): Promise<Response> {
-  const { form } = negotiateObject(options.context, options.definition, true);
+  const { form } = negotiateObjectFormat(options.context, options.definition, true);
   const objects: KubeObject[] = [];
   for (const entry of entries) {
     if (objects.length > 0 && objects.length % objectsPerTurn === 0) await nextTurn();
-    objects.push(localObjectOf(options, entry) as KubeObject);
+    objects.push(inProcessObjectOf(options, entry) as KubeObject);
   }
   const { definition } = options;
-  return localResponse(
+  return inProcessResponse(
     toResponseForm(objects, metadata, { ...formatOf(options.context), definition, form, isList: true }),
   );
 }
@@ -155,7 +155,7 @@ function derived(
   metadata: ListMeta,
   of: { readonly definition: ResourceDefinition; readonly isList: boolean },
 ): Response {
-  const { encoding, form } = negotiateObject(context, of.definition, of.isList);
+  const { encoding, form } = negotiateObjectFormat(context, of.definition, of.isList);
   const document = toResponseForm(objects, metadata, { ...formatOf(context), ...of, form });
   return documentResponse(context, document, { encoding, code: 200 });
 }
@@ -179,7 +179,7 @@ export function documentResponse(
     item.answer = { bytes: () => [encodeDocument(document, "json")], document: () => document };
     return itemResponse(code);
   }
-  const bytes = encodeDocument(document, encoding, wantsIndentation(url, request.headers));
+  const bytes = encodeDocument(document, encoding, wantsPrettyPrint(url, request.headers));
   return bytesResponse(encoding === "json" ? [bytes, newline] : [bytes], of);
 }
 

@@ -7,10 +7,10 @@
 import {
   badRequest,
   decodeBody,
-  localResponse,
+  inProcessResponse,
   methodNotAllowed,
-  sentLocalObject,
-  acceptsLocalObjects,
+  inProcessRequestObject,
+  acceptsInProcessObjects,
 } from "#api/index.ts";
 import { concatBytes, readJson } from "#lib/base/index.ts";
 import type { RequestTimeout } from "../../request-timeout.ts";
@@ -55,7 +55,7 @@ export function isBatch(info: RequestInfo): info is ResourceRequestInfo {
 
 /** Estimates the number of items before the body is read. */
 export function batchSize({ request }: RequestContext): number {
-  const { items }: SentBatch = sentLocalObject(request) ?? {};
+  const { items }: SentBatch = inProcessRequestObject(request) ?? {};
   return Array.isArray(items) ? items.length : Number(request.headers.get("content-length") ?? "0") / itemBytes;
 }
 
@@ -68,10 +68,10 @@ export async function handleBatch(context: RequestContext, serve: Serve, limit: 
   if (request.method !== "POST") throw methodNotAllowed(batchResource, request.method.toLowerCase());
   const requestOf = requestFactory(request);
   const items = (await readItems(context)).map((item, index) => itemContext(context, item, { index, requestOf }));
-  if (acceptsLocalObjects(request)) {
+  if (acceptsInProcessObjects(request)) {
     const documents = items.map((item) => documentOf(item, serve));
     context.work = Promise.allSettled(documents);
-    return localResponse({ ...typeOfResult, items: withTimeLimit(documents, context.work, limit) });
+    return inProcessResponse({ ...typeOfResult, items: withTimeLimit(documents, context.work, limit) });
   }
   const answering: Promise<readonly Uint8Array[]>[] = [];
   const budget = { bytesLeft: answerBytesMax };
@@ -126,7 +126,7 @@ async function readBatch(context: RequestContext): Promise<SentBatch> {
 }
 
 async function readItems(context: RequestContext): Promise<readonly SentItem[]> {
-  const { items }: SentBatch = sentLocalObject(context.request) ?? (await readBatch(context));
+  const { items }: SentBatch = inProcessRequestObject(context.request) ?? (await readBatch(context));
   if (!Array.isArray(items)) throw badRequest("items must be a list of requests: method, path, body");
   if (items.length > batchItemsMax) {
     throw badRequest(`a batch has at most ${batchItemsMax} items; this one has ${items.length}`);

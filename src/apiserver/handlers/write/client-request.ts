@@ -4,7 +4,7 @@ import { lookupTable } from "#lib/base/index.ts";
 import type { ClientRequest } from "../../admission/plugin.ts";
 import type { RequestContext } from "../../context.ts";
 import type { ResourceRequestInfo } from "../../request-info.ts";
-import type { ServerParts } from "../server-parts.ts";
+import type { ApiServerDependencies } from "../server-parts.ts";
 
 /** Admission sees a patch as an update. */
 const kindOfVerb = lookupTable<string>({
@@ -16,7 +16,7 @@ const kindOfVerb = lookupTable<string>({
 });
 
 interface Source {
-  readonly parts: ServerParts;
+  readonly parts: ApiServerDependencies;
   readonly context: RequestContext;
   readonly info: ResourceRequestInfo;
 }

@@ -3,7 +3,7 @@ import { cloneJson } from "#lib/base/index.ts";
 import {
   badRequest,
   decodeBody,
-  decodeParsed,
+  decodeParsedObject,
   notSupported,
   invalid,
   type DecodeResult,
@@ -74,7 +74,7 @@ async function readObject<T extends KubeObject>(
   if (content !== undefined) {
     if (!definition || !offloader.isLarge(size.bytes, definition)) {
       audit?.noteRequest(() => content);
-      return decodeParsed<T>(cloneJson(content), type);
+      return decodeParsedObject<T>(cloneJson(content), type);
     }
     await eventLoop.yield();
   }

@@ -16,7 +16,7 @@ const verb = "unsafe-delete-ignore-read-errors";
 const others = ["gracePeriodSeconds", "preconditions", "orphanDependents", "propagationPolicy", "dryRun"] as const;
 
 /** Returns false if the object is readable or does not exist. The regular deletion then applies. */
-export async function deleteUnreadable(request: ResourceRequest, options: DeleteOptions): Promise<boolean> {
+export async function deleteCorruptObject(request: ResourceRequest, options: DeleteOptions): Promise<boolean> {
   const { parts, context, definition, info } = request;
   const other = others.find((name) => options[name] !== undefined);
   if (other !== undefined) throw badRequest(`${unsafeDeleteOption} cannot be set together with ${other}`);

@@ -14,13 +14,13 @@ import type { DeleteOptions } from "#api/types/meta.v1.ts";
 import { controllerUser } from "#api/kubun/index.ts";
 import type { ResolvedDeleteOptions } from "../../registry/object-store.ts";
 import { decodeDeleteOptions, isDryRun, unsafeDeleteOption } from "./decode.ts";
-import { deleteUnreadable } from "./delete-unreadable.ts";
+import { deleteCorruptObject } from "./delete-unreadable.ts";
 import { listCacheEntries } from "../read/list.ts";
 import { selectionPredicateOf, writeRequest, type ResourceRequest } from "../request.ts";
 import {
   documentResponse,
   listResponse,
-  negotiateObject,
+  negotiateObjectFormat,
   objectResponse,
   successStatus,
 } from "../response/responses.ts";
@@ -29,7 +29,7 @@ export async function deleteObject(request: ResourceRequest): Promise<Response> 
   const { parts, context, definition, info } = request;
   const options = await decodeDeleteOptions(context);
   const dryRun = isDryRun(context, options.dryRun);
-  if (options[unsafeDeleteOption] && (await deleteUnreadable(request, options))) {
+  if (options[unsafeDeleteOption] && (await deleteCorruptObject(request, options))) {
     return statusResponse(request, undefined);
   }
   const deletion = resolveDeleteOptions(definition, options);
@@ -43,7 +43,7 @@ export async function deleteObject(request: ResourceRequest): Promise<Response> 
 function statusResponse({ context, definition, info }: ResourceRequest, uid: string | undefined): Response {
   const { group, plural } = definition;
   // A Status looks the same whether the client requested a table or metadata.
-  const { encoding } = negotiateObject(context, definition, false);
+  const { encoding } = negotiateObjectFormat(context, definition, false);
   const status = successStatus({ name: info.name, ...(group ? { group } : {}), kind: plural, ...(uid ? { uid } : {}) });
   context.audit?.noteStatus(status);
   return documentResponse(context, status, { encoding, code: 200 });

@@ -24,7 +24,7 @@ import { awaitsReplacement } from "./eviction-pace.ts";
 import { mapStorageErrors } from "../errors.ts";
 import { namespacePrefix, objectKey, prefixEnd, resourcePrefix } from "../keys.ts";
 import { noReservation, type Reservation } from "./rules.ts";
-import { encodeStored } from "../stored.ts";
+import { encodeStoredObject } from "../stored.ts";
 import type { ApiScheme } from "../scheme.ts";
 
 interface Stored<T> {
@@ -72,7 +72,7 @@ export class DisruptionBudgets {
       const guards = [isUnchanged(kv)];
       if (isUnhealthyPodExempt(budget, pod)) return { guards, ops: [], release };
       const spent = this.#versions.toStored(definition, decrementDisruptionBudget(budget, pod, nowMs) as KubeObject);
-      return { guards, ops: [{ type: "put", key, value: encodeStored(spent) }], release };
+      return { guards, ops: [{ type: "put", key, value: encodeStoredObject(spent) }], release };
     } catch (error) {
       release();
       throw error;

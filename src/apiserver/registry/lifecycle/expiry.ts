@@ -3,7 +3,7 @@ import type { Storage } from "#store/mvcc/index.ts";
 
 const sharedMs = 60_000;
 
-export class ExpiryLeases {
+export class TtlLeaseManager {
   readonly #storage: Storage;
   readonly #leases = new Map<number, { readonly grantedMs: number; readonly id: Promise<number> }>();
 

@@ -8,7 +8,7 @@ import type { Service } from "#api/types/core.v1.ts";
 import { ipFamilyOf, type World } from "#lib/base/index.ts";
 import type { CachedObjects } from "../../cache/cached-objects.ts";
 import { objectKey, resourcePrefix } from "../keys.ts";
-import { encodeStored } from "../stored.ts";
+import { encodeStoredObject } from "../stored.ts";
 import type { LifecycleRules } from "./rules.ts";
 
 const { ipAddresses } = kinds;
@@ -38,7 +38,7 @@ export function newIpAddressObject(
     },
     spec: { parentRef: { resource: "services", namespace, name } },
   };
-  return encodeStored(object);
+  return encodeStoredObject(object);
 }
 
 /** An address that a Service uses cannot be deleted. */

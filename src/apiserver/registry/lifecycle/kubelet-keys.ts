@@ -6,7 +6,7 @@
 import { readRequestedCertificate } from "#api/index.ts";
 import type { CertificateSigningRequest } from "#api/types/certificates.v1.ts";
 import type { Storage } from "#store/mvcc/index.ts";
-import { kubeletKeysClaim } from "../keys.ts";
+import { kubeletKeysStoreKey } from "../keys.ts";
 import { inheritTaints } from "./retained-taints.ts";
 import type { AllocationChanges, LifecycleRules } from "./rules.ts";
 
@@ -24,7 +24,7 @@ export function kubeletKeyLifecycles(storage: Storage): readonly LifecycleRules[
       group: "",
       plural: "nodes",
       claim: (next, old) => inheritTaints(storage, next, old),
-      claimsOf: ({ metadata }) => [kubeletKeysClaim(metadata.name ?? "")],
+      claimsOf: ({ metadata }) => [kubeletKeysStoreKey(metadata.name ?? "")],
     },
   ];
 }
@@ -40,7 +40,7 @@ async function claimKey(
   const requested = readRequestedCertificate(next.spec.request);
   const node = requested?.organizations.includes("system:nodes") && nodeNameOfUser(requested.commonName);
   if (!requested || !node) return nothing;
-  const key = kubeletKeysClaim(node);
+  const key = kubeletKeysStoreKey(node);
   const { kvs } = await storage.range({ key });
   // Previous keys are kept only if the node itself is the requester, which means a renewal. A request from anyone else
   // means that a new machine is taking over the node name.
@@ -65,6 +65,6 @@ export async function readKubeletKeys(
   node: string,
   serializable: boolean,
 ): Promise<readonly string[]> {
-  const { kvs } = await storage.range({ key: kubeletKeysClaim(node), serializable });
+  const { kvs } = await storage.range({ key: kubeletKeysStoreKey(node), serializable });
   return kvs[0] ? decode(kvs[0].value) : [];
 }

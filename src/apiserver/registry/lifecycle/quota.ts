@@ -21,7 +21,7 @@ import type { ResourceCache } from "../../cache/resource-cache.ts";
 import { mapStorageErrors } from "../errors.ts";
 import { namespacePrefix, prefixEnd } from "../keys.ts";
 import { noReservation, type Reservation } from "./rules.ts";
-import { decodeStored, encodeStored } from "../stored.ts";
+import { decodeStoredObject, encodeStoredObject } from "../stored.ts";
 import type { CachedObjects } from "../../cache/cached-objects.ts";
 
 export interface QuotaWrite {
@@ -74,14 +74,14 @@ export class QuotaLedger {
     const guards: Compare[] = [];
     const ops: Op[] = [];
     for (const kv of await this.#read(namespace)) {
-      const quota = decodeStored({ value: kv.value, revision: kv.modRevision }) as ResourceQuota;
+      const quota = decodeStoredObject({ value: kv.value, revision: kv.modRevision }) as ResourceQuota;
       const answer = checkQuota(quota, { counted: { group, plural, object, lookup }, old, nowMs });
       if (answer.type === "refused")
         throw forbidden({ group, resource: plural }, object.metadata.name ?? "", answer.why);
       if (answer.type === "notApplicable") continue;
       quota.status = { ...quota.status, used: formatAmounts(answer.used) };
       guards.push({ key: kv.key, target: "modRevision", result: "=", value: kv.modRevision });
-      ops.push({ type: "put", key: kv.key, value: encodeStored(quota) });
+      ops.push({ type: "put", key: kv.key, value: encodeStoredObject(quota) });
     }
     return { guards, ops };
   }

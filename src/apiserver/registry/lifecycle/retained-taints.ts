@@ -8,7 +8,7 @@ import { selfCordonedAnnotation } from "#api/kubun/index.ts";
 import type { Node, Taint } from "#api/types/core.v1.ts";
 import { opaqueObject, tryDecodeJson } from "#lib/base/schema/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
-import { retainedTaintsClaim } from "../keys.ts";
+import { retainedTaintsStoreKey } from "../keys.ts";
 import type { AllocationChanges } from "./rules.ts";
 
 const retainedNodeStateSchema = v.object({ taints: v.array(opaqueObject<Taint>()), isCordoned: v.boolean() });
@@ -21,7 +21,7 @@ const isAutomatic = ({ key }: Taint): boolean =>
 export async function retainTaints(storage: Storage, { metadata, spec }: Node): Promise<void> {
   const taints = spec?.taints?.filter((taint) => !isAutomatic(taint)) ?? [];
   const isCordoned = spec?.unschedulable === true && metadata.annotations?.[selfCordonedAnnotation] === undefined;
-  const key = retainedTaintsClaim(metadata.name!);
+  const key = retainedTaintsStoreKey(metadata.name!);
   const value = new TextEncoder().encode(JSON.stringify({ taints, isCordoned }));
   await storage.txn({
     compare: [],
@@ -32,7 +32,7 @@ export async function retainTaints(storage: Storage, { metadata, spec }: Node): 
 
 /** Adds the retained taints and cordon in the write that creates the Node, so that no pod is scheduled before. */
 export async function inheritTaints(storage: Storage, next: Node, old: Node | undefined): Promise<AllocationChanges> {
-  const key = retainedTaintsClaim(next.metadata.name!);
+  const key = retainedTaintsStoreKey(next.metadata.name!);
   const [stored] = old === undefined ? (await storage.range({ key })).kvs : [];
   const retained = stored && tryDecodeJson(retainedNodeStateSchema, stored.value);
   if (retained === undefined) return { take: [], release: [], object: next };

@@ -53,11 +53,11 @@ export interface Reservation {
 
 export const noReservation: Reservation = { guards: [], ops: [], release: () => {} };
 
-export type Reserve = () => Promise<Reservation>;
+export type ReserveAllocations = () => Promise<Reservation>;
 
 /** Makes the reservations in order and runs `work` with them. If one is rejected, `work` does not run. */
 export async function withReservations<T>(
-  reserves: readonly (Reserve | undefined)[],
+  reserves: readonly (ReserveAllocations | undefined)[],
   work: (all: Pick<Reservation, "guards" | "ops">) => Promise<T>,
 ): Promise<T> {
   const made: Reservation[] = [];

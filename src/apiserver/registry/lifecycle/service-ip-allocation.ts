@@ -6,7 +6,7 @@
 import {
   addressAt,
   type Cidr,
-  cidrHas,
+  cidrContainsIpString,
   cidrSize,
   cloneJson,
   equalJson,
@@ -18,7 +18,7 @@ import {
 import { internalError, invalid, invalidValue, type ApiError, type FieldError, type KubeObject } from "#api/index.ts";
 import type { Service, ServicePort, ServiceSpec } from "#api/types/core.v1.ts";
 import type { Storage } from "#store/mvcc/index.ts";
-import { nodePortClaim, nodePortClaims, prefixEnd } from "../keys.ts";
+import { nodePortAllocationKey, nodePortAllocationPrefix, prefixEnd } from "../keys.ts";
 import { ipAddressKey, ipAddressKeyPrefix, newIpAddressObject } from "./ip-addresses.ts";
 import { chooseIpFamilies } from "./service-families.ts";
 import type { AllocationClaim, AllocationChanges, LifecycleRules } from "./rules.ts";
@@ -124,7 +124,7 @@ class ServiceIpAllocation {
       port.nodePort = sharedPort(ports, port, chosen) ?? (await this.#freePort(chosen));
       if (chosen.has(port.nodePort)) continue;
       chosen.add(port.nodePort);
-      this.#claim(service, nodePortClaim(port.nodePort), undefined);
+      this.#claim(service, nodePortAllocationKey(port.nodePort), undefined);
     }
     await this.#healthCheckNodePort(service, spec, held, chosen);
   }
@@ -144,7 +144,7 @@ class ServiceIpAllocation {
       return this.#claimPort(service, { port: spec.healthCheckNodePort, field, held, chosen });
     }
     spec.healthCheckNodePort = await this.#freePort(chosen);
-    this.#claim(service, nodePortClaim(spec.healthCheckNodePort), undefined);
+    this.#claim(service, nodePortAllocationKey(spec.healthCheckNodePort), undefined);
   }
 
   #claimPort(
@@ -160,12 +160,12 @@ class ServiceIpAllocation {
     const { first, last } = this.#options.nodePorts;
     if (chosen.has(port)) return;
     chosen.add(port);
-    if (held.has(nodePortClaim(port))) return;
+    if (held.has(nodePortAllocationKey(port))) return;
     const fail = (why: string) => invalidService(service, invalidValue(field, port, why));
     if (port < first || port > last) {
       throw fail(`provided port is not in the valid range. The range of valid ports is ${first}-${last}`);
     }
-    this.#claim(service, nodePortClaim(port), () => fail("provided port is already allocated"));
+    this.#claim(service, nodePortAllocationKey(port), () => fail("provided port is already allocated"));
   }
 
   #claim(service: Service, key: string, taken: (() => ApiError) | undefined): void {
@@ -207,7 +207,7 @@ class ServiceIpAllocation {
       const drawn = pick(first, last, (port) => !chosen.has(port), random);
       if (drawn !== undefined) return drawn;
     }
-    const used = await this.#used(nodePortClaims);
+    const used = await this.#used(nodePortAllocationPrefix);
     const port = pick(first, last, (each) => !chosen.has(each) && !used.has(String(each)), random);
     if (port === undefined) throw internalError(new Error("failed to allocate a nodePort: range is full"));
     return port;
@@ -259,12 +259,12 @@ function claimsOf({ spec }: Service): string[] {
   const ports = [...(spec.ports ?? []).map((port) => port.nodePort), spec.healthCheckNodePort];
   return [
     ...addresses.map(ipAddressKey),
-    ...new Set(ports.filter((port) => port !== undefined && port > 0).map((port) => nodePortClaim(port!))),
+    ...new Set(ports.filter((port) => port !== undefined && port > 0).map((port) => nodePortAllocationKey(port!))),
   ];
 }
 
 function checkAddress(ranges: readonly Cidr[], address: string, fail: (why: string) => ApiError): void {
-  if (ranges.some((range) => cidrHas(range, address))) return;
+  if (ranges.some((range) => cidrContainsIpString(range, address))) return;
   const valid = ranges.map(formatCidr).join(", ");
   throw fail(`the provided IP (${address}) is not in the valid range. The range of valid IPs is ${valid}`);
 }

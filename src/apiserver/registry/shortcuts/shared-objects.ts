@@ -5,7 +5,7 @@
 import type { KubeObject } from "#api/index.ts";
 import { markShared, type DeepReadonly } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
-import { decodeStored, encodeStored, type StoredValue } from "../stored.ts";
+import { decodeStoredObject, encodeStoredObject, type StoredValue } from "../stored.ts";
 import { SubtreeInterner } from "./subtree-interner.ts";
 
 interface Decoded {
@@ -25,23 +25,23 @@ const decoded = new Cache<Uint8Array, Decoded>({
 const sharing = new SubtreeInterner();
 
 /**
- * Like `encodeStored`, but `decodeShared` will return this object for the bytes, so the caller must not mutate it
+ * Like `encodeStoredObject`, but `decodeSharedObject` will return this object for the bytes, so the caller must not mutate it
  * afterward.
  */
-export function encodeShared(object: KubeObject): Uint8Array {
-  const value = encodeStored(object);
+export function encodeSharedObject(object: KubeObject): Uint8Array {
+  const value = encodeStoredObject(object);
   const { resourceVersion: _, ...metadata } = object.metadata;
-  rememberDecoded(value, { ...object, metadata });
+  cacheDecodedObject(value, { ...object, metadata });
   return value;
 }
 
 /** `object` is what `value` encodes, without a resourceVersion. */
-export function rememberDecoded(value: Uint8Array, object: KubeObject): void {
+export function cacheDecodedObject(value: Uint8Array, object: KubeObject): void {
   decoded.set(value, { object, withoutOwners: undefined });
 }
 
-/** Like `decodeStored`, but all readers share one object. */
-export function decodeShared(stored: StoredValue): DeepReadonly<KubeObject> {
+/** Like `decodeStoredObject`, but all readers share one object. */
+export function decodeSharedObject(stored: StoredValue): DeepReadonly<KubeObject> {
   return markShared(atRevision(stored, decode(stored).object));
 }
 
@@ -62,7 +62,7 @@ function decode(stored: StoredValue): Decoded {
   const { value } = stored;
   let known = decoded.get(value);
   if (known === undefined) {
-    known = { object: decodeStored(stored), withoutOwners: undefined };
+    known = { object: decodeStoredObject(stored), withoutOwners: undefined };
     decoded.set(value, known);
   }
   known.object.metadata.resourceVersion ??= String(stored.revision);

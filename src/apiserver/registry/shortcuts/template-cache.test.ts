@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { TemplateCache } from "./template-cache.ts";
-import { decodeStored } from "../stored.ts";
+import { decodeStoredObject } from "../stored.ts";
 
 const path = "/api/v1/namespaces/default/pods";
 const by = { user: { username: "u", groups: [] }, manager: "m" };
@@ -40,6 +40,6 @@ test("a copy of a cached template has its own name, UID and creationTimestamp, b
   const time = "2026-02-02T00:00:00Z";
   const own = { name: "b", uid: "uid", creationTimestamp: time, managedFields: [{ ...entry, time }] };
   expect(object).toEqual({ ...pod("b"), metadata: { ...metadata, ...own } });
-  const read = decodeStored({ value, revision: 7 });
+  const read = decodeStoredObject({ value, revision: 7 });
   expect(read).toEqual({ ...object, metadata: { ...object.metadata, resourceVersion: "7" } });
 });

@@ -9,8 +9,8 @@ import { concatBytes, type DeepReadonly, type Random } from "#lib/base/index.ts"
 import { Cache } from "#lib/cache/index.ts";
 import type { UserInfo } from "../../types.ts";
 import { generateName } from "../generate-name.ts";
-import { encodeStored, encodeText } from "../stored.ts";
-import { rememberDecoded } from "./shared-objects.ts";
+import { encodeStoredObject, encodeText } from "../stored.ts";
+import { cacheDecodedObject } from "./shared-objects.ts";
 
 /** Names that cause no error or warning anywhere a pod's name is used. */
 const plainName = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
@@ -44,7 +44,7 @@ class CreatedObject {
     const { metadata, tail } = this.#commonAt(formatTime(nowMs));
     const object = { ...this.#object, metadata: { name, uid, ...metadata } };
     const value = concatBytes([encodeText(`${this.#head}"name":"${name}","uid":"${uid}",`), tail]);
-    rememberDecoded(value, object);
+    cacheDecodedObject(value, object);
     return { object, value };
   }
 
@@ -53,7 +53,7 @@ class CreatedObject {
     const { name: _n, uid: _u, resourceVersion: _r, managedFields, ...rest } = this.#object.metadata;
     const owners = managedFields && { managedFields: managedFields.map((entry) => ({ ...entry, time })) };
     const metadata = { ...rest, creationTimestamp: time, ...owners };
-    const tail = encodeStored({ ...this.#object, metadata }).subarray(this.#head.length);
+    const tail = encodeStoredObject({ ...this.#object, metadata }).subarray(this.#head.length);
     return (this.#common = { time, metadata, tail });
   }
 }

@@ -77,7 +77,7 @@ export function recordIfInstalled(dataDirectory: string, log: Logger): void {
 }
 
 /** Removes the record, so that a new cluster may be created in `dataDirectory`. Returns whether there was a record. */
-export function forgetInstalledNode(dataDirectory: string): boolean {
+export function removeInstalledNodeRecord(dataDirectory: string): boolean {
   const isRecorded = recordedDirectory() === realPathOf(dataDirectory);
   if (isRecorded) removeDurablySync(recordPath);
   return isRecorded;

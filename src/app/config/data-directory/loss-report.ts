@@ -17,7 +17,7 @@ import { type Infer, tryDecodeJson } from "#lib/base/schema/index.ts";
 import { removeTreeDurablySync } from "#lib/linux/io.ts";
 import type { DataPaths } from "./paths.ts";
 
-const dataLossSchema = v.object({
+const dataLossRecordSchema = v.object({
   /** When the loss was noticed, in RFC 3339. */
   time: v.string(),
   /** The store started at this revision. */
@@ -27,18 +27,18 @@ const dataLossSchema = v.object({
   /** The objects whose changes were lost, such as `configmaps/default/a`. Known only from the history. */
   objects: v.array(v.string()),
 });
-export type DataLossRecord = Infer<typeof dataLossSchema>;
+export type DataLossRecord = Infer<typeof dataLossRecordSchema>;
 
 /** Maximum number of objects listed per loss. */
 export const lostObjectsMax = 1_000;
 
-export const lossReportPath = ({ lostWrites }: DataPaths): string => join(lostWrites, "report.json");
+export const dataLossReportPath = ({ lostWrites }: DataPaths): string => join(lostWrites, "report.json");
 const acceptedPath = ({ lostWrites }: DataPaths): string => join(lostWrites, "accepted.json");
 
 /** Returns undefined if there is no report, and an empty list for a damaged one. */
 export const readDataLosses = (paths: DataPaths): readonly DataLossRecord[] | undefined =>
-  existsSync(lossReportPath(paths))
-    ? (tryDecodeJson(v.array(dataLossSchema), readFileSync(lossReportPath(paths))) ?? [])
+  existsSync(dataLossReportPath(paths))
+    ? (tryDecodeJson(v.array(dataLossRecordSchema), readFileSync(dataLossReportPath(paths))) ?? [])
     : undefined;
 
 /** Adds the loss to the report. Two records of the same loss are merged. */
@@ -52,12 +52,12 @@ export function recordDataLoss(paths: DataPaths, loss: DataLossRecord): void {
     objects: [...new Set([...(same?.objects ?? []), ...loss.objects])],
   };
   const losses = [...(earlier ?? []).filter((each) => each !== same), merged];
-  replaceFileSync(lossReportPath(paths), `${JSON.stringify(losses, undefined, 2)}\n`);
+  replaceFileSync(dataLossReportPath(paths), `${JSON.stringify(losses, undefined, 2)}\n`);
 }
 
 /** Clears the problem, even while the agent is running. Returns the losses, or undefined if there was no report. */
 export function acceptDataLosses(paths: DataPaths): readonly DataLossRecord[] | undefined {
   const losses = readDataLosses(paths);
-  if (losses !== undefined) renameDurablySync(lossReportPath(paths), acceptedPath(paths));
+  if (losses !== undefined) renameDurablySync(dataLossReportPath(paths), acceptedPath(paths));
   return losses;
 }

@@ -126,7 +126,7 @@ export const podLogDirectoryOf = (dataDirectory: string, runtime: string): strin
   isUsualNode(dataDirectory, runtime) ? standardPodLogDirectory : join(resolve(dataDirectory), "kubelet", "logs");
 
 /** With the default data directory, device and volume drivers find the kubelet where their manifests expect it. */
-export const driverDirectoryOf = (dataDirectory: string, runtime: string): string =>
+export const kubeletDriverDirectoryOf = (dataDirectory: string, runtime: string): string =>
   isUsualNode(dataDirectory, runtime) ? standardKubeletDirectory : join(resolve(dataDirectory), "kubelet");
 
 /** A simulated node writes nothing outside of its data directory. */

@@ -5,7 +5,12 @@
 import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { addressAt, cidrsOf, ipFamilyOf, isLoopbackIp } from "#lib/base/index.ts";
-import { dataPaths, driverDirectoryOf, podLogDirectoryOf, standardDataDirectory } from "../data-directory/paths.ts";
+import {
+  dataPaths,
+  kubeletDriverDirectoryOf,
+  podLogDirectoryOf,
+  standardDataDirectory,
+} from "../data-directory/paths.ts";
 import { accessFlags } from "./access-flags.ts";
 import { auditFlags } from "./audit-flags.ts";
 import type { NodeFlag } from "./node-flag.ts";
@@ -148,7 +153,7 @@ const node = {
     flag: "--driver-dir <dir>",
     description:
       "directory where CSI and DRA drivers find the kubelet (default: /var/lib/kubelet, unless --data-dir is set)",
-    default: (textOf) => driverDirectoryOf(textOf("--data-dir"), textOf("--runtime")),
+    default: (textOf) => kubeletDriverDirectoryOf(textOf("--data-dir"), textOf("--runtime")),
     read: (text) => resolve(text),
   },
   proxyMode: {

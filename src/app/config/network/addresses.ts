@@ -27,12 +27,12 @@ export interface NodeAddressPlan {
 }
 
 /** Returns the IP families of the cluster, the primary one first. */
-export const clusterFamilies = ({ podCidr }: Pick<NodeConfig, "podCidr">): readonly IpFamily[] =>
+export const clusterIpFamilies = ({ podCidr }: Pick<NodeConfig, "podCidr">): readonly IpFamily[] =>
   cidrsOf(podCidr).map(({ family }) => family);
 
 /** @param gateways the node's addresses in its pod network, if already known */
 export function chooseAddresses(config: NodeConfig, gateways: readonly string[] = []): NodeAddressPlan {
-  const families = clusterFamilies(config);
+  const families = clusterIpFamilies(config);
   // Inside a pod, loopback is the pod itself, so fall back to this node's pod network address.
   const [first, second] = families.map(
     (family) => machineAddress(config, family) ?? gateways.find((gateway) => ipFamilyOf(gateway) === family),
@@ -65,7 +65,7 @@ export function nodeAddress(config: NodeConfig, families: readonly IpFamily[]): 
  * Returns `--bind`, or else the wildcard address for the cluster's families. A socket bound to `::` also accepts IPv4.
  */
 export function bindAddress(config: NodeConfig): string {
-  return config.bind ?? anyAddress[clusterFamilies(config).includes("IPv6") ? "IPv6" : "IPv4"];
+  return config.bind ?? anyAddress[clusterIpFamilies(config).includes("IPv6") ? "IPv6" : "IPv4"];
 }
 
 /**
@@ -88,7 +88,7 @@ export function localApiServerUrl(config: NodeConfig): string {
  */
 export function publicHosts(config: NodeConfig): readonly string[] {
   const names = config.tlsNames.filter((name) => !name.startsWith("*") && name !== "localhost" && !isLoopbackIp(name));
-  return [...new Set([...config.externalAddresses, ...names, nodeAddress(config, clusterFamilies(config))])];
+  return [...new Set([...config.externalAddresses, ...names, nodeAddress(config, clusterIpFamilies(config))])];
 }
 
 export function localAddress(config: NodeConfig): string {

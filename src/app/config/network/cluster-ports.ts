@@ -8,7 +8,7 @@ export function clusterPorts({ apiPort, kubeletPort, peerPort, etcdListen }: Nod
 }
 
 /** Returns the kubun ports that pods connect to, which the host firewall must allow. */
-export function portsForPods({ apiPort, kubeletPort, httpPort, httpsPort, disabled }: NodeConfig) {
+export function podAccessiblePorts({ apiPort, kubeletPort, httpPort, httpsPort, disabled }: NodeConfig) {
   const dns = disabled.has("dns") ? [] : [dnsServerPort];
   const tcp = [...dns, apiPort, kubeletPort, ...(disabled.has("ingress") ? [] : [httpPort, httpsPort])];
   return [

@@ -3,7 +3,7 @@ import { ipFamilies, isLoopbackIp } from "#lib/base/index.ts";
 import { kernelSupportsFamily, RouteSocket } from "#lib/netlink/index.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
 import type { NodeConfig } from "../node-config.ts";
-import { clusterFamilies, nodeAddress } from "./addresses.ts";
+import { clusterIpFamilies, nodeAddress } from "./addresses.ts";
 
 /**
  * Fills in `preferredAddresses`, starting with the address that the node will use. The list is empty if the machine has
@@ -14,12 +14,12 @@ export function withPreferredAddresses(config: NodeConfig, servers: readonly Ser
   const own = servers.filter(({ name }) => name === config.nodeName).map(({ address }) => address);
   const others = servers.map(({ address }) => address).filter((address) => !own.includes(address));
   const candidates = [...own, ...sourcesTowards(others)];
-  const chosen = nodeAddress({ ...config, preferredAddresses: candidates }, clusterFamilies(config));
+  const chosen = nodeAddress({ ...config, preferredAddresses: candidates }, clusterIpFamilies(config));
   return { ...config, preferredAddresses: isLoopbackIp(chosen) ? [] : [...new Set([chosen, ...candidates])] };
 }
 
 /** Prefers the source address towards the peer, for a node that is joining. */
-export function withAddressTowardsPeer(config: NodeConfig, peer: string | undefined): NodeConfig {
+export function withSourceAddressForPeer(config: NodeConfig, peer: string | undefined): NodeConfig {
   return { ...config, preferredAddresses: sourcesTowards(peer ? [peer] : []) };
 }
 
@@ -34,7 +34,7 @@ function sourcesTowards(others: readonly string[]): readonly string[] {
 }
 
 /** Includes the addresses of interfaces that are down. */
-export function addressesOfMachine(): readonly string[] {
+export function machineIpAddresses(): readonly string[] {
   if (process.platform !== "linux") return [];
   using route = new RouteSocket();
   const all = ipFamilies.filter(kernelSupportsFamily).flatMap((family) => route.addresses(family));

@@ -43,7 +43,7 @@ export const apiAddress = defineHostComponent({
     if (former) (await load()).removeApiRedirect(former.address, world.log);
     identity.changeCluster({ apiAddress: endpoint });
     const host = { world, config, identity, addresses: network.addresses };
-    const floating = endpoint && (await load()).holdApiAddress(endpoint, lease, host);
+    const floating = endpoint && (await load()).announceApiVirtualIp(endpoint, lease, host);
     stack.defer(() => floating?.stop());
     if (endpoint) print("API address", `https://${joinHostPort(endpoint.address, endpoint.port)}`);
 

@@ -1,7 +1,7 @@
 /** The Unix socket in the data directory through which a server's subprocesses reach the API. */
 import { chmodSync, rmSync } from "node:fs";
 import type { ApiServer, UserInfo } from "#apiserver/index.ts";
-import type { LiveCertificates } from "#cluster/certificates/index.ts";
+import type { DynamicCertificates } from "#cluster/certificates/index.ts";
 import { nodeAccess, type NodeAccess } from "../../common/node.ts";
 import { defineHostComponent, type StartedComponent, startedComponent } from "../../components/component.ts";
 import type { ApiAccess } from "../../subprocesses/api-access.host.ts";
@@ -27,14 +27,14 @@ export const apiSocket = defineHostComponent({
       },
       proxyClient: () => apiServer.clientFor({ user: proxyUser, userAgent: "agent" }),
       proxyTransport: async () => (request) => apiServer.handle(request, proxyUser),
-      ...certificatesOfNode(certificates),
+      ...nodeCertificateAccessOf(certificates),
     };
     return startedComponent(access, () => socket.close());
   },
 });
 
-export function certificatesOfNode(
-  certificates: LiveCertificates,
+export function nodeCertificateAccessOf(
+  certificates: DynamicCertificates,
 ): Omit<NodeAccess, "credentials" | "proxyClient" | "proxyTransport"> {
   const { pki } = certificates;
   return {

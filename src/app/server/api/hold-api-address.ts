@@ -2,7 +2,7 @@
 import { networkInterfaces } from "node:os";
 import {
   addressAt,
-  cidrHas,
+  cidrContainsIpString,
   cidrOf,
   cidrSize,
   cidrsOf,
@@ -35,7 +35,7 @@ const priority = -107;
 /** The holder's kernel accepts a connection within this time, however busy its agent is. */
 const connectMsMax = 250;
 
-export function holdApiAddress(
+export function announceApiVirtualIp(
   from: { readonly address: string; readonly port: number },
   lease: ApiAddressLease,
   { world, config, identity, addresses }: Host,
@@ -85,14 +85,14 @@ export function removeApiRedirect(address: string, log: Logger): void {
 
 /** Returns the Ethernet interface whose subnet contains the address. Throws if the address is not free to use. */
 function interfaceFor(address: string, { podCidr, serviceCidr }: NodeConfig): string | undefined {
-  if (cidrsOf(`${podCidr},${serviceCidr}`).some((cidr) => cidrHas(cidr, address))) {
+  if (cidrsOf(`${podCidr},${serviceCidr}`).some((cidr) => cidrContainsIpString(cidr, address))) {
     throw new Error("it is in the cluster's range for pods or Services");
   }
   const own = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
   if (own.some((each) => each.address === address)) throw new Error("it is an address of this machine");
   const subnet = own
     .flatMap(({ cidr }) => (cidr ? maskedCidr(cidrOf(cidr)) : []))
-    .find((each) => cidrHas(each, address));
+    .find((each) => cidrContainsIpString(each, address));
   if (subnet === undefined) return undefined;
   const reserved = subnet.family === "IPv4" ? [0, Number(cidrSize(subnet)) - 1] : [0];
   if (reserved.some((offset) => addressAt(subnet, offset) === address)) {

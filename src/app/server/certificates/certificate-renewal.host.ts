@@ -2,7 +2,7 @@
 import { nodeIdentity, podNetwork } from "../../common/node.ts";
 import { defineHostComponent, startedComponent } from "../../components/component.ts";
 import { store } from "../store/store.ts";
-import { certificates, renewingServer } from "./certificates.host.ts";
+import { certificates, createServerRenewalContext } from "./certificates.host.ts";
 
 /** Provides the argument for `renewCertificates`. `nodeRecords` decides when to call it. */
 export const certificateRenewal = defineHostComponent({
@@ -11,6 +11,8 @@ export const certificateRenewal = defineHostComponent({
   needs: { identity: nodeIdentity, certificates, store, network: podNetwork },
   start({ world, config, identity, certificates, store, network }) {
     const { addresses } = network;
-    return startedComponent(renewingServer(store.storage, certificates, { world, config, identity, addresses }));
+    return startedComponent(
+      createServerRenewalContext(store.storage, certificates, { world, config, identity, addresses }),
+    );
   },
 });

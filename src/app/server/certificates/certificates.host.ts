@@ -1,5 +1,5 @@
 /** Loads or issues a server's certificates, covering every name and address that clients use to reach it. */
-import { LiveCertificates, type RenewingServer } from "#cluster/certificates/index.ts";
+import { DynamicCertificates, type ServerRenewalContext } from "#cluster/certificates/index.ts";
 import { addressAt, cidrsOf, equalJson, isIp, type World } from "#lib/base/index.ts";
 import { type ClusterPki, loadOrCreateClusterPki, openPkiDirectory, type PkiDirectory } from "#lib/pki/index.ts";
 import type { NodeRecord } from "#store/cluster/index.ts";
@@ -12,7 +12,7 @@ import { dataPaths } from "../../config/data-directory/paths.ts";
 import {
   type NodeAddressPlan,
   chooseAddresses,
-  clusterFamilies,
+  clusterIpFamilies,
   localAddress,
 } from "../../config/network/addresses.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
@@ -24,7 +24,7 @@ export const certificates = defineHostComponent({
   needs: { identity: nodeIdentity },
   async start({ world, config, identity }) {
     const pki = await loadPki({ world, config, identity, addresses: chooseAddresses(config) }, []);
-    return startedComponent(new LiveCertificates(pki));
+    return startedComponent(new DynamicCertificates(pki));
   },
 });
 
@@ -55,7 +55,11 @@ interface CertificateSubject {
   readonly addresses: NodeAddressPlan;
 }
 
-export function renewingServer(storage: Storage, live: LiveCertificates, subject: CertificateSubject): RenewingServer {
+export function createServerRenewalContext(
+  storage: Storage,
+  live: DynamicCertificates,
+  subject: CertificateSubject,
+): ServerRenewalContext {
   const { world, config } = subject;
   return {
     world,
@@ -99,7 +103,7 @@ function loadPki(
         ...addresses.internal,
         addresses.node,
         localAddress(config),
-        ...(clusterFamilies(config).includes("IPv6") ? ["::1"] : []),
+        ...(clusterIpFamilies(config).includes("IPv6") ? ["::1"] : []),
         ...nodes.flatMap(({ address, endpoint }) => [address, endpoint]),
         ...given.filter(isIp),
         identity.cluster.apiAddress?.address ?? "",

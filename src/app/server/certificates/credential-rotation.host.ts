@@ -3,7 +3,7 @@ import { FailureTracker } from "#api/problems/index.ts";
 import { rotateServerCredentials, readReplacementKeys } from "#cluster/credential-rotation/index.ts";
 import { type Cancel, repeat } from "#lib/base/index.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
-import { createKubeletRenewal } from "../../common/kubelet.host.ts";
+import { createKubeletCredentialRenewer } from "../../common/kubelet.host.ts";
 import { subprocesses } from "../../common/subprocesses.host.ts";
 import { defineHostComponent, startedComponent } from "../../components/component.ts";
 import { apiServer } from "../api/api-server.ts";
@@ -25,7 +25,7 @@ export const credentialRotation = defineHostComponent({
       storage,
       nodeName: config.nodeName,
       directory: openPkiDirectory(paths.pki),
-      kubelet: createKubeletRenewal(config, subprocesses),
+      kubelet: createKubeletCredentialRenewer(config, subprocesses),
       tokenUsers: () => quarantine.tokenUsers(),
     };
     const failure = new FailureTracker(clock, "follow the credential rotation");

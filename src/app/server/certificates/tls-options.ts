@@ -1,6 +1,6 @@
 /** Adapts `ClusterPki` to each consumer's TLS options. The getters always return the current certificates. */
 import type { FrontProxy, KubeletConnectorOptions, ServiceAccountKeys } from "#apiserver/index.ts";
-import type { LiveCertificates } from "#cluster/certificates/index.ts";
+import type { DynamicCertificates } from "#cluster/certificates/index.ts";
 import { type ClusterPki, frontProxyName, publicKeyOf } from "#lib/pki/index.ts";
 import type { NodeTls } from "../../subprocesses/protocol.ts";
 
@@ -29,7 +29,7 @@ export const kubeletClientTls = (pki: ClusterPki): KubeletConnectorOptions => ({
   },
 });
 
-export const frontProxyTls = ({ pki, replaced }: LiveCertificates): FrontProxy => ({
+export const frontProxyTls = ({ pki, replaced }: DynamicCertificates): FrontProxy => ({
   name: frontProxyName,
   get clientCa() {
     return pki.ca.trusted;
@@ -48,7 +48,7 @@ export const frontProxyTls = ({ pki, replaced }: LiveCertificates): FrontProxy =
   },
 });
 
-export function serviceAccountKeys({ pki, follow }: LiveCertificates, issuer: string): ServiceAccountKeys {
+export function serviceAccountKeys({ pki, follow }: DynamicCertificates, issuer: string): ServiceAccountKeys {
   const keysOf = ([first, ...others]: readonly string[]): ServiceAccountKeys => ({
     issuer,
     privateKeyPem: first!,

@@ -1,7 +1,7 @@
 /** Follows the node records in the store. */
-import { type LiveCertificates, renewCertificates } from "#cluster/certificates/index.ts";
+import { type DynamicCertificates, renewCertificates } from "#cluster/certificates/index.ts";
 import { NodeRecordWatcher } from "#cluster/membership/index.ts";
-import { followClockSteps, repeat } from "#lib/base/index.ts";
+import { watchClockJumps, repeat } from "#lib/base/index.ts";
 import { publicKeyOf } from "#lib/pki/index.ts";
 import { mergeServerAddresses, serverAddresses } from "#store/cluster/index.ts";
 import { nodeIdentity, podNetwork } from "../../common/node.ts";
@@ -69,11 +69,11 @@ export const nodeRecords = defineHostComponent({
     stack.defer(follow(["admin"], writeAdminKubeconfig));
     stack.defer(identity.followServers(() => records.refresh()));
     stack.defer(repeat(world.clock, renewalPeriodMs, () => records.refresh()));
-    stack.defer(followClockSteps(world.clock, () => records.refresh()));
+    stack.defer(watchClockJumps(world.clock, () => records.refresh()));
     return startedComponent(records, stack);
   },
 });
 
-export const publicNodeKey = defineHostFunction(({ pki }: LiveCertificates): string | undefined =>
+export const publicNodeKey = defineHostFunction(({ pki }: DynamicCertificates): string | undefined =>
   publicKeyOf(pki.nodeKey),
 );

@@ -1,7 +1,7 @@
 /** Records this server's `--snapshot-schedule` in the store. snapshot-watch.ts checks that the snapshots are taken. */
 import { errorMessage, repeat } from "#lib/base/index.ts";
 import { Registry } from "#lib/metrics/index.ts";
-import { putServerSchedule, type ScheduleStatus } from "#store/cluster-snapshot/index.ts";
+import { putServerSnapshotSchedule, type SnapshotScheduleStatus } from "#store/cluster-snapshot/index.ts";
 import { defineComponent, type ComponentHealthResult, startedComponent } from "../../components/component.ts";
 import { noSchedule } from "../../config/flags/snapshot-schedule.ts";
 import { store } from "../store/store.ts";
@@ -19,7 +19,7 @@ export const snapshotSchedule = defineComponent({
     const last: { problem: ComponentHealthResult } = { problem: undefined };
     const record = async (): Promise<void> => {
       try {
-        await putServerSchedule(store.storage, node, own);
+        await putServerSnapshotSchedule(store.storage, node, own);
         last.problem = undefined;
         cancel();
       } catch (error) {
@@ -35,7 +35,7 @@ export const snapshotSchedule = defineComponent({
 });
 
 /** The metrics are absent if no server has a schedule. */
-export function scheduleMetrics({ schedules, success, warnings }: ScheduleStatus): string {
+export function scheduleMetrics({ schedules, success, warnings }: SnapshotScheduleStatus): string {
   if (schedules.length === 0) return "";
   const registry = new Registry();
   registry

@@ -7,9 +7,9 @@ import {
   type MissingSnapshot,
   openSnapshotLocation,
   putMissingSnapshot,
-  readScheduleRecords,
-  type ScheduleOutcome,
-  type ScheduleStatus,
+  readSnapshotScheduleRecords,
+  type ScheduledSnapshotResult,
+  type SnapshotScheduleStatus,
 } from "#store/cluster-snapshot/index.ts";
 import { readNodeRecords } from "#store/cluster/index.ts";
 import { defineHostComponent, startedComponent } from "../../components/component.ts";
@@ -18,7 +18,7 @@ import type { NodeConfig } from "../../config/node-config.ts";
 import { store } from "../store/store.ts";
 import type { NodeStore } from "../store/node-store.ts";
 
-type Success = NonNullable<ScheduleOutcome["success"]>;
+type Success = NonNullable<ScheduledSnapshotResult["success"]>;
 
 const periodMs = 60_000;
 /** Requests to S3 cost money, so a bucket is listed less often than a directory. */
@@ -65,10 +65,10 @@ class SnapshotWatch {
   }
 
   /** Reads only this replica, so it also works without a quorum. */
-  async status(): Promise<ScheduleStatus> {
+  async status(): Promise<SnapshotScheduleStatus> {
     const { clock } = this.#world;
     const { storage } = this.#store;
-    const records = await readScheduleRecords(storage, { serializable: true });
+    const records = await readSnapshotScheduleRecords(storage, { serializable: true });
     const nodes = records.schedules.length === 0 ? [] : await readNodeRecords(storage, true);
     const servers = nodes.filter(({ role }) => role === "server").map(({ name }) => name);
     const { success } = records.outcome;
@@ -112,7 +112,7 @@ class SnapshotWatch {
     });
   }
 
-  /** See `ScheduleInput.steadyMs`. */
+  /** See `BackupScheduleInput.steadyMs`. */
   #steadyMs(): number {
     const { clock } = this.#world;
     const nowMs = clock.monotonicMs();

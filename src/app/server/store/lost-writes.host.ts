@@ -8,7 +8,7 @@ import { nodeIdentity } from "../../common/node.ts";
 import { defineHostComponent, type ComponentHealthResult, startedComponent } from "../../components/component.ts";
 import {
   type DataLossRecord,
-  lossReportPath,
+  dataLossReportPath,
   readDataLosses,
   recordDataLoss,
 } from "../../config/data-directory/loss-report.ts";
@@ -47,7 +47,7 @@ export const lostWrites = defineHostComponent({
         const losses = unsaved ? [unsaved] : readDataLosses(paths);
         const report = unsaved
           ? "The report cannot be written; free space and restart the agent"
-          : `See ${lossReportPath(paths)}`;
+          : `See ${dataLossReportPath(paths)}`;
         return losses && { code: "StoreLostWrites", detail: [...losses.slice(-3).map(describe), report].join(". ") };
       },
     };

@@ -1,14 +1,14 @@
 /** The interface of a server's store. */
 import type { ClusterPki } from "#lib/pki/index.ts";
 import type { Election, LeaderCallbacks, ServerAddress } from "#store/cluster/index.ts";
-import type { Member, PeerTraffic, SyncTimes } from "#store/member/index.ts";
+import type { Member, PeerTraffic, FsyncDurations } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 
 export interface NodeStore {
   readonly storage: Storage;
   /** Absent with an external etcd, as are `syncTimes` and `peerTraffic`. */
   readonly member?: Member;
-  readonly syncTimes?: SyncTimes;
+  readonly syncTimes?: FsyncDurations;
   readonly peerTraffic?: () => Promise<PeerTraffic | undefined>;
   /** Makes the member also try these addresses for the other servers, if they differ from those in the log. */
   useServers(servers: readonly ServerAddress[]): Promise<void>;

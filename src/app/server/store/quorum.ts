@@ -3,7 +3,7 @@ import { rejoinAdvice } from "#cluster/membership/index.ts";
 import { sleep, untilAborted } from "#lib/base/index.ts";
 import type { ServerAddress } from "#store/cluster/index.ts";
 import { type Storage, StorageError } from "#store/mvcc/index.ts";
-import { startingNode } from "../../admin-socket/methods.ts";
+import { startingAdminSocketNode } from "../../admin-socket/methods.ts";
 import { adminSocketServer, endNode, nodeIdentity } from "../../common/node.ts";
 import { subprocesses } from "../../common/subprocesses.host.ts";
 import { defineComponent, completedOneShot } from "../../components/component.ts";
@@ -49,7 +49,7 @@ export const quorum = defineComponent({
       await context.store.useServers(servers);
     };
     context.socket.offer({
-      ...startingNode(() => subprocesses.componentsWith(runner)),
+      ...startingAdminSocketNode(() => subprocesses.componentsWith(runner)),
       stopPods: () => subprocesses.stopPods(),
       subprocesses: () => subprocesses.list(),
       offline: () => subprocesses.offlineMode.status,

@@ -8,7 +8,7 @@ import {
   type MemberOptions,
   type PeerTraffic,
   startConsensusThread,
-  SyncTimes,
+  FsyncDurations,
 } from "#store/member/index.ts";
 import { exitCodes } from "../../components/exit-codes.ts";
 import { defineHostFunction } from "../../components/on-host.ts";
@@ -21,7 +21,7 @@ import type { NodeConfig } from "../../config/node-config.ts";
 
 export interface ReplicaIo {
   readonly memberOptions: Omit<MemberOptions, "world" | "directory" | "onLeadership" | "onRemoved">;
-  readonly syncTimes?: SyncTimes;
+  readonly syncTimes?: FsyncDurations;
   readonly peerTraffic?: () => Promise<PeerTraffic | undefined>;
   /** Sets additional `host:port` addresses at which the member dials its peers, keyed by member ID. */
   readonly setAlternatives: (addresses: ReadonlyMap<number, string>) => void;
@@ -46,7 +46,7 @@ export const openReplicaIo = defineHostFunction(async (options: ReplicaOptions):
   const { world, config, paths, cluster, pki } = options;
   const { clusterId, memberId, clusterInit } = cluster;
   assertRaftLogExists(paths, cluster, config.nodeName);
-  const syncTimes = new SyncTimes();
+  const syncTimes = new FsyncDurations();
   const consensus = await startConsensusThread({
     syncTimes: syncTimes.buffer,
     directory: paths.member,

@@ -1,7 +1,7 @@
 /** A server's store: its own Raft member, or an external etcd cluster. Both provide leader election. */
 import { totalmem } from "node:os";
 import { joinHostPort, splitHostPort } from "#lib/base/index.ts";
-import { readNodeRecords, TermElection } from "#store/cluster/index.ts";
+import { readNodeRecords, RaftTermElection } from "#store/cluster/index.ts";
 import { openMember } from "#store/member/index.ts";
 import { nodeIdentity } from "../../common/node.ts";
 import { defineComponent, startedComponent } from "../../components/component.ts";
@@ -41,7 +41,7 @@ export const storeBytesMax = ({ storeMebibytes }: NodeConfig): number =>
 async function openEmbedded({ world, config, paths, cluster }: ReplicaOptions, io: ReplicaIo): Promise<NodeStore> {
   const { clusterId, memberId } = cluster;
   let isLeaving = false;
-  const election = new TermElection(world);
+  const election = new RaftTermElection(world);
   const member = await openMember({
     ...io.memberOptions,
     world,

@@ -1,8 +1,8 @@
 /** Records the credentials that this server issues outside the API, and acts on revocations. */
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { kubeletKeysClaim } from "#apiserver/index.ts";
-import type { RenewingServer } from "#cluster/certificates/index.ts";
+import { kubeletKeysStoreKey } from "#apiserver/index.ts";
+import type { ServerRenewalContext } from "#cluster/certificates/index.ts";
 import { type CredentialRegistry, listAndWatchPrefix, removeRevokedGrants } from "#cluster/users/index.ts";
 import { removeDurablySync } from "#lib/base/io.ts";
 import { identifyCertificate } from "#lib/pki/index.ts";
@@ -20,7 +20,7 @@ export const revocations = defineHostComponent({
   async start({ world, config: { nodeName }, paths, registry, apiServer, renewal }) {
     const { storage, certificates } = renewal;
     await using stack = new AsyncDisposableStack();
-    for (const prefix of [nodePrefix, kubeletKeysClaim("")]) {
+    for (const prefix of [nodePrefix, kubeletKeysStoreKey("")]) {
       stack.defer(await listAndWatchPrefix({ world, storage }, prefix, () => apiServer.reviewStreams()));
     }
     stack.defer(registry.onReconcile(() => apiServer.reviewStreams()));
@@ -38,7 +38,7 @@ export const revocations = defineHostComponent({
 /** Replaces the certificate and key in `admin.kubeconfig` if they were revoked, and records the current certificate. */
 async function keepAdminCertificate(
   registry: CredentialRegistry,
-  server: RenewingServer,
+  server: ServerRenewalContext,
   nowMs: number,
 ): Promise<void> {
   const { certificates, directory, storage, nodeName } = server;

@@ -1,6 +1,6 @@
 import type { Node } from "#api/types/core.v1.ts";
 import type { KubeletExtension } from "#node/kubelet/index.ts";
-import { type ComponentList, defineSlot, type ComponentEnvironment } from "../../components/component.ts";
+import { type ComponentList, defineComponentSlot, type ComponentEnvironment } from "../../components/component.ts";
 import type { ComponentRunner } from "../../components/runner.ts";
 import type { kubeletAddressResolver } from "./reach-kubelet.ts";
 
@@ -21,4 +21,4 @@ export interface KubeletComposition {
   readonly extensions: readonly ((environment: KubeletEnvironment) => KubeletExtension)[];
 }
 
-export const kubeletComposition = defineSlot<KubeletComposition>("kubelet-composition");
+export const kubeletComposition = defineComponentSlot<KubeletComposition>("kubelet-composition");

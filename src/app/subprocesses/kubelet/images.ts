@@ -8,7 +8,7 @@ import {
   type StartedComponent,
   startedComponent,
 } from "../../components/component.ts";
-import { agentLink } from "../agent-link.ts";
+import { agentIpcChannel } from "../agent-link.ts";
 import { connectToApi } from "../api-access.host.ts";
 import { offlineCache } from "../offline-cache.ts";
 import type { NodeTls } from "../protocol.ts";
@@ -28,7 +28,13 @@ export interface NodeImages {
 export const sharedImages = defineComponent({
   name: "images",
   runsIn: "kubelet",
-  needs: { cache: offlineCache, setup: kubeletSetup, agent: agentLink, runtime: containerRuntime, nodes: allNodes },
+  needs: {
+    cache: offlineCache,
+    setup: kubeletSetup,
+    agent: agentIpcChannel,
+    runtime: containerRuntime,
+    nodes: allNodes,
+  },
   start({ world, config, cache, setup, agent, runtime: { images }, nodes }): StartedComponent<NodeImages | undefined> {
     if (images === undefined || nodes === undefined) return completedOneShot;
     let { tls } = setup;

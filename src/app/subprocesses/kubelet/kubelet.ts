@@ -8,7 +8,7 @@ import { RevocationList } from "#lib/pki/io.ts";
 import { EgressGuard } from "#node/egress/index.ts";
 import {
   createKubelet,
-  hostForSimulation,
+  createSimulatedKubeletHost,
   type Kubelet,
   type KubeletOptions,
   type ShutdownProgress,
@@ -22,14 +22,14 @@ import { agentCommand } from "../../config/agent-command.ts";
 import { diskReservesOf } from "../../config/data-directory/disk-reserves.ts";
 import { readInstanceId } from "../../config/instance.ts";
 import { kubernetesVersion } from "../../config/version.ts";
-import { agentLink } from "../agent-link.ts";
+import { agentIpcChannel } from "../agent-link.ts";
 import { connectToApi } from "../api-access.host.ts";
 import { egressInputOf } from "../egress-input.ts";
 import { formatMemoryMetrics } from "../memory-metrics.ts";
 import { offlineCache } from "../offline-cache.ts";
 import type { NodeTls } from "../protocol.ts";
 import { sharedImages } from "./images.ts";
-import { measuredComponentsOf, readCertificateMetrics, fetchAgentMetrics } from "./metrics.ts";
+import { metricsComponentsOf, readCertificateMetrics, fetchAgentMetrics } from "./metrics.ts";
 import { allNodes, networkPolicies } from "./network.ts";
 import { kubeletAddressResolver } from "./reach-kubelet.ts";
 import { containerRuntime } from "./runtime.ts";
@@ -45,7 +45,7 @@ export const kubelet = defineComponent({
   needs: {
     cache: offlineCache,
     setup: kubeletSetup,
-    agent: agentLink,
+    agent: agentIpcChannel,
     runtime: containerRuntime,
     nodes: allNodes,
     images: sharedImages,
@@ -84,7 +84,7 @@ export const kubelet = defineComponent({
       isQuarantined: (certificate) => isKubeletClientQuarantined(openPkiDirectory(paths.pki), certificate),
       revocations: new RevocationList(paths.kubeletRevocations),
       runtime: runtime.runtime,
-      host: isSimulated ? hostForSimulation(host, paths.kubelet) : { ...host, egress },
+      host: isSimulated ? createSimulatedKubeletHost(host, paths.kubelet) : { ...host, egress },
       nodeName: config.nodeName,
       instance: { id: readInstanceId(config), address: addresses.node, isOnlyServer: setup.isOnlyServer },
       directory: paths.kubelet,
@@ -152,7 +152,7 @@ export const kubelet = defineComponent({
         nodeName: config.nodeName,
         services: instance.services,
         nodes,
-        components: measuredComponentsOf(config, role),
+        components: metricsComponentsOf(config, role),
         read: (component) => fetchAgentMetrics(world.clock, agent, component),
         address: network.gateways[0]!,
         tls,

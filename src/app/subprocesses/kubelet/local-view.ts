@@ -2,10 +2,10 @@
 import { kubeletEndpointOf } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { type Cancel, type Clock, equalJson, repeat } from "#lib/base/index.ts";
-import type { LocalPod, LocalView } from "#node/offline-mode/index.ts";
+import type { LocalPod, LocalNodeView } from "#node/offline-mode/index.ts";
 import { tryConnect } from "../../checks/try-connect.ts";
 import { defineComponent, startedWithCleanup } from "../../components/component.ts";
-import { agentLink } from "../agent-link.ts";
+import { agentIpcChannel } from "../agent-link.ts";
 import { offlineCache } from "../offline-cache.ts";
 import { kubelet } from "./kubelet.ts";
 import { allNodes } from "./network.ts";
@@ -18,7 +18,7 @@ const probesMax = 64;
 export const localView = defineComponent({
   name: "local-endpoints",
   runsIn: "kubelet",
-  needs: { cache: offlineCache, agent: agentLink, nodes: allNodes, kubelet },
+  needs: { cache: offlineCache, agent: agentIpcChannel, nodes: allNodes, kubelet },
   start({ world, config, cache, agent, nodes, kubelet }) {
     const sources: Sources = {
       pods: kubelet.localPods,
@@ -44,7 +44,7 @@ export const localView = defineComponent({
 interface Sources {
   readonly pods: () => readonly LocalPod[];
   readonly others: () => readonly Node[];
-  readonly report: (view: LocalView) => Promise<void>;
+  readonly report: (view: LocalNodeView) => Promise<void>;
 }
 
 function keepReporting(clock: Clock, { pods, others, report }: Sources): Cancel {
@@ -61,7 +61,7 @@ function keepReporting(clock: Clock, { pods, others, report }: Sources): Cancel 
     if (queue.length === 0) queue = [...others()];
     for (const node of queue.splice(0, probesMax)) void probe(node);
   };
-  let reported: LocalView | undefined;
+  let reported: LocalNodeView | undefined;
   const reportChange = async (): Promise<void> => {
     const view = { pods: pods(), reachable: [...reachable].sort() };
     if (!equalJson(view, reported)) await report((reported = view));

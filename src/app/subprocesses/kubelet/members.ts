@@ -1,8 +1,8 @@
 /** Converts a Node into a member of the pod network. */
 import { isConditionTrue, nodeAddressOf, serverLabel } from "#api/index.ts";
-import { isRemote, podNetworkAnnotation, serverPathsOf } from "#api/kubun/index.ts";
+import { isRemoteNode, podNetworkAnnotation, serverNetworkPathsOf } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { type Cidr, cidrHas, cidrOf, formatCidr, ipFamilies, isLoopbackIp } from "#lib/base/index.ts";
+import { type Cidr, cidrContainsIpString, cidrOf, formatCidr, ipFamilies, isLoopbackIp } from "#lib/base/index.ts";
 import { isPrivateIp, type MeshMember, parseNetworkRecord } from "#node/network/index.ts";
 
 /** Limited because other nodes send probes to these addresses. */
@@ -17,7 +17,7 @@ const serversMax = 16;
 export function meshMemberOf(node: Node, clusterCidrs: readonly Cidr[]): MeshMember | undefined {
   const { metadata, spec, status } = node;
   const isOfMachine = (address: string) =>
-    !isLoopbackIp(address) && !clusterCidrs.some((range) => cidrHas(range, address));
+    !isLoopbackIp(address) && !clusterCidrs.some((range) => cidrContainsIpString(range, address));
   const addressesOf = (type: "InternalIP" | "ExternalIP") =>
     ipFamilies.flatMap((family) => nodeAddressOf(node, type, family) ?? []).filter(isOfMachine);
   const addresses = addressesOf("InternalIP");
@@ -26,7 +26,7 @@ export function meshMemberOf(node: Node, clusterCidrs: readonly Cidr[]): MeshMem
 
   const name = metadata.name!;
   const isServer = metadata.labels?.[serverLabel] !== undefined;
-  const paths = serverPathsOf(node).slice(0, serversMax);
+  const paths = serverNetworkPathsOf(node).slice(0, serversMax);
   const translated = paths
     .map(({ observedAddress }) => observedAddress)
     .filter((each) => isOfMachine(each) && !addresses.includes(each));
@@ -40,7 +40,7 @@ export function meshMemberOf(node: Node, clusterCidrs: readonly Cidr[]): MeshMem
   return {
     name,
     isServer,
-    isRemote: isRemote(node),
+    isRemote: isRemoteNode(node),
     isReady: isConditionTrue(status?.conditions, "Ready"),
     podCidrs: podCidrs.map((each) => formatCidr(cidrOf(each))),
     addresses,
@@ -59,6 +59,6 @@ export function hostPodCidrsOf(node: Node): readonly string[] {
   if (node.metadata.labels?.[serverLabel] === undefined) return [];
   const ranges = node.spec?.podCIDRs ?? [];
   const addresses = ipFamilies.flatMap((family) => nodeAddressOf(node, "InternalIP", family) ?? []);
-  const isOfPods = (address: string) => ranges.some((range) => cidrHas(cidrOf(range), address));
+  const isOfPods = (address: string) => ranges.some((range) => cidrContainsIpString(cidrOf(range), address));
   return addresses.length > 0 && addresses.every(isOfPods) ? ranges : [];
 }

@@ -1,7 +1,7 @@
 /** The kubelet subprocess, which also runs the container runtime, the pod network and NetworkPolicy enforcement. */
 import { type ComponentList, whileRunning } from "../../components/component.ts";
 import type { ComponentRunner } from "../../components/runner.ts";
-import { offlineCacheIn } from "../offline-cache.ts";
+import { offlineCacheComponentFor } from "../offline-cache.ts";
 import type { KubeletMethods } from "../protocol.ts";
 import { cniConfiguration } from "./cni.ts";
 import { hostRepair } from "./host-repair.ts";
@@ -17,7 +17,7 @@ import { kubeletComposition, type KubeletComposition } from "./environment.ts";
 export const runtimeComponents: ComponentList = [containerRuntime];
 
 export const kubeletComponents: ComponentList = [
-  offlineCacheIn("kubelet"),
+  offlineCacheComponentFor("kubelet"),
   allNodes,
   peerRoutes,
   networkPolicies,

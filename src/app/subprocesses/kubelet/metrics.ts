@@ -6,7 +6,7 @@ import type { MetricsComponent } from "#api/kubun/index.ts";
 import { type Clock, raceTimeout, type World } from "#lib/base/index.ts";
 import { hasDns } from "../../config/features.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
-import type { AgentLink } from "../agent-link.ts";
+import type { AgentIpcChannel } from "../agent-link.ts";
 import type { KubeletSetup, MetricsSource } from "../protocol.ts";
 
 /**
@@ -15,7 +15,7 @@ import type { KubeletSetup, MetricsSource } from "../protocol.ts";
  */
 const answerMsMax = (source: MetricsSource): number => (source === "certificates" ? 1_000 : 9_000);
 
-export function measuredComponentsOf(config: NodeConfig, role: KubeletSetup["role"]): readonly MetricsComponent[] {
+export function metricsComponentsOf(config: NodeConfig, role: KubeletSetup["role"]): readonly MetricsComponent[] {
   const isServer = role === "server";
   const runs: Readonly<Record<MetricsComponent, boolean>> = {
     "kube-scheduler": isServer && !config.disabled.has("scheduler"),
@@ -28,7 +28,7 @@ export function measuredComponentsOf(config: NodeConfig, role: KubeletSetup["rol
 }
 
 /** Rejects if the component is not running or does not respond in time. */
-export async function fetchAgentMetrics(clock: Clock, agent: AgentLink, source: MetricsSource): Promise<string> {
+export async function fetchAgentMetrics(clock: Clock, agent: AgentIpcChannel, source: MetricsSource): Promise<string> {
   const text = await raceTimeout(clock, answerMsMax(source), {
     result: agent.call("readMetrics", source),
     late: undefined,
@@ -38,7 +38,7 @@ export async function fetchAgentMetrics(clock: Clock, agent: AgentLink, source: 
 }
 
 /** Returns an empty string on failure, so that the kubelet's own metrics do not depend on the agent. */
-export const readCertificateMetrics = ({ clock, log }: World, agent: AgentLink): Promise<string> =>
+export const readCertificateMetrics = ({ clock, log }: World, agent: AgentIpcChannel): Promise<string> =>
   fetchAgentMetrics(clock, agent, "certificates").catch((error: unknown) => {
     log.warn("failed to read certificate metrics", { error });
     return "";

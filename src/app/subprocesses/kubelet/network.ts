@@ -13,7 +13,7 @@ import {
   startedComponent,
 } from "../../components/component.ts";
 import { hasBuiltInNetwork } from "../../config/features.ts";
-import { clusterFamilies } from "../../config/network/addresses.ts";
+import { clusterIpFamilies } from "../../config/network/addresses.ts";
 import { connectToApi } from "../api-access.host.ts";
 import { offlineCache } from "../offline-cache.ts";
 import { PeerRoutes } from "./peer-routes.ts";
@@ -80,7 +80,7 @@ export const networkPolicies = defineComponent({
     const client = withCache(connectToApi(setup.api.proxy, "network-policies"), cache);
     const events = createEventRecorder({ world, client, component: "network-policies", host: nodeName });
     const dnsAddress = config.disabled.has("dns") ? undefined : config.dnsAddress;
-    const tables = clusterFamilies(config).map((family) => new NftPolicyTable({ family, dnsAddress }));
+    const tables = clusterIpFamilies(config).map((family) => new NftPolicyTable({ family, dnsAddress }));
     const policies = new NetworkPolicies({ world, client, nodeName, nodes: nodes!, tables, events });
     policies.start();
     return startedComponent(policies, () => {

@@ -3,7 +3,7 @@
  * Node.
  */
 import { type Client, type Informer, resourceReferences } from "#api/client/index.ts";
-import { segmentsAnnotation, networkSegmentsMax } from "#api/index.ts";
+import { networkSegmentsAnnotation, networkSegmentsMax } from "#api/index.ts";
 import { podNetworkAnnotation, podPathsAnnotation } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
@@ -142,7 +142,7 @@ export class PeerRoutes {
       this.#failure = errorMessageWithCauses(error);
     }
     this.#annotate(podNetworkAnnotation, JSON.stringify(mesh.record()));
-    this.#annotate(segmentsAnnotation, mesh.segments().slice(0, networkSegmentsMax).join());
+    this.#annotate(networkSegmentsAnnotation, mesh.segments().slice(0, networkSegmentsMax).join());
     await this.#report([...mesh.paths.values()]);
   }
 

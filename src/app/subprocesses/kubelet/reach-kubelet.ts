@@ -4,13 +4,13 @@
 import type { Informer } from "#api/client/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { DialRoute } from "#cluster/reverse-tunnel/index.ts";
-import type { AgentLink } from "../agent-link.ts";
+import type { AgentIpcChannel } from "../agent-link.ts";
 
 type Kubelet = DialRoute & { readonly nodeName: string };
 
 /** The returned function resolves the address to connect to right now, and rejects if the node is unreachable. */
 export const kubeletAddressResolver =
-  (agent: AgentLink, nodes: Informer<Node> | undefined) =>
+  (agent: AgentIpcChannel, nodes: Informer<Node> | undefined) =>
   async <T extends Kubelet>(kubelet: T): Promise<T> => {
     const node = nodes?.get(kubelet.nodeName);
     return node === undefined ? kubelet : { ...kubelet, ...(await agent.call("reachKubelet", node)) };

@@ -1,7 +1,7 @@
 /** A node's container runtime and, if the runtime needs one, the pod network. */
 import { cidrsOf, type World } from "#lib/base/index.ts";
-import { pinOwner } from "#lib/base/io.ts";
-import { CniNetwork, ConfigurationMonitor, createPodNetwork, type NodePodNetwork } from "#node/network/io.ts";
+import { persistOwnerDigest } from "#lib/base/io.ts";
+import { CniNetwork, CniConfigMonitor, createPodNetwork, type NodePodNetwork } from "#node/network/io.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import type { EmbeddedImages } from "#node/runtime/io.ts";
 import { defineComponent, startedComponent } from "../../components/component.ts";
@@ -9,7 +9,7 @@ import { agentCommand } from "../../config/agent-command.ts";
 import { diskReservesOf } from "../../config/data-directory/disk-reserves.ts";
 import { containerdSocket, type DataPaths } from "../../config/data-directory/paths.ts";
 import { readSocketsFile, socketsFileOf } from "../../config/data-directory/sockets-file.ts";
-import { clusterPorts, portsForPods } from "../../config/network/cluster-ports.ts";
+import { clusterPorts, podAccessiblePorts } from "../../config/network/cluster-ports.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { inheritedLimitProblems } from "./inherited-faults.ts";
 import { ownPodCidr } from "./setup.ts";
@@ -38,7 +38,8 @@ export const containerRuntime = defineComponent({
   needs: { podCidr: ownPodCidr },
   async start({ world, config, paths, podCidr }) {
     const created = await createNodeRuntime({ world, config, paths, podCidr });
-    if (config.runtime !== "simulated") for (const directory of [paths.runtime, paths.network]) pinOwner(directory);
+    if (config.runtime !== "simulated")
+      for (const directory of [paths.runtime, paths.network]) persistOwnerDigest(directory);
     await created.cni?.monitor.refresh({ asksPlugins: false });
     return startedComponent({ ...created, findFaults: () => inheritedLimitProblems(config) }, () =>
       created.runtime.close(),
@@ -68,7 +69,7 @@ async function createNodeRuntime(options: NodeRuntimeOptions): Promise<NodeRunti
     });
     await runtime.start();
     // The runtime executes the plugins itself.
-    const monitor = new ConfigurationMonitor({
+    const monitor = new CniConfigMonitor({
       clock: world.clock,
       directories: runtime.cniDirectories,
       agentCommand: agentCommand(),
@@ -110,7 +111,7 @@ export function createNetwork({ world, config, paths, podCidr }: NodeRuntimeOpti
     clusterCidr: config.podCidr,
     reserved: { ports: clusterPorts(config), serviceCidr: config.serviceCidr },
     yieldingSockets: () => Object.values(readSocketsFile(socketsFileOf(paths, "ingress")).inodes),
-    ownPorts: portsForPods(config),
+    ownPorts: podAccessiblePorts(config),
     routedNetworks: config.routedNetworks,
     mustEncrypt: config.podNetwork === "wireguard",
   });

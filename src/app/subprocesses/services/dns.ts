@@ -5,20 +5,20 @@ import { dnsConfigs } from "#api/index.ts";
 import { createDns } from "#node/dns/index.ts";
 import { readDnsNamespace } from "#node/network/io.ts";
 import { withCache } from "#node/offline-mode/index.ts";
-import { defineComponent, defineSlot, startedComponent } from "../../components/component.ts";
+import { defineComponent, defineComponentSlot, startedComponent } from "../../components/component.ts";
 import { hasDns, hasVirtualIps } from "../../config/features.ts";
-import { agentLink } from "../agent-link.ts";
+import { agentIpcChannel } from "../agent-link.ts";
 import { type ApiAccess, connectToApi } from "../api-access.host.ts";
 import { offlineCache } from "../offline-cache.ts";
 import { sharedNodes } from "./proxy.ts";
 
-export const dnsAccess = defineSlot<ApiAccess>("dns-access");
+export const dnsAccess = defineComponentSlot<ApiAccess>("dns-access");
 
 export const clusterDns = defineComponent({
   name: "dns",
   runsIn: "services",
   isEnabled: hasDns,
-  needs: { cache: offlineCache, api: dnsAccess, nodes: sharedNodes, agent: agentLink },
+  needs: { cache: offlineCache, api: dnsAccess, nodes: sharedNodes, agent: agentIpcChannel },
   onError: "restart",
   async start({ world, config, paths, print, cache, api, nodes, agent }) {
     const { dnsAddress: address, clusterDomain: domain } = config;

@@ -1,7 +1,7 @@
 /** The subprocess that runs the Service proxy and DNS. */
 import { type ComponentList, whileRunning } from "../../components/component.ts";
 import type { ComponentRunner } from "../../components/runner.ts";
-import { offlineCacheIn } from "../offline-cache.ts";
+import { offlineCacheComponentFor } from "../offline-cache.ts";
 import { processMetrics } from "../process-metrics.host.ts";
 import type { SubprocessMethods } from "../protocol.ts";
 import { clusterDns, dnsAccess } from "./dns.ts";
@@ -9,7 +9,7 @@ import { httpProxyPorts, type HttpProxyPorts, loneAnnouncer, proxyAccess, servic
 import { proxyStatus } from "./proxy-status.ts";
 
 export const servicesComponents: ComponentList = [
-  offlineCacheIn("services"),
+  offlineCacheComponentFor("services"),
   sharedNodes,
   [serviceProxy, clusterDns],
   loneAnnouncer,

@@ -5,7 +5,7 @@ import type { Node } from "#api/types/core.v1.ts";
 import { type Cidr, cidrsOf, parseCidr } from "#lib/base/index.ts";
 import { Pinger } from "#lib/linux/io.ts";
 import { OutlierDetector } from "#node/network/index.ts";
-import { DestinationLog } from "#node/network/io.ts";
+import { RecentDestinations } from "#node/network/io.ts";
 import type { ComponentEnvironment } from "../../components/component.ts";
 
 /** Calls `onChange` with the names of the nodes whose pods this node cannot reach. */
@@ -15,7 +15,7 @@ export function startOutlierDetector(
   onChange: (names: ReadonlySet<string>) => void,
 ): Pick<OutlierDetector, "problems"> & Disposable {
   const stack = new DisposableStack();
-  const logs = new Map(cidrsOf(config.podCidr).map((cidr) => [cidr.family, stack.use(new DestinationLog(cidr))]));
+  const logs = new Map(cidrsOf(config.podCidr).map((cidr) => [cidr.family, stack.use(new RecentDestinations(cidr))]));
   const detector = new OutlierDetector({
     world,
     readDestinations() {

@@ -9,16 +9,16 @@ import { listenersOf } from "#node/network/io.ts";
 import { withCache } from "#node/offline-mode/index.ts";
 import { ConnectionMeter, createProxy, type ProxyOptions, TrafficReporter } from "#node/proxy/index.ts";
 import { createDataplanes, HealthCheckPorts, NftPacketCounters, raiseConntrackSettings } from "#node/proxy/io.ts";
-import { defineComponent, defineSlot, startedComponent } from "../../components/component.ts";
+import { defineComponent, defineComponentSlot, startedComponent } from "../../components/component.ts";
 import { hasBuiltInNetwork, usesExternalServiceProxy } from "../../config/features.ts";
 import { clusterPorts } from "../../config/network/cluster-ports.ts";
-import { agentLink } from "../agent-link.ts";
+import { agentIpcChannel } from "../agent-link.ts";
 import { type ApiAccess, connectToApi } from "../api-access.host.ts";
 import { offlineCache } from "../offline-cache.ts";
 import { startOutlierDetector } from "./outliers.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 
-export const proxyAccess = defineSlot<ApiAccess>("proxy-access");
+export const proxyAccess = defineComponentSlot<ApiAccess>("proxy-access");
 
 const neighborDevices = { deviceFor: neighborDeviceFor, openDevice: openNeighborDevice };
 
@@ -36,7 +36,7 @@ export const sharedNodes = defineComponent({
 /** Returns the ports that the Service proxy must leave to the node's HTTP proxy. */
 export type HttpProxyPorts = (config: NodeConfig, informers: InformerSet) => ProxyOptions["httpProxy"];
 
-export const httpProxyPorts = defineSlot<HttpProxyPorts>("http-proxy-ports");
+export const httpProxyPorts = defineComponentSlot<HttpProxyPorts>("http-proxy-ports");
 
 export const serviceProxy = defineComponent({
   name: "proxy",
@@ -46,7 +46,7 @@ export const serviceProxy = defineComponent({
     cache: offlineCache,
     api: proxyAccess,
     nodes: sharedNodes,
-    agent: agentLink,
+    agent: agentIpcChannel,
     portsOfHttpProxy: httpProxyPorts,
   },
   onError: "restart",

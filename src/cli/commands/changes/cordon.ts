@@ -1,8 +1,8 @@
 import { defineCommand } from "../../program/syntax.ts";
-import { changeFlags } from "./flags.ts";
+import { mutationFlags } from "./flags.ts";
 import { cordon } from "./unschedulable.ts";
 
 export const cordonCommand = defineCommand("cordon [node...]", "mark a node as unschedulable")
-  .with(changeFlags)
+  .with(mutationFlags)
   .examples("agent cordon n1")
   .runs((io, words, options) => cordon(io, words, options, true));

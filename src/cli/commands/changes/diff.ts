@@ -5,7 +5,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ifFound } from "#api/client/index.ts";
+import { undefinedIfNotFound } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
@@ -62,7 +62,7 @@ async function writeVersions(io: Io, directory: string, options: Options): Promi
     const resource = catalogue.forKind(manifest.apiVersion ?? "", manifest.kind ?? "");
     const { object: merged } = await applyManifestObject(session, resource, manifest, { ...options, dryRun: "server" });
     const { name = "", namespace } = merged.metadata;
-    const live = await ifFound(session.client.get(resource, { name, namespace }));
+    const live = await undefinedIfNotFound(session.client.get(resource, { name, namespace }));
     const file = [resource.group, resource.version, resource.kind, namespace, name].filter(Boolean).join(".");
     const write = (side: string, object: KubeObject) =>
       writeFileSync(join(directory, side, file.replaceAll("/", "_").slice(-255)), formatObject(object, "yaml"));

@@ -1,5 +1,5 @@
 /** `agent drain`: cordons a node and moves its pods to other nodes. */
-import { ifFound, resourceReferences } from "#api/client/index.ts";
+import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { isNodeReady, isReason, keyOf, parseTime, volumeMoves } from "#api/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import {
@@ -10,8 +10,8 @@ import {
 } from "#cluster/membership/index.ts";
 import { sleep } from "#lib/base/index.ts";
 import { parseDuration } from "../../arguments/duration.ts";
-import { parseWholeNumber } from "../../arguments/whole-number.ts";
-import { type DrainPermissions, type DrainPlan, planDrain } from "../../changes/drain-plan.ts";
+import { parseIntegerFlag } from "../../arguments/whole-number.ts";
+import { type DrainOverrides, type DrainPlan, planDrain } from "../../changes/drain-plan.ts";
 import { waitForVolumeMoves } from "../../changes/follow-moves.ts";
 import { findNodePinnedPods } from "../../changes/pins.ts";
 import { openSession, type Session } from "../../connection/session.ts";
@@ -21,7 +21,7 @@ import { formatUserCommand, oneLine } from "../../output/text.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
-import { changeFlags } from "./flags.ts";
+import { mutationFlags } from "./flags.ts";
 import { resolveTargetNodes, setUnschedulable } from "./unschedulable.ts";
 
 const syntax = defineCommand(
@@ -42,20 +42,20 @@ const syntax = defineCommand(
     "do not wait for pods whose deletion is overdue by this long, as on a dead node",
   )
   .option("--timeout <duration>", "how long to wait before giving up (default: no limit)")
-  .with(changeFlags)
+  .with(mutationFlags)
   .examples("agent drain n1 --ignore-daemonsets");
 
-type Options = OptionsOf<typeof syntax, keyof DrainPermissions>;
+type Options = OptionsOf<typeof syntax, keyof DrainOverrides>;
 
 export const drainCommand = syntax.runs(drain);
 
 /** All nodes are checked, and then all are cordoned, so that no pod moves twice. */
 async function drain(io: Io, words: readonly string[], options: Options): Promise<void> {
   const { gracePeriod = "-1", podSelector: labelSelector, dryRun = "none" } = options;
-  const gracePeriodSeconds = gracePeriod === "-1" ? undefined : parseWholeNumber("--grace-period", gracePeriod);
+  const gracePeriodSeconds = gracePeriod === "-1" ? undefined : parseIntegerFlag("--grace-period", gracePeriod);
   const timeoutMs = parseDuration(options.timeout ?? "0") || Infinity;
   const skipMs =
-    1000 * parseWholeNumber("--skip-wait-for-delete-timeout", options.skipWaitForDeleteTimeout ?? "0") || Infinity;
+    1000 * parseIntegerFlag("--skip-wait-for-delete-timeout", options.skipWaitForDeleteTimeout ?? "0") || Infinity;
   const isAwaited = ({ metadata }: Pod) =>
     io.clock.now() - (parseTime(metadata.deletionTimestamp) ?? Infinity) < skipMs;
   const session = await openSession(io, options);
@@ -98,7 +98,7 @@ async function planNodeDrain(
     drained,
     pods,
   }: { readonly node: string; readonly drained: readonly string[]; readonly pods: readonly Pod[] },
-  permissions: DrainPermissions,
+  permissions: DrainOverrides,
 ): Promise<DrainPlan> {
   const hasClaims = pods.some(({ spec }) => spec?.volumes?.some(({ persistentVolumeClaim }) => persistentVolumeClaim));
   const volumes = hasClaims && !permissions.keepVolumes ? await findMovableVolumes(client, node) : [];
@@ -200,7 +200,7 @@ async function evictPod(
   const request = disableEviction
     ? client.delete(resourceReferences.pods, { name, namespace }, { ...deleteOptions, dryRun: isDry })
     : client.createSubresource(resourceReferences.pods, { name, namespace }, "eviction", eviction);
-  await ifFound(request).catch((error: unknown) => {
+  await undefinedIfNotFound(request).catch((error: unknown) => {
     if (!isReason(error, "Conflict")) throw error;
   });
 }

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { isReason, keyOf, type KubeObject, twoWayMerge, typeOfKind } from "#api/index.ts";
 import { parseManifest } from "../../arguments/manifests.ts";
 import { type SelectedObject, singularObjectName } from "../../arguments/targets.ts";
-import { objectsToChange, readObject } from "../../changes/change-objects.ts";
+import { objectsToPatch, readObject } from "../../changes/change-objects.ts";
 import { openSession, type Session } from "../../connection/session.ts";
 import { describeError, UsageError } from "../../errors.ts";
 import { formatObject } from "../../output/format.ts";
@@ -33,7 +33,7 @@ const advice = "Edit the object, save the file, and close the editor. An unchang
 
 async function edit(io: Io, words: readonly string[], options: Options): Promise<void> {
   const session = await openSession(io, options);
-  for (const chosen of await objectsToChange(io, session, words, options)) await editOne(io, session, chosen, options);
+  for (const chosen of await objectsToPatch(io, session, words, options)) await editOne(io, session, chosen, options);
 }
 
 /** Reopens the editor for as long as the object is invalid and the user keeps changing it. */

@@ -1,12 +1,12 @@
 /** `agent patch`: updates individual fields of objects. */
 import { type KubeObject, parseYamlDocuments } from "#api/index.ts";
 import { equalJson, errorMessage } from "#lib/base/index.ts";
-import { type ObjectPatchPlan, changeObjects, objectsToChange } from "../../changes/change-objects.ts";
+import { type ObjectPatchPlan, patchSelectedObjects, objectsToPatch } from "../../changes/change-objects.ts";
 import { openSession } from "../../connection/session.ts";
 import { UsageError } from "../../errors.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
-import { printingChangeFlags } from "./flags.ts";
+import { mutationOutputFlags } from "./flags.ts";
 
 const syntax = defineCommand("patch [resource...]", "update individual fields of objects")
   .option("-p, --patch <patch>", "the patch, as JSON or YAML")
@@ -14,7 +14,7 @@ const syntax = defineCommand("patch [resource...]", "update individual fields of
   .choice("--type <type>", "strategic, merge or json (default: strategic)", ["strategic", "merge", "json"])
   .choice("--subresource <name>", "status, scale or resize", ["status", "scale", "resize"])
   .repeatable("-f, --filename <file>", "file that identifies the objects; repeatable")
-  .with(printingChangeFlags)
+  .with(mutationOutputFlags)
   .examples(
     `agent patch deploy/web -p '{"spec":{"minReadySeconds":5}}'`,
     `agent patch pod web-1 --type json -p '[{"op":"remove","path":"/metadata/finalizers"}]'`,
@@ -27,13 +27,13 @@ export const patchCommand = syntax.runs(patchObjects);
 async function patchObjects(io: Io, words: readonly string[], options: Options): Promise<void> {
   const patch = await readPatch(io, options);
   const session = await openSession(io, options);
-  const objects = await objectsToChange(io, session, words, options);
+  const objects = await objectsToPatch(io, session, words, options);
   const decide = (object: KubeObject): ObjectPatchPlan => ({
     patch,
     type: options.type ?? "strategic",
     outcome: (result) => (equalJson(result, object) ? "patched (no change)" : "patched"),
   });
-  await changeObjects(io, session, { objects, options, manager: "kubectl-patch", decide });
+  await patchSelectedObjects(io, session, { objects, options, manager: "kubectl-patch", decide });
 }
 
 async function readPatch(io: Io, { patch, patchFile }: Options): Promise<unknown> {

@@ -1,14 +1,14 @@
 /** The flags and the code that `agent label` and `agent annotate` share. */
 import type { KubeObject } from "#api/index.ts";
 import { getKey } from "#lib/base/index.ts";
-import { changeObjects, objectsToChange, readObject } from "../../changes/change-objects.ts";
+import { patchSelectedObjects, objectsToPatch, readObject } from "../../changes/change-objects.ts";
 import { changeMetadata, type MetadataField, parseMetadataUpdates } from "../../changes/metadata.ts";
 import { openSession } from "../../connection/session.ts";
 import { UsageError } from "../../errors.ts";
 import { oneLine } from "../../output/text.ts";
 import { defineFlags, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
-import { printingChangeFlags } from "./flags.ts";
+import { mutationOutputFlags } from "./flags.ts";
 
 export const metadataFlags = (field: MetadataField) =>
   defineFlags()
@@ -20,7 +20,7 @@ export const metadataFlags = (field: MetadataField) =>
     .option("--field-selector <selector>", "select objects by field")
     .option("--all", "select all objects of the kind in the namespace")
     .option("-A, --all-namespaces", "in all namespaces, with --all or a selector")
-    .with(printingChangeFlags);
+    .with(mutationOutputFlags);
 
 type MetadataOptions = OptionsOf<
   ReturnType<typeof metadataFlags>,
@@ -34,7 +34,7 @@ export async function setMetadata(io: Io, field: MetadataField, words: readonly 
   if (!options.list && pairs.size === 0)
     throw new UsageError(`specify a change, as in: agent ${command} pod web-1 tier=front`);
   const session = await openSession(io, options);
-  const objects = await objectsToChange(io, session, targets, options);
+  const objects = await objectsToPatch(io, session, targets, options);
   if (!options.list) {
     const change = { ...options, field, pairs };
     const decide = (object: KubeObject) => {
@@ -44,7 +44,7 @@ export async function setMetadata(io: Io, field: MetadataField, words: readonly 
       if (field === "labels" && !options.output) for (const [key] of absent) io.out(`label "${key}" not found.\n`);
       return changeMetadata(object, change);
     };
-    return changeObjects(io, session, { objects, options, manager: `kubectl-${command}`, decide });
+    return patchSelectedObjects(io, session, { objects, options, manager: `kubectl-${command}`, decide });
   }
   for (const chosen of objects) {
     const { metadata, kind } = await readObject(session, chosen);

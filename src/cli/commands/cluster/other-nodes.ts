@@ -1,5 +1,5 @@
 /** Prompts and messages about the old cluster's other nodes, for `agent snapshot restore` and `agent recover`. */
-import type { MissingNodePolicy, FormerNode } from "#app/index.ts";
+import type { MissingNodePolicy, PreviousNode } from "#app/index.ts";
 import { formatTable } from "../../output/table.ts";
 import { defineFlags } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
@@ -16,7 +16,7 @@ export const missingNodeFlags = defineFlags()
 /** Asks which nodes will not return. On an empty answer, prints that nothing was changed and returns undefined. */
 export async function promptForMissingNodes(
   io: Io,
-  nodes: readonly FormerNode[],
+  nodes: readonly PreviousNode[],
 ): Promise<MissingNodePolicy | undefined> {
   io.error(
     `${formatNodes(nodes)}\nThe cluster can wait for these nodes, or lock out some and replace their pods. No volume is deleted.\n`,
@@ -35,13 +35,13 @@ export async function promptForMissingNodes(
   }
 }
 
-const fates: Readonly<Record<FormerNode["role"], string>> = {
+const fates: Readonly<Record<PreviousNode["role"], string>> = {
   worker: "reconnects automatically",
   server: "was a server, and must join again",
   other: "was not a member; must join again, unless it is a non-kubun kubelet",
 };
 
-export function formatNodes(nodes: readonly FormerNode[]): string {
+export function formatNodes(nodes: readonly PreviousNode[]): string {
   const rows = nodes.map(({ name, role, isExcluded }) => [
     name,
     isExcluded ? "is locked out; its Node and pods are deleted at the first start" : fates[role],
@@ -50,7 +50,7 @@ export function formatNodes(nodes: readonly FormerNode[]): string {
 }
 
 /** Returns the node table followed by next steps for the user, or an empty string if there are no nodes. */
-export function describeNodes(nodes: readonly FormerNode[]): string {
+export function describeNodes(nodes: readonly PreviousNode[]): string {
   if (nodes.length === 0) return "";
   const awaited = nodes.filter(({ isExcluded }) => !isExcluded);
   const notes = [

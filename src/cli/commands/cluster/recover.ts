@@ -4,7 +4,7 @@ import {
   acceptLostWrites,
   defaultDataDirectory,
   type MissingNodePolicy,
-  type FormerNodesPlan,
+  type PreviousNodesPlan,
   recoverNode,
   startCommandOf,
 } from "#app/index.ts";
@@ -124,7 +124,7 @@ async function acceptLoss(io: Io, { dataDir, output }: Options): Promise<number>
 }
 
 /** Returns the user's additional choices, or undefined if the user declined. */
-async function confirm(io: Io, { nodes, isDecided }: FormerNodesPlan): Promise<MissingNodePolicy | undefined> {
+async function confirm(io: Io, { nodes, isDecided }: PreviousNodesPlan): Promise<MissingNodePolicy | undefined> {
   const asks = io.canAsk && !isDecided;
   if (!asks && nodes.length > 0) io.error(formatNodes(nodes));
   if (!io.canAsk) {

@@ -2,7 +2,7 @@
 import type { Pod } from "#api/types/core.v1.ts";
 import { parseDuration } from "../../arguments/duration.ts";
 import { chooseContainer, containersOf, resolveTargetPod, listPodsBySelector } from "../../arguments/pod-target.ts";
-import { parseWholeNumber } from "../../arguments/whole-number.ts";
+import { parseIntegerFlag } from "../../arguments/whole-number.ts";
 import { readLog } from "../../connection/read-log.ts";
 import { openSession, type Session } from "../../connection/session.ts";
 import { throwIfAnyErrors, UsageError } from "../../errors.ts";
@@ -77,7 +77,7 @@ export function logQueryOf(options: LogQueryOptions): URLSearchParams {
   if (options.previous) query.set("previous", "true");
   if (options.timestamps) query.set("timestamps", "true");
   if (options.tail !== undefined && options.tail !== "-1")
-    query.set("tailLines", `${parseWholeNumber("--tail", options.tail)}`);
+    query.set("tailLines", `${parseIntegerFlag("--tail", options.tail)}`);
   if (options.since !== undefined) query.set("sinceSeconds", parseSince(options.since));
   return query;
 }

@@ -9,7 +9,7 @@ import type { Pod, Service } from "#api/types/core.v1.ts";
 import { errorMessage, joinHostPort } from "#lib/base/index.ts";
 import { SpdyConnection } from "#lib/spdy/index.ts";
 import { resolveTargetPod } from "../../arguments/pod-target.ts";
-import { parseWholeNumber } from "../../arguments/whole-number.ts";
+import { parseIntegerFlag } from "../../arguments/whole-number.ts";
 import { openSession, type Session } from "../../connection/session.ts";
 import { describeError, UsageError } from "../../errors.ts";
 import { oneLine } from "../../output/text.ts";
@@ -46,7 +46,7 @@ async function portForward(io: Io, word: string, specs: readonly string[], optio
     const [, local, remote = ""] = /^(?:(\d*):)?(.*)$/s.exec(spec)!;
     const podPort = podPortOf(first, remote);
     const wanted = local ?? (/^\d+$/.test(remote) ? remote : String(servicePortOf(first, remote)?.port ?? podPort));
-    const port = parseWholeNumber("the local port", wanted || "0", { max: 65_535 });
+    const port = parseIntegerFlag("the local port", wanted || "0", { max: 65_535 });
     const serve = async (socket: Socket, localPort: number) => {
       io.out(`Handling connection for ${localPort}\n`);
       try {
@@ -89,7 +89,7 @@ function podPortOf(target: Target, remote: string): number {
   const port = service ? servicePortOf(target, remote)?.targetPort : remote;
   if (port === undefined)
     throw new UsageError(`Service ${service?.metadata.name} does not have a service port ${remote}`);
-  if (/^\d*$/.test(String(port))) return parseWholeNumber("the port", String(port), { min: 1, max: 65_535 });
+  if (/^\d*$/.test(String(port))) return parseIntegerFlag("the port", String(port), { min: 1, max: 65_535 });
   const named = pod.spec?.containers.flatMap(({ ports = [] }) => ports).find(({ name }) => name === port);
   if (named === undefined) throw new UsageError(`Pod '${pod.metadata.name}' does not have a named port '${port}'`);
   return named.containerPort;

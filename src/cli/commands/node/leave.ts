@@ -21,7 +21,7 @@ import { isConfirmed } from "../../terminal/confirm.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
 import { keysOnDiskWarning } from "../cluster/exposure-warnings.ts";
-import { announceDeletion, reportKeptData, reportPreservedPaths } from "./user-data.ts";
+import { printDeletionWarning, reportPreservedData, reportPreservedPaths } from "./user-data.ts";
 
 const syntax = defineCommand(
   "leave",
@@ -73,7 +73,7 @@ async function leave(io: Io, { cleanup }: NodeComposition, options: Options): Pr
     unlessRemoved("The node has not left. Nothing was changed."),
   );
   if (plan) io.error(describePlan(plan, leaving));
-  if (deleteVolumes) await announceDeletion(io, dataDirectory);
+  if (deleteVolumes) await printDeletionWarning(io, dataDirectory);
   const question = `This removes the node in ${dataDirectory} from its cluster permanently. Continue?`;
   if (!options.yes && !(await isConfirmed(io, question))) return 1;
   if (plan) {
@@ -97,7 +97,7 @@ async function leave(io: Io, { cleanup }: NodeComposition, options: Options): Pr
     const reset = () => resetNode({ dataDirectory, keepData: false, deleteVolumes, cleanup });
     reportPreservedPaths(io, (await withProgress(io, "deleting its volumes", reset)).left);
   } else {
-    await reportKeptData(io, dataDirectory);
+    await reportPreservedData(io, dataDirectory);
     if (readNodeFile(dataPaths(dataDirectory).node)?.cluster.role === "server") io.error(keysOnDiskWarning);
   }
   const reset = deleteVolumes ? "" : `  agent reset --data-dir ${dataDirectory}\n`;

@@ -7,7 +7,7 @@ import { type CommandDefinition, dataDirFlag, defineCommand, type OptionsOf } fr
 import { isConfirmed } from "../../terminal/confirm.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
-import { announceDeletion, reportKeptData, reportPreservedPaths } from "./user-data.ts";
+import { printDeletionWarning, reportPreservedData, reportPreservedPaths } from "./user-data.ts";
 
 const syntax = defineCommand(
   "reset",
@@ -57,7 +57,7 @@ async function reset(io: Io, { cleanup }: NodeComposition, options: Options): Pr
   else if (isChanged) io.out(`${dataDirectory} held no node; the leftovers of a former node were removed\n`);
   else
     io.out(`${dataDirectory} ${existsSync(dataDirectory) ? "holds no node" : "does not exist"}: nothing to remove\n`);
-  if (!keepData) await reportKeptData(io, dataDirectory);
+  if (!keepData) await reportPreservedData(io, dataDirectory);
   reportPreservedPaths(io, left);
   return 0;
 }
@@ -70,7 +70,7 @@ export async function isRemovalConfirmed(
 ): Promise<boolean> {
   if (keepData && deleteVolumes)
     throw new UsageError("--keep-data and --delete-volumes contradict each other; use only one");
-  if (deleteVolumes) await announceDeletion(io, dataDirectory);
+  if (deleteVolumes) await printDeletionWarning(io, dataDirectory);
   const state = ", and deletes its images, its keys and its copy of the cluster's state";
   const volumes = deleteVolumes || keepData ? "" : " Volumes and backups are kept.";
   return (

@@ -4,7 +4,7 @@ import { type CommandDefinition, defineCommand, type OptionsOf } from "../../pro
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
 import { isRemovalConfirmed } from "./reset.ts";
-import { reportKeptData, reportPreservedPaths } from "./user-data.ts";
+import { reportPreservedData, reportPreservedPaths } from "./user-data.ts";
 
 const syntax = defineCommand(
   "uninstall",
@@ -48,7 +48,7 @@ async function uninstall(io: Io, { cleanup }: NodeComposition, options: Options)
   if (keepData) io.out(`Settings and ${dataDirectory} were kept.\n`);
   else if (hadNode) io.out("The node's state was removed too.\n");
   else io.out(`${dataDirectory} held no node. If its disk is not mounted, the state of the node is still there.\n`);
-  if (!keepData) await reportKeptData(io, dataDirectory, 'To delete one of them, pass its path to "rm -r".');
+  if (!keepData) await reportPreservedData(io, dataDirectory, 'To delete one of them, pass its path to "rm -r".');
   reportPreservedPaths(io, left);
   if (membership)
     io.out(`If the cluster still exists, run this on one of its servers: agent member remove ${membership.nodeName}\n`);

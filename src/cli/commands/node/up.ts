@@ -27,7 +27,7 @@ import {
 import { errorMessage } from "#lib/base/index.ts";
 import { createSystemWorld, runProgram, systemRandom } from "#lib/base/io.ts";
 import { PR, signals } from "#lib/linux/index.ts";
-import { notifyService, processControl, resetProcess } from "#lib/linux/io.ts";
+import { notifySystemd, processControl, resetProcess } from "#lib/linux/io.ts";
 import { formatUserCommand } from "../../output/text.ts";
 import { nodeFlags, nodeSettingsOf } from "../../program/node-flags.ts";
 import { describeError } from "../../errors.ts";
@@ -140,7 +140,7 @@ async function run(
   let head = `kubun ${kubunVersion} (Kubernetes ${kubernetesVersion.split("+")[0]})\n`;
   // Report readiness to systemd after a while, even if the node is still waiting for other servers. Otherwise the node
   // would block this machine's boot, which those servers may depend on.
-  const waiting = setTimeout(() => notifyService("READY=1\nSTATUS=still starting; see the log"), startMsMax);
+  const waiting = setTimeout(() => notifySystemd("READY=1\nSTATUS=still starting; see the log"), startMsMax);
   const print = (name: string, value: string): void => {
     io.out(`${head}  ${name.padEnd(12)} ${value}\n`);
     head = "";
@@ -151,7 +151,7 @@ async function run(
       "offline",
       "no server with a quorum is reachable; this node keeps running its pods, and catches up when it reconnects",
     );
-    notifyService(`READY=1\nSTATUS=${config.nodeName} is in offline mode`);
+    notifySystemd(`READY=1\nSTATUS=${config.nodeName} is in offline mode`);
   };
   const node = await startNode(config, { composition, print, stopped, onOffline }).finally(() => clearTimeout(waiting));
   if (node === undefined) {
@@ -162,7 +162,7 @@ async function run(
     io.error(`${endMessages[node]}\n`);
     return node;
   }
-  notifyService(`READY=1\nSTATUS=${config.nodeName} runs as a ${node.role}`);
+  notifySystemd(`READY=1\nSTATUS=${config.nodeName} runs as a ${node.role}`);
   const what = node.role === "worker" ? "node" : "cluster";
   io.out(
     `The ${what} is ready after ${Math.round(performance.now() - startedAt)} ms. Next:\n\n${next(node.role, config)}\n`,

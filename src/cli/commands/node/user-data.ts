@@ -21,13 +21,13 @@ async function describeUserData(io: Io, dataDirectory: string): Promise<string> 
 }
 
 /** Prints what `--delete-volumes` will delete, before the confirmation prompt. */
-export async function announceDeletion(io: Io, dataDirectory: string): Promise<void> {
+export async function printDeletionWarning(io: Io, dataDirectory: string): Promise<void> {
   const table = await describeUserData(io, dataDirectory);
   if (table !== "") io.error(`--delete-volumes permanently deletes these:\n\n${table}\n`);
 }
 
 /** Lists the volumes and backups left in the data directory, and how to delete them. */
-export async function reportKeptData(
+export async function reportPreservedData(
   io: Io,
   dataDirectory: string,
   remedy = `To delete all of this: agent reset --delete-volumes --data-dir ${dataDirectory}`,

@@ -3,7 +3,7 @@ import { isReason } from "#api/index.ts";
 import { parseDuration } from "../../arguments/duration.ts";
 import { readManifests } from "../../arguments/manifests.ts";
 import { selectObjects, type SelectedObject, pluralObjectName, singularObjectName } from "../../arguments/targets.ts";
-import { parseWholeNumber } from "../../arguments/whole-number.ts";
+import { parseIntegerFlag } from "../../arguments/whole-number.ts";
 import { singularName } from "../../connection/discovery.ts";
 import { watchObjectState, withOptionalTimeout } from "../../connection/follow.ts";
 import { openSession, type Session } from "../../connection/session.ts";
@@ -155,7 +155,7 @@ async function goneOf(session: Session, each: DeletedObject, signal: AbortSignal
 function graceOf(options: Options): number | undefined {
   if (options.now) return 1;
   if (options.gracePeriod === undefined) return options.force ? 0 : undefined;
-  const seconds = parseWholeNumber("--grace-period", options.gracePeriod, { min: -1 });
+  const seconds = parseIntegerFlag("--grace-period", options.gracePeriod, { min: -1 });
   if (seconds === 0 && !options.force)
     throw new UsageError(
       "--grace-period=0 needs --force; add it to delete the object without waiting for its containers",

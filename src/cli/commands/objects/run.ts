@@ -1,5 +1,5 @@
 /** `agent run`: creates a single pod, and optionally attaches to it. */
-import { ifFound, resourceReferences } from "#api/client/index.ts";
+import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import { parseLabels, parseKeyValueFlag } from "../../arguments/lists.ts";
 import { parsePort } from "../../arguments/whole-number.ts";
@@ -52,7 +52,7 @@ async function run(io: Io, object: Pod, options: Options, findStartFailure?: Fin
     if (options.rm) {
       // Ctrl-C has aborted the first session's requests.
       const { client } = await openSession({ ...io, signal: AbortSignal.timeout(cleanupMs) }, options);
-      await ifFound(client.delete(resourceReferences.pods, { name, namespace }));
+      await undefinedIfNotFound(client.delete(resourceReferences.pods, { name, namespace }));
       if (!options.quiet) io.out(`pod "${name}" deleted from ${namespace} namespace\n`);
     }
   }

@@ -1,6 +1,6 @@
 import { isReason } from "#api/index.ts";
 import { selectObjects, singularObjectName } from "../../arguments/targets.ts";
-import { parseWholeNumber } from "../../arguments/whole-number.ts";
+import { parseIntegerFlag } from "../../arguments/whole-number.ts";
 import { resourceName } from "../../connection/discovery.ts";
 import { openSession } from "../../connection/session.ts";
 import { throwIfAnyErrors, UsageError } from "../../errors.ts";
@@ -21,8 +21,8 @@ export const scaleCommand = syntax.runs(scale);
 
 async function scale(io: Io, words: readonly string[], options: Options): Promise<void> {
   if (options.replicas === undefined) throw new UsageError("add the number of replicas: --replicas 3");
-  const replicas = parseWholeNumber("--replicas", options.replicas);
-  const expected = options.currentReplicas && parseWholeNumber("--current-replicas", options.currentReplicas);
+  const replicas = parseIntegerFlag("--replicas", options.replicas);
+  const expected = options.currentReplicas && parseIntegerFlag("--current-replicas", options.currentReplicas);
   const session = await openSession(io, options);
   const errors: unknown[] = [];
   for (const object of await selectObjects(session, words, options)) {

@@ -3,7 +3,7 @@
  * quickly.
  */
 import { hostname } from "node:os";
-import { parseWholeNumber } from "../../arguments/whole-number.ts";
+import { parseIntegerFlag } from "../../arguments/whole-number.ts";
 import { UsageError } from "../../errors.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
@@ -26,8 +26,8 @@ const slowMsMax = 60_000;
 
 /** Serves until SIGTERM or SIGINT, then drains in-flight requests and returns. */
 async function hello(io: Io, options: Options): Promise<void> {
-  const port = parseWholeNumber("--port", options.port ?? "8080", { max: 65_535 });
-  const drainMs = parseWholeNumber("--drain-ms", options.drainMs ?? "1000", { max: 3_600_000 });
+  const port = parseIntegerFlag("--port", options.port ?? "8080", { max: 65_535 });
+  const drainMs = parseIntegerFlag("--drain-ms", options.drainMs ?? "1000", { max: 3_600_000 });
   let draining = false;
   const server = serve(port, async (request) => {
     const response = await answer(new URL(request.url));

@@ -18,7 +18,7 @@ import {
 } from "../controller.ts";
 import { deleteObject, ignoreConflictOrNotFound } from "../shared/writes.ts";
 import {
-  awaitsSignature,
+  isAwaitingSigning,
   clientApprovals,
   csrExpiryMs,
   hasCondition,
@@ -26,12 +26,12 @@ import {
   kubeletClientSigner,
   kubeletServingSigner,
   isValidServingCsr,
-  nodeOfRequest,
+  csrNodeNameOf,
   builtInSigners,
   recheckAfterMs,
   signingProblem,
   manualApprovalReason,
-  validSecondsOf,
+  csrDurationSecondsOf,
 } from "./plan.ts";
 
 const { certificateSigningRequests: resource, nodes: nodeResource } = resourceReferences;
@@ -71,7 +71,7 @@ export const certificateApprover = defineController({
       if (requested === undefined) return undefined;
       for (const { subresource, message } of clientApprovals(request, requested)) {
         if (!(await mayCreate(client, request, subresource))) continue;
-        const known = new Set([nodeOfRequest(requested)].filter((name) => nodes.get(name) !== undefined));
+        const known = new Set([csrNodeNameOf(requested)].filter((name) => nodes.get(name) !== undefined));
         const problem = manualApprovalReason(request, requested, { nodes: known, requests: requests.list() });
         if (problem === undefined) return message;
         const next = "to replace the existing node, delete the Node or run kubectl certificate approve";
@@ -148,7 +148,7 @@ export const certificateSigner = defineController({
   setUp: ({ client, options, world }) => ({
     async reconcile(request) {
       const signer = options.certificateSigner;
-      if (signer === undefined || !awaitsSignature(request)) return;
+      if (signer === undefined || !isAwaitingSigning(request)) return;
       const signed = await sign(signer, request, world.clock.now());
       if ("problem" in signed) {
         const failure = { type: "Failed", status: "True", reason: "SignerValidationFailure", message: signed.problem };
@@ -175,7 +175,7 @@ async function sign(
   if (problem !== undefined) return { problem };
   try {
     const { signerName, usages = [] } = request.spec;
-    const options = { signerName, subject: requested, usages, nowMs, validSeconds: validSecondsOf(request) };
+    const options = { signerName, subject: requested, usages, nowMs, validSeconds: csrDurationSecondsOf(request) };
     return { certificate: await signer.sign(csrPemOf(request.spec.request) ?? "", options) };
   } catch (error) {
     return { problem: errorMessage(error) };

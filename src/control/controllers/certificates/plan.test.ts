@@ -3,13 +3,13 @@ import type { RequestedCertificate } from "#api/index.ts";
 import type { CertificateSigningRequest, KeyUsage } from "#api/types/certificates.v1.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import {
-  awaitsSignature,
+  isAwaitingSigning,
   clientApprovals,
   csrExpiryMs,
   isValidServingCsr,
   signingProblem,
   manualApprovalReason,
-  validSecondsOf,
+  csrDurationSecondsOf,
 } from "./plan.ts";
 
 const requested = (of: Partial<RequestedCertificate> = {}): RequestedCertificate => ({
@@ -159,17 +159,17 @@ describe("a CSR", () => {
     [["Approved", "Failed"], false],
     [[], false],
   ])("with %p needs signing: %p", (types, expected) => {
-    expect(awaitsSignature(decided(...types))).toBe(expected);
+    expect(isAwaitingSigning(decided(...types))).toBe(expected);
   });
 
   test("for another signer is ignored", () => {
     const theirs = { ...decided("Approved"), spec: { ...client().spec, signerName: "example.com/x" } };
-    expect(awaitsSignature(theirs)).toBe(false);
+    expect(isAwaitingSigning(theirs)).toBe(false);
   });
 
   test("yields a certificate valid for between ten minutes and one year", () => {
     expect(
-      [60, 3600, 10 ** 9, undefined].map((expirationSeconds) => validSecondsOf(client({ expirationSeconds }))),
+      [60, 3600, 10 ** 9, undefined].map((expirationSeconds) => csrDurationSecondsOf(client({ expirationSeconds }))),
     ).toEqual([600, 3600, 31_536_000, 31_536_000]);
   });
 

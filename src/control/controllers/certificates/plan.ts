@@ -122,7 +122,7 @@ export function manualApprovalReason(
   requested: RequestedCertificate,
   of: { readonly nodes: ReadonlySet<string>; readonly requests: Iterable<CertificateSigningRequest> },
 ): string | undefined {
-  const name = nodeOfRequest(requested);
+  const name = csrNodeNameOf(requested);
   if (request.spec.username === requested.commonName) return undefined;
   if (of.nodes.has(name)) return `a Node named ${name} already exists`;
   for (const other of of.requests) {
@@ -157,7 +157,7 @@ export function isValidServingCsr(
   return requested.ipAddresses.every(isOwn) && requested.dnsNames.every(isOwn);
 }
 
-export const nodeOfRequest = ({ commonName }: RequestedCertificate): string =>
+export const csrNodeNameOf = ({ commonName }: RequestedCertificate): string =>
   commonName.startsWith(nodePrefix) ? commonName.slice(nodePrefix.length) : "";
 
 export function hasCondition({ status }: CertificateSigningRequest, type: "Approved" | "Denied" | "Failed"): boolean {
@@ -167,7 +167,7 @@ export function hasCondition({ status }: CertificateSigningRequest, type: "Appro
 /**
  * Reports whether the request is approved for one of our signers and has not been signed, denied or marked as failed.
  */
-export function awaitsSignature(request: CertificateSigningRequest): boolean {
+export function isAwaitingSigning(request: CertificateSigningRequest): boolean {
   if (!builtInSigners.includes(request.spec.signerName) || request.status?.certificate) return false;
   return hasCondition(request, "Approved") && !hasCondition(request, "Denied") && !hasCondition(request, "Failed");
 }
@@ -175,7 +175,7 @@ export function awaitsSignature(request: CertificateSigningRequest): boolean {
 const validSecondsMin = 600;
 const validSecondsMax = 365 * 24 * 3600;
 
-export function validSecondsOf({ spec }: CertificateSigningRequest): number {
+export function csrDurationSecondsOf({ spec }: CertificateSigningRequest): number {
   return Math.min(Math.max(spec.expirationSeconds ?? validSecondsMax, validSecondsMin), validSecondsMax);
 }
 

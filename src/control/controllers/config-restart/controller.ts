@@ -4,7 +4,7 @@ import { canonicalJson, formatMicroTime, keyOf, type KubeObject, rolloutSetting 
 import type { ConfigMap, PodTemplateSpec } from "#api/types/core.v1.ts";
 import { digestOf, equalJson, lookupTable } from "#lib/base/index.ts";
 import { type ControllerDescriptor, defineController, eventPermission, watch } from "../controller.ts";
-import { ifFound } from "../shared/writes.ts";
+import { undefinedIfNotFound } from "../shared/writes.ts";
 import { checksumsAnnotation, compareChecksums, parseChecksums, configSourcesOf } from "./plan.ts";
 
 type Workload = KubeObject & { readonly spec?: { readonly template?: PodTemplateSpec } };
@@ -79,7 +79,7 @@ function restarter(resource: ResourceReference<Workload>): ControllerDescriptor 
  */
 async function checksumOf(client: Client, { metadata }: Workload, source: string): Promise<string | undefined> {
   const [kind = "", name = ""] = source.split("/");
-  const found = await ifFound(client.get(sourceKinds[kind]!, { name, namespace: metadata.namespace }));
+  const found = await undefinedIfNotFound(client.get(sourceKinds[kind]!, { name, namespace: metadata.namespace }));
   if (found === undefined) return undefined;
   const { data, binaryData } = found as ConfigMap;
   const salt = kind === "Secret" ? found.metadata.uid : "";

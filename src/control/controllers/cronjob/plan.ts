@@ -11,7 +11,7 @@ import {
 import type { Schedule } from "#api/index.ts";
 import type { CronJob, CronJobStatus, Job } from "#api/types/batch.v1.ts";
 import type { ObjectReference } from "#api/types/core.v1.ts";
-import { isFromFuture } from "#lib/base/index.ts";
+import { isFutureTimestamp } from "#lib/base/index.ts";
 
 const timestampAnnotation = "batch.kubernetes.io/cronjob-scheduled-timestamp";
 /** A Job is considered stuck after `minMs`, and after `factor` times the duration of its longest successful run. */
@@ -122,7 +122,7 @@ function lastRunMs({ cronJob: { metadata, status }, nowMs }: CronJobInput): numb
   const lastMs = parseTime(status?.lastScheduleTime) ?? parseTime(metadata.creationTimestamp) ?? nowMs;
   // If the clock was set back, the last scheduled time can be in the future. In that case, search only the past minute.
   // Schedules have one-minute resolution, so that finds any run that is due now.
-  return isFromFuture(lastMs, nowMs) ? nowMs - 60_000 : lastMs;
+  return isFutureTimestamp(lastMs, nowMs) ? nowMs - 60_000 : lastMs;
 }
 
 /** Estimates the number of missed runs from the interval between the first two. */

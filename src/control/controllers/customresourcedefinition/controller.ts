@@ -13,8 +13,13 @@ import {
   type ReconcileResult,
   type ResourceReference,
 } from "#api/client/index.ts";
-import { watch, type ControllerContext, type ControllerDescriptor, type ControllerParts } from "../controller.ts";
-import { ifFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
+import {
+  watch,
+  type ControllerContext,
+  type ControllerDescriptor,
+  type ControllerImplementation,
+} from "../controller.ts";
+import { undefinedIfNotFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
 import { AcceptedNames } from "./accepted-names.ts";
 
 const { customResourceDefinitions: resource } = resourceReferences;
@@ -36,7 +41,7 @@ export const customResourceDefinitionController: ControllerDescriptor = {
   setUp,
 };
 
-function setUp({ client, world, informers }: ControllerContext): ControllerParts {
+function setUp({ client, world, informers }: ControllerContext): ControllerImplementation {
   const definitions = informers.informer<KubeObject>(resource, { metadataOnly: true });
   let reading: Promise<AcceptedNames> | undefined;
   let enqueue: (name: string) => void = () => undefined;
@@ -51,7 +56,7 @@ function setUp({ client, world, informers }: ControllerContext): ControllerParts
   async function reconcile(name: string): Promise<ReconcileResult> {
     const accepted = await acceptedNames();
     if (accepted.isSettled(name, definitions.get(name)?.metadata.resourceVersion)) return;
-    const definition = await ifFound(client.get(resource, { name }));
+    const definition = await undefinedIfNotFound(client.get(resource, { name }));
     if (definition === undefined) {
       accepted.remove(name).forEach(enqueue);
       return undefined;

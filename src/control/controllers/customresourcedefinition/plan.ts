@@ -5,7 +5,7 @@
  * - If a name is in use, the remaining names are still accepted.
  * - An Established CRD stays Established even if its new names are rejected.
  */
-import { type Approval, approvalOf, isConditionTrue, setCondition } from "#api/index.ts";
+import { type ApiApproval, apiApprovalOf, isConditionTrue, setCondition } from "#api/index.ts";
 import type {
   CustomResourceDefinition,
   CustomResourceDefinitionCondition,
@@ -26,7 +26,7 @@ export function planCrdStatus(
   const conditions = [
     conflict ?? { type: "NamesAccepted", status: "True", reason: "NoConflicts", message: "no conflicts found" },
     establishment(status, conflict === undefined),
-    ...approvalConditions(approvalOf(spec.group, metadata.annotations)),
+    ...approvalConditions(apiApprovalOf(spec.group, metadata.annotations)),
   ];
   return {
     ...status,
@@ -94,7 +94,7 @@ function acceptNames(
   return { names: { plural: "", kind: "", ...names }, conflict };
 }
 
-function approvalConditions(approval: Approval | undefined): readonly CustomResourceDefinitionCondition[] {
+function approvalConditions(approval: ApiApproval | undefined): readonly CustomResourceDefinitionCondition[] {
   if (approval === undefined) return [];
   const reasons = {
     approved: "ApprovedAnnotation",

@@ -49,7 +49,7 @@ export function canaryAnalysisOf(deployment: Deployment, { current, old }: Revis
  * Canary pods run in addition to the stable revision, which stays at full size, so a rollback does not need to start
  * any pods.
  */
-export function sizesForCanary(
+export function canaryReplicaCounts(
   deployment: Deployment,
   analysis: CanaryAnalysis,
   old: readonly ReplicaSet[],

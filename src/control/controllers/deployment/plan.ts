@@ -6,7 +6,7 @@ import { rolloutGuardOf } from "#api/index.ts";
 import type { Deployment, DeploymentCondition, DeploymentStatus, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { isPodTerminal } from "../shared/pods.ts";
-import { isCanaryAvailable, sizesForCanary, canaryAnalysisOf } from "./canary-analysis.ts";
+import { isCanaryAvailable, canaryReplicaCounts, canaryAnalysisOf } from "./canary-analysis.ts";
 import {
   compareRevisions,
   newReplicaSet,
@@ -22,7 +22,7 @@ import {
   replicasOf,
   scaledReplicaSet,
   newReplicaSetSize,
-  sizesForScaling,
+  proportionalReplicaCounts,
   oldReplicaSetSizes,
   type ReplicaSetSizes,
 } from "./sizes.ts";
@@ -78,7 +78,9 @@ export function planDeployment(input: DeploymentInput): DeploymentPlan {
   const canary = deployment.spec?.paused ? undefined : planCanary(draft);
   if (canary) return canary;
   if (deployment.spec?.paused || isScalingEvent(deployment, replicaSets)) {
-    const scaled = withSizes(withRefreshed(draft), (each) => sizesForScaling(deployment, each.current, each.old));
+    const scaled = withSizes(withRefreshed(draft), (each) =>
+      proportionalReplicaCounts(deployment, each.current, each.old),
+    );
     return finish(scaled, "counted", deployment.spec?.paused ? cleanUp(deployment, scaled.revisions.old) : []);
   }
   return isRollingUpdate(deployment) ? planRollingUpdate(draft) : planRecreate(draft);
@@ -91,7 +93,7 @@ function planCanary(draft: Draft): DeploymentPlan | undefined {
   const ready = withCurrent(draft);
   const analysis = canaryAnalysisOf(deployment, ready.revisions);
   if (analysis?.percent === undefined) return undefined;
-  const sized = withSizes(ready, ({ old }) => sizesForCanary(deployment, analysis, old));
+  const sized = withSizes(ready, ({ old }) => canaryReplicaCounts(deployment, analysis, old));
   if (ready.create === undefined) return finish(sized, "rollout");
   // The new ReplicaSet does not exist yet, so create it at this size instead of updating it.
   const create = sized.revisions.current!;

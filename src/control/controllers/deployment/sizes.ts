@@ -92,7 +92,7 @@ export function oldReplicaSetSizes(
  * Returns the sizes after `spec.replicas` changes or while paused. Scales the ReplicaSets without advancing the
  * rollout.
  */
-export function sizesForScaling(
+export function proportionalReplicaCounts(
   deployment: Deployment,
   current: ReplicaSet | undefined,
   old: readonly ReplicaSet[],

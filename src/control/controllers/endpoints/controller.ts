@@ -12,11 +12,11 @@ import {
   watch,
   type ControllerContext,
   type ControllerDescriptor,
-  type ControllerParts,
+  type ControllerImplementation,
 } from "../controller.ts";
 import { indexPods } from "../shared/pods.ts";
 import { Throttle, listThrottlePodsPerMs } from "../shared/throttle.ts";
-import { createPodSelections } from "../shared/pod-selections.ts";
+import { createPodSelectorIndex } from "../shared/pod-selections.ts";
 import { endpointsSelector, hasManagedEndpoints } from "../shared/service-endpoints.ts";
 import { deleteObject } from "../shared/writes.ts";
 import { endpointsManagedByLabel, planEndpoints } from "./plan.ts";
@@ -36,12 +36,12 @@ export const endpointsController: ControllerDescriptor = {
   setUp,
 };
 
-function setUp({ client, world, informers, recorder }: ControllerContext): ControllerParts {
+function setUp({ client, world, informers, recorder }: ControllerContext): ControllerImplementation {
   const services = informers.informer(resources.services);
   const pods = indexPods(informers.informer(resources.pods));
   const nodes = informers.informer(resources.nodes);
   const endpoints = informers.informer(resources.endpoints);
-  const selections = createPodSelections(services, pods, endpointsSelector);
+  const selections = createPodSelectorIndex(services, pods, endpointsSelector);
   const throttle = new Throttle(world.clock, listThrottlePodsPerMs);
   /** The UID that the Endpoints of each deleted Service had at the time. */
   const leftovers = new Map<string, string>();

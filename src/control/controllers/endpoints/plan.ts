@@ -10,7 +10,7 @@ import {
   headlessLabel,
   endpointHostnameOf,
   isHeadless,
-  mayBeEndpoint,
+  shouldPodBeInEndpoints,
   podIpOf,
   endpointPortsOf,
 } from "../shared/service-endpoints.ts";
@@ -72,7 +72,7 @@ function subsetsOf(service: Service, pods: readonly Pod[], metrics: readonly Met
     .filter(({ ip }) => ipFamilyOf(ip) === serviceIpFamiliesOf(service)[0])
     .map(({ port, ...address }) => ({ address, ready: true, ports: [port] }));
   for (const pod of pods) {
-    if (!mayBeEndpoint(pod, serviceIpFamiliesOf(service)[0]!, { terminating: publishNotReady })) continue;
+    if (!shouldPodBeInEndpoints(pod, serviceIpFamiliesOf(service)[0]!, { terminating: publishNotReady })) continue;
     const ports = endpointPortsOf(service, pod)?.map(({ name, port, ...rest }) => ({
       ...(name ? { name } : {}),
       ...rest,

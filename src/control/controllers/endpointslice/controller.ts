@@ -11,12 +11,12 @@ import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch, watchChanges } from "../controller.ts";
 import { byNodeName, indexPods } from "../shared/pods.ts";
 import { Throttle, listThrottlePodsPerMs } from "../shared/throttle.ts";
-import { createPodSelections } from "../shared/pod-selections.ts";
+import { createPodSelectorIndex } from "../shared/pod-selections.ts";
 import { endpointsSelector, hasManagedEndpoints } from "../shared/service-endpoints.ts";
 import { ignoreConflictOrNotFound } from "../shared/writes.ts";
 import { sliceControllerName, managedByLabel, planSlices } from "./plan.ts";
 import { planSliceRemoval } from "./slices.ts";
-import { wantsTopologyHints, zoneLabel, zoneSizesOf } from "./topology-hints.ts";
+import { wantsTopologyHints, zoneLabel, zoneCapacitiesOf } from "./topology-hints.ts";
 import { writeSlices } from "./write-slices.ts";
 import { metricsEndpointsOf, watchMetricsPorts } from "../shared/metrics-endpoints.ts";
 
@@ -42,7 +42,7 @@ export const endpointSliceController = defineController({
     const nodes = informers.informer(resources.nodes);
     const slices = informers.informer(resources.endpointSlices);
     slices.addIndex(byService, keysForSlice);
-    const selections = createPodSelections(services, pods, endpointsSelector);
+    const selections = createPodSelectorIndex(services, pods, endpointsSelector);
     const throttle = new Throttle(world.clock, listThrottlePodsPerMs);
     const written = createWriteTracker(slices);
 
@@ -63,7 +63,7 @@ export const endpointSliceController = defineController({
     const hintsMessages = new Map<string, string>();
     const sizeChanges = watchChanges(nodes, (change, enqueue) => {
       if (hintsMessages.size === 0) return;
-      const sizeOf = (node: Node) => [...(zoneSizesOf([node]) ?? [["", 0]])];
+      const sizeOf = (node: Node) => [...(zoneCapacitiesOf([node]) ?? [["", 0]])];
       if (change.type === "updated" && equalJson(sizeOf(change.old), sizeOf(change.object))) return;
       for (const key of hintsMessages.keys()) enqueue(key);
     });
@@ -111,7 +111,7 @@ export const endpointSliceController = defineController({
           metrics: metricsEndpointsOf(service, nodes),
           slices: slices.byIndex(byService, key),
           nodeLabels: (name) => nodes.get(name) && (nodes.get(name)!.metadata.labels ?? {}),
-          zoneSizes: wantsTopologyHints(service) ? zoneSizesOf(nodes.list()) : undefined,
+          zoneSizes: wantsTopologyHints(service) ? zoneCapacitiesOf(nodes.list()) : undefined,
         });
         reportHints(service, plan.hintsProblem);
         // A finalizer can block a Service's deletion indefinitely, so keep updating its slices. Do not create new

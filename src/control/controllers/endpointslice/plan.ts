@@ -8,12 +8,12 @@ import {
   headlessLabel,
   endpointHostnameOf,
   isHeadless,
-  mayBeEndpoint,
+  shouldPodBeInEndpoints,
   podIpOf,
   endpointPortsOf,
 } from "../shared/service-endpoints.ts";
 import { distributeEndpoints, endpointId, type EndpointGroup, endpointGroupKey, type SlicePlan } from "./slices.ts";
-import { addTopologyHints, wantsTopologyHints, zoneLabel, type ZoneSizes } from "./topology-hints.ts";
+import { addTopologyHints, wantsTopologyHints, zoneLabel, type ZoneCapacities } from "./topology-hints.ts";
 import type { MetricsEndpoint } from "../shared/metrics-endpoints.ts";
 
 export type { SlicePlan } from "./slices.ts";
@@ -30,7 +30,7 @@ export interface EndpointSliceInput {
   /** Returns undefined if the node does not exist. */
   readonly nodeLabels: (nodeName: string) => Readonly<Record<string, string>> | undefined;
   /** Required for Services that request topology hints. */
-  readonly zoneSizes?: ZoneSizes;
+  readonly zoneSizes?: ZoneCapacities;
 }
 
 /** `hintsProblem` explains why requested topology hints could not be assigned. */
@@ -72,7 +72,7 @@ function groupsOf({ service, pods, metrics = [], nodeLabels }: EndpointSliceInpu
     // A pod without the Service's named ports gets no traffic, but still has a DNS record.
     const ports = endpointPortsOf(service, pod) ?? [];
     for (const addressType of serviceIpFamiliesOf(service)) {
-      if (!mayBeEndpoint(pod, addressType, { terminating: true })) continue;
+      if (!shouldPodBeInEndpoints(pod, addressType, { terminating: true })) continue;
       const endpoint = { addresses: [podIpOf(pod, addressType)!], ...endpointOf(service, pod, nodeLabels) };
       groupFor(addressType, ports).endpoints.set(endpointId(endpoint), endpoint);
     }

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import type { Node } from "#api/types/core.v1.ts";
 import type { Endpoint } from "#api/types/discovery.v1.ts";
-import { addTopologyHints, zoneLabel, zoneSizesOf } from "./topology-hints.ts";
+import { addTopologyHints, zoneLabel, zoneCapacitiesOf } from "./topology-hints.ts";
 
 /** Each letter is an endpoint in the zone of that name. Returns the zones of their hints, or the problem. */
 function hints(zones: string, sizes: Readonly<Record<string, number>>): string {
@@ -48,6 +48,6 @@ test("zone capacity is the allocatable CPU of ready nodes without the control-pl
     status: { allocatable: { cpu: "2" }, conditions: [{ type: "Ready", status }] },
   });
   const nodes = [node("a"), node("a"), node("b", "False"), node("c", "True", "node-role.kubernetes.io/control-plane")];
-  expect(zoneSizesOf(nodes)).toEqual(new Map([["a", 4_000]]));
-  expect(zoneSizesOf([...nodes, node("")])).toBeUndefined();
+  expect(zoneCapacitiesOf(nodes)).toEqual(new Map([["a", 4_000]]));
+  expect(zoneCapacitiesOf([...nodes, node("")])).toBeUndefined();
 });

@@ -14,7 +14,7 @@ export const zoneLabel = "topology.kubernetes.io/zone";
 const overloadMax = 1.2;
 
 /** Allocatable millicores by zone. Undefined if any node lacks a zone or allocatable CPU. */
-export type ZoneSizes = ReadonlyMap<string, number> | undefined;
+export type ZoneCapacities = ReadonlyMap<string, number> | undefined;
 
 export function wantsTopologyHints({ metadata: { annotations = {} } }: Service): boolean {
   const mode =
@@ -26,7 +26,7 @@ export function wantsTopologyHints({ metadata: { annotations = {} } }: Service):
  * Upstream excludes all control plane nodes from the zone sizes. In kubun, control plane nodes also run workloads, so
  * they are excluded only if they are tainted.
  */
-export function zoneSizesOf(nodes: Iterable<Node>): ZoneSizes {
+export function zoneCapacitiesOf(nodes: Iterable<Node>): ZoneCapacities {
   const sizes = new Map<string, number>();
   for (const { metadata, spec, status } of nodes) {
     const isReady = status?.conditions?.some((each) => each.type === "Ready" && each.status === "True");
@@ -44,7 +44,7 @@ export function zoneSizesOf(nodes: Iterable<Node>): ZoneSizes {
  * Adds hints to the ready endpoints in `groups`. If an address family cannot have hints, returns the reason in
  * upstream's wording.
  */
-export function addTopologyHints(groups: Iterable<EndpointGroup>, sizes: ZoneSizes): string | undefined {
+export function addTopologyHints(groups: Iterable<EndpointGroup>, sizes: ZoneCapacities): string | undefined {
   let problem: string | undefined;
   for (const [addressType, family] of Map.groupBy(groups, (group) => group.addressType)) {
     const ready = family.flatMap(({ endpoints }) =>
@@ -74,7 +74,7 @@ interface Share {
 }
 
 /** Returns the zone for each endpoint, or the reason that zones cannot be assigned. */
-function assignZones(endpoints: readonly Endpoint[], sizes: ZoneSizes): readonly string[] | string {
+function assignZones(endpoints: readonly Endpoint[], sizes: ZoneCapacities): readonly string[] | string {
   if (sizes === undefined)
     return "Insufficient Node information: allocatable CPU or zone not specified on one or more nodes";
   if (sizes.size < 2) return "Nodes only ready in one zone";

@@ -9,13 +9,13 @@ import type { Client, ReconcileResult } from "#api/client/index.ts";
 import {
   type ControllerContext,
   type ControllerDescriptor,
-  type ControllerParts,
+  type ControllerImplementation,
   eventPermission,
 } from "../controller.ts";
-import { ifFound, writeAll } from "../shared/writes.ts";
+import { undefinedIfNotFound, writeAll } from "../shared/writes.ts";
 import { OwnerGraph, ownersOf, type GraphNode } from "./graph.ts";
 import { GraphBuilder } from "./graph-builder.ts";
-import { canOwn, OwnerStates } from "./owner-states.ts";
+import { canOwn, OwnerStateCache } from "./owner-states.ts";
 import { planGarbageCollection, type GarbageCollectionPlan, type OwnerState } from "./plan.ts";
 
 /** Interval for rechecking an owner that exists on the API server but is not in any informer. */
@@ -33,11 +33,11 @@ export const garbageCollector: ControllerDescriptor = {
   setUp,
 };
 
-function setUp({ client, world, informers, kinds, recorder }: ControllerContext): ControllerParts {
+function setUp({ client, world, informers, kinds, recorder }: ControllerContext): ControllerImplementation {
   let enqueue: (uid: string) => void = () => undefined;
   const wake = (uid: string) => enqueue(uid);
   const graph = new OwnerGraph();
-  const owners = new OwnerStates(client, graph);
+  const owners = new OwnerStateCache(client, graph);
   const observer = new GraphBuilder({ clock: world.clock, informers, kinds, graph, owners, wake });
 
   async function reconcile(uid: string): Promise<ReconcileResult> {
@@ -140,7 +140,7 @@ async function carryOut(
 
 async function remove(client: Client, { resource, metadata }: GraphNode, options: Parameters<Client["delete"]>[2]) {
   const { name = "", namespace } = metadata;
-  await ifFound(client.delete(resource, { name, namespace }, options));
+  await undefinedIfNotFound(client.delete(resource, { name, namespace }, options));
 }
 
 function setOwners(client: Client, node: GraphNode, ownerReferences: readonly OwnerReference[]): Promise<void> {
@@ -150,7 +150,7 @@ function setOwners(client: Client, node: GraphNode, ownerReferences: readonly Ow
 async function patch(client: Client, { resource, metadata }: GraphNode, changes: object): Promise<void> {
   const { name = "", namespace, uid, resourceVersion } = metadata;
   const body = { metadata: { uid, resourceVersion, ...changes } };
-  await ifFound(client.patch<KubeObject>(resource, { name, namespace }, body, { type: "merge" }));
+  await undefinedIfNotFound(client.patch<KubeObject>(resource, { name, namespace }, body, { type: "merge" }));
 }
 
 function ownersWithout(node: GraphNode, owner: GraphNode): OwnerReference[] {

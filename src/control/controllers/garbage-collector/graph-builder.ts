@@ -4,7 +4,7 @@ import type { DiscoveredResource, Informer, InformerSet } from "#api/client/inde
 import type { Cancel, Clock } from "#lib/base/index.ts";
 import { supportsVerbs, type ServedKinds } from "../shared/served-kinds.ts";
 import type { OwnerGraph } from "./graph.ts";
-import type { OwnerStates } from "./owner-states.ts";
+import type { OwnerStateCache } from "./owner-states.ts";
 
 /** Maximum kinds listed concurrently. The API server would reject requests if many more lists ran at the same time. */
 const listsMax = 16;
@@ -22,7 +22,7 @@ export interface GraphBuilderOptions {
   readonly informers: InformerSet;
   readonly kinds: ServedKinds;
   readonly graph: OwnerGraph;
-  readonly owners: OwnerStates;
+  readonly owners: OwnerStateCache;
   /** Called with the UID of each object that may need to be deleted or updated. */
   readonly wake: (uid: string) => void;
 }

@@ -5,7 +5,7 @@ import type { Client, DiscoveredResource, ResourceReference } from "#api/client/
 import { isWaitingForDependents, ownersOf, type GraphNode, type OwnerGraph } from "./graph.ts";
 import type { OwnerState } from "./plan.ts";
 
-export class OwnerStates {
+export class OwnerStateCache {
   readonly #client: Client;
   readonly #graph: OwnerGraph;
   /** Served kinds, by `group/kind`. */

@@ -1,5 +1,5 @@
 /** HPA scaling behavior: stabilization windows, policies and limits (KEP-853). Pure. */
-import { defaultBehavior } from "#api/index.ts";
+import { setHpaBehaviorDefaults } from "#api/index.ts";
 import type { HorizontalPodAutoscalerSpec, HPAScalingRules } from "#api/types/autoscaling.v2.ts";
 
 /** An autoscaler's recent history. Times are monotonic. */
@@ -28,7 +28,7 @@ const scaleDownWindowSeconds = 300;
 
 function rulesOf({ behavior }: HorizontalPodAutoscalerSpec): Record<"up" | "down", HPAScalingRules> {
   const complete = { ...behavior };
-  defaultBehavior(complete);
+  setHpaBehaviorDefaults(complete);
   return { up: complete.scaleUp!, down: { stabilizationWindowSeconds: scaleDownWindowSeconds, ...complete.scaleDown } };
 }
 

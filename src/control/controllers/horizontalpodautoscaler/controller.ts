@@ -8,22 +8,27 @@ import { formatTime, isConditionTrue, keyOf, semanticallyEqual, serviceTraffic }
 import type { HorizontalPodAutoscaler, HorizontalPodAutoscalerStatus } from "#api/types/autoscaling.v2.ts";
 import { equalJson } from "#lib/base/index.ts";
 import { type ControllerContext, type ControllerDescriptor, eventPermission, watchChanges } from "../controller.ts";
-import { byMeasuredService, indexAutoscalers, measuredServices, TrafficLog } from "../service-traffic/index.ts";
+import {
+  byMetricTargetService,
+  indexAutoscalers,
+  metricTargetServices,
+  ServiceTrafficHistory,
+} from "../service-traffic/index.ts";
 import { indexPods } from "../shared/pods.ts";
 import { type ScalingHistory, recordScalingHistory } from "./behavior.ts";
 import { readMetric } from "./metrics.ts";
 import {
-  ableToGetScale,
+  succeededGetScaleCondition,
   type AutoscalerPlan,
   type HpaCondition,
   planAutoscaler,
   planWithoutMetrics,
-  rescaledTo,
-  scaledToZero,
+  succeededRescaleCondition,
+  scaledToZeroCondition,
   updatedHpaStatus,
 } from "./plan.ts";
 import type { MetricReading } from "./proposal.ts";
-import { readScaleTarget, SelectedPods, type ScaleTarget } from "./target.ts";
+import { readScaleTarget, HpaSelectorIndex, type ScaleTarget } from "./target.ts";
 
 const { horizontalPodAutoscalers: resource } = resourceReferences;
 
@@ -50,9 +55,9 @@ export const horizontalPodAutoscalerController: ControllerDescriptor = {
     const autoscalers = indexAutoscalers(informers.informer(resource));
     const pods = indexPods(informers.informer(resourceReferences.pods));
     const reports = informers.informer(serviceTraffic);
-    const traffic = new TrafficLog(reports, world.clock);
+    const traffic = new ServiceTrafficHistory(reports, world.clock);
     const waited = new WeakSet<HorizontalPodAutoscaler>();
-    const scaler = new Scaler({ ...context, traffic, selected: new SelectedPods(pods) });
+    const scaler = new Scaler({ ...context, traffic, selected: new HpaSelectorIndex(pods) });
     return {
       watches: [
         // Ignore status updates, or a constantly changing metric would cause a hot loop.
@@ -61,7 +66,7 @@ export const horizontalPodAutoscalerController: ControllerDescriptor = {
             enqueue(keyOf(change.object));
         }),
         watchChanges(reports, ({ object }, enqueue) => {
-          for (const each of autoscalers.byIndex(byMeasuredService, keyOf(object))) enqueue(keyOf(each));
+          for (const each of autoscalers.byIndex(byMetricTargetService, keyOf(object))) enqueue(keyOf(each));
         }),
         { synced: pods.synced, start: () => () => undefined },
       ],
@@ -71,7 +76,7 @@ export const horizontalPodAutoscalerController: ControllerDescriptor = {
         // A new autoscaler's ServiceTraffic object, which holds the proxies' request counts, is created shortly after
         // the autoscaler and then enqueues the key. Wait briefly for that object, because the metric cannot be read
         // without it.
-        const isAwaited = measuredServices(known).some((service) => reports.get(service) === undefined);
+        const isAwaited = metricTargetServices(known).some((service) => reports.get(service) === undefined);
         if (isAwaited && !waited.has(known)) {
           waited.add(known);
           return { requeueAfterMs: trafficWaitMs };
@@ -84,7 +89,10 @@ export const horizontalPodAutoscalerController: ControllerDescriptor = {
   },
 };
 
-type ScalerContext = ControllerContext & { readonly traffic: TrafficLog; readonly selected: SelectedPods };
+type ScalerContext = ControllerContext & {
+  readonly traffic: ServiceTrafficHistory;
+  readonly selected: HpaSelectorIndex;
+};
 type StatusChanges = Parameters<typeof updatedHpaStatus>[1];
 
 class Scaler {
@@ -115,7 +123,7 @@ class Scaler {
     const replicas = target.scale.spec?.replicas ?? 0;
     const plan = planWithoutMetrics(autoscaler, replicas) ?? (await this.#planByMetrics(key, autoscaler, target));
     const changes: StatusChanges = {
-      reported: [ableToGetScale, ...plan.conditions],
+      reported: [succeededGetScaleCondition, ...plan.conditions],
       currentReplicas: replicas,
       currentMetrics: plan.metrics && [...plan.metrics],
       ...(plan.replicas !== undefined && { desiredReplicas: plan.replicas }),
@@ -123,7 +131,7 @@ class Scaler {
     // Write the condition before scaling. Otherwise, after a crash between the two writes, zero replicas would look
     // like a manual pause.
     if (plan.replicas === 0 && replicas > 0)
-      autoscaler = await this.#write(autoscaler, { reported: [scaledToZero(true)] });
+      autoscaler = await this.#write(autoscaler, { reported: [scaledToZeroCondition(true)] });
     const { reported, ...more } = await this.#carryOut(key, autoscaler, target, plan);
     await this.#write(autoscaler, { ...changes, ...more, reported: [...changes.reported, ...reported] });
   }
@@ -140,7 +148,7 @@ class Scaler {
       conditions: [this.#warn(autoscaler, "ScalingActive", reason, message)],
     });
     if (selector === "") return inactive("InvalidSelector", "the HPA target's scale is missing a selector");
-    let selection: ReturnType<SelectedPods["select"]>;
+    let selection: ReturnType<HpaSelectorIndex["select"]>;
     try {
       selection = selected.select(key, namespace, selector);
     } catch (error) {
@@ -168,7 +176,7 @@ class Scaler {
     const { replicas = from, reason } = plan;
     if (replicas === from) {
       const isOutdated = from > 0 && isConditionTrue(autoscaler.status?.conditions, "ScaledToZero");
-      return { reported: isOutdated ? [scaledToZero(false)] : [] };
+      return { reported: isOutdated ? [scaledToZeroCondition(false)] : [] };
     }
     const message = `New size: ${replicas}; reason: ${reason}`;
     try {
@@ -182,7 +190,7 @@ class Scaler {
     this.#histories.set(key, recordScalingHistory(this.#step(key, autoscaler, from), { change: replicas - from }));
     recorder.event(autoscaler, { type: "Normal", reason: "SuccessfulRescale", message });
     const lastScaleTime = formatTime(world.clock.now());
-    return { reported: [rescaledTo(replicas), scaledToZero(replicas === 0)], lastScaleTime };
+    return { reported: [succeededRescaleCondition(replicas), scaledToZeroCondition(replicas === 0)], lastScaleTime };
   }
 
   /**

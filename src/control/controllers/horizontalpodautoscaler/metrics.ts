@@ -4,11 +4,11 @@ import type { MetricIdentifier, MetricSpec, ObjectMetricSource } from "#api/type
 import type { PodMetrics } from "#api/types/metrics.v1beta1.ts";
 import { errorMessage, getKey, parseDuration, raceTimeout } from "#lib/base/index.ts";
 import type { ControllerContext } from "../controller.ts";
-import { measuredService, type TrafficLog } from "../service-traffic/index.ts";
+import { metricTargetService, type ServiceTrafficHistory } from "../service-traffic/index.ts";
 import { metricFailure, milliValueOf, type PodSample, type MetricReading } from "./proposal.ts";
 
 export interface MetricContext extends Pick<ControllerContext, "client" | "kinds" | "world"> {
-  readonly traffic: TrafficLog;
+  readonly traffic: ServiceTrafficHistory;
 }
 
 export interface MetricScope {
@@ -42,7 +42,7 @@ export async function readMetric(
 async function read(context: MetricContext, metric: MetricSpec, scope: MetricScope): Promise<MetricReading> {
   const { namespace, selector } = scope;
   const { resource, containerResource, pods, object, external } = metric;
-  const service = measuredService(metric);
+  const service = metricTargetService(metric);
   if (service !== undefined) {
     const rate = context.traffic.requestsPerSecond(`${namespace}/${service}`);
     if (rate === undefined)

@@ -150,21 +150,21 @@ function metricStatus({ type, ...sources }: MetricSpec, result: ReplicaProposal 
   return { type, [field]: { ...source, current: result.current } };
 }
 
-export const ableToGetScale: HpaCondition = [
+export const succeededGetScaleCondition: HpaCondition = [
   "AbleToScale",
   true,
   "SucceededGetScale",
   "the HPA controller was able to get the target's current scale",
 ];
 
-export const rescaledTo = (replicas: number): HpaCondition => [
+export const succeededRescaleCondition = (replicas: number): HpaCondition => [
   "AbleToScale",
   true,
   "SucceededRescale",
   `the HPA controller was able to update the target scale to ${replicas}`,
 ];
 
-export const scaledToZero = (isZero: boolean): HpaCondition =>
+export const scaledToZeroCondition = (isZero: boolean): HpaCondition =>
   isZero
     ? ["ScaledToZero", true, "ScaledToZero", "the HPA controller scaled the workload to zero"]
     : ["ScaledToZero", false, "NotScaledToZero", "the HPA controller did not scale the workload to zero"];

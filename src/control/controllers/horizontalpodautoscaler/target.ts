@@ -36,7 +36,7 @@ export async function readScaleTarget(
 const byLabel = "namespaceAndLabel";
 
 /** Finds each autoscaler's pods, and detects autoscalers that select the same pod. */
-export class SelectedPods {
+export class HpaSelectorIndex {
   readonly #pods: Informer<Pod>;
   /** Pod UIDs by autoscaler key. `#keys` is the inverse. */
   readonly #uids = new Map<string, readonly string[]>();

@@ -1,8 +1,8 @@
 /** The delay before a Job replaces failed pods: 10 s, 20 s, … up to 10 minutes. Pure. */
 import type { Job } from "#api/types/batch.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { exactBackoffMs, isFromFuture } from "#lib/base/index.ts";
-import { earlierAttemptsOf, finishedAtMs, isPodFailed, isPodSucceeded, hasTrackingFinalizer } from "./job-pod.ts";
+import { exactBackoffMs, isFutureTimestamp } from "#lib/base/index.ts";
+import { previousAttemptCountOf, finishedAtMs, isPodFailed, isPodSucceeded, hasTrackingFinalizer } from "./job-pod.ts";
 
 const backoff = { initialMs: 10_000, maxMs: 10 * 60_000 };
 /** Further failures do not lengthen the delay. */
@@ -33,8 +33,8 @@ export const jobBackoffMs = (failures: RecentFailures, nowMs: number): number =>
 
 /** Returns the remaining delay for the failed pod's index, in a Job with `backoffLimitPerIndex`. */
 export const indexBackoffMs = (failed: Pod, nowMs: number): number =>
-  remainingMs({ retries: earlierAttemptsOf(failed), failedMs: finishedAtMs(failed), nowMs });
+  remainingMs({ retries: previousAttemptCountOf(failed), failedMs: finishedAtMs(failed), nowMs });
 
 function remainingMs({ retries, failedMs, nowMs }: Record<"retries" | "failedMs" | "nowMs", number>): number {
-  return isFromFuture(failedMs, nowMs) ? 0 : Math.max(0, failedMs + exactBackoffMs(backoff, retries) - nowMs);
+  return isFutureTimestamp(failedMs, nowMs) ? 0 : Math.max(0, failedMs + exactBackoffMs(backoff, retries) - nowMs);
 }

@@ -12,7 +12,7 @@ import { defineController, eventPermission, watch, type PolicyRule } from "../co
 import { createOwnedPods } from "../shared/owned-pods.ts";
 import { createPodControl } from "../shared/pod-control.ts";
 import { childrenOf, indexPods } from "../shared/pods.ts";
-import { ifFound, removeFinalizer, writeAll, writeStatus } from "../shared/writes.ts";
+import { undefinedIfNotFound, removeFinalizer, writeAll, writeStatus } from "../shared/writes.ts";
 import type { RecentFailures } from "./backoff.ts";
 import { hasTrackingFinalizer, trackingFinalizer } from "./job-pod.ts";
 import { isJobFinished } from "./outcome.ts";
@@ -58,7 +58,7 @@ export const jobController = defineController({
     /** Succeeds even if the pod has changed. A surplus pod that kept its finalizer would count as a failure. */
     async function untrack({ metadata: { name = "", namespace, uid } }: Pod): Promise<void> {
       const patch = { metadata: { uid, "$deleteFromPrimitiveList/finalizers": [trackingFinalizer] } };
-      await ifFound(client.patch(podResource, { name, namespace }, patch, { type: "strategic" }));
+      await undefinedIfNotFound(client.patch(podResource, { name, namespace }, patch, { type: "strategic" }));
     }
 
     return {
@@ -110,7 +110,7 @@ export const jobOrphansController = defineController({
 
     async function exists({ name, uid }: OwnerReference, namespace: string | undefined): Promise<boolean> {
       if (jobs.get(`${namespace}/${name}`)?.metadata.uid === uid) return true;
-      return (await ifFound(client.get(jobResource, { name, namespace })))?.metadata.uid === uid;
+      return (await undefinedIfNotFound(client.get(jobResource, { name, namespace })))?.metadata.uid === uid;
     }
 
     return {

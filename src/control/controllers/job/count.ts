@@ -14,8 +14,8 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { isPodActive } from "../shared/pods.ts";
 import { applyFailurePolicy, type FailurePolicyResult } from "./failure-policy.ts";
 import {
-  earlierAttemptsOf,
-  earlierFailuresOf,
+  previousAttemptCountOf,
+  indexFailureCountOf,
   isPodFailed,
   isPodSucceeded,
   completionIndexOf,
@@ -138,7 +138,7 @@ function lastFailedPods(job: Job, pods: readonly Pod[], finishedIndexes: Readonl
     if (index === undefined || finishedIndexes.has(index) || ofIndex.some(isPodActive)) continue;
     const [pod] = ofIndex
       .filter((each) => hasTrackingFinalizer(each) && isPodFailed(job, each))
-      .sort((a, b) => earlierAttemptsOf(b) - earlierAttemptsOf(a));
+      .sort((a, b) => previousAttemptCountOf(b) - previousAttemptCountOf(a));
     if (pod) last.set(index, pod);
   }
   return last;
@@ -147,5 +147,5 @@ function lastFailedPods(job: Job, pods: readonly Pod[], finishedIndexes: Readonl
 function hasIndexFailed(job: Job, pod: Pod, { action }: FailurePolicyResult): boolean {
   const limit = job.spec?.backoffLimitPerIndex;
   if (limit === undefined || action === "Ignore" || !isPodFailed(job, pod)) return false;
-  return action === "FailIndex" || earlierFailuresOf(pod) >= limit;
+  return action === "FailIndex" || indexFailureCountOf(pod) >= limit;
 }

@@ -73,9 +73,9 @@ export function completionIndexOf({ spec }: Job, pod: Pod): number | undefined {
   return index !== undefined && index < (spec?.completions ?? 0) ? index : undefined;
 }
 
-export const earlierFailuresOf = (pod: Pod): number => numberIn(pod, failureCountAnnotation) ?? 0;
-export const ignoredFailuresOf = (pod: Pod): number => numberIn(pod, ignoredCountAnnotation) ?? 0;
-export const earlierAttemptsOf = (pod: Pod): number => earlierFailuresOf(pod) + ignoredFailuresOf(pod);
+export const indexFailureCountOf = (pod: Pod): number => numberIn(pod, failureCountAnnotation) ?? 0;
+export const ignoredFailureCountOf = (pod: Pod): number => numberIn(pod, ignoredCountAnnotation) ?? 0;
+export const previousAttemptCountOf = (pod: Pod): number => indexFailureCountOf(pod) + ignoredFailureCountOf(pod);
 
 export const isPodSucceeded = ({ status }: Pod): boolean => status?.phase === "Succeeded";
 
@@ -102,7 +102,7 @@ export function finishedAtMs({ metadata, spec, status }: Pod): number {
 }
 
 /** Returns the total container restarts, which count as failures. */
-export function restartsOf({ status }: Pod): number {
+export function restartCountOf({ status }: Pod): number {
   const containers = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
   return containers.reduce((sum, each) => sum + each.restartCount, 0);
 }

@@ -4,7 +4,7 @@ import type { Job } from "#api/types/batch.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { isPodActive, isPodTerminal } from "../shared/pods.ts";
 import type { JobPodCounts } from "./count.ts";
-import { isIndexedJob, restartsOf } from "./job-pod.ts";
+import { isIndexedJob, restartCountOf } from "./job-pod.ts";
 
 export interface JobOutcome {
   readonly type: "Complete" | "Failed";
@@ -20,7 +20,7 @@ export function isJobFinished({ status }: Job): boolean {
 }
 
 /** Returns the outcome already recorded in the status, if any. */
-export function decidedOutcome({ status }: Job): JobOutcome | undefined {
+export function recordedJobOutcome({ status }: Job): JobOutcome | undefined {
   for (const type of ["Failed", "Complete"] as const) {
     const interim = findCondition(status?.conditions, interimConditionOf[type]);
     if (interim?.status === "True") return { type, reason: interim.reason ?? "", message: interim.message ?? "" };
@@ -62,7 +62,7 @@ function failureOf(job: Job, pods: readonly Pod[], count: JobPodCounts, nowMs: n
 /** With restartPolicy OnFailure, container restarts also count toward the backoff limit. */
 function hasRestartedTooOften({ spec }: Job, pods: readonly Pod[]): boolean {
   if (spec?.template.spec?.restartPolicy !== "OnFailure") return false;
-  const restarts = pods.filter((pod) => !isPodTerminal(pod)).reduce((sum, pod) => sum + restartsOf(pod), 0);
+  const restarts = pods.filter((pod) => !isPodTerminal(pod)).reduce((sum, pod) => sum + restartCountOf(pod), 0);
   const limit = spec.backoffLimit ?? 6;
   return limit === 0 ? restarts > 0 : restarts >= limit;
 }

@@ -14,8 +14,8 @@ import { indexBackoffMs, jobBackoffMs, type RecentFailures, recentFailuresOf } f
 import { countPods, type JobPodCounts } from "./count.ts";
 import { applyFailurePolicy } from "./failure-policy.ts";
 import {
-  earlierFailuresOf,
-  ignoredFailuresOf,
+  indexFailureCountOf,
+  ignoredFailureCountOf,
   completionIndexOf,
   isIndexedJob,
   hasTrackingFinalizer,
@@ -26,7 +26,7 @@ import {
   interimConditionOf,
   isJobFinished,
   jobOutcomeOf,
-  decidedOutcome,
+  recordedJobOutcome,
   type JobOutcome,
 } from "./outcome.ts";
 
@@ -81,7 +81,7 @@ export function planJob(input: JobInput): JobPlan {
     };
   }
   const countSoFar = countPods(job, pods, undefined);
-  const outcome = decidedOutcome(job) ?? jobOutcomeOf(job, pods, countSoFar, nowMs);
+  const outcome = recordedJobOutcome(job) ?? jobOutcomeOf(job, pods, countSoFar, nowMs);
   const count = outcome ? countPods(job, pods, outcome.type) : countSoFar;
   const recentFailures = recentFailuresOf(job, pods, input.recentFailures);
   const active = pods.filter(isPodActive);
@@ -164,7 +164,7 @@ function planIndexes(
 
 function failureCountsAfter(job: Job, failed: Pod | undefined) {
   if (!failed) return { failures: 0 };
-  const counts = { failures: earlierFailuresOf(failed), ignored: ignoredFailuresOf(failed) };
+  const counts = { failures: indexFailureCountOf(failed), ignored: ignoredFailureCountOf(failed) };
   counts[applyFailurePolicy(job, failed).action === "Ignore" ? "ignored" : "failures"] += 1;
   return counts;
 }

@@ -6,7 +6,7 @@
 import { findCondition, parseTime } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
-import { isFromFuture } from "#lib/base/index.ts";
+import { isFutureTimestamp } from "#lib/base/index.ts";
 import { defineController } from "../controller.ts";
 import { deleteObject } from "../shared/writes.ts";
 
@@ -24,7 +24,7 @@ export const jobTtlController = defineController({
       if (sinceMs === undefined || job.metadata.deletionTimestamp) return undefined;
       const nowMs = world.clock.now();
       const leftMs = sinceMs + job.spec!.ttlSecondsAfterFinished! * 1_000 - nowMs;
-      if (leftMs > 0 && !isFromFuture(sinceMs, nowMs)) return { requeueAfterMs: leftMs };
+      if (leftMs > 0 && !isFutureTimestamp(sinceMs, nowMs)) return { requeueAfterMs: leftMs };
       const { uid, resourceVersion } = job.metadata;
       // Use a resourceVersion precondition, because `ttlSecondsAfterFinished` may have just changed.
       const options = { propagationPolicy: "Foreground", preconditions: { uid, resourceVersion } } as const;

@@ -1,6 +1,6 @@
 /** Chooses the nodes that announce a Service's address on the network. Pure. */
 
-export interface AnnouncerClaim {
+export interface AnnouncerRequest {
   readonly service: string;
   /** The previously chosen nodes: the active announcer, then its standby. */
   readonly present: readonly string[];
@@ -18,7 +18,7 @@ const announcersMax = 2;
  * has the fewest addresses. If there are no candidates, the previous nodes are kept, because no other node would do
  * better.
  */
-export function chooseAnnouncers(claims: readonly AnnouncerClaim[]): ReadonlyMap<string, readonly string[]> {
+export function chooseAnnouncers(claims: readonly AnnouncerRequest[]): ReadonlyMap<string, readonly string[]> {
   const counts = new Map<string, number>();
   const load = (node: string) => counts.get(node) ?? 0;
   const count = (nodes: readonly string[]) => {

@@ -19,7 +19,7 @@ import { ignoreConflictOrNotFound, writeAll } from "../shared/writes.ts";
 import type { AddressPoolInput } from "./input.ts";
 import { affectsLoadBalancers } from "./node-addresses.ts";
 import { planLoadBalancers } from "./plan.ts";
-import { type PoolReport, usablePools } from "./pools.ts";
+import { type AddressPoolReport, usablePools } from "./pools.ts";
 import { hostPortsOf } from "./ports.ts";
 import { planLoadBalancerCleanup, planServiceStatus, loadBalancerActionFor, type ServiceChange } from "./status.ts";
 
@@ -147,7 +147,7 @@ function serviceOf({ metadata: { namespace, labels } }: EndpointSlice): string[]
 /** Computes an AddressPool's Ready condition, and the Event to record if the pool is unusable. Pure. */
 function planPoolStatus(
   pool: AddressPool,
-  { problem }: PoolReport,
+  { problem }: AddressPoolReport,
   nowMs: number,
 ): { readonly next: AddressPool; readonly event?: EventReport } | undefined {
   const at = formatTime(nowMs);

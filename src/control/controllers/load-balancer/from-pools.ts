@@ -1,7 +1,7 @@
 /** Assigns Services one address per IP family from the address pools. Pure. */
 import { thirdPartyKeys } from "#api/kubun/index.ts";
 import { canonicalIp, cidrContains, ipFamilyOf, ipFamilies, type IpFamily, parseIp } from "#lib/base/index.ts";
-import { announcersOf, serviceIpFamiliesOf, keyOf, networkSegmentsOf } from "#api/index.ts";
+import { announcingNodesOf, serviceIpFamiliesOf, keyOf, networkSegmentsOf } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import { chooseAnnouncers } from "./announcers.ts";
 import {
@@ -13,7 +13,7 @@ import {
   noAvailableNodesMessage,
 } from "./input.ts";
 import { type AddressAllocation, allocatePoolAddresses } from "./pools.ts";
-import { groupByAddress, sharingConflict, sharingKeyOf } from "./sharing.ts";
+import { groupByAddress, ipSharingConflict, ipSharingKeyOf } from "./sharing.ts";
 
 const noNearNodes =
   "no node in the network of its address is available; with externalTrafficPolicy Local, one of these nodes needs a ready pod";
@@ -39,7 +39,7 @@ export function assignPoolAddresses(services: readonly Service[], input: LoadBal
         .map((service) => backendNodesFor(service, input))
         .flatMap((nodes) => (nodes === input.eligible ? [] : [namesOf(nodes)]));
       const common = others.reduce((a, b) => a.intersection(b), candidates);
-      const present = group.map(announcersOf).find((each) => each.length > 0) ?? [];
+      const present = group.map(announcingNodesOf).find((each) => each.length > 0) ?? [];
       const able = common.size > 0 ? common : candidates;
       const near = able.difference(nodesFarFrom(outcomeOf(group[0]!).ingress[0]!.ip!));
       if (able.size > 0 && near.size === 0) for (const service of group) unheard.add(service);
@@ -94,10 +94,10 @@ function grantsOf(
       createdAt: service.metadata.creationTimestamp ?? "",
       requested: requestedAddresses(service).find(isOfFamily),
       held: loadBalancerIngressOf(service).find(({ ip }) => isOfFamily(ip))?.ip,
-      sharingKey: sharingKeyOf(service),
+      sharingKey: ipSharingKeyOf(service),
     }));
   const byKey = new Map(services.map((service) => [keyOf(service), service]));
-  const conflictOf = (service: string, holder: string) => sharingConflict(byKey.get(service)!, byKey.get(holder)!);
+  const conflictOf = (service: string, holder: string) => ipSharingConflict(byKey.get(service)!, byKey.get(holder)!);
   const ranges = (input.pools?.ranges ?? []).filter((range) => range.family === family);
   return allocatePoolAddresses(
     claims,

@@ -1,5 +1,5 @@
 /** Selects the node addresses used for load balancing. Pure. */
-import { isNodeReady, nodeAddressOf, segmentsAnnotation } from "#api/index.ts";
+import { isNodeReady, nodeAddressOf, networkSegmentsAnnotation } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { InformerChange } from "#api/client/index.ts";
 import { equalJson, ipFamilies, type IpFamily } from "#lib/base/index.ts";
@@ -18,7 +18,7 @@ export function affectsLoadBalancers(change: InformerChange<Node>): boolean {
   const usedOf = (node: Node) => [
     isLoadBalancerNode(node),
     preferredNodeAddresses([node]),
-    node.metadata.annotations?.[segmentsAnnotation],
+    node.metadata.annotations?.[networkSegmentsAnnotation],
   ];
   return change.type !== "updated" || !equalJson(usedOf(change.old), usedOf(change.object));
 }

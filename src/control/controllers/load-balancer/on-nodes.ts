@@ -19,7 +19,7 @@ import {
   type ReservedPorts,
 } from "./input.ts";
 import { preferredNodeAddresses } from "./node-addresses.ts";
-import { allocateHostPorts, type PortClaim, type PortAllocation, formatServicePort } from "./ports.ts";
+import { allocateHostPorts, type HostPortRequest, type PortAllocation, formatServicePort } from "./ports.ts";
 
 /** A Service on this port would lock administrators out of every node. */
 const sshPort = 22;
@@ -107,7 +107,7 @@ function balance(
   return { ingress: addresses.map((ip) => ({ ip, ipMode: "VIP", ports: portsAt(ip) })), ...problem };
 }
 
-function claimOf(service: Service): PortClaim {
+function claimOf(service: Service): HostPortRequest {
   const held = loadBalancerIngressOf(service).flatMap(({ ports = [] }) =>
     ports.filter(({ error }) => error === undefined),
   );
@@ -122,7 +122,7 @@ function claimOf(service: Service): PortClaim {
 /** An owner of the form `namespace/name` is a Service. Any other owner is already a description. */
 const ownerText = (owner: string): string => (/^\S+\/\S+$/.test(owner) ? `the Service ${owner}` : owner);
 
-function proxyOn(port: string, { service, held }: PortClaim, proxy: ProxyPorts | undefined): string | undefined {
+function proxyOn(port: string, { service, held }: HostPortRequest, proxy: ProxyPorts | undefined): string | undefined {
   if (proxy === undefined || !port.endsWith("/TCP") || proxy.yieldsTo.includes(service)) return undefined;
   const number = parseInt(port, 10);
   if (!proxy.web.includes(number) && (held.has(port) || !proxy.ofGateways.includes(number))) return undefined;

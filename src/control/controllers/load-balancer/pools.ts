@@ -17,7 +17,7 @@ export interface AddressRange {
   readonly last: bigint;
 }
 
-export interface PoolReport {
+export interface AddressPoolReport {
   /** Unset if the pool is usable. */
   readonly problem?: { readonly reason: "Invalid" | "Overlaps"; readonly message: string };
 }
@@ -26,7 +26,7 @@ export interface UsablePools {
   /** In allocation order. */
   readonly ranges: readonly AddressRange[];
   /** Keyed by pool name. */
-  readonly reports: ReadonlyMap<string, PoolReport>;
+  readonly reports: ReadonlyMap<string, AddressPoolReport>;
 }
 
 /** If two pools overlap, the older one is used. `taken` maps the name of each reserved network to its CIDRs. */
@@ -35,7 +35,7 @@ export function usablePools(pools: readonly AddressPool[], taken: ReadonlyMap<st
     cidrs.split(",").map((cidr) => ({ name, range: parseAddressRange(cidr)! })),
   );
   const ranges: AddressRange[] = [];
-  const reports = new Map<string, PoolReport>();
+  const reports = new Map<string, AddressPoolReport>();
   for (const { metadata, spec } of pools.toSorted(byAge)) {
     const own = spec.addresses.map((text) => ({ text, range: parseAddressRange(text) }));
     const malformed = own.find(({ range }) => range === undefined);
@@ -59,7 +59,7 @@ export function usablePools(pools: readonly AddressPool[], taken: ReadonlyMap<st
   return { ranges, reports };
 }
 
-export interface AddressClaim {
+export interface PoolAddressRequest {
   /** The Service's `namespace/name`. */
   readonly service: string;
   readonly createdAt: string;
@@ -81,7 +81,7 @@ export type AddressAllocation = { readonly address: string } | { readonly proble
  * @param conflictOf returns the reason that a Service cannot share the holder's address, if any
  */
 export function allocatePoolAddresses(
-  claims: readonly AddressClaim[],
+  claims: readonly PoolAddressRequest[],
   ranges: readonly AddressRange[],
   isUsed: (address: string) => boolean,
   conflictOf: (service: string, holder: string) => string | undefined,
@@ -94,13 +94,13 @@ export function allocatePoolAddresses(
   const holders = new Map<string, readonly string[]>();
   const addressesByKey = new Map<string | undefined, Set<string>>();
   const grants = new Map<string, AddressAllocation>();
-  const grant = ({ service, sharingKey }: AddressClaim, address: string): void => {
+  const grant = ({ service, sharingKey }: PoolAddressRequest, address: string): void => {
     holders.set(address, [...(holders.get(address) ?? []), service]);
     if (sharingKey !== undefined)
       addressesByKey.set(sharingKey, (addressesByKey.get(sharingKey) ?? new Set()).add(address));
     grants.set(service, { address });
   };
-  const problemOf = ({ service }: AddressClaim, address: string): string | undefined => {
+  const problemOf = ({ service }: PoolAddressRequest, address: string): string | undefined => {
     if (!isInPool(address)) return `the address ${address} is not in any address pool`;
     for (const holder of holders.get(address) ?? []) {
       const conflict = conflictOf(service, holder);

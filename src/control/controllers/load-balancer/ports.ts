@@ -2,7 +2,7 @@
 import { compare, isLoopbackIp } from "#lib/base/index.ts";
 import type { Pod, ServicePort } from "#api/types/core.v1.ts";
 
-export interface PortClaim {
+export interface HostPortRequest {
   /** The Service's `namespace/name`. */
   readonly service: string;
   /** In RFC 3339 format. */
@@ -26,12 +26,12 @@ export interface PortAllocation {
  * @param reservedFor returns the owner of a port that the Service may not use
  */
 export function allocateHostPorts(
-  claims: readonly PortClaim[],
-  reservedFor: (port: string, claim: PortClaim) => string | undefined,
+  claims: readonly HostPortRequest[],
+  reservedFor: (port: string, claim: HostPortRequest) => string | undefined,
 ): ReadonlyMap<string, PortAllocation> {
   const byAge = claims.toSorted((a, b) => compare(a.createdAt, b.createdAt) || compare(a.service, b.service));
   const owners = new Map<string, string>();
-  const ownerOf = (port: string, claim: PortClaim) => reservedFor(port, claim) ?? owners.get(port);
+  const ownerOf = (port: string, claim: HostPortRequest) => reservedFor(port, claim) ?? owners.get(port);
   for (const claim of byAge) {
     const { service, ports, held } = claim;
     for (const port of ports) if (held.has(port) && ownerOf(port, claim) === undefined) owners.set(port, service);

@@ -8,13 +8,13 @@ import type { Service } from "#api/types/core.v1.ts";
 import { formatServicePort } from "./ports.ts";
 
 /** Returns undefined if the Service does not allow address sharing. */
-export const sharingKeyOf = ({ metadata }: Service): string | undefined =>
+export const ipSharingKeyOf = ({ metadata }: Service): string | undefined =>
   thirdPartyKeys.sharedAddress.map((name) => metadata.annotations?.[name]).find(Boolean);
 
 /** Returns the reason that `service` cannot share `holder`'s address, or undefined if it can. */
-export function sharingConflict(service: Service, holder: Service): string | undefined {
-  const key = sharingKeyOf(service);
-  if (key === undefined || key !== sharingKeyOf(holder))
+export function ipSharingConflict(service: Service, holder: Service): string | undefined {
+  const key = ipSharingKeyOf(service);
+  if (key === undefined || key !== ipSharingKeyOf(holder))
     return `to share it, both need the same value in the annotation ${thirdPartyKeys.sharedAddress[0]}`;
   const taken = new Set(holder.spec?.ports?.map(formatServicePort));
   const clash = service.spec?.ports?.map(formatServicePort).find((port) => taken.has(port));

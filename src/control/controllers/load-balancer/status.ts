@@ -4,10 +4,10 @@
  */
 import {
   announcersAnnotation,
-  announcersOf,
+  announcingNodesOf,
   findCondition,
   formatTime,
-  hasBuiltInBalancer,
+  usesBuiltInLoadBalancer,
   loadBalancerCondition,
   removeCondition,
   semanticallyEqual,
@@ -57,7 +57,7 @@ export function planServiceStatus(
       conditions: setCondition(status?.conditions, condition, at),
     },
   };
-  const isMoved = announcers.join() !== announcersOf(service).join();
+  const isMoved = announcers.join() !== announcingNodesOf(service).join();
   if (!isNew && !isMoved && semanticallyEqual(next.status, status, "status")) return undefined;
   const events: EventReport[] = [];
   if (isNew) events.push(normal("EnsuringLoadBalancer", "Ensuring load balancer"));
@@ -113,7 +113,7 @@ export function loadBalancerActionFor(service: Service, isOn: boolean): LoadBala
   const isBalancer = spec?.type === "LoadBalancer";
   if (isBalancer && spec.loadBalancerClass !== undefined) return "none";
   if (isOn && isBalancer && metadata.deletionTimestamp === undefined) return "balance";
-  return hasBuiltInBalancer(service) || (isOn && hasFinalizer(service)) ? "release" : "none";
+  return usesBuiltInLoadBalancer(service) || (isOn && hasFinalizer(service)) ? "release" : "none";
 }
 
 const hasFinalizer = ({ metadata }: Service): boolean => metadata.finalizers?.includes(cleanupFinalizer) === true;

@@ -13,7 +13,7 @@ import {
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import type { PersistentVolume } from "#api/types/core.v1.ts";
 import type { PolicyRule } from "../controller.ts";
-import { ifFound } from "../shared/writes.ts";
+import { undefinedIfNotFound } from "../shared/writes.ts";
 
 export interface VolumeLocation {
   readonly nodeName: string;
@@ -23,7 +23,7 @@ export interface VolumeLocation {
   readonly isUsed: boolean;
 }
 
-export const diskPermissions: readonly PolicyRule[] = [
+export const localVolumePermissions: readonly PolicyRule[] = [
   { apiGroups: [""], resources: ["nodes"], verbs: ["get"] },
   { apiGroups: [""], resources: ["nodes/proxy"], verbs: ["delete", "update"] },
 ];
@@ -55,7 +55,7 @@ async function put(client: Client, path: string, query: Readonly<Record<string, 
 }
 
 /** Returns false while the copy is in progress. The call is idempotent, so repeat it until it returns true. */
-export async function copyOnNode(
+export async function copyVolumeOnNode(
   client: Client,
   to: DiskLocation,
   { from, sizeBytes }: { readonly from: VolumeLocation; readonly sizeBytes: number },
@@ -77,7 +77,7 @@ export async function grantVolumeRead(
 }
 
 /** Returns false while the transfer pass is in progress. Repeat the call until it returns true. */
-export function transferToNode(
+export function transferVolumeToNode(
   client: Client,
   to: DiskLocation,
   { from, sizeBytes, pass }: VolumeTransferRequest,
@@ -87,13 +87,14 @@ export function transferToNode(
   return put(client, `${pathOf(to)}/transfer`, query);
 }
 
-export async function removeFromNode(client: Client, location: DiskLocation): Promise<void> {
+export async function removeVolumeFromNode(client: Client, location: DiskLocation): Promise<void> {
   try {
     await (await client.raw(pathOf(location), { method: "DELETE" })).text();
   } catch (error) {
     // Retry if the node is unreachable, but give up if the Node was deleted. If a deleted node ever rejoins, it reports
     // the leftover directory as belonging to no known volume.
-    const isNodeGone = async () => !(await ifFound(client.get(resourceReferences.nodes, { name: location.nodeName })));
+    const isNodeGone = async () =>
+      !(await undefinedIfNotFound(client.get(resourceReferences.nodes, { name: location.nodeName })));
     if (!isReason(error, "NotFound") || !(await isNodeGone())) throw error;
   }
 }

@@ -24,7 +24,13 @@ import {
   selectedNodeAnnotation,
 } from "../persistentvolume/match.ts";
 import { addFinalizer, createIfAbsent, deleteObject, removeFinalizer } from "../shared/writes.ts";
-import { copyOnNode, diskPermissions, locationOfSnapshot, locationOfVolume, removeFromNode } from "./node-disks.ts";
+import {
+  copyVolumeOnNode,
+  localVolumePermissions,
+  locationOfSnapshot,
+  locationOfVolume,
+  removeVolumeFromNode,
+} from "./node-disks.ts";
 import { findVolumeDataSource } from "./sources.ts";
 
 const {
@@ -51,7 +57,7 @@ export const localVolumeProvisioner = defineController({
     { apiGroups: [""], resources: ["persistentvolumes"], verbs: ["create", "delete", "get", "patch"] },
     { apiGroups: [""], resources: ["persistentvolumeclaims"], verbs: ["get"] },
     { apiGroups: [snapshotGroup], resources: ["volumesnapshots", "volumesnapshotcontents"], verbs: ["get"] },
-    ...diskPermissions,
+    ...localVolumePermissions,
     eventPermission,
   ],
   setUp({ client, informers, recorder }) {
@@ -109,7 +115,7 @@ export const localVolumeController = defineController({
           : locationOfSnapshot(`${localVolumeNodeOf(volume)}/${name}`);
       if (from === undefined) throw new Error("the data source has been deleted");
       const copy = { from, sizeBytes: storageBytes(volume.spec!.capacity) };
-      if (!(await copyOnNode(client, locationOfVolume(volume), copy))) return false;
+      if (!(await copyVolumeOnNode(client, locationOfVolume(volume), copy))) return false;
       const patch = { metadata: { uid: volume.metadata.uid, annotations: { [copyFromAnnotation]: null } } };
       await client.patch(volumeResource, { name: volume.metadata.name! }, patch, { type: "merge" });
       return true;
@@ -119,7 +125,7 @@ export const localVolumeController = defineController({
       if (volumes.byIndex(bySource, name).length > 0) return;
       removed.add(name);
       try {
-        await removeFromNode(client, locationOfVolume(volume));
+        await removeVolumeFromNode(client, locationOfVolume(volume));
       } catch (error) {
         recorder.event(volume, { type: "Warning", reason: "VolumeFailedDelete", message: errorMessage(error) });
         throw error;

@@ -12,13 +12,19 @@ import { resourceReferences } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { defineController } from "../controller.ts";
 import { removeFinalizer, writeStatus } from "../shared/writes.ts";
-import { withSnapshots } from "../volumesnapshot/definitions.ts";
+import { ifSnapshotsEnabled } from "../volumesnapshot/definitions.ts";
 import { beingDeletedAnnotation, snapshotFinalizers } from "../volumesnapshot/plan.ts";
-import { copyOnNode, diskPermissions, locationOfSnapshot, locationOfVolume, removeFromNode } from "./node-disks.ts";
+import {
+  copyVolumeOnNode,
+  localVolumePermissions,
+  locationOfSnapshot,
+  locationOfVolume,
+  removeVolumeFromNode,
+} from "./node-disks.ts";
 
 const { contents: contentResource } = snapshotResources;
 
-export const localSnapshotter = withSnapshots(
+export const localSnapshotter = ifSnapshotsEnabled(
   defineController({
     name: "local-volume-snapshotter",
     for: contentResource,
@@ -27,7 +33,7 @@ export const localSnapshotter = withSnapshots(
     permissions: [
       { apiGroups: [snapshotGroup], resources: ["volumesnapshotcontents"], verbs: ["patch"] },
       { apiGroups: [snapshotGroup], resources: ["volumesnapshotcontents/status"], verbs: ["update"] },
-      ...diskPermissions,
+      ...localVolumePermissions,
     ],
     setUp({ client, informers, world }) {
       const volumes = informers.informer(resourceReferences.persistentVolumes);
@@ -52,7 +58,7 @@ export const localSnapshotter = withSnapshots(
           await write(content, status);
           return true;
         }
-        if (!(await copyOnNode(client, locationOfSnapshot(snapshotHandle), { from, sizeBytes: 0 }))) return false;
+        if (!(await copyVolumeOnNode(client, locationOfSnapshot(snapshotHandle), { from, sizeBytes: 0 }))) return false;
         await write(content, { ...status, readyToUse: true, creationTime: Math.floor(world.clock.now()) * 1e6 });
         return true;
       }
@@ -61,7 +67,7 @@ export const localSnapshotter = withSnapshots(
         const { metadata, spec, status } = content;
         if (!metadata.annotations?.[beingDeletedAnnotation]) return;
         const handle = status?.snapshotHandle;
-        if (handle && spec.deletionPolicy === "Delete") await removeFromNode(client, locationOfSnapshot(handle));
+        if (handle && spec.deletionPolicy === "Delete") await removeVolumeFromNode(client, locationOfSnapshot(handle));
         await removeFinalizer(client, contentResource, content, snapshotFinalizers.content);
       }
 

@@ -9,7 +9,7 @@ import {
 } from "#api/index.ts";
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
-import { ifFound } from "../shared/writes.ts";
+import { undefinedIfNotFound } from "../shared/writes.ts";
 import { snapshotContentNameOf } from "../volumesnapshot/plan.ts";
 import { type VolumeLocation, locationOfSnapshot, locationOfVolume } from "./node-disks.ts";
 
@@ -40,10 +40,10 @@ export async function findVolumeDataSource(
 type Key = { readonly namespace: string; readonly name: string };
 
 async function findVolume(client: Client, key: Key): Promise<VolumeDataSource | string> {
-  const claim = await ifFound(client.get(resourceReferences.persistentVolumeClaims, key));
+  const claim = await undefinedIfNotFound(client.get(resourceReferences.persistentVolumeClaims, key));
   if (!claim || claim.metadata.deletionTimestamp) return "does not exist";
   const name = claim.status?.phase === "Bound" ? claim.spec?.volumeName : undefined;
-  const volume = name && (await ifFound(client.get(resourceReferences.persistentVolumes, { name })));
+  const volume = name && (await undefinedIfNotFound(client.get(resourceReferences.persistentVolumes, { name })));
   if (!volume || !isBoundTo(volume, claim)) return "is not bound yet";
   if (!isLocalVolume(volume)) return "is not a local volume";
   return {
@@ -54,9 +54,11 @@ async function findVolume(client: Client, key: Key): Promise<VolumeDataSource | 
 }
 
 async function findSnapshot(client: Client, key: Key): Promise<VolumeDataSource | string> {
-  const snapshot = await ifFound(client.get(snapshotResources.snapshots, key));
+  const snapshot = await undefinedIfNotFound(client.get(snapshotResources.snapshots, key));
   if (!snapshot) return "does not exist";
-  const content = await ifFound(client.get(snapshotResources.contents, { name: snapshotContentNameOf(snapshot) }));
+  const content = await undefinedIfNotFound(
+    client.get(snapshotResources.contents, { name: snapshotContentNameOf(snapshot) }),
+  );
   const isOwn = content !== undefined && content.spec.volumeSnapshotRef.uid === snapshot.metadata.uid;
   if (!isOwn || !content.status?.readyToUse) return "is not ready yet";
   if (content.spec.driver !== localVolumeDriver) return "is not a snapshot of a local volume";

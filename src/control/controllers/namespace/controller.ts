@@ -15,7 +15,7 @@ import {
 import { errorMessage } from "#lib/base/index.ts";
 import { defineController, watch } from "../controller.ts";
 import { preferredVersionsOnly, supportsVerbs } from "../shared/served-kinds.ts";
-import { ifFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
+import { undefinedIfNotFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
 import { namespaceFinalizer, planNamespace, type RemainingResource } from "./plan.ts";
 
 const { namespaces: namespaceResource, pods: podResource } = resourceReferences;
@@ -47,7 +47,7 @@ export const namespaceController = defineController({
       async reconcile(cached, name) {
         if (!needsCleanup(cached)) return void deletions.delete(name);
         // Content is deleted by name, so make sure that the name does not belong to a new namespace.
-        const namespace = await ifFound(client.get(namespaceResource, { name }));
+        const namespace = await undefinedIfNotFound(client.get(namespaceResource, { name }));
         if (!namespace || !needsCleanup(namespace)) return;
         // Run discovery every time, or objects of a newly added kind would outlive their namespace.
         const { resources, stale } = await discoverResources(client);
@@ -137,7 +137,7 @@ const nameOf = ({ plural, group }: DiscoveredResource): string => `${plural}.${g
 async function finalize(client: Client, namespace: Namespace): Promise<void> {
   const finalizers = (namespace.spec?.finalizers ?? []).filter((each) => each !== namespaceFinalizer);
   const next = { ...namespace, spec: { ...namespace.spec, finalizers } };
-  await ifFound(client.update(namespaceResource, next, { subresource: "finalize" }));
+  await undefinedIfNotFound(client.update(namespaceResource, next, { subresource: "finalize" }));
 }
 
 async function writeConditions(

@@ -8,9 +8,9 @@ import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
 import { evictPod } from "../shared/disruption.ts";
 import { byNodeName, indexPods, isPodActive } from "../shared/pods.ts";
-import { taintsThatEvict } from "./fence.ts";
-import { followClaimAffinities, withEffectiveTolerations } from "./pinned-pods.ts";
-import { evictionTimeMs, effectiveTaints, taintsSinceArrival } from "./taints.ts";
+import { evictingTaints } from "./fence.ts";
+import { watchPvcNodeAffinities, withEffectiveTolerations } from "./pinned-pods.ts";
+import { evictionTimeMs, effectiveTaints, withEffectiveTaintTimes } from "./taints.ts";
 
 const { nodes: nodeResource, pods: podResource } = resourceReferences;
 
@@ -35,7 +35,7 @@ export const taintEvictionController = defineController({
       if (taints.length === 0) tainted.delete(name);
       else tainted.set(name, new Map(taints.map(({ key }) => [key, tainted.get(name)?.get(key) ?? world.clock.now()])));
     });
-    const { affinityOfClaim, watches } = followClaimAffinities(informers, () => [...tainted.keys()]);
+    const { affinityOfClaim, watches } = watchPvcNodeAffinities(informers, () => [...tainted.keys()]);
 
     async function evict(pod: Pod): Promise<void> {
       const { name, namespace } = pod.metadata;
@@ -64,8 +64,12 @@ export const taintEvictionController = defineController({
           .filter(isPodActive)
           .flatMap((pod) => {
             const { spec } = withEffectiveTolerations(pod, node, affinityOfClaim);
-            const taints = taintsSinceArrival(pod, effectiveTaints(node), ({ key }) => firstSeen.get(key) ?? nowMs);
-            const atMs = evictionTimeMs(spec?.tolerations, taintsThatEvict(pod, taints), nowMs);
+            const taints = withEffectiveTaintTimes(
+              pod,
+              effectiveTaints(node),
+              ({ key }) => firstSeen.get(key) ?? nowMs,
+            );
+            const atMs = evictionTimeMs(spec?.tolerations, evictingTaints(pod, taints), nowMs);
             return atMs === undefined ? [] : [{ pod, atMs }];
           });
         const due = evictions.filter(({ atMs }) => atMs <= nowMs);

@@ -3,7 +3,7 @@
  * are evicted. Pure. Two kinds of pods qualify: pods that have not started, and fenced pods. A fenced pod
  * (`kubun.dev/fence-after`) is a pod that its own node stops after losing contact with the servers.
  */
-import { controllerOf, fenceAfterMs, unreachableTaint } from "#api/index.ts";
+import { controllerOf, fenceTimeoutMsOf, unreachableTaint } from "#api/index.ts";
 import type { Pod, Taint } from "#api/types/core.v1.ts";
 import { evictionTimeMs } from "./taints.ts";
 
@@ -28,7 +28,7 @@ export interface FenceInput {
  * fenced or not due for eviction.
  */
 export function fencedPodDeletionInMs({ pod, taints, silentForMs, nowMs }: FenceInput): number | undefined {
-  const fenceMs = fenceAfterMs(pod);
+  const fenceMs = fenceTimeoutMsOf(pod);
   if (fenceMs === undefined) return undefined;
   const leavesAtMs = pod.metadata.deletionTimestamp ? nowMs : evictionTimeMs(pod.spec?.tolerations, taints, nowMs);
   if (leavesAtMs === undefined) return undefined;
@@ -42,7 +42,7 @@ export function fencedPodDeletionInMs({ pod, taints, silentForMs, nowMs }: Fence
 export function unstartedPodDeletionInMs({ pod, taints, nowMs }: Omit<FenceInput, "silentForMs">): number | undefined {
   const { metadata, spec, status } = pod;
   if (status?.startTime || metadata.deletionTimestamp || !controllerOf(pod)) return undefined;
-  const leavesAtMs = evictionTimeMs(spec?.tolerations, taintsThatEvict(pod, taints), nowMs);
+  const leavesAtMs = evictionTimeMs(spec?.tolerations, evictingTaints(pod, taints), nowMs);
   return leavesAtMs === undefined ? undefined : Math.max(0, leavesAtMs - nowMs);
 }
 
@@ -55,6 +55,6 @@ export function withUnreachableNoExecute(taints: readonly Taint[]): readonly Tai
 }
 
 /** The unreachable taint alone does not evict a fenced pod, because the pod may still be running. */
-export function taintsThatEvict(pod: Pod, taints: readonly Taint[]): readonly Taint[] {
-  return fenceAfterMs(pod) === undefined ? taints : taints.filter(({ key }) => key !== unreachableTaint);
+export function evictingTaints(pod: Pod, taints: readonly Taint[]): readonly Taint[] {
+  return fenceTimeoutMsOf(pod) === undefined ? taints : taints.filter(({ key }) => key !== unreachableTaint);
 }

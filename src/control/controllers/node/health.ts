@@ -23,11 +23,11 @@ export interface NodeHealthPlan {
 /**
  * Time after which a heartbeat is late. Probing starts then, so that a result is available when the grace period ends.
  */
-export const heartbeatLateMs = (graceMs: number): number => graceMs / 2;
+export const lateHeartbeatThresholdMs = (graceMs: number): number => graceMs / 2;
 
 export function planNodeHealth({ node, silentForMs, graceMs, nowMs }: NodeHealthInput): NodeHealthPlan {
   if (silentForMs < graceMs) {
-    const untilMs = silentForMs < heartbeatLateMs(graceMs) ? heartbeatLateMs(graceMs) : graceMs;
+    const untilMs = silentForMs < lateHeartbeatThresholdMs(graceMs) ? lateHeartbeatThresholdMs(graceMs) : graceMs;
     return { conditions: undefined, checkAfterMs: untilMs - silentForMs };
   }
   const present = node.status?.conditions ?? [];

@@ -6,7 +6,7 @@ import type { Lease } from "#api/types/coordination.v1.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { testInformer } from "../shared/test-objects.ts";
-import { Heartbeats } from "./heartbeats.ts";
+import { HeartbeatTracker } from "./heartbeats.ts";
 
 const node: Node = { metadata: { name: "n" } };
 const leaseAt = (renewTime: string, name = "n"): Lease => ({
@@ -21,7 +21,7 @@ test("the heartbeat age is the time since the Lease last changed, and can be con
   const get = () =>
     onServer ? Promise.resolve(onServer) : Promise.reject(notFound({ group: "", resource: "l" }, "n"));
   const client = { get } as unknown as Client;
-  const heartbeats = new Heartbeats({ client, clock: world.clock, leases });
+  const heartbeats = new HeartbeatTracker({ client, clock: world.clock, leases });
 
   expect(heartbeats.silenceOf(node)).toEqual({ silentForMs: 0, graceMs: 50_000, hasHeartbeat: false });
   expect(await heartbeats.isStillSilent(node)).toBe(true);
@@ -36,7 +36,7 @@ test("the heartbeat age is the time since the Lease last changed, and can be con
 test("a new leader waits for an unresponsive node while other nodes reconnect, but for at most five minutes", async () => {
   const world = createFakeWorld();
   const leases = testInformer<Lease>();
-  const heartbeats = new Heartbeats({ client: {} as Client, clock: world.clock, leases });
+  const heartbeats = new HeartbeatTracker({ client: {} as Client, clock: world.clock, leases });
   const renew = (name: string, renewTime: string): void => {
     leases.set(leaseAt(renewTime, name));
     heartbeats.silenceOf({ metadata: { name } });

@@ -8,7 +8,7 @@ import type { Lease } from "#api/types/coordination.v1.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { Clock } from "#lib/base/index.ts";
 import type { PerKeyState, LiveNodes, Watch } from "../controller.ts";
-import { ifFound } from "../shared/writes.ts";
+import { undefinedIfNotFound } from "../shared/writes.ts";
 import { statusHeartbeat } from "./health.ts";
 
 /** Grace period for nodes without a Lease, as upstream. */
@@ -35,7 +35,7 @@ export interface HeartbeatAge {
   readonly hasHeartbeat: boolean;
 }
 
-export class Heartbeats implements PerKeyState {
+export class HeartbeatTracker implements PerKeyState {
   readonly #client: Client;
   readonly #clock: Clock;
   readonly #leases: Informer<Lease>;
@@ -104,7 +104,7 @@ export class Heartbeats implements PerKeyState {
   /** Confirms with the API server, because the Lease informer may be stale. */
   async isStillSilent({ metadata: { name = "" } }: Node): Promise<boolean> {
     const resource = resourceReferences.leases;
-    const lease = await ifFound(this.#client.get(resource, { name, namespace: nodeLeaseNamespace }));
+    const lease = await undefinedIfNotFound(this.#client.get(resource, { name, namespace: nodeLeaseNamespace }));
     return !this.isLive(name) && (lease?.spec?.renewTime ?? "") === this.#last.get(name)?.lease;
   }
 

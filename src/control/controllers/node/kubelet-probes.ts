@@ -3,11 +3,11 @@
  * late nodes.
  */
 import { kubeletEndpointOf } from "#api/index.ts";
-import { serverPathsOf } from "#api/kubun/index.ts";
+import { serverNetworkPathsOf } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { sleep, type World } from "#lib/base/index.ts";
 import type { PerKeyState, NodeProbeResult, ProbeNodes, ProbeTarget, Watch } from "../controller.ts";
-import { heartbeatLateMs } from "./health.ts";
+import { lateHeartbeatThresholdMs } from "./health.ts";
 import type { HeartbeatAge } from "./heartbeats.ts";
 import { probedHeartbeatAgeMsMax, type UnresponsiveNode } from "./node-loss.ts";
 
@@ -44,7 +44,7 @@ export class KubeletProbes implements PerKeyState {
    */
   observe(node: Node, silence: HeartbeatAge): UnresponsiveNode {
     const name = node.metadata.name!;
-    const isLate = silence.silentForMs >= heartbeatLateMs(silence.graceMs);
+    const isLate = silence.silentForMs >= lateHeartbeatThresholdMs(silence.graceMs);
     if (!isLate && silence.hasHeartbeat) this.#punctual.add(name);
     else this.#punctual.delete(name);
     const target = this.#probeNodes && targetOf(node);
@@ -135,7 +135,7 @@ function targetOf(node: Node): ProbeTarget | undefined {
   if (kubelet === undefined) return undefined;
   const { nodeName: name, address, port } = kubelet;
   const target = { name, address, port };
-  const paths = serverPathsOf(node);
+  const paths = serverNetworkPathsOf(node);
   if (paths.every(({ reachableAddress }) => reachableAddress === address)) return target;
   return {
     ...target,

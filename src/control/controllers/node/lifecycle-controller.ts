@@ -13,10 +13,10 @@ import { indexPods } from "../shared/pods.ts";
 import { ignoreConflictOrNotFound } from "../shared/writes.ts";
 import { ClusterDisruption } from "./cluster-disruption.ts";
 import { planNodeHealth } from "./health.ts";
-import { Heartbeats } from "./heartbeats.ts";
+import { HeartbeatTracker } from "./heartbeats.ts";
 import { KubeletProbes } from "./kubelet-probes.ts";
-import { shouldMarkPodsNotReady, isAwaitedAfterRestore, isDeclaredLost } from "./node-loss.ts";
-import { followClaimAffinities } from "./pinned-pods.ts";
+import { shouldMarkPodsNotReady, isAwaitingReconnect, isNodeDeclaredLost } from "./node-loss.ts";
+import { watchPvcNodeAffinities } from "./pinned-pods.ts";
 import { plannedTaints } from "./taints.ts";
 import { UnresponsiveNodePods } from "./unresponsive-node-pods.ts";
 
@@ -42,7 +42,7 @@ export const nodeLifecycleController = defineController({
     const pods = indexPods(informers.informer(podResource));
     // Only node Leases are needed, but watching all namespaces lets the garbage collector share this informer.
     const leases = informers.informer(leaseResource);
-    const heartbeats = new Heartbeats({
+    const heartbeats = new HeartbeatTracker({
       client,
       clock,
       leases,
@@ -50,7 +50,7 @@ export const nodeLifecycleController = defineController({
       graceMs: options.nodeMonitorGraceMs,
     });
     // Unresponsive nodes are polled, so PVC changes do not need to enqueue them.
-    const { affinityOfClaim, storage, watches } = followClaimAffinities(informers, () => []);
+    const { affinityOfClaim, storage, watches } = watchPvcNodeAffinities(informers, () => []);
     const unresponsiveNodePods = new UnresponsiveNodePods({
       client,
       clock,
@@ -101,9 +101,8 @@ export const nodeLifecycleController = defineController({
 
         const nowMs = clock.now();
         const isUnknown = findCondition(current.status?.conditions, "Ready")?.status === "Unknown";
-        const isDisrupted =
-          !isNodeReady(current) && (isAwaitedAfterRestore(current, silence) || disruption.isPresent());
-        const declaredLost = isDeclaredLost({ node: current, silent, isDisrupted, nowMs });
+        const isDisrupted = !isNodeReady(current) && (isAwaitingReconnect(current, silence) || disruption.isPresent());
+        const declaredLost = isNodeDeclaredLost({ node: current, silent, isDisrupted, nowMs });
         const taints = plannedTaints(current, { isDeclaredLost: declaredLost, nowMs });
         const isSame = semanticallyEqual(taints, current.spec?.taints, "taints");
         if (!isSame && declaredLost && isUnknown) {

@@ -4,7 +4,7 @@ import type { Node, Taint } from "#api/types/core.v1.ts";
 import type { NodeProbeResult } from "../controller.ts";
 import { startMs } from "../shared/test-objects.ts";
 import { isInClusterDisruption } from "./cluster-disruption.ts";
-import { isAwaitedAfterRestore, isDeclaredLost } from "./node-loss.ts";
+import { isAwaitingReconnect, isNodeDeclaredLost } from "./node-loss.ts";
 import { plannedTaints } from "./taints.ts";
 
 type Status = "True" | "False" | "Unknown";
@@ -37,7 +37,7 @@ function changesIn({ silent: [from, to], answerAt, isDisrupted: isHeld = false }
     const probe = { answer: silentForMs === 0 ? undefined : answer, unansweredForMs: (second - answeredAt) * 1000 };
     const silent = { silentForMs, graceMs, hasHeartbeat: true, probe };
     taints = plannedTaints(node, {
-      isDeclaredLost: isDeclaredLost({ node, silent, isDisrupted: isHeld, nowMs }),
+      isDeclaredLost: isNodeDeclaredLost({ node, silent, isDisrupted: isHeld, nowMs }),
       nowMs,
     });
     const isTainted = taints.some(({ effect }) => effect === "NoExecute");
@@ -48,7 +48,7 @@ function changesIn({ silent: [from, to], answerAt, isDisrupted: isHeld = false }
 
 test("after a cluster restore, workers get a grace period to reconnect, but former servers do not", () => {
   const isExpected = (as: string, silentForMs: number) =>
-    isAwaitedAfterRestore(
+    isAwaitingReconnect(
       { metadata: { annotations: { "kubun.dev/awaiting-reconnect": as } } },
       { silentForMs, graceMs, hasHeartbeat: false },
     );
@@ -97,10 +97,10 @@ describe("an unresponsive node", () => {
     const taint: Taint = { key: "node.kubernetes.io/unreachable", effect: "NoExecute", timeAdded: formatTime(startMs) };
     const silent = { silentForMs: 0, graceMs, hasHeartbeat: false };
     const input = { silent, isDisrupted: false, nowMs: startMs + 3_000 };
-    expect(isDeclaredLost({ ...input, node: nodeWith("n", "Unknown", [taint]) })).toBe(true);
-    expect(isDeclaredLost({ ...input, node: nodeWith("n", "Unknown") })).toBe(false);
+    expect(isNodeDeclaredLost({ ...input, node: nodeWith("n", "Unknown", [taint]) })).toBe(true);
+    expect(isNodeDeclaredLost({ ...input, node: nodeWith("n", "Unknown") })).toBe(false);
     const back = { ...silent, hasHeartbeat: true };
-    expect(isDeclaredLost({ ...input, silent: back, node: nodeWith("n", "Unknown", [taint]) })).toBe(false);
+    expect(isNodeDeclaredLost({ ...input, silent: back, node: nodeWith("n", "Unknown", [taint]) })).toBe(false);
   });
 });
 
@@ -108,7 +108,7 @@ test("a node that reports NotReady is marked for eviction after a minute", () =>
   const taint: Taint = { key: "node.kubernetes.io/not-ready", effect: "NoSchedule", timeAdded: formatTime(startMs) };
   const silent = { silentForMs: 0, graceMs, hasHeartbeat: true };
   const isGivenUpAfter = (ms: number) =>
-    isDeclaredLost({ node: nodeWith("n", "False", [taint]), silent, isDisrupted: false, nowMs: startMs + ms });
+    isNodeDeclaredLost({ node: nodeWith("n", "False", [taint]), silent, isDisrupted: false, nowMs: startMs + ms });
   expect([0, 59_000, 60_000].map(isGivenUpAfter)).toEqual([false, false, true]);
 });
 

@@ -68,7 +68,7 @@ export interface NodeLossInput {
 }
 
 /** Reports whether the node is declared lost, which adds a NoExecute not-ready or unreachable taint. */
-export function isDeclaredLost({ node, silent, isDisrupted, nowMs }: NodeLossInput): boolean {
+export function isNodeDeclaredLost({ node, silent, isDisrupted, nowMs }: NodeLossInput): boolean {
   const ready = findCondition(node.status?.conditions, "Ready")?.status;
   if (ready !== "False" && ready !== "Unknown") return false;
   if (isNodeFailoverComplete(node, nowMs)) return true;
@@ -85,7 +85,7 @@ export function isDeclaredLost({ node, silent, isDisrupted, nowMs }: NodeLossInp
  * may be rebooting after the same power outage that destroyed the server. It is therefore given the same long timeout
  * as a node that misses heartbeats but still responds to TCP probes.
  */
-export function isAwaitedAfterRestore(node: Node, { silentForMs }: HeartbeatAge): boolean {
+export function isAwaitingReconnect(node: Node, { silentForMs }: HeartbeatAge): boolean {
   return reconnectRoleOf(node) === "worker" && silentForMs < silenceMsMax.accepted;
 }
 

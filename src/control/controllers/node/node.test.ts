@@ -5,7 +5,7 @@ import { formatTime } from "#api/index.ts";
 import type { Node, NodeCondition, Taint, Toleration } from "#api/types/core.v1.ts";
 import { startMs, testPod } from "../shared/test-objects.ts";
 import { CidrPool } from "./cidr.ts";
-import { fencedPodDeletionInMs, withUnreachableNoExecute, taintsThatEvict, unstartedPodDeletionInMs } from "./fence.ts";
+import { fencedPodDeletionInMs, withUnreachableNoExecute, evictingTaints, unstartedPodDeletionInMs } from "./fence.ts";
 import { planNodeHealth } from "./health.ts";
 import { evictionTimeMs, plannedTaints } from "./taints.ts";
 
@@ -148,8 +148,8 @@ describe("a pod with kubun.dev/fence-after on an unresponsive node", () => {
 
   test("is not evicted for missed heartbeats alone, unlike other pods", () => {
     const other: Taint = { key: "mine", effect: "NoExecute" };
-    expect(taintsThatEvict(fenced, [taint, other])).toEqual([other]);
-    expect(taintsThatEvict(testPod("q"), [taint, other])).toEqual([taint, other]);
+    expect(evictingTaints(fenced, [taint, other])).toEqual([other]);
+    expect(evictingTaints(testPod("q"), [taint, other])).toEqual([taint, other]);
     expect(goesInMs(testPod("q"), 99_000)).toBeUndefined();
   });
 });

@@ -5,11 +5,11 @@
  */
 import { type InformerSet, resourceReferences } from "#api/client/index.ts";
 import {
-  type AffinityOfClaim,
+  type PvcAffinityLookup,
   controllerOf,
-  fenceAfterMs,
+  fenceTimeoutMsOf,
   isDefaultToleration,
-  isPinned,
+  isPinnedToNode,
   type VolumeLookup,
 } from "#api/index.ts";
 import { isShutDown, rebootMsMax } from "#api/kubun/index.ts";
@@ -23,9 +23,9 @@ import { nodeDownTaints } from "./taints.ts";
  * Returns the pod with the tolerations to use for eviction. A pinned pod's default tolerations never expire, unless it
  * is fenced. A pod that stays on a node during its shutdown outlasts a reboot. The `out-of-service` taint ends both. Pure.
  */
-export function withEffectiveTolerations(pod: Pod, node: Node, affinityOfClaim: AffinityOfClaim): Pod {
+export function withEffectiveTolerations(pod: Pod, node: Node, affinityOfClaim: PvcAffinityLookup): Pod {
   if (isOutOfService(node)) return pod;
-  const isKept = fenceAfterMs(pod) === undefined && isPinned(pod, node, affinityOfClaim);
+  const isKept = fenceTimeoutMsOf(pod) === undefined && isPinnedToNode(pod, node, affinityOfClaim);
   const awaitsReboot = isShutDown(node) && !isPodBeingEvicted(pod);
   if (!isKept && !awaitsReboot) return pod;
   const tolerations = pod.spec!.tolerations?.map((each) => {
@@ -38,15 +38,18 @@ export function withEffectiveTolerations(pod: Pod, node: Node, affinityOfClaim: 
   return { ...pod, spec: { ...pod.spec!, tolerations } };
 }
 
-export interface ClaimAffinities {
-  readonly affinityOfClaim: AffinityOfClaim;
+export interface PvcNodeAffinities {
+  readonly affinityOfClaim: PvcAffinityLookup;
   readonly storage: VolumeLookup;
   /** Delay the controller's start until the PVC and volume informers have synced. */
   readonly watches: readonly Watch[];
 }
 
 /** `nodesToWake` returns the nodes to enqueue when a PVC or volume changes. */
-export function followClaimAffinities(informers: InformerSet, nodesToWake: () => readonly string[]): ClaimAffinities {
+export function watchPvcNodeAffinities(
+  informers: InformerSet,
+  nodesToWake: () => readonly string[],
+): PvcNodeAffinities {
   const claims = informers.informer(resourceReferences.persistentVolumeClaims);
   const volumes = informers.informer(resourceReferences.persistentVolumes);
   return {

@@ -5,12 +5,12 @@ import { isShutDown, shutdownReason, terminatedReason } from "#api/kubun/index.t
 import type { Pod } from "#api/types/core.v1.ts";
 import { defineController, eventPermission, watch, watchChanges } from "../controller.ts";
 import { byNodeName, indexPods, isPodTerminal } from "../shared/pods.ts";
-import { ifFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
-import { followClaimAffinities } from "./pinned-pods.ts";
+import { undefinedIfNotFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
+import { watchPvcNodeAffinities } from "./pinned-pods.ts";
 import {
   isPodBeingEvicted,
   isPodReschedulable,
-  mustStopFirst,
+  mustStopBeforeReplacement,
   type ShutdownInput,
   type WorkloadSpec,
 } from "./shutdown-plan.ts";
@@ -35,7 +35,7 @@ export const nodeShutdownController = defineController({
   setUp({ client, world, informers, recorder, options: { placeReplacements } }, nodes) {
     const pods = indexPods(informers.informer(podResource));
     const written = createWriteTracker(pods);
-    const claims = followClaimAffinities(informers, () => []);
+    const claims = watchPvcNodeAffinities(informers, () => []);
     const workloads = followWorkloads(informers);
     const input: ShutdownInput = { ...claims, workloadOf: workloads.specOf };
     const isDown = (name: string): boolean => nodes.get(name) !== undefined && isShutDown(nodes.get(name)!);
@@ -54,7 +54,7 @@ export const nodeShutdownController = defineController({
       });
       written.wrote(nodeName, marked.metadata.resourceVersion);
       recorder.event(pod, { type: "Normal", ...cause });
-      if (!mustStopFirst(marked, input))
+      if (!mustStopBeforeReplacement(marked, input))
         await client.delete(podResource, { name, namespace }, { preconditions: { uid } });
     }
 
@@ -82,7 +82,7 @@ export const nodeShutdownController = defineController({
         // Reserve room for the pods that are already leaving, because their replacements may not exist yet.
         const placements = await placeReplacements([...bound.filter(isPodBeingEvicted), ...movable]);
         const moving = isDown(name) ? movable.filter((pod) => ready.has(placements.get(pod))) : [];
-        await Promise.all(moving.map((pod) => ifFound(move(pod, name))));
+        await Promise.all(moving.map((pod) => undefinedIfNotFound(move(pod, name))));
         return { requeueAfterMs: recheckMs };
       },
     };

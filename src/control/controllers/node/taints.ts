@@ -8,10 +8,10 @@ import {
   tolerates,
   unreachableTaint,
 } from "#api/index.ts";
-import { hasUnwritableDisk, keepsPods } from "#api/kubun/index.ts";
+import { hasUnwritableDisk, hasKeepPodsLabel } from "#api/kubun/index.ts";
 import type { Node, Pod, Taint, Toleration } from "#api/types/core.v1.ts";
 import type { DeviceTaint, DeviceToleration } from "#api/types/resource.v1.ts";
-import { isFromFuture } from "#lib/base/index.ts";
+import { isFutureTimestamp } from "#lib/base/index.ts";
 
 const prefix = "node.kubernetes.io/";
 const pressureTaints: readonly (readonly [condition: string, key: string])[] = [
@@ -66,7 +66,7 @@ export function plannedTaints(node: Node, { isDeclaredLost, nowMs }: TaintRules)
       : taint.effect === "NoExecute" && isReadinessTaint(taint);
   const kept = present.filter((each) => !isManaged(each) || wanted.some((other) => isSameTaint(each, other)));
   // Reset a `timeAdded` in the future, which would delay evictions until then.
-  const isAhead = (taint: Taint) => isManaged(taint) && isFromFuture(parseTime(taint.timeAdded) ?? 0, nowMs);
+  const isAhead = (taint: Taint) => isManaged(taint) && isFutureTimestamp(parseTime(taint.timeAdded) ?? 0, nowMs);
   const timeAdded = formatTime(nowMs);
   const added = wanted.filter((each) => !present.some((other) => isSameTaint(each, other)));
   return [
@@ -83,7 +83,7 @@ export const nodeDownTaints: ReadonlySet<string> = new Set([notReadyTaint, unrea
  */
 export function effectiveTaints(node: Node): readonly Taint[] {
   const taints = node.spec?.taints ?? [];
-  if (keepsPods(node)) return taints.filter(({ key }) => !nodeDownTaints.has(key));
+  if (hasKeepPodsLabel(node)) return taints.filter(({ key }) => !nodeDownTaints.has(key));
   return taints.filter((taint) => !isReadinessTaint(taint) || taint.key === readinessTaint(node));
 }
 
@@ -128,7 +128,7 @@ function earliestExpiryMs<T extends Taint | DeviceTaint>(
  *
  * @param firstSeen the time for taints that have none, such as those from `kubectl taint`
  */
-export function taintsSinceArrival(
+export function withEffectiveTaintTimes(
   { metadata, status }: Pod,
   taints: readonly Taint[],
   firstSeen: (taint: Taint) => number,

@@ -10,15 +10,21 @@ import {
   type Informer,
   type WriteTracker,
 } from "#api/client/index.ts";
-import { type AffinityOfClaim, formatTime, isFenceable, singleWriterVolumesOf, type VolumeLookup } from "#api/index.ts";
-import { isShutDown, isSuspended, keepsPods } from "#api/kubun/index.ts";
+import {
+  type PvcAffinityLookup,
+  formatTime,
+  isFenceable,
+  singleWriterVolumesOf,
+  type VolumeLookup,
+} from "#api/index.ts";
+import { isShutDown, isSuspended, hasKeepPodsLabel } from "#api/kubun/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { Clock } from "#lib/base/index.ts";
 import { disruptPod, evictPod } from "../shared/disruption.ts";
 import { byNodeName, isPodReady, isPodTerminal } from "../shared/pods.ts";
-import { ifFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
+import { undefinedIfNotFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
 import { fencedPodDeletionInMs, withUnreachableNoExecute, unstartedPodDeletionInMs } from "./fence.ts";
-import type { Heartbeats } from "./heartbeats.ts";
+import type { HeartbeatTracker } from "./heartbeats.ts";
 import { withEffectiveTolerations } from "./pinned-pods.ts";
 
 const podResource = resourceReferences.pods;
@@ -28,8 +34,8 @@ interface Dependencies {
   readonly clock: Clock;
   readonly recorder: EventRecorder;
   readonly pods: Informer<Pod>;
-  readonly heartbeats: Heartbeats;
-  readonly affinityOfClaim: AffinityOfClaim;
+  readonly heartbeats: HeartbeatTracker;
+  readonly affinityOfClaim: PvcAffinityLookup;
   readonly storage: VolumeLookup;
 }
 
@@ -71,7 +77,7 @@ export class UnresponsiveNodePods {
     node: Node,
     of: { readonly silentForMs: number; readonly isDisrupted: boolean; readonly replacesUnstarted: boolean },
   ): Promise<number | undefined> {
-    if (keepsPods(node)) return undefined;
+    if (hasKeepPodsLabel(node)) return undefined;
     const nowMs = this.#of.clock.now();
     const present = node.spec?.taints ?? [];
     const taints = of.isDisrupted ? present : withUnreachableNoExecute(present);
@@ -87,7 +93,7 @@ export class UnresponsiveNodePods {
       const unstartedMs = unstartedPodDeletionInMs({ pod: effective, taints, nowMs });
       return unstartedMs === undefined ? [] : [{ inMs: unstartedMs, replace: () => this.#replaceUnstarted(node, pod) }];
     });
-    await Promise.all(idle.filter(({ inMs }) => inMs === 0).map(({ replace }) => ifFound(replace())));
+    await Promise.all(idle.filter(({ inMs }) => inMs === 0).map(({ replace }) => undefinedIfNotFound(replace())));
     const later = idle.map(({ inMs }) => inMs).filter((inMs) => inMs > 0);
     return later.length > 0 ? Math.min(...later) : undefined;
   }

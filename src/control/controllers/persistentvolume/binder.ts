@@ -8,7 +8,7 @@ import { defaultStorageClassOf, keyOf, semanticallyEqual } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, PersistentVolumeClaimStatus } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch, type PolicyRule } from "../controller.ts";
-import { ifFound, ignoreConflictOrNotFound, writeStatus } from "../shared/writes.ts";
+import { undefinedIfNotFound, ignoreConflictOrNotFound, writeStatus } from "../shared/writes.ts";
 import {
   bindCompletedAnnotation,
   boundByControllerAnnotation,
@@ -18,7 +18,7 @@ import {
   isVolumeBoundToClaim,
   volumeMismatchReason,
   provisionerAnnotations,
-  referenceToClaim,
+  claimRefTo,
   selectedNodeAnnotation,
   usableCapacityOf,
 } from "./match.ts";
@@ -84,7 +84,7 @@ export const claimBinder = defineController({
       return client.update(volumeResource, {
         ...volume,
         metadata: { ...volume.metadata, annotations },
-        spec: { ...volume.spec, claimRef: referenceToClaim(claim) },
+        spec: { ...volume.spec, claimRef: claimRefTo(claim) },
       });
     }
 
@@ -208,7 +208,7 @@ export const volumeReleaser = defineController({
       const plan = planVolume(volume, claims.get(`${namespace}/${name}`));
       if (plan.type === "Available" || plan.type === "Bound") return plan;
       // Confirm with the API server, because a released volume is never rebound and its data may be deleted.
-      return planVolume(volume, await ifFound(client.get(claimResource, { name, namespace })));
+      return planVolume(volume, await undefinedIfNotFound(client.get(claimResource, { name, namespace })));
     }
 
     return {

@@ -28,7 +28,7 @@ export function volumeClassNameOf({ metadata, spec }: PersistentVolumeClaim | Pe
   return metadata.annotations?.[betaClassAnnotation] ?? spec?.storageClassName ?? "";
 }
 
-export function referenceToClaim({ metadata }: PersistentVolumeClaim): ObjectReference {
+export function claimRefTo({ metadata }: PersistentVolumeClaim): ObjectReference {
   const { name, namespace, uid, resourceVersion } = metadata;
   return { apiVersion: "v1", kind: "PersistentVolumeClaim", name, namespace, uid, resourceVersion };
 }

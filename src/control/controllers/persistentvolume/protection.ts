@@ -9,7 +9,7 @@ import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/co
 import { ignoreAlreadyExists, resourceReferences } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
-import { byClaim, claimKeysOf, isPodTerminal } from "../shared/pods.ts";
+import { byPvcKey, pvcKeysOf, isPodTerminal } from "../shared/pods.ts";
 import { addFinalizer, removeFinalizer } from "../shared/writes.ts";
 
 const {
@@ -34,16 +34,16 @@ export const claimProtection = defineController({
   ],
   setUp({ client, informers }) {
     const pods = informers.informer(podResource);
-    pods.addIndex(byClaim, claimKeysOf);
+    pods.addIndex(byPvcKey, pvcKeysOf);
     return {
-      watches: [watch(pods, claimKeysOf)],
+      watches: [watch(pods, pvcKeysOf)],
       async reconcile(claim, key) {
         if (!claim.metadata.deletionTimestamp) {
           await addFinalizer(client, claimResource, claim, claimFinalizer);
           return;
         }
         const isUsing = (pod: Pod) => holdsClaim(pod, claim);
-        if (!isDeletionBlocked(claim, claimFinalizer) || pods.byIndex(byClaim, key).some(isUsing)) return;
+        if (!isDeletionBlocked(claim, claimFinalizer) || pods.byIndex(byPvcKey, key).some(isUsing)) return;
         // The informer may not have seen a newly created pod yet.
         const { items } = await client.list(podResource, { namespace: claim.metadata.namespace! });
         if (items.some(isUsing)) return;
@@ -111,7 +111,7 @@ const isDeletionBlocked = ({ metadata }: KubeObject, finalizer: string): boolean
 /** An unscheduled pod is waiting for its PVC, not using it. A finished pod holds its PVCs until it is deleted. */
 function holdsClaim(pod: Pod, claim: PersistentVolumeClaim): boolean {
   const { nodeName, volumes = [] } = pod.spec ?? {};
-  if (!nodeName || !claimKeysOf(pod).includes(keyOf(claim))) return false;
+  if (!nodeName || !pvcKeysOf(pod).includes(keyOf(claim))) return false;
   if (volumes.some((each) => each.persistentVolumeClaim?.claimName === claim.metadata.name)) return true;
   // In a foreground deletion, the stopped pod waits for its ephemeral PVC.
   return isControlledBy(claim, pod) && pod.metadata.deletionGracePeriodSeconds !== 0;
@@ -131,7 +131,7 @@ export const ephemeralClaims = defineController({
   ],
   setUp({ client, informers, recorder }, pods) {
     const claims = informers.informer(claimResource);
-    pods.addIndex(byClaim, claimKeysOf);
+    pods.addIndex(byPvcKey, pvcKeysOf);
     const warn = (pod: Pod, message: string) =>
       recorder.event(pod, { type: "Warning", reason: "FailedBinding", message });
 
@@ -147,7 +147,7 @@ export const ephemeralClaims = defineController({
 
     return {
       // A recreated pod waits for the deletion of its predecessor's PVC.
-      watches: [watch(claims, (claim) => pods.byIndex(byClaim, keyOf(claim)).map(keyOf))],
+      watches: [watch(claims, (claim) => pods.byIndex(byPvcKey, keyOf(claim)).map(keyOf))],
       async reconcile(pod) {
         if (pod.metadata.deletionTimestamp || isPodTerminal(pod)) return;
         for (const wanted of ephemeralClaimsOf(pod)) {

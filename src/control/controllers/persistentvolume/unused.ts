@@ -7,7 +7,7 @@
 import { formatTime, setCondition } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
-import { byClaim, claimKeysOf, isPodTerminal } from "../shared/pods.ts";
+import { byPvcKey, pvcKeysOf, isPodTerminal } from "../shared/pods.ts";
 import { writeStatus } from "../shared/writes.ts";
 
 const { persistentVolumeClaims: claimResource, pods: podResource } = resourceReferences;
@@ -32,12 +32,12 @@ export const unusedClaims = defineController({
   permissions: [{ apiGroups: [""], resources: ["persistentvolumeclaims/status"], verbs: ["update"] }],
   setUp({ client, informers, world }) {
     const pods = informers.informer(podResource);
-    pods.addIndex(byClaim, claimKeysOf);
+    pods.addIndex(byPvcKey, pvcKeysOf);
     return {
-      watches: [watch(pods, claimKeysOf)],
+      watches: [watch(pods, pvcKeysOf)],
       async reconcile(claim, key) {
         if (claim.metadata.deletionTimestamp || claim.status?.phase !== "Bound") return;
-        const isUsed = !pods.byIndex(byClaim, key).every(isPodTerminal);
+        const isUsed = !pods.byIndex(byPvcKey, key).every(isPodTerminal);
         const conditions = setCondition(
           claim.status?.conditions,
           isUsed ? used : unused,

@@ -10,12 +10,12 @@ import {
   watchChanges,
   type ControllerContext,
   type ControllerDescriptor,
-  type ControllerParts,
+  type ControllerImplementation,
   type Watch,
 } from "../controller.ts";
 import { disruptPod } from "../shared/disruption.ts";
 import { byNodeName, indexPods, isPodTerminal } from "../shared/pods.ts";
-import { deleteObject, ifFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
+import { deleteObject, undefinedIfNotFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
 import { isOutOfService, planPodGc } from "./plan.ts";
 
 const { nodes: nodeResource, pods: podResource } = resourceReferences;
@@ -38,7 +38,7 @@ export const podGarbageCollector: ControllerDescriptor = {
   setUp,
 };
 
-function setUp({ client, world, informers, options }: ControllerContext): ControllerParts {
+function setUp({ client, world, informers, options }: ControllerContext): ControllerImplementation {
   const nodes = informers.informer(nodeResource);
   const pods = indexPods(informers.informer(podResource));
   pods.addIndex(byEnd, (pod) => (isPodTerminal(pod) || pod.metadata.deletionTimestamp ? ["ended"] : []));
@@ -91,7 +91,7 @@ function setUp({ client, world, informers, options }: ControllerContext): Contro
   async function missingNodes(names: ReadonlySet<string>): Promise<ReadonlySet<string>> {
     const missing = new Set<string>();
     for (const name of names) {
-      if ((await ifFound(client.get(nodeResource, { name }))) === undefined) missing.add(name);
+      if ((await undefinedIfNotFound(client.get(nodeResource, { name }))) === undefined) missing.add(name);
     }
     return missing;
   }

@@ -1,6 +1,6 @@
 /** Decides which pods the pod garbage collector deletes. Pure. */
 import { findCondition, outOfServiceTaint, parseTime } from "#api/index.ts";
-import { keepsPods } from "#api/kubun/index.ts";
+import { hasKeepPodsLabel } from "#api/kubun/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { isPodTerminal } from "../shared/pods.ts";
 
@@ -52,7 +52,7 @@ export function planPodGc(input: PodGcInput): PodGcPlan {
 /** The taint is ignored if the node is ready or uses offline mode. */
 export function isOutOfService(node: Node | undefined): boolean {
   const isReady = findCondition(node?.status?.conditions, "Ready")?.status === "True";
-  return !isReady && !keepsPods(node) && (node?.spec?.taints ?? []).some(({ key }) => key === outOfServiceTaint);
+  return !isReady && !hasKeepPodsLabel(node) && (node?.spec?.taints ?? []).some(({ key }) => key === outOfServiceTaint);
 }
 
 const isEvicted = ({ status }: Pod): boolean => status?.phase === "Failed" && status.reason === "Evicted";

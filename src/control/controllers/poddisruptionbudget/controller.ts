@@ -11,7 +11,7 @@ import { errorMessage } from "#lib/base/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { indexPods } from "../shared/pods.ts";
 import { Throttle, countThrottlePodsPerMs } from "../shared/throttle.ts";
-import { createPodSelections } from "../shared/pod-selections.ts";
+import { createPodSelectorIndex } from "../shared/pod-selections.ts";
 import { writeStatus } from "../shared/writes.ts";
 import { createScaleReader } from "./desired-scale.ts";
 import { type PdbPlan, needsControllerScale, planPdbStatus, planPdbFailSafe } from "./plan.ts";
@@ -31,7 +31,7 @@ export const disruptionController = defineController({
   setUp(context, budgets) {
     const { client, world, informers, recorder } = context;
     const pods = indexPods(informers.informer(podResource));
-    const selections = createPodSelections(budgets, pods, selectorOf);
+    const selections = createPodSelectorIndex(budgets, pods, selectorOf);
     const throttle = new Throttle(world.clock, countThrottlePodsPerMs);
     const readScale = createScaleReader(context);
     const written = createWriteTracker(budgets);

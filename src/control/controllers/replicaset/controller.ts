@@ -14,7 +14,7 @@ import { createOwnedPods } from "../shared/owned-pods.ts";
 import { createPodControl, podFromTemplate } from "../shared/pod-control.ts";
 import { Throttle, countThrottlePodsPerMs } from "../shared/throttle.ts";
 import { writeStatus } from "../shared/writes.ts";
-import { CordonedPods } from "./cordoned-pods.ts";
+import { CordonedNodePods } from "./cordoned-pods.ts";
 import { countPods, type PodCounts } from "./counts.ts";
 import { StatusUpdateThrottle } from "./status-update-throttle.ts";
 import { planReplicas, planReplicaSetStatus } from "./plan.ts";
@@ -76,7 +76,7 @@ function replicatedController<T extends Replicated>(
         ignores: isPodTerminal,
       });
       const podCounter = new PodCounter(pods, resource.kind);
-      const cordoned = new CordonedPods({ owners, pods, nodes: informers.informer(resourceReferences.nodes) });
+      const cordoned = new CordonedNodePods({ owners, pods, nodes: informers.informer(resourceReferences.nodes) });
       const throttle = new Throttle(world.clock, countThrottlePodsPerMs);
       const crowding = new StatusUpdateThrottle();
 

@@ -17,7 +17,7 @@ interface Informers<T extends KubeObject> {
   readonly nodes: Informer<Node>;
 }
 
-export class CordonedPods<T extends KubeObject> {
+export class CordonedNodePods<T extends KubeObject> {
   /** Enqueues the annotated owners when a node is cordoned or uncordoned. */
   readonly watch: Watch;
   readonly #informers: Informers<T>;

@@ -20,8 +20,8 @@ import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { defineController, eventPermission, watch, type PolicyRule } from "../controller.ts";
 import { byControllerUid, childrenOf, controllerUidIndex } from "../shared/pods.ts";
-import { deleteObject, ifFound, removeFinalizer, writeStatus } from "../shared/writes.ts";
-import { claimFromTemplate, isPodDone, planClaim, podClaimAnnotation } from "./plan.ts";
+import { deleteObject, undefinedIfNotFound, removeFinalizer, writeStatus } from "../shared/writes.ts";
+import { claimFromTemplate, isPodDone, planResourceClaim, podClaimAnnotation } from "./plan.ts";
 
 const {
   pods: podResource,
@@ -74,7 +74,8 @@ export const resourceClaimController = defineController({
       }
       const { namespace } = pod.metadata;
       const claim =
-        claims.get(`${namespace}/${name}`) ?? (await ifFound(client.get(claimResource, { name, namespace })));
+        claims.get(`${namespace}/${name}`) ??
+        (await undefinedIfNotFound(client.get(claimResource, { name, namespace })));
       return claim !== undefined && isControlledBy(claim, pod);
     }
 
@@ -154,7 +155,7 @@ export const resourceClaimReleaser = defineController({
       for (const { name, uid } of owner?.kind === "Pod" ? [...users, owner] : users) {
         const target = { name, namespace: metadata.namespace };
         let pod = pods.get(`${metadata.namespace}/${name}`);
-        if (pod?.metadata.uid !== uid) pod = await ifFound(client.get(podResource, target));
+        if (pod?.metadata.uid !== uid) pod = await undefinedIfNotFound(client.get(podResource, target));
         if (pod?.metadata.uid !== uid || isPodDone(pod)) finished.add(uid);
       }
       return finished;
@@ -164,7 +165,7 @@ export const resourceClaimReleaser = defineController({
       watches: [watch(pods, claimsOfPod)],
       async reconcile(claim) {
         const finished = await finishedUsers(claim);
-        const { status, isReleased, isUnneeded } = planClaim(claim, ({ uid }) => finished.has(uid));
+        const { status, isReleased, isUnneeded } = planResourceClaim(claim, ({ uid }) => finished.has(uid));
         const latest = status ? await writeStatus(client, claimResource, claim, status) : claim;
         if (!latest) return;
         if (isReleased) await removeFinalizer(client, claimResource, latest, deviceFinalizer);

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { deviceFinalizer } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { ResourceClaim } from "#api/types/resource.v1.ts";
-import { claimFromTemplate, planClaim } from "./plan.ts";
+import { claimFromTemplate, planResourceClaim } from "./plan.ts";
 
 const pod = (name: string): Pod => ({ metadata: { name, namespace: "ns", uid: `uid-${name}` } });
 
@@ -46,7 +46,7 @@ function claim(users: readonly string[], metadata: ResourceClaim["metadata"] = {
 const owned = { ownerReferences: [{ apiVersion: "v1", kind: "Pod", name: "a", uid: "a", controller: true }] };
 const deleted = { deletionTimestamp: "2026-01-01T00:00:00Z" };
 
-const table: readonly (readonly [string, ResourceClaim, readonly string[], ReturnType<typeof planClaim>])[] = [
+const table: readonly (readonly [string, ResourceClaim, readonly string[], ReturnType<typeof planResourceClaim>])[] = [
   ["all of its consumers exist", claim(["a", "b"]), [], { isReleased: false, isUnneeded: false }],
   [
     "one of two consumers is gone",
@@ -62,5 +62,5 @@ const table: readonly (readonly [string, ResourceClaim, readonly string[], Retur
 ];
 for (const [why, of, done, expected] of table) {
   test(`plans a ResourceClaim's cleanup when ${why}`, () =>
-    expect(planClaim(of, ({ uid }) => done.includes(uid))).toEqual(expected));
+    expect(planResourceClaim(of, ({ uid }) => done.includes(uid))).toEqual(expected));
 }

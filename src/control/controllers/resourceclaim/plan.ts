@@ -50,7 +50,7 @@ export function isPodDone(pod: Pod): boolean {
   return isPodTerminal(pod) || (pod.metadata.deletionTimestamp !== undefined && !pod.spec?.nodeName);
 }
 
-export interface ClaimPlan {
+export interface ResourceClaimPlan {
   /** Undefined if the status is unchanged. */
   readonly status?: ResourceClaimStatus;
   /** The claim no longer has devices, so its finalizer can be removed. */
@@ -60,10 +60,10 @@ export interface ClaimPlan {
 }
 
 /** `isDone` reports whether a consumer or the owning pod has finished or been deleted. */
-export function planClaim(
+export function planResourceClaim(
   claim: ResourceClaim,
   isDone: (user: Pick<ResourceClaimConsumerReference, "uid">) => boolean,
-): ClaimPlan {
+): ResourceClaimPlan {
   const { allocation, reservedFor = [], devices } = claim.status ?? {};
   const users = reservedFor.filter((each) => !isDone(each));
   const isLeft = users.length === 0 && (reservedFor.length > 0 || claim.metadata.deletionTimestamp !== undefined);

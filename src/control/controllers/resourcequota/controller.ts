@@ -19,7 +19,7 @@ import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import {
   type ControllerContext,
   type ControllerDescriptor,
-  type ControllerParts,
+  type ControllerImplementation,
   eventPermission,
   watch,
   type Watch,
@@ -27,19 +27,19 @@ import {
 } from "../controller.ts";
 import { byNamespace, namespaceIndex, watchPodTerminations } from "../shared/pods.ts";
 import { preferredVersionsOnly } from "../shared/served-kinds.ts";
-import { ifFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
+import { undefinedIfNotFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
 import {
-  type CountedKind,
+  type QuotaTrackedKind,
   quotaCountsKind,
   isQuotaStatusStale,
   quotaKindsOf,
-  needsRecount,
+  needsQuotaRecalculation,
   planQuotaStatus,
 } from "./plan.ts";
 
 const { pods: podResource, resourceQuotas: quotaResource } = resourceReferences;
 
-type Discover = (kind: CountedKind) => Promise<DiscoveredResource | undefined>;
+type Discover = (kind: QuotaTrackedKind) => Promise<DiscoveredResource | undefined>;
 
 /** Resync interval, which corrects the count after a missed event. */
 const recountAfterMs = 5 * 60_000;
@@ -56,7 +56,7 @@ export const resourceQuotaController: ControllerDescriptor = {
   setUp,
 };
 
-function setUp({ client, world, informers, kinds }: ControllerContext): ControllerParts {
+function setUp({ client, world, informers, kinds }: ControllerContext): ControllerImplementation {
   const quotas = informers.informer(quotaResource);
   const pods = informers.informer(podResource);
   /** Kinds whose deletions are already being watched. */
@@ -71,11 +71,11 @@ function setUp({ client, world, informers, kinds }: ControllerContext): Controll
     const known = quotas.get(key);
     if (known === undefined) return;
     const { name = "", namespace = "" } = known.metadata;
-    const quota = await ifFound(client.get<ResourceQuota>(quotaResource, { namespace, name }));
+    const quota = await undefinedIfNotFound(client.get<ResourceQuota>(quotaResource, { namespace, name }));
     if (quota === undefined) return;
     const objects: CountedObject[] = [];
     const discover = discovery();
-    const failures = new Map<CountedKind, unknown>();
+    const failures = new Map<QuotaTrackedKind, unknown>();
     for (const kind of quotaKindsOf(quota)) {
       try {
         const listed = await objectsOf(kind, namespace, discover);
@@ -101,13 +101,17 @@ function setUp({ client, world, informers, kinds }: ControllerContext): Controll
     return { classes: () => classes, claims: () => claims, pod: (name) => pods.get(`${namespace}/${name}`) };
   }
 
-  async function objectsOf(kind: CountedKind, namespace: string, discover: Discover): Promise<readonly KubeObject[]> {
+  async function objectsOf(
+    kind: QuotaTrackedKind,
+    namespace: string,
+    discover: Discover,
+  ): Promise<readonly KubeObject[]> {
     const list = async (reference: ResourceReference<KubeObject> | undefined) =>
       reference?.namespaced ? (await client.list(reference, { namespace })).items : [];
     const known = kinds.find(kind);
     if (known?.namespaced) void observe(known);
     // NotFound does not mean that the objects are gone. Another API version may serve them now.
-    return (known && (await ifFound(list(known)))) ?? list(await discover(kind));
+    return (known && (await undefinedIfNotFound(list(known)))) ?? list(await discover(kind));
   }
 
   /**
@@ -140,7 +144,7 @@ function setUp({ client, world, informers, kinds }: ControllerContext): Controll
     wakeQuotasOf(reference);
   }
 
-  function wakeQuotasOf(kind: CountedKind): void {
+  function wakeQuotasOf(kind: QuotaTrackedKind): void {
     for (const quota of quotas.list()) if (quotaCountsKind(quota, kind)) enqueue(keyOf(quota));
   }
 
@@ -164,7 +168,7 @@ function setUp({ client, world, informers, kinds }: ControllerContext): Controll
       watch(quotas, (quota) => (isQuotaStatusStale(quota) ? [keyOf(quota)] : [])),
       watchPodTerminations(pods, ({ metadata }) => keysIn(metadata.namespace)),
       watchChanges(pods, (change, add) => {
-        if (change.type !== "updated" || !needsRecount(change.old, change.object)) return;
+        if (change.type !== "updated" || !needsQuotaRecalculation(change.old, change.object)) return;
         for (const key of keysIn(change.object.metadata.namespace)) add(key);
       }),
       { synced: Promise.all([quotas.synced, kinds.ready]).then(() => undefined), start },

@@ -2,7 +2,7 @@
 import {
   addAmounts,
   appliesToKind,
-  countedResource,
+  objectCountResourceName,
   formatAmounts,
   parseAmounts,
   semanticallyEqual,
@@ -13,7 +13,7 @@ import {
 import type { Pod, ResourceQuota, ResourceQuotaStatus } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
 
-export interface CountedKind {
+export interface QuotaTrackedKind {
   readonly group: string;
   readonly plural: string;
 }
@@ -28,18 +28,18 @@ const ofCore = [
   "services",
 ].map((plural) => ({ group: "", plural }));
 /** Kinds that have quota resource names other than `count/<resource>`. */
-const wellKnown: readonly CountedKind[] = [...ofCore, { group: "resource.k8s.io", plural: "resourceclaims" }];
+const wellKnown: readonly QuotaTrackedKind[] = [...ofCore, { group: "resource.k8s.io", plural: "resourceclaims" }];
 
 /** Returns the kinds that count against the quota. */
-export function quotaKindsOf(quota: ResourceQuota): readonly CountedKind[] {
+export function quotaKindsOf(quota: ResourceQuota): readonly QuotaTrackedKind[] {
   const known = wellKnown.filter((kind) => quotaCountsKind(quota, kind));
-  const others = Object.keys(quota.spec?.hard ?? {}).flatMap((name) => countedResource(name) ?? []);
-  const isNew = ({ group, plural }: CountedKind) =>
+  const others = Object.keys(quota.spec?.hard ?? {}).flatMap((name) => objectCountResourceName(name) ?? []);
+  const isNew = ({ group, plural }: QuotaTrackedKind) =>
     !known.some((each) => each.group === group && each.plural === plural);
   return [...known, ...others.filter(isNew)];
 }
 
-export function quotaCountsKind({ spec }: ResourceQuota, kind: CountedKind): boolean {
+export function quotaCountsKind({ spec }: ResourceQuota, kind: QuotaTrackedKind): boolean {
   return Object.keys(spec?.hard ?? {}).some((name) => appliesToKind(kind, name));
 }
 
@@ -50,7 +50,7 @@ export function planQuotaStatus(
   { spec, status }: ResourceQuota,
   objects: readonly CountedObject[],
   nowMs: number,
-  unlisted: readonly CountedKind[] = [],
+  unlisted: readonly QuotaTrackedKind[] = [],
 ): ResourceQuotaStatus | undefined {
   const hard = spec?.hard ?? {};
   const nothing: ResourceAmounts = parseAmounts(Object.fromEntries(Object.keys(hard).map((name) => [name, "0"])));
@@ -71,7 +71,7 @@ export function isQuotaStatusStale({ spec, status }: ResourceQuota): boolean {
  * Reports whether the API server's count may be too high after this update: a deadline moves the pod out of the
  * NotTerminating scope, and the resize after an infeasible one is charged again when the kubelet accepts it.
  */
-export function needsRecount(old: Pod, next: Pod): boolean {
+export function needsQuotaRecalculation(old: Pod, next: Pod): boolean {
   const isInfeasible = ({ status }: Pod) => status?.conditions?.some(({ reason }) => reason === "Infeasible") ?? false;
   return (
     old.spec?.activeDeadlineSeconds !== next.spec?.activeDeadlineSeconds || (isInfeasible(old) && !isInfeasible(next))

@@ -8,7 +8,7 @@ import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { type CanaryAnalysis, canaryAnalysisOf, analysisStateOf } from "../deployment/canary-analysis.ts";
 import { revisionOf, sortRevisions, analysisAnnotation, withoutTemplateHash } from "../deployment/revisions.ts";
-import { GuardedDeployments, TrafficLog } from "../service-traffic/index.ts";
+import { GuardedDeployments, ServiceTrafficHistory } from "../service-traffic/index.ts";
 import { isCanaryStepAvailable, decideCanaryStep, type AnalysisDecision } from "./plan.ts";
 
 const { deployments: deploymentResource, replicaSets: replicaSetResource } = resourceReferences;
@@ -29,7 +29,7 @@ export const rolloutGuard = defineController({
   setUp({ client, world, informers, recorder }) {
     const guarded = new GuardedDeployments(informers);
     const reports = informers.informer(serviceTraffic);
-    const traffic = new TrafficLog(reports, world.clock);
+    const traffic = new ServiceTrafficHistory(reports, world.clock);
     const observations = new Map<string, Observation>();
 
     function observe(key: string, deployment: Deployment, analysis: CanaryAnalysis): AnalysisDecision {

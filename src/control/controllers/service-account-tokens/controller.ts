@@ -9,8 +9,13 @@ import { keyOf } from "#api/index.ts";
 import type { TokenRequest } from "#api/types/authentication.v1.ts";
 import type { Secret, ServiceAccount } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
-import { watch, type ControllerContext, type ControllerDescriptor, type ControllerParts } from "../controller.ts";
-import { deleteObject, ifFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
+import {
+  watch,
+  type ControllerContext,
+  type ControllerDescriptor,
+  type ControllerImplementation,
+} from "../controller.ts";
+import { deleteObject, undefinedIfNotFound, ignoreConflictOrNotFound } from "../shared/writes.ts";
 import {
   serviceAccountNameOf,
   populatedTokenSecret,
@@ -35,7 +40,7 @@ export const serviceAccountTokensController: ControllerDescriptor = {
 /** The longest lifetime that the API allows. In practice the token is valid until its Secret is deleted. */
 const expirationSeconds = 2 ** 32;
 
-function setUp({ client, informers, options }: ControllerContext): ControllerParts {
+function setUp({ client, informers, options }: ControllerContext): ControllerImplementation {
   const secrets = informers.informer(secretResource, { fieldSelector: "type=kubernetes.io/service-account-token" });
   const accounts = informers.informer(accountResource);
 
@@ -45,7 +50,8 @@ function setUp({ client, informers, options }: ControllerContext): ControllerPar
     const target = { namespace: secret.metadata.namespace, name: serviceAccountNameOf(secret) };
     // Confirm with the API server, so that a stale informer cannot cause the Secret to be deleted.
     const account =
-      accounts.get(`${target.namespace}/${target.name}`) ?? (await ifFound(client.get(accountResource, target)));
+      accounts.get(`${target.namespace}/${target.name}`) ??
+      (await undefinedIfNotFound(client.get(accountResource, target)));
     if (account === undefined) await deleteObject(client, secretResource, secret);
     else if (!isTokenSecretCurrent(secret, account, options)) await ignoreConflictOrNotFound(fill(secret, account));
   }

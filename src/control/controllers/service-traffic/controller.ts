@@ -23,8 +23,8 @@ import { sortRevisions } from "../deployment/revisions.ts";
 import { childrenOf, indexPods } from "../shared/pods.ts";
 import { deleteObject } from "../shared/writes.ts";
 import { GuardedDeployments } from "./guarded-deployments.ts";
-import { byMeasuredService, indexAutoscalers, measuredServices } from "./measured-services.ts";
-import { TrafficLog } from "./traffic-log.ts";
+import { byMetricTargetService, indexAutoscalers, metricTargetServices } from "./measured-services.ts";
+import { ServiceTrafficHistory } from "./traffic-log.ts";
 
 const { group, version, kind, plural } = serviceTraffic;
 const cleanUpMs = 60_000;
@@ -42,11 +42,11 @@ export const serviceTrafficController = defineController({
     const pods = indexPods(informers.informer(resourceReferences.pods));
     const guarded = new GuardedDeployments(informers);
     const present = informers.informer(serviceTraffic);
-    const traffic = new TrafficLog(present, world.clock);
+    const traffic = new ServiceTrafficHistory(present, world.clock);
 
     /** Returns undefined if nothing uses this Service's traffic data. */
     function specFor(key: string): ServiceTrafficSpec | undefined {
-      const measuring = autoscalers.byIndex(byMeasuredService, key);
+      const measuring = autoscalers.byIndex(byMetricTargetService, key);
       const deployments = guarded.behind(key);
       if (measuring.length === 0 && deployments.length === 0) return undefined;
       const analysis = deployments
@@ -79,7 +79,7 @@ export const serviceTrafficController = defineController({
     return {
       watches: [
         watch(present, (each) => [keyOf(each)]),
-        watch(autoscalers, measuredServices),
+        watch(autoscalers, metricTargetServices),
         watch(guarded.deployments, (each) => guarded.servicesOf(each)),
         watch(guarded.replicaSets, keysForReplicaSet),
         watch(pods, keysForPod),

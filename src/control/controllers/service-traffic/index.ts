@@ -1,3 +1,8 @@
 export { GuardedDeployments } from "./guarded-deployments.ts";
-export { byMeasuredService, indexAutoscalers, measuredService, measuredServices } from "./measured-services.ts";
-export { TrafficLog } from "./traffic-log.ts";
+export {
+  byMetricTargetService,
+  indexAutoscalers,
+  metricTargetService,
+  metricTargetServices,
+} from "./measured-services.ts";
+export { ServiceTrafficHistory } from "./traffic-log.ts";

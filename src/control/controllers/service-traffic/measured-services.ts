@@ -6,18 +6,20 @@ import type { HorizontalPodAutoscaler, MetricSpec } from "#api/types/autoscaling
 const requestRateMetric = "kubun-requests-per-second";
 
 /** Returns the Service name if this is a request rate metric. */
-export function measuredService({ object }: MetricSpec): string | undefined {
+export function metricTargetService({ object }: MetricSpec): string | undefined {
   const isRate = object?.metric.name === requestRateMetric && object.describedObject.kind === "Service";
   return isRate ? object.describedObject.name : undefined;
 }
 
 /** Returns the `namespace/name` of each Service whose request rate the autoscaler uses. */
-export const measuredServices = ({ metadata, spec }: HorizontalPodAutoscaler): readonly string[] =>
-  (spec?.metrics ?? []).flatMap((each) => measuredService(each) ?? []).map((name) => `${metadata.namespace}/${name}`);
+export const metricTargetServices = ({ metadata, spec }: HorizontalPodAutoscaler): readonly string[] =>
+  (spec?.metrics ?? [])
+    .flatMap((each) => metricTargetService(each) ?? [])
+    .map((name) => `${metadata.namespace}/${name}`);
 
-export const byMeasuredService = "measuredService";
+export const byMetricTargetService = "measuredService";
 
 export function indexAutoscalers(autoscalers: Informer<HorizontalPodAutoscaler>): Informer<HorizontalPodAutoscaler> {
-  autoscalers.addIndex(byMeasuredService, measuredServices);
+  autoscalers.addIndex(byMetricTargetService, metricTargetServices);
   return autoscalers;
 }

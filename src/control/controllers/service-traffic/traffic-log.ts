@@ -2,12 +2,12 @@
 import type { Informer, InformerChange } from "#api/client/index.ts";
 import {
   keyOf,
-  noTraffic,
+  zeroTrafficCounts,
   type ServiceTraffic,
-  sumOfTraffic,
+  sumTrafficCounts,
   type TrafficCounts,
   type TrafficReport,
-  trafficReportMs,
+  trafficReportIntervalMs,
 } from "#api/index.ts";
 import type { Cancel, Clock } from "#lib/base/index.ts";
 
@@ -24,10 +24,10 @@ interface ServiceLog {
 }
 
 /** A proxy that has not reported for this long is presumed dead. A live proxy removes its report when traffic stops. */
-const silentMs = 10 * trafficReportMs;
+const silentMs = 10 * trafficReportIntervalMs;
 const keptMs = 10 * 60_000;
 
-export class TrafficLog {
+export class ServiceTrafficHistory {
   readonly stop: Cancel;
   readonly #clock: Clock;
   readonly #services = new Map<string, ServiceLog>();
@@ -52,7 +52,10 @@ export class TrafficLog {
   /** Sums the counts reported since `sinceMs`, going back at most ten minutes. */
   sum(services: readonly string[], sinceMs = Number.NEGATIVE_INFINITY): TrafficCounts {
     const counts = services.flatMap((each) => this.#services.get(each)?.counts ?? []);
-    return counts.reduce((sum, { atMs, value }) => (atMs >= sinceMs ? sumOfTraffic(sum, value) : sum), noTraffic);
+    return counts.reduce(
+      (sum, { atMs, value }) => (atMs >= sinceMs ? sumTrafficCounts(sum, value) : sum),
+      zeroTrafficCounts,
+    );
   }
 
   /** Returns the proxies whose reports are stale. */
@@ -78,8 +81,10 @@ export class TrafficLog {
       latest.set(proxy, isNew ? { atMs, value } : before);
       if (!isNew) continue;
       const last =
-        atMs - (counts.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY) < trafficReportMs / 2 ? counts.pop() : undefined;
-      counts.push({ atMs: last?.atMs ?? atMs, value: sumOfTraffic(last?.value ?? noTraffic, value) });
+        atMs - (counts.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY) < trafficReportIntervalMs / 2
+          ? counts.pop()
+          : undefined;
+      counts.push({ atMs: last?.atMs ?? atMs, value: sumTrafficCounts(last?.value ?? zeroTrafficCounts, value) });
     }
     this.#services.set(keyOf(object), { latest, counts });
   }

@@ -2,11 +2,11 @@
  * Maintains placeholder CRDs: definitions that kubun bundles for other projects' APIs, such as the Gateway API, and
  * that the project's own CRDs can replace (decision 0118).
  */
-import { isPlaceholder, isReason, placeholderVersion } from "#api/index.ts";
+import { isPlaceholderCrd, isReason, placeholderVersion } from "#api/index.ts";
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { errorMessage, type Logger } from "#lib/base/index.ts";
-import { createIfAbsent, ifFound } from "./writes.ts";
+import { createIfAbsent, undefinedIfNotFound } from "./writes.ts";
 
 const definitions = resourceReferences.customResourceDefinitions;
 
@@ -35,9 +35,9 @@ export async function ensurePlaceholderCrds(
 }
 
 async function keepPlaceholder(client: Client, wanted: CustomResourceDefinition): Promise<void> {
-  const present = await ifFound(client.get(definitions, { name: wanted.metadata.name! }));
+  const present = await undefinedIfNotFound(client.get(definitions, { name: wanted.metadata.name! }));
   if (present === undefined) await createIfAbsent(client, definitions, wanted);
-  else if (isPlaceholder(present) && isOutdated(present, wanted)) {
+  else if (isPlaceholderCrd(present) && isOutdated(present, wanted)) {
     const annotations = { ...present.metadata.annotations, ...wanted.metadata.annotations };
     await client.update(definitions, { ...wanted, metadata: { ...present.metadata, annotations } });
   }

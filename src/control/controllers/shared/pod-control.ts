@@ -14,7 +14,7 @@ import {
   type WriteTracker,
   type ResourceReference,
 } from "#api/client/index.ts";
-import { inSlowStartBatches } from "./slow-start.ts";
+import { slowStartBatch } from "./slow-start.ts";
 
 const podResource = resourceReferences.pods;
 
@@ -100,7 +100,7 @@ export function createPodControl(of: {
   return {
     written,
     async create(key, owner, wanted) {
-      const result = await inSlowStartBatches(wanted, async (each) => {
+      const result = await slowStartBatch(wanted, async (each) => {
         const pod = await client.create(podResource, each);
         written.wrote(key, pod.metadata.resourceVersion);
         report(owner, { verb: "create", name: pod.metadata.name!, error: "" });

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { keyOf, type KubeObject, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
-import { createPodSelections } from "./pod-selections.ts";
+import { createPodSelectorIndex } from "./pod-selections.ts";
 import { testInformer, testPod, testService } from "./test-objects.ts";
 
 const labels = fc.record({ app: fc.constantFrom("a", "b"), tier: fc.constantFrom("x", "y") }, { requiredKeys: [] });
@@ -28,7 +28,7 @@ test("the selector-to-pod and pod-to-selector indexes stay consistent after any 
       const pods = testInformer<Pod>();
       const services = testInformer<Service & { readonly by?: LabelSelector }>();
       const selectorOf = ({ by }: { readonly by?: LabelSelector }) => by && selectorFromLabelSelector(by);
-      const selections = createPodSelections(services, pods, selectorOf);
+      const selections = createPodSelectorIndex(services, pods, selectorOf);
       for (const each of steps) {
         const place = ({ metadata, ...rest }: KubeObject) => ({
           ...rest,

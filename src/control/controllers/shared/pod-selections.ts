@@ -8,19 +8,19 @@ import type { Pod } from "#api/types/core.v1.ts";
 import type { Informer } from "#api/client/index.ts";
 import { byNamespace } from "./pods.ts";
 
-export interface PodSelections {
+export interface PodSelectorIndex {
   podsOf(key: string): readonly Pod[];
   /** Returns the keys of the objects that select the pod. */
   keysFor(pod: Pod): readonly string[];
 }
 
 /** `pods` must have the indexes from `indexPods`. */
-export function createPodSelections<T extends KubeObject>(
+export function createPodSelectorIndex<T extends KubeObject>(
   selecting: Informer<T>,
   pods: Informer<Pod>,
   /** Returns undefined if the object selects no pods. */
   selectorOf: (object: T) => Selector | undefined,
-): PodSelections {
+): PodSelectorIndex {
   const selectors = new SelectorIndex();
   /** Selected pods, by the selecting object's key and then by pod name. Both are in the same namespace. */
   const selected = new Map<string, Map<string, Pod>>();

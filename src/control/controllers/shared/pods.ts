@@ -87,13 +87,13 @@ export function indexPods(pods: Informer<Pod>): Informer<Pod> {
   return pods;
 }
 
-/** Name of the pod index built with `claimKeysOf`. */
-export const byClaim = "claim";
+/** Name of the pod index built with `pvcKeysOf`. */
+export const byPvcKey = "claim";
 
 const none: readonly string[] = [];
 
 /** Returns the `namespace/name` of each of the pod's PersistentVolumeClaims. */
-export function claimKeysOf({ metadata, spec }: Pod): readonly string[] {
+export function pvcKeysOf({ metadata, spec }: Pod): readonly string[] {
   // Fast path: this runs for every pod, and most pods have no PVCs.
   if (!spec?.volumes?.some((each) => each.persistentVolumeClaim ?? each.ephemeral)) return none;
   return spec.volumes.flatMap(({ name, persistentVolumeClaim, ephemeral }) => {

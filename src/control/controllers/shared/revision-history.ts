@@ -18,7 +18,7 @@ import { type PerKeyState, type PolicyRule, type Watch, watch } from "../control
 import { adoptAndRelease } from "./adoption.ts";
 import { claimChildren } from "./claim.ts";
 import { byControllerUid, childrenOf, controllerUidIndex, orphansByNamespace, orphansIndex } from "./pods.ts";
-import { planRevision, surplusRevisions, type RevisionedWorkload } from "./revision-plan.ts";
+import { planRevision, revisionsToPrune, type RevisionedWorkload } from "./revision-plan.ts";
 import { deleteObject, writeStatus } from "./writes.ts";
 
 const { controllerRevisions } = resourceReferences;
@@ -29,7 +29,7 @@ export const revisionPermission: PolicyRule = {
   verbs: ["create", "delete", "get", "list", "patch", "update", "watch"],
 };
 
-export interface RevisionsOfWorkload {
+export interface WorkloadRevisions {
   /** The revision of the current template. */
   readonly update: ControllerRevision;
   /** Includes `update`. */
@@ -47,7 +47,7 @@ export interface RevisionHistory<T extends Workload> extends PerKeyState {
    * Creates or renumbers the current template's revision as needed. On a name collision, increments `collisionCount`
    * and returns undefined. The status write triggers another reconcile with a new name.
    */
-  revisionsOf(key: string, owner: T): Promise<RevisionsOfWorkload | undefined>;
+  revisionsOf(key: string, owner: T): Promise<WorkloadRevisions | undefined>;
   /** Deletes revisions beyond `revisionHistoryLimit`, except those named in `inUse`. */
   truncate(owner: T, revisions: readonly ControllerRevision[], inUse: ReadonlySet<string>): Promise<void>;
 }
@@ -111,7 +111,7 @@ export function createRevisionHistory<T extends Workload>(of: {
       return { update, all: [...known.filter((each) => each.metadata.name !== update.metadata.name), update] };
     },
     async truncate(owner, all, inUse) {
-      for (const each of surplusRevisions(owner, resource, all, inUse))
+      for (const each of revisionsToPrune(owner, resource, all, inUse))
         await deleteObject(client, controllerRevisions, each);
     },
   };

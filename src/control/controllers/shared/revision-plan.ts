@@ -5,7 +5,7 @@
 import { cloneJson, compareNumbers, type Int64, jsonInteger, parseJson } from "#lib/base/index.ts";
 import {
   canonicalJson,
-  defaultPodTemplate,
+  setPodTemplateDefaults,
   newControllerRef,
   podTemplateHash,
   semanticallyEqual,
@@ -57,7 +57,7 @@ export function planRevision<T extends RevisionedWorkload>(
 function withDefaults(revision: ControllerRevision): RevisionData | undefined {
   try {
     const template = cloneJson(revisionTemplateOf(revision));
-    defaultPodTemplate(template);
+    setPodTemplateDefaults(template);
     return dataOf(template);
   } catch {
     return undefined;
@@ -65,7 +65,7 @@ function withDefaults(revision: ControllerRevision): RevisionData | undefined {
 }
 
 /** Returns the oldest revisions beyond `revisionHistoryLimit`, without those `inUse`. A negative limit keeps all. */
-export function surplusRevisions(
+export function revisionsToPrune(
   owner: RevisionedWorkload,
   { kind }: { readonly kind: string },
   revisions: readonly ControllerRevision[],

@@ -29,7 +29,11 @@ export function podIpOf(pod: Pod, family: IpFamily): string | undefined {
   return addresses.find((each) => each !== undefined && each !== "" && ipFamilyOf(each) === family);
 }
 
-export function mayBeEndpoint(pod: Pod, family: IpFamily, include: { readonly terminating: boolean }): boolean {
+export function shouldPodBeInEndpoints(
+  pod: Pod,
+  family: IpFamily,
+  include: { readonly terminating: boolean },
+): boolean {
   if (isPodTerminal(pod) || !podIpOf(pod, family)) return false;
   return include.terminating || !pod.metadata.deletionTimestamp;
 }

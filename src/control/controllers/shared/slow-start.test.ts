@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
-import { inSlowStartBatches } from "./slow-start.ts";
+import { slowStartBatch } from "./slow-start.ts";
 
 async function run(count: number, failAt = Number.POSITIVE_INFINITY) {
   const batches: number[] = [];
   let done = 0;
   let open = 0;
-  const result = await inSlowStartBatches(Array.from({ length: count }), async () => {
+  const result = await slowStartBatch(Array.from({ length: count }), async () => {
     const index = done++;
     if (open++ === 0) batches.push(0);
     batches[batches.length - 1]! += 1;

@@ -2,7 +2,7 @@
  * Calls `action` for each item in batches of 1, 2, 4, …, and stops after the first batch with an error. If a quota or
  * webhook rejects the first item, the rest are not attempted. Returns the first error and its item.
  */
-export async function inSlowStartBatches<T>(
+export async function slowStartBatch<T>(
   items: readonly T[],
   action: (item: T) => Promise<void>,
 ): Promise<{ readonly error: unknown; readonly item: T } | undefined> {

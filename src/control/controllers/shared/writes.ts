@@ -5,7 +5,7 @@
 import { isReason, semanticallyEqual, type KubeObject } from "#api/index.ts";
 import { type Client, type DeleteOptions, ignoreAlreadyExists, type ResourceReference } from "#api/client/index.ts";
 
-export { ifFound } from "#api/client/index.ts";
+export { undefinedIfNotFound } from "#api/client/index.ts";
 
 /** Returns undefined if the object was modified or deleted after it was read. */
 export async function ignoreConflictOrNotFound<T>(write: Promise<T>): Promise<T | undefined> {

@@ -10,11 +10,11 @@ import {
   type InformerSet,
 } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { statefulSetPvcsOf, isCondemnedPod, ordinalOf, ownersOfClaim } from "./members.ts";
+import { statefulSetPvcsOf, isCondemnedPod, ordinalOf, pvcOwnerReferences } from "./members.ts";
 
 const { persistentVolumeClaims: claimResource } = resourceReferences;
 
-export class ClaimWriter {
+export class StatefulSetPvcWriter {
   readonly #client: Client;
   readonly #recorder: EventRecorder;
   readonly #claims: Informer<PersistentVolumeClaim>;
@@ -76,7 +76,7 @@ export class ClaimWriter {
       const claim = this.#claims.get(keyOf(wanted));
       if (!claim) continue;
       const isSurplus = isCondemnedPod(statefulSet, pod) && (!isScaleDownBlocked || isControlledBy(claim, pod));
-      const ownerReferences = ownersOfClaim(statefulSet, claim, pod, isSurplus);
+      const ownerReferences = pvcOwnerReferences(statefulSet, claim, pod, isSurplus);
       if (!ownerReferences) continue;
       const { name = "", namespace, uid, resourceVersion } = claim.metadata;
       const patch = { metadata: { uid, resourceVersion, ownerReferences } };

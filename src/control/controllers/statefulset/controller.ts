@@ -13,9 +13,9 @@ import { createPodControl, type PodEventText } from "../shared/pod-control.ts";
 import { byNamespace, indexPods } from "../shared/pods.ts";
 import { createRevisionHistory, revisionPermission } from "../shared/revision-history.ts";
 import { podRevisionLabel } from "../shared/revision-plan.ts";
-import { inSlowStartBatches } from "../shared/slow-start.ts";
+import { slowStartBatch } from "../shared/slow-start.ts";
 import { writeStatus } from "../shared/writes.ts";
-import { ClaimWriter } from "./claim-writer.ts";
+import { StatefulSetPvcWriter } from "./claim-writer.ts";
 import { identityLabels, isCondemnedPod, ordinalOf, usesClaim } from "./members.ts";
 import { planStatefulSet, type StatefulSetPlan } from "./plan.ts";
 
@@ -55,7 +55,7 @@ export const statefulSetController = defineController({
       accepts: (statefulSet, pod) => ordinalOf(statefulSet, pod) !== undefined,
     });
     const history = createRevisionHistory({ client, informers, resource: statefulSetResource });
-    const claims = new ClaimWriter({ client, recorder, informers });
+    const claims = new StatefulSetPvcWriter({ client, recorder, informers });
     // The stored status decides which revision a recreated pod gets.
     const writtenStatuses = createWriteTracker(statefulSets);
 
@@ -78,7 +78,7 @@ export const statefulSetController = defineController({
       await Promise.all(members.map((pod) => claims.updateOwners(statefulSet, pod, plan.isScaleDownBlocked)));
       await Promise.all(members.map((pod) => completeMember(key, statefulSet, pod)));
       const withClaims = new Set<Pod>();
-      const failedClaim = await inSlowStartBatches(plan.create, async (pod) => {
+      const failedClaim = await slowStartBatch(plan.create, async (pod) => {
         if (await claims.create(statefulSet, pod)) withClaims.add(pod);
       });
       const create = plan.create.filter((pod) => withClaims.has(pod));

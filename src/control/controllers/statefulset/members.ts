@@ -102,7 +102,7 @@ export function statefulSetPvcsOf(
  * The StatefulSet is the owner for `whenDeleted: Delete`, and a surplus pod is the owner for `whenScaled: Delete`.
  * Other references are preserved, and a PVC that has another controller is left to it.
  */
-export function ownersOfClaim(
+export function pvcOwnerReferences(
   statefulSet: StatefulSet,
   claim: PersistentVolumeClaim,
   pod: Pod,

@@ -1,11 +1,11 @@
 import { describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { defaultPodTemplate } from "#api/index.ts";
+import { setPodTemplateDefaults } from "#api/index.ts";
 import type { ControllerRevision, StatefulSet, StatefulSetSpec } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { startMs, testPod, type TestPodOptions } from "../shared/test-objects.ts";
-import { planRevision, surplusRevisions } from "../shared/revision-plan.ts";
-import { statefulSetPvcsOf, newStatefulSetPod, ownersOfClaim } from "./members.ts";
+import { planRevision, revisionsToPrune } from "../shared/revision-plan.ts";
+import { statefulSetPvcsOf, newStatefulSetPod, pvcOwnerReferences } from "./members.ts";
 import { planStatefulSet, type StatefulSetInput } from "./plan.ts";
 
 const template = (image: string) => ({
@@ -214,7 +214,7 @@ describe("a StatefulSet pod", () => {
     const set = setOf({ volumeClaimTemplates, persistentVolumeClaimRetentionPolicy });
     const claim = statefulSetPvcsOf(set, 1).get("data")!;
     claim.metadata.ownerReferences = [{ apiVersion: "v1", kind: "ConfigMap", name: "c", uid: "c", controller: true }];
-    expect(ownersOfClaim(set, claim, testPod("db-1"), true)).toBeUndefined();
+    expect(pvcOwnerReferences(set, claim, testPod("db-1"), true)).toBeUndefined();
   });
 
   test("has PVCs whose ownerReferences follow the retention policy", () => {
@@ -222,7 +222,7 @@ describe("a StatefulSet pod", () => {
     const owners = (whenDeleted: string, whenScaled: string, isSurplus: boolean) => {
       const set = setOf({ volumeClaimTemplates, persistentVolumeClaimRetentionPolicy: { whenDeleted, whenScaled } });
       const claim = statefulSetPvcsOf(set, 1).get("data")!;
-      return ownersOfClaim(set, claim, pod, isSurplus)?.map(({ kind }) => kind);
+      return pvcOwnerReferences(set, claim, pod, isSurplus)?.map(({ kind }) => kind);
     };
     expect(owners("Retain", "Retain", true)).toBeUndefined();
     expect(owners("Delete", "Retain", true)).toEqual(["StatefulSet"]);
@@ -249,13 +249,13 @@ test("without rollingUpdate, a recreated pod keeps its revision until the rollou
 
 test("newly defaulted template fields do not create a ControllerRevision", () => {
   const statefulSet = setOf();
-  defaultPodTemplate(statefulSet.spec!.template);
+  setPodTemplateDefaults(statefulSet.spec!.template);
   expect(planRevision(statefulSet, resourceReferences.statefulSets, [old, present]).write).toBe("nothing");
 });
 
 test("old revisions in use count toward revisionHistoryLimit for DaemonSets, but not for StatefulSets", () => {
   const surplus = (kind: string) =>
-    surplusRevisions(
+    revisionsToPrune(
       setOf({ revisionHistoryLimit: 1 }),
       { kind },
       [old, present, revision("db-3", 3)],

@@ -9,7 +9,7 @@ import { formatTime, isConditionTrue, isReason, type KubeObject, parseTime, setC
 import type { StorageVersionMigration } from "#api/types/storagemigration.v1.ts";
 import { defineController } from "../controller.ts";
 import { supportsVerbs } from "../shared/served-kinds.ts";
-import { ifFound, ignoreConflictOrNotFound, writeStatus } from "../shared/writes.ts";
+import { undefinedIfNotFound, ignoreConflictOrNotFound, writeStatus } from "../shared/writes.ts";
 
 const { storageVersionMigrations: migrations, customResourceDefinitions: definitions } = resourceReferences;
 const pageSize = 500;
@@ -83,7 +83,7 @@ const reasons = {
 };
 
 async function migrate(client: Client, kind: DiscoveredResource): Promise<void> {
-  const definition = await ifFound(client.get(definitions, { name: `${kind.plural}.${kind.group}` }));
+  const definition = await undefinedIfNotFound(client.get(definitions, { name: `${kind.plural}.${kind.group}` }));
   let continueToken: string | undefined;
   do {
     const page = await client.list<KubeObject>(kind, { limit: pageSize, ...(continueToken ? { continueToken } : {}) });

@@ -1,7 +1,7 @@
 /** Records a Warning Event on each object that needs a disabled or unsupported feature. See `features.ts`. */
 import { keyOf, parseTime } from "#api/index.ts";
 import { type ControllerDescriptor, eventPermission, watch } from "../controller.ts";
-import { unservedFeatureEvent, unservedFeatures } from "./features.ts";
+import { unsupportedFeatureEvent, unsupportedFeatures } from "./features.ts";
 
 /** Time allowed for an external replacement of a disabled component to handle a new object. */
 const graceMs = 3_000;
@@ -14,7 +14,7 @@ export const unservedFeaturesController: ControllerDescriptor = {
   isAlwaysOn: true,
   permissions: [eventPermission],
   setUp({ world, informers, recorder, options: { disabledParts } }) {
-    const features = unservedFeatures
+    const features = unsupportedFeatures
       .filter(({ part }) => disabledParts !== undefined && (part === undefined || disabledParts.has(part)))
       .map((feature) => ({ feature, objects: informers.informer(feature.resource) }));
     /** Keyed by queue key: `<feature index> <object key>`. */
@@ -34,7 +34,7 @@ export const unservedFeaturesController: ControllerDescriptor = {
         const nowMs = world.clock.now();
         const dueAtMs = last !== undefined && last.uid === uid ? last.atMs + repeatMs : firstAtMs;
         if (dueAtMs > nowMs) return { requeueAfterMs: dueAtMs - nowMs };
-        recorder.event(object, { type: "Warning", ...unservedFeatureEvent(feature) });
+        recorder.event(object, { type: "Warning", ...unsupportedFeatureEvent(feature) });
         reported.set(key, { uid, atMs: nowMs });
         return { requeueAfterMs: repeatMs };
       },

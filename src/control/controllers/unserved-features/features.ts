@@ -5,7 +5,7 @@ import { builtInIngressClassName } from "#api/kubun/index.ts";
 import type { Pod, SecurityContext } from "#api/types/core.v1.ts";
 import type { Int64 } from "#lib/base/index.ts";
 
-export interface UnservedFeature {
+export interface UnsupportedFeature {
   readonly resource: ResourceReference<KubeObject>;
   /**
    * The component that provides the feature, as named in `--disable`. Undefined if kubun does not implement the
@@ -23,7 +23,7 @@ const disabled = <T extends KubeObject>(
   resource: ResourceReference<T>,
   effect: string,
   isWaiting: (object: T) => boolean,
-) => ({ part, resource, effect, isWaiting }) as UnservedFeature;
+) => ({ part, resource, effect, isWaiting }) as UnsupportedFeature;
 
 const missing = <T extends KubeObject>(
   resource: ResourceReference<T>,
@@ -44,7 +44,7 @@ const workloads: readonly ResourceReference<Observed>[] = [
 const isUnobserved = ({ metadata, status }: Observed): boolean =>
   (status?.observedGeneration ?? 0) < metadata.generation!;
 
-export const unservedFeatures: readonly UnservedFeature[] = [
+export const unsupportedFeatures: readonly UnsupportedFeature[] = [
   ...workloads.map((kind) => disabled("controllers", kind, "No pods are created or deleted", isUnobserved)),
   disabled(
     "controllers",
@@ -91,7 +91,7 @@ function hasContext({ spec }: Pod, matches: (context: Pick<SecurityContext, "seL
   return spec !== undefined && (has(spec) || spec.containers.some(has) || (spec.initContainers?.some(has) ?? false));
 }
 
-export function unservedFeatureEvent({ part, effect }: UnservedFeature): {
+export function unsupportedFeatureEvent({ part, effect }: UnsupportedFeature): {
   readonly reason: string;
   readonly message: string;
 } {

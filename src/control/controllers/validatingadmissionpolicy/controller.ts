@@ -8,10 +8,10 @@ import { groupVersion, resolveStructType, typeOfKind } from "#api/index.ts";
 import type { ExpressionWarning, ValidatingAdmissionPolicy } from "#api/types/admissionregistration.v1.ts";
 import { type Client, type DiscoveredResource, discoverResources, resourceReferences } from "#api/client/index.ts";
 import { crdResourcesOf } from "#api/crd/index.ts";
-import { type KindType, typeWarnings } from "#api/policies/index.ts";
+import { type KindWithSchemaType, typeCheckWarnings } from "#api/policies/index.ts";
 import { defineController } from "../controller.ts";
-import { ifFound, writeStatus } from "../shared/writes.ts";
-import { namedResources } from "./plan.ts";
+import { undefinedIfNotFound, writeStatus } from "../shared/writes.ts";
+import { policyMatchedResources } from "./plan.ts";
 
 const { validatingAdmissionPolicies: resource, customResourceDefinitions: definitions } = resourceReferences;
 
@@ -36,20 +36,20 @@ export const validatingAdmissionPolicyController = defineController({
 
 async function warningsOf(client: Client, { spec = {} }: ValidatingAdmissionPolicy): Promise<ExpressionWarning[]> {
   const { resources } = await discoverResources(client);
-  const typesOf = async (wanted: readonly DiscoveredResource[]): Promise<readonly KindType[]> => {
+  const typesOf = async (wanted: readonly DiscoveredResource[]): Promise<readonly KindWithSchemaType[]> => {
     const types = await Promise.all(wanted.map((kind) => typeOfResource(client, kind)));
     return wanted.flatMap((kind, index) => (types[index] ? [{ kind, type: types[index] }] : []));
   };
   const { apiVersion, kind } = spec.paramKind ?? {};
   const [params] = await typesOf(resources.filter((each) => groupVersion(each) === apiVersion && each.kind === kind));
-  return typeWarnings(spec, await typesOf(namedResources(spec, resources)), params?.type);
+  return typeCheckWarnings(spec, await typesOf(policyMatchedResources(spec, resources)), params?.type);
 }
 
 /** Returns undefined for resources of aggregated API servers, whose types are unknown. */
 async function typeOfResource(client: Client, { group, version, kind, plural }: DiscoveredResource) {
   const builtIn = typeOfKind({ group, version, kind });
   if (builtIn) return builtIn;
-  const definition = await ifFound(client.get(definitions, { name: `${plural}.${group}` }));
+  const definition = await undefinedIfNotFound(client.get(definitions, { name: `${plural}.${group}` }));
   const served = definition && crdResourcesOf(definition, undefined).find((each) => each.version === version);
   return served && resolveStructType(served.type);
 }

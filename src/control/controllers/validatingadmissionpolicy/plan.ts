@@ -5,7 +5,7 @@ import type { ValidatingAdmissionPolicySpec } from "#api/types/admissionregistra
 const kindsMax = 10;
 
 /** Returns the kinds that the policy's rules name explicitly. Wildcard rules cannot be type-checked. */
-export function namedResources<Served extends KindName & { readonly plural: string }>(
+export function policyMatchedResources<Served extends KindName & { readonly plural: string }>(
   { matchConstraints }: ValidatingAdmissionPolicySpec,
   served: readonly Served[],
 ): readonly Served[] {

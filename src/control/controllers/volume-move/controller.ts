@@ -1,7 +1,7 @@
 /** The VolumeMove controller. `mover.ts` implements the phases, and this file decides when to give up. */
 import {
   formatTime,
-  hasMoveEnded,
+  isVolumeMoveFinished,
   parseTime,
   type VolumeMove,
   volumeMoves,
@@ -9,10 +9,10 @@ import {
 } from "#api/index.ts";
 import { errorMessage, pollDelayMs, unreachable } from "#lib/base/index.ts";
 import { defineController, eventPermission } from "../controller.ts";
-import { diskPermissions } from "../local-volumes/node-disks.ts";
+import { localVolumePermissions } from "../local-volumes/node-disks.ts";
 import { addFinalizer, deleteObject, removeFinalizer, writeStatus } from "../shared/writes.ts";
 import { VolumeMover, PermanentMoveError } from "./mover.ts";
-import { precedingMoveOf } from "./plan.ts";
+import { precedingVolumeMoveOf } from "./plan.ts";
 
 const finalizer = "kubun.dev/volume-move";
 /**
@@ -37,7 +37,7 @@ export const volumeMoveController = defineController({
     { apiGroups: [""], resources: ["persistentvolumeclaims"], verbs: ["patch"] },
     { apiGroups: [""], resources: ["pods"], verbs: ["delete", "list"] },
     { apiGroups: [""], resources: ["pods/eviction"], verbs: ["create"] },
-    ...diskPermissions,
+    ...localVolumePermissions,
     eventPermission,
   ],
   setUp({ client, options, recorder, world }) {
@@ -52,7 +52,7 @@ export const volumeMoveController = defineController({
       if (move.metadata.deletionTimestamp) throw new PermanentMoveError("the move was cancelled");
       switch (phase) {
         case "Pending": {
-          const before = precedingMoveOf(move, (await client.list(volumeMoves, {})).items);
+          const before = precedingVolumeMoveOf(move, (await client.list(volumeMoves, {})).items);
           if (before !== undefined) return { phase, message: `waiting for move ${before.metadata.name}` };
           if (options.chooseNodeForVolumes === undefined)
             throw new PermanentMoveError("this cluster cannot move volumes");
@@ -97,7 +97,7 @@ export const volumeMoveController = defineController({
       async reconcile(_cached, name) {
         // Bypass the informer, because a completed phase must never run again.
         const move = await client.get(volumeMoves, { name });
-        if (hasMoveEnded(move)) return clearAway(move);
+        if (isVolumeMoveFinished(move)) return clearAway(move);
         if (!move.metadata.deletionTimestamp && !move.metadata.finalizers?.includes(finalizer)) {
           await addFinalizer(client, volumeMoves, move, finalizer);
           return undefined;

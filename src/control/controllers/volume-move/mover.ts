@@ -14,7 +14,7 @@
  */
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import {
-  claimPatchOf,
+  pvcResyncPatchOf,
   volumeGroupOf,
   isLocalVolume,
   isLocalVolumeUsed,
@@ -28,7 +28,7 @@ import {
   localVolumeNodeOf,
   type VolumeTransferRequest,
   type LocalVolumeLocation,
-  locationPatchOf,
+  volumeLocationPatchOf,
   type MovingVolume,
   newVolumeDirectoryName,
   storageBytes,
@@ -38,9 +38,9 @@ import {
 } from "#api/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import type { ChooseNodeForVolumes } from "../controller.ts";
-import { grantVolumeRead, removeFromNode, transferToNode } from "../local-volumes/node-disks.ts";
-import { deleteObject, ifFound } from "../shared/writes.ts";
-import { moveBlockerOf } from "./plan.ts";
+import { grantVolumeRead, removeVolumeFromNode, transferVolumeToNode } from "../local-volumes/node-disks.ts";
+import { deleteObject, undefinedIfNotFound } from "../shared/writes.ts";
+import { volumeMoveBlockerOf } from "./plan.ts";
 
 const {
   nodes: nodeResource,
@@ -78,11 +78,11 @@ export class VolumeMover {
       throw new PermanentMoveError(`${volumeName} is not a local volume`);
     if (localVolumeNodeOf(volume) !== sourceNodeName || targetNodeName === sourceNodeName)
       return { phase: "Succeeded", targetNodeName: localVolumeNodeOf(volume) };
-    if (!isNodeReady(await ifFound(this.#client.get(nodeResource, { name: sourceNodeName })))) {
+    if (!isNodeReady(await undefinedIfNotFound(this.#client.get(nodeResource, { name: sourceNodeName })))) {
       throw new PermanentMoveError(`the node ${sourceNodeName} is not ready, so its files cannot be read`);
     }
     const group = volumeGroupOf(volume, allVolumes, await this.#podsBeside(volume));
-    const refusal = moveBlockerOf(group, this.#move);
+    const refusal = volumeMoveBlockerOf(group, this.#move);
     if (refusal !== undefined) throw new PermanentMoveError(refusal);
     const unused = group.volumes.find((each) => !isLocalVolumeUsed(each));
     if (unused !== undefined)
@@ -128,7 +128,7 @@ export class VolumeMover {
     }
     // Any pod missing from this list will see the updated volumes and will not mount them.
     const pods = await this.#podsOnOldNode(volumes);
-    const refusal = moveBlockerOf({ volumes, pods }, this.#move);
+    const refusal = volumeMoveBlockerOf({ volumes, pods }, this.#move);
     if (refusal !== undefined) throw new PermanentMoveError(refusal);
     const blockers = await Promise.all(pods.map((pod) => this.#evict(pod, { isDry: false })));
     if (pods.length > 0)
@@ -194,7 +194,11 @@ export class VolumeMover {
         sizeBytes: storageBytes(volumes[index]!.spec!.capacity),
         pass,
       };
-      return transferToNode(this.#client, { nodeName: targetNodeName!, kind, directory: targetDirectory }, request);
+      return transferVolumeToNode(
+        this.#client,
+        { nodeName: targetNodeName!, kind, directory: targetDirectory },
+        request,
+      );
     };
     return (await Promise.all(planned.map(transfer))).every(Boolean);
   }
@@ -202,7 +206,7 @@ export class VolumeMover {
   /** Throws a PermanentMoveError if a volume was deleted or something else changed its directory. */
   #volumes(): Promise<readonly PersistentVolume[]> {
     const read = async ({ name, sourceDirectory, targetDirectory }: MovingVolume): Promise<PersistentVolume> => {
-      const volume = await ifFound(this.#client.get(volumeResource, { name }));
+      const volume = await undefinedIfNotFound(this.#client.get(volumeResource, { name }));
       if (volume !== undefined && [sourceDirectory, targetDirectory].includes(localDirectoryOf(volume))) return volume;
       throw new PermanentMoveError(`the volume ${name} was deleted or restored during the move`);
     };
@@ -241,7 +245,7 @@ export class VolumeMover {
     return this.#client.patch(
       volumeResource,
       { name: volume.metadata.name! },
-      locationPatchOf(volume, location),
+      volumeLocationPatchOf(volume, location),
       merge,
     );
   }
@@ -254,15 +258,15 @@ export class VolumeMover {
     targetDirectory: string,
     location: LocalVolumeLocation,
   ): Promise<PersistentVolume | undefined> {
-    let volume = await ifFound(this.#client.get(volumeResource, { name }));
+    let volume = await undefinedIfNotFound(this.#client.get(volumeResource, { name }));
     if (volume === undefined) return undefined;
     if (localDirectoryOf(volume) === targetDirectory && volume.metadata.annotations?.[localVolumeAnnotations.moving]) {
       volume = await this.#place(volume, { ...location, annotations: { [localVolumeAnnotations.moving]: null } });
     }
     const { namespace, name: claim } = volume.spec!.claimRef ?? {};
     if (claim !== undefined && volume.status?.phase === "Bound" && localDirectoryOf(volume) === location.directory) {
-      const patch = claimPatchOf(location.nodeName, this.#move.metadata.uid!);
-      await ifFound(this.#client.patch(claimResource, { namespace, name: claim }, patch, merge));
+      const patch = pvcResyncPatchOf(location.nodeName, this.#move.metadata.uid!);
+      await undefinedIfNotFound(this.#client.patch(claimResource, { namespace, name: claim }, patch, merge));
     }
     return volume;
   }
@@ -272,10 +276,10 @@ export class VolumeMover {
    * is not ready, which reports the directory as unknown when it returns.
    */
   async #removeDirectory(volumeName: string, nodeName: string, directory: string): Promise<void> {
-    const volume = await ifFound(this.#client.get(volumeResource, { name: volumeName }));
+    const volume = await undefinedIfNotFound(this.#client.get(volumeResource, { name: volumeName }));
     if (volume !== undefined && localVolumeNodeOf(volume) === nodeName && localDirectoryOf(volume) === directory)
       return;
-    if (!isNodeReady(await ifFound(this.#client.get(nodeResource, { name: nodeName })))) return;
-    await removeFromNode(this.#client, { nodeName, kind: "localVolumes", directory });
+    if (!isNodeReady(await undefinedIfNotFound(this.#client.get(nodeResource, { name: nodeName })))) return;
+    await removeVolumeFromNode(this.#client, { nodeName, kind: "localVolumes", directory });
   }
 }

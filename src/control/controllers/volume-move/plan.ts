@@ -1,8 +1,8 @@
 /** Checks what blocks a move of local volumes. Pure. */
-import { controllerOf, hasMoveEnded, keyOf, type VolumeGroup, type VolumeMove } from "#api/index.ts";
+import { controllerOf, isVolumeMoveFinished, keyOf, type VolumeGroup, type VolumeMove } from "#api/index.ts";
 
 /** Returns the reason that the pods must not be deleted for the move, if any. */
-export function moveBlockerOf({ pods }: VolumeGroup, { spec }: VolumeMove): string | undefined {
+export function volumeMoveBlockerOf({ pods }: VolumeGroup, { spec }: VolumeMove): string | undefined {
   for (const pod of pods) {
     const owner = controllerOf(pod);
     if (owner?.kind === "DaemonSet") return `the pod ${keyOf(pod)} of a DaemonSet uses it, and must stay on its node`;
@@ -20,7 +20,7 @@ export function moveBlockerOf({ pods }: VolumeGroup, { spec }: VolumeMove): stri
  * Returns a move that must finish before this one. Moves from the same node run one at a time, so that no volume is
  * part of two moves and each move sees the previous move's pods on their new node.
  */
-export function precedingMoveOf(move: VolumeMove, all: readonly VolumeMove[]): VolumeMove | undefined {
+export function precedingVolumeMoveOf(move: VolumeMove, all: readonly VolumeMove[]): VolumeMove | undefined {
   const rank = ({ metadata, status }: VolumeMove) =>
     `${(status?.phase ?? "Pending") === "Pending" ? 1 : 0} ${metadata.creationTimestamp} ${metadata.name}`;
   const shareNode = ({ spec, status }: VolumeMove) =>
@@ -28,7 +28,7 @@ export function precedingMoveOf(move: VolumeMove, all: readonly VolumeMove[]): V
   return all.find(
     (other) =>
       other.metadata.name !== move.metadata.name &&
-      !hasMoveEnded(other) &&
+      !isVolumeMoveFinished(other) &&
       shareNode(other) &&
       rank(other) < rank(move),
   );

@@ -5,9 +5,9 @@
  * @see k8s.io/kubernetes/pkg/controller/volume/attachdetach
  */
 import {
-  attachmentName,
+  volumeAttachmentName,
   detachingAnnotation,
-  fenceAfterMs,
+  fenceTimeoutMsOf,
   isBoundTo,
   isDetaching,
   isFenceable,
@@ -23,15 +23,15 @@ import {
   staleCacheRequeueMs,
   type ControllerContext,
   type ControllerDescriptor,
-  type ControllerParts,
+  type ControllerImplementation,
   eventPermission,
   type Watch,
   watch,
   watchChanges,
 } from "../controller.ts";
-import { byClaim, claimKeysOf } from "../shared/pods.ts";
-import { deleteObject, ifFound } from "../shared/writes.ts";
-import { type DetachInput, isMultiAttachForbidden, mayDetach, needsVolumes, planAttachments } from "./plan.ts";
+import { byPvcKey, pvcKeysOf } from "../shared/pods.ts";
+import { deleteObject, undefinedIfNotFound } from "../shared/writes.ts";
+import { type DetachInput, isMultiAttachForbidden, canDetachVolume, needsVolumes, planAttachments } from "./plan.ts";
 
 const { volumeAttachments, nodes: nodeResource } = resourceReferences;
 
@@ -77,7 +77,7 @@ export const attachedVolumesController: ControllerDescriptor = {
         const volumesAttached = names.map((each) => ({ name: each, devicePath: "" }));
         if (semanticallyEqual(volumesAttached, node.status?.volumesAttached ?? [])) return;
         const how = { type: "merge", subresource: "status" } as const;
-        await ifFound(client.patch(nodeResource, { name }, { status: { volumesAttached } }, how));
+        await undefinedIfNotFound(client.patch(nodeResource, { name }, { status: { volumesAttached } }, how));
       },
     };
   },
@@ -93,7 +93,7 @@ function informersOf(informers: InformerSet) {
   volumes.addIndex(byUniqueName, uniqueNamesOf);
   attachments.addIndex(byVolume, ({ spec }) => [spec.source.persistentVolumeName ?? ""]);
   attachments.addIndex(byNode, ({ spec }) => [spec.nodeName]);
-  pods.addIndex(byClaim, claimKeysOf);
+  pods.addIndex(byPvcKey, pvcKeysOf);
   return {
     volumes,
     attachments,
@@ -123,7 +123,7 @@ interface VolumeMemory {
   readonly reported: ReadonlyMap<string, string>;
 }
 
-class AttachDetach implements ControllerParts {
+class AttachDetach implements ControllerImplementation {
   readonly watches: readonly Watch[];
   readonly #context: ControllerContext;
   readonly #objects: ReturnType<typeof informersOf>;
@@ -140,7 +140,7 @@ class AttachDetach implements ControllerParts {
     this.#writes = createWriteTracker(attachments);
     const ofClaim = (key: string) => uniqueNamesOf(volumes.get(claims.get(key)?.spec?.volumeName ?? ""));
     this.watches = [
-      watch(pods, (pod) => claimKeysOf(pod).flatMap(ofClaim)),
+      watch(pods, (pod) => pvcKeysOf(pod).flatMap(ofClaim)),
       watch(claims, (claim) => uniqueNamesOf(volumes.get(claim.spec?.volumeName ?? ""))),
       watch(volumes, uniqueNamesOf),
       watch(attachments, namesOf),
@@ -182,7 +182,7 @@ class AttachDetach implements ControllerParts {
     const nowMs = this.#context.world.clock.monotonicMs();
     const unwantedSince = new Map(plan.detach.map((node) => [node, before?.unwantedSince.get(node) ?? nowMs]));
     const reported = this.#report(users, { present, blocked: plan.blocked, before: before?.reported });
-    const isFenced = ({ pod, volume }: VolumeUser) => fenceAfterMs(pod) !== undefined && isFenceable(volume);
+    const isFenced = ({ pod, volume }: VolumeUser) => fenceTimeoutMsOf(pod) !== undefined && isFenceable(volume);
     const fenced = new Set([
       ...wanted.filter((node) => users.filter(({ pod }) => pod.spec!.nodeName === node).every(isFenced)),
       ...plan.detach.filter((node) => before?.fenced.has(node)),
@@ -206,7 +206,7 @@ class AttachDetach implements ControllerParts {
     const { csi, claimRef } = volume.spec!;
     const claim = claims.get(`${claimRef?.namespace}/${claimRef?.name}`);
     if (!claim || !isBoundTo(volume, claim) || !needsAttachment(csi!.driver, drivers.get(csi!.driver))) return [];
-    return pods.byIndex(byClaim, keyOf(claim)).flatMap((pod) => (needsVolumes(pod) ? [{ pod, volume }] : []));
+    return pods.byIndex(byPvcKey, keyOf(claim)).flatMap((pod) => (needsVolumes(pod) ? [{ pod, volume }] : []));
   }
 
   /** Returns the attachments by node, ignoring those whose names show that another controller created them. */
@@ -215,7 +215,7 @@ class AttachDetach implements ControllerParts {
     for (const { metadata, spec } of volumes) {
       for (const each of this.#objects.attachments.byIndex(byVolume, metadata.name!)) {
         const { nodeName } = each.spec;
-        if (each.metadata.name === (await attachmentName(spec!.csi!, nodeName))) found.set(nodeName, each);
+        if (each.metadata.name === (await volumeAttachmentName(spec!.csi!, nodeName))) found.set(nodeName, each);
       }
     }
     return found;
@@ -225,7 +225,7 @@ class AttachDetach implements ControllerParts {
     const csi = volume.spec!.csi!;
     const nodeName = pod.spec!.nodeName!;
     const created = await this.#context.client.create(volumeAttachments, {
-      metadata: { name: await attachmentName(csi, nodeName) },
+      metadata: { name: await volumeAttachmentName(csi, nodeName) },
       spec: { attacher: csi.driver, nodeName, source: { persistentVolumeName: volume.metadata.name! } },
     });
     this.#writes.wrote(key, created.metadata.resourceVersion);
@@ -235,14 +235,15 @@ class AttachDetach implements ControllerParts {
     const { client } = this.#context;
     const name = attachment.spec.nodeName;
     if (attachment.metadata.deletionTimestamp) return;
-    if (!mayDetach({ node: this.#objects.nodes.get(name), ...input })) return;
+    if (!canDetachVolume({ node: this.#objects.nodes.get(name), ...input })) return;
     // A kubelet reports the volume as in use and then reads the attachment. Marking the attachment and then reading
     // the Node from the API server ensures that at least one side sees the other's write.
     const { metadata } = await this.#setDetaching(input.volume, attachment, true);
-    const node = await ifFound(client.get(nodeResource, { name }));
+    const node = await undefinedIfNotFound(client.get(nodeResource, { name }));
     // A delayed request must not delete an attachment whose mark has been removed.
     const preconditions = { uid: metadata.uid, resourceVersion: metadata.resourceVersion };
-    if (mayDetach({ node, ...input })) await deleteObject(client, volumeAttachments, attachment, { preconditions });
+    if (canDetachVolume({ node, ...input }))
+      await deleteObject(client, volumeAttachments, attachment, { preconditions });
   }
 
   async #setDetaching(key: string, { metadata }: VolumeAttachment, isSet: boolean): Promise<VolumeAttachment> {

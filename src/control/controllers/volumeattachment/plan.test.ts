@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Node } from "#api/types/core.v1.ts";
-import { fencedUnmountMs, mayDetach, planAttachments, unmountTimeoutMs } from "./plan.ts";
+import { fencedUnmountTimeoutMs, canDetachVolume, planAttachments, unmountTimeoutMs } from "./plan.ts";
 
 test("a volume without multi-attach support is attached to only one node at a time", () => {
   const plan = (present: string[]) => planAttachments({ wanted: ["a", "b"], present, isExclusive: true });
@@ -20,16 +20,16 @@ test.each([
     spec: { taints: [{ key: taint, effect: "NoExecute" }] },
     status: { volumesInUse: ["v"], conditions: [{ type: "Ready", status: ready }] },
   };
-  expect(mayDetach({ node, volume: "v", unwantedForMs })).toBe(may);
+  expect(canDetachVolume({ node, volume: "v", unwantedForMs })).toBe(may);
 });
 
 test.each([
-  { ready: "Unknown", unwantedForMs: fencedUnmountMs, may: true },
-  { ready: "Unknown", unwantedForMs: fencedUnmountMs - 1, may: false },
-  { ready: "False", unwantedForMs: fencedUnmountMs, may: false },
+  { ready: "Unknown", unwantedForMs: fencedUnmountTimeoutMs, may: true },
+  { ready: "Unknown", unwantedForMs: fencedUnmountTimeoutMs - 1, may: false },
+  { ready: "False", unwantedForMs: fencedUnmountTimeoutMs, may: false },
 ])("pod fencing shortens the force-detach timeout only on an unreachable node: %j", ({ ready, unwantedForMs, may }) => {
   const node = { metadata: {}, status: { volumesInUse: ["v"], conditions: [{ type: "Ready", status: ready }] } };
-  expect(mayDetach({ node, volume: "v", unwantedForMs, isFenced: true })).toBe(may);
+  expect(canDetachVolume({ node, volume: "v", unwantedForMs, isFenced: true })).toBe(may);
 });
 
 test.each([
@@ -39,5 +39,5 @@ test.each([
   { ready: "True", unwantedForMs: unmountTimeoutMs, may: true },
 ])("decides whether a volume may be detached from a deleted node: %j", ({ ready, unwantedForMs, may }) => {
   const deletedNode = { metadata: {}, status: { volumesInUse: ["v"], conditions: [{ type: "Ready", status: ready }] } };
-  expect(mayDetach({ node: undefined, deletedNode, volume: "v", unwantedForMs })).toBe(may);
+  expect(canDetachVolume({ node: undefined, deletedNode, volume: "v", unwantedForMs })).toBe(may);
 });

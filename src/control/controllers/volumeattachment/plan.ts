@@ -8,7 +8,7 @@ import { isPodTerminal } from "../shared/pods.ts";
 export const unmountTimeoutMs = 6 * 60_000;
 
 /** Time for a partitioned node to flush and unmount the volume after stopping a fenced pod. */
-export const fencedUnmountMs = 20_000;
+export const fencedUnmountTimeoutMs = 20_000;
 
 export interface AttachmentInput {
   /** Nodes whose pods need the volume, in priority order. */
@@ -20,7 +20,7 @@ export interface AttachmentInput {
 
 export interface AttachmentPlan {
   readonly attach: readonly string[];
-  /** Candidates for detaching. Check each with `mayDetach` first. */
+  /** Candidates for detaching. Check each with `canDetachVolume` first. */
   readonly detach: readonly string[];
   /** Nodes waiting for another node to release the volume. */
   readonly blocked: readonly string[];
@@ -64,12 +64,12 @@ export interface DetachInput {
 }
 
 /** Detaching a mounted volume can corrupt its file system, so a volume is never force-detached from a healthy node. */
-export function mayDetach({ node, deletedNode, volume, unwantedForMs, isFenced }: DetachInput): boolean {
+export function canDetachVolume({ node, deletedNode, volume, unwantedForMs, isFenced }: DetachInput): boolean {
   const lastKnown = node ?? deletedNode;
   if (!lastKnown?.status?.volumesInUse?.includes(volume) || isOutOfService(lastKnown)) return true;
   const ready = node ? findCondition(node.status?.conditions, "Ready")?.status : "Unknown";
   // Use the short timeout only if the node has stopped reporting its status. A node that still reports is in contact
   // with the servers, so it does not stop its fenced pods, and it confirms the unmount itself.
-  const timeoutMs = isFenced && ready === "Unknown" ? fencedUnmountMs : unmountTimeoutMs;
+  const timeoutMs = isFenced && ready === "Unknown" ? fencedUnmountTimeoutMs : unmountTimeoutMs;
   return ready !== "True" && unwantedForMs >= timeoutMs;
 }

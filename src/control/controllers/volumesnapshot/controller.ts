@@ -17,7 +17,7 @@ import {
   type ControllerContext,
   defineController,
   eventPermission,
-  type KindControllerParts,
+  type KindControllerImplementation,
   type PolicyRule,
   watch,
 } from "../controller.ts";
@@ -25,12 +25,12 @@ import {
   addFinalizer,
   createIfAbsent,
   deleteObject,
-  ifFound,
+  undefinedIfNotFound,
   removeFinalizer,
   ignoreConflictOrNotFound,
   writeStatus,
 } from "../shared/writes.ts";
-import { withSnapshots } from "./definitions.ts";
+import { ifSnapshotsEnabled } from "./definitions.ts";
 import {
   beingDeletedAnnotation,
   snapshotClassOf,
@@ -69,12 +69,12 @@ const permissions: readonly PolicyRule[] = [
   eventPermission,
 ];
 
-export const snapshotController = withSnapshots(
+export const snapshotController = ifSnapshotsEnabled(
   defineController({ name: identity, for: snapshotResource, concurrency: 2, permissions, setUp: setUpSnapshots }),
 );
 
 /** Protects a VolumeSnapshotContent while its snapshot exists, then tells the snapshotter that it can be deleted. */
-export const snapshotContentController = withSnapshots(
+export const snapshotContentController = ifSnapshotsEnabled(
   defineController({
     name: "snapshot-content-controller",
     identity,
@@ -90,7 +90,7 @@ export const snapshotContentController = withSnapshots(
           return;
         }
         const { namespace, name = "" } = spec.volumeSnapshotRef;
-        const snapshot = await ifFound(client.get(snapshotResource, { namespace, name }));
+        const snapshot = await undefinedIfNotFound(client.get(snapshotResource, { namespace, name }));
         if (!snapshot || snapshot.metadata.uid !== spec.volumeSnapshotRef.uid) await release(client, content);
       },
     }),
@@ -98,7 +98,7 @@ export const snapshotContentController = withSnapshots(
 );
 
 /** Removes a PVC's source protection finalizer once all its snapshots have been taken. */
-export const snapshotSourceController = withSnapshots(
+export const snapshotSourceController = ifSnapshotsEnabled(
   defineController({
     name: "snapshot-source-controller",
     identity,
@@ -135,13 +135,13 @@ function restoredKeysOf(claim: PersistentVolumeClaim): readonly string[] {
 async function release(client: ControllerContext["client"], { metadata }: VolumeSnapshotContent): Promise<void> {
   if (metadata.annotations?.[beingDeletedAnnotation]) return;
   const patch = { metadata: { uid: metadata.uid, annotations: { [beingDeletedAnnotation]: "yes" } } };
-  await ifFound(client.patch(contentResource, { name: metadata.name! }, patch, { type: "merge" }));
+  await undefinedIfNotFound(client.patch(contentResource, { name: metadata.name! }, patch, { type: "merge" }));
 }
 
 function setUpSnapshots(
   { client, informers, recorder, world }: ControllerContext,
   snapshots: Informer<VolumeSnapshot>,
-): KindControllerParts<VolumeSnapshot> {
+): KindControllerImplementation<VolumeSnapshot> {
   const contents = informers.informer(contentResource);
   const claims = informers.informer(claimResource);
   snapshots.addIndex(bySourceClaim, sourceKeysOf);
@@ -156,7 +156,7 @@ function setUpSnapshots(
       throw new VolumeSnapshotError(`the PersistentVolumeClaim ${name} is being deleted`);
     }
     const volumeName = claim.status?.phase === "Bound" ? claim.spec!.volumeName! : undefined;
-    const volume = volumeName && (await ifFound(client.get(volumeResource, { name: volumeName })));
+    const volume = volumeName && (await undefinedIfNotFound(client.get(volumeResource, { name: volumeName })));
     if (!volume || !isBoundTo(volume, claim))
       throw new VolumeSnapshotError(`the PersistentVolumeClaim ${name} is not bound yet`);
     if (!volume.spec?.csi) throw new VolumeSnapshotError("snapshots are supported only for local and CSI volumes");
@@ -202,7 +202,7 @@ function setUpSnapshots(
       return recorder.event(snapshot, { type: "Warning", reason: "SnapshotDeletePending", message });
     }
     // The informer may not have seen a newly created content yet.
-    const content = await ifFound(client.get(contentResource, { name: snapshotContentNameOf(snapshot) }));
+    const content = await undefinedIfNotFound(client.get(contentResource, { name: snapshotContentNameOf(snapshot) }));
     if (content && content.spec.volumeSnapshotRef.uid === snapshot.metadata.uid) {
       await release(client, content);
       // Keep the snapshot until its data has been deleted.

@@ -15,7 +15,7 @@ const definitionsMs = 200;
  * Wraps a controller so that it opens no watches if built-in snapshot support is disabled, for example because the
  * administrator installs their own snapshot controller.
  */
-export const withSnapshots = (descriptor: ControllerDescriptor): ControllerDescriptor => ({
+export const ifSnapshotsEnabled = (descriptor: ControllerDescriptor): ControllerDescriptor => ({
   ...descriptor,
   setUp(context) {
     if (!context.options.volumeSnapshots) return { watches: [], reconcile: async () => undefined };
@@ -33,7 +33,7 @@ export const withSnapshots = (descriptor: ControllerDescriptor): ControllerDescr
   },
 });
 
-export const snapshotCrdController = withSnapshots({
+export const snapshotCrdController = ifSnapshotsEnabled({
   name: "snapshot-definitions-controller",
   concurrency: 1,
   permissions: [

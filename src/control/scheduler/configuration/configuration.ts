@@ -65,12 +65,12 @@ const extenderSchema = v.pipe(
   })),
 );
 
-const resourcesSchema = v.pipe(
+const weightedResourcesSchema = v.pipe(
   list(map({ name: text, weight })),
   v.transform((listed) => (listed.length > 0 ? listed : defaultProfile.nodeResourcesBalancedAllocation.resources)),
 );
 
-const shapeSchema = v.pipe(
+const utilizationShapeSchema = v.pipe(
   list(map({ utilization: v.optional(integer(0, 100), 0), score: v.optional(integer(0, 10), 0) })),
   v.check(
     (shape) => shape.every((each, index) => index === 0 || each.utilization > shape[index - 1]!.utilization),
@@ -79,11 +79,11 @@ const shapeSchema = v.pipe(
 );
 
 const strategies = ["LeastAllocated", "MostAllocated", "RequestedToCapacityRatio"] as const;
-const strategySchema = v.pipe(
+const scoringStrategySchema = v.pipe(
   map({
     type: v.nullish(v.picklist(strategies, `expected ${strategies.join(", ")}`), "LeastAllocated"),
-    resources: resourcesSchema,
-    requestedToCapacityRatio: map({ shape: shapeSchema }),
+    resources: weightedResourcesSchema,
+    requestedToCapacityRatio: map({ shape: utilizationShapeSchema }),
   }),
   v.check(
     (each) => each.type !== "RequestedToCapacityRatio" || each.requestedToCapacityRatio.shape.length > 0,
@@ -116,11 +116,11 @@ const pluginConfigs = [
       ...typeMeta,
       ignoredResources: list(text),
       ignoredResourceGroups: list(text),
-      scoringStrategy: strategySchema,
+      scoringStrategy: scoringStrategySchema,
     }),
     (nodeResourcesFit) => ({ nodeResourcesFit }),
   ),
-  pluginConfig("NodeResourcesBalancedAllocation", map({ ...typeMeta, resources: resourcesSchema }), (args) => ({
+  pluginConfig("NodeResourcesBalancedAllocation", map({ ...typeMeta, resources: weightedResourcesSchema }), (args) => ({
     nodeResourcesBalancedAllocation: args,
   })),
   pluginConfig(
@@ -149,7 +149,7 @@ const pluginConfigs = [
     ({ defaultingType, defaultConstraints }) =>
       defaultingType === "List" ? { podTopologySpread: { defaultingType, defaultConstraints } } : {},
   ),
-  pluginConfig("VolumeBinding", map({ ...typeMeta, shape: shapeSchema }), ({ shape }) =>
+  pluginConfig("VolumeBinding", map({ ...typeMeta, shape: utilizationShapeSchema }), ({ shape }) =>
     shape.length > 0 ? { volumeBinding: { shape } } : {},
   ),
 ];
@@ -164,7 +164,7 @@ const pluginSetSchema = map({
 /** The extension points. Later ones override earlier ones. */
 const points = ["multiPoint", "preEnqueue", "preFilter", "filter", "postFilter", "preScore", "score"] as const;
 
-const profileSchema = map({
+const schedulerProfileSchema = map({
   schedulerName: v.optional(text, defaultProfile.schedulerName),
   plugins: map(v.entriesFromList(points, pluginSetSchema)),
   pluginConfig: list(
@@ -178,7 +178,7 @@ const profileSchema = map({
 });
 
 const profilesSchema = v.pipe(
-  list(profileSchema),
+  list(schedulerProfileSchema),
   // Unlike `v.check`, this also runs if a profile is invalid.
   v.rawCheck(({ dataset: { value }, addIssue }) => {
     const names = [value].flat().flatMap((each) => (isJsonObject(each) ? [each["schedulerName"]] : []));
@@ -188,7 +188,7 @@ const profilesSchema = v.pipe(
 );
 
 const wrongKind = "expected KubeSchedulerConfiguration of kubescheduler.config.k8s.io/v1";
-const configurationSchema = v.pipe(
+const schedulerConfigurationSchema = v.pipe(
   map({
     apiVersion: v.literal("kubescheduler.config.k8s.io/v1", wrongKind),
     kind: v.literal("KubeSchedulerConfiguration", wrongKind),
@@ -208,7 +208,7 @@ const configurationSchema = v.pipe(
 );
 
 export function parseSchedulerConfiguration(document: unknown): SchedulerConfiguration {
-  const result = v.safeParse(configurationSchema, document);
+  const result = v.safeParse(schedulerConfigurationSchema, document);
   if (!result.success) throw new SchedulerConfigurationError(formatIssues(result.issues));
   const { extenders, profiles, percentageOfNodesToScore, podInitialBackoffSeconds, podMaxBackoffSeconds } =
     result.output;
@@ -235,7 +235,7 @@ function withPercentage(profile: SchedulerProfile, percentageOfNodesToScore: num
   return percentageOfNodesToScore === undefined ? profile : { ...profile, percentageOfNodesToScore };
 }
 
-function buildProfile(base: SchedulerProfile, fields: v.InferOutput<typeof profileSchema>): SchedulerProfile {
+function buildProfile(base: SchedulerProfile, fields: v.InferOutput<typeof schedulerProfileSchema>): SchedulerProfile {
   const filters = new Set(base.filters);
   const weights = new Map(base.weights);
   for (const point of points) {

@@ -9,7 +9,7 @@ export interface WeightedResource {
   readonly weight: number;
 }
 
-export interface ShapePoint {
+export interface UtilizationShapePoint {
   /** In percent. */
   readonly utilization: number;
   /** From 0 to 10. */
@@ -19,7 +19,7 @@ export interface ShapePoint {
 export interface ScoringStrategy {
   readonly type: "LeastAllocated" | "MostAllocated" | "RequestedToCapacityRatio";
   readonly resources: readonly WeightedResource[];
-  readonly requestedToCapacityRatio?: { readonly shape: readonly ShapePoint[] };
+  readonly requestedToCapacityRatio?: { readonly shape: readonly UtilizationShapePoint[] };
 }
 
 export interface SchedulerProfile {
@@ -32,7 +32,7 @@ export interface SchedulerProfile {
   readonly filters: ReadonlySet<PluginName>;
   /** Score plugins and their weights. */
   readonly weights: ReadonlyMap<PluginName, number>;
-  readonly volumeBinding: { readonly shape: readonly ShapePoint[] };
+  readonly volumeBinding: { readonly shape: readonly UtilizationShapePoint[] };
   readonly nodeResourcesFit: {
     readonly ignoredResources: readonly string[];
     /** Resource name prefixes, up to the slash. */

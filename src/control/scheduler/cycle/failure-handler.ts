@@ -6,7 +6,7 @@ import type { UnschedulablePod } from "../decision/decision.ts";
 import { schedulerNameOf } from "../engine/profile-engines.ts";
 import { podGroupKey } from "../gangs/pod-groups.ts";
 import { evict, asEvictedPod } from "../preemption/evict.ts";
-import { awaitsVictims, type Preemption } from "../preemption/preemption.ts";
+import { isWaitingForVictims, type Preemption } from "../preemption/preemption.ts";
 import type { QueuedPod } from "../queue/scheduling-queue.ts";
 import type { PodInfo } from "../state/pod-template.ts";
 import { namespacedPodName, type SchedulerContext } from "./context.ts";
@@ -51,7 +51,7 @@ export class FailureHandler {
     const { cluster, groups, onEvents } = this.#context;
     const key = podGroupKey(info.pod);
     const members = key === undefined ? [info] : groups.members(key).map((each) => cluster.podInfo(each));
-    if (!cluster.nominatedNode(info.uid) || awaitsVictims(members, cluster)) return undefined;
+    if (!cluster.nominatedNode(info.uid) || isWaitingForVictims(members, cluster)) return undefined;
     onEvents(cluster.unnominate(info.uid));
     return "";
   }

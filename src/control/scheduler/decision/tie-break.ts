@@ -15,7 +15,7 @@ export function hashName(name: string): number {
 }
 
 /** Returns a rank for pairwise comparison of nodes. The lowest rank wins. */
-export function tieRank(nameHash: number, seed: number): number {
+export function tieBreakRank(nameHash: number, seed: number): number {
   let mixed = Math.imul(nameHash ^ seed, 0x85ebca6b);
   mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);
   return (mixed ^ (mixed >>> 16)) >>> 0;

@@ -10,13 +10,13 @@ import type {
   DeviceRequestAllocationResult,
   ResourceClaim,
 } from "#api/types/resource.v1.ts";
-import type { PickedDevice } from "./picked-device.ts";
+import type { SelectedDevice } from "./picked-device.ts";
 import { formatConsumption } from "./capacity.ts";
 import type { DeviceLocation } from "./pools.ts";
 
 export function allocationResult(
   claim: ResourceClaim,
-  picked: readonly PickedDevice[],
+  picked: readonly SelectedDevice[],
   nodeName: string,
 ): AllocationResult {
   const config = configuration(claim, picked);
@@ -29,7 +29,7 @@ export function allocationResult(
   };
 }
 
-function deviceResult({ option, device, consumption }: PickedDevice): DeviceRequestAllocationResult {
+function deviceResult({ option, device, consumption }: SelectedDevice): DeviceRequestAllocationResult {
   const { driver, pool, device: own } = device;
   const { adminAccess, tolerations = [] } = option.ask;
   const { bindingConditions = [], bindingFailureConditions = [] } = own;
@@ -49,7 +49,7 @@ function deviceResult({ option, device, consumption }: PickedDevice): DeviceRequ
  * Later entries override earlier ones, so the claim's entries come last. An entry without requests applies to all
  * requests.
  */
-function configuration({ spec }: ResourceClaim, picked: readonly PickedDevice[]): DeviceAllocationConfiguration[] {
+function configuration({ spec }: ResourceClaim, picked: readonly SelectedDevice[]): DeviceAllocationConfiguration[] {
   const options = [...new Set(picked.map(({ option }) => option))];
   const byClass = Map.groupBy(options, ({ deviceClass }) => deviceClass);
   const ofClasses = [...byClass].flatMap(([deviceClass, users]) =>

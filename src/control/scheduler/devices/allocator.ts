@@ -18,7 +18,7 @@ import { capacityConsumptionOf, hasCapacityFor, type CapacityConsumption } from 
 import { satisfiesDeviceConstraint } from "./constraints.ts";
 import type { DevicePool, NodeDevicePool, PooledDevice } from "./pools.ts";
 import { matchDeviceSelectors } from "./selectors.ts";
-import type { PickedDevice, DeviceRequestOption } from "./picked-device.ts";
+import type { SelectedDevice, DeviceRequestOption } from "./picked-device.ts";
 
 export interface DeviceInput {
   readonly poolsAt: (node: Node) => readonly NodeDevicePool[];
@@ -52,7 +52,7 @@ export function allocateDevices(
   input: DeviceInput,
 ): readonly AllocationResult[] | string {
   const pools = input.poolsAt(node);
-  let picked: readonly PickedDevice[] | undefined;
+  let picked: readonly SelectedDevice[] | undefined;
   try {
     const requests = claims.map((claim) => optionsOf(claim, pools, input));
     picked = new Search(claims, requests, input).run();
@@ -140,7 +140,7 @@ class Search {
   readonly #claims: readonly ResourceClaim[];
   readonly #requests: readonly (readonly (readonly DeviceRequestOption[])[])[];
   readonly #input: DeviceInput;
-  readonly #picked: PickedDevice[] = [];
+  readonly #picked: SelectedDevice[] = [];
   /** Each pool's counters that remain after existing allocations. */
   readonly #counters = new Map<DevicePool, Map<string, bigint>>();
   #steps = 0;
@@ -155,7 +155,7 @@ class Search {
     this.#input = input;
   }
 
-  run(): readonly PickedDevice[] | undefined {
+  run(): readonly SelectedDevice[] | undefined {
     return this.#fillFrom(0, 0) ? this.#picked : undefined;
   }
 
@@ -207,7 +207,7 @@ class Search {
     return same.length > 0 || (this.#input.usageOf(device.id)?.isTaken ?? false);
   }
 
-  #canPick(next: PickedDevice): boolean {
+  #canPick(next: SelectedDevice): boolean {
     const { claim, option, device } = next;
     if (!this.#hasCapacity(next) || hasUntoleratedTaint(device.device.taints, option.ask.tolerations)) return false;
     const { metadata, spec } = this.#claims[claim]!;
@@ -223,7 +223,7 @@ class Search {
   }
 
   /** Returns whether capacity and counters suffice. */
-  #hasCapacity({ device, consumption }: PickedDevice): boolean {
+  #hasCapacity({ device, consumption }: SelectedDevice): boolean {
     if (isShared(device)) {
       const same = this.#picked.filter((each) => each.device === device);
       const shares = [...(this.#input.usageOf(device.id)?.shares ?? []), ...same.map((each) => each.consumption)];
@@ -251,7 +251,7 @@ class Search {
   }
 }
 
-const forConstraint = ({ option, device }: PickedDevice) => ({ names: option.names, device });
+const forConstraint = ({ option, device }: SelectedDevice) => ({ names: option.names, device });
 
 function hasUntoleratedTaint(
   taints: readonly DeviceTaint[] = [],

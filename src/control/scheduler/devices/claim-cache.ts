@@ -21,7 +21,7 @@ interface DeviceUser {
 }
 
 /** Claims are keyed by `namespace/name`. */
-export class ClaimCache {
+export class ResourceClaimCache {
   readonly #stored = new Map<string, ResourceClaim>();
   /** Keyed by claim key, then by pod UID. */
   readonly #pending = new Map<string, Map<string, PendingAllocation>>();

@@ -9,7 +9,7 @@ import { claimKey } from "./claim-cache.ts";
 /** Conflicts are retried, because drivers and the ResourceClaim controller also write to claims. */
 const attemptsMax = 5;
 
-export class ClaimWriter {
+export class ResourceClaimWriter {
   readonly #client: Client;
   readonly #world: World;
 

@@ -10,11 +10,11 @@ import {
 import type { Pod } from "#api/types/core.v1.ts";
 import type { AllocationResult, ResourceClaim } from "#api/types/resource.v1.ts";
 import type { World } from "#lib/base/index.ts";
-import { InformerWaits } from "../state/informer-waits.ts";
+import { InformerWaiters } from "../state/informer-waits.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import { areDevicesReady } from "./binding-conditions.ts";
 import { claimKey } from "./claim-cache.ts";
-import { ClaimWriter } from "./claim-writer.ts";
+import { ResourceClaimWriter } from "./claim-writer.ts";
 import { createNodeAllocator, areResourceClaimsCreated, resourceClaimsOf, type DeviceLister } from "./claims.ts";
 import { DeviceState, type DeviceHandlers } from "./device-state.ts";
 
@@ -24,9 +24,9 @@ const readyTimeoutMs = 600_000;
 export class DeviceBinder {
   readonly #world: World;
   readonly #state: DeviceState;
-  readonly #writer: ClaimWriter;
+  readonly #writer: ResourceClaimWriter;
   readonly #isCounted: (resource: string) => boolean;
-  readonly #waits: InformerWaits;
+  readonly #waits: InformerWaiters;
 
   constructor(
     options: DeviceHandlers & {
@@ -39,9 +39,9 @@ export class DeviceBinder {
   ) {
     this.#world = options.world;
     this.#state = new DeviceState(options.informers, options);
-    this.#writer = new ClaimWriter(options.client, options.world);
+    this.#writer = new ResourceClaimWriter(options.client, options.world);
     this.#isCounted = options.isCounted;
-    this.#waits = new InformerWaits(options.world.clock);
+    this.#waits = new InformerWaiters(options.world.clock);
   }
 
   get lister(): DeviceLister {

@@ -2,7 +2,7 @@
 import { resourceReferences, type Informer, type InformerChange, type InformerSet } from "#api/client/index.ts";
 import { selectsDevice, semanticallyEqual } from "#api/index.ts";
 import type { DeviceClass, DeviceTaintRule, ResourceClaim, ResourceSlice } from "#api/types/resource.v1.ts";
-import { ClaimCache, claimKey } from "./claim-cache.ts";
+import { ResourceClaimCache, claimKey } from "./claim-cache.ts";
 import type { DeviceLister } from "./claims.ts";
 import { DevicePools } from "./pools.ts";
 
@@ -16,7 +16,7 @@ export interface DeviceHandlers {
 export class DeviceState {
   readonly #pools = new DevicePools();
   readonly #handlers: DeviceHandlers;
-  readonly cache = new ClaimCache((device) => this.#pools.touch(device));
+  readonly cache = new ResourceClaimCache((device) => this.#pools.touch(device));
   readonly claims: Informer<ResourceClaim>;
   readonly classes: Informer<DeviceClass>;
   readonly lister: DeviceLister;

@@ -13,7 +13,7 @@ export interface IdleClaim {
   readonly idleClaim?: ResourceClaim;
 }
 
-export function findIdleClaim(
+export function findIdleResourceClaim(
   { pod }: PodInfo,
   refusedBy: ReadonlySet<PluginName>,
   { cluster, devices, profile }: Snapshot,

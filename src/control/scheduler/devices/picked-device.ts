@@ -3,7 +3,7 @@ import type { DeviceClass, ExactDeviceRequest } from "#api/types/resource.v1.ts"
 import type { CapacityConsumption } from "./capacity.ts";
 import type { PooledDevice } from "./pools.ts";
 
-export interface PickedDevice {
+export interface SelectedDevice {
   readonly claim: number;
   readonly option: DeviceRequestOption;
   readonly device: PooledDevice;

@@ -3,8 +3,8 @@ import type { DeviceSelector } from "#api/types/resource.v1.ts";
 import {
   CostBudget,
   compileCel,
-  deviceEnvironment,
-  deviceValue,
+  deviceCelEnvironment,
+  deviceCelValue,
   evaluateCel,
   type StructValue,
 } from "#api/cel/index.ts";
@@ -46,7 +46,7 @@ export const isSelectorFailure = (reason: string): boolean => reason.includes(":
 function resultOn(expression: string, device: PooledDevice): SelectorResult {
   let known = results.get(device);
   if (!known) {
-    known = { value: deviceValue(device.driver, device.device), byExpression: new Map() };
+    known = { value: deviceCelValue(device.driver, device.device), byExpression: new Map() };
     results.set(device, known);
   }
   let result = known.byExpression.get(expression);
@@ -57,7 +57,7 @@ function resultOn(expression: string, device: PooledDevice): SelectorResult {
 }
 
 function evaluateOn(expression: string, device: StructValue): SelectorResult {
-  const { program, text } = programs.getOrCreate(expression, () => compileCel(expression, deviceEnvironment));
+  const { program, text } = programs.getOrCreate(expression, () => compileCel(expression, deviceCelEnvironment));
   if (!program) return `CEL compile error: ${text}`;
   try {
     const value = evaluateCel(program, { device }, new CostBudget(stepsMax));

@@ -9,7 +9,7 @@ import type {
   ResourceSlice,
   ResourceSliceSpec,
 } from "#api/types/resource.v1.ts";
-import { ClaimCache } from "./claim-cache.ts";
+import { ResourceClaimCache } from "./claim-cache.ts";
 import type { DeviceLister } from "./claims.ts";
 import { DevicePools } from "./pools.ts";
 
@@ -40,7 +40,7 @@ export function testClaim(name: string, devices: DeviceClaim = { requests: [test
 
 export interface TestDevices {
   readonly lister: DeviceLister;
-  readonly cache: ClaimCache;
+  readonly cache: ResourceClaimCache;
   readonly pools: DevicePools;
 }
 
@@ -50,7 +50,7 @@ export function testDevices(
   claims: readonly ResourceClaim[] = [],
 ): TestDevices {
   const pools = new DevicePools();
-  const cache = new ClaimCache((device) => pools.touch(device));
+  const cache = new ResourceClaimCache((device) => pools.touch(device));
   for (const each of slices) pools.put(each);
   for (const each of claims) cache.put(each);
   const lister: DeviceLister = {

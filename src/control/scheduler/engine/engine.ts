@@ -10,16 +10,16 @@ import {
   fitErrorMessage,
   withPostFilterMessages,
 } from "../decision/messages.ts";
-import { findIdleClaim } from "../devices/idle-claims.ts";
+import { findIdleResourceClaim } from "../devices/idle-claims.ts";
 import { activePlugins, type Plugin, type Snapshot } from "../plugins/plugin.ts";
 import type { PluginName } from "../configuration/profile.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo, PodTemplate } from "../state/pod-template.ts";
-import { checkedRequests, isExtendedResourceName } from "../state/resources.ts";
+import { fitCheckedRequests, isExtendedResourceName } from "../state/resources.ts";
 import { DeviceFit, deviceFitKey } from "./filter/device-fit.ts";
-import { DomainRules, filterByDomain } from "./filter/domain-checks.ts";
+import { TopologyDomainRules, filterByTopologyDomain } from "./filter/domain-checks.ts";
 import { FeasibleNodes } from "./filter/feasible-nodes.ts";
-import { FilterStatuses, emptySlotStatus, fitsStatus, type PluginStatus } from "./filter/filter-statuses.ts";
+import { FilterStatuses, emptySlotStatus, nodeFitsStatus, type PluginStatus } from "./filter/filter-statuses.ts";
 import { NodeFit } from "./filter/node-fit.ts";
 import { PreparedFilters, type NamedFilter } from "./filter/prepared-filters.ts";
 import { ResourceFit } from "./filter/resource-fit.ts";
@@ -64,7 +64,7 @@ export class SchedulingEngine {
   /** Plugins whose result for a node depends only on that node. */
   readonly #nodeOnly: ReadonlySet<PluginName>;
   readonly #statuses = new FilterStatuses();
-  readonly #rules: DomainRules;
+  readonly #rules: TopologyDomainRules;
   readonly #order: NodeNameOrder;
   readonly #scorer: NodeScorer;
   readonly #preemptor: Preemptor;
@@ -107,7 +107,7 @@ export class SchedulingEngine {
     this.#forDevices = active.filter((each) => each.engine?.filter === "devices");
     this.#others = active.filter((each) => !each.engine?.filter && (each.filter ?? each.refuseAll ?? each.narrow));
     this.#nodeOnly = new Set(active.filter((each) => each.dependsOnNodeOnly).map((each) => each.name));
-    this.#rules = new DomainRules(index, snapshot, this.#statuses);
+    this.#rules = new TopologyDomainRules(index, snapshot, this.#statuses);
     this.#order = new NodeNameOrder(snapshot.cluster, index.slots);
     this.#scorer = new NodeScorer(snapshot, index, { rules: this.#rules, order: this.#order });
     this.#preemptor = new Preemptor(snapshot, index, this.#statuses, (pod, node) => this.statusAt(pod, node));
@@ -199,7 +199,7 @@ export class SchedulingEngine {
     const status = this.#snapshot.cluster.withoutNomination(pod, () => this.statusAt(pod, node));
     // If a different plugin rejects the pod now, for example because a new node has a taint, retry the pod anyway. The
     // failed attempt records that plugin, so that its events also trigger later retries.
-    if (status === fitsStatus || !refusedBy.has(this.#statuses.get(status).plugin)) return true;
+    if (status === nodeFitsStatus || !refusedBy.has(this.#statuses.get(status).plugin)) return true;
     for (const { template } of node.pods) if (template.priority < pod.template.priority) return true;
     return false;
   }
@@ -210,7 +210,7 @@ export class SchedulingEngine {
   }
 
   fits(pod: PodInfo, node: NodeInfo): boolean {
-    return this.statusAt(pod, node) === fitsStatus;
+    return this.statusAt(pod, node) === nodeFitsStatus;
   }
 
   /** Returns the filter status of one node. The pod must fit both with and without the node's nominated pods. */
@@ -220,7 +220,7 @@ export class SchedulingEngine {
     const slot = this.#index.slots.slotOf(node);
     const ask = () => this.#prepare(pod).statusAt(slot);
     const hasNominated = cluster.hasNominations && cluster.nominatedBefore(priority, node).length > 0;
-    return (hasNominated ? cluster.afterNominated(priority, node, ask) : fitsStatus) || ask();
+    return (hasNominated ? cluster.afterNominated(priority, node, ask) : nodeFitsStatus) || ask();
   }
 
   /** `few` lists the only slots that the caller will check, if known. */
@@ -309,7 +309,7 @@ export class SchedulingEngine {
     const { cluster, profile } = this.#snapshot;
     if (template.extendedResources.length === 0 || !profile.filters.has("NodeResourcesFit")) return undefined;
     let fewest: ReadonlySet<NodeInfo> | undefined;
-    for (const [name] of checkedRequests(template.requests, profile.nodeResourcesFit)) {
+    for (const [name] of fitCheckedRequests(template.requests, profile.nodeResourcesFit)) {
       const nodes = isExtendedResourceName(name) ? cluster.nodesWithResource(name) : undefined;
       if (nodes && (!fewest || nodes.size < fewest.size)) fewest = nodes;
     }
@@ -328,7 +328,7 @@ export class SchedulingEngine {
     feasible.reset(capacity);
     if (few || withNominated) {
       for (const slot of few ?? this.#order.slots) {
-        if ((withNominated?.get(slot) ?? filters.statusAt(slot)) === fitsStatus) feasible.add(slot);
+        if ((withNominated?.get(slot) ?? filters.statusAt(slot)) === nodeFitsStatus) feasible.add(slot);
       }
       return feasible;
     }
@@ -345,15 +345,16 @@ export class SchedulingEngine {
     let count = 0;
     for (let at = 0; at < ordered.length; at++) {
       const slot = ordered[at]!;
-      if (nodeStatuses[slot] !== fitsStatus || resourceStatuses[slot] !== fitsStatus) continue;
+      if (nodeStatuses[slot] !== nodeFitsStatus || resourceStatuses[slot] !== nodeFitsStatus) continue;
       if (hasPorts && filters.arePortsTaken(slot)) continue;
-      if (!hasVolumes || filters.statusBy(volumeFilters, slot) === fitsStatus) slots[count++] = slot;
+      if (!hasVolumes || filters.statusBy(volumeFilters, slot) === nodeFitsStatus) slots[count++] = slot;
     }
     feasible.count = count;
-    for (const check of domainChecks) filterByDomain(feasible, check);
-    if (deviceFit) feasible.keep((slot) => deviceFit.statuses[slot] === fitsStatus);
-    else if (deviceFilters.length > 0) feasible.keep((slot) => filters.statusBy(deviceFilters, slot) === fitsStatus);
-    if (otherFilters.length > 0) feasible.keep((slot) => filters.statusBy(otherFilters, slot) === fitsStatus);
+    for (const check of domainChecks) filterByTopologyDomain(feasible, check);
+    if (deviceFit) feasible.keep((slot) => deviceFit.statuses[slot] === nodeFitsStatus);
+    else if (deviceFilters.length > 0)
+      feasible.keep((slot) => filters.statusBy(deviceFilters, slot) === nodeFitsStatus);
+    if (otherFilters.length > 0) feasible.keep((slot) => filters.statusBy(otherFilters, slot) === nodeFitsStatus);
     return feasible;
   }
 
@@ -364,7 +365,7 @@ export class SchedulingEngine {
     let asked = 0;
     for (; asked < end && feasible.count < enough; asked++) {
       const slot = (this.#searchFrom + asked) % end;
-      if (filters.statusAt(slot) === fitsStatus) feasible.add(slot);
+      if (filters.statusAt(slot) === nodeFitsStatus) feasible.add(slot);
     }
     this.#searchFrom = (this.#searchFrom + asked) % end;
     return feasible;
@@ -451,7 +452,7 @@ export class SchedulingEngine {
     refused: { readonly message: string; readonly refusedBy: ReadonlySet<PluginName> },
     options: PreemptorOptions,
   ): SchedulingDecision {
-    const { notes, ...claim } = findIdleClaim(pod, refused.refusedBy, this.#snapshot);
+    const { notes, ...claim } = findIdleResourceClaim(pod, refused.refusedBy, this.#snapshot);
     const canPreempt = this.#snapshot.profile.filters.has("DefaultPreemption");
     const result = canPreempt ? this.#preemptor.preempt(pod, options) : undefined;
     if (typeof result === "object") return { type: "unschedulable", ...refused, ...claim, preemption: result };

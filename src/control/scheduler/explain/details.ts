@@ -16,7 +16,7 @@ import { isPortTaken, type NodeInfo } from "../state/node-info.ts";
 import type { Snapshot } from "../plugins/plugin.ts";
 import type { PluginName } from "../configuration/profile.ts";
 import type { PodInfo } from "../state/pod-template.ts";
-import { termMatches, type PodTerm } from "../state/pod-terms.ts";
+import { affinityTermMatches, type ParsedAffinityTerm } from "../state/pod-terms.ts";
 import { countsTowardSpread, spreadConstraints } from "../plugins/spread-constraints.ts";
 
 interface Refused {
@@ -66,13 +66,13 @@ const details: Readonly<Partial<Record<PluginName, (refused: Refused) => string 
     if (reason === affinityReasons.existingAntiAffinity) {
       const forbids = (other: PodInfo, its: NodeInfo) =>
         other.template.terms.antiAffinity.some((term) => {
-          return isSameDomain(node, its, term.topologyKey) && termMatches(term, template, namespaceLabels);
+          return isSameDomain(node, its, term.topologyKey) && affinityTermMatches(term, template, namespaceLabels);
         });
       return someOf(podsWhere(snapshot, forbids));
     }
-    const matchingPods = (term: PodTerm) =>
+    const matchingPods = (term: ParsedAffinityTerm) =>
       podsWhere(snapshot, (other, its) => {
-        return isSameDomain(node, its, term.topologyKey) && termMatches(term, other.template, namespaceLabels);
+        return isSameDomain(node, its, term.topologyKey) && affinityTermMatches(term, other.template, namespaceLabels);
       });
     if (reason === affinityReasons.antiAffinity) return someOf(antiAffinity.flatMap(matchingPods));
     const missed = affinity.find((term) => matchingPods(term).length === 0);

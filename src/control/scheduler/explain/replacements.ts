@@ -7,7 +7,10 @@ import { planPods } from "./explain.ts";
  * Maps each pod to the node of its replacement, or to undefined if that fits nowhere, even with preemption. Earlier
  * pods choose first. Mutates the snapshot.
  */
-export function placeReplacements(pods: readonly Pod[], snapshot: Snapshot): ReadonlyMap<Pod, string | undefined> {
+export function planReplacementPodNodes(
+  pods: readonly Pod[],
+  snapshot: Snapshot,
+): ReadonlyMap<Pod, string | undefined> {
   for (const { metadata } of pods) snapshot.cluster.deletePod(metadata.uid!);
   const planned = planPods({ pods: pods.map(replacementPodOf) }, snapshot);
   return new Map(planned.map(({ node, preemptsOn }, index) => [pods[index]!, node ?? preemptsOn]));

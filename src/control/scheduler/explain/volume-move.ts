@@ -1,5 +1,5 @@
 /** Finds the node to which volumes can move together with their pods. Pure. */
-import { affinityToNode } from "#api/index.ts";
+import { volumeNodeAffinityFor } from "#api/index.ts";
 import type { NodeSelector, Pod } from "#api/types/core.v1.ts";
 import type { Snapshot } from "../plugins/plugin.ts";
 import { planPods } from "./explain.ts";
@@ -30,7 +30,7 @@ export function planVolumeMove(
   };
   let nodeName = targetNodeName;
   for (const pod of pods.length > 0 ? pods : [undefined]) {
-    const required = nodeName === undefined ? elsewhere : affinityToNode(nodeName).required!;
+    const required = nodeName === undefined ? elsewhere : volumeNodeAffinityFor(nodeName).required!;
     const volume: Snapshot["storage"]["volume"] = (name) => {
       const found = snapshot.storage.volume(name);
       return found && volumeNames.includes(name)

@@ -27,7 +27,7 @@ export interface Extender {
 /** Sends a JSON request and returns the parsed response. Rejects on failure or timeout. */
 export type CallExtender = (url: string, body: unknown, timeoutMs: number) => Promise<unknown>;
 
-export interface ExtenderChoice {
+export interface ExtenderResult {
   /** Undefined if the extenders filtered out every node. */
   readonly nodeName: string | undefined;
   /** Number of filtered nodes, by reason. */
@@ -61,7 +61,7 @@ export class ExtenderClients {
     info: PodInfo,
     candidates: readonly ScoredNode[],
     nodeOf: (name: string) => Node | undefined,
-  ): Promise<ExtenderChoice> {
+  ): Promise<ExtenderResult> {
     const reasons = new Map<string, number>();
     const scores = new Map(candidates.map((each) => [each.nodeName, each.score]));
     for (const extender of this.#extendersFor(info)) {

@@ -8,7 +8,7 @@ import { namespacedPodName, type SchedulerContext } from "../cycle/context.ts";
 import type { FailureHandler } from "../cycle/failure-handler.ts";
 import type { SchedulingDecision, UnschedulablePod } from "../decision/decision.ts";
 import { preemptionFailed, fitErrorMessage } from "../decision/messages.ts";
-import { preemptionsFor } from "../plain/preempt.ts";
+import { preemptionCandidatesFor } from "../plain/preempt.ts";
 import { pickBestPreemption } from "../preemption/preemption.ts";
 import type { QueuedPod } from "../queue/scheduling-queue.ts";
 import type { NodeInfo } from "../state/node-info.ts";
@@ -75,7 +75,7 @@ export class ExtenderCycle {
     const { world, cluster, queue, engines, clients, failures } = this.#context;
     const { info } = next;
     const findVictim: FindVictim = (nodeName, uid) => cluster.node(nodeName)?.pods.find((each) => each.uid === uid);
-    const preemptions = preemptionsFor(info, engines.snapshotOf(info.pod)).slice(0, preemptionsMax);
+    const preemptions = preemptionCandidatesFor(info, engines.snapshotOf(info.pod)).slice(0, preemptionsMax);
     const remaining = await this.#ask(info, () => clients.filterPreemptions(info, preemptions, findVictim));
     const pending = this.#stillPending(info);
     if (!pending) return;

@@ -3,7 +3,7 @@ import type { BindingCycle, NodeReservation } from "../cycle/binding-cycle.ts";
 import type { SchedulerContext } from "../cycle/context.ts";
 import type { FailureHandler } from "../cycle/failure-handler.ts";
 import type { SchedulingDecision, UnschedulablePod } from "../decision/decision.ts";
-import { awaitsVictims, type Preemption } from "../preemption/preemption.ts";
+import { isWaitingForVictims, type Preemption } from "../preemption/preemption.ts";
 import type { QueuedPod } from "../queue/scheduling-queue.ts";
 import type { PodInfo } from "../state/pod-template.ts";
 import { preemptForGang } from "./gang-preemption.ts";
@@ -66,7 +66,7 @@ export class GangCycle {
 
   #preempt(members: readonly PodInfo[], needed: number, decide: Decide): ReadonlyMap<string, Preemption> | undefined {
     const { cluster, groups, binding } = this.#context;
-    if (awaitsVictims(members, cluster)) return undefined;
+    if (isWaitingForVictims(members, cluster)) return undefined;
     const disruptedWith = (victim: PodInfo): readonly PodInfo[] => {
       const key = podGroupKey(victim.pod);
       const isTogether = key !== undefined && groups.group(key)?.spec.disruptionMode?.all !== undefined;

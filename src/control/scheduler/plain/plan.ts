@@ -11,7 +11,7 @@ import {
   withPostFilterMessages,
 } from "../decision/messages.ts";
 import { tieBreakIndex } from "../decision/tie-break.ts";
-import { findIdleClaim } from "../devices/idle-claims.ts";
+import { findIdleResourceClaim } from "../devices/idle-claims.ts";
 import { activePlugins, type Snapshot } from "../plugins/plugin.ts";
 import type { PluginName } from "../configuration/profile.ts";
 import type { Preemption } from "../preemption/preemption.ts";
@@ -94,7 +94,7 @@ function refuse(
 ): SchedulingPlan {
   const { refusals, message } = options;
   const refusedBy = new Set(refusals.map((each) => each.plugin));
-  const { notes, ...claim } = findIdleClaim(pod, refusedBy, snapshot);
+  const { notes, ...claim } = findIdleResourceClaim(pod, refusedBy, snapshot);
   const refused = { type: "unschedulable", reason: message, refusedBy, refusals, ...claim } as const;
   const result = snapshot.profile.filters.has("DefaultPreemption") ? preempt(pod, snapshot, options) : undefined;
   if (typeof result === "object") return { ...refused, message, preemption: result };

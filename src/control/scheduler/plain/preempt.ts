@@ -44,7 +44,7 @@ export function preempt(pod: PodInfo, snapshot: Snapshot, options: PreemptOption
 }
 
 /** Returns one preemption for each node where it helps, the least harmful first. Extenders choose from them. */
-export function preemptionsFor(pod: PodInfo, snapshot: Snapshot): readonly Preemption[] {
+export function preemptionCandidatesFor(pod: PodInfo, snapshot: Snapshot): readonly Preemption[] {
   const { cluster } = snapshot;
   return cluster.withoutNomination(pod, () => {
     const found = cluster.nodes.flatMap((node) => {

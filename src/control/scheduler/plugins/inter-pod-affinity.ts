@@ -2,7 +2,7 @@ import { getKey } from "#lib/base/index.ts";
 import { affinityReasons } from "../decision/messages.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";
-import { termMatches, type PodTerm } from "../state/pod-terms.ts";
+import { affinityTermMatches, type ParsedAffinityTerm } from "../state/pod-terms.ts";
 import { nodeScoreMax, type Filter, type Plugin, type Score, type Snapshot } from "./plugin.ts";
 
 /** Checks inter-pod affinity and anti-affinity, using the terms of both the new pod and the placed pods. */
@@ -23,19 +23,20 @@ function prepareFilter({ template }: PodInfo, { cluster, namespaceLabels }: Snap
   const existingAntiAffinity = new DomainSums();
   for (const node of cluster.nodes) {
     for (const { template: other } of node.pods) {
-      const matches = (term: PodTerm) => termMatches(term, other, namespaceLabels);
+      const matches = (term: ParsedAffinityTerm) => affinityTermMatches(term, other, namespaceLabels);
       // For affinity, a pod must match all terms. For anti-affinity, any term is enough.
       if (affinity.length > 0 && affinity.every(matches)) {
         for (const term of affinity) affinityCounts.add(node, term, 1);
       }
       for (const term of antiAffinity) if (matches(term)) antiAffinityCounts.add(node, term, 1);
       for (const term of other.terms.antiAffinity) {
-        if (termMatches(term, template, namespaceLabels)) existingAntiAffinity.add(node, term, 1);
+        if (affinityTermMatches(term, template, namespaceLabels)) existingAntiAffinity.add(node, term, 1);
       }
     }
   }
   // The first pod of a workload with affinity to itself may go anywhere.
-  const isFirst = affinityCounts.isEmpty && affinity.every((term) => termMatches(term, template, namespaceLabels));
+  const isFirst =
+    affinityCounts.isEmpty && affinity.every((term) => affinityTermMatches(term, template, namespaceLabels));
   const refuse = (reason: string, isResolvable: boolean) => ({ reasons: [reason], isResolvable });
   return (node) => {
     const hasAffinity = affinity.every(
@@ -58,8 +59,8 @@ function prepareScore({ template }: PodInfo, { cluster, namespaceLabels, profile
   const sums = new DomainSums();
   for (const node of cluster.nodes) {
     for (const { template: other } of node.pods) {
-      const matchesOther = (term: PodTerm) => termMatches(term, other, namespaceLabels);
-      const matchesPod = (term: PodTerm) => termMatches(term, template, namespaceLabels);
+      const matchesOther = (term: ParsedAffinityTerm) => affinityTermMatches(term, other, namespaceLabels);
+      const matchesPod = (term: ParsedAffinityTerm) => affinityTermMatches(term, template, namespaceLabels);
       for (const term of preferredAffinity.filter(matchesOther)) sums.add(node, term, term.weight);
       for (const term of preferredAntiAffinity.filter(matchesOther)) sums.add(node, term, -term.weight);
       const { terms } = other;
@@ -82,14 +83,14 @@ function prepareScore({ template }: PodInfo, { cluster, namespaceLabels, profile
 class DomainSums {
   readonly #sums = new Map<string, number>();
 
-  add({ labels }: NodeInfo, { topologyKey }: PodTerm, by: number): void {
+  add({ labels }: NodeInfo, { topologyKey }: ParsedAffinityTerm, by: number): void {
     const value = getKey(labels, topologyKey);
     if (value === undefined) return;
     const domain = `${topologyKey}=${value}`;
     this.#sums.set(domain, (this.#sums.get(domain) ?? 0) + by);
   }
 
-  at({ labels }: NodeInfo, { topologyKey }: PodTerm): number {
+  at({ labels }: NodeInfo, { topologyKey }: ParsedAffinityTerm): number {
     const value = getKey(labels, topologyKey);
     return value === undefined ? 0 : (this.#sums.get(`${topologyKey}=${value}`) ?? 0);
   }

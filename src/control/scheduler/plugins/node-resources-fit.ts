@@ -1,7 +1,7 @@
 import { insufficientResourceReason } from "../decision/messages.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import { allocationScore } from "./resource-scores.ts";
-import { checkedRequests } from "../state/resources.ts";
+import { fitCheckedRequests } from "../state/resources.ts";
 import type { Plugin } from "./plugin.ts";
 
 /**
@@ -13,7 +13,7 @@ export const nodeResourcesFit: Plugin = {
   dependsOnNodeOnly: true,
   engine: { filter: "computed", score: "computed" },
   filter: ({ template }, { profile }) => {
-    const requests = checkedRequests(template.requests, profile.nodeResourcesFit);
+    const requests = fitCheckedRequests(template.requests, profile.nodeResourcesFit);
     return (node) => {
       const reasons: string[] = [];
       let isResolvable = true;

@@ -1,7 +1,7 @@
 /** Scores a node's resource usage with the pod added: integers from 0 to 100, rounded as upstream. Pure. */
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodTemplate } from "../state/pod-template.ts";
-import type { ScoringStrategy, ShapePoint, WeightedResource } from "../configuration/profile.ts";
+import type { ScoringStrategy, UtilizationShapePoint, WeightedResource } from "../configuration/profile.ts";
 
 const hundred = 100;
 /** Shape scores range from 0 to 10. */
@@ -43,8 +43,8 @@ function scoreOf({ type, requestedToCapacityRatio }: ScoringStrategy, used: numb
 }
 
 /** Interpolates linearly between the points, and is constant outside them. */
-export function interpolateShape(shape: readonly ShapePoint[], utilization: number): number {
-  const score = (point: ShapePoint) => (point.score * hundred) / shapeScoreMax;
+export function interpolateShape(shape: readonly UtilizationShapePoint[], utilization: number): number {
+  const score = (point: UtilizationShapePoint) => (point.score * hundred) / shapeScoreMax;
   const next = shape.findIndex((each) => utilization <= each.utilization);
   if (next <= 0) return shape.length === 0 ? 0 : score(shape.at(next)!);
   const from = shape[next - 1]!;

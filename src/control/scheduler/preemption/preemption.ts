@@ -5,7 +5,7 @@
 import { findCondition, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
 import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
 import { getKey } from "#lib/base/index.ts";
-import { hashName, tieRank } from "../decision/tie-break.ts";
+import { hashName, tieBreakRank } from "../decision/tie-break.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";
@@ -53,7 +53,7 @@ function isBeingPreempted({ pod, template }: PodInfo): boolean {
  * Reports whether victims preempted for any of these pods are still terminating. Until they are gone, nothing else is
  * preempted and the capacity stays reserved.
  */
-export function awaitsVictims(pods: readonly PodInfo[], cluster: ClusterState): boolean {
+export function isWaitingForVictims(pods: readonly PodInfo[], cluster: ClusterState): boolean {
   return pods.some((each) => {
     const nominated = cluster.nominatedNode(each.uid);
     return nominated !== undefined && preemptionIneligibleReason(each, nominated) !== undefined;
@@ -147,7 +147,7 @@ export function comparePreemptions(a: Preemption, b: Preemption, seed: number): 
     const difference = a.harm[part]! - b.harm[part]!;
     if (difference !== 0) return difference;
   }
-  const rank = (of: Preemption) => tieRank(of.nodeHash, seed);
+  const rank = (of: Preemption) => tieBreakRank(of.nodeHash, seed);
   return rank(a) - rank(b) || (a.nodeName < b.nodeName ? -1 : 1);
 }
 

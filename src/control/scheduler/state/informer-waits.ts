@@ -1,7 +1,7 @@
 /** Waits until the objects of an informer reach some state. */
 import type { Clock } from "#lib/base/index.ts";
 
-export class InformerWaits {
+export class InformerWaiters {
   readonly #clock: Clock;
   readonly #rejects = new Set<(reason: Error) => void>();
 

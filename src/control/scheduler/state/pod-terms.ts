@@ -16,7 +16,7 @@ export interface LabelledPod {
 
 export type NamespaceLabels = (namespace: string) => Labels;
 
-export interface PodTerm {
+export interface ParsedAffinityTerm {
   /** Equal for terms that differ only in weight. */
   readonly key: string;
   readonly topologyKey: string;
@@ -27,14 +27,14 @@ export interface PodTerm {
   readonly selector: Selector;
 }
 
-export interface PodTerms {
-  readonly affinity: readonly PodTerm[];
-  readonly antiAffinity: readonly PodTerm[];
-  readonly preferredAffinity: readonly PodTerm[];
-  readonly preferredAntiAffinity: readonly PodTerm[];
+export interface ParsedAffinityTerms {
+  readonly affinity: readonly ParsedAffinityTerm[];
+  readonly antiAffinity: readonly ParsedAffinityTerm[];
+  readonly preferredAffinity: readonly ParsedAffinityTerm[];
+  readonly preferredAntiAffinity: readonly ParsedAffinityTerm[];
 }
 
-export function affinityTermsOf(pod: Pod): PodTerms {
+export function affinityTermsOf(pod: Pod): ParsedAffinityTerms {
   const { podAffinity, podAntiAffinity } = pod.spec?.affinity ?? {};
   const required = (terms: readonly PodAffinityTerm[] = []) => terms.map((each) => podTerm(each, pod, 1));
   const preferred = (terms: readonly WeightedPodAffinityTerm[] = []) =>
@@ -48,7 +48,7 @@ export function affinityTermsOf(pod: Pod): PodTerms {
 }
 
 /** `owner` is the pod that declares the term. A term without namespaces applies to the owner's namespace. */
-function podTerm(term: PodAffinityTerm, owner: Pod, weight: number): PodTerm {
+function podTerm(term: PodAffinityTerm, owner: Pod, weight: number): ParsedAffinityTerm {
   const { namespaces = [], namespaceSelector, topologyKey } = term;
   const names = namespaces.length === 0 && !namespaceSelector ? [owner.metadata.namespace ?? ""] : namespaces;
   const ofNamespaces = namespaceSelector && selectorFromLabelSelector(namespaceSelector);
@@ -77,7 +77,11 @@ export function labelKeyRequirements(
   return present.map((key) => ({ key, operator, values: [labels![key]!] }));
 }
 
-export function termMatches(term: PodTerm, pod: LabelledPod, namespaceLabels: NamespaceLabels): boolean {
+export function affinityTermMatches(
+  term: ParsedAffinityTerm,
+  pod: LabelledPod,
+  namespaceLabels: NamespaceLabels,
+): boolean {
   const { namespaces, namespaceSelector, selector } = term;
   const isIn =
     namespaces.has(pod.namespace) ||

@@ -91,7 +91,7 @@ export function isExtendedResourceName(name: string): boolean {
 }
 
 /** Returns the requests that NodeResourcesFit checks: not 0, and not ignored by the profile. */
-export function checkedRequests(
+export function fitCheckedRequests(
   requests: Resources,
   ignored: { readonly ignoredResources: readonly string[]; readonly ignoredResourceGroups: readonly string[] },
 ): readonly (readonly [name: string, amount: number])[] {

@@ -13,7 +13,7 @@ import {
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import type { CSINode } from "#api/types/storage.v1.ts";
 import type { World } from "#lib/base/index.ts";
-import { InformerWaits } from "../state/informer-waits.ts";
+import { InformerWaiters } from "../state/informer-waits.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";
 import { isBound, annSelectedNode, type StorageLister } from "./claims.ts";
@@ -27,7 +27,7 @@ export class VolumeBinder {
   readonly lister: StorageLister;
   readonly #client: Client;
   readonly #claims: Informer<PersistentVolumeClaim>;
-  readonly #waits: InformerWaits;
+  readonly #waits: InformerWaiters;
   /** Names of the volumes reserved for pending PVCs. */
   readonly #taken = new Set<string>();
   /** The node selected for provisioning, by PVC key. */
@@ -43,7 +43,7 @@ export class VolumeBinder {
     const { client, world, informers, onChange } = options;
     this.#client = client;
     this.#claims = informers.informer(resourceReferences.persistentVolumeClaims);
-    this.#waits = new InformerWaits(world.clock);
+    this.#waits = new InformerWaiters(world.clock);
     this.lister = storageLister(informers, { taken: this.#taken, selectedNodes: this.#selectedNodes, onChange });
   }
 

@@ -2,12 +2,12 @@
 import type { ComponentChildren, ComponentType } from "preact";
 import { useEffect, useId, useState } from "preact/hooks";
 import { parseTime } from "#api/index.ts";
-import { roughDuration } from "../../model/format.ts";
-import type { Tone } from "../../model/summaries.ts";
-import { pageRefOfReference, type ObjectLinkTarget } from "../state/discovery.ts";
+import { approximateDuration } from "../../model/format.ts";
+import type { StatusTone } from "../../model/summaries.ts";
+import { pageRefForObjectRef, type ObjectLinkTarget } from "../state/discovery.ts";
 import { replaceRoute, hrefOf, route, viewedTimeMs } from "../state/navigation.ts";
 import { describeError, language, t } from "../state/preferences.ts";
-import { Icon, type IconName, toneIcons } from "./icon.tsx";
+import { Icon, type IconName, statusToneIcons } from "./icon.tsx";
 
 export interface ChildrenProps {
   readonly children?: ComponentChildren;
@@ -91,7 +91,7 @@ export function Button({ icon, label, look, href, onClick, isPressed, isDisabled
   );
 }
 
-export function StatusBadge({ tone, children }: ChildrenProps & { readonly tone: Tone }) {
+export function StatusBadge({ tone, children }: ChildrenProps & { readonly tone: StatusTone }) {
   return <span class={`status ${tone}`}>{children}</span>;
 }
 
@@ -121,7 +121,7 @@ export function Age({
 }) {
   const ms = typeof time === "number" ? time : parseTime(time);
   if (ms === undefined) return null;
-  const [count, unit] = roughDuration(viewedTimeMs() - ms);
+  const [count, unit] = approximateDuration(viewedTimeMs() - ms);
   const age = `${count}${t.units[unit]}`;
   // Format the tooltip on hover, because date formatting is slow and lists have many dates.
   const addTitle = ({ currentTarget }: Event) => ((currentTarget as HTMLElement).title = formatDateTime(ms));
@@ -133,7 +133,7 @@ export function Age({
 }
 
 export function ObjectLink({ to, children = to.name }: ChildrenProps & { readonly to: ObjectLinkTarget }) {
-  const pageRef = pageRefOfReference(to);
+  const pageRef = pageRefForObjectRef(to);
   return pageRef ? <a href={hrefOf(pageRef)}>{children}</a> : <span>{children}</span>;
 }
 
@@ -163,10 +163,10 @@ export function DescriptionList({
 
 export const chips = (texts: readonly string[]) => texts.map((text) => <span class="chip">{text}</span>);
 
-export function Notice({ tone, children }: ChildrenProps & { readonly tone: Tone }) {
+export function Notice({ tone, children }: ChildrenProps & { readonly tone: StatusTone }) {
   return (
     <div class={`notice ${tone}`} role={tone === "bad" ? "alert" : "status"}>
-      <Icon name={toneIcons[tone]} />
+      <Icon name={statusToneIcons[tone]} />
       <div>{children}</div>
     </div>
   );

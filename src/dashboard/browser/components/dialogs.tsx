@@ -5,7 +5,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { dismissToast, toastMessages, showToast } from "../state/messages.ts";
 import { describeError, t } from "../state/preferences.ts";
 import { Button, ErrorNotice, FormField, type ChildrenProps } from "./basics.tsx";
-import { Icon, toneIcons } from "./icon.tsx";
+import { Icon, statusToneIcons } from "./icon.tsx";
 
 interface ModalProps extends ChildrenProps {
   readonly label: string;
@@ -126,7 +126,7 @@ export function ToastList() {
     <div class="toasts" role="status">
       {toastMessages.value.map((message) => (
         <div key={message} class={`toast ${message.tone}`}>
-          <Icon name={toneIcons[message.tone]} />
+          <Icon name={statusToneIcons[message.tone]} />
           <span>{message.text}</span>
           <Button look="quiet" icon="close" label={t.close} onClick={() => dismissToast(message)} />
         </div>

@@ -113,7 +113,7 @@ const icons = {
 
 export type IconName = keyof typeof icons;
 
-export const toneIcons = { good: "fine", busy: "warning", bad: "critical", idle: "note" } as const;
+export const statusToneIcons = { good: "fine", busy: "warning", bad: "critical", idle: "note" } as const;
 
 export function Icon({ name }: { readonly name: IconName }) {
   return (

@@ -19,7 +19,7 @@ export {
   StatusBadge,
 } from "./basics.tsx";
 export { showConfirmation, runWithToast, useAsyncAction } from "./dialogs.tsx";
-export { Icon, toneIcons } from "./icon.tsx";
-export { useFiltered } from "./object-tables.tsx";
+export { Icon, statusToneIcons } from "./icon.tsx";
+export { useFilteredRows } from "./object-tables.tsx";
 export { ProblemList } from "./problems.tsx";
 export { type Column, Table } from "./table.tsx";

@@ -9,7 +9,7 @@ import type { ListState } from "../../model/live-list.ts";
 import { wellKnownResources } from "../../model/resources.ts";
 import { lastSeenMs, podState } from "../../model/summaries.ts";
 import type { CpuAndMemory } from "../../model/usage.ts";
-import { pageRefOfReference } from "../state/discovery.ts";
+import { pageRefForObjectRef } from "../state/discovery.ts";
 import type { UsageSamples } from "../state/measurements.ts";
 import { hrefOf, isViewingHistory, pageRefOf, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
@@ -17,7 +17,7 @@ import { Age, StatusBadge } from "./basics.tsx";
 import { type Column, Table, type TableProps } from "./table.tsx";
 
 /** Returns the rows that match the page's filter. `textOf` must return lowercase. */
-export function useFiltered<T>(rows: readonly T[], textOf: (row: T) => string): readonly T[] {
+export function useFilteredRows<T>(rows: readonly T[], textOf: (row: T) => string): readonly T[] {
   const { filter } = route.value;
   return useMemo(() => {
     const matches = filterMatcherOf(filter);
@@ -143,7 +143,7 @@ export function EventTable({
     [],
   );
   const hrefOfEvent = ({ involvedObject, metadata }: Event) =>
-    hrefOf(pageRefOfReference(involvedObject) ?? pageRefOf(wellKnownResources.events, metadata));
+    hrefOf(pageRefForObjectRef(involvedObject) ?? pageRefOf(wellKnownResources.events, metadata));
   return (
     <Table
       label={t.events}

@@ -1,13 +1,13 @@
 /** The problem list: what is wrong, since when, and how to fix it. */
 import { useState } from "preact/hooks";
-import type { Problem, RootProblem } from "#api/problems/index.ts";
-import { pageRefOfReference } from "../state/discovery.ts";
+import type { Problem, RootCauseProblem } from "#api/problems/index.ts";
+import { pageRefForObjectRef } from "../state/discovery.ts";
 import { dashboardHost } from "../state/host.ts";
 import { hrefOf, isViewingHistory } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 import { Age, Button, CopyableCommand, ObjectLink } from "./basics.tsx";
 import { Icon } from "./icon.tsx";
-import { RemedyButton } from "./remedy.tsx";
+import { QuickFixButton } from "./remedy.tsx";
 import { composition } from "../state/composition.ts";
 
 const shownAtFirst = 20;
@@ -41,12 +41,12 @@ export function ProblemList({ problems: all }: { readonly problems: readonly Pro
   );
 }
 
-function ProblemItem({ problem }: { readonly problem: RootProblem }) {
+function ProblemItem({ problem }: { readonly problem: RootCauseProblem }) {
   const { severity, object, since, detail, pods, command, code, consequences = [] } = problem;
   // Instance-specific remedies are only in English, so also show the translated general remedy.
   const { what, remedy } = composition.problemCatalog.explain({ ...problem, remedy: undefined }, t.problemTexts);
   const english = [detail, problem.remedy].filter(Boolean).join("\n");
-  const pod = pods && pageRefOfReference({ kind: "Pod", namespace: object.namespace, name: pods.names[0] });
+  const pod = pods && pageRefForObjectRef({ kind: "Pod", namespace: object.namespace, name: pods.names[0] });
   return (
     <li class={severity === "critical" ? "bad" : "busy"}>
       <Icon name={severity} />
@@ -83,7 +83,7 @@ function ProblemItem({ problem }: { readonly problem: RootProblem }) {
                 {t.nodeByNode}
               </Button>
             )}
-            <RemedyButton problem={problem} />
+            <QuickFixButton problem={problem} />
             {command && <CopyableCommand text={command} />}
           </div>
         )}

@@ -3,7 +3,7 @@ import { objectPath } from "#api/client/index.ts";
 import type { Problem } from "#api/problems/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { outOfServicePatch, remedyOf } from "../../model/remedies.ts";
+import { outOfServicePatch, quickFixFor } from "../../model/remedies.ts";
 import { wellKnownResources } from "../../model/resources.ts";
 import { confirmRolloutUndo } from "../object/rollback.ts";
 import { patch, requestJson } from "../state/api.ts";
@@ -12,8 +12,8 @@ import { t } from "../state/preferences.ts";
 import { Button } from "./basics.tsx";
 import { showConfirmation, runWithToast } from "./dialogs.tsx";
 
-export function RemedyButton({ problem: { command = "", object } }: { readonly problem: Problem }) {
-  const remedy = remedyOf(command);
+export function QuickFixButton({ problem: { command = "", object } }: { readonly problem: Problem }) {
+  const remedy = quickFixFor(command);
   switch (remedy?.type) {
     case undefined:
       return null;

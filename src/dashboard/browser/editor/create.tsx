@@ -4,9 +4,9 @@ import { collectionPath } from "#api/client/index.ts";
 import { groupVersion, isReason, type KubeObject } from "#api/index.ts";
 import type { Resource } from "../../model/resources.ts";
 import { Page } from "../components/basics.tsx";
-import { pathOfObject } from "../object/shared.tsx";
+import { objectApiPath } from "../object/shared.tsx";
 import { create, patch, requestJson, type WriteOptions } from "../state/api.ts";
-import { discover, resourceForKind, resourceNamed } from "../state/discovery.ts";
+import { discover, resourceForKind, findResourceByName } from "../state/discovery.ts";
 import { showToast } from "../state/messages.ts";
 import { navigateTo, hrefOf, namespace, pageRefOf, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
@@ -15,7 +15,7 @@ import { type ManifestChangePlan, ManifestEditor } from "./manifest-editor.tsx";
 /** The URL's filter parameter may name a resource to prefill. */
 export function CreateObjectPage() {
   const [typed, setTyped] = useState<string | undefined>(undefined);
-  const resource = resourceNamed(route.value.filter);
+  const resource = findResourceByName(route.value.filter);
   const skeleton = resource
     ? `apiVersion: ${groupVersion(resource)}\nkind: ${resource.kind}\nmetadata:\n  name: \n`
     : "";
@@ -68,7 +68,7 @@ function targetOf(object: KubeObject): Target {
 
 async function read({ resource, object }: Target): Promise<KubeObject | undefined> {
   if (!object.metadata.name) return undefined;
-  return requestJson<KubeObject>(pathOfObject(resource, object)).catch((error: unknown) => {
+  return requestJson<KubeObject>(objectApiPath(resource, object)).catch((error: unknown) => {
     if (isReason(error, "NotFound")) return undefined;
     throw error;
   });
@@ -77,5 +77,5 @@ async function read({ resource, object }: Target): Promise<KubeObject | undefine
 /** Apply requires a name, so an object with `generateName` is created instead. */
 function write({ resource, object }: Target, options: WriteOptions): Promise<KubeObject> {
   if (!object.metadata.name) return create(collectionPath(resource, object.metadata.namespace), object, options);
-  return patch(pathOfObject(resource, object), { type: "apply", body: object }, options);
+  return patch(objectApiPath(resource, object), { type: "apply", body: object }, options);
 }

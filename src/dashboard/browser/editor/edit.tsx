@@ -4,7 +4,7 @@ import { type KubeObject, twoWayMerge } from "#api/index.ts";
 import { type Patch, withoutServerMetadata } from "../../model/changes.ts";
 import { toYaml } from "../../model/manifests.ts";
 import { Button } from "../components/basics.tsx";
-import { pathOfObject } from "../object/shared.tsx";
+import { objectApiPath } from "../object/shared.tsx";
 import type { KindViewProps } from "../object/view.ts";
 import { patch, requestJson } from "../state/api.ts";
 import { showToast } from "../state/messages.ts";
@@ -18,7 +18,7 @@ export function EditObjectTab({ resource, object }: KindViewProps) {
   const draft = isViewingHistory.value ? undefined : typed;
   const original = draft?.original ?? object;
   const originalText = useMemo(() => toYaml(withoutServerMetadata(original, "with status")), [original]);
-  const path = pathOfObject(resource, object);
+  const path = objectApiPath(resource, object);
 
   async function plan([edited, ...more]: readonly KubeObject[]): Promise<ManifestChangePlan> {
     if (more.length > 0) throw new Error(t.onlyOneObject);

@@ -1,7 +1,7 @@
 /** The ports, mounts and environment of a pod template. The values in Secrets are never shown here. */
 import { useState } from "preact/hooks";
 import { objectPath } from "#api/client/index.ts";
-import { type PodSource, variableSourcesOf } from "#api/index.ts";
+import { type PodDependency, envFromDependenciesOf } from "#api/index.ts";
 import type { ConfigMap, Container, PodSpec } from "#api/types/core.v1.ts";
 import { mountsOf, type EnvVarSummary, envVarSummaryOf } from "../../model/containers.ts";
 import { Button, Card, chips, DescriptionList, ObjectLink } from "../components/basics.tsx";
@@ -32,7 +32,7 @@ function ContainerCard({ container, spec, namespace }: ContainersProps & { reado
   const { name, image, ports = [], env = [] } = container;
   const [isRevealed, setRevealed] = useState(false);
   const variables = [...useImportedVariables(container, namespace), ...env.map(envVarSummaryOf)];
-  const link = (source: PodSource) => (
+  const link = (source: PodDependency) => (
     <ObjectLink to={{ ...source, namespace }}>
       {source.kind} {source.name}
     </ObjectLink>
@@ -78,7 +78,7 @@ function ContainerCard({ container, spec, namespace }: ContainersProps & { reado
 
 /** Returns the variables from `envFrom`, without their values. An object that cannot be read is shown as `*`. */
 function useImportedVariables(container: Container, namespace: string | undefined): readonly EnvVarSummary[] {
-  const sources = variableSourcesOf(container);
+  const sources = envFromDependenciesOf(container);
   const paths = sources.map((source) =>
     withQuery(objectPath(resourceForKind(source)!, { namespace, name: source.name }), { at: selectedTime.value }),
   );

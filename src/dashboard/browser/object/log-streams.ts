@@ -5,7 +5,7 @@ import { type LogLine, LogReader, type LogSource } from "../../model/log-lines.t
 import { wellKnownResources } from "../../model/resources.ts";
 import { request, runSocket, withQuery } from "../state/api.ts";
 import { clock } from "../state/clock.ts";
-import { pathOfObject } from "./shared.tsx";
+import { objectApiPath } from "./shared.tsx";
 
 const tailLines = "1000";
 
@@ -51,7 +51,7 @@ export class LogStreams {
     const { signal } = stream.end;
     this.#streams.set(id, stream);
     const reader = new LogReader(`${pod.metadata.name}/${container}`);
-    const path = withQuery(pathOfObject(wellKnownResources.pods, pod, "log"), {
+    const path = withQuery(objectApiPath(wellKnownResources.pods, pod, "log"), {
       container,
       timestamps: "true",
       tailLines,

@@ -1,6 +1,6 @@
 import { useMemo } from "preact/hooks";
 import { ApiError, keyOf, type KubeList } from "#api/index.ts";
-import { podPathsOf, serverPathsOf } from "#api/kubun/index.ts";
+import { podNetworkPathsOf, serverNetworkPathsOf } from "#api/kubun/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { formatBinaryBytes } from "#lib/base/index.ts";
 import { drainPlan, specPatch } from "../../model/changes.ts";
@@ -16,7 +16,7 @@ import { request, requestJson } from "../state/api.ts";
 import { resourceListPath, useObjects } from "../state/lists.ts";
 import { useUsageSamples } from "../state/measurements.ts";
 import { t } from "../state/preferences.ts";
-import { patchViewedObject, ObjectProblems, pathOfObject } from "./shared.tsx";
+import { patchViewedObject, ObjectProblems, objectApiPath } from "./shared.tsx";
 import type { ObjectAction, KindView, KindViewProps } from "./view.ts";
 
 export const nodeView: KindView<Node> = {
@@ -78,7 +78,7 @@ async function evict(pod: Pod): Promise<readonly string[]> {
     deleteOptions: { preconditions: { uid } },
   };
   try {
-    await request(pathOfObject(wellKnownResources.pods, pod, "eviction"), { method: "POST", body });
+    await request(objectApiPath(wellKnownResources.pods, pod, "eviction"), { method: "POST", body });
     return [];
   } catch (error) {
     // 404 and 409 mean that the pod is already gone.
@@ -155,7 +155,7 @@ function Summary({ object: node }: KindViewProps<Node>) {
 }
 
 function ServerPaths({ node }: { readonly node: Node }) {
-  const paths = serverPathsOf(node);
+  const paths = serverNetworkPathsOf(node);
   if (paths.length === 0) return null;
   return (
     <Card title={t.serverPaths}>
@@ -170,7 +170,7 @@ function ServerPaths({ node }: { readonly node: Node }) {
 }
 
 function PodPaths({ node }: { readonly node: Node }) {
-  const paths = podPathsOf(node);
+  const paths = podNetworkPathsOf(node);
   if (paths.length === 0) return null;
   return (
     <Card title={t.podNetwork}>

@@ -1,7 +1,7 @@
 /** The detail page for an object of any kind. */
 import { useRef } from "preact/hooks";
 import { type ConditionLike, groupVersion, type KubeObject, labelPairs } from "#api/index.ts";
-import { shownAnnotations } from "../../model/changes.ts";
+import { visibleAnnotations } from "../../model/changes.ts";
 import { flattenObjectFields } from "../../model/fields.ts";
 import { wellKnownResources, type Resource } from "../../model/resources.ts";
 import { formatRoute, type ObjectPageRef, type TabName } from "../../model/routes.ts";
@@ -168,7 +168,7 @@ function Common({ object }: KindViewProps) {
             [
               t.annotations,
               chips(
-                labelPairs(shownAnnotations(object)).map((text) =>
+                labelPairs(visibleAnnotations(object)).map((text) =>
                   text.length > 200 ? `${text.slice(0, 200)}…` : text,
                 ),
               ),

@@ -1,5 +1,5 @@
 import type { Container, ContainerStatus, Pod } from "#api/types/core.v1.ts";
-import { podState, type Tone, workloadOfPod } from "../../model/summaries.ts";
+import { podState, type StatusTone, workloadOfPod } from "../../model/summaries.ts";
 import { requestsOf } from "../../model/usage.ts";
 import { Age, Card, chips, DescriptionList, ObjectLink, StatusBadge } from "../components/basics.tsx";
 import { UsageCharts } from "../components/usage.tsx";
@@ -109,7 +109,7 @@ function ContainerCard({
 }
 
 /** Uses the API's reason strings, as kubectl does. */
-function stateOf(status: ContainerStatus | undefined): readonly [Tone, string | undefined] {
+function stateOf(status: ContainerStatus | undefined): readonly [StatusTone, string | undefined] {
   const { running, waiting, terminated } = status?.state ?? {};
   if (running) return [status?.ready ? "good" : "busy", "Running"];
   if (terminated) return [terminated.exitCode === 0 ? "idle" : "bad", terminated.reason];

@@ -1,6 +1,6 @@
 /** Rolls a workload back to an earlier revision. */
 import { objectPath } from "#api/client/index.ts";
-import { findDeletedSources, formatLabelSelector, type KubeList, type PodSource } from "#api/index.ts";
+import { findDeletedPodDependencies, formatLabelSelector, type KubeList, type PodDependency } from "#api/index.ts";
 import type { ControllerRevision, Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import { lookupTable } from "#lib/base/index.ts";
 import { previousVersionOf, type Revision, revisionsOf } from "../../model/changes.ts";
@@ -38,10 +38,10 @@ export async function confirmRolloutUndo(props: KindViewProps<Deployment>): Prom
 export function confirmRollback({ resource, object }: KindViewProps, { number, template, rollback }: Revision): void {
   const { name = "", namespace } = object.metadata;
   const accept = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
-  const get = (source: PodSource) =>
+  const get = (source: PodDependency) =>
     request(objectPath(resourceForKind({ kind: source.kind })!, { name: source.name, namespace }), { accept });
   const act = async () => {
-    const missing = template?.spec ? await findDeletedSources(template.spec, get) : [];
+    const missing = template?.spec ? await findDeletedPodDependencies(template.spec, get) : [];
     if (missing.length > 0) throw new Error(t.revisionLacks(missing.join(", ")));
     await patch(objectPath(resource, { name, namespace }), rollback);
     return t.rolloutStarted(name);

@@ -2,7 +2,7 @@
 import { useMemo } from "preact/hooks";
 import { objectPath } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
-import type { CoreState } from "#api/problems/index.ts";
+import type { CoreClusterState } from "#api/problems/index.ts";
 import type { Patch } from "../../model/changes.ts";
 import { wellKnownResources, type Resource } from "../../model/resources.ts";
 import { ProblemList } from "../components/problems.tsx";
@@ -12,7 +12,7 @@ import { viewedTimeMs } from "../state/navigation.ts";
 import type { KindViewProps } from "./view.ts";
 import { composition } from "../state/composition.ts";
 
-export function pathOfObject(
+export function objectApiPath(
   resource: Resource,
   { metadata: { name = "", namespace } }: KubeObject,
   subresource?: string,
@@ -24,10 +24,10 @@ export const patchViewedObject = (
   { resource, object }: KindViewProps,
   body: Patch,
   subresource?: string,
-): Promise<unknown> => patch(pathOfObject(resource, object, subresource), body);
+): Promise<unknown> => patch(objectApiPath(resource, object, subresource), body);
 
 interface OwnProblemsProps {
-  readonly state: CoreState;
+  readonly state: CoreClusterState;
   readonly namespace: string | undefined;
   /** Shows only the problems of this kind. */
   readonly only?: string;

@@ -11,7 +11,7 @@ import { Button, EmptyState, ErrorNotice, Loading, Notice, Select } from "../com
 import { create, runSocket } from "../state/api.ts";
 import { type ListSelector, useObjects, useAbortableEffect } from "../state/lists.ts";
 import { styleToken, t } from "../state/preferences.ts";
-import { pathOfObject } from "./shared.tsx";
+import { objectApiPath } from "./shared.tsx";
 
 /** The first byte of each `v4.channel.k8s.io` message. */
 const channel = { stdin: 0, stdout: 1, status: 3, resize: 4 } as const;
@@ -105,7 +105,7 @@ async function connect(
   const query = new URLSearchParams({ container, stdin: "true", stdout: "true", tty: "true" });
   for (const word of shell) query.append("command", word);
   let status: Status | undefined;
-  await runSocket(`${pathOfObject(wellKnownResources.pods, pod, "exec")}?${query}`, {
+  await runSocket(`${objectApiPath(wellKnownResources.pods, pod, "exec")}?${query}`, {
     protocol: "v4.channel.k8s.io",
     signal: ended,
     onOpen(send) {

@@ -2,7 +2,7 @@
 import { collectionPath } from "#api/client/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { CronJob } from "#api/types/batch.v1.ts";
-import { imagePatch, manualJob, restartPatch, specPatch } from "../../model/changes.ts";
+import { imagePatch, jobFromCronJob, restartPatch, specPatch } from "../../model/changes.ts";
 import { wellKnownResources } from "../../model/resources.ts";
 import { workloadPodTemplate, type Workload } from "../../model/summaries.ts";
 import { showConfirmation } from "../components/dialogs.tsx";
@@ -25,7 +25,7 @@ export function workloadActions(props: KindViewProps<Deployment>): readonly Obje
 export function cronJobActions(props: KindViewProps<CronJob>): readonly ObjectAction[] {
   const { metadata, spec } = props.object;
   const run = () =>
-    create(collectionPath(wellKnownResources.jobs, metadata.namespace), manualJob(props.object)).then(() =>
+    create(collectionPath(wellKnownResources.jobs, metadata.namespace), jobFromCronJob(props.object)).then(() =>
       t.jobStarted(nameOf(props)),
     );
   return [{ icon: "deploy", label: t.runNow, run }, setImage(props), pause(props, "suspend", spec?.suspend)];

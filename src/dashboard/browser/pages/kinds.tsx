@@ -4,11 +4,11 @@ import type { DiscoveredResource } from "#api/client/index.ts";
 import { groupVersion, keyOf, type KubeObject } from "#api/index.ts";
 import type { ListMeta } from "#api/types/meta.v1.ts";
 import { sleep } from "#lib/base/index.ts";
-import { isNonRetryableError, type ListState, loadingList } from "../../model/live-list.ts";
+import { isNonRetryableError, type ListState, loadingListState } from "../../model/live-list.ts";
 import { type Resource, resourceName } from "../../model/resources.ts";
 import { searchText } from "../../model/summaries.ts";
 import { Button, FilterInput, Page } from "../components/basics.tsx";
-import { ageColumn, RowCount, nameColumn, namespaceColumn, useFiltered } from "../components/object-tables.tsx";
+import { ageColumn, RowCount, nameColumn, namespaceColumn, useFilteredRows } from "../components/object-tables.tsx";
 import { type Column, Table } from "../components/table.tsx";
 import { RowActions } from "../object/actions.tsx";
 import { navigationItems } from "../shell/destinations.ts";
@@ -22,7 +22,7 @@ import { t } from "../state/preferences.ts";
 export function KindsPage() {
   useEffect(() => void discover(), []);
   const all = useMemo(listableResources, [discoveredResources.value]);
-  const rows = useFiltered(all, (each) =>
+  const rows = useFilteredRows(all, (each) =>
     `${each.kind} ${resourceName(each)} ${each.shortNames.join(" ")}`.toLowerCase(),
   );
   const columns = useMemo(
@@ -65,7 +65,7 @@ interface Row extends KubeObject {
 
 export function GenericList({ resource }: { readonly resource: Resource }) {
   const { definitions, ...list } = useServerTable(resourceListPath(resource));
-  const rows = useFiltered(list.items, (row) => searchText(row, ...row.cells));
+  const rows = useFilteredRows(list.items, (row) => searchText(row, ...row.cells));
   const hasNamespace = resource.namespaced && namespace.value === "";
   const columns = useMemo(
     (): readonly Column<Row>[] => [
@@ -121,7 +121,7 @@ type TableState = ListState<Row> & { readonly definitions: ServerTable["columnDe
 
 /** A WebSocket watch cannot request a Table, so the watch only signals a change and the table is then refetched. */
 function useServerTable(path: string): TableState {
-  const [state, setState] = useState<TableState>({ ...loadingList, definitions: [] });
+  const [state, setState] = useState<TableState>({ ...loadingListState, definitions: [] });
   const time = selectedTime.value;
   useAbortableEffect(
     async (ended) => {
@@ -139,7 +139,7 @@ function useServerTable(path: string): TableState {
             sleep(clock, Math.max(500, 10 * (clock.monotonicMs() - startMs))),
           ]);
         } catch (error) {
-          if (!ended.aborted) setState({ ...loadingList, definitions: [], error });
+          if (!ended.aborted) setState({ ...loadingListState, definitions: [], error });
           await sleep(clock, isNonRetryableError(error) ? 60_000 : 3_000);
         }
       }

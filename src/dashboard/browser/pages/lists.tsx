@@ -15,7 +15,7 @@ import {
   eventText,
   nameColumn,
   PodTable,
-  useFiltered,
+  useFilteredRows,
 } from "../components/object-tables.tsx";
 import { type Column, Table } from "../components/table.tsx";
 import { RowActions } from "../object/actions.tsx";
@@ -26,7 +26,7 @@ import { t } from "../state/preferences.ts";
 
 export function PodsPage() {
   const list = useObjects(wellKnownResources.pods);
-  const rows = useFiltered(list.items, (pod) => podState(pod).text);
+  const rows = useFilteredRows(list.items, (pod) => podState(pod).text);
   return (
     <Page
       title={t.pods}
@@ -48,7 +48,7 @@ export function PodsPage() {
 export function EventsPage() {
   const [isWarningsOnly, setWarningsOnly] = useState(false);
   const list = useObjects(wellKnownResources.events, isWarningsOnly ? { fieldSelector: "type=Warning" } : {});
-  const rows = useFiltered(list.items, eventText);
+  const rows = useFilteredRows(list.items, eventText);
   const toggle = (
     <Button icon="warning" isPressed={isWarningsOnly} onClick={() => setWarningsOnly(!isWarningsOnly)}>
       {t.warningsOnly}
@@ -69,7 +69,7 @@ export function EventsPage() {
 export function NodesPage() {
   const list = useObjects(wellKnownResources.nodes);
   const measurements = useUsageSamples("nodes");
-  const rows = useFiltered(list.items, (node) =>
+  const rows = useFilteredRows(list.items, (node) =>
     searchText(node, t.nodeStates[nodeState(node).state], addressOf(node)),
   );
   const columns = useMemo(

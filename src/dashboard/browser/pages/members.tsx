@@ -1,6 +1,6 @@
 /** The Raft members page, which shows the same information as `agent member list`. */
 import type { StoreMember } from "#api/problems/index.ts";
-import type { Tone } from "../../model/summaries.ts";
+import type { StatusTone } from "../../model/summaries.ts";
 import { DescriptionList, ErrorNotice, Loading, Notice, ObjectLink, Page, StatusBadge } from "../components/basics.tsx";
 import { requestJson } from "../state/api.ts";
 import { useAsyncResult } from "../state/lists.ts";
@@ -43,7 +43,7 @@ function Quorum({ members }: { readonly members: readonly Member[] }) {
   if (!voters.some(({ role }) => role === "leader"))
     return <Notice tone="bad">{t.noLeader(needed, voters.length)}</Notice>;
   const active = voters.filter(({ isActive }) => isActive !== false).length;
-  const tone: Tone = active < voters.length ? "busy" : active > needed ? "good" : "idle";
+  const tone: StatusTone = active < voters.length ? "busy" : active > needed ? "good" : "idle";
   return (
     <Notice tone={tone}>{t.quorum({ active, voters: voters.length, spare: Math.max(0, active - needed) })}</Notice>
   );
@@ -52,7 +52,7 @@ function Quorum({ members }: { readonly members: readonly Member[] }) {
 function MemberCard({ name, role, id, address, apiAddress, zone, behind, isActive, lostEntries }: Member) {
   // Only a leader knows which members are responding.
   const isUnknown = isActive === undefined && role !== "leader";
-  const tone: Tone = isActive === false ? "bad" : role === "joining" ? "busy" : isUnknown ? "idle" : "good";
+  const tone: StatusTone = isActive === false ? "bad" : role === "joining" ? "busy" : isUnknown ? "idle" : "good";
   return (
     <section class={`card ${role === "leader" ? "leader" : ""}`}>
       <div class="card-head">

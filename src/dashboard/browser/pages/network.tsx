@@ -7,7 +7,7 @@ import { wellKnownResources } from "../../model/resources.ts";
 import {
   layOutTopology,
   topologyNodesOf,
-  type PlacedTopologyNode,
+  type PositionedTopologyNode,
   type PodGroup,
   podGroups,
 } from "../../model/topology.ts";
@@ -22,7 +22,7 @@ import {
   StatusBadge,
 } from "../components/basics.tsx";
 import { Icon } from "../components/icon.tsx";
-import { pageRefOfReference } from "../state/discovery.ts";
+import { pageRefForObjectRef } from "../state/discovery.ts";
 import { useObjects } from "../state/lists.ts";
 import { hrefOf, namespace, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
@@ -62,7 +62,7 @@ const rowHeight = 64;
 const boxWidth = 26;
 const columnStep = 37;
 
-function Picture({ boxes: all }: { readonly boxes: readonly PlacedTopologyNode[] }) {
+function Picture({ boxes: all }: { readonly boxes: readonly PositionedTopologyNode[] }) {
   const [pointed, setPointed] = useState<string | undefined>(undefined);
   const boxes = new Map(all.filter(({ row }) => row < rowsMax).map((box) => [box.id, box]));
   const height = (Math.max(0, ...[...boxes.values()].map(({ row }) => row)) + 1) * rowHeight;
@@ -96,7 +96,7 @@ function Picture({ boxes: all }: { readonly boxes: readonly PlacedTopologyNode[]
             <a
               key={box.id}
               class="box"
-              href={hrefOf(pageRefOfReference(box.object) ?? { page: "network" })}
+              href={hrefOf(pageRefForObjectRef(box.object) ?? { page: "network" })}
               style={{ left: `${box.column * columnStep}%`, width: `${boxWidth}%`, top: `${box.row * rowHeight}px` }}
               onPointerEnter={() => setPointed(box.id)}
               onFocus={() => setPointed(box.id)}
@@ -118,7 +118,7 @@ function Picture({ boxes: all }: { readonly boxes: readonly PlacedTopologyNode[]
   );
 }
 
-function curve(from: PlacedTopologyNode, to: PlacedTopologyNode): string {
+function curve(from: PositionedTopologyNode, to: PositionedTopologyNode): string {
   const startX = from.column * columnStep + boxWidth;
   const endX = to.column * columnStep;
   const [startY, endY] = [from, to].map(({ row }) => row * rowHeight + 26);

@@ -2,10 +2,10 @@
 import type { ComponentChildren } from "preact";
 import { useMemo } from "preact/hooks";
 import { keyOf } from "#api/index.ts";
-import type { CoreState } from "#api/problems/index.ts";
+import type { CoreClusterState } from "#api/problems/index.ts";
 import { wellKnownResources } from "../../model/resources.ts";
 import type { PageRef } from "../../model/routes.ts";
-import { isPodCompleted, nodeState, podState, type Tone, workloadSummary } from "../../model/summaries.ts";
+import { isPodCompleted, nodeState, podState, type StatusTone, workloadSummary } from "../../model/summaries.ts";
 import { allocatableOf, sumCpuAndMemory } from "../../model/usage.ts";
 import { Button, Card, EmptyState, ErrorNotice, Loading, Notice, Page } from "../components/basics.tsx";
 import { EventTable } from "../components/object-tables.tsx";
@@ -69,7 +69,7 @@ function HealthNotice({ problems, isComplete, refused, error }: ProblemsState) {
   );
 }
 
-function Tiles({ state }: { readonly state: CoreState }) {
+function Tiles({ state }: { readonly state: CoreClusterState }) {
   const { nodes, pods, deployments, statefulSets, daemonSets } = state;
   const podTones = useMemo(() => pods?.filter((pod) => !isPodCompleted(pod)).map((pod) => podState(pod).tone), [pods]);
   const workloadTones = Object.entries({
@@ -100,7 +100,7 @@ function Tiles({ state }: { readonly state: CoreState }) {
 
 interface TileProps {
   readonly pageRef: PageRef;
-  readonly tones: readonly Tone[];
+  readonly tones: readonly StatusTone[];
   readonly children: ComponentChildren;
 }
 
@@ -121,7 +121,7 @@ function Tile({ pageRef, tones, children }: TileProps) {
   );
 }
 
-function ClusterUsage({ state: { nodes = [] } }: { readonly state: CoreState }) {
+function ClusterUsage({ state: { nodes = [] } }: { readonly state: CoreClusterState }) {
   return (
     <UsageCharts
       subject={{ nodes: nodes.map(keyOf) }}
@@ -131,6 +131,6 @@ function ClusterUsage({ state: { nodes = [] } }: { readonly state: CoreState }) 
   );
 }
 
-function NamespaceUsage({ state: { pods = [] } }: { readonly state: CoreState }) {
+function NamespaceUsage({ state: { pods = [] } }: { readonly state: CoreClusterState }) {
   return <UsageCharts subject={usageScopeOf(pods)} measurements={useUsageSamples("pods")} />;
 }

@@ -5,7 +5,7 @@ import type { Resource } from "../../model/resources.ts";
 import type { PageName, PageRef } from "../../model/routes.ts";
 import { EmptyState, lazy, Loading, Page } from "../components/basics.tsx";
 import { ObjectPage } from "../object/object-page.tsx";
-import { discoveredResources, resourceNamed } from "../state/discovery.ts";
+import { discoveredResources, findResourceByName } from "../state/discovery.ts";
 import { t } from "../state/preferences.ts";
 import { GenericList, KindsPage } from "./kinds.tsx";
 import { EventsPage, NodesPage, PodsPage } from "./lists.tsx";
@@ -44,7 +44,7 @@ export function PageRouter({ pageRef }: { readonly pageRef: PageRef | undefined 
     const Named = pages[pageRef.page];
     return <Named />;
   }
-  const resource = resourceNamed(pageRef.resource);
+  const resource = findResourceByName(pageRef.resource);
   if (resource === undefined) {
     return discoveredResources.value ? (
       <Page title={t.notFound}>

@@ -12,7 +12,7 @@ import {
   workloadSummary,
 } from "../../model/summaries.ts";
 import { Button, FilterInput, Page, StatusBadge } from "../components/basics.tsx";
-import { ageColumn, RowCount, nameColumn, namespaceColumn, useFiltered } from "../components/object-tables.tsx";
+import { ageColumn, RowCount, nameColumn, namespaceColumn, useFilteredRows } from "../components/object-tables.tsx";
 import { type Column, Table } from "../components/table.tsx";
 import { RowActions } from "../object/actions.tsx";
 import { useObjects } from "../state/lists.ts";
@@ -44,7 +44,9 @@ export function WorkloadsPage() {
       ),
     lists,
   );
-  const rows = useFiltered(all, (row) => searchText(row, row.resource.kind, t.workloadStates[row.state], row.images));
+  const rows = useFilteredRows(all, (row) =>
+    searchText(row, row.resource.kind, t.workloadStates[row.state], row.images),
+  );
   const state = {
     isComplete: lists.every(({ isComplete }) => isComplete),
     error: lists.find(({ error }) => error)?.error,

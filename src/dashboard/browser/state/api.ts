@@ -12,7 +12,7 @@ import { showToast } from "./messages.ts";
 export const token = signal("");
 
 /** Set when the server returns 401. */
-export const isTokenRefused = signal(false);
+export const isTokenRejected = signal(false);
 
 export interface RequestOptions {
   readonly method?: string;
@@ -38,7 +38,7 @@ export async function request(path: string, options: RequestOptions = {}): Promi
   syncServerTime(response.headers.get("date"));
   if (method !== "GET") for (const text of parseWarningHeader(response.headers.get("warning"))) showToast(text, "busy");
   if (response.ok) return response;
-  if (response.status === 401) isTokenRefused.value = true;
+  if (response.status === 401) isTokenRejected.value = true;
   const status = (await response.json().catch(() => undefined)) as Status | undefined;
   throw new ApiError({ metadata: {}, message: `HTTP ${response.status}`, ...status, code: response.status });
 }

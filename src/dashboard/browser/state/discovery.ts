@@ -28,7 +28,7 @@ const resources = (): readonly Resource[] => [
   ...(discoveredResources.value ?? []),
 ];
 
-export const resourceNamed = (name: string): Resource | undefined =>
+export const findResourceByName = (name: string): Resource | undefined =>
   resources().find((each) => resourceName(each) === name);
 
 export const resourceForKind = (name: KindName): Resource | undefined => resourceOfKind(resources(), name);
@@ -39,7 +39,7 @@ export interface ObjectLinkTarget extends KindName {
 }
 
 /** Returns undefined if the kind is unknown. */
-export function pageRefOfReference(reference: ObjectLinkTarget): ObjectPageRef | undefined {
+export function pageRefForObjectRef(reference: ObjectLinkTarget): ObjectPageRef | undefined {
   const resource = resourceForKind(reference);
   return resource && reference.name ? pageRefOf(resource, reference) : undefined;
 }

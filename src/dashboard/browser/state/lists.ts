@@ -10,7 +10,7 @@ import {
   type ListSource,
   type ListState,
   LiveList,
-  loadingList,
+  loadingListState,
 } from "../../model/live-list.ts";
 import type { Resource } from "../../model/resources.ts";
 import type { ListSelector } from "../../model/selection.ts";
@@ -69,7 +69,7 @@ function sharedList(path: string, time: string): SharedList {
   const key = `${time} ${path}`;
   const existing = lists.get(key);
   if (existing) return existing;
-  const state = signal<ListState<KubeObject>>(loadingList);
+  const state = signal<ListState<KubeObject>>(loadingListState);
   const list = new LiveList(sourceOf(path, time), { clock, random: { float: Math.random } }, (next) => {
     state.value = next;
     noteInterruption(key, time === "" && next.error !== undefined && !isNonRetryableError(next.error));

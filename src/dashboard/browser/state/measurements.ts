@@ -5,17 +5,17 @@ import type { Pod } from "#api/types/core.v1.ts";
 import type { NodeMetrics, PodMetrics } from "#api/types/metrics.v1beta1.ts";
 import {
   extendUsageHistory,
-  type TimedUsage,
+  type TimestampedUsage,
   usageFromMetrics,
   type UsageDataPoint,
   sumCpuAndMemory,
-  sumOfSeries,
+  sumUsageSeries,
 } from "../../model/usage.ts";
 import { requestJson, requestList } from "./api.ts";
 import { resourceListPath, type ListSelector, useAsyncResult } from "./lists.ts";
 import { isViewingHistory } from "./navigation.ts";
 
-export type UsageSamples = ReadonlyMap<string, TimedUsage>;
+export type UsageSamples = ReadonlyMap<string, TimestampedUsage>;
 
 const none: UsageSamples = new Map();
 
@@ -68,6 +68,6 @@ export function useUsage({ nodes, pods }: UsageScope, measurements: UsageSamples
     const series = (histories ?? []).flatMap((each) =>
       !each ? [] : (pods?.map((key) => each.pods[key] ?? []) ?? [each.node]),
     );
-    return extendUsageHistory(sumOfSeries(series), own.current);
+    return extendUsageHistory(sumUsageSeries(series), own.current);
   }, [histories, measurements, (pods ?? nodes).join()]);
 }

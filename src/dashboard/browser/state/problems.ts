@@ -1,7 +1,7 @@
 /** Computes the problems in the cluster or one namespace, using the same rules as `agent status`. */
 import { useMemo } from "preact/hooks";
 import { isReason, type KubeList } from "#api/index.ts";
-import type { CoreState, Problem, ProblemSource } from "#api/problems/index.ts";
+import type { CoreClusterState, Problem, ProblemSource } from "#api/problems/index.ts";
 import { isNonRetryableError } from "../../model/live-list.ts";
 import { requestJson, withQuery } from "./api.ts";
 import { useList, useAsyncResult } from "./lists.ts";
@@ -9,7 +9,7 @@ import { selectedTime, viewedTimeMs } from "./navigation.ts";
 import { composition } from "./composition.ts";
 
 export interface ProblemsState {
-  readonly state: CoreState;
+  readonly state: CoreClusterState;
   readonly problems: readonly Problem[];
   /** True once all sources have responded. */
   readonly isComplete: boolean;
@@ -31,7 +31,7 @@ export function useProblems(namespace: string): ProblemsState {
   // Throttle, because lists change several times a second and the rules read every pod.
   const period = Math.floor(viewedTimeMs() / periodMs);
   const found = useMemo(() => {
-    const state: CoreState = Object.fromEntries(sources.map(({ name, value }) => [name, value]));
+    const state: CoreClusterState = Object.fromEntries(sources.map(({ name, value }) => [name, value]));
     return { state, problems: composition.problemCatalog.find(state, { nowMs: viewedTimeMs(), namespace }) };
   }, [period, namespace, ...values.map((value) => (selectedTime.value === "" ? value === undefined : value))]);
   return {

@@ -2,7 +2,7 @@
 import { effect, signal } from "@preact/signals";
 import { ApiError } from "#api/index.ts";
 import type { SelfSubjectReview } from "#api/types/authentication.v1.ts";
-import { isTokenRefused, request, requestJson, token } from "./api.ts";
+import { isTokenRejected, request, requestJson, token } from "./api.ts";
 
 export type SignOutReason = "linkRefused" | "tokenRefused" | "expired" | "unreachable";
 
@@ -63,7 +63,7 @@ async function tryToken(candidate: string): Promise<SignOutReason | undefined> {
     const path = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
     const { status } = await requestJson<SelfSubjectReview>(path, { method: "POST", body: {} });
     storage.setItem(storageKey, candidate);
-    isTokenRefused.value = false;
+    isTokenRejected.value = false;
     session.value = { type: "signedIn", user: status?.userInfo?.username ?? "" };
     return undefined;
   } catch (error) {
@@ -75,7 +75,7 @@ async function tryToken(candidate: string): Promise<SignOutReason | undefined> {
 
 // After the reload, the token is rejected again and the sign-in page says so.
 effect(() => {
-  if (isTokenRefused.value && session.peek().type === "signedIn") location.reload();
+  if (isTokenRejected.value && session.peek().type === "signedIn") location.reload();
 });
 
 // Pasting a sign-in link into this page's address bar changes only the fragment, which does not reload.

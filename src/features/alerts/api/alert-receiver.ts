@@ -2,7 +2,7 @@
 import {
   conditionsProperty,
   defineBundledKind,
-  describedString,
+  describedStringProperty,
   arrayProperty,
   objectProperty,
   readyColumn,
@@ -67,15 +67,15 @@ export const { reference: alertReceivers, definition: alertReceiverDefinition } 
   columns: [{ name: "Format", type: "string", jsonPath: ".spec.format" }, readyColumn],
   spec: objectProperty(
     {
-      format: { ...describedString("The message format."), enum: [...alertFormats] },
+      format: { ...describedStringProperty("The message format."), enum: [...alertFormats] },
       secretName: {
-        ...describedString(
+        ...describedStringProperty(
           `Name of the Secret in ${alertSecretNamespace} that holds the webhook URL under the key url.`,
         ),
         pattern: "^[a-z0-9][-a-z0-9.]{0,252}$",
       },
       minSeverity: { ...severity, description: "The lowest severity to send. With critical, warnings are not sent." },
-      testRequest: { ...describedString("Changing this value sends a test message."), maxLength: 100 },
+      testRequest: { ...describedStringProperty("Changing this value sends a test message."), maxLength: 100 },
     },
     ["format", "secretName"],
   ),

@@ -14,10 +14,10 @@ export const alerts = defineHostComponent({
   onError: "restart",
   condition: ({ receivers }, signal) => waitForFirstReceiver(receivers, signal),
   async start({ world, config: { clusterDomain }, apiServer, identity, receivers, leaderKey, extensions }) {
-    const { startLeaderSender } = await import("../controllers/index.ts");
+    const { startLeaderAlertSender } = await import("../controllers/index.ts");
     const client = apiServer.clientFor({ user: alertUser, userAgent: "agent", leaderKey });
     const { clusterId } = identity.cluster;
-    const sender = startLeaderSender({
+    const sender = startLeaderAlertSender({
       world,
       catalog: extensions.problemCatalog,
       client,

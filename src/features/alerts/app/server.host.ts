@@ -25,8 +25,8 @@ export const leaderlessAlerts = defineHostComponent({
   onError: "restart",
   condition: ({ receivers }, signal) => waitForFirstReceiver(receivers, signal),
   async start({ world, config: { nodeName, clusterDomain }, paths, apiServer, identity, receivers, extensions }) {
-    const { startLeaderlessSender } = await import("../controllers/index.ts");
-    const sender = startLeaderlessSender({
+    const { startLeaderlessAlertSender } = await import("../controllers/index.ts");
+    const sender = startLeaderlessAlertSender({
       world,
       catalog: extensions.problemCatalog,
       client: apiServer.clientFor({ user: alertUser, userAgent: "agent" }),

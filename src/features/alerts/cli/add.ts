@@ -1,4 +1,4 @@
-import { ifFound, resourceReferences } from "#api/client/index.ts";
+import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
@@ -34,7 +34,7 @@ const { secrets } = resourceReferences;
 async function addReceiver(io: Io, name: string, word: string | undefined, options: Options): Promise<number> {
   const url = await readUrl(word, options.urlFile);
   const { client } = await openSession(io, options);
-  const present = await ifFound(client.get(alertReceivers, { name }));
+  const present = await undefinedIfNotFound(client.get(alertReceivers, { name }));
   const format = options.format ?? guessFormat(url) ?? present?.spec.format;
   if (format === undefined)
     throw new UsageError("cannot guess the format from the URL; add --format ntfy, slack or alertmanager");
@@ -51,7 +51,9 @@ async function addReceiver(io: Io, name: string, word: string | undefined, optio
   if (present === undefined) await client.create(alertReceivers, { metadata: { name }, spec }, { dryRun: true });
   const changed =
     present &&
-    (await ifFound(client.patch(secrets, { namespace, name: spec.secretName }, { data }, { type: "merge" })));
+    (await undefinedIfNotFound(
+      client.patch(secrets, { namespace, name: spec.secretName }, { data }, { type: "merge" }),
+    ));
   const secret = changed ?? (await client.create(secrets, { metadata: { namespace, generateName: "alert-" }, data }));
   const secretName = secret.metadata.name!;
   const receiver = await (present

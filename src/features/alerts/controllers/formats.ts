@@ -3,7 +3,7 @@
  * /api/v2/alerts`.
  */
 import { formatTime } from "#api/index.ts";
-import type { ProblemCatalog, RootProblem } from "#api/problems/index.ts";
+import type { ProblemCatalog, RootCauseProblem } from "#api/problems/index.ts";
 import type { AlertFormat } from "../api/alert-receiver.ts";
 import type { Alert, AlertChanges } from "./tracker.ts";
 
@@ -30,7 +30,7 @@ const lifetimeMs = 10 * 60_000;
 const textBytesMax = 3_500;
 const json = { "Content-Type": "application/json" };
 
-export function alertOf(catalog: ProblemCatalog, problem: RootProblem, nowMs: number): Alert {
+export function alertFromProblem(catalog: ProblemCatalog, problem: RootCauseProblem, nowMs: number): Alert {
   const {
     id,
     code,

@@ -1,2 +1,2 @@
 export type { PostAlert } from "./channel.ts";
-export { type SentAlerts, startLeaderlessSender, startLeaderSender } from "./senders.ts";
+export { type SentAlerts, startLeaderlessAlertSender, startLeaderAlertSender } from "./senders.ts";

@@ -3,14 +3,14 @@
  */
 import type { Client } from "#api/client/index.ts";
 import { isReason, resources } from "#api/index.ts";
-import type { CoreState, ProblemCatalog, ProblemSource } from "#api/problems/index.ts";
+import type { CoreClusterState, ProblemCatalog, ProblemSource } from "#api/problems/index.ts";
 
 /** `unread` lists the sources that failed, not counting kinds that the cluster does not serve. Never rejects. */
 export async function readAlertState(
   client: Client,
   { sources }: ProblemCatalog,
   keys: readonly string[] = Object.keys(sources),
-): Promise<{ readonly state: CoreState; readonly unread: readonly string[] }> {
+): Promise<{ readonly state: CoreClusterState; readonly unread: readonly string[] }> {
   const state: Record<string, unknown> = {};
   const unread: string[] = [];
   for (const key of keys) {

@@ -8,7 +8,7 @@ import { type Cancel, equalJson, errorMessage, raceTimeout, type World } from "#
 import { type AlertReceiver, alertReceivers, type SentAlert } from "../api/alert-receiver.ts";
 import { AlertChannel, type AlertChannelOptions, type AlertObservation } from "./channel.ts";
 import { findAlertDestination } from "./destination.ts";
-import { alertOf } from "./formats.ts";
+import { alertFromProblem } from "./formats.ts";
 import { readAlertState } from "./read-state.ts";
 
 export interface AlertSenderOptions extends AlertChannelOptions {
@@ -31,7 +31,7 @@ const roundMs = 10_000;
 const stopMsMax = 10_000;
 const failedRoundsMin = 3;
 
-export function startLeaderSender(options: AlertSenderOptions): AlertSender {
+export function startLeaderAlertSender(options: AlertSenderOptions): AlertSender {
   const { world, catalog, client } = options;
   const channels = new Map<string, AlertChannel>();
   return startRounds(options, async (deliver) => {
@@ -40,7 +40,9 @@ export function startLeaderSender(options: AlertSenderOptions): AlertSender {
     forgetOthers(channels, items);
     const { state, unread } = await readAlertState(client, catalog);
     const nowMs = world.clock.now();
-    const alerts = catalog.groupByCause(catalog.find(state, { nowMs })).map((each) => alertOf(catalog, each, nowMs));
+    const alerts = catalog
+      .groupByCause(catalog.find(state, { nowMs }))
+      .map((each) => alertFromProblem(catalog, each, nowMs));
     await deliver(items, async (receiver) => {
       const { name = "", uid = "" } = receiver.metadata;
       const channel = channels.get(uid) ?? new AlertChannel(options, receiver.status ?? {});
@@ -60,14 +62,14 @@ export function startLeaderSender(options: AlertSenderOptions): AlertSender {
 /** Keyed by receiver UID. */
 export type SentAlerts = Readonly<Record<string, readonly SentAlert[]>>;
 
-export interface LeaderlessSenderOptions extends AlertSenderOptions {
+export interface LeaderlessAlertSenderOptions extends AlertSenderOptions {
   readonly nodeName: string;
   /** The last value passed to `save`, possibly before a restart. */
   readonly sent: SentAlerts;
   readonly save: (sent: SentAlerts) => void;
 }
 
-export function startLeaderlessSender(options: LeaderlessSenderOptions): AlertSender {
+export function startLeaderlessAlertSender(options: LeaderlessAlertSenderOptions): AlertSender {
   const { world, catalog, client, receivers, nodeName, save } = options;
   const channels = new Map<string, AlertChannel>();
   let { sent } = options;
@@ -78,7 +80,7 @@ export function startLeaderlessSender(options: LeaderlessSenderOptions): AlertSe
     const alerts = catalog
       .find(state, { nowMs })
       .filter(({ object }) => object.kind === "Cluster")
-      .map((each) => alertOf(catalog, { ...each, id: `${each.id}/${nodeName}`, detail }, nowMs));
+      .map((each) => alertFromProblem(catalog, { ...each, id: `${each.id}/${nodeName}`, detail }, nowMs));
     const items = [...receivers.list()];
     const needed = items.filter(({ metadata }) => alerts.length > 0 || sent[metadata.uid!] !== undefined);
     forgetOthers(channels, needed);

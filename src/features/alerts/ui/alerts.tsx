@@ -15,9 +15,9 @@ import {
 } from "#dashboard/browser/components/index.ts";
 import { isViewingHistory, request, t, useList } from "#dashboard/browser/state/index.ts";
 import type { AlertReceiver } from "../api/alert-receiver.ts";
-import { alertSources } from "../problems/state.ts";
+import { alertProblemSources } from "../problems/state.ts";
 
-const { path } = alertSources.alertReceivers;
+const { path } = alertProblemSources.alertReceivers;
 const tones = { True: "good", False: "bad", Unknown: "idle" } as const;
 const stateOf = ({ status }: AlertReceiver) =>
   (findCondition(status?.conditions, "Ready")?.status ?? "Unknown") as keyof typeof tones;

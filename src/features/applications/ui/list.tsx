@@ -7,7 +7,7 @@ import {
   Loading,
   Page,
   StatusBadge,
-  useFiltered,
+  useFilteredRows,
 } from "#dashboard/browser/components/index.ts";
 import { hrefOf, namespace, t } from "#dashboard/browser/state/index.ts";
 import { publishedAddressesOf } from "./model/addresses.ts";
@@ -15,16 +15,16 @@ import { type Application, applicationKey, statusSummaryOf } from "./model/appli
 import {
   AddressLink,
   MissingDataNotice,
-  hrefOfApplication,
-  originNames,
+  applicationHref,
+  applicationOriginLabels,
   StatusSummaryBadge,
-  stateName,
+  applicationStateLabel,
 } from "./shared.tsx";
 import { useApplications } from "./state.ts";
 
 export function Applications() {
   const { applications, isLoaded, refused, error } = useApplications(namespace.value);
-  const shown = useFiltered(applications, (each) => applicationKey(each).toLowerCase());
+  const shown = useFilteredRows(applications, (each) => applicationKey(each).toLowerCase());
   const actions = (
     <>
       <FilterInput />
@@ -62,15 +62,15 @@ export function Applications() {
 function ApplicationCard({ application }: { readonly application: Application }) {
   const { name, origin, parts } = application;
   return (
-    <section class="card" aria-label={`${name} (${application.namespace}, ${originNames[origin]})`}>
+    <section class="card" aria-label={`${name} (${application.namespace}, ${applicationOriginLabels[origin]})`}>
       <div class="card-head">
         <h2>
-          <a href={hrefOfApplication(application)}>{name}</a>
+          <a href={applicationHref(application)}>{name}</a>
         </h2>
         <StatusSummaryBadge of={statusSummaryOf(application)} />
       </div>
       <p class="muted">
-        {originNames[origin]} · {application.namespace}
+        {applicationOriginLabels[origin]} · {application.namespace}
       </p>
       <div class="actions">
         {parts.flatMap(publishedAddressesOf).map((address) => (
@@ -79,9 +79,9 @@ function ApplicationCard({ application }: { readonly application: Application })
       </div>
       <ul class="actions">
         {parts.map((part) => (
-          <li title={stateName(part)}>
+          <li title={applicationStateLabel(part)}>
             <StatusBadge tone={part.tone}>{part.name}</StatusBadge>
-            <span class="hidden"> {stateName(part)}</span>
+            <span class="hidden"> {applicationStateLabel(part)}</span>
           </li>
         ))}
       </ul>

@@ -6,7 +6,7 @@ import { hrefOf, isViewingHistory, t } from "#dashboard/browser/state/index.ts";
 import { type FeaturePageRef, isNamespace, type TabName } from "#dashboard/model/index.ts";
 import { ApplicationActions, OperationProgress } from "./actions.tsx";
 import { type ApplicationId, applicationKey, applicationOrigins, statusSummaryOf } from "./model/applications.ts";
-import { MissingDataNotice, hrefOfApplication, originNames, StatusSummaryBadge } from "./shared.tsx";
+import { MissingDataNotice, applicationHref, applicationOriginLabels, StatusSummaryBadge } from "./shared.tsx";
 import { useApplications } from "./state.ts";
 import { ApplicationSummary } from "./summary.tsx";
 
@@ -40,7 +40,7 @@ function Named({ id, wanted }: { readonly id: ApplicationId; readonly wanted: Ta
   const above = [
     <a href={hrefOf({ page: "feature", name: "applications" })}>{t.applications}</a>,
     <Icon name="next" />,
-    `${id.namespace} · ${originNames[id.origin]}`,
+    `${id.namespace} · ${applicationOriginLabels[id.origin]}`,
   ];
   const absence = isLoaded ? (
     refused.length === 0 && !error && <EmptyState>{t.noSuchApplication}</EmptyState>
@@ -57,7 +57,7 @@ function Named({ id, wanted }: { readonly id: ApplicationId; readonly wanted: Ta
     >
       <nav class="tabs" aria-label={id.name}>
         {tabs.map((each) => (
-          <a href={hrefOfApplication(id, each)} aria-current={each === tab ? "page" : undefined}>
+          <a href={applicationHref(id, each)} aria-current={each === tab ? "page" : undefined}>
             {each === "yaml" ? t.composeFile : t.tabs[each]}
           </a>
         ))}

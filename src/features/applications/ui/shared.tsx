@@ -6,17 +6,18 @@ import type { PublishedAddress } from "./model/addresses.ts";
 import type { ApplicationId, StatusSummary } from "./model/applications.ts";
 import type { Applications } from "./state.ts";
 
-export const hrefOfApplication = ({ namespace, origin, name }: ApplicationId, tab: TabName = "summary"): string =>
+export const applicationHref = ({ namespace, origin, name }: ApplicationId, tab: TabName = "summary"): string =>
   hrefOf({ page: "feature", name: "applications", path: [namespace, origin, name], tab });
 
-export const originNames = { compose: "Compose", deploy: "agent deploy", helm: "Helm" } as const;
+export const applicationOriginLabels = { compose: "Compose", deploy: "agent deploy", helm: "Helm" } as const;
 
-export const stateName = ({ state }: StatusSummary): string => ({ ...t.workloadStates, ...t.serviceStates })[state];
+export const applicationStateLabel = ({ state }: StatusSummary): string =>
+  ({ ...t.workloadStates, ...t.serviceStates })[state];
 
 export function StatusSummaryBadge({ of }: { readonly of: StatusSummary }) {
   return (
     <StatusBadge tone={of.tone}>
-      {stateName(of)} {of.tone !== "idle" && of.counts?.join(" / ")}
+      {applicationStateLabel(of)} {of.tone !== "idle" && of.counts?.join(" / ")}
     </StatusBadge>
   );
 }

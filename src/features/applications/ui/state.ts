@@ -1,7 +1,7 @@
 /** Reads the objects of applications with the user's permissions, and records which lists were refused. */
 import { useMemo } from "preact/hooks";
 import { isReason, type KubeList, type KubeObject } from "#api/index.ts";
-import { coreSources } from "#api/problems/index.ts";
+import { coreProblemSources } from "#api/problems/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import {
   selectedTime,
@@ -21,9 +21,9 @@ import {
   type Workload,
 } from "#dashboard/model/index.ts";
 import type { Backup, BackupRule } from "#features/backup/api/index.ts";
-import { backupSources } from "#features/backup/problems/index.ts";
+import { backupProblemSources } from "#features/backup/problems/index.ts";
 import { type Application, applicationsOf } from "./model/applications.ts";
-import type { Infrastructure } from "./model/volumes.ts";
+import type { ClusterInfrastructure } from "./model/volumes.ts";
 
 export interface Applications {
   readonly applications: readonly Application[];
@@ -52,7 +52,7 @@ export function useApplications(namespace: string): Applications {
   const pods = useObjects(wellKnownResources.pods, { namespace });
   const services = useObjects(wellKnownResources.services, { namespace });
   const ingresses = useObjects(wellKnownResources.ingresses, { namespace });
-  const nodes = useList<Node>(coreSources.nodes.path);
+  const nodes = useList<Node>(coreProblemSources.nodes.path);
   const releases = useReleases(namespace);
   const resources = [
     ...workloadResources,
@@ -95,12 +95,12 @@ function useReleases(namespace: string): AsyncResult<readonly KubeObject[]> {
 }
 
 /** Returns undefined until every list has arrived or failed. */
-export function useInfrastructure(namespace: string): Infrastructure | undefined {
-  const nodes = useList<Node>(coreSources.nodes.path);
+export function useClusterInfrastructure(namespace: string): ClusterInfrastructure | undefined {
+  const nodes = useList<Node>(coreProblemSources.nodes.path);
   const claims = useObjects(wellKnownResources.persistentVolumeClaims, { namespace });
-  const volumes = useList<PersistentVolume>(coreSources.persistentVolumes.path);
-  const backups = useList<Backup>(backupSources.backups.path);
-  const rules = useList<BackupRule>(backupSources.backupRules.path);
+  const volumes = useList<PersistentVolume>(coreProblemSources.persistentVolumes.path);
+  const backups = useList<Backup>(backupProblemSources.backups.path);
+  const rules = useList<BackupRule>(backupProblemSources.backupRules.path);
   if (![nodes, claims, volumes, backups, rules].every(hasSettled)) return undefined;
   return {
     nodes: itemsIfKnown(nodes),

@@ -10,7 +10,7 @@ import {
   ObjectLink,
   ProblemList,
   StatusBadge,
-  toneIcons,
+  statusToneIcons,
 } from "#dashboard/browser/components/index.ts";
 import { UsageCharts } from "#dashboard/browser/object/index.ts";
 import {
@@ -38,9 +38,9 @@ import type { Application, ApplicationService } from "./model/applications.ts";
 import { decodeHelmRelease, latestReleaseSecret } from "./model/helm.ts";
 import { nodeFailureOf, outcomeTones } from "./model/node-failure.ts";
 import { type ResourceTreeNode, type ResourceTreeItem, resourceTreeOf } from "./model/tree.ts";
-import { type DataVolume, type Infrastructure, type LastBackup, applicationVolumesOf } from "./model/volumes.ts";
+import { type DataVolume, type ClusterInfrastructure, type LastBackup, applicationVolumesOf } from "./model/volumes.ts";
 import { AddressLink, StatusSummaryBadge } from "./shared.tsx";
-import { type Applications, useInfrastructure } from "./state.ts";
+import { type Applications, useClusterInfrastructure } from "./state.ts";
 
 interface Shown {
   readonly application: Application;
@@ -53,7 +53,7 @@ interface SummaryProps extends Shown {
 
 export function ApplicationSummary({ application, found, pods }: SummaryProps) {
   const { namespace, parts } = application;
-  const infrastructure = useInfrastructure(namespace);
+  const infrastructure = useClusterInfrastructure(namespace);
   const replicaSets = useObjects(wellKnownResources.replicaSets, { namespace }).items;
   const measurements = useUsageSamples("pods", { namespace });
   if (infrastructure === undefined) return <Loading />;
@@ -157,7 +157,7 @@ function PartRow({
   application,
   part,
   infrastructure,
-}: Shown & { readonly part: ApplicationService; readonly infrastructure: Infrastructure }) {
+}: Shown & { readonly part: ApplicationService; readonly infrastructure: ClusterInfrastructure }) {
   const { name, resource, workload } = part;
   const failure = nodeFailureOf(part, infrastructure);
   return (
@@ -171,7 +171,7 @@ function PartRow({
         {failure && (
           <>
             <p class={`muted ${outcomeTones[failure.outcome]}`}>
-              <Icon name={toneIcons[outcomeTones[failure.outcome]]} />
+              <Icon name={statusToneIcons[outcomeTones[failure.outcome]]} />
               {failure.outcome === "continues" ? t.ifAnyNodeDies : t.ifNodeDies(failure.node)}
             </p>
             <p>{t.nodeFailures[failure.outcome](failure.detail ?? "")}</p>

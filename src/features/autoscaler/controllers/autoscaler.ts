@@ -19,7 +19,7 @@ import { type NodePool, nodePools } from "../api/node-pool.ts";
 import { ClusterView, type ClusterViewOptions } from "./cluster-view.ts";
 import { type MachineTransition, machinesOf, poolMachinesOf, type ScalingInput } from "./input.ts";
 import { isUnschedulable, desiredNodeFor, planNodePoolStatus, planScaling, type ScalingPlan } from "./plan.ts";
-import { type MachineProvider, ProviderCalls } from "./provider.ts";
+import { type MachineProvider, ProviderCallTracker } from "./provider.ts";
 
 export interface AutoscalerOptions extends ClusterViewOptions {
   readonly provider: MachineProvider;
@@ -38,7 +38,7 @@ export class NodeAutoscaler {
   readonly #options: AutoscalerOptions;
   readonly #pools: RunningInformer<NodePool>;
   readonly #queue: WorkQueue;
-  readonly #calls: ProviderCalls;
+  readonly #calls: ProviderCallTracker;
   readonly #recorder: EventRecorder;
   /** Exists only while the cluster has pools. */
   #view: ClusterView | undefined;
@@ -49,7 +49,7 @@ export class NodeAutoscaler {
     this.#options = options;
     this.#recorder = createEventRecorder({ client, world, component: "node-autoscaler" });
     this.#queue = createWorkQueue({ world, name: "node-autoscaler", reconcile: () => this.#reconcile() });
-    this.#calls = new ProviderCalls({
+    this.#calls = new ProviderCallTracker({
       client,
       world,
       provider,

@@ -59,7 +59,7 @@ export const poolMachinesOf = (pools: readonly NodePool[]): readonly PoolMachine
   pools.flatMap((pool) => machinesOf(pool).map((machine) => ({ pool, machine })));
 
 /** Returns true if the machine has become a node and is not being deleted. */
-export const isInService = ({ state }: Machine): boolean => state !== "Starting" && state !== "Deleting";
+export const isMachineInService = ({ state }: Machine): boolean => state !== "Starting" && state !== "Deleting";
 
 /**
  * Returns true while the pool backs off after a provider failure. A spec change ends the backoff, because the change

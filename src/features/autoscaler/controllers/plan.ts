@@ -7,7 +7,7 @@ import type { Machine, NodePool, NodePoolStatus } from "../api/node-pool.ts";
 import { scaleDownGuardsOf } from "./scale-down-guards.ts";
 import {
   type MachineTransition,
-  isInService,
+  isMachineInService,
   poolSizeLimitsOf,
   machinesOf,
   poolMachinesOf,
@@ -37,11 +37,12 @@ export function planScaling(input: ScalingInput): ScalingPlan {
   const poolMachines = poolMachinesOf(input.pools);
   const changes = poolMachines.flatMap((poolMachine) => planMachineLifecycle(poolMachine, input, brakes) ?? []);
   const changed = new Set(changes.map(({ machine }) => machine.name));
-  const poolsNow = () => input.pools.map((pool) => ({ ...pool, status: poolStatusAfter(pool, changes, input) }));
+  const poolsNow = () => input.pools.map((pool) => ({ ...pool, status: nextNodePoolStatus(pool, changes, input) }));
   // First reserve capacity for the pods that the scheduler is about to place.
   const waiting = input.pending.filter((pod) => input.whatIf.place(pod) === undefined && isUnschedulable(pod));
   const ready = poolMachines.filter(
-    ({ machine }) => !changed.has(machine.name) && isInService(machine) && isNodeReady(input.nodes.get(machine.name)),
+    ({ machine }) =>
+      !changed.has(machine.name) && isMachineInService(machine) && isNodeReady(input.nodes.get(machine.name)),
   );
   // Plan the scale-down before adding future nodes, so that no node is removed in favor of a machine that may never
   // start.
@@ -87,7 +88,7 @@ export const isUnschedulable = ({ metadata, status }: Pod): boolean =>
 
 /** Returns the status after the plan's changes, with conditions that explain why machines are not deleted. */
 export function planNodePoolStatus(pool: NodePool, plan: ScalingPlan, input: ScalingInput): NodePoolStatus {
-  const status = poolStatusAfter(pool, plan.changes, input);
+  const status = nextNodePoolStatus(pool, plan.changes, input);
   const blocked = machinesOf(pool).filter(({ name }) => plan.blocked.has(name));
   const sentences = blocked.slice(0, blockedNamesMax).map(({ name }) => `${name}: ${plan.blocked.get(name)}`);
   if (blocked.length > blockedNamesMax)
@@ -108,7 +109,7 @@ export function planNodePoolStatus(pool: NodePool, plan: ScalingPlan, input: Sca
 }
 
 /** `all` contains the changes for all pools. */
-export function poolStatusAfter(
+export function nextNodePoolStatus(
   pool: NodePool,
   all: readonly MachineTransition[],
   input: Pick<ScalingInput, "nodes" | "nowMs">,
@@ -135,7 +136,7 @@ export function poolStatusAfter(
   const isSettled = failures > 0 && failure === undefined;
   return {
     observedGeneration: metadata.generation,
-    nodes: [...machines.values()].filter(isInService).length,
+    nodes: [...machines.values()].filter(isMachineInService).length,
     machines: [...machines.values()],
     allocatable: started ? input.nodes.get(started.machine.name)?.status?.allocatable : known.allocatable,
     ...(failures > 0 && { failures, retryTime: failure ? formatTime(input.nowMs + waitMs) : known.retryTime }),

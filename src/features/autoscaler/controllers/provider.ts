@@ -13,7 +13,7 @@ export interface MachineProvider {
   delete(poolMachine: PoolMachine, signal: AbortSignal): Promise<void>;
 }
 
-export interface ProviderCallsOptions {
+export interface ProviderCallTrackerOptions {
   readonly world: World;
   readonly client: Client;
   readonly provider: MachineProvider;
@@ -31,12 +31,12 @@ interface Call {
 
 const deleteRetryMs = 30_000;
 
-export class ProviderCalls {
-  readonly #options: ProviderCallsOptions;
+export class ProviderCallTracker {
+  readonly #options: ProviderCallTrackerOptions;
   /** Keyed by machine name. */
   readonly #calls = new Map<string, Call>();
 
-  constructor(options: ProviderCallsOptions) {
+  constructor(options: ProviderCallTrackerOptions) {
     this.#options = options;
   }
 

@@ -11,7 +11,7 @@ import {
   type MachineTransition,
   machineTransitionOf,
   isBackingOff,
-  isInService,
+  isMachineInService,
   poolSizeLimitsOf,
   machinesOf,
   poolMachinesOf,
@@ -37,7 +37,7 @@ export function planMachineReplacement(
   brakes: ScaleDownGuards,
 ): MachineReplacementPlan {
   const { nodes, nowMs } = input;
-  const inService = machinesOf(pool).filter(isInService);
+  const inService = machinesOf(pool).filter(isMachineInService);
   const changes: MachineTransition[] = [];
   const kept = new Map<string, string>();
   const blocked: string[] = [];
@@ -60,7 +60,7 @@ export function planMachineReplacement(
   for (const { name } of others) kept.set(name, `${first.name} is replaced first`);
   const { min } = poolSizeLimitsOf(pool);
   const needsSurge = inService.filter(({ name }) => nodes.has(name)).length <= min;
-  const busy = machinesOf(pool).find((machine) => !isInService(machine));
+  const busy = machinesOf(pool).find((machine) => !isMachineInService(machine));
   if (busy) {
     kept.set(first.name, `waiting until ${busy.name} is ${busy.state === "Starting" ? "ready" : "deleted"}`);
   } else if (isBackingOff(pool, nowMs)) {
@@ -90,7 +90,7 @@ function delayOf(
   if (halt !== undefined) return halt;
   // The halt check did not count a machine that enters service in this plan.
   const before = poolMachinesOf(pools).find((each) => each.machine.name === machine.name);
-  if (!isInService(before!.machine)) return "its node has only just entered service";
+  if (!isMachineInService(before!.machine)) return "its node has only just entered service";
   const timeout = pool.spec.startTimeoutSeconds;
   const ready = findCondition(nodes.get(machine.name)?.status?.conditions, "Ready");
   if (secondsSince(ready?.lastTransitionTime ?? machine.lastTransitionTime, nowMs) <= timeout) {

@@ -1,9 +1,9 @@
 /** Safeguards against deleting a machine: data stored on it, an annotation, or too many unready nodes. Pure. */
-import { type ClusterImage, holdsImage, imageReportOf, isNodeReady } from "#api/index.ts";
-import { keepPodsLabel, keepsPods } from "#api/kubun/index.ts";
+import { type ClusterImage, nodeHasImage, imageReportOf, isNodeReady } from "#api/index.ts";
+import { keepPodsLabel, hasKeepPodsLabel } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { NodePool } from "../api/node-pool.ts";
-import { isInService, machinesOf, poolMachinesOf, type ScalingInput } from "./input.ts";
+import { isMachineInService, machinesOf, poolMachinesOf, type ScalingInput } from "./input.ts";
 
 export interface ScaleDownGuards {
   /** Why a machine must not be deleted, by machine name. */
@@ -48,7 +48,7 @@ const describe = ({ unready, total }: Readiness, scope: string): string =>
 
 /** Machines that are starting or being deleted are expected to be unready, so they do not count. */
 function haltsOf({ pools, nodes }: ScalingInput): ReadonlyMap<string, string> {
-  const inTransit = poolMachinesOf(pools).filter(({ machine }) => !isInService(machine));
+  const inTransit = poolMachinesOf(pools).filter(({ machine }) => !isMachineInService(machine));
   const ignored = new Set(inTransit.map(({ machine }) => machine.name));
   const counted = (names: Iterable<string>): readonly Node[] =>
     [...names].flatMap((name) => (ignored.has(name) ? [] : (nodes.get(name) ?? [])));
@@ -73,7 +73,7 @@ function protectionsOf(input: ScalingInput): ReadonlyMap<string, string> {
   for (const name of input.nodesWithSnapshots) protections.set(name, "it has the data of a VolumeSnapshot");
   for (const name of input.nodesWithVolumes) protections.set(name, "it has the data of a PersistentVolume");
   for (const [name, node] of input.nodes) {
-    if (keepsPods(node)) protections.set(name, `it has the label ${keepPodsLabel}`);
+    if (hasKeepPodsLabel(node)) protections.set(name, `it has the label ${keepPodsLabel}`);
     if (node.metadata.annotations?.[scaleDownDisabled] !== "true") continue;
     protections.set(name, `it has the annotation ${scaleDownDisabled}`);
   }
@@ -108,7 +108,7 @@ function lastCopiesOf({ loadedImages, nodes, pools }: ScalingInput): Map<string,
  * deleted.
  */
 function holdersOf(image: ClusterImage, nodes: ScalingInput["nodes"]): readonly string[] {
-  const holders = [...nodes].filter(([, node]) => holdsImage(node, image)).map(([name]) => name);
+  const holders = [...nodes].filter(([, node]) => nodeHasImage(node, image)).map(([name]) => name);
   const origin = nodes.get(image.spec.nodeName);
   const hasReported = origin !== undefined && imageReportOf(origin) !== undefined;
   return hasReported ? holders : [image.spec.nodeName, ...holders];

@@ -15,7 +15,7 @@ import { type ScaleDownGuards, isPoolDisrupted } from "./scale-down-guards.ts";
 import {
   type MachineTransition,
   machineTransitionOf,
-  isInService,
+  isMachineInService,
   poolSizeLimitsOf,
   machinesOf,
   type PoolMachine,
@@ -115,7 +115,7 @@ const isCooling = ({ spec, status }: NodePool, nowMs: number): boolean =>
 /** Returns the number of unready nodes in the pool, or 0 if none of them can be replaced. */
 function unreadyToReplace(pool: NodePool, { nodes }: ScalingInput, { protections }: ScaleDownGuards): number {
   const unready = machinesOf(pool).filter(
-    (machine) => isInService(machine) && nodes.has(machine.name) && !isNodeReady(nodes.get(machine.name)),
+    (machine) => isMachineInService(machine) && nodes.has(machine.name) && !isNodeReady(nodes.get(machine.name)),
   );
   return unready.some(({ name }) => !protections.has(name)) ? unready.length : 0;
 }

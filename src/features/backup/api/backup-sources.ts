@@ -19,7 +19,7 @@ import {
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import { finishedBackups, excludeFromBackupLabel } from "./backups.ts";
 import type { BackupRule } from "./kinds/backup-rule.ts";
-import type { Backup, SavedVolume } from "./kinds/backup.ts";
+import type { Backup, BackedUpVolume } from "./kinds/backup.ts";
 
 export interface BackupSource {
   /** Name used in commands and BackupRules: `NAMESPACE/CLAIM`, `NODE:/PATH` or `nfs://SERVER/PATH`. */
@@ -77,7 +77,7 @@ export const claimOfVolume = ({ spec }: PersistentVolume): string =>
   spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : "";
 
 /** Reports whether a volume, or its name, has passed to another namespace since the backup. */
-export const hasChangedNamespace = ({ claim }: SavedVolume, { spec }: PersistentVolume): boolean =>
+export const hasChangedNamespace = ({ claim }: BackedUpVolume, { spec }: PersistentVolume): boolean =>
   claim !== "" && spec?.claimRef !== undefined && !claim.startsWith(`${spec.claimRef.namespace}/`);
 
 export const nfsShareId = ({ server, path }: { readonly server?: string; readonly path?: string }): string =>

@@ -2,13 +2,19 @@
 import { type HostPathTarget, localVolumeAnnotations, parseTime } from "#api/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import type { Repository, RepositoryAccess, ResticSnapshot } from "../restic/index.ts";
-import type { Backup, RepositoryName, SavedVolume, SnapshotCopy } from "./kinds/backup.ts";
+import type { Backup, RepositoryName, BackedUpVolume, SnapshotCopy } from "./kinds/backup.ts";
 import type { Restore } from "./kinds/restore.ts";
 
-export type { HostPathOutcome, JobFailure, JobReport, RepositoryListing, VolumeBackupResult } from "./job-reports.ts";
+export type {
+  HostPathRestoreOutcome,
+  BackupJobFailure,
+  BackupJobReport,
+  RepositoryListing,
+  VolumeBackupResult,
+} from "./job-reports.ts";
 
 /** The backup location that stores each node's repository on other nodes. */
-export const otherNodesTarget = "nodes";
+export const peerNodesBackupTarget = "nodes";
 /** Name of the repository that only servers write to. It is not a valid node name, so it cannot collide with one. */
 export const clusterRepository = "_cluster";
 export const backupSecretNamespace = "kube-system";
@@ -40,7 +46,7 @@ export const snapshotTagOf = ({ tags = [] }: ResticSnapshot, name: string): stri
   tags.find((tag) => tag.startsWith(`${name}=`))?.slice(name.length + 1) ?? "";
 
 /** Returns the sequence number that orders store snapshots within a repository, or 0 if the snapshot has none. */
-export const sequenceOfSnapshot = (snapshot: ResticSnapshot): number =>
+export const snapshotSequenceOf = (snapshot: ResticSnapshot): number =>
   Number(snapshotTagOf(snapshot, "sequence")) || 0;
 
 /**
@@ -55,7 +61,7 @@ export function repositoryHostOf(
   return nodeName === undefined ? undefined : { nodeName, ...(directory && { directory }) };
 }
 
-export const targetOnNode = (nodeName: string, directory?: string): string =>
+export const nodeBackupTarget = (nodeName: string, directory?: string): string =>
   directory === undefined ? `node:${nodeName}` : `node:${nodeName}:${directory}`;
 
 /** Returns the URL or path of the repository `name` under a base URL or path. */
@@ -72,7 +78,7 @@ export const isRestoreFinished = ({ status }: Restore): boolean =>
  * A cluster restore creates Restores that no CLI command waits for. Nobody would see their warnings, so `agent status`
  * reports them.
  */
-export const hasUnseenWarnings = ({ spec, status }: Restore): boolean =>
+export const hasUnacknowledgedWarnings = ({ spec, status }: Restore): boolean =>
   spec.policy === "Missing" && status?.phase === "Succeeded" && (status.warnings ?? []).length > 0;
 
 export const isVerificationPending = ({ spec, status }: Backup): boolean =>
@@ -84,7 +90,7 @@ export interface StoredSnapshot extends RepositoryName {
 }
 
 /** Returns the copies of each part in the backup: the store, the objects, the images and each volume. */
-export function partsOfBackup({ status }: Backup): readonly (readonly StoredSnapshot[])[] {
+export function snapshotCopiesByPart({ status }: Backup): readonly (readonly StoredSnapshot[])[] {
   const { state = [], objects = [], images = [], volumes = [] } = status ?? {};
   return [
     ...[state, objects, images].map((copies) => copies.map((copy) => ({ ...copy, name: clusterRepository }))),
@@ -99,15 +105,15 @@ export function isBackupDamaged(backup: Backup): boolean {
   if (failed === undefined) return true;
   const hasFailed = (copy: StoredSnapshot) =>
     failed.some(({ location, name }) => location === copy.location && name === copy.name);
-  return partsOfBackup(backup).some((copies) => copies.every(hasFailed));
+  return snapshotCopiesByPart(backup).some((copies) => copies.every(hasFailed));
 }
 
-export const isCopyLost = ({ status }: Backup, { location, snapshotId }: SnapshotCopy): boolean =>
+export const isBackupCopyLost = ({ status }: Backup, { location, snapshotId }: SnapshotCopy): boolean =>
   status?.lostCopies?.some((each) => each.location === location && each.snapshotId === snapshotId) === true;
 
 /** Returns true if some part of the backup has lost all of its copies. */
 export const isBackupLost = (backup: Backup): boolean =>
-  partsOfBackup(backup).some((copies) => copies.every((copy) => isCopyLost(backup, copy)));
+  snapshotCopiesByPart(backup).some((copies) => copies.every((copy) => isBackupCopyLost(backup, copy)));
 
 /**
  * Returns the backups in one location that have lost a copy, unless a usable backup was made after the loss. Sorted
@@ -121,7 +127,7 @@ export function backupsWithLostCopies(ofLocation: Iterable<Backup>): readonly Ba
 }
 
 /** Returns the state that `agent backup list` and the dashboard show. */
-export function stateOfBackup(backup: Backup) {
+export function backupStateOf(backup: Backup) {
   const { spec, status } = backup;
   if (spec.discard) return "Deleting";
   if (status === undefined) return "Waiting";
@@ -144,7 +150,7 @@ export function newBackupName(prefix: string, ms: number, all: readonly Backup[]
 }
 
 /** Returns the start time of the backup. Use it for display and calendar periods, never for ordering. */
-export const timeOfBackup = ({ metadata, status }: Backup): string =>
+export const backupTimeOf = ({ metadata, status }: Backup): string =>
   status?.startTime ?? metadata.creationTimestamp ?? "";
 
 /** Clock skew tolerated before a timestamp counts as being in the future. */
@@ -159,23 +165,23 @@ export const backupSequenceOf = ({ status }: Backup): number =>
 
 /** Orders backups from oldest to newest (decision 0145). */
 export const compareBackups = (a: Backup, b: Backup): number =>
-  backupSequenceOf(a) - backupSequenceOf(b) || timeOfBackup(a).localeCompare(timeOfBackup(b));
+  backupSequenceOf(a) - backupSequenceOf(b) || backupTimeOf(a).localeCompare(backupTimeOf(b));
 
 /** Returns the finished backups that are not marked for deletion, newest first. */
 export const finishedBackups = (all: Iterable<Backup>): readonly Backup[] =>
   [...all].filter((each) => isBackupFinished(each) && !each.spec.discard).sort((a, b) => compareBackups(b, a));
 
 /** Returns the volumes in the backup that still have at least one copy. */
-export const restorableVolumes = (backup: Backup): readonly SavedVolume[] =>
-  (backup.status?.volumes ?? []).filter(({ copies }) => copies.some((copy) => !isCopyLost(backup, copy)));
+export const restorableVolumes = (backup: Backup): readonly BackedUpVolume[] =>
+  (backup.status?.volumes ?? []).filter(({ copies }) => copies.some((copy) => !isBackupCopyLost(backup, copy)));
 
 export interface VolumeCopy {
   readonly backup: Backup;
-  readonly saved: SavedVolume;
+  readonly saved: BackedUpVolume;
 }
 
 /** Returns the newest surviving copy of each volume, by volume name. */
-export function newestCopies(all: Iterable<Backup>): ReadonlyMap<string, VolumeCopy> {
+export function latestVolumeCopies(all: Iterable<Backup>): ReadonlyMap<string, VolumeCopy> {
   const copies = new Map<string, VolumeCopy>();
   for (const backup of finishedBackups(all)) {
     for (const saved of restorableVolumes(backup))
@@ -192,7 +198,7 @@ export function newestBackupOf(all: Iterable<Backup>, volumeNames: readonly stri
     return volumesIn(backup).every(({ node, copies }) =>
       copies.some(
         (copy) =>
-          !isCopyLost(backup, copy) &&
+          !isBackupCopyLost(backup, copy) &&
           !failing.some(({ location, name }) => location === copy.location && name === node),
       ),
     );
@@ -222,7 +228,7 @@ export interface RepositoryGrant {
 
 /** Tells a kubelet to back up volumes, captured at a single point in time, to each of the repositories. */
 export interface VolumeBackupJob {
-  readonly volumes: readonly VolumeToSave[];
+  readonly volumes: readonly VolumeToBackUp[];
   /** Pods whose hooks run before and after the capture. */
   readonly podUids: readonly string[];
   /** Total time allowed for these hooks. */
@@ -230,7 +236,7 @@ export interface VolumeBackupJob {
   readonly repositories: readonly Repository[];
 }
 
-export interface VolumeToSave {
+export interface VolumeToBackUp {
   /** Directory name of a local volume. If `hostPath` or `mount` is set, this is only the name of the temporary copy. */
   readonly directory: string;
   readonly hostPath?: { readonly path: string; readonly isFile: boolean };
@@ -247,7 +253,7 @@ export interface PathQuery {
 }
 
 /** Tells a kubelet to restore a host path from a snapshot. */
-export interface HostPathJob extends HostPathTarget {
+export interface HostPathRestoreJob extends HostPathTarget {
   /** Idempotency key: repeating a job with the same ID changes nothing. */
   readonly restoreId: string;
   /** If absent, the kubelet only reports whether it needs the snapshot. */
@@ -255,7 +261,7 @@ export interface HostPathJob extends HostPathTarget {
 }
 
 /** Tells a kubelet to restore a volume directory from a snapshot. The kubelet does nothing if the directory exists. */
-export interface RestoreJob {
+export interface VolumeRestoreJob {
   readonly repository: Repository;
   readonly snapshotId: string;
   readonly directory: string;

@@ -13,10 +13,10 @@ type SecretData = Readonly<Record<string, string>>;
 export const passwordRotationStep = "backups";
 
 const formerPrefix = "former-password.";
-export const formerPasswordKey = (generation: string): string => formerPrefix + (generation || "initial");
+export const previousPasswordKey = (generation: string): string => formerPrefix + (generation || "initial");
 
 /** `generation` has eight hex digits. */
-export const passwordOfGeneration = (generation: string, secret: string): string =>
+export const passwordForGeneration = (generation: string, secret: string): string =>
   btoa(`kubun.${generation}.${secret}`);
 
 export const generationOfPassword = (password: string): string =>
@@ -30,18 +30,18 @@ export const repositoryDirectory = (name: string, generation: string): string =>
 /** Returns the Secret's current or former password of this generation. */
 export function findPassword(data: SecretData, generation: string): string | undefined {
   const { password } = data;
-  return password && generationOfPassword(password) === generation ? password : data[formerPasswordKey(generation)];
+  return password && generationOfPassword(password) === generation ? password : data[previousPasswordKey(generation)];
 }
 
 /** Returns the data with a new current password. The former one stays, because older backups need it. */
 export function withNewPassword(data: SecretData, password: string): SecretData {
   const { password: former } = data;
-  return { ...data, ...(former && { [formerPasswordKey(generationOfPassword(former))]: former }), password };
+  return { ...data, ...(former && { [previousPasswordKey(generationOfPassword(former))]: former }), password };
 }
 
-export const previousPasswordsIn = (data: SecretData): readonly string[] =>
+export const previousPasswords = (data: SecretData): readonly string[] =>
   Object.entries(data).flatMap(([key, value]) => (key.startsWith(formerPrefix) ? [value] : []));
 
 /** Returns the entries that unlock the storage. */
-export const storageCredentialsIn = (data: SecretData): readonly (readonly [string, string])[] =>
+export const storageCredentialsOf = (data: SecretData): readonly (readonly [string, string])[] =>
   Object.entries(data).filter(([key]) => key !== "password" && !key.startsWith(formerPrefix));

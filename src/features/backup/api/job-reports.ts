@@ -1,13 +1,13 @@
 /** Schemas of the job reports that kubelets send. Browser code imports only the types, so it does not load valibot. */
 import * as v from "valibot";
 import { type Infer } from "#lib/base/schema/index.ts";
-import { failureReasonSchema, savedSnapshotSchema } from "../restic/index.ts";
+import { failureReasonSchema, resticBackupSummarySchema } from "../restic/index.ts";
 
-const jobFailureSchema = v.object({
+const backupJobFailureSchema = v.object({
   error: v.string(),
   reason: failureReasonSchema,
 });
-export type JobFailure = Infer<typeof jobFailureSchema>;
+export type BackupJobFailure = Infer<typeof backupJobFailureSchema>;
 
 /** The files in a repository that a kubelet hosts. Empty if the repository does not exist. */
 export const repositoryListingSchema = v.object({
@@ -16,18 +16,18 @@ export const repositoryListingSchema = v.object({
 });
 export type RepositoryListing = Infer<typeof repositoryListingSchema>;
 
-export const hostPathOutcomeSchema = v.object({
+export const hostPathRestoreOutcomeSchema = v.object({
   needsSnapshot: v.optional(v.boolean()),
   /** Why the node will never restore this snapshot. */
   refusal: v.optional(v.string()),
   isKept: v.optional(v.boolean()),
   setAside: v.optional(v.boolean()),
 });
-export type HostPathOutcome = Infer<typeof hostPathOutcomeSchema>;
+export type HostPathRestoreOutcome = Infer<typeof hostPathRestoreOutcomeSchema>;
 
 export const volumeBackupResultSchema = v.object({
   /** One list per volume, with one entry per repository. */
-  snapshots: v.array(v.array(v.union([savedSnapshotSchema, jobFailureSchema]))),
+  snapshots: v.array(v.array(v.union([resticBackupSummarySchema, backupJobFailureSchema]))),
   /** Failures of post hooks, which do not invalidate the snapshots. */
   hookErrors: v.array(v.string()),
   /** Time spent in hooks. Absent if there were none. */
@@ -36,9 +36,9 @@ export const volumeBackupResultSchema = v.object({
 export type VolumeBackupResult = Infer<typeof volumeBackupResultSchema>;
 
 /** A kubelet responds to a job with JSON Lines: a progress report every few seconds, then the result. */
-export const jobReportSchema = v.union([
+export const backupJobReportSchema = v.union([
   v.object({ result: v.unknown() }),
-  jobFailureSchema,
+  backupJobFailureSchema,
   v.object({ progress: v.string() }),
 ]);
-export type JobReport = Infer<typeof jobReportSchema>;
+export type BackupJobReport = Infer<typeof backupJobReportSchema>;

@@ -4,7 +4,7 @@
  * idempotent.
  */
 import * as v from "valibot";
-import { type Client, ignoreAlreadyExists, ifFound, resourceReferences } from "#api/client/index.ts";
+import { type Client, ignoreAlreadyExists, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { hostMountsOf, pinnedByAnnotation } from "#api/index.ts";
 import { dictionary, opaqueObject } from "#lib/base/schema/index.ts";
 import {
@@ -41,7 +41,7 @@ export async function adoptRestoredBackup(
   const { name: backupName = "" } = backup.metadata;
   const locationOf = (location: string) => (location === moved?.from ? moved.to : location);
   const secretName = { namespace: backupSecretNamespace, name: backup.spec.target.secretName };
-  const stored = await ifFound(client.get(resourceReferences.secrets, secretName));
+  const stored = await undefinedIfNotFound(client.get(resourceReferences.secrets, secretName));
   // Node passwords are derived from the exact bytes in the stored Secret. Those may include whitespace, which the CLI
   // trims.
   const password = stored?.data?.["password"];
@@ -98,7 +98,7 @@ export async function adoptRestoredBackup(
     wanted.push({ metadata: { name: `${backupName}-images` }, spec: { backupName, policy: "Missing", images: true } });
   for (const { metadata } of (await client.list(restores, {})).items) {
     if (!wanted.some((each) => each.metadata.name === metadata.name))
-      await ifFound(client.delete(restores, { name: metadata.name! }));
+      await undefinedIfNotFound(client.delete(restores, { name: metadata.name! }));
   }
   for (const restore of wanted) await ignoreAlreadyExists(client.create(restores, restore));
   await moveReaders(client, nodeName);

@@ -3,7 +3,13 @@ import { type Client, listIfServed } from "#api/client/index.ts";
 import { controllerOf, localVolumeNodeOf } from "#api/index.ts";
 import type { LeaveBlocker, LeaveInput } from "#cluster/membership/index.ts";
 import { findBackupSources, withoutSpecialFiles } from "../api/backup-sources.ts";
-import { finishedBackups, isBackupFinished, isCopyLost, partsOfBackup, repositoryHostOf } from "../api/backups.ts";
+import {
+  finishedBackups,
+  isBackupFinished,
+  isBackupCopyLost,
+  snapshotCopiesByPart,
+  repositoryHostOf,
+} from "../api/backups.ts";
 import { type BackupRule, backupRules } from "../api/kinds/backup-rule.ts";
 import { type Backup, type BackupSchedule, backups, backupSchedules } from "../api/kinds/backup.ts";
 
@@ -50,8 +56,8 @@ function* hostedBackups(input: BackupLeaveInput): Iterable<LeaveBlocker> {
     return host !== undefined && !input.nodes.some(({ metadata }) => metadata.name === host.nodeName);
   };
   for (const backup of finishedBackups(input.backups).filter(({ status }) => status!.phase !== "Failed")) {
-    const parts = partsOfBackup(backup).map((copies) =>
-      copies.filter((copy) => !isCopyLost(backup, copy) && !isOnFormerNode(copy.location)),
+    const parts = snapshotCopiesByPart(backup).map((copies) =>
+      copies.filter((copy) => !isBackupCopyLost(backup, copy) && !isOnFormerNode(copy.location)),
     );
     if (!parts.some((copies) => copies.length > 0 && copies.every(({ location }) => isHere(location)))) continue;
     const remedy =

@@ -7,7 +7,7 @@ import { finishedBackups } from "../api/backups.ts";
 import { type Backup, backups, type BackupSchedule, type SkippedSource } from "../api/kinds/backup.ts";
 
 /** Returns one line for each volume or host path that the backup skipped on purpose. */
-export function describeSkipped({ status }: Backup): string {
+export function describeSkippedSources({ status }: Backup): string {
   const lineOf = ({ source, reason }: SkippedSource): string => {
     const word = oneLine(shellQuoteIfNeeded(source));
     if (reason === "Special") return "";

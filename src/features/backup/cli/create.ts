@@ -5,7 +5,7 @@ import { formatData, isDataFormat, oneLine } from "#cli/output/index.ts";
 import { formatBytes } from "#lib/base/index.ts";
 import { backupNameAt, isBackupFinished } from "../api/backups.ts";
 import { backups } from "../api/kinds/backup.ts";
-import { describeSkipped } from "./backups.ts";
+import { describeSkippedSources } from "./backups.ts";
 import { prepareBackupTarget, targetFlags } from "./target.ts";
 
 const syntax = defineCommand(
@@ -52,7 +52,7 @@ async function createBackup(io: Io, options: Options): Promise<number> {
       `backup/${backup.metadata.name} in ${spec.target.location} has ${parts}: ${formatBytes(sizeBytes)}, of which ${formatBytes(addedBytes)} are new\n`,
     );
   }
-  io.error(describeSkipped(backup));
+  io.error(describeSkippedSources(backup));
   for (const error of errors) io.error(`error: ${oneLine(error)}\n`);
   return phase === "Completed" ? 0 : 1;
 }

@@ -7,9 +7,9 @@ import {
   compareBackups,
   isInFuture,
   isVerificationPending,
-  stateOfBackup,
+  backupStateOf,
   snapshotTagOf,
-  timeOfBackup,
+  backupTimeOf,
 } from "../api/backups.ts";
 import { type Backup, backups, backupSchedules } from "../api/kinds/backup.ts";
 import { formatSchedules } from "./backups.ts";
@@ -42,8 +42,8 @@ async function listBackups(io: Io, options: Options): Promise<void> {
     const { metadata, spec, status } = backup;
     return [
       metadata.name!,
-      stateOfBackup(backup),
-      isInFuture(timeOfBackup(backup), Date.now()) ? "in the future" : formatAge(timeOfBackup(backup), Date.now()),
+      backupStateOf(backup),
+      isInFuture(backupTimeOf(backup), Date.now()) ? "in the future" : formatAge(backupTimeOf(backup), Date.now()),
       String(status?.volumes?.length ?? "-"),
       String(status?.skipped?.filter(({ reason }) => reason !== "Special").length ?? "-"),
       status?.sizeBytes === undefined ? "-" : formatBytes(status.sizeBytes),

@@ -4,8 +4,8 @@ import type { Secret } from "#api/types/core.v1.ts";
 import { backupSecretNamespace as namespace } from "../api/backups.ts";
 import {
   generationOfPassword,
-  passwordOfGeneration,
-  storageCredentialsIn,
+  passwordForGeneration,
+  storageCredentialsOf,
   withNewPassword,
 } from "../api/generations.ts";
 import { backups, backupSchedules } from "../api/kinds/backup.ts";
@@ -21,7 +21,7 @@ export async function listTargetSecrets(client: Client): Promise<readonly Secret
   );
 }
 
-export const hasStorageCredentials = ({ data = {} }: Secret): boolean => storageCredentialsIn(data).length > 0;
+export const hasStorageCredentials = ({ data = {} }: Secret): boolean => storageCredentialsOf(data).length > 0;
 
 export const findRunningBackup = async (client: Client): Promise<string | undefined> =>
   (await listIfServed(client, backups)).find(({ status }) => status?.phase === "Running")?.metadata.name;
@@ -36,7 +36,7 @@ export async function replaceBackupPassword(client: Client, generation: string):
   if (secrets.length === 0) return undefined;
   const password =
     secrets.map(({ data }) => data!["password"]!).find((each) => generationOfPassword(each) === generation) ??
-    passwordOfGeneration(generation, newPassword());
+    passwordForGeneration(generation, newPassword());
   for (const secret of secrets.filter(({ data }) => data!["password"] !== password))
     await client.update(resourceReferences.secrets, { ...secret, data: withNewPassword(secret.data!, password) });
   return atob(password);

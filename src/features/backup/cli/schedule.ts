@@ -1,7 +1,7 @@
-import { ifFound } from "#api/client/index.ts";
+import { undefinedIfNotFound } from "#api/client/index.ts";
 import { nextScheduleTimeMs, parseSchedule } from "#api/index.ts";
 import { openSession } from "#cli/connection/index.ts";
-import { defineCommand, type Io, type OptionsOf, parseWholeNumber, UsageError } from "#cli/index.ts";
+import { defineCommand, type Io, type OptionsOf, parseIntegerFlag, UsageError } from "#cli/index.ts";
 import { formatData, isDataFormat } from "#cli/output/index.ts";
 import { suspendedByRestoreAnnotation } from "../api/backups.ts";
 import { backupSchedules } from "../api/kinds/backup.ts";
@@ -51,11 +51,11 @@ async function scheduleBackups(io: Io, cron: string | undefined, options: Option
   const keep = Object.fromEntries(
     counts.map(([period, text]) => [
       period,
-      parseWholeNumber(`--keep-${period}`, text!, { min: Number(period === "last") }),
+      parseIntegerFlag(`--keep-${period}`, text!, { min: Number(period === "last") }),
     ]),
   );
   const { client } = await openSession(io, options);
-  const before = await ifFound(client.get(backupSchedules, { name }));
+  const before = await undefinedIfNotFound(client.get(backupSchedules, { name }));
   const target = await prepareBackupTarget(io, client, options, before?.spec.target);
   const spec = { schedule: cron ?? before?.spec.schedule ?? nightly, target, keep, suspend };
   const schedule = before

@@ -7,9 +7,9 @@ import {
   clusterRepository,
   earlyStateTag,
   repositoryHostOf,
-  otherNodesTarget,
+  peerNodesBackupTarget,
   repositoryUrl,
-  sequenceOfSnapshot,
+  snapshotSequenceOf,
   snapshotContents,
   snapshotTagOf,
 } from "../api/backups.ts";
@@ -26,7 +26,7 @@ export const isEarlyStateSnapshot = ({ tags = [] }: ResticSnapshot): boolean => 
 
 export async function openRestoreSource(io: Io, options: RestoreSourceOptions) {
   const { url, credentials } = parseBackupTarget(options.from, options);
-  if (url === otherNodesTarget || repositoryHostOf(url)) {
+  if (url === peerNodesBackupTarget || repositoryHostOf(url)) {
     throw new UsageError(
       "--from needs the directory itself: /var/lib/kubun/backups/nodes on a node that stores backups, a copy of it, or sftp:root@NODE:/var/lib/kubun/backups/nodes",
     );
@@ -46,7 +46,7 @@ export async function openRestoreSource(io: Io, options: RestoreSourceOptions) {
   const all = await withProgress(io, `reading ${url}`, () => repository.snapshots());
   const stored = all
     .filter((each) => snapshotTagOf(each, "part") === snapshotContents.state)
-    .sort((a, b) => sequenceOfSnapshot(a) - sequenceOfSnapshot(b));
+    .sort((a, b) => snapshotSequenceOf(a) - snapshotSequenceOf(b));
   // A backup's final snapshot of the store supersedes its early snapshot.
   const lastOfBackups = new Set(new Map(stored.map((each) => [snapshotTagOf(each, "uid"), each])).values());
   const states = stored.filter((each) => lastOfBackups.has(each));

@@ -4,10 +4,10 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { dataPaths, readNodeFile } from "#app/index.ts";
 import { checkNodeName, findDataDirectory, type LocalNodeOptions } from "#cli/connection/index.ts";
-import { defineFlags, type Io, type OptionsOf, parseWholeNumber, UsageError } from "#cli/index.ts";
+import { defineFlags, type Io, type OptionsOf, parseIntegerFlag, UsageError } from "#cli/index.ts";
 import {
   backupLimitSecondsMax,
   backups,
@@ -15,14 +15,14 @@ import {
   backupSecretNamespace as namespace,
   type BackupTarget,
   finishedBackups,
-  otherNodesTarget,
+  peerNodesBackupTarget,
   repositoryHostOf,
-  targetOnNode,
+  nodeBackupTarget,
 } from "#features/backup/api/index.ts";
 import { resticBackends, backendEnvFor } from "#features/backup/restic/index.ts";
 import { trimPassword } from "#features/backup/restic/io.ts";
 import { parseDuration } from "#lib/base/index.ts";
-import { previousPasswordsIn } from "../api/generations.ts";
+import { previousPasswords } from "../api/generations.ts";
 
 export const credentialFlags = defineFlags()
   .option("--password-file <file>", "password or key file (default: $RESTIC_PASSWORD_FILE, $RESTIC_PASSWORD)")
@@ -55,7 +55,7 @@ export function parseBackupTarget(text: string, options: CredentialOptions): Par
   // ssh would parse such a host or user as an option.
   if (/^sftp:(\/\/)?([^@/]*@)?-/.test(text)) throw new UsageError("a host or user name cannot begin with a dash");
   if (text.includes(",")) throw new UsageError("the backup target must not contain a comma");
-  if (text === otherNodesTarget || repositoryHostOf(text)?.directory?.startsWith("/"))
+  if (text === peerNodesBackupTarget || repositoryHostOf(text)?.directory?.startsWith("/"))
     return { url: text, credentials: {} };
   if (scheme === undefined || scheme === "local") return { url: resolve(text.replace(/^local:/, "")), credentials: {} };
   if (!resticBackends.includes(scheme) || /^s3:\/\/[^./:]+(\/|$)/.test(text)) {
@@ -118,31 +118,34 @@ export async function prepareBackupTarget(
   const usable = finishedBackups(made.items).filter(({ status }) => status!.phase !== "Failed");
   const known = [...schedules.items, ...usable].map(({ spec }) => spec.target);
   const { url, credentials } = parseBackupTarget(
-    options.to ?? usual?.location ?? known[0]?.location ?? otherNodesTarget,
+    options.to ?? usual?.location ?? known[0]?.location ?? peerNodesBackupTarget,
     options,
   );
-  const location = url.startsWith("/") ? targetOnNode(localNodeFor(url, options), url) : url;
+  const location = url.startsWith("/") ? nodeBackupTarget(localNodeFor(url, options), url) : url;
   await checkNodeName(client, repositoryHostOf(location)?.nodeName);
   const before = known.find((each) => each.location === location);
   const name = before?.secretName ?? `backup-${createHash("sha256").update(location).digest("hex").slice(0, 10)}`;
   const copies =
-    options.copies === undefined ? before?.copies : parseWholeNumber("--copies", options.copies, { min: 1 });
+    options.copies === undefined ? before?.copies : parseIntegerFlag("--copies", options.copies, { min: 1 });
   const limitsBefore = usual ?? before;
   const hookBudgetSeconds = parseLimit("--hook-budget", options.hookBudget) ?? limitsBefore?.hookBudgetSeconds;
   const timeoutSeconds = parseLimit("--timeout", options.timeout) ?? limitsBefore?.timeoutSeconds;
-  if (location === otherNodesTarget && (await client.list(resourceReferences.nodes, { limit: 2 })).items.length < 2) {
+  if (
+    location === peerNodesBackupTarget &&
+    (await client.list(resourceReferences.nodes, { limit: 2 })).items.length < 2
+  ) {
     throw new UsageError(
       "the cluster has no other node to store a backup on; specify a target, such as --to /mnt/disk/kubun",
     );
   }
 
   const readSecret = (secretName: string) =>
-    ifFound(client.get(resourceReferences.secrets, { namespace, name: secretName }));
+    undefinedIfNotFound(client.get(resourceReferences.secrets, { namespace, name: secretName }));
   const present = await readSecret(name);
   const stored = present?.data?.["password"];
   const given = readResticPassword(options);
   const newest = known[0] && (await readSecret(known[0].secretName));
-  const replaced = [present, newest].flatMap((secret) => previousPasswordsIn(secret?.data ?? {}));
+  const replaced = [present, newest].flatMap((secret) => previousPasswords(secret?.data ?? {}));
   if (replaced.some((former) => trimPassword(former) === given)) {
     throw new UsageError(
       '"agent rotate-credentials" has replaced this password; omit it, and unset RESTIC_PASSWORD and RESTIC_PASSWORD_FILE',

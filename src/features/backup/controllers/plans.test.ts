@@ -1,10 +1,10 @@
 import { describe, expect, test } from "bun:test";
-import { affinityToNode, formatTime, type KubeObject, localVolumeDriver, serverLabel } from "#api/index.ts";
+import { volumeNodeAffinityFor, formatTime, type KubeObject, localVolumeDriver, serverLabel } from "#api/index.ts";
 import { nodePoolLabel } from "#api/kubun/index.ts";
-import type { Backup, BackupSchedule, SavedVolume } from "../api/kinds/backup.ts";
+import type { Backup, BackupSchedule, BackedUpVolume } from "../api/kinds/backup.ts";
 import { type BackupInput, groupBackupSources, planBackup } from "./backup/plan.ts";
 import { planNamespaceRestore } from "./restore/namespace-plan.ts";
-import { planSchedule, type ScheduleInput } from "./schedule/plan.ts";
+import { planBackupSchedule, type BackupScheduleInput } from "./schedule/plan.ts";
 
 const target = { location: "nodes", secretName: "s" };
 const hourMs = 3_600_000;
@@ -33,7 +33,7 @@ describe("a backup", () => {
     spec: {
       csi: { driver: localVolumeDriver, volumeHandle: name },
       claimRef: { namespace: "n", name },
-      nodeAffinity: affinityToNode(nodeName),
+      nodeAffinity: volumeNodeAffinityFor(nodeName),
     },
     status: { phase: "Bound" },
   });
@@ -89,13 +89,13 @@ describe("a backup schedule", () => {
   const plan = (
     backups: readonly Backup[],
     spec: Partial<BackupSchedule["spec"]> = {},
-    more: Partial<ScheduleInput> = {},
+    more: Partial<BackupScheduleInput> = {},
   ) => {
     const schedule = {
       metadata: { creationTimestamp: formatTime(nowMs - hourMs) },
       spec: { schedule: "0 3 * * *", target, ...spec },
     };
-    return planSchedule({ schedule, backups, volumeNames: new Set(), inUse: new Set(), nowMs, ...more });
+    return planBackupSchedule({ schedule, backups, volumeNames: new Set(), inUse: new Set(), nowMs, ...more });
   };
   const discarded = (...parameters: Parameters<typeof plan>) =>
     plan(...parameters).discard.map(({ metadata }) => metadata.name);
@@ -285,7 +285,7 @@ describe("a namespace restore", () => {
       source: "shop",
       name: "copy",
       objects,
-      volumes: [{ name: "pvc-1", claim: "shop/x", claimUid: "1" } as SavedVolume],
+      volumes: [{ name: "pvc-1", claim: "shop/x", claimUid: "1" } as BackedUpVolume],
       unique: "u",
     });
   const owned = { ownerReferences: [{ kind: "Database", controller: true }] };
@@ -423,7 +423,7 @@ describe("a namespace restore", () => {
       source: "shop",
       name: "shop",
       objects,
-      volumes: [{ name: `${name}-old`, claim: "shop/x" } as SavedVolume],
+      volumes: [{ name: `${name}-old`, claim: "shop/x" } as BackedUpVolume],
       unique: "u",
     });
     expect(planned).toMatchObject([{ wanted: { spec: { volumeName: `${name}-u` } } }, { wanted: { spec } }]);
@@ -434,8 +434,8 @@ describe("a namespace restore", () => {
     "a PVC receives only the volume that was bound to it: %j",
     (other) => {
       const objects = [object("PersistentVolumeClaim", { spec: { volumeName: "pv" } })];
-      const own = { name: "pv", claim: "shop/x", claimUid: "1" } as SavedVolume;
-      const received = (volume: SavedVolume) =>
+      const own = { name: "pv", claim: "shop/x", claimUid: "1" } as BackedUpVolume;
+      const received = (volume: BackedUpVolume) =>
         planNamespaceRestore({ source: "shop", name: "shop", objects, volumes: [volume], unique: "u" })[0]!.volume;
       expect([received({ ...own, ...other }), received(own)]).toEqual([undefined, own]);
     },

@@ -5,9 +5,9 @@
  * key matches the digest pinned in the store.
  */
 import type * as v from "valibot";
-import { ifFound, resourceReferences } from "#api/client/index.ts";
+import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { isNodeReady, kubeletEndpointOf, kubeletPortDefault } from "#api/index.ts";
-import { serverPathsOf } from "#api/kubun/index.ts";
+import { serverNetworkPathsOf } from "#api/kubun/index.ts";
 import { assert, type Cancel, errorMessage, joinHostPort, linesOf, repeat } from "#lib/base/index.ts";
 import { decodeJson, type Infer, validate } from "#lib/base/schema/index.ts";
 import {
@@ -20,13 +20,13 @@ import {
 } from "../api/backups.ts";
 import {
   findPassword,
-  formerPasswordKey,
+  previousPasswordKey,
   passwordGenerationOf,
   generationOfPassword,
   repositoryDirectory,
-  storageCredentialsIn,
+  storageCredentialsOf,
 } from "../api/generations.ts";
-import { jobReportSchema, repositoryListingSchema } from "../api/job-reports.ts";
+import { backupJobReportSchema, repositoryListingSchema } from "../api/job-reports.ts";
 import { type Backup, backups, type BackupTarget, type RepositoryName } from "../api/kinds/backup.ts";
 import {
   resticErrorOf,
@@ -36,7 +36,7 @@ import {
   ResticError,
   type ResticSnapshot,
 } from "../restic/index.ts";
-import { repositoryHistoryOf, keyOfRepository } from "./backup/plan.ts";
+import { repositoryHistoryOf, repositoryKeyOf } from "./backup/plan.ts";
 import { type Timeout, backupTimeoutOf, withDeadline } from "./deadline.ts";
 import type { BackupContext } from "./engine.ts";
 
@@ -71,7 +71,7 @@ interface OpenTarget {
   readonly credentials: Readonly<Record<string, string>>;
 }
 
-export class Repositories implements Disposable {
+export class BackupRepositories implements Disposable {
   readonly generation: string;
   readonly #context: BackupContext;
   readonly #target: BackupTarget;
@@ -80,7 +80,7 @@ export class Repositories implements Disposable {
   readonly #credentials: Readonly<Record<string, string>>;
   /** All Backups of this generation. They hold the pinned key digests. */
   readonly #backups: readonly Backup[];
-  /** Repositories whose key matched the pinned digest, by `keyOfRepository`. */
+  /** Repositories whose key matched the pinned digest, by `repositoryKeyOf`. */
   readonly #identities = new Map<string, Identity>();
   readonly #renewals: Cancel[] = [];
   /** Keyed by repository, client node and access level. */
@@ -90,20 +90,20 @@ export class Repositories implements Disposable {
   >();
 
   /** Opens the repositories that hold the backup. Rejects if the target's Secret lacks their password. */
-  static of(context: BackupContext, backup: Backup): Promise<Repositories> {
-    return Repositories.open(context, backup.spec.target, passwordGenerationOf(backup));
+  static of(context: BackupContext, backup: Backup): Promise<BackupRepositories> {
+    return BackupRepositories.open(context, backup.spec.target, passwordGenerationOf(backup));
   }
 
   /** Reports whether this repository of the backup's generation exists. */
   static async exists(context: BackupContext, backup: Backup, name: RepositoryName): Promise<boolean> {
-    using repositories = await Repositories.of(context, backup);
+    using repositories = await BackupRepositories.of(context, backup);
     return (await unless("NoRepository", repositories.listSnapshots(name))) !== undefined;
   }
 
   /** Opens the repositories of a generation, by default those for new backups. Rejects like `of`. */
-  static async open(context: BackupContext, target: BackupTarget, generation?: string): Promise<Repositories> {
+  static async open(context: BackupContext, target: BackupTarget, generation?: string): Promise<BackupRepositories> {
     const { secretName: name } = target;
-    const secret = await ifFound(
+    const secret = await undefinedIfNotFound(
       context.client.get(resourceReferences.secrets, { namespace: backupSecretNamespace, name }),
     );
     const data = secret?.data ?? {};
@@ -112,15 +112,15 @@ export class Repositories implements Disposable {
     const password = generation === undefined ? data["password"] : findPassword(data, generation);
     if (password === undefined) {
       throw new Error(
-        `the backup has an earlier password; add it to the Secret ${backupSecretNamespace}/${name} as ${formerPasswordKey(generation!)}`,
+        `the backup has an earlier password; add it to the Secret ${backupSecretNamespace}/${name} as ${previousPasswordKey(generation!)}`,
       );
     }
-    const decoded = storageCredentialsIn(data).map(([key, value]) => [
+    const decoded = storageCredentialsOf(data).map(([key, value]) => [
       key,
       new TextDecoder().decode(Uint8Array.fromBase64(value)),
     ]);
     const { items } = await context.client.list(backups, {});
-    return new Repositories(
+    return new BackupRepositories(
       context,
       { target, userPassword: password, credentials: Object.fromEntries(decoded) },
       items,
@@ -181,7 +181,7 @@ export class Repositories implements Disposable {
       identity = { password, keyDigest: await (await open()).keyDigest() };
     }
     const { keyDigest } = identity;
-    this.#identities.set(keyOfRepository(name), { password, keyDigest });
+    this.#identities.set(repositoryKeyOf(name), { password, keyDigest });
 
     // Add the user's password, so that plain restic can open the cluster repository, which holds all other passwords.
     if (name.name === clusterRepository && keyDigest !== history.keyDigest) {
@@ -197,7 +197,7 @@ export class Repositories implements Disposable {
   }
 
   async #identify(name: RepositoryName): Promise<Identity> {
-    const known = this.#identities.get(keyOfRepository(name));
+    const known = this.#identities.get(repositoryKeyOf(name));
     if (known !== undefined) return known;
     const { snapshotIds, keyDigest: pin } = repositoryHistoryOf(name, this.#backups);
     const password = await this.passwordOf(name.name);
@@ -209,7 +209,7 @@ export class Repositories implements Disposable {
     }
     const isGenuine = pin === undefined ? await holdsAny(repository, snapshotIds) : keyDigest === pin;
     if (!isGenuine) throw new RepositoryMismatchError(name);
-    this.#identities.set(keyOfRepository(name), { password, keyDigest });
+    this.#identities.set(repositoryKeyOf(name), { password, keyDigest });
     return { password, keyDigest };
   }
 
@@ -235,7 +235,7 @@ export class Repositories implements Disposable {
     if (repositoryHost === undefined) return { url: repositoryUrl(location, name), credentials: this.#credentials };
     const { nodeName, directory } = repositoryHost;
     if (nodeName === user && directory !== undefined) return { url: repositoryUrl(directory, name), credentials: {} };
-    const key = `${keyOfRepository({ location, name })} ${user} ${access}`;
+    const key = `${repositoryKeyOf({ location, name })} ${user} ${access}`;
     const grant = this.#grants.getOrInsertComputed(key, () => this.#grant(nodeName, { directory, name, access }));
     try {
       return await grant;
@@ -248,7 +248,7 @@ export class Repositories implements Disposable {
 
   async #grant(nodeName: string, wanted: Omit<RepositoryGrant, "token">) {
     const { world, client, signal } = this.#context;
-    const node = await ifFound(client.get(resourceReferences.nodes, { name: nodeName }));
+    const node = await undefinedIfNotFound(client.get(resourceReferences.nodes, { name: nodeName }));
     if (!isNodeReady(node))
       throw new NodeUnreachableError(`the node ${nodeName}, which hosts the repository ${wanted.name}, is not ready`);
     const kubelet = kubeletEndpointOf(node, { defaultPort: kubeletPortDefault });
@@ -272,7 +272,7 @@ export class Repositories implements Disposable {
         nodeName,
         address,
         port,
-        isBehindNat: serverPathsOf(node).some(({ observedAddress }) => observedAddress !== address),
+        isBehindNat: serverNetworkPathsOf(node).some(({ observedAddress }) => observedAddress !== address),
       },
     };
   }
@@ -320,7 +320,7 @@ export async function runKubeletJob<S extends v.GenericSchema>(
 ): Promise<Infer<S>> {
   const what = `the report from the node ${nodeName}`;
   for await (const line of post(context, { nodeName, path }, job)) {
-    const report = decodeJson(jobReportSchema, line, what);
+    const report = decodeJson(backupJobReportSchema, line, what);
     if ("result" in report) return validate(resultSchema, report.result, what);
     if ("error" in report) throw new ResticError(report.reason, `on ${nodeName}, ${report.error}`);
     onProgress(report.progress);

@@ -1,5 +1,5 @@
 /** Helpers for tagging a Backup's snapshots and writing its status. */
-import { type Client, ifFound } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound } from "#api/client/index.ts";
 import { type Backup, backups, type BackupStatus } from "../api/kinds/backup.ts";
 
 /** Every snapshot of the backup has this tag, including snapshots from failed attempts. */
@@ -11,7 +11,7 @@ export async function patchBackupStatus(
   { metadata: { name = "", uid } }: Backup,
   status: { readonly [Field in keyof BackupStatus]?: BackupStatus[Field] | object | null },
 ): Promise<void> {
-  await ifFound(
+  await undefinedIfNotFound(
     client.patch(backups, { name }, { metadata: { uid }, status }, { type: "merge", subresource: "status" }),
   );
 }

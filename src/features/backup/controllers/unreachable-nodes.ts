@@ -1,7 +1,7 @@
 /**
  * Retries requests so that a backup survives an agent restart, and limits how long it waits for an unreachable node.
  */
-import { ifFound, resourceReferences } from "#api/client/index.ts";
+import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { isNodeReady } from "#api/index.ts";
 import { errorMessage, sleep, untilAborted } from "#lib/base/index.ts";
 import type { BackupContext } from "./engine.ts";
@@ -43,7 +43,7 @@ export class UnreachableNodes {
         if (!(error instanceof NodeUnreachableError)) throw error;
         const nowMs = world.clock.monotonicMs();
         if (nowMs - this.#sinceMs.getOrInsert(nodeName, nowMs) > unreachableMsMax) throw error;
-        const node = await ifFound(client.get(resourceReferences.nodes, { name: nodeName }));
+        const node = await undefinedIfNotFound(client.get(resourceReferences.nodes, { name: nodeName }));
         if (!isNodeReady(node) && !this.awaited.has(nodeName)) throw error;
         onWait(errorMessage(error));
       }

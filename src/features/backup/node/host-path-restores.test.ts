@@ -1,7 +1,7 @@
 import { describe, expect, mock, spyOn, test } from "bun:test";
 import { type ClientCache, createClient } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { createMemoryHost } from "#node/kubelet/memory-host.ts";
+import { createInMemoryKubeletHost } from "#node/kubelet/memory-host.ts";
 import { savedPathAnnotation } from "../api/backups.ts";
 import type { OpenRepository } from "../restic/index.ts";
 import { HostPathRestores, rejectWhileRestoring } from "./host-path-restores.ts";
@@ -13,7 +13,7 @@ const repository = { url: "/disk", label: "/disk", password: "", credentials: {}
 const job = { ...target, restoreId: "first", snapshot: { repository, snapshotId: "snapshot" } };
 
 function start() {
-  const host = createMemoryHost();
+  const host = createInMemoryKubeletHost();
   const download = mock<OpenRepository["restore"]>(async () => {});
   const opened: Partial<OpenRepository> = { restore: download };
   const paths = {
@@ -116,7 +116,7 @@ describe("a pod that mounts /srv/db on m1", () => {
   }
 
   /** Returns why the pod must wait, or `starts`. A list that `state` omits is not served. */
-  function verdictOf({ restores, rules, pending = [], isOffline = false }: State, host = createMemoryHost()) {
+  function verdictOf({ restores, rules, pending = [], isOffline = false }: State, host = createInMemoryKubeletHost()) {
     const transport = async ({ url }: Request) => {
       const items = url.includes("restores") ? restores : rules;
       return items
@@ -167,7 +167,7 @@ describe("a pod that mounts /srv/db on m1", () => {
     ["Directory", undefined, "starts"],
     ["File", [], "starts"],
   ] as const)("during a restore, with a %s that lists %j: %s", async (type, names, verdict) => {
-    const host = createMemoryHost();
+    const host = createInMemoryKubeletHost();
     host.list = async () => names ?? Promise.reject(new Error("permission denied"));
     host.storage.inspectHostPaths = async () => [{ type }];
     expect(await verdictOf(restore(), host)).toBe(verdict);
@@ -186,7 +186,7 @@ describe("a pod that mounts /srv/db on m1", () => {
   });
 
   test("starts in a new subdirectory of a saved path that has files", async () => {
-    const host = createMemoryHost();
+    const host = createInMemoryKubeletHost();
     host.put("/srv/compose.yaml", "");
     expect(await verdictOf(rule("m1:/srv"), host)).toBe("starts");
   });

@@ -3,19 +3,19 @@
  * 0147).
  */
 import { dirname } from "node:path/posix";
-import { type Client, ifFound, isOffline, type ResourceReference } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound, isOffline, type ResourceReference } from "#api/client/index.ts";
 import { fnv1a32, type KubeObject, parseHostPathId, type PathInspection, pathsOverlap } from "#api/index.ts";
 import { errorMessage, KeyedLock, shellQuoteIfNeeded, untilAborted } from "#lib/base/index.ts";
 import {
-  holdsNoData,
+  isEffectivelyEmptyDirectory,
   restoreStagingName,
   type KubeletHost,
   type KubeletExtensionContext,
 } from "#node/kubelet/public.ts";
 import {
   isRestoreFinished,
-  type HostPathJob,
-  type HostPathOutcome,
+  type HostPathRestoreJob,
+  type HostPathRestoreOutcome,
   type PathQuery,
   savedPathAnnotation,
   snapshotContents,
@@ -68,11 +68,14 @@ export class HostPathRestores {
     await host.writeFile(recordPathOf(kubeletDir, path), text, 0o600);
   }
 
-  restore(job: HostPathJob, signal: AbortSignal): Promise<HostPathOutcome> {
+  restore(job: HostPathRestoreJob, signal: AbortSignal): Promise<HostPathRestoreOutcome> {
     return this.#locks.run(job.path, () => this.#restore(job, signal));
   }
 
-  async #restore({ snapshot, restoreId, ...job }: HostPathJob, signal: AbortSignal): Promise<HostPathOutcome> {
+  async #restore(
+    { snapshot, restoreId, ...job }: HostPathRestoreJob,
+    signal: AbortSignal,
+  ): Promise<HostPathRestoreOutcome> {
     const { host, restic, kubeletDir } = this.#options;
     // A new leader repeats the job. The repeated job must not mistake the restored files for existing data and set them
     // aside.
@@ -128,7 +131,7 @@ export async function rejectWhileRestoring(
     // If a path cannot be listed, mounting it will report the error.
     const names = await host.storage.listHostPath(path).catch(() => undefined);
     if (names === undefined) return false;
-    if (names.length > 0) return holdsNoData(names) || names.includes(restoreStagingName);
+    if (names.length > 0) return isEffectivelyEmptyDirectory(names) || names.includes(restoreStagingName);
     // A file or a socket also has no entries.
     const [inspection] = await host.storage.inspectHostPaths({ paths: [path], reserved: [] }, signal);
     return inspection?.type === "Missing" || inspection?.type === "Directory";
@@ -138,7 +141,9 @@ export async function rejectWhileRestoring(
   if (vacant.length === 0) return;
   const isNeeded = (path: string) => vacant.some((each) => pathsOverlap(each, path));
   const list = async <T extends KubeObject>(resource: ResourceReference<T>): Promise<readonly T[]> =>
-    isOffline(client) ? [] : ((await ifFound(untilAborted(client.list(resource, {}), signal)))?.items ?? []);
+    isOffline(client)
+      ? []
+      : ((await undefinedIfNotFound(untilAborted(client.list(resource, {}), signal)))?.items ?? []);
 
   // Read the pending paths before listing the Restores. The paths are cleared only after their Restores exist, so this
   // order misses none.

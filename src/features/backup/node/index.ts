@@ -5,7 +5,7 @@ import { HostPathRestores, rejectWhileRestoring } from "./host-path-restores.ts"
 import { HostedRepositories } from "./hosted-repositories.ts";
 import { backupRoutes } from "./routes.ts";
 import { VolumeBackups } from "./volume-backups.ts";
-import { VolumeCaptures } from "./volume-captures.ts";
+import { PointInTimeVolumeCopies } from "./volume-captures.ts";
 
 export interface BackupExtensionOptions {
   readonly restic: Restic;
@@ -28,7 +28,7 @@ export function backupExtension(options: BackupExtensionOptions): KubeletExtensi
         probe: (directory = repositoriesDir) => host.storage.findBrokenMounts([directory]),
         kept: new HostedRepositories({ clock, list, directory: repositoriesDir }),
         hostPaths: new HostPathRestores({ host, paths, restic, kubeletDir }),
-        volumes: new VolumeBackups({ ...kubelet, clock, restic, volumes: new VolumeCaptures(kubelet) }),
+        volumes: new VolumeBackups({ ...kubelet, clock, restic, volumes: new PointInTimeVolumeCopies(kubelet) }),
       };
       return backupRoutes(clock, backups, needs);
     },

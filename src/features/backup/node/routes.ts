@@ -2,20 +2,20 @@
  * The kubelet's backup endpoints: backup and restore jobs from the leader, and restic's access to hosted repositories.
  */
 import { Hono } from "hono";
-import { type Clock, streamOf, raceTimeout } from "#lib/base/index.ts";
-import { type PeerEnv, RequestError, type RequireAccess } from "#node/kubelet/public.ts";
+import { type Clock, streamFromChunks, raceTimeout } from "#lib/base/index.ts";
+import { type PeerRouteEnv, RequestError, type RequireAccess } from "#node/kubelet/public.ts";
 import type {
-  HostPathJob,
-  JobReport,
+  HostPathRestoreJob,
+  BackupJobReport,
   PathQuery,
   RepositoryGrant,
-  RestoreJob,
+  VolumeRestoreJob,
   VolumeBackupJob,
 } from "../api/backups.ts";
 import type { ServeRepository } from "../restic/index.ts";
 import type { HostPathRestores } from "./host-path-restores.ts";
 import type { HostedRepositories } from "./hosted-repositories.ts";
-import { type JobControl, jobFailureOf, type VolumeBackups } from "./volume-backups.ts";
+import { type BackupJobControl, backupJobFailureOf, type VolumeBackups } from "./volume-backups.ts";
 
 export interface NodeBackups {
   readonly volumes: VolumeBackups;
@@ -33,14 +33,14 @@ export function backupRoutes(
   clock: Clock,
   { volumes, hostPaths, kept, serve, probe }: NodeBackups,
   needs: RequireAccess,
-): Hono<PeerEnv> {
-  const routes = new Hono<PeerEnv>();
+): Hono<PeerRouteEnv> {
+  const routes = new Hono<PeerRouteEnv>();
   routes.post("/backups/save", needs(["proxy"]), async (c) => {
     const job = await c.req.json<VolumeBackupJob>();
     return answerJob(clock, c.req.raw.signal, (control) => volumes.save(job, control));
   });
   routes.post("/backups/restore", needs(["proxy"]), async (c) => {
-    const job = await c.req.json<RestoreJob>();
+    const job = await c.req.json<VolumeRestoreJob>();
     return answerJob(clock, c.req.raw.signal, (control) => volumes.restore(job, control).then(() => true));
   });
   routes.post("/backups/inspect", needs(["proxy"]), async (c) => {
@@ -48,7 +48,7 @@ export function backupRoutes(
     return answerJob(clock, c.req.raw.signal, ({ signal }) => hostPaths.inspect(query, signal));
   });
   routes.post("/backups/restore-host-path", needs(["proxy"]), async (c) => {
-    const job = await c.req.json<HostPathJob>();
+    const job = await c.req.json<HostPathRestoreJob>();
     return answerJob(clock, c.req.raw.signal, ({ signal }) => hostPaths.restore(job, signal));
   });
   routes.post("/backups/grant", needs(["proxy"]), async (c) => {
@@ -85,14 +85,14 @@ function tokenOf(credentials: string): string {
 function answerJob<Result>(
   clock: Clock,
   signal: AbortSignal,
-  work: (control: JobControl) => Promise<Result>,
+  work: (control: BackupJobControl) => Promise<Result>,
 ): Response {
   let progress = "";
   const onProgress = (text: string): void => {
     progress = text;
   };
-  const result = work({ signal, onProgress }).then((value) => ({ result: value }), jobFailureOf);
-  const lineOf = (report: JobReport) => new TextEncoder().encode(`${JSON.stringify(report)}\n`);
+  const result = work({ signal, onProgress }).then((value) => ({ result: value }), backupJobFailureOf);
+  const lineOf = (report: BackupJobReport) => new TextEncoder().encode(`${JSON.stringify(report)}\n`);
   async function* lines(): AsyncGenerator<Uint8Array> {
     for (;;) {
       const outcome = await raceTimeout(clock, reportMs, { result, late: undefined });
@@ -100,5 +100,5 @@ function answerJob<Result>(
       if (outcome !== undefined) return;
     }
   }
-  return new Response(streamOf(lines()), { headers: { "Content-Type": "application/jsonl" } });
+  return new Response(streamFromChunks(lines()), { headers: { "Content-Type": "application/jsonl" } });
 }

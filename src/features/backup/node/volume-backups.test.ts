@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { VolumeBackupJob } from "../api/backups.ts";
-import type { SaveOptions } from "../restic/index.ts";
+import type { ResticBackupOptions } from "../restic/index.ts";
 import { VolumeBackups, type VolumeBackupsOptions } from "./volume-backups.ts";
 
 type Activity = "rests" | "changes meanwhile" | "is busy";
@@ -26,7 +26,7 @@ function start() {
       },
     };
   };
-  const saveDirectory = async (path: string, { readsAll }: SaveOptions) => ({
+  const saveDirectory = async (path: string, { readsAll }: ResticBackupOptions) => ({
     snapshotId: readsAll ? `all of ${path}` : path,
     sizeBytes: 1,
     addedBytes: 1,

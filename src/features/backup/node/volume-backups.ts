@@ -4,21 +4,21 @@ import { errorMessage, Semaphore } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import type { KubeletEvents, LocalVolumes } from "#node/kubelet/public.ts";
 import {
-  type JobFailure,
-  type RestoreJob,
+  type BackupJobFailure,
+  type VolumeRestoreJob,
   type VolumeBackupJob,
   type VolumeBackupResult,
   snapshotContents,
 } from "../api/backups.ts";
 import { type Restic, ResticError, type ResticBackupSummary } from "../restic/index.ts";
 import { type BackupHook, type HookDependencies, backupHookOf, runBackupHook } from "./hooks.ts";
-import type { BackupOrigin, VolumeCaptures } from "./volume-captures.ts";
+import type { BackupOrigin, PointInTimeVolumeCopies } from "./volume-captures.ts";
 
 export interface VolumeBackupsOptions extends HookDependencies {
   readonly nodeName: string;
   readonly events: KubeletEvents;
   readonly restic: Restic;
-  readonly volumes: Pick<VolumeCaptures, "view" | "stage">;
+  readonly volumes: Pick<PointInTimeVolumeCopies, "view" | "stage">;
   readonly localVolumes: Pick<LocalVolumes, "fill">;
   readonly pods: () => readonly Pod[];
   /** Returns the mount path of the pod's volume, or undefined if it is not mounted. */
@@ -27,7 +27,7 @@ export interface VolumeBackupsOptions extends HookDependencies {
   readonly started: Promise<void>;
 }
 
-export interface JobControl {
+export interface BackupJobControl {
   readonly signal: AbortSignal;
   readonly onProgress: (text: string) => void;
 }
@@ -63,17 +63,20 @@ export class VolumeBackups {
     this.#options = options;
   }
 
-  save(job: VolumeBackupJob, control: JobControl): Promise<VolumeBackupResult> {
+  save(job: VolumeBackupJob, control: BackupJobControl): Promise<VolumeBackupResult> {
     return this.#saving.run(() => this.#save(job, control));
   }
 
-  async restore({ repository, snapshotId, directory, ...sizes }: RestoreJob, { signal }: JobControl): Promise<void> {
+  async restore(
+    { repository, snapshotId, directory, ...sizes }: VolumeRestoreJob,
+    { signal }: BackupJobControl,
+  ): Promise<void> {
     const { restic, localVolumes } = this.#options;
     const write = (path: string, until: AbortSignal) => restic.open(repository, until).restore(snapshotId, path);
     await localVolumes.fill(directory, { ...sizes, inner: snapshotContents.volume, write }, signal);
   }
 
-  async #save(job: VolumeBackupJob, control: JobControl): Promise<VolumeBackupResult> {
+  async #save(job: VolumeBackupJob, control: BackupJobControl): Promise<VolumeBackupResult> {
     await this.#options.started;
     control.signal.throwIfAborted();
     const pods = this.#podsOf(job);
@@ -102,7 +105,7 @@ export class VolumeBackups {
   /**
    * Returns undefined if a volume is being written to. A snapshot invalidated by a write is deleted with its backup.
    */
-  async #saveInPlace(job: VolumeBackupJob, control: JobControl): Promise<VolumeBackupResult | undefined> {
+  async #saveInPlace(job: VolumeBackupJob, control: BackupJobControl): Promise<VolumeBackupResult | undefined> {
     const directories = job.volumes.map(({ directory }) => directory);
     await using sources = await this.#options.volumes.view(this.#originsOf(job), control.signal);
     if (sources === undefined) return undefined;
@@ -116,7 +119,11 @@ export class VolumeBackups {
     return { snapshots, hookErrors: [] };
   }
 
-  async #saveCopies(job: VolumeBackupJob, { before, after }: Hooks, control: JobControl): Promise<VolumeBackupResult> {
+  async #saveCopies(
+    job: VolumeBackupJob,
+    { before, after }: Hooks,
+    control: BackupJobControl,
+  ): Promise<VolumeBackupResult> {
     const { signal, onProgress } = control;
     await using stack = new AsyncDisposableStack();
     const hookErrors: string[] = [];
@@ -155,16 +162,18 @@ export class VolumeBackups {
   async #saveDirectories(
     { volumes, repositories }: VolumeBackupJob,
     { paths, readsAll }: { readonly paths: readonly string[]; readonly readsAll: boolean },
-    { signal, onProgress }: JobControl,
+    { signal, onProgress }: BackupJobControl,
   ): Promise<VolumeBackupResult["snapshots"]> {
     const { nodeName: host, restic } = this.#options;
-    const snapshots: (ResticBackupSummary | JobFailure)[][] = [];
+    const snapshots: (ResticBackupSummary | BackupJobFailure)[][] = [];
     for (const [index, { tags }] of volumes.entries()) {
-      const copies: (ResticBackupSummary | JobFailure)[] = [];
+      const copies: (ResticBackupSummary | BackupJobFailure)[] = [];
       for (const repository of repositories) {
         const report = (share: number) => onProgress(`${Math.floor(share * 100)}% written to ${repository.label}`);
         const options = { host, tags, readsAll, onProgress: report };
-        copies.push(await restic.open(repository, signal).saveDirectory(paths[index]!, options).catch(jobFailureOf));
+        copies.push(
+          await restic.open(repository, signal).saveDirectory(paths[index]!, options).catch(backupJobFailureOf),
+        );
       }
       snapshots.push(copies);
     }
@@ -179,7 +188,7 @@ export class VolumeBackups {
   }
 }
 
-export const jobFailureOf = (error: unknown): JobFailure => ({
+export const backupJobFailureOf = (error: unknown): BackupJobFailure => ({
   error: errorMessage(error),
   reason: error instanceof ResticError ? error.reason : "Other",
 });

@@ -25,7 +25,7 @@ const restMs = 10_000;
 
 type Kubelet = Pick<KubeletExtensionContext, "world" | "host" | "directory" | "localVolumes">;
 
-export class VolumeCaptures {
+export class PointInTimeVolumeCopies {
   readonly #kubelet: Kubelet;
 
   constructor(kubelet: Kubelet) {

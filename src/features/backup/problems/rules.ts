@@ -8,21 +8,21 @@ import {
   localVolumeNodeOf,
   usesVolume,
 } from "#api/index.ts";
-import { keepPodsLabel, keepsPods } from "#api/kubun/index.ts";
+import { keepPodsLabel, hasKeepPodsLabel } from "#api/kubun/index.ts";
 import { withDescribeCommand, type RuleContext } from "#api/problems/index.ts";
 import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 import {
   backupSecretNamespace,
   failoverAfterMs,
-  hasUnseenWarnings,
+  hasUnacknowledgedWarnings,
   isBackupLost,
   isVerificationPending,
   repositoryHostOf,
-  newestCopies,
-  otherNodesTarget,
+  latestVolumeCopies,
+  peerNodesBackupTarget,
   restoredBackupAnnotation,
   suspendedByRestoreAnnotation,
-  timeOfBackup,
+  backupTimeOf,
 } from "../api/backups.ts";
 import type { Backup } from "../api/kinds/backup.ts";
 import type { BackupFinding } from "./definitions.ts";
@@ -99,7 +99,7 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
     if (spec.suspend && metadata.annotations?.[suspendedByRestoreAnnotation])
       yield { code: "BackupScheduleSuspended", ...common };
   }
-  for (const { metadata, spec, status } of restores.filter(hasUnseenWarnings)) {
+  for (const { metadata, spec, status } of restores.filter(hasUnacknowledgedWarnings)) {
     const parameters = { backup: spec.backupName };
     const detail = status!.warnings!.join("; ");
     yield { code: "RestoreSkippedData", ...withDescribeCommand("Restore", metadata, "kubun.dev"), parameters, detail };
@@ -121,7 +121,7 @@ function* copyProblems({ location, lost, unchecked, datedInFuture }: BackupTarge
   const objectOf = (backup: Backup) => withDescribeCommand("Backup", backup.metadata, "kubun.dev");
   if (lost[0] !== undefined) {
     const locations = [...new Set(lost.flatMap(({ status }) => status!.lostCopies!.map(({ location }) => location)))];
-    const flags = `--to ${location}${location === otherNodesTarget ? "" : " --recreate"}`;
+    const flags = `--to ${location}${location === peerNodesBackupTarget ? "" : " --recreate"}`;
     yield {
       code: "BackupCopyLost",
       severity: isBackupLost(lost[0]) ? "critical" : "warning",
@@ -139,14 +139,14 @@ function* copyProblems({ location, lost, unchecked, datedInFuture }: BackupTarge
     yield { code: "BackupCopyUnchecked", ...objectOf(backup), part: location, node, parameters: { location }, detail };
   }
   if (datedInFuture[0] !== undefined) {
-    const parameters = { location, time: timeOfBackup(datedInFuture[0]) };
+    const parameters = { location, time: backupTimeOf(datedInFuture[0]) };
     const { object } = objectOf(datedInFuture[0]);
     yield { code: "BackupDatedInFuture", object, parameters, command: `agent backup delete ${object.name}` };
   }
 }
 
 /** Reports each source that is neither included nor excluded. The same host path on several nodes is one problem. */
-export function* unsavedVolumeProblems(state: BackupState): Iterable<BackupFinding> {
+export function* missingVolumeBackupProblems(state: BackupState): Iterable<BackupFinding> {
   if (!state.backups?.length && !state.backupSchedules?.length) return;
   // If only one namespace was listed, the labels of claims in other namespaces are unknown.
   const claims = new Set(state.persistentVolumeClaims?.map(keyOf));
@@ -197,7 +197,7 @@ export function* failoverProblems(state: BackupState): Iterable<BackupFinding> {
     ({ metadata }) => metadata.annotations?.[localVolumeAnnotations.failoverAfter] !== undefined,
   );
   if (asking.length === 0 || backups === undefined) return;
-  const copies = newestCopies(backups);
+  const copies = latestVolumeCopies(backups);
   const volumes = new Map(persistentVolumes.map((volume) => [volume.metadata.name, volume]));
   const podsByNamespace = Map.groupBy(pods, ({ metadata }) => metadata.namespace);
   for (const claim of asking) {
@@ -224,7 +224,7 @@ export function* failoverProblems(state: BackupState): Iterable<BackupFinding> {
           : unwilling
             ? `its pod also uses the claim ${unwilling.metadata.name}, which lacks the annotation ${localVolumeAnnotations.failoverAfter}`
             : !copies.has(volume.metadata.name!) && "the volume is not in any backup";
-    const detail = keepsPods(node) ? `its node has the label ${keepPodsLabel}` : reason;
+    const detail = hasKeepPodsLabel(node) ? `its node has the label ${keepPodsLabel}` : reason;
     if (detail)
       yield {
         code: "FailoverNotPossible",

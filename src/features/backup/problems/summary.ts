@@ -1,7 +1,7 @@
 /** Summarizes the state of the backups in each location. */
 import { parseTime } from "#api/index.ts";
 import { type BackupSource, findBackupSources, withoutSpecialFiles } from "../api/backup-sources.ts";
-import { finishedBackups, isBackupLost, isInFuture, timeOfBackup, backupsWithLostCopies } from "../api/backups.ts";
+import { finishedBackups, isBackupLost, isInFuture, backupTimeOf, backupsWithLostCopies } from "../api/backups.ts";
 import type { Backup, BackupSchedule } from "../api/kinds/backup.ts";
 import type { BackupState } from "./state.ts";
 
@@ -48,11 +48,11 @@ export function summarizeBackupTargets(
       damaged: verified[0] === undefined || isGood(verified[0]) ? undefined : verified[0],
       lost: backupsWithLostCopies(ended),
       unchecked: ended.filter(({ status }) => status!.uncheckedRepositories?.length),
-      datedInFuture: ended.filter((each) => isInFuture(timeOfBackup(each), nowMs)),
+      datedInFuture: ended.filter((each) => isInFuture(backupTimeOf(each), nowMs)),
       late: schedules.filter(
         ({ spec, status }) => !spec.suspend && (parseTime(status?.overdueTime) ?? Infinity) <= nowMs,
       ),
-      lastSuccessfulTime: success && timeOfBackup(success),
+      lastSuccessfulTime: success && backupTimeOf(success),
       lastVerificationTime: verifiedTimes.filter(Boolean).sort().at(-1),
     };
   });

@@ -4,15 +4,15 @@
  */
 import { errorMessage } from "#lib/base/index.ts";
 import { PR, type Sandbox, signals } from "#lib/linux/index.ts";
-import { enterSandbox, processControl, setOutOfMemoryScore } from "#lib/linux/io.ts";
+import { enterSandbox, processControl, setOomScoreAdj } from "#lib/linux/io.ts";
 
-export function execChild([parent, ...rest]: readonly string[]): void {
+export function execResticChild([parent, ...rest]: readonly string[]): void {
   // A restarted parent redoes the work, so this process must not outlive the parent.
   processControl(PR.SET_PDEATHSIG, signals.SIGKILL);
   if (process.ppid !== Number(parent)) process.exit(1);
   // The agent's OOM score makes the agent the last process that the kernel kills. Child processes must not inherit that
   // score.
-  setOutOfMemoryScore(0);
+  setOomScoreAdj(0);
   const [sandboxJson = "", binary = "", ...args] = rest;
   try {
     const sandbox = JSON.parse(sandboxJson) as Sandbox | null;

@@ -1,4 +1,4 @@
 export { resticErrorOf, resticInstallHint } from "./failures.ts";
 export { resticBackends, backendEnvFor } from "./invocation.ts";
 export * from "./types.ts";
-export { failureReasonSchema, savedSnapshotSchema } from "./output.ts";
+export { failureReasonSchema, resticBackupSummarySchema } from "./output.ts";

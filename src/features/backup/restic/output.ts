@@ -5,22 +5,22 @@ import { type Infer } from "#lib/base/schema/index.ts";
 /** Bounded, so that one compromised node cannot break the whole backup with a value that the API server rejects. */
 const sizeSchema = v.pipe(v.number(), v.integer(), v.minValue(0), v.ltValue(2 ** 48));
 
-export const savedSnapshotSchema = v.object({
+export const resticBackupSummarySchema = v.object({
   /** Older restic versions report only the first eight digits. */
   snapshotId: v.pipe(v.string(), v.regex(/^[0-9a-f]{8,64}$/)),
   sizeBytes: sizeSchema,
   /** Bytes that were new to the repository, before compression. */
   addedBytes: sizeSchema,
 });
-export type ResticBackupSummary = Infer<typeof savedSnapshotSchema>;
+export type ResticBackupSummary = Infer<typeof resticBackupSummarySchema>;
 
-export const snapshotSchema = v.object({
+export const resticSnapshotSchema = v.object({
   id: v.string(),
   /** RFC 3339. */
   time: v.string(),
   tags: v.optional(v.array(v.string())),
 });
-export type ResticSnapshot = Infer<typeof snapshotSchema>;
+export type ResticSnapshot = Infer<typeof resticSnapshotSchema>;
 
 export const failureReasonSchema = v.picklist([
   "NotInstalled",

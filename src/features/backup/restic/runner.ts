@@ -12,7 +12,7 @@ import { findDiskShortage, makeDirectorySync } from "#lib/base/io.ts";
 import { resticErrorOf, resticInstallHint, resticFailureReason } from "./failures.ts";
 import { resticInvocationOf } from "./invocation.ts";
 import { type NodeProxy, type NodeRoute, openNodeProxy } from "./node-proxy.ts";
-import { masterKeySchema, snapshotSchema } from "./output.ts";
+import { masterKeySchema, resticSnapshotSchema } from "./output.ts";
 import { backendPathsOf } from "./sandbox-paths.ts";
 import { watchForStall, watchFreeSpace } from "./stall.ts";
 import {
@@ -22,7 +22,7 @@ import {
   type Restic,
   ResticError,
   type ResticBackupSummary,
-  type SaveOptions,
+  type ResticBackupOptions,
   type ResticSnapshot,
 } from "./types.ts";
 
@@ -95,18 +95,26 @@ class ResticRepository implements OpenRepository {
     await this.#unlocking(() => this.#text({ args: ["key", "add"], newPassword }));
   }
 
-  saveDirectory(path: string, options: SaveOptions): Promise<ResticBackupSummary> {
+  saveDirectory(path: string, options: ResticBackupOptions): Promise<ResticBackupSummary> {
     const run: Run = { args: [basename(path)], directory: { path, access: "readUntrusted" } };
     return this.#unlocking(() => this.#save(run, options));
   }
 
-  saveStream(name: string, input: () => AsyncIterable<Uint8Array>, options: SaveOptions): Promise<ResticBackupSummary> {
+  saveStream(
+    name: string,
+    input: () => AsyncIterable<Uint8Array>,
+    options: ResticBackupOptions,
+  ): Promise<ResticBackupSummary> {
     return this.#unlocking(() => this.#save({ args: ["--stdin", `--stdin-filename=${name}`], input }, options));
   }
 
   async snapshots(): Promise<readonly ResticSnapshot[]> {
     const text = await this.#text({ args: ["snapshots", "--json", "--no-lock"] });
-    const listed = decodeJson(v.nullable(v.array(snapshotSchema)), text, `the listing of ${this.#repository.label}`);
+    const listed = decodeJson(
+      v.nullable(v.array(resticSnapshotSchema)),
+      text,
+      `the listing of ${this.#repository.label}`,
+    );
     return (listed ?? []).toSorted((a, b) => Date.parse(a.time) - Date.parse(b.time));
   }
 
@@ -136,7 +144,7 @@ class ResticRepository implements OpenRepository {
     await this.#text({ args: ["check", "--quiet", "--no-lock", "--read-data"] });
   }
 
-  async #save(run: Run, { host, tags, readsAll, onProgress }: SaveOptions): Promise<ResticBackupSummary> {
+  async #save(run: Run, { host, tags, readsAll, onProgress }: ResticBackupOptions): Promise<ResticBackupSummary> {
     const flags = ["--json", `--host=${host}`, `--tag=${tags.join()}`, ...(readsAll ? ["--force"] : [])];
     const args = ["backup", ...flags, ...run.args];
     let saved: ResticBackupSummary | undefined;

@@ -4,7 +4,7 @@
  */
 import { statfsSync } from "node:fs";
 import { type Cancel } from "#lib/base/index.ts";
-import { watchIdleness } from "#lib/base/io.ts";
+import { watchProcessIdle } from "#lib/base/io.ts";
 
 const idleMsMax = 5 * 60_000;
 const packBytes = 20 * 2 ** 20;
@@ -18,7 +18,7 @@ export function watchForStall(
   uploadPath: string | undefined,
   onStall: (complaint: string) => void,
 ): Cancel {
-  return watchIdleness(pid, (idleMs) => {
+  return watchProcessIdle(pid, (idleMs) => {
     if (uploadPath !== undefined && isFull(uploadPath)) onStall("no space left on device");
     else if (idleMs >= idleMsMax)
       onStall(`restic has been idle for ${idleMsMax / 60_000} minutes; check whether the target is full`);

@@ -43,9 +43,13 @@ export interface OpenRepository {
   /** Adds another password, given in base64, to the repository. */
   addPassword(password: string): Promise<void>;
   /** Backs up a directory. The snapshot stores it under its base name. */
-  saveDirectory(path: string, options: SaveOptions): Promise<ResticBackupSummary>;
+  saveDirectory(path: string, options: ResticBackupOptions): Promise<ResticBackupSummary>;
   /** Backs up a stream as a single file. `read` may be called more than once. */
-  saveStream(name: string, read: () => AsyncIterable<Uint8Array>, options: SaveOptions): Promise<ResticBackupSummary>;
+  saveStream(
+    name: string,
+    read: () => AsyncIterable<Uint8Array>,
+    options: ResticBackupOptions,
+  ): Promise<ResticBackupSummary>;
   /** Returns the snapshots, oldest first. */
   snapshots(): Promise<readonly ResticSnapshot[]>;
   /** Restores into the existing directory `path`. The snapshot must come from `saveDirectory` with the same base name. */
@@ -57,7 +61,7 @@ export interface OpenRepository {
   check(): Promise<void>;
 }
 
-export interface SaveOptions {
+export interface ResticBackupOptions {
   readonly host: string;
   /** No tag may contain a comma. */
   readonly tags: readonly string[];

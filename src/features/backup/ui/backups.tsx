@@ -13,17 +13,17 @@ import {
   Table,
 } from "#dashboard/browser/components/index.ts";
 import { isViewingHistory, request, t, useList } from "#dashboard/browser/state/index.ts";
-import type { Tone } from "#dashboard/model/index.ts";
+import type { StatusTone } from "#dashboard/model/index.ts";
 import { formatBinaryBytes } from "#lib/base/index.ts";
 import {
   isBackupFinished,
   isVerificationPending,
   backupSequenceOf,
-  stateOfBackup,
-  timeOfBackup,
+  backupStateOf,
+  backupTimeOf,
 } from "../api/backups.ts";
 import type { Backup, BackupSchedule } from "../api/kinds/backup.ts";
-import { backupSources } from "../problems/state.ts";
+import { backupProblemSources } from "../problems/state.ts";
 
 const tones = {
   Waiting: "idle",
@@ -34,11 +34,11 @@ const tones = {
   CopyLost: "bad",
   Lost: "bad",
   Deleting: "idle",
-} as const satisfies Record<string, Tone>;
+} as const satisfies Record<string, StatusTone>;
 
 export function Backups() {
-  const backups = useList<Backup>(backupSources.backups.path);
-  const schedules = useList<BackupSchedule>(backupSources.backupSchedules.path);
+  const backups = useList<Backup>(backupProblemSources.backups.path);
+  const schedules = useList<BackupSchedule>(backupProblemSources.backupSchedules.path);
   const scheduleColumns = useMemo(columnsOfSchedules, []);
   const backupColumns = useMemo(columnsOfBackups, []);
   return (
@@ -120,9 +120,9 @@ const columnsOfBackups = (): readonly Column<Backup>[] => [
     title: t.status,
     width: 170,
     isEssential: true,
-    value: stateOfBackup,
+    value: backupStateOf,
     cell: (backup) => (
-      <StatusBadge tone={tones[stateOfBackup(backup)]}>{t.backupStates[stateOfBackup(backup)]}</StatusBadge>
+      <StatusBadge tone={tones[backupStateOf(backup)]}>{t.backupStates[backupStateOf(backup)]}</StatusBadge>
     ),
   },
   {
@@ -130,7 +130,7 @@ const columnsOfBackups = (): readonly Column<Backup>[] => [
     width: 90,
     isDescending: true,
     value: backupSequenceOf,
-    cell: (backup) => <Age time={timeOfBackup(backup)} />,
+    cell: (backup) => <Age time={backupTimeOf(backup)} />,
   },
   { title: t.localVolumes, width: 130, value: ({ status }) => status?.volumes?.length },
   {
@@ -166,7 +166,7 @@ function askToBackUp({ metadata, spec: { target } }: BackupSchedule): void {
       kind: "Backup",
       metadata: { generateName: `${metadata.name}-` },
     };
-    await request(backupSources.backups.path, {
+    await request(backupProblemSources.backups.path, {
       method: "POST",
       body: { ...backup, spec: { target, scheduleName: metadata.name } },
     });
@@ -178,7 +178,7 @@ function askToBackUp({ metadata, spec: { target } }: BackupSchedule): void {
 function askToVerify({ metadata }: Backup): void {
   const act = async () => {
     const body = { spec: { verificationRequest: new Date().toISOString() } };
-    await request(`${backupSources.backups.path}/${metadata.name}`, {
+    await request(`${backupProblemSources.backups.path}/${metadata.name}`, {
       method: "PATCH",
       body,
       contentType: "application/merge-patch+json",

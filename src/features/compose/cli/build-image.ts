@@ -2,7 +2,7 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { type Io, UsageError } from "#cli/index.ts";
-import { sendArchive } from "#features/registry/cli/send-archive.ts";
+import { uploadImageArchive } from "#features/registry/cli/send-archive.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
 import { normalizeImageName } from "#node/runtime/images/index.ts";
 import { type ServiceBuildConfig, serviceImageOf, type LoadedProject } from "../api/index.ts";
@@ -64,7 +64,7 @@ export async function buildService(
       ? ["push", reference, `docker-archive:${archive}:${reference}`]
       : ["save", "--output", archive, reference],
   );
-  await sendArchive(io, session, archive);
+  await uploadImageArchive(io, session, archive);
   if (!flags.quiet) handle.report(`image ${image}`, "Built");
 }
 

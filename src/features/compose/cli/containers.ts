@@ -1,7 +1,7 @@
 /** Finds a project's running containers, and runs commands in them. */
 import type { Pod } from "#api/types/core.v1.ts";
 import { podStreamPath, runRemoteCommand, type Session } from "#cli/connection/index.ts";
-import { type Io, parseWholeNumber, UsageError } from "#cli/index.ts";
+import { type Io, parseIntegerFlag, UsageError } from "#cli/index.ts";
 import { formatUserCommand, oneLine } from "#cli/output/index.ts";
 import { isOneOff, servicePodsOf, composeServiceOf, type ProjectSnapshot, podContainerState } from "../api/index.ts";
 
@@ -18,7 +18,7 @@ export const runningPodsOf = (snapshot: ProjectSnapshot, services: readonly stri
 /** @throws UsageError if the service has no running container with this index, which counts from 1 */
 export function runningPodAt(snapshot: ProjectSnapshot, service: string, index = "1"): Pod {
   const running = runningPodsOf(snapshot, [service]);
-  const pod = running[parseWholeNumber("--index", index, { min: 1 }) - 1];
+  const pod = running[parseIntegerFlag("--index", index, { min: 1 }) - 1];
   if (pod !== undefined) return pod;
   const unknown = servicePodsOf(snapshot, service)
     .map((each) => podContainerState(snapshot, each))

@@ -1,4 +1,4 @@
-import { ifFound } from "#api/client/index.ts";
+import { undefinedIfNotFound } from "#api/client/index.ts";
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { formatUserCommand } from "#cli/output/index.ts";
 import { claimNamesOf, down, orphansOf, takeProjectSnapshot, warnOfOrphans } from "../api/index.ts";
@@ -35,7 +35,7 @@ async function composeDown(io: Io, args: readonly string[], options: Options): P
     options.volumes === true && (defining === undefined || claimNamesOf(defining.project).includes(claim));
   const connection = await connectToProject(io, options, project);
   // Without a namespace, there is nothing to lock.
-  await using locked = await ifFound(connection.lock());
+  await using locked = await undefinedIfNotFound(connection.lock());
   const { handle, perform } = locked ?? connection;
   const kept = await perform(`removing ${project}`, async (own) => {
     const snapshot = await takeProjectSnapshot(own);

@@ -1,5 +1,5 @@
 /** Flags shared by the `agent compose` commands. They match `docker compose`. */
-import { defineFlags, type OptionsOf, parseWholeNumber } from "#cli/index.ts";
+import { defineFlags, type OptionsOf, parseIntegerFlag } from "#cli/index.ts";
 import { unsupportedFlags } from "./unsupported.ts";
 
 /** Project flags, which come before the subcommand. */
@@ -25,7 +25,7 @@ export const timeoutFlag = defineFlags().option(
 );
 
 export const timeoutSecondsOf = ({ timeout }: OptionsOf<typeof timeoutFlag>): number | undefined =>
-  timeout === undefined ? undefined : parseWholeNumber("--timeout", timeout);
+  timeout === undefined ? undefined : parseIntegerFlag("--timeout", timeout);
 
 export const indexFlag = defineFlags().option(
   "--index <number>",

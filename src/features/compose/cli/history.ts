@@ -1,4 +1,4 @@
-import { defineCommand, type Io, type OptionsOf, parseWholeNumber, UsageError } from "#cli/index.ts";
+import { defineCommand, type Io, type OptionsOf, parseIntegerFlag, UsageError } from "#cli/index.ts";
 import { formatData, isDataFormat } from "#cli/output/index.ts";
 import { readReleaseHistory } from "#features/releases/api/index.ts";
 import { formatReleaseChanges, formatReleaseHistory } from "#features/releases/cli/index.ts";
@@ -15,7 +15,7 @@ const syntax = defineCommand("history [release]", "list the releases, or show wh
 export const composeHistoryCommand = syntax.runs(composeHistory);
 
 async function composeHistory(io: Io, text: string | undefined, options: OptionsOf<typeof syntax>): Promise<void> {
-  const number = text === undefined ? undefined : parseWholeNumber("RELEASE", text);
+  const number = text === undefined ? undefined : parseIntegerFlag("RELEASE", text);
   const { handle } = await connectToProject(io, options, projectNameOf(options));
   const history = await readReleaseHistory(releaseContextOf(handle));
   const release = history.find((each) => each.number === number);

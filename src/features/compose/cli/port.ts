@@ -1,4 +1,4 @@
-import { defineCommand, type Io, type OptionsOf, parseWholeNumber, UsageError } from "#cli/index.ts";
+import { defineCommand, type Io, type OptionsOf, parseIntegerFlag, UsageError } from "#cli/index.ts";
 import { takeProjectSnapshot } from "../api/index.ts";
 import { runningPodAt } from "./containers.ts";
 import { indexFlag, projectFlags } from "./flags.ts";
@@ -17,7 +17,7 @@ type Options = OptionsOf<typeof syntax>;
 export const composePortCommand = syntax.runs(composePort);
 
 async function composePort(io: Io, service: string, port: string, options: Options): Promise<void> {
-  const wanted = `${parseWholeNumber("the port", port, { min: 1 })}/${options.protocol ?? "tcp"}`;
+  const wanted = `${parseIntegerFlag("the port", port, { min: 1 })}/${options.protocol ?? "tcp"}`;
   const { handle } = await connectToProject(io, options, projectNameOf(options, [service]));
   const snapshot = await takeProjectSnapshot(handle);
   const publishers = publishersOf(snapshot, runningPodAt(snapshot, service, options.index));

@@ -1,5 +1,5 @@
 /** Turns a loaded project into objects: inspects the cluster, and builds and pulls images as needed. */
-import { nodeOfThisMachine } from "#cli/connection/index.ts";
+import { findLocalNodeName } from "#cli/connection/index.ts";
 import type { Io } from "#cli/index.ts";
 import { normalizeImageName } from "#node/runtime/images/index.ts";
 import {
@@ -98,7 +98,7 @@ export async function convertForFiles(
 
 /** A node on this machine can access all paths. An `agent local` node can access only its shared directories. */
 function nodeFinder({ nodes = [] }: Pick<TargetCluster, "nodes">): (path: string) => string | undefined {
-  const own = nodeOfThisMachine(nodes);
+  const own = findLocalNodeName(nodes);
   return (path) =>
     own ??
     nodes.find(({ sharedDirectories }) => sharedDirectories.some((directory) => isWithinDirectory(path, directory)))

@@ -1,4 +1,4 @@
-import { defineCommand, type Io, isConfirmed, type OptionsOf, parseWholeNumber, UsageError } from "#cli/index.ts";
+import { defineCommand, type Io, isConfirmed, type OptionsOf, parseIntegerFlag, UsageError } from "#cli/index.ts";
 import { formatData, isDataFormat, oneLine } from "#cli/output/index.ts";
 import { describeRollbackRisk, formatReleaseChanges } from "#features/releases/cli/index.ts";
 import { planRollback, type RollbackPlan } from "../api/index.ts";
@@ -23,7 +23,7 @@ const syntax = defineCommand(
 export const composeRollbackCommand = syntax.runs(composeRollback);
 
 async function composeRollback(io: Io, text: string | undefined, options: OptionsOf<typeof syntax>): Promise<number> {
-  const number = text === undefined ? undefined : parseWholeNumber("RELEASE", text);
+  const number = text === undefined ? undefined : parseIntegerFlag("RELEASE", text);
   const connection = await connectToProject(io, options, projectNameOf(options));
   const { handle } = connection;
   const plan = await planRollback(handle, { number });

@@ -1,5 +1,5 @@
 /** The `SERVICE=NUMBER` arguments of `scale` and `up --scale`. */
-import { parseWholeNumber, UsageError } from "#cli/index.ts";
+import { parseIntegerFlag, UsageError } from "#cli/index.ts";
 import type { LoadedProject } from "../api/index.ts";
 
 export function parseScales(words: readonly string[]): ReadonlyMap<string, number> {
@@ -7,7 +7,7 @@ export function parseScales(words: readonly string[]): ReadonlyMap<string, numbe
     const [service = "", count] = word.split("=");
     if (count === undefined)
       throw new UsageError(`expected SERVICE=NUMBER, such as web=3, not ${JSON.stringify(word)}`);
-    return [service, parseWholeNumber(`the scale of ${service}`, count)];
+    return [service, parseIntegerFlag(`the scale of ${service}`, count)];
   });
   return new Map(entries);
 }

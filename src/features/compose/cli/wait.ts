@@ -1,6 +1,6 @@
 /** The flags with which `up` and `start` wait for healthy services. */
 import { withOptionalTimeout } from "#cli/connection/index.ts";
-import { defineFlags, type OptionsOf, parseWholeNumber, UsageError } from "#cli/index.ts";
+import { defineFlags, type OptionsOf, parseIntegerFlag, UsageError } from "#cli/index.ts";
 import { formatUserCommand } from "#cli/output/index.ts";
 import type { ProjectHandle } from "../api/index.ts";
 
@@ -12,7 +12,7 @@ type Options = OptionsOf<typeof waitTimeoutFlag>;
 
 /** Returns undefined if there is no limit. */
 export const waitTimeoutMsOf = ({ waitTimeout = "0" }: Options): number | undefined =>
-  1000 * parseWholeNumber("--wait-timeout", waitTimeout) || undefined;
+  1000 * parseIntegerFlag("--wait-timeout", waitTimeout) || undefined;
 
 export async function withinWaitTimeout<T>(
   handle: ProjectHandle,

@@ -2,7 +2,7 @@
  * Keeps a pasted Compose file in the cluster, so that it can be edited later. The file and its variables may contain
  * credentials, so they are stored in a Secret. It has the project label, so `down` deletes it.
  */
-import { ifFound, resourceReferences } from "#api/client/index.ts";
+import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
 import { toBase64 } from "../api/convert/storage.ts";
@@ -42,7 +42,7 @@ const secretNameOf = ({ project }: ProjectHandle): string => `${toDnsLabel(proje
 export async function readStoredFile(handle: ProjectHandle): Promise<StoredComposeFile | undefined> {
   const { client, project, namespace } = handle;
   const name = secretNameOf(handle);
-  const secret = await ifFound(client.get(resourceReferences.secrets, { namespace, name }));
+  const secret = await undefinedIfNotFound(client.get(resourceReferences.secrets, { namespace, name }));
   if (secret === undefined) return undefined;
   const { metadata, data = {} } = secret;
   if (metadata.labels?.[composeLabels.project] !== projectLabel(project))

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { posix } from "node:path";
 import type { Application } from "#api/application/index.ts";
 import { checkDns1035Label, checkDns1123Subdomain, tryParseQuantity } from "#api/index.ts";
-import { parseEnvVariable, parseWholeNumber, UsageError } from "#cli/index.ts";
+import { parseEnvVariable, parseIntegerFlag, UsageError } from "#cli/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { normalizeImageName } from "#node/runtime/images/index.ts";
 
@@ -43,14 +43,14 @@ export function parseApplication([name, ...args]: readonly string[], flags: Appl
     volumes,
     hosts: hostsOf(name, flags),
     env: new Map([...flags.envFile.flatMap(readEnvFile), ...flags.env].map(parseEnvVariable)),
-    replicas: flags.replicas === undefined ? undefined : parseWholeNumber("--replicas", flags.replicas),
+    replicas: flags.replicas === undefined ? undefined : parseIntegerFlag("--replicas", flags.replicas),
     memory: flags.memory === undefined ? undefined : parseSize("--memory", flags.memory),
   };
 }
 
 function parsePort(text: string): number {
   const inner = /^.*:(\d+)$/.exec(text)?.[1];
-  if (inner === undefined) return parseWholeNumber("--port", text, { min: 1, max: 65_535 });
+  if (inner === undefined) return parseIntegerFlag("--port", text, { min: 1, max: 65_535 });
   throw new UsageError(`specify only the container port: --port ${inner}. Clients reach it on port 443 of --host`);
 }
 

@@ -1,6 +1,6 @@
 /** `agent deploy`: takes an image to an HTTPS URL in one command. It writes ordinary objects, as `apply` does. */
-import { type Application, managedByDeploy, applicationManifestsOf } from "#api/application/index.ts";
-import { ifFound, type ObjectName, resourceReferences } from "#api/client/index.ts";
+import { type Application, managedByDeployLabel, applicationManifestsOf } from "#api/application/index.ts";
+import { undefinedIfNotFound, type ObjectName, resourceReferences } from "#api/client/index.ts";
 import { clusterImages, dumpYaml, isReason, type KubeObject } from "#api/index.ts";
 import type { Problem, ProblemCatalog } from "#api/problems/index.ts";
 import { dataPaths, readNodeFile } from "#app/index.ts";
@@ -127,9 +127,10 @@ async function applyAll(run: Run): Promise<void> {
   const catalogue = await session.catalogue();
   const resourceOf = ({ apiVersion = "", kind = "" }: KubeObject) => catalogue.forKind(apiVersion, kind);
   const manifests = applicationManifestsOf(application, await loadedImageId(run));
-  const isOurs = ({ metadata }: KubeObject) => metadata.labels?.[managedByDeploy.label] === managedByDeploy.value;
+  const isOurs = ({ metadata }: KubeObject) =>
+    metadata.labels?.[managedByDeployLabel.label] === managedByDeployLabel.value;
   for (const manifest of manifests) {
-    const found = await ifFound(
+    const found = await undefinedIfNotFound(
       session.client.get(resourceOf(manifest), { ...run.name, name: manifest.metadata.name! }),
     );
     if (found === undefined || isOurs(found)) continue;
@@ -145,7 +146,7 @@ async function applyAll(run: Run): Promise<void> {
   // data.
   for (const resource of [resourceReferences.ingresses, resourceReferences.services]) {
     if (manifests.some(({ kind }) => kind === resource.kind)) continue;
-    const found = await ifFound(session.client.get<KubeObject>(resource, run.name));
+    const found = await undefinedIfNotFound(session.client.get<KubeObject>(resource, run.name));
     if (found === undefined || !isOurs(found)) continue;
     if (dryRun === "none") await session.client.delete<KubeObject>(resource, run.name);
     io.out(`${kindAndNameOf(found)} deleted${dryRunNote(dryRun)}\n`);

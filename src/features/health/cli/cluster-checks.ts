@@ -4,7 +4,7 @@
  */
 import type { Client } from "#api/client/index.ts";
 import { isReason } from "#api/index.ts";
-import type { CoreState, ProblemCatalog } from "#api/problems/index.ts";
+import type { CoreClusterState, ProblemCatalog } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { CheckResult } from "#app/index.ts";
 import { withOptionalTimeout } from "#cli/connection/index.ts";
@@ -75,7 +75,7 @@ export async function checkCluster(
 function fromProblems(
   catalog: ProblemCatalog,
   check: string,
-  state: CoreState | undefined,
+  state: CoreClusterState | undefined,
   fine: string,
 ): readonly ClusterCheckResult[] {
   if (state === undefined) return [{ check, status: "skipped", message: "not available from the API server" }];

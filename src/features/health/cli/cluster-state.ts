@@ -1,8 +1,8 @@
 /** Reads the objects from which `api/problems` derives problems. */
 import type { Client } from "#api/client/index.ts";
 import {
-  coreSources,
-  type CoreState,
+  coreProblemSources,
+  type CoreClusterState,
   type ProblemCatalog,
   type ProblemSource,
   type StoreMember,
@@ -17,7 +17,7 @@ export interface ClusterStateRequest {
 }
 
 export interface ClusterStateResult {
-  readonly state: CoreState;
+  readonly state: CoreClusterState;
   /** Errors for the lists that could not be read. */
   readonly errors: ReadonlyMap<string, unknown>;
   /** The member list shows no leader, so requests that need a leader would hang. */
@@ -35,7 +35,7 @@ export async function readClusterState(
   request: ClusterStateRequest,
 ): Promise<ClusterStateResult> {
   const { keys = Object.keys(sources) } = request;
-  const members = keys.includes("members") ? read(client, coreSources.members, request) : Promise.resolve([]);
+  const members = keys.includes("members") ? read(client, coreProblemSources.members, request) : Promise.resolve([]);
   const isLeaderless = members.then(lacksLeader, () => false);
   const readKey = async (key: string) => {
     if (needsLeader(key, sources[key]!) && (await isLeaderless)) throw new Error("the store has no leader");

@@ -7,7 +7,7 @@ const warning =
   "Pod traffic between some sites or networks is NOT ENCRYPTED by kubun. Unless a VPN joins them, start their nodes with " +
   "--pod-network wireguard. That needs a kernel with WireGuard, or the package wireguard-go.";
 
-export function formatPodPaths(
+export function formatPodNetworkPaths(
   all: readonly { readonly name: string; readonly podNetwork?: readonly PodPath[] }[],
 ): string {
   const paths = all.flatMap(({ name, podNetwork = [] }) => podNetwork.map((path) => ({ ...path, name })));

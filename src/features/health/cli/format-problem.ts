@@ -1,6 +1,6 @@
 /** Formats problems as text: what is wrong, since when, and what to do. */
 import { formatAge } from "#api/index.ts";
-import type { Problem, ProblemCatalog, RootProblem } from "#api/problems/index.ts";
+import type { Problem, ProblemCatalog, RootCauseProblem } from "#api/problems/index.ts";
 import { formatUserCommand, oneLine, wrapParagraph, paragraphWithCommand } from "#cli/output/index.ts";
 
 /** Truncates user-controlled text, such as image names and termination messages of up to 4 KiB. */
@@ -8,7 +8,7 @@ const shortened = (text: string): string => (text.length > 600 ? `${text.slice(0
 
 const consequencesShownMax = 10;
 
-export function formatProblem(catalog: ProblemCatalog, problem: RootProblem, nowMs: number): string {
+export function formatProblem(catalog: ProblemCatalog, problem: RootCauseProblem, nowMs: number): string {
   const { severity, detail, command, consequences = [] } = problem;
   const { what, remedy } = catalog.explain(problem);
   const more = consequences.length - consequencesShownMax;

@@ -1,6 +1,6 @@
 import { problemCatalog } from "#cmd/agent/problems.ts";
 import { expect, test } from "bun:test";
-import { formatStatus, summarisePods } from "./status.ts";
+import { formatStatus, summarizePods } from "./status.ts";
 
 const pod = (name: string, phase: string, ready: boolean, more: object = {}) =>
   ({
@@ -17,7 +17,7 @@ test("terminated and terminating pods are not counted as unready", () => {
     pod("done", "Succeeded", false),
     pod("going", "Running", false, { deletionTimestamp: "2026-01-01T00:00:00Z" }),
   ];
-  expect(summarisePods(pods)).toEqual({
+  expect(summarizePods(pods)).toEqual({
     running: 3,
     total: 4,
     notReady: [

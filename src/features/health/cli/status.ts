@@ -5,8 +5,14 @@
 import { accessSync, constants } from "node:fs";
 import { hostname } from "node:os";
 import { formatHumanDuration, internalAddressOf, isConditionTrue, isReason, podSummary } from "#api/index.ts";
-import { isSuspended, type PodPath, podPathsOf, type ServerPath, serverPathsOf } from "#api/kubun/index.ts";
-import type { CoreState, Problem, ProblemCatalog } from "#api/problems/index.ts";
+import {
+  isSuspended,
+  type PodPath,
+  podNetworkPathsOf,
+  type ServerPath,
+  serverNetworkPathsOf,
+} from "#api/kubun/index.ts";
+import type { CoreClusterState, Problem, ProblemCatalog } from "#api/problems/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import {
   type AgentStatus,
@@ -37,7 +43,7 @@ import { formatUserCommand, formatData, formatTable, isDataFormat, wrapParagraph
 import { errorMessage, formatBytes, raceTimeout } from "#lib/base/index.ts";
 import { explainAgentFailure } from "./agent-failure.ts";
 import { readClusterState } from "./cluster-state.ts";
-import { formatPodPaths } from "./format-pod-paths.ts";
+import { formatPodNetworkPaths } from "./format-pod-paths.ts";
 import { formatProblem } from "./format-problem.ts";
 import { hasKubeconfig, readWorkerState, type ServerStatusRow } from "./worker-state.ts";
 
@@ -191,7 +197,7 @@ export async function collectStatus(
 }
 
 interface ClusterAnswer extends Pick<StatusReport, "cluster" | "problem"> {
-  readonly state?: CoreState;
+  readonly state?: CoreClusterState;
   readonly unread?: readonly { readonly source: string; readonly cause: string }[];
   readonly lacksKubeconfig?: boolean;
 }
@@ -231,7 +237,7 @@ async function workerStatus(catalog: ProblemCatalog, dataDirectory: string, file
   const worker = {
     servers,
     reachesApi: known !== undefined,
-    ...(known && { pods: summarisePods(known.pods), ...podNetworkOf(known.node) }),
+    ...(known && { pods: summarizePods(known.pods), ...podNetworkOf(known.node) }),
   };
   return { healthy: worker.reachesApi && node.agent !== undefined && problems.length === 0, node, worker, problems };
 }
@@ -333,14 +339,14 @@ async function clusterStatus(
     ...(awaitingPeering.length > 0 && { awaitingPeering }),
     nodes: (state.nodes ?? []).map(nodeLine),
     unread: failures.map(([source]) => source),
-    pods: summarisePods(state.pods ?? []),
+    pods: summarizePods(state.pods ?? []),
   };
   return { cluster, state, unread };
 }
 
 function nodeLine(node: Node): NodeStatusRow {
   const { status } = node;
-  const serverPaths = serverPathsOf(node);
+  const serverPaths = serverNetworkPathsOf(node);
   return {
     name: node.metadata.name ?? "",
     ready: isConditionTrue(status?.conditions, "Ready"),
@@ -354,12 +360,12 @@ function nodeLine(node: Node): NodeStatusRow {
 }
 
 function podNetworkOf(node: Node): Pick<NodeStatusRow, "podNetwork"> {
-  const podNetwork = podPathsOf(node);
+  const podNetwork = podNetworkPathsOf(node);
   return podNetwork.length > 0 ? { podNetwork } : {};
 }
 
 /** Pods that have ended or are being deleted do not count as not ready. */
-export function summarisePods(pods: readonly Pod[]): ClusterStatus["pods"] {
+export function summarizePods(pods: readonly Pod[]): ClusterStatus["pods"] {
   const live = pods.filter((pod) => pod.status?.phase !== "Succeeded" && pod.status?.phase !== "Failed");
   const notReady = live.filter(
     (pod) => !isConditionTrue(pod.status?.conditions, "Ready") && !pod.metadata.deletionTimestamp,
@@ -386,7 +392,7 @@ export function formatStatus(
     ...(node ? [formatNode(node)] : []),
     ...(cluster ? [formatCluster(cluster)] : []),
     ...(worker ? [formatWorker(worker, node?.agent?.components)] : []),
-    formatPodPaths(cluster?.nodes ?? [{ name: node?.nodeName ?? "", ...worker }]),
+    formatPodNetworkPaths(cluster?.nodes ?? [{ name: node?.nodeName ?? "", ...worker }]),
     ...(problem === undefined ? [] : [line("API server", node?.agent?.isStarting ? "has not started yet" : problem)]),
     ...problems.slice(0, problemsShownMax).map((each) => `\n${formatProblem(catalog, each, nowMs)}`),
     ...(more > 0 ? [`\n${more} more problems: ${formatUserCommand("agent status -o yaml")}\n`] : []),

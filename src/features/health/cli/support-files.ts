@@ -9,7 +9,7 @@ import { dataPaths } from "#app/index.ts";
 import { runProgram } from "#lib/base/io.ts";
 
 /** Custom resources are omitted, because there is no way to tell which of their fields hold secrets. */
-export const objectSources = Object.fromEntries(
+export const supportObjectSources = Object.fromEntries(
   (
     [
       "nodes",
@@ -60,7 +60,7 @@ const systemFiles = [
 type Read = () => string | Promise<string>;
 
 /** Returns readers for host files, keyed by file name in the archive. */
-export function machineSources(dataDirectory: string): Record<string, Read> {
+export function supportMachineSources(dataDirectory: string): Record<string, Read> {
   const paths = [
     ...systemFiles.map((name) => [name.replace("/", "-"), `/proc/${name}`] as const),
     ["os-release", "/etc/os-release"],
@@ -75,7 +75,7 @@ export function machineSources(dataDirectory: string): Record<string, Read> {
 }
 
 /** The agent logs to stderr, which is either the journal or a file. Container logs are user data and are omitted. */
-export function logSources(
+export function supportLogSources(
   dataDirectory: string,
   agentPid: number | undefined,
   given: readonly string[],

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Client } from "#api/client/index.ts";
 import type { KubeList, KubeObject } from "#api/index.ts";
-import { coreSources, type CoreState, type ProblemCatalog } from "#api/problems/index.ts";
+import { coreProblemSources, type CoreClusterState, type ProblemCatalog } from "#api/problems/index.ts";
 import { withOptionalTimeout, locateNode, openSession } from "#cli/connection/index.ts";
 import {
   type CommandDefinition,
@@ -21,7 +21,7 @@ import { collectCheckResults } from "./check.ts";
 import { formatMemoryBreakdown } from "./memory-breakdown.ts";
 import { Redactor, withoutCredentials } from "./redaction.ts";
 import { collectStatus } from "./status.ts";
-import { logSources, machineSources, objectSources } from "./support-files.ts";
+import { supportLogSources, supportMachineSources, supportObjectSources } from "./support-files.ts";
 
 const syntax = defineCommand(
   "support [file]",
@@ -88,13 +88,13 @@ async function collect(
     problems: problems.map((each) => ({ ...each, ...catalog.explain(each) })),
   });
   if (findings) bundle.addData("check.json", findings);
-  for (const [file, read] of Object.entries(machineSources(dataDirectory))) await bundle.addText(file, read);
-  for (const [file, read] of Object.entries(logSources(dataDirectory, status.node?.agent?.pid, logs)))
+  for (const [file, read] of Object.entries(supportMachineSources(dataDirectory))) await bundle.addText(file, read);
+  for (const [file, read] of Object.entries(supportLogSources(dataDirectory, status.node?.agent?.pid, logs)))
     await bundle.addLog(file, read);
 }
 
 /** Adds objects and metrics to the bundle, and returns the objects with sensitive values removed. */
-async function collectCluster(io: Io, bundle: Bundle, client: Client, isReady: boolean): Promise<CoreState> {
+async function collectCluster(io: Io, bundle: Bundle, client: Client, isReady: boolean): Promise<CoreClusterState> {
   const read = async (path: string) =>
     (await client.raw(path, { signal: withOptionalTimeout(io.signal, 30_000) })).text();
   const readWithLeader = (path: string) =>
@@ -106,22 +106,22 @@ async function collectCluster(io: Io, bundle: Bundle, client: Client, isReady: b
     const list = await bundle.attempt(file, async () => parseJson(await read(path)) as KubeList);
     if (list) bundle.addData(file, (state[key] = bundle.redaction.withoutValues(list.items)));
   };
-  await Promise.all(Object.entries(objectSources).map(([key, path]) => lists.run(() => addList(key, path))));
+  await Promise.all(Object.entries(supportObjectSources).map(([key, path]) => lists.run(() => addList(key, path))));
   const nodes = (state["nodes"] ?? []).slice(0, nodesMax).map(({ metadata }) => metadata.name);
-  await bundle.addText("members.json", () => read(coreSources.members.path));
+  await bundle.addText("members.json", () => read(coreProblemSources.members.path));
   const metrics = await bundle.attempt("metrics/apiserver.txt", () => read("/metrics"));
   if (metrics !== undefined) {
     await bundle.addText("metrics/apiserver.txt", () => metrics);
     await bundle.addText("memory.txt", () => formatMemoryBreakdown(metrics));
   }
   const texts = [
-    ["certificates.json", coreSources.certificates.path],
+    ["certificates.json", coreProblemSources.certificates.path],
     ...nodes.map((node) => [`metrics/node-${node}.txt`, `/api/v1/nodes/${node}/proxy/metrics`] as const),
     ...nodes.map((node) => [`metrics/node-${node}.json`, `/api/v1/nodes/${node}/proxy/stats/summary`] as const),
   ] as const;
   const requests = new Semaphore(textsAtOnce);
   await Promise.all(texts.map(([file, path]) => bundle.addText(file, () => requests.run(() => readWithLeader(path)))));
-  return { ...state, ingressEvents: state["events"] } as CoreState;
+  return { ...state, ingressEvents: state["events"] } as CoreClusterState;
 }
 
 /** Redacts files when the archive is written, because only then are all secret values known. */

@@ -8,7 +8,7 @@ import type { Informer, InformerChange } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import { thirdPartyKeys } from "#api/kubun/index.ts";
 import { gatewayResources } from "./kinds/gateway-api.ts";
-import type { ForeignPolicy } from "./routing/gateway/foreign-policies.ts";
+import type { ThirdPartyPolicy } from "./routing/gateway/foreign-policies.ts";
 
 /** Called without a change when an informer finishes its initial sync. */
 type Handler = (change?: InformerChange<KubeObject>) => void;
@@ -19,7 +19,7 @@ export class GatewayInformers {
   readonly #handlers = new Set<Handler>();
   readonly #first;
   /** By CRD name. Only kinds whose CRD exists are watched. */
-  readonly #foreignPolicies = new Map<string, Informer<ForeignPolicy>>();
+  readonly #foreignPolicies = new Map<string, Informer<ThirdPartyPolicy>>();
   #others: Others | undefined;
   #knowsPolicies = false;
 
@@ -78,7 +78,7 @@ export class GatewayInformers {
   #followPolicies(definitionName: string): void {
     const kind = thirdPartyKeys.routePolicies.find(({ plural, group }) => `${plural}.${group}` === definitionName);
     if (kind === undefined || this.#foreignPolicies.has(definitionName)) return;
-    const policies = this.#informers.informer<ForeignPolicy>({ ...kind, namespaced: true }, { isOptional: true });
+    const policies = this.#informers.informer<ThirdPartyPolicy>({ ...kind, namespaced: true }, { isOptional: true });
     this.#foreignPolicies.set(definitionName, policies);
     this.#follow(policies);
   }

@@ -11,11 +11,11 @@ import { type HostClaim, hostClaims } from "../api/kinds/host-claim.ts";
 import {
   hostConflictMessage,
   HostOwners,
-  type HostUse,
-  type HostUseInput,
-  hostUsesOf,
-  hostUsesOfRoutes,
-  servedIngresses,
+  type HostnameUsage,
+  type HostnameUsageInput,
+  ingressHostnameUsages,
+  allRouteHostnameUsages,
+  managedIngresses,
 } from "../api/routing/index.ts";
 
 const networking = "networking.k8s.io";
@@ -34,7 +34,7 @@ export function ingressHosts({ get, list }: PluginContext): AdmissionPlugin {
     get: (name: string) => get({ group, resource }, { namespace: "", name }) as never,
     list: () => [],
   });
-  const usesAmong = (objectsOf: typeof all): readonly HostUse[] => {
+  const usesAmong = (objectsOf: typeof all): readonly HostnameUsage[] => {
     const collection = (plural: Guarded) => {
       const objects = new Map(objectsOf(plural).map((each) => [keyOf(each), each]));
       return { list: () => objects.values(), get: (key: string) => objects.get(key) };
@@ -49,8 +49,8 @@ export function ingressHosts({ get, list }: PluginContext): AdmissionPlugin {
       namespaces: byName("", "namespaces"),
     };
     return [
-      ...servedIngresses(ingresses, byName(networking, "ingressclasses")).flatMap(hostUsesOf),
-      ...hostUsesOfRoutes(input as unknown as HostUseInput),
+      ...managedIngresses(ingresses, byName(networking, "ingressclasses")).flatMap(ingressHostnameUsages),
+      ...allRouteHostnameUsages(input as unknown as HostnameUsageInput),
     ];
   };
   /**

@@ -6,15 +6,15 @@ import { invalid, invalidValue, keyOf } from "#api/index.ts";
 import { builtInIngressClassName } from "#api/kubun/index.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import { type AdmissionPlugin, type AdmissionRequest, forResource, type PluginContext } from "#apiserver/index.ts";
-import type { AnnotationVerdict } from "../api/kinds/route-report.ts";
+import type { AnnotationSupport } from "../api/kinds/route-report.ts";
 import {
   annotationsOfIngress,
   annotationsOfRoute,
   ingressClassNameOf,
-  isServedIngress,
+  isManagedIngress,
   planRouting,
   readProxySettings,
-  verdictMessage,
+  annotationSupportMessage,
 } from "../api/routing/index.ts";
 import { routingResources } from "./ingress-hosts.ts";
 
@@ -40,9 +40,9 @@ export function routeAnnotations({ get, list }: PluginContext): AdmissionPlugin 
       const object = { ...request.object! };
       if (definition.plural !== ingresses.resource) return warnOf(annotationsOfRoute(object).verdicts, warn);
       const ingress = object as Ingress;
-      if (isServedIngress(ingress, classes)) {
+      if (isManagedIngress(ingress, classes)) {
         const others = (list(ingresses, ingress.metadata.namespace!) as readonly Ingress[]).filter((each) =>
-          isServedIngress(each, classes),
+          isManagedIngress(each, classes),
         );
         warnOfPaths(ingress, others, warn);
         return warnOf(annotationsOfIngress(ingress).verdicts, warn);
@@ -69,8 +69,8 @@ function warnOfPaths(ingress: Ingress, ofNamespace: readonly Ingress[], warn: Ad
     if (each.key === key && /^(InvalidPath|PathConflict)$/.test(each.reason)) warn(each.message);
 }
 
-function warnOf(verdicts: readonly AnnotationVerdict[], warn: AdmissionRequest["warn"]): void {
-  for (const each of verdicts) if (each.outcome !== "honored") warn(verdictMessage(each));
+function warnOf(verdicts: readonly AnnotationSupport[], warn: AdmissionRequest["warn"]): void {
+  for (const each of verdicts) if (each.outcome !== "honored") warn(annotationSupportMessage(each));
 }
 
 function checkSettings({ name, object, warn }: AdmissionRequest): void {

@@ -7,11 +7,11 @@ import type { BackendTlsPolicy, Gateway, ReferenceGrant } from "../api/kinds/gat
 import {
   annotationsOfRoute,
   isReferencedByGateway,
-  nameOfReference,
+  formatDataReference,
   routeDataReferencesOf,
-  referencesOfIngress,
-  referencesOfPolicy,
-  servedIngresses,
+  ingressDataReferencesOf,
+  policyDataReferencesOf,
+  managedIngresses,
 } from "../api/routing/index.ts";
 
 export const routeReferences: NodeReferences = (list) => {
@@ -25,16 +25,16 @@ export const routeReferences: NodeReferences = (list) => {
   return (object) => {
     const { namespace } = object;
     const routes = ["httproutes", "grpcroutes"].flatMap((resource) => ofGateways<KubeObject>(resource, namespace));
-    const name = nameOfReference(object);
-    const ingresses = servedIngresses({ list: () => ofIngresses<Ingress>("ingresses", namespace) }, classes);
+    const name = formatDataReference(object);
+    const ingresses = managedIngresses({ list: () => ofIngresses<Ingress>("ingresses", namespace) }, classes);
     if (ingresses.some((each) => namesOf(each).has(name))) return true;
     const named = [
       ...routes.flatMap((route) => routeDataReferencesOf({ filters: annotationsOfRoute(route).filters, backends: [] })),
-      ...ofGateways<BackendTlsPolicy>("backendtlspolicies", namespace).flatMap(referencesOfPolicy),
+      ...ofGateways<BackendTlsPolicy>("backendtlspolicies", namespace).flatMap(policyDataReferencesOf),
     ];
     const grants = { list: () => ofGateways<ReferenceGrant>("referencegrants", namespace) };
     return (
-      named.some((each) => nameOfReference(each) === name) ||
+      named.some((each) => formatDataReference(each) === name) ||
       ofGateways<Gateway>("gateways").some((gateway) => isReferencedByGateway(gateway, grants, object))
     );
   };
@@ -44,4 +44,4 @@ const namesByIngress = new WeakMap<Ingress, ReadonlySet<string>>();
 
 /** Cached per Ingress, because every node requests every referenced Secret in a namespace. */
 const namesOf = (ingress: Ingress): ReadonlySet<string> =>
-  namesByIngress.getOrInsertComputed(ingress, () => new Set(referencesOfIngress(ingress).map(nameOfReference)));
+  namesByIngress.getOrInsertComputed(ingress, () => new Set(ingressDataReferencesOf(ingress).map(formatDataReference)));

@@ -12,7 +12,7 @@ import { cidrsOf, type World } from "#lib/base/index.ts";
 import { LogFile, standardOutput } from "#lib/log-file/index.ts";
 import type { OfflineMode } from "#node/offline-mode/index.ts";
 import { gatewayResources } from "../api/kinds/gateway-api.ts";
-import { isServedGateway, servedIngresses } from "../api/routing/index.ts";
+import { isManagedGateway, managedIngresses } from "../api/routing/index.ts";
 import { openApiRelay } from "./relay.ts";
 import { pinSourceAddress } from "./source-address.ts";
 
@@ -113,8 +113,8 @@ async function waitForFirstRoute(
   const gatewayClasses = informers.informer(gatewayResources.classes);
   const { promise, resolve } = Promise.withResolvers<void>();
   const check = (): void => {
-    const isServed = servedIngresses(ingresses, classes).length > 0;
-    if (isServed || [...gateways.list()].some((each) => isServedGateway(each, gatewayClasses))) resolve();
+    const isServed = managedIngresses(ingresses, classes).length > 0;
+    if (isServed || [...gateways.list()].some((each) => isManagedGateway(each, gatewayClasses))) resolve();
   };
   for (const each of [ingresses, classes, gateways, gatewayClasses] as const) each.subscribe(check);
   signal.addEventListener("abort", () => resolve());

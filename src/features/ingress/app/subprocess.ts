@@ -4,20 +4,20 @@ import { serviceTraffic } from "#api/index.ts";
 import {
   type ComponentRunner,
   defineComponent,
-  defineSlot,
+  defineComponentSlot,
   type ComponentEnvironment,
   type StartedComponent,
   startedComponent,
 } from "#app/components/index.ts";
 import { reservedPortPurpose, proxyBindAddress } from "#app/config/index.ts";
 import {
-  agentLink,
-  type AgentLink,
+  agentIpcChannel,
+  type AgentIpcChannel,
   connectToApi,
   egressInputOf,
   type IngressSetup,
   offlineCache,
-  offlineCacheIn,
+  offlineCacheComponentFor,
   type SubprocessMethods,
 } from "#app/subprocesses/index.ts";
 import { errorMessage, isLoopbackIp, raceTimeout } from "#lib/base/index.ts";
@@ -28,13 +28,19 @@ import { type OfflineCache, withCache } from "#node/offline-mode/index.ts";
 import { TrafficReporter } from "#node/proxy/index.ts";
 import { GatewayInformers } from "../api/gateway-informers.ts";
 import { hostClaims } from "../api/kinds/host-claim.ts";
-import { AccessLog, followTlsChallenge, IngressProxy, MeasuredServices, createDataWatcher } from "../proxy/index.ts";
+import {
+  AccessLog,
+  watchTlsAlpnChallenge,
+  IngressProxy,
+  ServiceTrafficMeter,
+  createReferencedDataWatcher,
+} from "../proxy/index.ts";
 import { acceptConnections, nativeProxyOptions } from "../proxy/io.ts";
 import { OpenPorts } from "./open-ports.ts";
 import { proxyUid } from "./proxy-user.ts";
 import { type IngressState, computeProbeToken, serveIngressSocket } from "./state-socket.ts";
 
-const ingressSetup = defineSlot<IngressSetup>("the setup of the HTTP proxy");
+const ingressSetup = defineComponentSlot<IngressSetup>("the setup of the HTTP proxy");
 
 /** Time for downloads and WebSockets to finish after a new proxy has taken over. */
 const finishMsMax = 3_600_000;
@@ -46,7 +52,7 @@ export function ingressMethods(runner: ComponentRunner): SubprocessMethods["ingr
   return {
     async start(setup) {
       runner.provide(ingressSetup, setup);
-      await runner.start([offlineCacheIn("ingress"), httpProxy, routes]);
+      await runner.start([offlineCacheComponentFor("ingress"), httpProxy, routes]);
       ({ ingress } = runner.get(httpProxy));
       ingress.setEjectedNodes(ejectedNodes);
     },
@@ -60,7 +66,7 @@ export function ingressMethods(runner: ComponentRunner): SubprocessMethods["ingr
 const httpProxy = defineComponent({
   name: "http-proxy",
   runsIn: "ingress",
-  needs: { setup: ingressSetup, agent: agentLink, cache: offlineCache },
+  needs: { setup: ingressSetup, agent: agentIpcChannel, cache: offlineCache },
   start: (context) => startHttpProxy(context),
   health: ({ ports }) => ports.problems,
 });
@@ -88,7 +94,7 @@ async function startHttpProxy({
   cache,
 }: ComponentEnvironment & {
   readonly setup: IngressSetup;
-  readonly agent: AgentLink;
+  readonly agent: AgentIpcChannel;
   readonly cache: OfflineCache;
 }): Promise<StartedComponent<HttpProxy>> {
   const secret = world.random.uuid();
@@ -141,9 +147,9 @@ async function startHttpProxy({
     services: informers.informer(resourceReferences.services),
     endpointSlices: informers.informer(resourceReferences.endpointSlices),
     claims: informers.informer(hostClaims),
-    watch: createDataWatcher(world, client),
+    watch: createReferencedDataWatcher(world, client),
     defaultCertificate: await ownCertificate(world.clock.now()),
-    findChallenge: followTlsChallenge({
+    findChallenge: watchTlsAlpnChallenge({
       log: world.log,
       classes,
       async certify(host, keyAuthorization) {
@@ -157,7 +163,7 @@ async function startHttpProxy({
     }),
     ports: [config.httpPort, config.httpsPort],
     userOfPort: (port) => reservedPortPurpose(config, port),
-    measured: new MeasuredServices(informers.informer(serviceTraffic), reporter),
+    measured: new ServiceTrafficMeter(informers.informer(serviceTraffic), reporter),
     proofForProbe: (prober) => computeProbeToken({ secret, client: prober }),
     onPorts(ofGateways, hasIngresses) {
       const wanted = webPorts.filter(([port]) => hasIngresses || ofGateways.has(port));

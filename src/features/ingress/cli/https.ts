@@ -1,11 +1,11 @@
 /** Helpers for sending an HTTPS request to a node's HTTP proxy, as a client would. */
 import { request } from "node:https";
-import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 
 /** Returns the ingress CA certificate in PEM, or undefined if the cluster has never had an Ingress. */
 export async function readIngressCa(client: Client): Promise<string | undefined> {
   const name = { namespace: "kube-system", name: "kubun-ingress-ca" };
-  const encoded = (await ifFound(client.get(resourceReferences.secrets, name)))?.data?.["tls.crt"];
+  const encoded = (await undefinedIfNotFound(client.get(resourceReferences.secrets, name)))?.data?.["tls.crt"];
   return encoded === undefined ? undefined : Buffer.from(encoded, "base64").toString();
 }
 

@@ -11,7 +11,7 @@ import {
   annotationsOfIngress,
   ingressClassNameOf,
   planRouting,
-  verdictMessage,
+  annotationSupportMessage,
 } from "#features/ingress/api/routing/index.ts";
 import { lookupTable } from "#lib/base/index.ts";
 
@@ -24,7 +24,7 @@ export function checkIngresses(ingresses: readonly Ingress[], settings: readonly
     const key = keyOf(ingress);
     const verdicts: readonly UnnamedResult[] = [
       ...annotationsOfIngress(ingress).verdicts.flatMap((each): readonly UnnamedResult[] => {
-        const message = `${key}: ${verdictMessage(each)}`;
+        const message = `${key}: ${annotationSupportMessage(each)}`;
         if (each.outcome === "honored") return [];
         return each.outcome === "refused"
           ? [{ status: "failed", message, remedy: "Fix it, or protect the route another way and remove it." }]

@@ -5,7 +5,7 @@ import { ingressController } from "./ingress/controller.ts";
 import { routeReportController } from "./route-reports/controller.ts";
 
 export type { RoutingOptions } from "./options.ts";
-export { followProxyPorts } from "./routing.ts";
+export { watchProxyPorts } from "./routing.ts";
 
 export const ingressControllers = [
   gatewayController,

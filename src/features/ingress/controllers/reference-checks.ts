@@ -4,12 +4,18 @@
 import { resourceReferences } from "#api/client/index.ts";
 import { keyOf } from "#api/index.ts";
 import type { ConfigMap, Secret } from "#api/types/core.v1.ts";
-import { type ControllerContext, ifFound, type PolicyRule, type Watch, watch } from "#control/controllers/public.ts";
+import {
+  type ControllerContext,
+  undefinedIfNotFound,
+  type PolicyRule,
+  type Watch,
+  watch,
+} from "#control/controllers/public.ts";
 import {
   type DecodedData,
   decodedDataOf,
   type DataReference,
-  nameOfReference,
+  formatDataReference,
   validateReferencedData,
 } from "../api/routing/index.ts";
 import type { RoutingOptions } from "./options.ts";
@@ -43,7 +49,7 @@ export class ReferenceChecks {
 
   /** Validates these references and forgets all others. */
   async update(references: readonly DataReference[]): Promise<void> {
-    this.#names = new Set(references.map(nameOfReference));
+    this.#names = new Set(references.map(formatDataReference));
     const before = this.#checked;
     const checked: typeof before = new Map();
     for (const reference of references) {
@@ -55,7 +61,8 @@ export class ReferenceChecks {
         continue;
       }
       const object =
-        version && (await ifFound(this.#context.client.get<Secret | ConfigMap>(resources[kind], { namespace, name })));
+        version &&
+        (await undefinedIfNotFound(this.#context.client.get<Secret | ConfigMap>(resources[kind], { namespace, name })));
       const data = object ? decodedDataOf(kind, object) : undefined;
       checked.set(keyOfUse(reference), {
         version,
@@ -79,4 +86,4 @@ export class ReferenceChecks {
   }
 }
 
-const keyOfUse = (reference: DataReference): string => `${nameOfReference(reference)} ${reference.use}`;
+const keyOfUse = (reference: DataReference): string => `${formatDataReference(reference)} ${reference.use}`;

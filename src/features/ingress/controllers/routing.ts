@@ -59,7 +59,7 @@ export function watchRouting(
 /**
  * Tells the core node port allocator which ports the HTTP proxies use, and which Services may take over those ports.
  */
-export const followProxyPorts =
+export const watchProxyPorts =
   ({ ingress }: RoutingOptions): NonNullable<ControllerOptions["followProxyPorts"]> =>
   (context, key) => {
     const { watch, source, gateways, classes } = watchRouting(context, [key]);

@@ -17,7 +17,7 @@ import {
   type ResponseHead,
 } from "#lib/http/index.ts";
 import { GatewayInformers, hostClaims } from "../api/index.ts";
-import { type IngressOptions, IngressProxy, createDataWatcher } from "../proxy/index.ts";
+import { type IngressOptions, IngressProxy, createReferencedDataWatcher } from "../proxy/index.ts";
 
 export const simulatedHttpProxy: NodeListener = {
   ports: simulatedNetworkSettings.ingress.ports,
@@ -40,7 +40,7 @@ async function startHttpProxy(boot: BootContext, client: Client, informers: Info
     claims: informers.informer(hostClaims),
     services: informers.informer(resourceReferences.services),
     endpointSlices: informers.informer(resourceReferences.endpointSlices),
-    watch: createDataWatcher(world, client),
+    watch: createReferencedDataWatcher(world, client),
     clusterDomain: simulatedNetworkSettings.clusterDomain,
     egress: {
       lookup: lacks("hosts outside the cluster"),

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { mulberry32 } from "#lib/base/index.ts";
 import type { Backend } from "#node/proxy/index.ts";
-import { hostOfAuthority, parseRequestTarget } from "./request/request-target.ts";
+import { hostFromAuthority, parseRequestTarget } from "./request/request-target.ts";
 import { chooseEndpoint, chooseEndpointByHash } from "./upstream/load-balancer.ts";
 
 const endpoints: readonly Backend[] = Array.from({ length: 10 }, (_, index) => ({
@@ -31,7 +31,7 @@ test("request paths are normalized before route matching", () => {
 });
 
 test("extracts the host from an HTTP authority", () => {
-  expect(["a.b", "a.b:80", "[::1]", "[::1]:80"].map(hostOfAuthority)).toEqual(["a.b", "a.b", "[::1]", "[::1]"]);
+  expect(["a.b", "a.b:80", "[::1]", "[::1]:80"].map(hostFromAuthority)).toEqual(["a.b", "a.b", "[::1]", "[::1]"]);
 });
 
 test("load balancing prefers endpoints with fewer active requests", () => {

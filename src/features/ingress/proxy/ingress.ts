@@ -13,7 +13,7 @@ import type {
   OnRequest,
   RequestHead,
   ServerStream,
-  TlsChoice,
+  ClientHelloDecision,
   TlsContext,
   TlsMaterial,
 } from "#lib/http/index.ts";
@@ -31,8 +31,8 @@ import {
 import { ForwardAuthClient, type ForwardAuthOptions } from "./filters/forward-auth.ts";
 import { ReferencedData, type ReferencedDataOptions } from "./filters/referenced-data.ts";
 import { RequestFilters, type RequestFiltersOptions } from "./filters/request-filters.ts";
-import { answerChallenge, isChallengePath } from "./listener/acme-answers.ts";
-import { CertificateTable, referenceOfCertificate } from "./listener/certificates.ts";
+import { respondToAcmeChallenge, isChallengePath } from "./listener/acme-answers.ts";
+import { CertificateTable, certificateReferenceOf } from "./listener/certificates.ts";
 import {
   errorReply,
   type LocalReply,
@@ -42,7 +42,7 @@ import {
   matchTooLongMessage,
 } from "./local-replies.ts";
 import { forwardedClientOf, forwardedHeaders, isInCidrs, nginxHeaders } from "./request/forwarded.ts";
-import { encodePath, hostOfAuthority, parseRequestTarget } from "./request/request-target.ts";
+import { encodePath, hostFromAuthority, parseRequestTarget } from "./request/request-target.ts";
 import type { DownstreamClient, ProxyRequest } from "./request/request.ts";
 import { IngressMetrics } from "./telemetry/metrics.ts";
 import { RecentFailures } from "./telemetry/recent-failures.ts";
@@ -173,9 +173,9 @@ export class IngressProxy {
     return isInCidrs(this.#settings.trustedProxies, address);
   }
 
-  chooseTls({ serverName, protocols }: ClientHello, localPort: number): TlsChoice {
+  chooseTls({ serverName, protocols }: ClientHello, localPort: number): ClientHelloDecision {
     const { findChallenge, defaultCertificate } = this.#options;
-    const host = hostOfAuthority(serverName);
+    const host = hostFromAuthority(serverName);
     const challenge = protocols.join() === "acme-tls/1" ? findChallenge?.(host) : undefined;
     if (challenge) return { type: "challenge", context: challenge };
     const port = this.#ports.get(localPort);
@@ -224,7 +224,7 @@ export class IngressProxy {
 
   /** Returns the request with its route, or a local reply if no route matches. */
   #route(head: RequestHead, client: DownstreamClient): ProxyRequest | LocalReply {
-    const host = hostOfAuthority(head.authority);
+    const host = hostFromAuthority(head.authority);
     // A backend may ignore extra trailing dots and serve a host that has a different owner.
     if (host.endsWith(".")) return errorReply(head, 400, "The host is not valid.");
     // An auth service and the backend might each read a different line. nginx rejects such a request too.
@@ -240,7 +240,7 @@ export class IngressProxy {
       const route = head.method === "CONNECT" ? table?.routesOf(host).find((each) => each.isPassthrough) : find(path);
       // Other ACME clients, such as cert-manager, create their own route for their challenges.
       const proof =
-        route && isChallengePath(route.path.value) ? undefined : answerChallenge(path, this.#options.classes);
+        route && isChallengePath(route.path.value) ? undefined : respondToAcmeChallenge(path, this.#options.classes);
       if (proof !== undefined) return proof;
       if (route === undefined) return notFoundReply(head, { host, path, isKnownHost: table?.knows(host) ?? false });
       const target = otherReadings.every((each) => find(each) === route) ? parsed.target : encodePath(path) + query;
@@ -261,7 +261,7 @@ export class IngressProxy {
   }
 
   #sendSubrequest(about: ProxyRequest, subrequest: RequestHead, stream: ServerStream): BodyEvents | undefined {
-    const host = hostOfAuthority(subrequest.authority);
+    const host = hostFromAuthority(subrequest.authority);
     if (host !== about.host && this.#owners?.ownerOf(host)?.namespace !== about.route.namespace) return undefined;
     const found = this.#route(subrequest, { ...about.client, isSecure: true });
     // Any namespace can create a catch-all route, so do not trust a catch-all route from another namespace.
@@ -314,7 +314,7 @@ export class IngressProxy {
     this.#data.follow(
       all.flatMap(({ routes, certificates }) => [
         ...routes.flatMap(routeDataReferencesOf),
-        ...certificates.map(referenceOfCertificate),
+        ...certificates.map(certificateReferenceOf),
       ]),
     );
     if (this.#unsubscribe) onPorts(ofGateways, hasIngresses);

@@ -8,13 +8,13 @@ import {
   defineCommand,
   type Io,
   type OptionsOf,
-  parseWholeNumber,
+  parseIntegerFlag,
   type Progress,
   UsageError,
   withProgress,
 } from "#cli/index.ts";
 import { formatUserCommand } from "#cli/output/index.ts";
-import { announceRegistry } from "#features/registry/cli/announce-registry.ts";
+import { publishLocalRegistryHosting } from "#features/registry/cli/announce-registry.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { dockerErrorMessage } from "#node/runtime/docker/io.ts";
 import { DockerHost } from "./docker-host.ts";
@@ -53,7 +53,7 @@ async function createLocal(io: Io, given: string | undefined, options: Options):
   const name = given ?? defaultLocalClusterName;
   if (checkDns1123Label(`${prefixedClusterName(name)}-1`).length > 0)
     throw new UsageError("a cluster name may contain only a-z, 0-9 and -");
-  const nodes = parseWholeNumber("--nodes", options.nodes ?? "1", { min: 1, max: nodesMax });
+  const nodes = parseIntegerFlag("--nodes", options.nodes ?? "1", { min: 1, max: nodesMax });
   const settings = { name, ...portsOf(options), sharedDirectories: options.share.map(existingDirectory) };
   const named = options.image ?? usualImage();
   const path = kubeconfigPathOf(options);
@@ -113,7 +113,7 @@ async function start(io: Io, { docker, cluster, nodes, path, progress }: Start):
   }
   replaceFileSync(path, withCluster(readKubeconfig(path), own, cluster));
   const session = await openSession(io, { kubeconfig: path, context: prefixedClusterName(name) });
-  await announceRegistry(session, `127.0.0.1:${apiPort}`);
+  await publishLocalRegistryHosting(session, `127.0.0.1:${apiPort}`);
   await session.client.patch(
     resourceReferences.nodes,
     { name: `${prefixedClusterName(name)}-1` },
@@ -125,7 +125,7 @@ async function start(io: Io, { docker, cluster, nodes, path, progress }: Start):
 }
 
 function portsOf({ apiPort = "6443", httpPort = "80", httpsPort = "443", port }: Options) {
-  const parse = (flag: string, text: string) => parseWholeNumber(flag, text, { min: 1, max: 65_535 });
+  const parse = (flag: string, text: string) => parseIntegerFlag(flag, text, { min: 1, max: 65_535 });
   return {
     apiPort: parse("--api-port", apiPort),
     httpPort: parse("--http-port", httpPort),

@@ -7,7 +7,7 @@ import { localRegistry } from "#node/runtime/images/index.ts";
  * Creates the ConfigMap that Tilt and Skaffold read (KEP-1755). Does nothing if the ConfigMap exists or the user may
  * not create it.
  */
-export async function announceRegistry({ client }: Pick<Session, "client">, host: string): Promise<void> {
+export async function publishLocalRegistryHosting({ client }: Pick<Session, "client">, host: string): Promise<void> {
   const data = { "localRegistryHosting.v1": dumpYaml({ host, hostFromContainerRuntime: localRegistry }) };
   await client
     .create(resourceReferences.configMaps, {

@@ -10,7 +10,7 @@ import {
 } from "#cli/connection/index.ts";
 import { dataDirFlag, defineCommand, type Io, kubeconfigFlags, type OptionsOf, withProgress } from "#cli/index.ts";
 import { formatBytes } from "#lib/base/index.ts";
-import { sendArchive } from "./send-archive.ts";
+import { uploadImageArchive } from "./send-archive.ts";
 
 const syntax = defineCommand("load <archive>", "load a docker save archive or an OCI layout")
   .with(dataDirFlag)
@@ -24,7 +24,7 @@ export const imageLoadCommand = syntax.runs(loadImage);
 async function loadImage(io: Io, archive: string, options: Options): Promise<void> {
   if (!isForLocalNode(options)) {
     const session = await openSession(io, options);
-    const { names, sentBytes } = await withLocalFile(archive, (path) => sendArchive(io, session, path));
+    const { names, sentBytes } = await withLocalFile(archive, (path) => uploadImageArchive(io, session, path));
     io.out(names.map((name) => `loaded ${name}\n`).join(""));
     return io.error(`${formatBytes(sentBytes)} were sent; the cluster already had the rest.\n`);
   }

@@ -6,7 +6,7 @@ import { openSession, type Session } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { replaceFileSync, runProgram } from "#lib/base/io.ts";
 import { localRegistry } from "#node/runtime/images/index.ts";
-import { announceRegistry } from "./announce-registry.ts";
+import { publishLocalRegistryHosting } from "./announce-registry.ts";
 
 const syntax = defineCommand("login", "set up docker push and podman push for the cluster")
   .option("--certs-dir <dir>", "where to write the certificates (default: where Docker and Podman look)")
@@ -41,7 +41,7 @@ async function login(io: Io, options: Options): Promise<void> {
   if (!cert)
     io.out(`Your kubeconfig uses a token. Enter it as the password for: docker login --username token ${host}\n`);
   if (cert && /^(127\.|localhost:|\[::1])/.test(host) && Bun.which("docker")) await loginDocker(io, session, host);
-  await announceRegistry(session, host);
+  await publishLocalRegistryHosting(session, host);
   io.out(
     `\nNext:\n  docker tag shop:1 ${host}/shop:1\n  docker push ${host}/shop:1    # pods can then use ${localRegistry}/shop:1\n`,
   );

@@ -2,7 +2,7 @@
 import { ApiError } from "#api/index.ts";
 import type { Session } from "#cli/connection/index.ts";
 import { type Io, UsageError, withProgress } from "#cli/index.ts";
-import { formatBytes, streamOf } from "#lib/base/index.ts";
+import { formatBytes, streamFromChunks } from "#lib/base/index.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
 import { imageNameHeader, manifestMediaTypes, type ParsedManifest, parseManifest } from "#node/runtime/images/index.ts";
 import { ImageArchive } from "#node/runtime/images/io.ts";
@@ -16,7 +16,7 @@ export interface ArchiveUploadResult {
 const repository = "/v2/loads";
 const [indexType, manifestType] = manifestMediaTypes;
 
-export async function sendArchive(io: Io, { client }: Session, path: string): Promise<ArchiveUploadResult> {
+export async function uploadImageArchive(io: Io, { client }: Session, path: string): Promise<ArchiveUploadResult> {
   using directory = temporaryDirectory("kubun-image-");
   using archive = await ImageArchive.open(path, directory.path);
   const images = await archive.images();
@@ -106,7 +106,7 @@ class Sender {
     await this.#client.raw(`${repository}/blobs/uploads/?digest=${digest}`, {
       method: "POST",
       headers,
-      body: streamOf(this.#counted(named)),
+      body: streamFromChunks(this.#counted(named)),
     });
     return { digest, size };
   }

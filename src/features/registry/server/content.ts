@@ -16,7 +16,7 @@ import { decodeJson, dictionary, type Infer } from "#lib/base/schema/index.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 
-const tagSchema = v.object({
+const imageTagRecordSchema = v.object({
   /** Digest of the pushed manifest or index. */
   digest: v.string(),
   /** Blobs that are kept in this directory as long as the tag exists. */
@@ -24,7 +24,7 @@ const tagSchema = v.object({
   /** The manifest that the cluster runs, and its names. Absent for an artifact. */
   image: v.optional(v.object({ digest: v.string(), references: v.array(v.string()) })),
 });
-export type Tag = Infer<typeof tagSchema>;
+export type Tag = Infer<typeof imageTagRecordSchema>;
 
 /** How long an untagged blob is kept after its last use, because its manifest may still arrive. */
 export const untaggedBlobTtlMs = 3_600_000;
@@ -45,7 +45,7 @@ export class RegistryContentStore {
     removeTreeSync(this.uploadDir);
     for (const path of [this.uploadDir, this.blobDir]) makeDirectorySync(path);
     const text = existsSync(this.#tagsPath) ? readFileSync(this.#tagsPath, "utf8") : "{}";
-    this.#tags = new Map(Object.entries(decodeJson(dictionary(tagSchema), text, this.#tagsPath)));
+    this.#tags = new Map(Object.entries(decodeJson(dictionary(imageTagRecordSchema), text, this.#tagsPath)));
   }
 
   get blobDir(): string {

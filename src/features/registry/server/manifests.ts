@@ -1,5 +1,5 @@
 /** Handles pushed manifests: an image is published to the nodes, and an artifact is stored only on this server. */
-import { type Client, ifFound } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound } from "#api/client/index.ts";
 import {
   type ClusterImage,
   clusterImages,
@@ -229,7 +229,7 @@ export class ManifestService {
     const { images, architecture } = this.#of;
     for (const { reference, digest } of await images.pushed()) {
       if (digest !== tag?.image?.digest || !tag.image.references.includes(reference)) continue;
-      await ifFound(caller.delete(clusterImages, { name: clusterImageNameOf(reference, architecture) }));
+      await undefinedIfNotFound(caller.delete(clusterImages, { name: clusterImageNameOf(reference, architecture) }));
       await images.removeEnded(reference);
     }
   }

@@ -4,7 +4,7 @@
  */
 import * as v from "valibot";
 import { releaseOfLabel, retainedImagesAnnotation } from "#api/application/index.ts";
-import { ifFound, resourceReferences } from "#api/client/index.ts";
+import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { formatTime, type KubeObject } from "#api/index.ts";
 import type { ConfigMap } from "#api/types/core.v1.ts";
 import { errorMessage } from "#lib/base/index.ts";
@@ -126,8 +126,8 @@ async function update(context: ReleaseContext, release: Release): Promise<Releas
 
 export async function deleteReleases(context: ReleaseContext, releases: readonly Release[]): Promise<void> {
   const remove = async (release: Release) => {
-    await ifFound(context.client.delete(secrets, objectNameOf(context, release)));
-    await ifFound(context.client.delete(configMaps, objectNameOf(context, release)));
+    await undefinedIfNotFound(context.client.delete(secrets, objectNameOf(context, release)));
+    await undefinedIfNotFound(context.client.delete(configMaps, objectNameOf(context, release)));
   };
   await Promise.all(releases.map(remove));
 }
@@ -164,7 +164,7 @@ export async function readReleaseHistory(context: ReleaseContext): Promise<reado
 const manifestsSchema = v.array(v.object({ kind: v.string(), metadata: opaqueObject<KubeObject["metadata"]>() }));
 
 async function readManifests(context: ReleaseContext, release: Release): Promise<readonly KubeObject[] | undefined> {
-  const secret = await ifFound(context.client.get(secrets, objectNameOf(context, release)));
+  const secret = await undefinedIfNotFound(context.client.get(secrets, objectNameOf(context, release)));
   const bytes = Uint8Array.from(atob(secret?.data?.["manifests"] ?? ""), (character) => character.charCodeAt(0));
   return tryDecodeJson(manifestsSchema, bytes) as readonly KubeObject[] | undefined;
 }

@@ -2,7 +2,7 @@
  * Lets one deployment of an application run at a time. As in client-go's leader election, a waiting client times the
  * Lease with its own clock, so the clocks of two users need not agree.
  */
-import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { formatMicroTime, isReason, parseTime } from "#api/index.ts";
 import type { Lease } from "#api/types/coordination.v1.ts";
 import { raceTimeout, repeat, sleep, untilAborted } from "#lib/base/index.ts";
@@ -41,7 +41,7 @@ export async function acquireDeploymentLock(context: ReleaseContext, machine: st
   for (;;) {
     const acquireTime = formatMicroTime(clock.now());
     const spec = { holderIdentity, acquireTime, renewTime: acquireTime, leaseDurationSeconds: leaseDurationMs / 1000 };
-    const lease = await ifFound(client.get(leases, name));
+    const lease = await undefinedIfNotFound(client.get(leases, name));
     try {
       if (lease === undefined) return hold(context, await client.create(leases, { metadata: name, spec }));
       const { uid, resourceVersion } = lease.metadata;
@@ -49,7 +49,7 @@ export async function acquireDeploymentLock(context: ReleaseContext, machine: st
       if (uid !== seen?.lease.metadata.uid) warn(`waiting for ${holder}`);
       if (!seen || resourceVersion !== seen.lease.metadata.resourceVersion) seen = { lease, atMs: clock.now() };
       if (clock.now() - seen.atMs >= leaseDurationMs) {
-        await ifFound(client.delete(leases, name, { preconditions: { uid, resourceVersion } }));
+        await undefinedIfNotFound(client.delete(leases, name, { preconditions: { uid, resourceVersion } }));
         warn(`${holder} has stopped responding, so this one takes over`);
         seen = { lease, atMs: clock.now() };
       }
@@ -120,7 +120,7 @@ function hold(context: ReleaseContext, { metadata: { uid } }: Lease): Deployment
 /** Returns true if no client is deploying. For display only, because it compares the clocks of two machines. */
 export async function isLockAbandoned(context: ReleaseContext): Promise<boolean> {
   try {
-    const lease = await ifFound(context.client.get(leases, lockNameOf(context)));
+    const lease = await undefinedIfNotFound(context.client.get(leases, lockNameOf(context)));
     return context.clock.now() - (parseTime(lease?.spec?.renewTime) ?? 0) > 3 * leaseDurationMs;
   } catch (error) {
     if (isReason(error, "Forbidden")) return false;

@@ -11,9 +11,9 @@ import { replaceBackupPassword } from "#features/backup/cli/replace-password.ts"
 import {
   expireHostCertificates,
   findExpiredCertificates,
-  isFromAcme,
+  isIssuedByAcme,
   replaceIngressCa,
-  retireAcmeAccount,
+  deactivateAcmeAccount,
 } from "#features/ingress/app/certificates/replace-keys.ts";
 import type { RotationContext } from "./context.ts";
 
@@ -47,7 +47,9 @@ export async function replaceStoredSecrets(
   const hasIngressCa = await replaceIngressCa(client, io.clock, id);
   await expireHostCertificates(client, id);
   const unrenewedCertificates = await awaitHostCertificates(io, client);
-  const acmeRefusals = await withProgress(io, "revoking ACME certificates", () => retireAcmeAccount(client, io.clock));
+  const acmeRefusals = await withProgress(io, "revoking ACME certificates", () =>
+    deactivateAcmeAccount(client, io.clock),
+  );
   return { backupPassword, hasIngressCa, unrenewedCertificates, acmeRefusals };
 }
 
@@ -63,7 +65,7 @@ async function awaitHostCertificates(io: Io, client: Client): Promise<readonly s
     pendingOf(left) {
       const nowMs = io.clock.monotonicMs();
       if (left.length < last.count) last = { count: left.length, sinceMs: nowMs };
-      const isLate = nowMs - last.sinceMs >= patienceMs[left.some(isFromAcme) ? "acme" : "cluster"];
+      const isLate = nowMs - last.sinceMs >= patienceMs[left.some(isIssuedByAcme) ? "acme" : "cluster"];
       return left.length === 0 || isLate ? undefined : `${left.length} left`;
     },
     stallMsMax: 2 * patienceMs.acme,

@@ -1,7 +1,7 @@
 import { parseHostPathId } from "#api/index.ts";
 import { checkNodeName, openSession } from "#cli/connection/index.ts";
 import { defineCommand, UsageError } from "#cli/index.ts";
-import { sourceIdOf } from "#features/backup/cli/volume/rules.ts";
+import { backupSourceIdOf } from "#features/backup/cli/volume/rules.ts";
 import { escapeControls } from "#lib/base/index.ts";
 
 export const volumeAcceptCommand = defineCommand(
@@ -15,7 +15,7 @@ export const volumeAcceptCommand = defineCommand(
   .examples("agent volume accept m1:/mnt/usb")
   .runs(async (io, argument, options) => {
     const { client, namespace } = await openSession(io, options);
-    const target = parseHostPathId(sourceIdOf(argument, namespace, options));
+    const target = parseHostPathId(backupSourceIdOf(argument, namespace, options));
     if (target === undefined) throw new UsageError(`${argument} is not a path; specify NODE:/PATH`);
     const { nodeName, path } = target;
     await checkNodeName(client, nodeName);

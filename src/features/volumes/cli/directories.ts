@@ -1,5 +1,5 @@
 /** The directories that hold local volumes, and those that belong to no volume. */
-import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { localVolumeInventories, snapshotResources, volumeMoves } from "#api/index.ts";
 import { UsageError } from "#cli/index.ts";
 import { backups, restores } from "#features/backup/api/index.ts";
@@ -21,7 +21,7 @@ export async function readVolumes(client: Client): Promise<BackupState> {
     client.list(resourceReferences.persistentVolumes, {}),
     client.list(resourceReferences.nodes, {}),
     client.list(backups, {}),
-    ifFound(client.list(snapshotResources.contents, {})),
+    undefinedIfNotFound(client.list(snapshotResources.contents, {})),
   ]);
   return {
     localVolumeInventories: inventories,

@@ -1,7 +1,7 @@
 /** `agent volume restore`: replaces a claim's files. The current directory is kept, and is then reported as unknown. */
-import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import {
-  claimPatchOf,
+  pvcResyncPatchOf,
   controllerOf,
   formatTime,
   isConditionTrue,
@@ -10,8 +10,8 @@ import {
   localDirectoryOf,
   localVolumeNodeOf,
   type LocalVolumeLocation,
-  locationPatchOf,
-  mustRestartFor,
+  volumeLocationPatchOf,
+  mustRestartForVolume,
   newVolumeDirectoryName,
   newLocalVolume,
   usesVolume,
@@ -23,7 +23,7 @@ import { defineCommand, type Io, isConfirmed, type OptionsOf, UsageError } from 
 import { backupRules, savedPathAnnotation } from "#features/backup/api/index.ts";
 import { restoreSource } from "#features/backup/cli/restore/claim-or-path.ts";
 import { newClaim } from "#features/backup/cli/restore/new-claim.ts";
-import { sourceIdOf } from "#features/backup/cli/volume/rules.ts";
+import { backupSourceIdOf } from "#features/backup/cli/volume/rules.ts";
 import type { UnknownDirectory } from "../problems/index.ts";
 import { findUnknownDirectory, readVolumeOverview } from "./directories.ts";
 
@@ -72,9 +72,10 @@ async function restoreVolume(io: Io, claimName: string, options: Options): Promi
   if (options.directory !== undefined && options.node !== undefined)
     throw new UsageError("--directory already specifies the node; omit --node");
   const { client, namespace } = await openSession(io, options);
-  if (options.empty && (await acceptEmptyHostPath(io, client, sourceIdOf(claimName, namespace, options)))) return 0;
+  if (options.empty && (await acceptEmptyHostPath(io, client, backupSourceIdOf(claimName, namespace, options))))
+    return 0;
   const surveyed = await readVolumeOverview(client);
-  const claim = await ifFound(client.get(claimResource, { namespace, name: claimName }));
+  const claim = await undefinedIfNotFound(client.get(claimResource, { namespace, name: claimName }));
   const volume = claim && (await localVolumeOf(client, claim));
   // An interrupted run may have switched the volume already, without restarting its pods.
   const isSwitched =
@@ -106,7 +107,7 @@ async function restoreVolume(io: Io, claimName: string, options: Options): Promi
   const location = directory ? locationOfDirectory(directory) : await emptyLocation(client, volume, options.node);
   const podsToReplace = async () =>
     (await client.list(podResource, { namespace })).items.filter(
-      (pod) => usesVolume(pod, volume) && mustRestartFor(pod, location.nodeName),
+      (pod) => usesVolume(pod, volume) && mustRestartForVolume(pod, location.nodeName),
     );
   const bare = (await podsToReplace()).find((pod) => controllerOf(pod) === undefined);
   if (bare !== undefined && !options.force) {
@@ -119,16 +120,16 @@ async function restoreVolume(io: Io, claimName: string, options: Options): Promi
     : `The claim ${claimName} has files. They will be set aside, and its pods restarted with the new ones. Continue?`;
   if (state === "Present" && !options.yes && !(await isConfirmed(io, question))) return 1;
 
-  await client.patch(volumeResource, { name: volume.metadata.name! }, locationPatchOf(volume, location), merge);
+  await client.patch(volumeResource, { name: volume.metadata.name! }, volumeLocationPatchOf(volume, location), merge);
   await client.patch(
     claimResource,
     { namespace, name: claimName },
-    claimPatchOf(location.nodeName, location.directory),
+    pvcResyncPatchOf(location.nodeName, location.directory),
     merge,
   );
   const pods = await podsToReplace();
   for (const { metadata } of pods) {
-    await ifFound(
+    await undefinedIfNotFound(
       client.delete(podResource, { namespace, name: metadata.name! }, { preconditions: { uid: metadata.uid } }),
     );
   }
@@ -171,7 +172,7 @@ async function emptyLocation(
   chosen: string | undefined,
 ): Promise<LocalVolumeLocation> {
   const nodeName = chosen ?? localVolumeNodeOf(volume);
-  const node = await ifFound(client.get(resourceReferences.nodes, { name: nodeName }));
+  const node = await undefinedIfNotFound(client.get(resourceReferences.nodes, { name: nodeName }));
   if (!isConditionTrue(node?.status?.conditions, "Ready")) {
     throw new UsageError(
       `the node ${nodeName} is ${node ? "not ready" : "not in the cluster"}; name another one with --node`,

@@ -1,5 +1,5 @@
 /** Compares the local PersistentVolumes with the directories that exist on the nodes. */
-import { hasMoveEnded, type LocalDirectory } from "#api/bundled/index.ts";
+import { isVolumeMoveFinished, type LocalDirectory } from "#api/bundled/index.ts";
 import {
   findCondition,
   isLocalVolume,
@@ -10,7 +10,7 @@ import {
 } from "#api/index.ts";
 import type { Node, PersistentVolume } from "#api/types/core.v1.ts";
 import type { BackupSource } from "#features/backup/api/backup-sources.ts";
-import { isRestoreFinished, newestCopies, timeOfBackup } from "#features/backup/api/backups.ts";
+import { isRestoreFinished, latestVolumeCopies, backupTimeOf } from "#features/backup/api/backups.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
 import { backupSourcesOf } from "#features/backup/problems/summary.ts";
 import { getKey } from "#lib/base/index.ts";
@@ -54,7 +54,7 @@ export function volumeOverviewOf(state: BackupState): VolumeOverview {
   );
   const present = new Set(directories.filter(({ kind }) => kind === "localVolumes").map(directoryIdOf));
   const nodesByName = new Map(nodes.map((node) => [node.metadata.name, node]));
-  const copies = newestCopies(state.backups ?? []);
+  const copies = latestVolumeCopies(state.backups ?? []);
   const restores = (state.restores ?? []).filter((each) => !isRestoreFinished(each));
   const restoring = new Set(
     restores
@@ -74,12 +74,12 @@ export function volumeOverviewOf(state: BackupState): VolumeOverview {
       directory,
       ...found,
       ...(isRestoring && { state: "Restoring" }),
-      backupTime: copy && timeOfBackup(copy.backup),
+      backupTime: copy && backupTimeOf(copy.backup),
     };
   });
 
   const moving = volumeMoves
-    .filter((move) => !hasMoveEnded(move))
+    .filter((move) => !isVolumeMoveFinished(move))
     .flatMap(({ spec, status }) =>
       (status?.volumes ?? []).flatMap((each) => [
         `${spec.sourceNodeName}/${each.sourceDirectory}`,
@@ -131,13 +131,13 @@ export function volumeListRows(state: BackupState): readonly VolumeListRow[] {
   const { volumes, unknown } = volumeOverviewOf(state);
   const sources = backupSourcesOf(state);
   const sourcesByName = new Map(sources.map((source) => [source.name, source]));
-  const copies = newestCopies(state.backups ?? []);
+  const copies = latestVolumeCopies(state.backups ?? []);
   const others = sources.flatMap(({ id, name, type, decision, nodeName, path, volume }): readonly VolumeListRow[] => {
     if (type === "Local") return [];
     const copy = copies.get(name);
     const row = { claim: volume && id, volume: volume && name, node: nodeName, directory: path ?? name, state: type };
     const capacity = volume?.spec!.capacity?.["storage"];
-    return [{ ...row, capacity, source: id, backup: decision, backupTime: copy && timeOfBackup(copy.backup) }];
+    return [{ ...row, capacity, source: id, backup: decision, backupTime: copy && backupTimeOf(copy.backup) }];
   });
   const rows = [
     ...others,

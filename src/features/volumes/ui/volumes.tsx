@@ -3,7 +3,7 @@
  * list`.
  */
 import { useMemo } from "preact/hooks";
-import { coreSources } from "#api/problems/index.ts";
+import { coreProblemSources } from "#api/problems/index.ts";
 import {
   Age,
   showConfirmation,
@@ -15,13 +15,13 @@ import {
   Table,
 } from "#dashboard/browser/components/index.ts";
 import { isViewingHistory, request, t, useList } from "#dashboard/browser/state/index.ts";
-import { quantityToNumber, type Tone } from "#dashboard/model/index.ts";
+import { quantityToNumber, type StatusTone } from "#dashboard/model/index.ts";
 import { type BackupRule, excludeFromBackupLabel, newBackupRule } from "#features/backup/api/index.ts";
-import { backupSources, type BackupState } from "#features/backup/problems/index.ts";
+import { backupProblemSources, type BackupState } from "#features/backup/problems/index.ts";
 import { formatBinaryBytes } from "#lib/base/index.ts";
 import { type VolumeListRow, volumeListRows } from "../problems/overview.ts";
 
-const sources = { ...coreSources, ...backupSources };
+const sources = { ...coreProblemSources, ...backupProblemSources };
 const sourceNames = [
   "persistentVolumes",
   "localVolumeInventories",
@@ -35,7 +35,7 @@ const sourceNames = [
   "volumeSnapshotContents",
 ] as const;
 
-const tones: Readonly<Record<VolumeListRow["state"], Tone>> = {
+const tones: Readonly<Record<VolumeListRow["state"], StatusTone>> = {
   Present: "good",
   New: "idle",
   Moving: "busy",

@@ -3,7 +3,7 @@ import type { PodAffinityTerm, PodSpec } from "#api/types/core.v1.ts";
 import {
   initPodBatch,
   container,
-  hostKey,
+  hostnameTopologyKey,
   inZone,
   measuredPodBatch,
   largeFirstNode,
@@ -15,7 +15,7 @@ import {
   workloadSize,
   measuredPodsNamespace,
   type SchedulerWorkload,
-  zoneKey,
+  zoneTopologyKey,
 } from "./workload.ts";
 
 const required = "requiredDuringSchedulingIgnoredDuringExecution";
@@ -36,19 +36,22 @@ const some = (podAffinityTerm: PodAffinityTerm) => [{ weight: 1, podAffinityTerm
 
 const affine = (color: string, affinity: PodSpec["affinity"]) => podRequestingCpu("100m", { affinity }, { color });
 
-const nearBlue = (among: Among) => affine("blue", { podAffinity: { [required]: [pods("blue", zoneKey, among)] } });
+const nearBlue = (among: Among) =>
+  affine("blue", { podAffinity: { [required]: [pods("blue", zoneTopologyKey, among)] } });
 const farFromGreen = (among: Among) =>
-  affine("green", { podAntiAffinity: { [required]: [pods("green", hostKey, among)] } });
+  affine("green", { podAntiAffinity: { [required]: [pods("green", hostnameTopologyKey, among)] } });
 const ratherNearRed = (among: Among) =>
-  affine("red", { podAffinity: { [preferred]: some(pods("red", hostKey, among)) } });
+  affine("red", { podAffinity: { [preferred]: some(pods("red", hostnameTopologyKey, among)) } });
 const ratherFarFrom = (color: string, among: Among) =>
-  affine(color, { podAntiAffinity: { [preferred]: some(pods(color, hostKey, among)) } });
+  affine(color, { podAntiAffinity: { [preferred]: some(pods(color, hostnameTopologyKey, among)) } });
 
 const inOneOfTwoZones = podRequestingCpu("100m", {
   affinity: {
     nodeAffinity: {
       [required]: {
-        nodeSelectorTerms: [{ matchExpressions: [{ key: zoneKey, operator: "In", values: ["zone1", "zone2"] }] }],
+        nodeSelectorTerms: [
+          { matchExpressions: [{ key: zoneTopologyKey, operator: "In", values: ["zone1", "zone2"] }] },
+        ],
       },
     },
   },
@@ -68,7 +71,7 @@ const gatedNearLike: PodTemplate = () => ({
   spec: {
     schedulingGates: [{ name: "example.com/wait" }],
     affinity: {
-      podAffinity: { [required]: [{ labelSelector: { matchLabels: labels }, topologyKey: hostKey }] },
+      podAffinity: { [required]: [{ labelSelector: { matchLabels: labels }, topologyKey: hostnameTopologyKey }] },
     },
     containers: [container()],
   },

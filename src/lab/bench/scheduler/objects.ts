@@ -7,11 +7,11 @@ import type { CsiAttachLimit, PodBatch, SchedulerWorkload } from "./workload.ts"
 
 const nodeDefaults: HollowNode = { name: "", resources: { cpu: "4", memory: "32Gi", pods: "110" } };
 
-export function nodeOf({ node }: SchedulerWorkload, index: number): HollowNode {
+export function newBenchNode({ node }: SchedulerWorkload, index: number): HollowNode {
   return { ...nodeDefaults, name: `node-${index}`, ...node?.(index) };
 }
 
-export function csiNodeOf({ driver, count, replaces }: CsiAttachLimit, nodeName: string): CSINode {
+export function newBenchCsiNode({ driver, count, replaces }: CsiAttachLimit, nodeName: string): CSINode {
   return {
     metadata: {
       name: nodeName,
@@ -21,7 +21,7 @@ export function csiNodeOf({ driver, count, replaces }: CsiAttachLimit, nodeName:
   };
 }
 
-export function namespacesOf({ namespace, namespaces }: PodBatch): readonly string[] {
+export function podBatchNamespaces({ namespace, namespaces }: PodBatch): readonly string[] {
   return namespaces === undefined
     ? [namespace]
     : Array.from({ length: namespaces }, (_, index) => `${namespace}-${index}`);
@@ -40,7 +40,7 @@ function objectKeyOf(group: PodBatch, index: number) {
   };
 }
 
-export function podOf(group: PodBatch, index: number): Pod {
+export function newBenchPod(group: PodBatch, index: number): Pod {
   const { metadata, spec } = group.template(index);
   const location = objectKeyOf(group, index);
   const claim = { name: "data", persistentVolumeClaim: { claimName: location.name } };
@@ -62,12 +62,12 @@ export const deviceClass: DeviceClass = {
   spec: { selectors: [{ cel: { expression: `device.driver == "${driver}"` } }] },
 };
 
-export function claimTemplateIn(namespace: string): ResourceClaimTemplate {
+export function newResourceClaimTemplate(namespace: string): ResourceClaimTemplate {
   const requests = [{ name: "req-0", exactly: { deviceClassName: deviceClass.metadata.name! } }];
   return { metadata: { name: templateName, namespace }, spec: { spec: { devices: { requests } } } };
 }
 
-export function resourceSliceOf(nodeName: string, count: number): ResourceSlice {
+export function newBenchResourceSlice(nodeName: string, count: number): ResourceSlice {
   const pool = { name: nodeName, generation: 1, resourceSliceCount: 1 };
   const devices = Array.from({ length: count }, (_, index) => ({ name: `device-${index}` }));
   return { metadata: { name: nodeName }, spec: { driver, nodeName, pool, devices } };

@@ -9,14 +9,14 @@ import { countPerInterval, quantile, round } from "../statistics.ts";
 import { inParallel } from "../in-parallel.ts";
 import { findViolations } from "../invariants.ts";
 import {
-  claimTemplateIn,
-  csiNodeOf,
+  newResourceClaimTemplate,
+  newBenchCsiNode,
   deviceClass,
-  namespacesOf,
-  nodeOf,
-  podOf,
+  podBatchNamespaces,
+  newBenchNode,
+  newBenchPod,
   podNamePrefixOf,
-  resourceSliceOf,
+  newBenchResourceSlice,
   boundClaimAndVolume,
 } from "./objects.ts";
 import type { Churn, PodBatch, WorkloadSize, SchedulerWorkload } from "./workload.ts";
@@ -124,7 +124,7 @@ class Run {
   async prepare(): Promise<void> {
     const { workload, size, world, onProgress } = this.#options;
     const groups = [...(workload.before ?? []), workload.measured];
-    const names = new Set([...groups.flatMap(namespacesOf), churnNamespace]);
+    const names = new Set([...groups.flatMap(podBatchNamespaces), churnNamespace]);
     const labels = { ...workload.namespaceLabels };
     for (const name of names) {
       await this.#client.create(namespaces, { metadata: { name, labels } });
@@ -138,16 +138,16 @@ class Run {
     }
     const { attachable, devicesPerNode } = workload;
     await inParallel(size.nodes, writesAtOnce, async (index) => {
-      const node = nodeOf(workload, index);
+      const node = newBenchNode(workload, index);
       await this.#client.create(nodes, nodeObject(node, world.clock.now()));
-      if (attachable) await this.#client.create(csiNodes, csiNodeOf(attachable, node.name));
-      if (devicesPerNode) await this.#client.create(resourceSlices, resourceSliceOf(node.name, devicesPerNode));
+      if (attachable) await this.#client.create(csiNodes, newBenchCsiNode(attachable, node.name));
+      if (devicesPerNode) await this.#client.create(resourceSlices, newBenchResourceSlice(node.name, devicesPerNode));
       onProgress("nodes", index + 1, size.nodes);
     });
     if (devicesPerNode) {
       await this.#client.create(deviceClasses, deviceClass);
-      for (const each of groups.flatMap(namespacesOf)) {
-        await this.#client.create(resourceClaimTemplates, claimTemplateIn(each));
+      for (const each of groups.flatMap(podBatchNamespaces)) {
+        await this.#client.create(resourceClaimTemplates, newResourceClaimTemplate(each));
       }
       // As in upstream's benchmark, this controller creates the ResourceClaims.
       await this.#plane.startControllers(["resource-claim-controller"]);
@@ -241,7 +241,7 @@ class Run {
   async #churnOnce({ template, isRecreated }: Churn, index: number): Promise<void> {
     const client = this.#client;
     const location = { name: `churn-${index}`, namespace: churnNamespace };
-    await client.create(pods, podOf({ name: "churn", template, namespace: churnNamespace }, index));
+    await client.create(pods, newBenchPod({ name: "churn", template, namespace: churnNamespace }, index));
     if (!isRecreated) return;
     const node = { name: location.name, resources: { pods: "0" } };
     await client.create(nodes, nodeObject(node, this.#options.world.clock.now()));
@@ -300,7 +300,7 @@ class Run {
     return inParallel(count, writesAtOnce, async (index) => {
       onStart(index);
       await this.#createStorage(group, index);
-      await this.#client.create(pods, podOf(group, index));
+      await this.#client.create(pods, newBenchPod(group, index));
       onProgress(index + 1);
     });
   }
@@ -322,7 +322,7 @@ class Run {
 
   async #deleteSlowly(group: PodBatch, count: number, perSecond: number): Promise<void> {
     for (let index = 0; index < count && !this.#isStopped; index++) {
-      const { name, namespace } = podOf(group, index).metadata;
+      const { name, namespace } = newBenchPod(group, index).metadata;
       await this.#client.delete(pods, { name: name!, namespace }, { gracePeriodSeconds: 0 });
       await this.#pause(1_000 / perSecond);
     }

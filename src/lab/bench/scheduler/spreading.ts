@@ -3,14 +3,14 @@ import type { TopologySpreadConstraint } from "#api/types/core.v1.ts";
 import {
   initPodBatch,
   container,
-  hostKey,
+  hostnameTopologyKey,
   inZone,
   measuredPodBatch,
   defaultBenchPod,
   podRequestingCpu,
   workloadSize,
   type SchedulerWorkload,
-  zoneKey,
+  zoneTopologyKey,
 } from "./workload.ts";
 
 const spread = (labels: Record<string, string>, constraint: TopologySpreadConstraint) =>
@@ -21,13 +21,13 @@ const spread = (labels: Record<string, string>, constraint: TopologySpreadConstr
   );
 
 const overZones = (whenUnsatisfiable: TopologySpreadConstraint["whenUnsatisfiable"]) =>
-  spread({ color: "blue" }, { maxSkew: 5, topologyKey: zoneKey, whenUnsatisfiable });
+  spread({ color: "blue" }, { maxSkew: 5, topologyKey: zoneTopologyKey, whenUnsatisfiable });
 
 const overNodes = spread(
   { foo: "bar" },
   {
     maxSkew: 1,
-    topologyKey: hostKey,
+    topologyKey: hostnameTopologyKey,
     whenUnsatisfiable: "DoNotSchedule",
     nodeAffinityPolicy: "Honor",
     nodeTaintsPolicy: "Honor",

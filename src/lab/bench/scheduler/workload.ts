@@ -96,11 +96,11 @@ export const defaultBenchPod = podRequestingCpu("100m");
 export const lowPriorityPod = podRequestingCpu("900m", { terminationGracePeriodSeconds: 0 });
 export const highPriorityPod = podRequestingCpu("3", { priorityClassName: "high" });
 
-export const zoneKey = "topology.kubernetes.io/zone";
-export const hostKey = "kubernetes.io/hostname";
+export const zoneTopologyKey = "topology.kubernetes.io/zone";
+export const hostnameTopologyKey = "kubernetes.io/hostname";
 
 export const inZone = (...zones: readonly string[]) => {
-  return (index: number) => ({ labels: { [zoneKey]: zones[index % zones.length]! } });
+  return (index: number) => ({ labels: { [zoneTopologyKey]: zones[index % zones.length]! } });
 };
 
 const oneNode = "scheduler-perf-node";

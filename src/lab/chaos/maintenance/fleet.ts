@@ -3,10 +3,10 @@ import { copyFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessage, sleep, type World } from "#lib/base/index.ts";
 import { Agent } from "../agent.ts";
-import { adminRequesterOf } from "../api-request.ts";
+import { createAdminRequester } from "../api-request.ts";
 import type { NetworkSegment } from "../segment.ts";
 
-export interface FleetOptions {
+export interface MaintenanceClusterOptions {
   readonly world: World;
   readonly segment: NetworkSegment;
   readonly directory: string;
@@ -62,15 +62,15 @@ interface ListedObject {
 const finalPhases = ["Succeeded", "Completed", "PartiallyFailed", "Failed"];
 const pollMs = 300;
 
-export class Fleet {
+export class MaintenanceCluster {
   readonly machines: readonly Agent[];
   /** The machines that belong to the cluster, according to the commands that have reported success. */
   readonly members = new Set<Agent>();
   /** The binary that all members should be running. */
   release: string;
-  readonly #options: FleetOptions;
+  readonly #options: MaintenanceClusterOptions;
 
-  constructor(options: FleetOptions) {
+  constructor(options: MaintenanceClusterOptions) {
     const { world, segment, directory, logDirectory, binary } = options;
     this.#options = options;
     this.release = binary;
@@ -125,7 +125,7 @@ export class Fleet {
     const [agent] = this.running;
     if (agent === undefined) throw new Error("no member is running");
     const get = async <T>(path: string): Promise<T> => {
-      const response = await adminRequesterOf(agent)(agent.machine.address, path, { method: "GET" });
+      const response = await createAdminRequester(agent)(agent.machine.address, path, { method: "GET" });
       if (!response.ok)
         throw new Error(`${agent.name} answered ${response.status} for ${path}: ${await response.text()}`);
       return (await response.json()) as T;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { sleep, type World } from "#lib/base/index.ts";
 import { buildManifest, chaosWorkloadSpec, readinessProbe, volumeClaim } from "../application.ts";
 import { podPort, post, volumePath } from "../requests.ts";
-import type { Fleet } from "./fleet.ts";
+import type { MaintenanceCluster } from "./fleet.ts";
 
 /** A backup has between `least` and `most` rows, because it was taken under writes. */
 export interface RowRange {
@@ -24,11 +24,11 @@ export class LedgerWorkload {
   /** Describes the first write that found acknowledged rows missing. */
   loss: string | undefined;
   readonly #world: Pick<World, "clock">;
-  readonly #fleet: Fleet;
+  readonly #fleet: MaintenanceCluster;
   #writing: Promise<void> | undefined;
   #isPaused = true;
 
-  constructor(world: Pick<World, "clock">, fleet: Fleet) {
+  constructor(world: Pick<World, "clock">, fleet: MaintenanceCluster) {
     this.#world = world;
     this.#fleet = fleet;
   }

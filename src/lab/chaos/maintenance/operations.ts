@@ -6,7 +6,7 @@ import { errorMessage } from "#lib/base/index.ts";
 import { isProcessAlive } from "#lib/linux/io.ts";
 import type { Agent } from "../agent.ts";
 import { findProcessesOf } from "../machine-processes.ts";
-import type { ClusterState, CommandResult, Fleet } from "./fleet.ts";
+import type { ClusterState, CommandResult, MaintenanceCluster } from "./fleet.ts";
 import type { LedgerWorkload, RowRange } from "./ledger.ts";
 import type { Users } from "./users.ts";
 
@@ -19,7 +19,7 @@ export interface MaintenanceOperation {
 }
 
 export interface OperationContext {
-  readonly fleet: Fleet;
+  readonly fleet: MaintenanceCluster;
   readonly ledger: LedgerWorkload;
   readonly users: Users;
   readonly random: SeededRandom;
@@ -68,7 +68,11 @@ export const maintenanceOperations: readonly MaintenanceOperation[] = [
   { name: "rotate-credentials", weight: 1, draw: rotateCredentials },
 ];
 
-function commandStep(fleet: Fleet, on: Agent, words: readonly string[]): Pick<MaintenanceStep, "title" | "on" | "run"> {
+function commandStep(
+  fleet: MaintenanceCluster,
+  on: Agent,
+  words: readonly string[],
+): Pick<MaintenanceStep, "title" | "on" | "run"> {
   return { title: `agent ${words.join(" ")}`, on, run: (signal) => fleet.command(on, words, signal) };
 }
 
@@ -132,7 +136,7 @@ function leave({ fleet, state: before, target }: OperationContext): MaintenanceS
 }
 
 /** The run erases every machine that is no longer a member. */
-const confirmWipe = (fleet: Fleet): Promise<void> =>
+const confirmWipe = (fleet: MaintenanceCluster): Promise<void> =>
   fleet.eventually("the advice cannot be dismissed", 60_000, () =>
     fleet.must(fleet.running[0]!, ["rotate-credentials", "--dismiss"]),
   );

@@ -9,9 +9,9 @@ import { assertInvariant, SeededRandom } from "#lab/sim/index.ts";
 import { equalJson, errorMessage, raceTimeout, type World } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
-import { hasProgram } from "../programs.ts";
+import { hasExecutable } from "../programs.ts";
 import { NetworkSegment } from "../segment.ts";
-import { type ClusterState, type CommandResult, Fleet, type ReportedProblem } from "./fleet.ts";
+import { type ClusterState, type CommandResult, MaintenanceCluster, type ReportedProblem } from "./fleet.ts";
 import { LedgerWorkload, podCount, type RowRange } from "./ledger.ts";
 import { type MaintenanceOperation, maintenanceOperations, type MaintenanceStep } from "./operations.ts";
 import { Users } from "./users.ts";
@@ -63,7 +63,7 @@ const backupOperations = ["backup", "restore"];
 /** Rejects if the first node or the application does not start. */
 export async function runMaintenance(options: MaintenanceOptions): Promise<MaintenanceReport> {
   const { nodes, binary, only, onProgress } = options;
-  const unavailable = hasProgram("restic") ? [] : backupOperations;
+  const unavailable = hasExecutable("restic") ? [] : backupOperations;
   for (const name of unavailable) onProgress(`skipping "${name}" because restic is not installed on this machine`);
   const chosen = maintenanceOperations.filter(
     ({ name }) => (only.length === 0 || only.includes(name)) && !unavailable.includes(name),
@@ -73,7 +73,7 @@ export async function runMaintenance(options: MaintenanceOptions): Promise<Maint
   const logDirectory = options.logDirectory ?? directory;
   mkdirSync(logDirectory, { recursive: true });
   using segment = new NetworkSegment(nodes);
-  const fleet = new Fleet({ world, segment, directory, logDirectory, binary });
+  const fleet = new MaintenanceCluster({ world, segment, directory, logDirectory, binary });
   const ledger = new LedgerWorkload(world, fleet);
   try {
     onProgress("starting the first node and the application");
@@ -94,7 +94,7 @@ export async function runMaintenance(options: MaintenanceOptions): Promise<Maint
 interface RunOptions extends MaintenanceOptions {
   readonly world: World;
   readonly directory: string;
-  readonly fleet: Fleet;
+  readonly fleet: MaintenanceCluster;
   readonly ledger: LedgerWorkload;
   readonly chosen: readonly MaintenanceOperation[];
 }

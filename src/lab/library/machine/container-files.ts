@@ -1,12 +1,12 @@
 /** A container's file system: its own files, plus its volumes, which are stored on the kubelet's host. */
 import { resolve } from "node:path/posix";
 import { isWithin } from "#lib/base/index.ts";
-import type { MemoryHost } from "#node/kubelet/index.ts";
+import type { InMemoryKubeletHost } from "#node/kubelet/index.ts";
 import type { ContainerConfig } from "#node/runtime/index.ts";
 import type { Container } from "../types.ts";
 
 export function containerFiles(
-  host: MemoryHost,
+  host: InMemoryKubeletHost,
   config: ContainerConfig,
 ): Pick<Container, "readFile" | "listFiles" | "writeFile"> {
   const own = new Map<string, string>();
@@ -46,7 +46,7 @@ export function containerFiles(
   };
 }
 
-function readProjected({ volumes }: MemoryHost, path: string): string | undefined {
+function readProjected({ volumes }: InMemoryKubeletHost, path: string): string | undefined {
   const [directory, files] = volumes.entries().find(([each]) => isWithin(path, each)) ?? [];
   const file = files?.find((each) => `${directory}/${each.path}` === path);
   return file && new TextDecoder().decode(file.content);

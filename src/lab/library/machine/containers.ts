@@ -1,7 +1,7 @@
 /** Runs image functions as the container processes of a simulated runtime. */
 import type { Pod } from "#api/types/core.v1.ts";
 import { type Cancel, errorMessage, getKey, joinHostPort, untilAborted, type World } from "#lib/base/index.ts";
-import type { MemoryHost } from "#node/kubelet/index.ts";
+import type { InMemoryKubeletHost } from "#node/kubelet/index.ts";
 import {
   type ContainerConfig,
   type ContainerScript,
@@ -17,12 +17,12 @@ import type { ClusterOptions, Container, Handler, Image } from "../types.ts";
 import { containerFiles } from "./container-files.ts";
 import { withMethodOverrides } from "./messages.ts";
 import { NetworkError } from "./network.ts";
-import { type NodeRouting, portOfUrl } from "./routing.ts";
+import { type NodeRouting, portFromUrl } from "./routing.ts";
 import { pendingForever } from "./context.ts";
 
 export interface SimulatedContainersOptions extends Pick<ClusterOptions, "images" | "defaultImage" | "onMessage"> {
   readonly world: World;
-  readonly host: MemoryHost;
+  readonly host: InMemoryKubeletHost;
   readonly node: { readonly name: string; readonly address: string };
   readonly podCidr: () => string | undefined;
   readonly findPod: (uid: string) => Pod | undefined;
@@ -213,7 +213,7 @@ export class SimulatedContainers {
     const routing = this.#options.routing();
     const address = ["localhost", "127.0.0.1"].includes(url.hostname) ? from : routing.resolve(url.hostname, searches);
     if (address === undefined) throw new NetworkError(`lookup ${url.hostname}: no such host`);
-    return routing.connect(from, address, portOfUrl(url))(request);
+    return routing.connect(from, address, portFromUrl(url))(request);
   }
 
   #listen(address: string, port: number | "any", handler: Handler): Cancel {

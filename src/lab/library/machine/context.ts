@@ -48,9 +48,9 @@ export interface Peer extends ClusterNode {
 
 /** `from` is undefined for the library's user, who can reach every running machine that is not cut off. */
 export const canReachPeer = (from: Peer | undefined, to: Peer): boolean =>
-  to.isUp && (from === undefined ? !to.isPartitioned : from.isUp && areLinked(from, to));
+  to.isUp && (from === undefined ? !to.isPartitioned : from.isUp && arePeersConnected(from, to));
 
-export const areLinked = (one: Peer, other: Peer): boolean =>
+export const arePeersConnected = (one: Peer, other: Peer): boolean =>
   one === other || !(one.hasCutLinkTo(other) || other.hasCutLinkTo(one));
 
 /** Never settles. Code that awaits it hangs forever, as if its process had died. */

@@ -5,7 +5,7 @@ import { raceTimeout } from "#lib/base/index.ts";
 import { createKubelet, type Kubelet, type KubeletHost, testMachine } from "#node/kubelet/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import type { BootContext } from "./boot.ts";
-import { portOfUrl } from "./routing.ts";
+import { portFromUrl } from "./routing.ts";
 import { simulatedNetworkSettings } from "./context.ts";
 
 export const simulatedVersion = `${kubernetesTag}+kubun.simulated`;
@@ -51,7 +51,7 @@ function hostOf({ world, machine, network, options, host, runtime }: BootContext
         headers: headers.map(({ name, value }) => [name, value]),
         signal: giveUp.signal,
       });
-      const result = network.connect(machine, parsed.hostname, portOfUrl(parsed))(request);
+      const result = network.connect(machine, parsed.hostname, portFromUrl(parsed))(request);
       const response = await raceTimeout(world.clock, timeoutMs, { result, late: undefined });
       if (response)
         return {

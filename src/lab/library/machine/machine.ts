@@ -4,7 +4,7 @@ import type { ApiServer } from "#apiserver/index.ts";
 import { type ComponentRunner, leadership, type LocalCaller, type NodeFile, NodeIdentity, store } from "#app/public.ts";
 import { SimProcess } from "#lab/sim/index.ts";
 import { addressAt, cidrOf, lookupTable } from "#lib/base/index.ts";
-import { createMemoryHost } from "#node/kubelet/index.ts";
+import { createInMemoryKubeletHost } from "#node/kubelet/index.ts";
 import { FaultyDisk, type Member } from "#store/member/index.ts";
 import type { ClusterNode, Handler, NodeOptions, Participant } from "../types.ts";
 import { componentsOf, createRunner } from "./agent.ts";
@@ -15,7 +15,13 @@ import type { Network } from "./network.ts";
 import { SimulatedContainers } from "./containers.ts";
 import type { NodeRouting } from "./routing.ts";
 import type { MachineServers } from "./stubs.ts";
-import { areLinked, pendingForever, type Peer, simulatedNetworkSettings, type SimulationContext } from "./context.ts";
+import {
+  arePeersConnected,
+  pendingForever,
+  type Peer,
+  simulatedNetworkSettings,
+  type SimulationContext,
+} from "./context.ts";
 import type { SimulationComposition } from "./composition.ts";
 
 export interface MachineOptions extends NodeOptions {
@@ -53,7 +59,7 @@ export class Machine implements Peer {
   readonly #surroundings: SimulationContext;
   readonly #composition: SimulationComposition;
   readonly #network: Network;
-  readonly #host = createMemoryHost();
+  readonly #host = createInMemoryKubeletHost();
   readonly #programs: SimulatedContainers;
   readonly #cutLinks = new Set<ClusterNode>();
   #disk: FaultyDisk;
@@ -188,7 +194,7 @@ export class Machine implements Peer {
   #updateLinks(): void {
     const { machines, raftNetwork } = this.#surroundings;
     for (const other of machines) {
-      const change = areLinked(this, other) ? "heal" : "cut";
+      const change = arePeersConnected(this, other) ? "heal" : "cut";
       raftNetwork[change](this.id, other.id);
       raftNetwork[change](other.id, this.id);
     }

@@ -1,6 +1,6 @@
 /** Reports messages between components to `onMessage`, and delays each message until that callback resolves. */
 import type { Transport } from "#api/client/index.ts";
-import { type LocalWatchEvent, resources } from "#api/index.ts";
+import { type InProcessWatchEvent, resources } from "#api/index.ts";
 import { registryPrefix, requestInfo } from "#apiserver/index.ts";
 import type { Op, Storage } from "#store/mvcc/index.ts";
 import type { ClusterOptions, Message, Participant } from "../types.ts";
@@ -30,7 +30,7 @@ export function observeRequests(
     }
     const response = await send(request);
     if (!response.ok || !response.body) return response;
-    const onEvent = ({ type, object: { metadata } }: LocalWatchEvent) => {
+    const onEvent = ({ type, object: { metadata } }: InProcessWatchEvent) => {
       if (type === "BOOKMARK" || type === "ERROR") return undefined;
       const { namespace = "", name = "", resourceVersion } = metadata;
       return onMessage({ from: server, to: client, verb: type, resource, namespace, name, resourceVersion });
@@ -40,9 +40,9 @@ export function observeRequests(
 }
 
 /** Components receive events as objects. The library's user receives bytes, which pass through unobserved. */
-function observeEvents(body: ReadableStream, onEvent: (event: LocalWatchEvent) => unknown): ReadableStream {
+function observeEvents(body: ReadableStream, onEvent: (event: InProcessWatchEvent) => unknown): ReadableStream {
   return body.pipeThrough(
-    new TransformStream<Uint8Array | readonly LocalWatchEvent[]>({
+    new TransformStream<Uint8Array | readonly InProcessWatchEvent[]>({
       async transform(chunk, controller) {
         if (chunk instanceof Uint8Array) return controller.enqueue(chunk);
         for (const event of chunk) {

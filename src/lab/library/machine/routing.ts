@@ -3,8 +3,8 @@ import { createInformerSet, type Informer, resourceReferences, type Transport } 
 import { systemUser } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { isIp } from "#lib/base/index.ts";
-import { createLiveZone, type LiveZone, recordTypes, resolveName } from "#node/dns/index.ts";
-import { createProxy, type Dataplane, EndpointChooser, type Frontend } from "#node/proxy/index.ts";
+import { createClusterDnsZone, type ClusterDnsZone, recordTypes, resolveName } from "#node/dns/index.ts";
+import { createProxy, type Dataplane, EndpointPicker, type Frontend } from "#node/proxy/index.ts";
 import type { BootContext } from "./boot.ts";
 import { NetworkError } from "./network.ts";
 import type { NodeListener, PortHandler } from "./composition.ts";
@@ -12,7 +12,7 @@ import { simulatedNetworkSettings } from "./context.ts";
 
 interface Rule {
   readonly frontend: Frontend;
-  readonly chooser: EndpointChooser;
+  readonly chooser: EndpointPicker;
 }
 
 /** Maximum length of a chain of ExternalName Services. */
@@ -25,7 +25,7 @@ export class NodeRouting {
   readonly #rules = new Map<string, Rule>();
   readonly #start: (listener: NodeListener) => Promise<PortHandler>;
   readonly #started = new Map<NodeListener, Promise<PortHandler>>();
-  readonly #zone: LiveZone;
+  readonly #zone: ClusterDnsZone;
 
   constructor(boot: BootContext, listeners: readonly NodeListener[]) {
     const { world, machine, clientFor, surroundings } = boot;
@@ -38,7 +38,7 @@ export class NodeRouting {
     this.nodes = informers.informer(resourceReferences.nodes);
     const services = informers.informer(resourceReferences.services);
     const endpointSlices = informers.informer(resourceReferences.endpointSlices);
-    this.#zone = createLiveZone({ clock: world.clock, services, endpointSlices, domain, address, networks: [] });
+    this.#zone = createClusterDnsZone({ clock: world.clock, services, endpointSlices, domain, address, networks: [] });
     createProxy({
       world,
       services,
@@ -101,7 +101,7 @@ export class NodeRouting {
   #dataplane(): Dataplane {
     const rules = this.#rules;
     const set = (frontend: Frontend) =>
-      rules.set(frontend.key, { frontend, chooser: rules.get(frontend.key)?.chooser ?? new EndpointChooser() });
+      rules.set(frontend.key, { frontend, chooser: rules.get(frontend.key)?.chooser ?? new EndpointPicker() });
     return {
       name: "userspace",
       family: "IPv4",
@@ -123,4 +123,4 @@ export class NodeRouting {
   }
 }
 
-export const portOfUrl = ({ port, protocol }: URL): number => Number(port || (protocol === "https:" ? 443 : 80));
+export const portFromUrl = ({ port, protocol }: URL): number => Number(port || (protocol === "https:" ? 443 : 80));

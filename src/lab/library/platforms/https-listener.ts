@@ -14,8 +14,8 @@ import { type Duplex, Writable } from "node:stream";
 import { dumpYaml } from "#api/index.ts";
 import { systemAdminUser } from "#api/kubun/index.ts";
 import type { ApiServer, Tunnel } from "#apiserver/index.ts";
-import { type ByteStream, joinStreams, streamOf } from "#lib/base/index.ts";
-import { keepHeaderLines } from "#lib/http/index.ts";
+import { type ByteStream, joinStreams, streamFromChunks } from "#lib/base/index.ts";
+import { preserveRawHeaders } from "#lib/http/index.ts";
 import { issueCertificate, type KeyPair } from "#lib/pki/index.ts";
 import type { Listener } from "../types.ts";
 
@@ -92,9 +92,15 @@ function requestOf(message: IncomingMessage, connection: Duplex | ServerResponse
   const headers = new Headers(lines);
   const hasBody = method !== "GET" && method !== "HEAD" && !headers.has("upgrade");
   const closing = new AbortController();
-  const init = { method, headers, body: hasBody ? streamOf(message) : null, duplex: "half", signal: closing.signal };
+  const init = {
+    method,
+    headers,
+    body: hasBody ? streamFromChunks(message) : null,
+    duplex: "half",
+    signal: closing.signal,
+  };
   const request = new Request(`https://${host}${url}`, init as RequestInit);
-  keepHeaderLines(request.headers, lines);
+  preserveRawHeaders(request.headers, lines);
   // Node.js propagates the abort only while the request is still referenced.
   connection.once("close", () => closing.abort(new Error(`the client disconnected from ${request.url}`)));
   return request;
@@ -111,7 +117,7 @@ async function switchProtocols(socket: Duplex, answer: Response | Tunnel): Promi
     `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${[...answer.headers].map(([name, value]) => `${name}: ${value}\r\n`).join("")}\r\n`;
   if (answer instanceof Response) return void socket.end(headOf(answer.status) + (await answer.text()));
   socket.write(headOf(101));
-  const client: ByteStream = { readable: streamOf(socket), writable: Writable.toWeb(socket) };
+  const client: ByteStream = { readable: streamFromChunks(socket), writable: Writable.toWeb(socket) };
   await joinStreams(client, answer.stream);
 }
 

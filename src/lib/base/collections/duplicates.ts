@@ -4,12 +4,12 @@
  */
 export function duplicateChecker(list: readonly unknown[]): (index: number) => boolean {
   if (new Set(list).size === list.length) return () => false;
-  const first = firstIndexes(list);
+  const first = firstIndexByElement(list);
   return (index) => first.get(list[index])! < index;
 }
 
 /** Returns the first index of each element. */
-export function firstIndexes<T>(list: readonly T[]): ReadonlyMap<T, number> {
+export function firstIndexByElement<T>(list: readonly T[]): ReadonlyMap<T, number> {
   const first = new Map<T, number>();
   for (const [index, each] of list.entries()) if (!first.has(each)) first.set(each, index);
   return first;

@@ -4,4 +4,4 @@ export interface Stoppable {
 }
 
 /** Starts a component, and restarts it after an unhandled error. Rejects if the first start fails. */
-export type KeepRunning = (name: string, start: () => Promise<Stoppable>) => Promise<Stoppable>;
+export type RunSupervised = (name: string, start: () => Promise<Stoppable>) => Promise<Stoppable>;

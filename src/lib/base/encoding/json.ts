@@ -65,7 +65,7 @@ export const getKey = <Value>(
 ): Value | undefined => (object && Object.hasOwn(object, key) ? object[key] : undefined);
 
 /** Makes `target` a shallow copy of `source`. `Object.assign` would turn a member `__proto__` into the prototype. */
-export function replaceMembers(target: object, source: object): void {
+export function replaceJsonMembers(target: object, source: object): void {
   const members = Object.entries(source);
   for (const key of Object.keys(target)) delete (target as JsonObject)[key];
   for (const [key, value] of members) setKey(target as JsonObject, key, value);

@@ -4,7 +4,7 @@
  * connections, the oldest is closed. Among authenticated connections, the newest is closed, because older connections
  * may carry watches.
  */
-import { networkOfClient } from "./largest-client.ts";
+import { clientSubnetOf } from "./largest-client.ts";
 import type { Cancel, Clock } from "../world.ts";
 
 export interface ConnectionLimiterOptions<T> {
@@ -102,7 +102,7 @@ export class ConnectionLimiter<T> {
   }
 }
 
-/** Connections grouped by address, oldest first. Ranks clients as `largestClient` does, but without scanning all of them. */
+/** Connections grouped by address, oldest first. Ranks clients as `heaviestClient` does, but without scanning all of them. */
 export class ConnectionsByAddress<T> {
   readonly #byAddress = new Map<string, Set<T>>();
   readonly #networks = new Ranking();
@@ -128,7 +128,7 @@ export class ConnectionsByAddress<T> {
   }
 
   #count(address: string, change: 1 | -1): void {
-    const network = networkOfClient(address);
+    const network = clientSubnetOf(address);
     const addresses = this.#addressesByNetwork.getOrInsertComputed(network, () => new Ranking());
     addresses.count(address, change);
     if (addresses.first === undefined) this.#addressesByNetwork.delete(network);

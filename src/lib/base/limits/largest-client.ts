@@ -6,13 +6,13 @@
 import { formatIp, maskedCidr, parseIp, unmapIpv4 } from "../net/ip.ts";
 
 /** Returns the /64 of an IPv6 address. An IPv4 address is returned unchanged. */
-export function networkOfClient(address: string): string {
+export function clientSubnetOf(address: string): string {
   const ip = unmapIpv4(address).includes(":") ? parseIp(address) : undefined;
   return ip === undefined ? address : formatIp(maskedCidr({ ...ip, prefixLength: 64 }));
 }
 
 /** Returns the largest client in the largest network, or the first in a tie. `clients` must not be empty. */
-export function largestClient<T extends { readonly network: string }>(
+export function heaviestClient<T extends { readonly network: string }>(
   clients: ReadonlyMap<string, T>,
   sizeOf: (client: T) => number,
 ): T {

@@ -44,7 +44,7 @@ export function createByteReader(stream: ReadableStream<Uint8Array>): ByteReader
 }
 
 /** Returns a stream that pulls from `chunks` lazily, one chunk per read. */
-export function streamOf(chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): ReadableStream<Uint8Array> {
+export function streamFromChunks(chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): ReadableStream<Uint8Array> {
   const iterator = (async function* () {
     yield* chunks;
   })();

@@ -2,7 +2,7 @@
  * The cluster-independent part of the egress guard, which restricts the addresses that kubun connects to on behalf of
  * users. The rest is in `node/egress`.
  */
-import { canonicalIp, cidrHas, cidrsOf, unmapIpv4 } from "./ip.ts";
+import { canonicalIp, cidrContainsIpString, cidrsOf, unmapIpv4 } from "./ip.ts";
 
 /**
  * Returns why connecting to the address is forbidden, or undefined if it is allowed. The address is in `canonicalDialAddress`.
@@ -28,7 +28,7 @@ export function canonicalDialAddress(text: string): string | undefined {
 
 /** Rejects addresses that reach a node's private ports or its cloud metadata service. */
 export const checkNotNodeLocal = (address: string): string | undefined =>
-  nodeLocalRanges.some((range) => cidrHas(range, address))
+  nodeLocalRanges.some((range) => cidrContainsIpString(range, address))
     ? `${address} is a loopback or link-local address`
     : undefined;
 

@@ -4,7 +4,7 @@ import {
   addressAt,
   canonicalIp,
   cidrContains,
-  cidrHas,
+  cidrContainsIpString,
   cidrOf,
   formatCidr,
   formatIp,
@@ -75,7 +75,7 @@ test.each([
 ])("the CIDR %s is normalized to %s", (text, network, tenth, outside) => {
   const block = cidrOf(text);
   expect([formatCidr(block), addressAt(block, 10)]).toEqual([network, tenth]);
-  expect([tenth, outside, "x"].map((each) => cidrHas(block, each))).toEqual([true, false, false]);
+  expect([tenth, outside, "x"].map((each) => cidrContainsIpString(block, each))).toEqual([true, false, false]);
 });
 
 test("IPv6 addresses are bracketed in host:port strings", () => {

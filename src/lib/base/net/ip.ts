@@ -91,7 +91,7 @@ export function cidrContains(block: Cidr, address: IpAddress): boolean {
 }
 
 /** Returns false if `text` is not an address. */
-export function cidrHas(block: Cidr, text: string): boolean {
+export function cidrContainsIpString(block: Cidr, text: string): boolean {
   const address = parseIp(text);
   return address !== undefined && cidrContains(block, address);
 }
@@ -126,10 +126,10 @@ export function ipBytes(text: string): Uint8Array {
   if (v4 !== undefined) return Uint8Array.of(v4 >>> 24, v4 >>> 16, v4 >>> 8, v4);
   const value = parseIpv6(text);
   if (value === undefined) throw new TypeError(`not an IP address: ${text}`);
-  return bytesOfIp({ family: "IPv6", value });
+  return ipAddressToBytes({ family: "IPv6", value });
 }
 
-export const bytesOfIp = ({ family, value }: IpAddress): Uint8Array =>
+export const ipAddressToBytes = ({ family, value }: IpAddress): Uint8Array =>
   Uint8Array.fromHex(value.toString(16).padStart(addressBits[family] / 4, "0"));
 
 /** Formats an address of 4 or 16 bytes. */

@@ -14,7 +14,7 @@ export interface DiskReserve {
 /** The margin above the reserve absorbs what pods and the copy itself write between two checks. */
 const margin = { share: 0.05, bytesMax: 256 * 2 ** 20, inodeShare: 0.01, inodesMax: 10_000 };
 
-export interface DiskDemand {
+export interface DiskSpaceRequest {
   /** The bytes that are about to be written. */
   readonly bytes?: number;
   /** Fraction of the margin that must remain free. Defaults to 1. */
@@ -28,7 +28,7 @@ export interface DiskDemand {
 export function findDiskShortage(
   path: string,
   reserves: readonly DiskReserve[],
-  { bytes = 0, marginShare = 1 }: DiskDemand = {},
+  { bytes = 0, marginShare = 1 }: DiskSpaceRequest = {},
 ): string | undefined {
   const disk = statFileSystem(path);
   const own = reserves.filter(({ directory }) => isSameFileSystem(statFileSystem(directory), disk));

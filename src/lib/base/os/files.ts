@@ -10,7 +10,7 @@ import * as fs from "node:fs";
 import { chmod, link, open, rename, rm } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 
-export interface ReplaceOptions {
+export interface ReplaceFileOptions {
   /** Defaults to 0600. The umask does not apply. */
   readonly mode?: number;
   /** Path of the temporary file, which must be on the same file system. Defaults to `<path>.new`. */
@@ -29,7 +29,7 @@ type Content = string | Uint8Array | Iterable<Uint8Array> | AsyncIterable<Uint8A
 export async function replaceFile(
   path: string,
   content: Content,
-  options: ReplaceOptions & { readonly isExclusive?: boolean } = {},
+  options: ReplaceFileOptions & { readonly isExclusive?: boolean } = {},
 ): Promise<number> {
   const { mode = 0o600, temporary = `${path}.new`, isExclusive = false } = options;
   const chunks = typeof content === "string" || content instanceof Uint8Array ? [content] : content;
@@ -52,7 +52,7 @@ export async function replaceFile(
 }
 
 /** Like `replaceFile`, but blocks the thread for two disk syncs. Use it for small files that rarely change. */
-export function replaceFileSync(path: string, content: string | Uint8Array, options: ReplaceOptions = {}): void {
+export function replaceFileSync(path: string, content: string | Uint8Array, options: ReplaceFileOptions = {}): void {
   const { mode = 0o600, temporary = `${path}.new` } = options;
   makeDirectorySync(dirname(path));
   fs.rmSync(temporary, { force: true });

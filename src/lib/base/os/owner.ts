@@ -10,13 +10,13 @@ const recordOf = (directory: string): string => join(directory, "owner.json");
 const firstPathOf = (directory: string) => readJsonFile<{ readonly firstPath: string }>(recordOf(directory))?.firstPath;
 
 /** Returns a SHA-256 digest. The directory need not exist. */
-export const ownerDigestOf = (directory: string): Buffer =>
+export const directoryOwnerDigest = (directory: string): Buffer =>
   createHash("sha256")
     .update(firstPathOf(directory) ?? resolve(directory))
     .digest();
 
 /** Makes the directory keep its current digest wherever it is moved. Idempotent. */
-export function pinOwner(directory: string): void {
+export function persistOwnerDigest(directory: string): void {
   if (firstPathOf(directory) === undefined)
     replaceFileSync(recordOf(directory), JSON.stringify({ firstPath: resolve(directory) }));
 }

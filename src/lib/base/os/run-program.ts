@@ -10,7 +10,7 @@ import type { Cancel } from "../world.ts";
 export interface ProgramOptions {
   /** Kills the subprocess after this long. Defaults to 30 s. Pass `Infinity` together with `stallMs` or `signal`. */
   readonly timeoutMs?: number;
-  /** Kills the subprocess once it has been idle for this long. See `watchIdleness`. */
+  /** Kills the subprocess once it has been idle for this long. See `watchProcessIdle`. */
   readonly stallMs?: number;
   /** Kills the subprocess when aborted. */
   readonly signal?: AbortSignal | undefined;
@@ -119,7 +119,7 @@ function watchLimits(pid: number, { timeoutMs = timeoutMsDefault, stallMs, signa
     const onIdle = (idleMs: number): void => {
       if (idleMs >= stallMs) resolve({ failure: `made no progress for ${stallMs / 1000} s` });
     };
-    stack.defer(watchIdleness(pid, onIdle, Math.min(stallMs, idlenessPeriodMs)));
+    stack.defer(watchProcessIdle(pid, onIdle, Math.min(stallMs, idlenessPeriodMs)));
   }
   const onAbort = () => resolve({ failure: "was canceled with SIGKILL" });
   signal?.addEventListener("abort", onAbort);
@@ -156,7 +156,7 @@ const idle = { cpuSeconds: 0.05, bytes: 16 * 1024 };
  * Calls `onIdle` with the total idle time after each period in which the process used almost no CPU and did almost no
  * I/O. Child processes are not counted. Never calls `onIdle` without Linux's counters.
  */
-export function watchIdleness(pid: number, onIdle: (idleMs: number) => void, periodMs = idlenessPeriodMs): Cancel {
+export function watchProcessIdle(pid: number, onIdle: (idleMs: number) => void, periodMs = idlenessPeriodMs): Cancel {
   let before = { cpuSeconds: 0, bytes: 0 };
   let idleMs = 0;
   const timer = setInterval(() => {

@@ -12,7 +12,7 @@ const stepMsMin = 60_000;
  * Calls `onStep` when the wall clock jumps in either direction or the machine resumes from suspend. Deadlines computed
  * in wall time must then be recomputed.
  */
-export function followClockSteps(clock: Clock, onStep: (stepMs: number) => void): Cancel {
+export function watchClockJumps(clock: Clock, onStep: (stepMs: number) => void): Cancel {
   const difference = (): number => clock.now() - clock.monotonicMs();
   let last = difference();
   return repeat(clock, periodMs, () => {
@@ -23,4 +23,4 @@ export function followClockSteps(clock: Clock, onStep: (stepMs: number) => void)
 }
 
 /** Reports whether a recorded time is in the future, which means that the clock has been set back since. */
-export const isFromFuture = (timeMs: number, nowMs: number): boolean => timeMs >= nowMs + stepMsMin;
+export const isFutureTimestamp = (timeMs: number, nowMs: number): boolean => timeMs >= nowMs + stepMsMin;

@@ -5,7 +5,7 @@ import type { MessageInit } from "../proto.ts";
 import { RpcError } from "../status.ts";
 import { connectGrpc } from "./connect.ts";
 
-export interface SocketCall {
+export interface UnixGrpcCall {
   readonly path: string;
   readonly timeoutMs: number;
 }
@@ -14,9 +14,9 @@ export interface SocketCall {
  * Makes a unary call on a new connection, because these calls are rare and plugins get replaced. Rejects with an
  * RpcError, or with a connection error if no plugin is listening.
  */
-export async function callSocket<Request, Response>(
+export async function callUnixGrpc<Request, Response>(
   world: Pick<World, "clock">,
-  { path, timeoutMs }: SocketCall,
+  { path, timeoutMs }: UnixGrpcCall,
   method: ClientMethod<Request, Response>,
   request: MessageInit<Request>,
 ): Promise<Response> {
@@ -38,7 +38,7 @@ export async function callSocket<Request, Response>(
   }
 }
 
-export interface SocketWatch<Response> {
+export interface UnixGrpcStream<Response> {
   readonly path: string;
   readonly onMessage: (message: Response) => void;
   readonly signal: AbortSignal;
@@ -48,9 +48,9 @@ export interface SocketWatch<Response> {
  * Calls a server-streaming method. Resolves when the server ends the stream, and rejects if the stream fails or
  * `signal` aborts.
  */
-export async function watchSocket<Request, Response>(
+export async function streamUnixGrpc<Request, Response>(
   world: Pick<World, "clock">,
-  { path, onMessage, signal }: SocketWatch<Response>,
+  { path, onMessage, signal }: UnixGrpcStream<Response>,
   method: ClientMethod<Request, Response>,
   request: MessageInit<Request>,
 ): Promise<void> {

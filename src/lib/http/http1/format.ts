@@ -1,5 +1,5 @@
 /** Writes heads and bodies of HTTP/1.1 messages. */
-import type { Header, InterimHead, RequestHead, ResponseHead } from "../message.ts";
+import type { Header, InterimResponseHead, RequestHead, ResponseHead } from "../message.ts";
 import type { OutputBuffer } from "./output-buffer.ts";
 
 type Body = { readonly type: "none" | "chunked" | "untilClose" } | { readonly type: "length"; bytesLeft: number };
@@ -65,7 +65,7 @@ export function formatResponse(out: OutputBuffer, head: ResponseHead, context: R
   return new BodyEncoder(body, isKept);
 }
 
-export function formatInterim(out: OutputBuffer, { status, headers }: InterimHead): void {
+export function formatInterimResponse(out: OutputBuffer, { status, headers }: InterimResponseHead): void {
   out.text(`HTTP/1.1 ${status} ${reasons[status] ?? ""}\r\n${linesOf(headers)}\r\n`);
 }
 

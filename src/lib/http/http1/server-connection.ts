@@ -11,9 +11,9 @@ import { concatBytes } from "#lib/base/index.ts";
 import { ExchangeStream } from "../exchange-stream.ts";
 import {
   type BodyEvents,
-  exchangeBytes,
+  exchangeOverheadBytes,
   HttpError,
-  type InterimHead,
+  type InterimResponseHead,
   type OnRequest,
   type RequestHead,
   type ResponseHead,
@@ -21,7 +21,7 @@ import {
   type Header,
 } from "../message.ts";
 import { BodyReader } from "./body-reader.ts";
-import { BodyEncoder, formatInterim, formatResponse } from "./format.ts";
+import { BodyEncoder, formatInterimResponse, formatResponse } from "./format.ts";
 import { parseRequest, type ReceivedHead } from "./head.ts";
 import { headLength, type HeadLimits } from "./head-parser.ts";
 import { headLimitsDefault, queueBytesMax, unreadBytesMax } from "./limits.ts";
@@ -42,7 +42,7 @@ export interface Http1ServerOptions {
 }
 
 const nothing = new Uint8Array(0);
-/** `exchangeBytes` includes a head of this size. */
+/** `exchangeOverheadBytes` includes a head of this size. */
 const smallHeadBytes = 2 * 1024;
 
 interface ServerExchange {
@@ -185,7 +185,7 @@ export class Http1ServerConnection implements ServerConnection {
   #begin(request: ReceivedHead<RequestHead>, headBytes: number): ServerExchange {
     return (this.#exchange = {
       request,
-      heldBytes: exchangeBytes + Math.max(0, headBytes - smallHeadBytes),
+      heldBytes: exchangeOverheadBytes + Math.max(0, headBytes - smallHeadBytes),
       body: new BodyReader(request.framing, this.#limits),
       events: ignored,
       response: undefined,
@@ -295,9 +295,9 @@ export class Http1ServerConnection implements ServerConnection {
     return this.#isFull;
   }
 
-  inform(exchange: ServerExchange, head: InterimHead): void {
+  inform(exchange: ServerExchange, head: InterimResponseHead): void {
     if (this.#exchange !== exchange || exchange.response || exchange.request.minor === 0 || this.#isFull) return;
-    formatInterim(this.#out, head);
+    formatInterimResponse(this.#out, head);
     this.#changed();
   }
 

@@ -11,7 +11,7 @@ import { Http2Connection } from "./connection.ts";
 import type { Header } from "./hpack.ts";
 import { errorCodes } from "./http2-error.ts";
 import type { Http2Limits } from "./limits.ts";
-import { areValidFields, headersOfRequest, decodeResponseHead } from "./message-head.ts";
+import { areValidHeaderFields, toHttp2RequestHeaders, decodeResponseHead } from "./message-head.ts";
 
 export interface Http2ClientOptions {
   /** Called when `output`, `isPaused` or `isOver` may have changed outside a call by the socket's owner. */
@@ -75,7 +75,7 @@ export class Http2ClientConnection implements ClientConnection {
 
   request(head: RequestHead, events: ResponseEvents): BodyWriter {
     const http2 = this.#http2;
-    const stream = http2.open(headersOfRequest(head, this.#options.scheme));
+    const stream = http2.open(toHttp2RequestHeaders(head, this.#options.scheme));
     this.#exchanges.set(stream, { events, hasResponse: false });
     if (!head.hasBody) http2.data(stream, nothing, true);
     this.#options.onChange();
@@ -128,7 +128,7 @@ export class Http2ClientConnection implements ClientConnection {
     if (exchange === undefined) return;
     try {
       if (exchange.hasResponse) {
-        if (!areValidFields(headers)) throw new HttpError(502, "the trailers of the response are not valid");
+        if (!areValidHeaderFields(headers)) throw new HttpError(502, "the trailers of the response are not valid");
         this.#finish(stream);
         return exchange.events.onEnd(headers);
       }

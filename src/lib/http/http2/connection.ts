@@ -26,7 +26,7 @@ import {
   windowSizeMax,
 } from "./frames.ts";
 import { HeaderBlockReader, HeaderBlockWriter, type ReceivedHeaders } from "./header-blocks.ts";
-import { type Header, HpackError, tableBytesDefault } from "./hpack.ts";
+import { type Header, HpackError, hpackTableBytesDefault } from "./hpack.ts";
 import { errorCodes, Http2Error } from "./http2-error.ts";
 import { type Http2Limits, http2LimitsDefault } from "./limits.ts";
 import { SendQueue } from "./send-queue.ts";
@@ -436,7 +436,7 @@ export class Http2Connection {
         this.#peerFrameSize = value;
         break;
       case settingIds.headerTableSize:
-        if (value < tableBytesDefault) this.#headerWriter.stopIndexing();
+        if (value < hpackTableBytesDefault) this.#headerWriter.stopIndexing();
         break;
       case settingIds.enablePush:
         if (value > 1) throw new Http2Error(errorCodes.protocolError, "ENABLE_PUSH is neither 0 nor 1");

@@ -3,7 +3,7 @@
  * frame.
  */
 import { frameFlags, frameHeadBytes, frameTypes, type FrameWriter } from "./frames.ts";
-import { type Header, HpackDecoder, HpackEncoder, tableBytesDefault } from "./hpack.ts";
+import { type Header, HpackDecoder, HpackEncoder, hpackTableBytesDefault } from "./hpack.ts";
 import { errorCodes, Http2Error } from "./http2-error.ts";
 
 export interface ReceivedHeaders {
@@ -44,7 +44,10 @@ export class HeaderBlockReader {
 
   constructor(limits: { readonly headerBlockBytesMax: number; readonly headerListBytesMax: number }) {
     this.#blockBytesMax = limits.headerBlockBytesMax;
-    this.#decoder = new HpackDecoder({ tableBytesMax: tableBytesDefault, listBytesMax: limits.headerListBytesMax });
+    this.#decoder = new HpackDecoder({
+      tableBytesMax: hpackTableBytesDefault,
+      listBytesMax: limits.headerListBytesMax,
+    });
   }
 
   /** While true, only CONTINUATION frames are allowed. */

@@ -12,14 +12,14 @@ export class HpackError extends Error {
 }
 
 /** Default size of the dynamic table. */
-export const tableBytesDefault = 4_096;
+export const hpackTableBytesDefault = 4_096;
 /** RFC 7541 §4.1 adds this to each entry's length. */
 const entryOverhead = 32;
 /**
  * Limits a block's decoded size relative to its wire size, because one byte can reference a 4 KiB field. `baseBytes`
  * allows for references to the whole dynamic table, and `factor` for Huffman coding and repeated names.
  */
-const expansionMax = { baseBytes: 2 * tableBytesDefault, factor: 16 };
+const expansionMax = { baseBytes: 2 * hpackTableBytesDefault, factor: 16 };
 const tableSizeZero = 0x20;
 /** Static table indexes, by name and then value. */
 const staticIndexes = new Map<string, Map<string, number>>();
@@ -161,7 +161,7 @@ export class HpackEncoder {
   /** Inserts a field only if it fits in the table, so no field is ever evicted. */
   #remember(name: string, value: string): boolean {
     const size = sizeOf([name, value]);
-    if (this.#isFull || this.#bytes + size > tableBytesDefault) return false;
+    if (this.#isFull || this.#bytes + size > hpackTableBytesDefault) return false;
     this.#bytes += size;
     this.#indexed.set(`${name}\0${value}`, this.#inserted++);
     return true;

@@ -1,6 +1,6 @@
 /** Converts between message heads and HTTP/2 header lists, in which pseudo-headers come first (RFC 9113 §8.3). */
 import { escapeTarget, isAuthority } from "../http1/head.ts";
-import { type Header, HttpError, type InterimHead, type RequestHead, type ResponseHead } from "../message.ts";
+import { type Header, HttpError, type InterimResponseHead, type RequestHead, type ResponseHead } from "../message.ts";
 
 /** Connection-specific headers, which HTTP/2 forbids. An HTTP/1.1 hop would act on them. */
 const forbidden: ReadonlySet<string> = new Set([
@@ -61,14 +61,17 @@ export function contentLengthOf(headers: readonly Header[]): number | undefined 
 /**
  * Reports whether the fields can be forwarded safely as HTTP/1.1. HPACK itself allows any bytes, including line breaks.
  */
-export const areValidFields = (fields: readonly Header[]): boolean =>
+export const areValidHeaderFields = (fields: readonly Header[]): boolean =>
   fields.every(([name, value]) => isName(name) && !controls.test(value));
 
 const isName = (name: string): boolean => /^[!#$%&'*+.^_`|~0-9a-z-]+$/.test(name) && !forbidden.has(name);
 
 const invalid = (): HttpError => new HttpError(400, "the headers of the request are not valid");
 
-export const headersOfRequest = ({ method, authority, target, headers }: RequestHead, scheme: string): Header[] => [
+export const toHttp2RequestHeaders = (
+  { method, authority, target, headers }: RequestHead,
+  scheme: string,
+): Header[] => [
   [":method", method],
   [":scheme", scheme],
   [":authority", authority],
@@ -82,12 +85,12 @@ export const headersOfRequest = ({ method, authority, target, headers }: Request
 export function decodeResponseHead(received: readonly Header[], hasBody: boolean): ResponseHead {
   const [first, ...headers] = received;
   if (first?.[0] !== ":status" || !/^[1-9]\d\d$/.test(first[1])) throw new HttpError(502, "the status is not valid");
-  if (!areValidFields(headers)) throw new HttpError(502, "the headers of the response are not valid");
+  if (!areValidHeaderFields(headers)) throw new HttpError(502, "the headers of the response are not valid");
   contentLengthOf(headers);
   return { status: Number(first[1]), headers, hasBody };
 }
 
-export const headersOfResponse = ({ status, headers }: InterimHead): Header[] => [
+export const toHttp2ResponseHeaders = ({ status, headers }: InterimResponseHead): Header[] => [
   [":status", String(status)],
   ...headers,
 ];

@@ -2,10 +2,10 @@
 import { ExchangeStream } from "../exchange-stream.ts";
 import {
   type BodyEvents,
-  exchangeBytes,
+  exchangeOverheadBytes,
   type Header,
   HttpError,
-  type InterimHead,
+  type InterimResponseHead,
   type OnRequest,
   type RequestHead,
   type ResponseHead,
@@ -14,7 +14,7 @@ import {
 import { Http2Connection } from "./connection.ts";
 import { errorCodes, Http2Error } from "./http2-error.ts";
 import type { Http2Limits } from "./limits.ts";
-import { areValidFields, headersOfResponse, contentLengthOf, decodeRequestHead } from "./message-head.ts";
+import { areValidHeaderFields, toHttp2ResponseHeaders, contentLengthOf, decodeRequestHead } from "./message-head.ts";
 
 export interface Http2ServerOptions {
   readonly onRequest: OnRequest;
@@ -116,7 +116,8 @@ export class Http2ServerConnection implements ServerConnection {
 
   get heldBytes(): number {
     const { unsentBytes, unreadBytes, partialHeaderBytes, streamCount } = this.#http2;
-    const streamBytes = this.#running * exchangeBytes + Math.max(0, streamCount - this.#running) * answeredStreamBytes;
+    const streamBytes =
+      this.#running * exchangeOverheadBytes + Math.max(0, streamCount - this.#running) * answeredStreamBytes;
     return connectionBytes + unsentBytes + unreadBytes + partialHeaderBytes + streamBytes;
   }
 
@@ -152,7 +153,7 @@ export class Http2ServerConnection implements ServerConnection {
     if (this.#isClosed) return;
     const exchange = this.#exchanges.get(stream);
     if (exchange !== undefined) {
-      if (isEnd && !exchange.bytesLeft && areValidFields(headers)) this.#onRequestEnd(stream, exchange, headers);
+      if (isEnd && !exchange.bytesLeft && areValidHeaderFields(headers)) this.#onRequestEnd(stream, exchange, headers);
       else this.#refuse(stream);
       return;
     }
@@ -187,17 +188,17 @@ export class Http2ServerConnection implements ServerConnection {
     return this.#http2.queuedBytes(stream) > 0;
   }
 
-  inform({ stream, events, hasResponse }: ServerExchange, head: InterimHead): void {
+  inform({ stream, events, hasResponse }: ServerExchange, head: InterimResponseHead): void {
     if (events === undefined || hasResponse || this.#http2.output.length > interimBytesMax) return;
-    this.#http2.headers(stream, headersOfResponse(head));
+    this.#http2.headers(stream, toHttp2ResponseHeaders(head));
     this.#options.onChange();
   }
 
   respond(exchange: ServerExchange, head: ResponseHead): void {
     if (exchange.events === undefined) return;
     exchange.hasResponse = true;
-    if (head.hasBody && exchange.method !== "HEAD") this.#http2.headers(exchange.stream, headersOfResponse(head));
-    else this.#end(exchange, headersOfResponse(head));
+    if (head.hasBody && exchange.method !== "HEAD") this.#http2.headers(exchange.stream, toHttp2ResponseHeaders(head));
+    else this.#end(exchange, toHttp2ResponseHeaders(head));
     this.#options.onChange();
   }
 

@@ -10,7 +10,7 @@ import {
   ConnectionError,
   type ConnectionFailure,
   type Header,
-  type InterimHead,
+  type InterimResponseHead,
   type RequestHead,
   type ResponseEvents,
   type ResponseHead,
@@ -234,7 +234,7 @@ class PooledEvents implements ResponseEvents {
     this.#mayBeStale = isReused;
   }
 
-  onInterim(head: InterimHead): void {
+  onInterim(head: InterimResponseHead): void {
     this.#events.onInterim?.(head);
   }
 

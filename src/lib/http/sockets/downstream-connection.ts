@@ -10,10 +10,10 @@
  * Only connections from a load balancer that must send a PROXY protocol header start in `proxyHeader`.
  */
 import type { Socket, SocketHandler } from "bun";
-import { clientAddressOf, concatBytes, type PerClientCounter, networkOfClient, TokenBucket } from "#lib/base/index.ts";
+import { clientAddressOf, concatBytes, type PerClientCounter, clientSubnetOf, TokenBucket } from "#lib/base/index.ts";
 import { alpnList } from "#lib/socket/io.ts";
 import { type ClientHello, readClientHello } from "../client-hello.ts";
-import type { ClientCertificate, HttpClient, TlsChoice } from "../client.ts";
+import type { ClientCertificate, HttpClient, ClientHelloDecision } from "../client.ts";
 import type { ConnectionLimits, LimitedConnection } from "../client-limits.ts";
 import { Http1ServerConnection, type Http1ServerOptions } from "../http1/server-connection.ts";
 import { Http2ServerConnection, type Http2ServerOptions } from "../http2/server-connection.ts";
@@ -36,7 +36,7 @@ export interface DownstreamOptions {
   readonly http1?: Pick<Http1ServerOptions, "limits" | "answersAfterEnd">;
   readonly http2?: Pick<Http2ServerOptions, "limits">;
   /** If absent, the listener serves plain HTTP. */
-  readonly chooseTls?: ((hello: ClientHello) => TlsChoice) | undefined;
+  readonly chooseTls?: ((hello: ClientHello) => ClientHelloDecision) | undefined;
   /** Reports whether connections from the address must start with a PROXY protocol header. */
   readonly sendsProxyHeader?: ((address: string) => boolean) | undefined;
   /** Reports whether the address is a proxy for many clients. */
@@ -74,7 +74,7 @@ export class DownstreamConnection implements LimitedConnection {
   #socket: Socket<DownstreamConnection>;
   #stage: Stage;
   /** Set once a TLS handshake with this listener starts. */
-  #tls: Extract<TlsChoice, { context: unknown }> | undefined;
+  #tls: Extract<ClientHelloDecision, { context: unknown }> | undefined;
   #codec: ServerConnection | undefined;
   #http: HttpSocket | undefined;
   /** Input waiting for the client's next time slice, or for the rest of what the current stage needs. */
@@ -94,7 +94,7 @@ export class DownstreamConnection implements LimitedConnection {
     this.#socket = socket;
     this.#options = options;
     this.address = clientAddressOf(socket);
-    this.#network = networkOfClient(this.address);
+    this.#network = clientSubnetOf(this.address);
     const isBalancer = options.sendsProxyHeader?.(this.address) ?? false;
     this.isShared = isBalancer || (options.isShared?.(this.address) ?? false);
     this.#stage = isBalancer ? "proxyHeader" : this.#firstStage;
@@ -294,7 +294,7 @@ export class DownstreamConnection implements LimitedConnection {
     limits.delete(this);
     this.#heldBytes = 0;
     this.address = header.source ?? this.address;
-    this.#network = networkOfClient(this.address);
+    this.#network = clientSubnetOf(this.address);
     this.isShared = isShared?.(this.address) ?? false;
     limits.add(this);
     return true;
@@ -310,14 +310,14 @@ export class DownstreamConnection implements LimitedConnection {
   #readHello(input: Uint8Array): boolean {
     const hello = readClientHello(input);
     if (hello === "incomplete") return false;
-    const choice: TlsChoice = hello === "invalid" ? { type: "refuse" } : this.#options.chooseTls!(hello);
+    const choice: ClientHelloDecision = hello === "invalid" ? { type: "refuse" } : this.#options.chooseTls!(hello);
     if (choice.type === "refuse") this.terminate();
     else if (choice.type === "tunnel") this.#beginTunnel((hello as ClientHello).serverName);
     else this.#beginHandshake(choice, this.#take(input, input.length));
     return true;
   }
 
-  #beginHandshake(choice: Extract<TlsChoice, { context: unknown }>, hello: Uint8Array): void {
+  #beginHandshake(choice: Extract<ClientHelloDecision, { context: unknown }>, hello: Uint8Array): void {
     this.#setPausedEarly(false);
     this.#stage = "handshake";
     this.#tls = choice;

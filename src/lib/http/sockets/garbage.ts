@@ -11,7 +11,7 @@ let countedBytes = 0;
 let dueBytes = bytesMin;
 
 /** Reports bytes that were allocated for an unauthenticated client. May block for a full collection. */
-export function countGarbage(bytes: number): void {
+export function trackGcPressure(bytes: number): void {
   countedBytes += bytes;
   if (countedBytes < dueBytes) return;
   countedBytes = 0;

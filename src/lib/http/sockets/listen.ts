@@ -2,7 +2,7 @@
 import { clientAddressOf, PerClientCounter } from "#lib/base/index.ts";
 import { type ListenAddress, openFilesMax } from "#lib/base/io.ts";
 import { ClientLimits, type ConnectionLimits } from "../client-limits.ts";
-import { exchangeBytes } from "../message.ts";
+import { exchangeOverheadBytes } from "../message.ts";
 import { DownstreamConnection, type DownstreamOptions, type DownstreamTimeouts } from "./downstream-connection.ts";
 
 export interface HttpServerOptions extends Omit<
@@ -42,7 +42,7 @@ export function createClientLimits(): ClientLimits {
   const connectionsMax = Math.min(20_000, Math.floor(openFilesMax() * 0.45));
   return new ClientLimits({
     connectionsMax,
-    heldBytesMax: Math.min(64 * 1024 * 1024, connectionsMax * exchangeBytes),
+    heldBytesMax: Math.min(64 * 1024 * 1024, connectionsMax * exchangeOverheadBytes),
     // On a host with plenty of memory, the engine would otherwise retain several times the limit as garbage.
     collectGarbage: () => void setImmediate(() => Bun.gc(true)),
   });

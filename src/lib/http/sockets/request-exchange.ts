@@ -1,6 +1,6 @@
 /** Adapts an HTTP exchange to a handler that takes a `Request` and returns a `Response` or a tunnel. */
 import { concatBytes, type Logger } from "#lib/base/index.ts";
-import { keepHeaderLines } from "../header-lines.ts";
+import { preserveRawHeaders } from "../header-lines.ts";
 import type { BodyEvents, Header, OpenExchange, RequestHead, ServerStream, Tunnel } from "../message.ts";
 
 /** A rejection aborts the exchange. Only an upgrade request may return a tunnel. */
@@ -210,7 +210,7 @@ export class Exchange implements BodyEvents, OpenExchange {
         body: method === "GET" || method === "HEAD" ? null : body,
         signal: this.#gone.signal,
       });
-      keepHeaderLines(request.headers, headers);
+      preserveRawHeaders(request.headers, headers);
       // Bun treats an unknown method as GET.
       return request.method === method && target !== "*" ? request : undefined;
     } catch {

@@ -4,14 +4,14 @@
  * of the process's ports (decision 0136).
  */
 import { X509Certificate } from "node:crypto";
-import { type Clock, ConnectionLimiter, type ConnectionUsage, type Logger, networkOfClient } from "#lib/base/index.ts";
+import { type Clock, ConnectionLimiter, type ConnectionUsage, type Logger, clientSubnetOf } from "#lib/base/index.ts";
 import { openFilesMax } from "#lib/base/io.ts";
 import { isIssuedBy } from "#lib/socket/io.ts";
 import type { HttpClient } from "../client.ts";
 import { ClientLimits, type LimitedConnection } from "../client-limits.ts";
 import type { OnRequest, RequestHead, TlsMaterial } from "../message.ts";
 import { fairScheduler, unauthenticatedClient } from "./fair-scheduler.ts";
-import { countGarbage } from "./garbage.ts";
+import { trackGcPressure } from "./garbage.ts";
 import { listenHttp } from "./listen.ts";
 import { Exchange, type ExchangeHandler } from "./request-exchange.ts";
 import { loadTlsContext } from "./tls-context.ts";
@@ -90,12 +90,12 @@ export function serveRequests(options: RequestServerOptions): RequestServer {
     const certificate = certificateOf(client, () => trusted);
     const serve = options.onClient({ address: client.address, certificate, fd, trust, shutDown });
     const exchangeOptions = { serve, log, hold: (bytes: number) => limits.hold(connection, bytes) };
-    const turnsKey = unauthenticatedClient(networkOfClient(client.address));
+    const turnsKey = unauthenticatedClient(clientSubnetOf(client.address));
     return (head, stream) => {
       limits.connections.requested(connection);
       if (limits.isUnauthenticated(connection)) {
         fairScheduler.chargeMs(turnsKey, unauthenticatedRequestMs);
-        if (head.hasBody) countGarbage(parsedBytesOf(head));
+        if (head.hasBody) trackGcPressure(parsedBytesOf(head));
       }
       return new Exchange(head, stream, exchangeOptions);
     };
@@ -191,7 +191,7 @@ class PortLimits {
   }
 
   received(connection: LimitedConnection, bytes: number): void {
-    if (unauthenticated.has(connection)) countGarbage(bytes);
+    if (unauthenticated.has(connection)) trackGcPressure(bytes);
   }
 
   promote(connection: LimitedConnection): void {

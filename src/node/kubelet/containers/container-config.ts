@@ -8,7 +8,7 @@ import {
   aggregateRequests,
   containerOptionsOf,
   controllerOf,
-  fenceAfterMs,
+  fenceTimeoutMsOf,
   isSidecar,
   quantityValue,
   zeroQuantity,
@@ -121,7 +121,7 @@ export function sandboxConfigOf(input: SandboxConfigInput): SandboxConfig {
     resources: podCgroupOf(pod),
     pidsLimit,
     sysctls: Object.fromEntries(sysctls),
-    isFenced: fenceAfterMs(pod) !== undefined,
+    isFenced: fenceTimeoutMsOf(pod) !== undefined,
     logDirectory: podLogDirectory(logRoot, pod),
   };
 }

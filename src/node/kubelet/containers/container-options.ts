@@ -2,7 +2,7 @@
  * Applies kubun's container options, for which the Pod spec has no fields, to the runtime configuration (decision
  * 0113).
  */
-import { aliasesOf, type ContainerOptions, ulimitNames } from "#api/index.ts";
+import { serviceAliasesOf, type ContainerOptions, ulimitNames } from "#api/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import { ipFamilyOf } from "#lib/base/index.ts";
 import type { ContainerConfig, ImageStatus, Mount, RuntimeVersion } from "#node/runtime/index.ts";
@@ -70,7 +70,7 @@ function isOwnVolume(input: ContainerOptionsInput, mount: Mount): boolean {
 /** Returns a warning for each difference between the container's behavior on this node and under Docker. */
 export function differencesFromDocker(config: ContainerConfig, input: ContainerOptionsInput): readonly string[] {
   const { pod, names } = input;
-  const lacksVirtualIps = names.hasVirtualIps === false && aliasesOf(pod).length > 0;
+  const lacksVirtualIps = names.hasVirtualIps === false && serviceAliasesOf(pod).length > 0;
   const { dockerDns } = dockerDnsOf(pod, names);
   const lacksDockerDns = dockerDns !== undefined && ipFamilyOf(dockerDns.address) === "IPv6";
   return [

@@ -23,7 +23,7 @@ import { containerHashAnnotation, containerInstancesOf, reportedStatus, type Sto
 import { containerHash, graceSecondsOf, specOf } from "../pod/pod-spec.ts";
 import type { StartFailure } from "../pod/start-history.ts";
 import { runHook } from "../probes/handlers.ts";
-import type { ReferenceCache } from "../volumes/configmaps-and-secrets.ts";
+import type { ConfigMapSecretCache } from "../volumes/configmaps-and-secrets.ts";
 import { imageMountOf } from "../volumes/mounts.ts";
 import { VolumeError } from "../volumes/volume-error.ts";
 import type { VolumeManager } from "../volumes/volume-manager.ts";
@@ -48,7 +48,7 @@ export interface ContainerStarterOptions {
   readonly images: ImageManager;
   readonly volumes: VolumeManager;
   readonly devices: PodDevices;
-  readonly references: ReferenceCache;
+  readonly references: ConfigMapSecretCache;
   readonly services: () => Iterable<Service>;
   readonly names: ClusterDnsSettings;
   readonly machine: MachineInfo;

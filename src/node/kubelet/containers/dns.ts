@@ -3,7 +3,7 @@
  *
  * @see k8s.io/kubernetes/pkg/kubelet/network/dns
  */
-import { aliasesOf, dockerDnsAnnotation } from "#api/index.ts";
+import { serviceAliasesOf, dockerDnsAnnotation } from "#api/index.ts";
 import type { HostAlias, Pod } from "#api/types/core.v1.ts";
 import type { DnsConfig, SandboxConfig } from "#node/runtime/index.ts";
 import { specOf } from "../pod/pod-spec.ts";
@@ -123,7 +123,7 @@ export function hostsFileOf(
     return `# Kubernetes-managed hosts file (host network).\n${options.machineHosts}${aliases}`;
   }
   const fqdn = fqdnOf(pod, names);
-  const ownNames = new Set([...(fqdn ? [fqdn] : []), hostnameOf(pod), ...aliasesOf(pod)]);
+  const ownNames = new Set([...(fqdn ? [fqdn] : []), hostnameOf(pod), ...serviceAliasesOf(pod)]);
   const own = options.podIps.map((ip) => `${[ip, ...ownNames].join("\t")}\n`).join("");
   return `# Kubernetes-managed hosts file.\n${localHosts}${own}${aliases}`;
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import { containerEnvOf } from "./environment.ts";
-import { VariableExpander, variableReferencesIn } from "./expansion.ts";
+import { VariableExpander, findVariableReferences } from "./expansion.ts";
 
 test("expands variable references, keeps unknown names, and honors escapes", () => {
   const lookup = (name: string) => ({ A: "a", EMPTY: "" })[name];
@@ -34,7 +34,7 @@ test("the expansion size limit applies across all of a container's strings", () 
 
 test("a megabyte of unclosed references does not block the agent", () => {
   const text = "$(".repeat(500_000);
-  expect(variableReferencesIn(`$(A)${text}`)).toEqual(["A"]);
+  expect(findVariableReferences(`$(A)${text}`)).toEqual(["A"]);
   expect(() => new VariableExpander().expand(text, () => undefined)).toThrow("argument list too long");
   expect(new VariableExpander().expand("$(A)$($$", () => "a")).toBe("a$($");
 });

@@ -50,7 +50,7 @@ export class VariableExpander {
 }
 
 /** Returns the names that `text` refers to. */
-export function variableReferencesIn(text: string): readonly string[] {
+export function findVariableReferences(text: string): readonly string[] {
   return [...matchesIn(text)].flatMap(([, name]) => (name === undefined ? [] : [name]));
 }
 

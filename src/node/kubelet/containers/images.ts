@@ -10,10 +10,10 @@ import { type ImageService, type ImageStatus, type Runtime, RuntimeError } from 
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
 import { specOf } from "../pod/pod-spec.ts";
-import { type Backoff, nextBackoff, remainingDelay } from "../pod/restart-backoff.ts";
+import { type Backoff, nextBackoff, remainingBackoffMs } from "../pod/restart-backoff.ts";
 import type { StartFailure } from "../pod/start-history.ts";
 import type { ConfigSourceLookup } from "./environment.ts";
-import type { PrivateImages } from "./private-images.ts";
+import type { ImagePullRecords } from "./private-images.ts";
 import { credentialsFor, type PullCredential } from "./registry-auth.ts";
 
 export interface ImageManager {
@@ -69,7 +69,7 @@ export function createImageManager(options: {
   readonly events: KubeletEvents;
   readonly egress: KubeletHost["egress"];
   readonly shared: SharedImages | undefined;
-  readonly privateImages: PrivateImages;
+  readonly privateImages: ImagePullRecords;
   readonly onPulled: () => void;
   /** In offline mode, the node uses the images that it has, regardless of their pull policy. */
   readonly isOffline?: () => boolean;
@@ -154,7 +154,7 @@ export function createImageManager(options: {
 
     const key = backoffKey(pod, image);
     const before = backoffs.get(key);
-    const heldMs = before && remainingDelay(before.backoff, before.failedAtMs, world.clock.now());
+    const heldMs = before && remainingBackoffMs(before.backoff, before.failedAtMs, world.clock.now());
     if (before && heldMs !== undefined) {
       const message = `Back-off pulling image ${JSON.stringify(image)}`;
       events.container(pod, container, "Normal", "BackOff", message);

@@ -1,16 +1,16 @@
 import { expect, spyOn, test } from "bun:test";
 import type { ImageStatus } from "#node/runtime/index.ts";
-import { createMemoryHost } from "../memory-host.ts";
-import { PrivateImages } from "./private-images.ts";
+import { createInMemoryKubeletHost } from "../memory-host.ts";
+import { ImagePullRecords } from "./private-images.ts";
 
 const file = "/kubelet/private-images.json";
 const everyone = ["anonymous", "ada", "bob"];
 
 function setUp() {
-  const host = createMemoryHost();
+  const host = createInMemoryKubeletHost();
   const cached = new Map<string, ImageStatus>();
   const images = { status: async (reference: string) => cached.get(reference), list: async () => [...cached.values()] };
-  const restart = () => new PrivateImages({ host, images, file });
+  const restart = () => new ImagePullRecords({ host, images, file });
   const records = restart();
   const cache = (reference: string, id = reference, repoDigests = ["digest"]) => {
     cached.set(reference, { id, repoTags: [], repoDigests, sizeBytes: 1, pinned: false, user: "" });

@@ -11,29 +11,29 @@ import { dictionary, tryDecodeJson } from "#lib/base/schema/index.ts";
 import type { ImageService } from "#node/runtime/index.ts";
 import type { KubeletHost } from "../host.ts";
 
-export interface PrivateImagesOptions {
+export interface ImagePullRecordsOptions {
   readonly host: KubeletHost;
   readonly images: Pick<ImageService, "status" | "list">;
   readonly file: string;
 }
 
-const recordsSchema = v.object({
+const imagePullRecordsSchema = v.object({
   /** UIDs of the pull secrets, by image ID. */
   secrets: dictionary(v.array(v.string())),
   /** References of authenticated pulls in progress. After a crash, their images are treated as private. */
   pulling: v.array(v.string()),
 });
-type Records = v.InferOutput<typeof recordsSchema>;
+type Records = v.InferOutput<typeof imagePullRecordsSchema>;
 
 /** Maximum secrets recorded per image. A pod whose secret was dropped pulls again. */
 const secretsMax = 100;
 
-export class PrivateImages {
-  readonly #options: PrivateImagesOptions;
+export class ImagePullRecords {
+  readonly #options: ImagePullRecordsOptions;
   readonly #writes = new KeyedLock();
   #records: Promise<Records> | undefined;
 
-  constructor(options: PrivateImagesOptions) {
+  constructor(options: ImagePullRecordsOptions) {
     this.#options = options;
   }
 
@@ -81,7 +81,7 @@ export class PrivateImages {
     const bytes = await host.readFile(file);
     if (bytes === undefined) return { secrets: {}, pulling: [] };
     const present = await images.list();
-    const saved = tryDecodeJson(recordsSchema, bytes);
+    const saved = tryDecodeJson(imagePullRecordsSchema, bytes);
     const interrupted = await Promise.all((saved?.pulling ?? []).map((reference) => images.status(reference)));
     const secrets = present.flatMap(({ id, repoDigests }): [string, string[]][] => {
       // If the file is corrupt, every image from a registry must be verified by pulling again.

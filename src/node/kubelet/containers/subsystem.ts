@@ -1,7 +1,7 @@
 /** The kubelet part that starts individual containers, and manages their images and logs. */
 import { createInformer, type Informer, isOffline, resourceReferences } from "#api/client/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
-import type { KubeletBase } from "../base.ts";
+import type { KubeletDependencies } from "../base.ts";
 import type { HostInfo } from "../node/host-info.ts";
 import type { NodeSubsystem } from "../node/subsystem.ts";
 import type { AdmitToNetwork, KubeletOptions } from "../options.ts";
@@ -10,7 +10,7 @@ import { type ContainerStarter, createContainerStarter } from "./container-start
 import type { ClusterDnsSettings } from "./dns.ts";
 import { createImageManager, type ImageManager } from "./images.ts";
 import { createPodLogs, type PodLogs } from "./pod-logs.ts";
-import { PrivateImages } from "./private-images.ts";
+import { ImagePullRecords } from "./private-images.ts";
 
 export interface ContainerSubsystem extends Disposable {
   readonly start: ContainerStarter;
@@ -47,7 +47,7 @@ export interface ContainerSubsystemOptions {
 }
 
 export function createContainerSubsystem(
-  base: KubeletBase,
+  base: KubeletDependencies,
   { hostInfo, node, volumes, settings }: ContainerSubsystemOptions,
 ): ContainerSubsystem {
   const { world, client, runtime, host, events, directory, podDirectory, driverDirectory } = base;
@@ -63,7 +63,7 @@ export function createContainerSubsystem(
     events,
     egress: host.egress,
     shared: settings.sharedImages,
-    privateImages: new PrivateImages({ host, images: runtime.images, file: `${directory}/private-images.json` }),
+    privateImages: new ImagePullRecords({ host, images: runtime.images, file: `${directory}/private-images.json` }),
     onPulled: node.refresh,
     isOffline: () => isOffline(client),
   });

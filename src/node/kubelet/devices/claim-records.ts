@@ -8,7 +8,7 @@ import { dictionary, type Infer, opaqueObject } from "#lib/base/schema/index.ts"
 import type { PreparedDevice } from "./driver-api.ts";
 import { CheckpointStore, type CheckpointStoreOptions } from "./records.ts";
 
-const claimRecordSchema = v.object({
+const resourceClaimCheckpointSchema = v.object({
   namespace: v.string(),
   name: v.string(),
   uid: v.string(),
@@ -17,14 +17,14 @@ const claimRecordSchema = v.object({
   /** Prepared devices by driver name. Null until the driver has responded. */
   drivers: dictionary(v.nullable(v.array(opaqueObject<PreparedDevice>()))),
 });
-export type ClaimRecord = Infer<typeof claimRecordSchema>;
+export type ResourceClaimCheckpoint = Infer<typeof resourceClaimCheckpointSchema>;
 
-export class ClaimRecords extends CheckpointStore<ClaimRecord> {
+export class ResourceClaimCheckpoints extends CheckpointStore<ResourceClaimCheckpoint> {
   constructor(options: CheckpointStoreOptions) {
-    super(options, claimRecordSchema);
+    super(options, resourceClaimCheckpointSchema);
   }
 
-  ofPod(podUid: string): readonly ClaimRecord[] {
+  ofPod(podUid: string): readonly ResourceClaimCheckpoint[] {
     return this.all.filter(({ pods }) => pods.includes(podUid));
   }
 
@@ -37,12 +37,12 @@ export class ClaimRecords extends CheckpointStore<ClaimRecord> {
   }
 
   /** Needs no write, which could fail on a full disk, because `load` forgets the devices too. */
-  forgetDevices(record: ClaimRecord): void {
+  forgetDevices(record: ResourceClaimCheckpoint): void {
     this.setInMemory(withoutDevices(record));
   }
 }
 
-const withoutDevices = (record: ClaimRecord): ClaimRecord => ({
+const withoutDevices = (record: ResourceClaimCheckpoint): ResourceClaimCheckpoint => ({
   ...record,
   drivers: mapValues(record.drivers, () => null),
 });

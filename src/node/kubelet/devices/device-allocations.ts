@@ -28,11 +28,11 @@ export interface DeviceAllocation extends DeviceAssignment {
   readonly edits: ContainerEdits;
 }
 
-const podRecordSchema = v.object({
+const podDeviceCheckpointSchema = v.object({
   uid: v.string(),
   allocations: v.array(opaqueObject<DeviceAllocation>()),
 });
-type PodRecord = Infer<typeof podRecordSchema>;
+type PodRecord = Infer<typeof podDeviceCheckpointSchema>;
 
 export interface DeviceAllocationsOptions {
   readonly log: Logger;
@@ -54,7 +54,7 @@ export class DeviceAllocations {
 
   constructor(options: DeviceAllocationsOptions) {
     this.#options = options;
-    this.#records = new CheckpointStore<PodRecord>(options, podRecordSchema);
+    this.#records = new CheckpointStore<PodRecord>(options, podDeviceCheckpointSchema);
   }
 
   load(): Promise<void> {

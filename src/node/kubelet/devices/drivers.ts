@@ -4,7 +4,7 @@
  */
 import { type Client, isOffline, resourceReferences } from "#api/client/index.ts";
 import type { Cancel, World } from "#lib/base/index.ts";
-import { pluginAbsenceMs, type PluginRegistry, type Plugins } from "../plugins/plugin-registry.ts";
+import { missingPluginGraceMs, type PluginRegistry, type Plugins } from "../plugins/plugin-registry.ts";
 import type { PluginInfo } from "../plugins/registration-api.ts";
 import { type DriverMethods, driverVersions } from "./driver-api.ts";
 
@@ -54,7 +54,7 @@ export class DraDrivers {
   #deleteSlicesLater(driver?: string): void {
     const { world, client } = this.#options;
     if (this.#isStopped) return;
-    const cancel = world.clock.after(pluginAbsenceMs, () => {
+    const cancel = world.clock.after(missingPluginGraceMs, () => {
       this.#timers.delete(cancel);
       this.#deleteSlices(driver).catch((error: unknown) => {
         world.log[isOffline(client) ? "debug" : "warn"]("failed to delete ResourceSlices, will retry", { error });

@@ -11,7 +11,7 @@ import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import { errorMessage, getKey, KeyedLock, type World } from "#lib/base/index.ts";
 import type { KubeletHost } from "../host.ts";
 import type { PluginCall } from "../plugins/plugin-call.ts";
-import { type ClaimRecord, ClaimRecords } from "./claim-records.ts";
+import { type ResourceClaimCheckpoint, ResourceClaimCheckpoints } from "./claim-records.ts";
 import { DevicesError } from "./devices-error.ts";
 import type { PreparedDevice } from "./driver-api.ts";
 import type { DraDriver, DraDrivers } from "./drivers.ts";
@@ -34,7 +34,7 @@ const releaseRetryMs = 5_000;
 
 export class PreparedClaims {
   readonly #options: PreparedClaimsOptions;
-  readonly #records: ClaimRecords;
+  readonly #records: ResourceClaimCheckpoints;
   /** One lock per claim UID, which serializes pods that share a claim. */
   readonly #locks = new KeyedLock();
   readonly #pauses = new Set<() => void>();
@@ -42,7 +42,7 @@ export class PreparedClaims {
 
   constructor(options: PreparedClaimsOptions) {
     this.#options = options;
-    this.#records = new ClaimRecords({ ...options, log: options.world.log });
+    this.#records = new ResourceClaimCheckpoints({ ...options, log: options.world.log });
   }
 
   /**
@@ -147,7 +147,7 @@ export class PreparedClaims {
     const prepared = Object.fromEntries(
       drivers.map((driver) => [driver.name, getKey(known?.drivers, driver.name) ?? null]),
     );
-    let record: ClaimRecord = { namespace, name, uid, pods, drivers: prepared };
+    let record: ResourceClaimCheckpoint = { namespace, name, uid, pods, drivers: prepared };
     await this.#records.save(record);
     for (const driver of drivers) {
       if (record.drivers[driver.name]) continue;

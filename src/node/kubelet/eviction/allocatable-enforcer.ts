@@ -5,22 +5,22 @@
  */
 import { type ComponentProblem, FailureTracker } from "#api/problems/index.ts";
 import { type Cancel, repeat } from "#lib/base/index.ts";
-import type { AllPodsLimits, NodeStats } from "#node/runtime/index.ts";
-import type { KubeletBase } from "../base.ts";
+import type { KubepodsLimits, NodeStats } from "#node/runtime/index.ts";
+import type { KubeletDependencies } from "../base.ts";
 
 /** cgroup v1 rejects a limit below the current usage, and systemd resets the limits of a slice when it reloads. */
 const periodMs = 10_000;
 
 export class AllocatableEnforcer {
-  readonly #base: KubeletBase;
-  readonly #limits: AllPodsLimits;
+  readonly #base: KubeletDependencies;
+  readonly #limits: KubepodsLimits;
   readonly #failure: FailureTracker;
   readonly #cancel: Cancel;
   /** Shows that the limits are this node's, because all nodes on a host share the cgroup. */
   readonly #marker: string;
   #isMarkerCurrent = false;
 
-  constructor(base: KubeletBase, limits: AllPodsLimits) {
+  constructor(base: KubeletDependencies, limits: KubepodsLimits) {
     const { clock } = base.world;
     this.#base = base;
     this.#limits = limits;

@@ -4,7 +4,7 @@
  * @see k8s.io/kubernetes/pkg/kubelet/cm
  */
 import { canonicalQuantity, formatQuantity, quantityFromValue } from "#api/index.ts";
-import type { AllPodsLimits } from "#node/runtime/index.ts";
+import type { KubepodsLimits } from "#node/runtime/index.ts";
 import { parseMilliValue, parseQuantityValue } from "../pod/pod-spec.ts";
 import { cpuSharesOf } from "../resize/sizes.ts";
 import type { Reservations } from "./reserved.ts";
@@ -38,7 +38,7 @@ export function allocatableOf(
 }
 
 /** The limits include the eviction threshold, so that the kubelet can evict a pod before the kernel kills one. */
-export function allPodsLimitsOf(capacity: Quantities, reservations: Reservations): AllPodsLimits {
+export function kubepodsLimitsOf(capacity: Quantities, reservations: Reservations): KubepodsLimits {
   const milliCpu = unreserved("cpu", capacity, reservations);
   return {
     cpuShares: milliCpu === undefined ? undefined : cpuSharesOf(milliCpu),

@@ -3,7 +3,7 @@ import { createFakeWorld } from "#lib/base/fake-world.ts";
 import type { KubeletEvents } from "../events.ts";
 import { defaultEvictionPolicy } from "./defaults.ts";
 import { EvictionManager } from "./eviction-manager.ts";
-import type { MeasurePod } from "./measure-pod.ts";
+import type { MeasurePodUsage } from "./measure-pod.ts";
 import { StorageLimitMonitor } from "./storage-limit-monitor.ts";
 
 interface Moment {
@@ -79,7 +79,7 @@ describe("memory pressure", () => {
 describe("a pod whose disk usage measurement hangs", () => {
   function setUp(names: readonly string[], sizeLimit?: string) {
     const evicted: string[] = [];
-    const measurePod: MeasurePod = async ({ metadata }, { type }) =>
+    const measurePod: MeasurePodUsage = async ({ metadata }, { type }) =>
       metadata.name === "endless" && type === "disks"
         ? new Promise(() => {})
         : { containers: [], volumes: new Map([["data", { bytes: 4096, inodes: 1 }]]) };

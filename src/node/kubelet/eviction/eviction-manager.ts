@@ -11,12 +11,12 @@ import { type Cancel, sleep, type World } from "#lib/base/index.ts";
 import type { NodeStats, Runtime } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import { diskWarningOf } from "./disk-warning.ts";
-import type { MeasurePod, PodUsageQuery } from "./measure-pod.ts";
+import type { MeasurePodUsage, PodUsageQuery } from "./measure-pod.ts";
 import {
   pressureConditionOf,
   thresholdDeficitOf,
   isPressureRelieved,
-  nextPressure,
+  nextPressureState,
   noPressure,
   type NodePressureState,
   type PressurePolicy,
@@ -53,7 +53,7 @@ export interface EvictionManagerOptions {
   /** The kubelet's state directory, whose file system is `nodefs`. */
   readonly directory: string;
   readonly policy: EvictionPolicy;
-  readonly measurePod: MeasurePod;
+  readonly measurePod: MeasurePodUsage;
   /** Returns the pods that may have running containers. */
   readonly pods: () => readonly EvictablePod[];
   /** Frees the disk space of terminal pods, and of pods that are being evicted. */
@@ -180,7 +180,7 @@ export class EvictionManager {
     if (stats.oomKills !== (this.#stats?.oomKills ?? stats.oomKills)) this.#oomKillSeenAtMs = world.clock.monotonicMs();
     this.#stats = stats;
     const before = this.conditions;
-    this.#pressure = nextPressure(policy, this.#pressure, stats.supplies, world.clock.monotonicMs());
+    this.#pressure = nextPressureState(policy, this.#pressure, stats.supplies, world.clock.monotonicMs());
     if (!isEqual(before, this.conditions)) {
       world.log.warn("node pressure changed", { conditions: [...this.conditions].join(", ") || "none" });
       onConditionsChanged();

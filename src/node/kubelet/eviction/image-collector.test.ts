@@ -3,12 +3,12 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import type { ImageStatus, Runtime } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
-import { ImageCollector, type ImageCollectorOptions } from "./image-collector.ts";
+import { ImageGcManager, type ImageGcManagerOptions } from "./image-collector.ts";
 
 const minuteMs = 60_000;
 
 /** Each image takes 10 of the disk's 100 bytes. Collection starts at 10 free bytes, and stops at 20. */
-async function start(names: readonly string[], options: Partial<ImageCollectorOptions> = {}) {
+async function start(names: readonly string[], options: Partial<ImageGcManagerOptions> = {}) {
   const world = createFakeWorld();
   const images = new Map<string, ImageStatus>();
   const put = (id: string, changes: Partial<ImageStatus> = {}) =>
@@ -34,7 +34,7 @@ async function start(names: readonly string[], options: Partial<ImageCollectorOp
   };
   const events: string[] = [];
   const onRemoved = mock();
-  const collector = new ImageCollector({
+  const collector = new ImageGcManager({
     world,
     runtime: runtime as unknown as Runtime,
     events: { node: (...words) => void events.push(words.join(" ")) } as KubeletEvents,

@@ -17,7 +17,7 @@ import {
   recordImages,
 } from "./unused-images.ts";
 
-export interface ImageCollectorOptions {
+export interface ImageGcManagerOptions {
   readonly world: World;
   readonly runtime: Runtime;
   readonly events: KubeletEvents;
@@ -33,13 +33,13 @@ export interface ImageCollectorOptions {
 /** Also the longest delay before a new image is detected. An image's age counts from its detection. */
 const periodMs = 60_000;
 
-export class ImageCollector {
-  readonly #options: ImageCollectorOptions;
+export class ImageGcManager {
+  readonly #options: ImageGcManagerOptions;
   readonly #startedAtMs: number;
   #records: ImageRecords | undefined;
   #cancel: Cancel = () => undefined;
 
-  constructor(options: ImageCollectorOptions) {
+  constructor(options: ImageGcManagerOptions) {
     this.#options = options;
     this.#startedAtMs = options.world.clock.monotonicMs();
   }

@@ -6,10 +6,10 @@ import type { KubeletHost } from "../host.ts";
 import { generatedPathsOf } from "../layout/volume-paths.ts";
 import type { RuntimeCache } from "../pod/runtime-cache.ts";
 import type { VolumeManager } from "../volumes/volume-manager.ts";
-import { exceededLimit } from "./storage-limits.ts";
+import { exceededStorageLimit } from "./storage-limits.ts";
 import type { PodUsage } from "./usage.ts";
 
-export interface MeasurePodOptions {
+export interface PodUsageMeterOptions {
   readonly runtime: Pick<Runtime, "containerDiskUsage">;
   readonly runtimeCache: RuntimeCache;
   readonly host: Pick<KubeletHost, "diskUsage" | "deletedFileUsage" | "writtenBytes">;
@@ -24,20 +24,20 @@ export type PodUsageQuery =
   | { readonly type: "memoryAndProcesses"; readonly running: ReadonlyMap<string, ContainerUsage> };
 
 /** Rejects with a RangeError if the pod has too many files to be measured, or has nested them too deeply. */
-export type MeasurePod = (pod: Pod, what: PodUsageQuery) => Promise<PodUsage>;
+export type MeasurePodUsage = (pod: Pod, what: PodUsageQuery) => Promise<PodUsage>;
 
 /** Applies to each writable layer and volume. */
 const entriesMax = 5_000_000;
 const nothing: DiskSpace = { bytes: 0, inodes: 0 };
 const plus = (a: DiskSpace, b: DiskSpace): DiskSpace => ({ bytes: a.bytes + b.bytes, inodes: a.inodes + b.inodes });
 
-export function createMeasurePod({
+export function createPodUsageMeter({
   runtime,
   runtimeCache,
   host,
   volumes,
   podDirectory,
-}: MeasurePodOptions): MeasurePod {
+}: PodUsageMeterOptions): MeasurePodUsage {
   return async (pod, what) => {
     const uid = pod.metadata.uid!;
     const { containers } = await runtimeCache.pod(uid);
@@ -79,7 +79,7 @@ export function createMeasurePod({
     const emptyDirs = volumes.emptyDirsOnDisk(pod);
     for (const { name, path } of emptyDirs) usage.volumes.set(name, await host.diskUsage(path, walk));
     // The pod will be evicted anyway, and must not be able to delay that with its descriptors.
-    if (exceededLimit(pod, usage) !== undefined) return usage;
+    if (exceededStorageLimit(pod, usage) !== undefined) return usage;
     for (const { containerId, mountRoot, bytes } of await host.deletedFileUsage(uid, what)) {
       const file = { bytes, inodes: 1 };
       const volume = emptyDirs.find(({ path }) => `${mountRoot}/`.includes(`${path.slice(path.indexOf(uid))}/`));

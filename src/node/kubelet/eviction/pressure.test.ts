@@ -3,7 +3,7 @@ import type { EvictionSignal } from "#node/runtime/index.ts";
 import { allocatableOf } from "./allocatable.ts";
 import {
   isPressureRelieved,
-  nextPressure,
+  nextPressureState,
   noPressure,
   type NodePressureState,
   type PressurePolicy,
@@ -51,7 +51,7 @@ function replay(
 ): readonly string[] {
   let state: NodePressureState = noPressure;
   return steps.map(([minutes, available]) => {
-    state = nextPressure(rules, state, supplies(available), minutes * minute);
+    state = nextPressureState(rules, state, supplies(available), minutes * minute);
     return `${[...state.conditions].join("+")} → ${state.due.map(({ signal }) => signal).join(", ")}`;
   });
 }

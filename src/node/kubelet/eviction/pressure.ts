@@ -37,7 +37,7 @@ export const noPressure: NodePressureState = {
 
 export type SignalObservations = NodeStats["supplies"];
 
-export function nextPressure(
+export function nextPressureState(
   { thresholds, transitionPeriodMs }: PressurePolicy,
   before: NodePressureState,
   supplies: SignalObservations,

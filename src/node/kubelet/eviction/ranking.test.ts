@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import type { Pod, PodSpec } from "#api/types/core.v1.ts";
 import type { EvictionSignal } from "#node/runtime/index.ts";
 import { type EvictionCandidate, evictionMessage, rankForEviction } from "./ranking.ts";
-import { exceededLimit, hasStorageLimit } from "./storage-limits.ts";
+import { exceededStorageLimit, hasStorageLimit } from "./storage-limits.ts";
 import type { Threshold } from "./thresholds.ts";
 import type { ContainerEvictionStats, PodUsage } from "./usage.ts";
 
@@ -151,7 +151,7 @@ describe("ephemeral storage limits", () => {
     ],
     ["no limit", pod("web"), using({ layer: bytes(1e12) }), undefined],
   ])("are checked against usage: %s", (_, of, usage, message) => {
-    expect(exceededLimit(of, usage)).toBe(message);
+    expect(exceededStorageLimit(of, usage)).toBe(message);
   });
 
   test("only pods with ephemeral storage limits are measured", () => {

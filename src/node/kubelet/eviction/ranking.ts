@@ -3,7 +3,7 @@ import { formatQuantity, quantityFromValue } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { containersOf, isStaticPod, specOf, parseQuantityValue } from "../pod/pod-spec.ts";
 import type { SignalObservations } from "./pressure.ts";
-import { exceededLimit } from "./storage-limits.ts";
+import { exceededStorageLimit } from "./storage-limits.ts";
 import { thresholdQuantityOf, type Threshold } from "./thresholds.ts";
 import {
   type ContainerEvictionStats,
@@ -49,7 +49,11 @@ export function rankForEviction<T extends EvictionCandidate>(
         : Number.POSITIVE_INFINITY;
       const hidden = isUnexplained ? hiddenBytesOf(candidate) : 0;
       const group =
-        usage === undefined || exceededLimit(pod, usage) !== undefined ? 0 : isPids || excess > 0 || hidden > 0 ? 1 : 2;
+        usage === undefined || exceededStorageLimit(pod, usage) !== undefined
+          ? 0
+          : isPids || excess > 0 || hidden > 0
+            ? 1
+            : 2;
       return { candidate, excess, group, hidden, priority: specOf(pod).priority ?? 0 };
     })
     .sort(

@@ -1,13 +1,13 @@
 /** Evicts pods that exceed their ephemeral storage limits. Pods without such limits are not measured. */
 import type { Cancel, World } from "#lib/base/index.ts";
 import { type EvictablePod, hardEvictionGraceSeconds } from "./eviction-manager.ts";
-import type { MeasurePod } from "./measure-pod.ts";
+import type { MeasurePodUsage } from "./measure-pod.ts";
 import { isCriticalPod } from "./ranking.ts";
-import { exceededLimit, hasStorageLimit } from "./storage-limits.ts";
+import { exceededStorageLimit, hasStorageLimit } from "./storage-limits.ts";
 
 export interface StorageLimitMonitorOptions {
   readonly world: World;
-  readonly measurePod: MeasurePod;
+  readonly measurePod: MeasurePodUsage;
   readonly pods: () => readonly EvictablePod[];
 }
 
@@ -65,7 +65,7 @@ export class StorageLimitMonitor {
     const evictFor = (message: string) =>
       void evict({ message, graceSeconds: hardEvictionGraceSeconds, isDisruption: false });
     try {
-      const message = exceededLimit(pod, await measurePod(pod, { type: "disks", pauseMs }));
+      const message = exceededStorageLimit(pod, await measurePod(pod, { type: "disks", pauseMs }));
       if (message !== undefined && !this.#isStopped) evictFor(message);
     } catch (error) {
       // Otherwise, a pod could lift its limit by making the measurement fail.

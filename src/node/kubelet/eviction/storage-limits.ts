@@ -4,7 +4,7 @@
  * @see k8s.io/kubernetes/pkg/kubelet/eviction
  */
 import { canonicalQuantity, formatQuantity, isEmptyDirOnDisk, quantityFromValue } from "#api/index.ts";
-import { podAmounts } from "#api/quota/index.ts";
+import { podResourceAmounts } from "#api/quota/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { specOf, parseQuantityValue } from "../pod/pod-spec.ts";
 import { type ContainerEvictionStats, type PodUsage, podUsageForSignal } from "./usage.ts";
@@ -24,7 +24,7 @@ const allBytesOf = ({ layer, logs }: ContainerEvictionStats): number => layer.by
 const limitedBytesOf = (use: ContainerEvictionStats): number => use.largestInstanceBytes ?? allBytesOf(use);
 
 /** Returns upstream's message for the first limit that the pod exceeds, if any. */
-export function exceededLimit(pod: Pod, usage: PodUsage): string | undefined {
+export function exceededStorageLimit(pod: Pod, usage: PodUsage): string | undefined {
   const { containers, initContainers = [], volumes = [] } = specOf(pod);
   for (const { name = "", emptyDir } of volumes) {
     const limit = isEmptyDirOnDisk(emptyDir) ? parseQuantityValue(emptyDir?.sizeLimit) : 0;
@@ -36,7 +36,7 @@ export function exceededLimit(pod: Pod, usage: PodUsage): string | undefined {
     name,
     text: resources?.limits?.[resource],
   }));
-  const total = podAmounts(pod, "limits").get(resource);
+  const total = podResourceAmounts(pod, "limits").get(resource);
   const totalBytes = parseQuantityValue(total && formatQuantity(total));
   const exempt = usage.containers.reduce((sum, each) => sum + allBytesOf(each) - limitedBytesOf(each), 0);
   const used = podUsageForSignal(usage, { signal: "nodefs.available", hasDedicatedImageFs: false }) - exempt;

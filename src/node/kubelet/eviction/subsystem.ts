@@ -1,14 +1,14 @@
 /** The kubelet part that protects the node when memory, disk space or PIDs run low. */
 import type { ComponentProblem } from "#api/problems/index.ts";
-import type { KubeletBase } from "../base.ts";
+import type { KubeletDependencies } from "../base.ts";
 import type { NodeSubsystem } from "../node/subsystem.ts";
 import type { KubeletOptions } from "../options.ts";
 import type { PodSubsystem } from "../pod/subsystem.ts";
 import type { VolumeManager } from "../volumes/volume-manager.ts";
 import { defaultEvictionPolicy, defaultImageGcPolicy } from "./defaults.ts";
 import { EvictionManager } from "./eviction-manager.ts";
-import { ImageCollector } from "./image-collector.ts";
-import { createMeasurePod } from "./measure-pod.ts";
+import { ImageGcManager } from "./image-collector.ts";
+import { createPodUsageMeter } from "./measure-pod.ts";
 import { StorageLimitMonitor } from "./storage-limit-monitor.ts";
 import { withAllocatableMemory } from "./thresholds.ts";
 
@@ -30,13 +30,13 @@ export interface EvictionSubsystemOptions {
 }
 
 export function createEvictionSubsystem(
-  { world, runtime, host, events, metrics, directory, podDirectory }: KubeletBase,
+  { world, runtime, host, events, metrics, directory, podDirectory }: KubeletDependencies,
   { node, pods: { workers, runtimeCache }, volumes, settings }: EvictionSubsystemOptions,
 ): EvictionSubsystem {
-  const measurePod = createMeasurePod({ runtime, runtimeCache, host, volumes, podDirectory });
+  const measurePod = createPodUsageMeter({ runtime, runtimeCache, host, volumes, podDirectory });
   const evictable = () => workers.evictable;
   const storageWatch = new StorageLimitMonitor({ world, measurePod, pods: evictable });
-  const imageCollector = new ImageCollector({
+  const imageCollector = new ImageGcManager({
     world,
     runtime,
     events,

@@ -1,7 +1,7 @@
 /** Facts about the host and the runtime, which the kubelet reads once at startup. */
 import { basename } from "node:path/posix";
 import type { RuntimeVersion } from "#node/runtime/index.ts";
-import { type KubeletBase, podsDirectoryOf } from "../base.ts";
+import { type KubeletDependencies, podsDirectoryOf } from "../base.ts";
 import type { MachineInfo } from "../host.ts";
 import type { KubeletOptions } from "../options.ts";
 import { hugePageCapacity } from "./huge-pages.ts";
@@ -20,7 +20,7 @@ const defaultMaxPods = 110;
 
 /** Also starts the runtime and creates the kubelet's directory. */
 export async function readHostInfo(
-  { host, runtime, directory }: Pick<KubeletBase, "host" | "runtime" | "directory">,
+  { host, runtime, directory }: Pick<KubeletDependencies, "host" | "runtime" | "directory">,
   settings: Pick<KubeletOptions, "capacity" | "maxPods" | "podPidsLimit">,
 ): Promise<HostInfo> {
   const machine = await host.machine();

@@ -34,7 +34,7 @@ export function hugePageLimits(pod: Pod, container: Container, pools: readonly H
  * Returns the page size of an emptyDir with the medium `HugePages` or `HugePages-<size>`. Throws if the pod has no
  * limit for that size.
  */
-export function pageBytesOf(pod: Pod, medium: string): number {
+export function hugePageBytesOf(pod: Pod, medium: string): number {
   const all = [specOf(pod), ...containersOf(pod).map(({ container }) => container)];
   const names = all.flatMap(({ resources }) => Object.keys(resources?.limits ?? {}));
   const sizes = new Set(

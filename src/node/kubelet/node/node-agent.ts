@@ -6,11 +6,11 @@ import type { Node } from "#api/types/core.v1.ts";
 import { type Cancel, exactBackoffMs } from "#lib/base/index.ts";
 import { isStatusRejected } from "../pod/status-writer.ts";
 import { NodeHeartbeats, type NodeHeartbeatsOptions } from "./node-heartbeats.ts";
-import { NodeObject, type NodeObjectOptions } from "./node-object.ts";
+import { NodeObjectManager, type NodeObjectManagerOptions } from "./node-object.ts";
 import { allocatableOf } from "./node-status.ts";
 
 export interface NodeAgentOptions
-  extends NodeObjectOptions, Pick<NodeHeartbeatsOptions, "instance" | "onHeartbeat" | "isLeaseOnly"> {
+  extends NodeObjectManagerOptions, Pick<NodeHeartbeatsOptions, "instance" | "onHeartbeat" | "isLeaseOnly"> {
   readonly leasePeriodMs: number;
   readonly leaseDurationSeconds: number;
 }
@@ -24,7 +24,7 @@ const suspectSilence = 0.5;
 
 export class NodeAgent {
   readonly #options: NodeAgentOptions;
-  readonly #object: NodeObject;
+  readonly #object: NodeObjectManager;
   readonly #heartbeats: NodeHeartbeats;
   readonly #timers = new Map<"register" | "heartbeat" | "status" | "retry", Cancel>();
   #isStopped = false;
@@ -34,7 +34,7 @@ export class NodeAgent {
 
   constructor(options: NodeAgentOptions) {
     this.#options = options;
-    this.#object = new NodeObject(options);
+    this.#object = new NodeObjectManager(options);
     this.#heartbeats = new NodeHeartbeats({ ...options, graceSeconds: options.leaseDurationSeconds });
   }
 

@@ -16,7 +16,7 @@ import {
   withZeroExtendedResources,
 } from "./node-status.ts";
 
-export interface NodeObjectOptions {
+export interface NodeObjectManagerOptions {
   readonly world: World;
   readonly client: Client;
   readonly input: () => Promise<NodeStatusInput>;
@@ -28,14 +28,14 @@ export interface NodeObjectOptions {
 
 const registerAttemptsMax = 5;
 
-export class NodeObject {
-  readonly #options: NodeObjectOptions;
+export class NodeObjectManager {
+  readonly #options: NodeObjectManagerOptions;
   #node: Node | undefined;
   #writtenMs = Number.NEGATIVE_INFINITY;
   #isStale = false;
   #hasRegistered = false;
 
-  constructor(options: NodeObjectOptions) {
+  constructor(options: NodeObjectManagerOptions) {
     this.#options = options;
   }
 

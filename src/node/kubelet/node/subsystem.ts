@@ -4,10 +4,10 @@ import { shuttingDownMessage } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { raceTimeout } from "#lib/base/index.ts";
-import type { KubeletBase } from "../base.ts";
+import type { KubeletDependencies } from "../base.ts";
 import type { DownwardApiInput } from "../containers/downward-api.ts";
 import { AllocatableEnforcer } from "../eviction/allocatable-enforcer.ts";
-import { allocatableOf, allPodsLimitsOf } from "../eviction/allocatable.ts";
+import { allocatableOf, kubepodsLimitsOf } from "../eviction/allocatable.ts";
 import { defaultEvictionPolicy } from "../eviction/defaults.ts";
 import type { PressureCondition } from "../eviction/pressure.ts";
 import type { KubeletOptions } from "../options.ts";
@@ -72,12 +72,16 @@ const defaultLeaseDurationSeconds = 40;
 const imagesWaitMs = 2_000;
 const statusPeriodMs = 5 * 60_000;
 
-export function createNodeSubsystem(base: KubeletBase, hostInfo: HostInfo, settings: NodeSettings): NodeSubsystem {
+export function createNodeSubsystem(
+  base: KubeletDependencies,
+  hostInfo: HostInfo,
+  settings: NodeSettings,
+): NodeSubsystem {
   const { world, client, runtime, nodeName } = base;
   const { addresses } = settings;
   const { thresholds } = settings.eviction ?? defaultEvictionPolicy;
   const allocatable = settings.allocatable ?? withoutHugePages(allocatableOf(hostInfo.capacity, thresholds, settings));
-  const limits = allPodsLimitsOf({ ...hostInfo.capacity, pid: String(hostInfo.pidCapacity) }, settings);
+  const limits = kubepodsLimitsOf({ ...hostInfo.capacity, pid: String(hostInfo.pidCapacity) }, settings);
   const enforcer = new AllocatableEnforcer(base, limits);
   const hostIps = addresses.flatMap(({ type, address }) => (type === "InternalIP" ? [address] : []));
   const state: NodeState = {

@@ -1,6 +1,12 @@
 /** gRPC calls to kubelet plugins, that is, device and volume drivers. */
 import type { World } from "#lib/base/index.ts";
-import { callSocket, type ClientMethod, type MessageInit, type SocketWatch, watchSocket } from "#lib/grpc/index.ts";
+import {
+  callUnixGrpc,
+  type ClientMethod,
+  type MessageInit,
+  type UnixGrpcStream,
+  streamUnixGrpc,
+} from "#lib/grpc/index.ts";
 
 export interface PluginMethod<Request, Response> extends ClientMethod<Request, Response> {
   /** Defaults to 10 seconds. */
@@ -17,16 +23,17 @@ export type PluginCall = <Request, Response>(
 ) => Promise<Response>;
 
 export function createPluginCall(world: World): PluginCall {
-  return (path, method, request) => callSocket(world, { path, timeoutMs: method.timeoutMs ?? 10_000 }, method, request);
+  return (path, method, request) =>
+    callUnixGrpc(world, { path, timeoutMs: method.timeoutMs ?? 10_000 }, method, request);
 }
 
-/** Calls a server-streaming method of a plugin. See `watchSocket`. */
+/** Calls a server-streaming method of a plugin. See `streamUnixGrpc`. */
 export type PluginWatch = <Request, Response>(
-  watch: SocketWatch<Response>,
+  watch: UnixGrpcStream<Response>,
   method: ClientMethod<Request, Response>,
   request: MessageInit<Request>,
 ) => Promise<void>;
 
 export function createPluginWatch(world: World): PluginWatch {
-  return (watch, method, request) => watchSocket(world, watch, method, request);
+  return (watch, method, request) => streamUnixGrpc(world, watch, method, request);
 }

@@ -44,7 +44,7 @@ interface Registration {
 }
 
 /** Grace period for a plugin to re-register after the plugin or the kubelet was updated. */
-export const pluginAbsenceMs = 30_000;
+export const missingPluginGraceMs = 30_000;
 /** A socket may exist before its plugin listens, and long after the plugin is gone. */
 const backoff = { initialMs: 1_000, maxMs: 60_000 };
 

@@ -50,7 +50,7 @@ export function admitPod(input: AdmissionInput): PodRejection | undefined {
   }
   const unsupported = forbiddenSysctl(pod) ?? unsupportedField(pod, input.features);
   if (unsupported) return unsupported;
-  const shortfall = firstShortfallOf(pod, input);
+  const shortfall = firstInsufficientResource(pod, input);
   if (shortfall) return { reason: `OutOf${shortfall.name}`, message: describeShortfall(shortfall) };
   if (!hasPortConflict(pod, others)) return undefined;
   return failed("NodePorts", "node(s) didn't have free ports for the requested pod ports");
@@ -97,7 +97,7 @@ interface Shortfall {
   readonly capacity: number;
 }
 
-export function firstShortfallOf(pod: Pod, node: NodeCapacity): Shortfall | undefined {
+export function firstInsufficientResource(pod: Pod, node: NodeCapacity): Shortfall | undefined {
   const capacity = parseQuantityValue(node.allocatable.pods);
   const used = node.others.length;
   return capacity > 0 && used >= capacity ? { name: "pods", requested: 1, used, capacity } : shortfallsOf(pod, node)[0];

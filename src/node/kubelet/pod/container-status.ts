@@ -24,7 +24,7 @@ import {
   type PodPlan,
   type PodView,
   reportedStatus,
-  startingKey,
+  containerStartKey,
 } from "./plan.ts";
 import { containersOf, type ContainerWithRole, isTerminalPhase, specOf } from "./pod-spec.ts";
 
@@ -114,7 +114,7 @@ function statesOf(
 function waitingAfter({ view, plan }: ContainerStatusInput, target: ContainerWithRole, exited: ContainerStatus) {
   if (view.termination || view.shutdown || plan.finished || !willRestart(view, target, exited)) return undefined;
   const { name } = target.container;
-  const held = view.busy.has(startingKey(name)) ? undefined : plan.waiting.get(name);
+  const held = view.busy.has(containerStartKey(name)) ? undefined : plan.waiting.get(name);
   const known = held ?? view.lastStarts.get(name)?.failure;
   if (known) return { reason: known.reason, message: known.message };
   if (isFromPastRestartRound(view, exited)) return { reason: "RestartingAllContainers" };

@@ -11,7 +11,7 @@ import type { KubeletEvents } from "../events.ts";
 import { type HandlerDependencies, runHook } from "../probes/handlers.ts";
 import { graceSecondsMin, type StopReason, type StopRequest } from "./plan.ts";
 import { findContainer } from "./pod-spec.ts";
-import { callBackoff } from "./restart-backoff.ts";
+import { failedCallBackoff } from "./restart-backoff.ts";
 
 export interface ContainerStopperOptions extends HandlerDependencies {
   readonly events: KubeletEvents;
@@ -87,7 +87,7 @@ export class ContainerStopper {
   async #run(pod: Pod, request: StopRequest, stop: Stop): Promise<void> {
     const { world, events } = this.#options;
     await stop.hook;
-    if (stop.attempts > 0) await sleep(world.clock, exactBackoffMs(callBackoff, stop.attempts - 1));
+    if (stop.attempts > 0) await sleep(world.clock, exactBackoffMs(failedCallBackoff, stop.attempts - 1));
     stop.attempts++;
     try {
       await this.#signal(pod, request, stop);

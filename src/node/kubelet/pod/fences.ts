@@ -5,7 +5,7 @@
  * If a fence has expired, or may have expired, the kubelet re-reads the pod from the API before extending the fence.
  * This check is sufficient because the node controller marks a pod for deletion before it allows a replacement pod.
  */
-import { fenceAfterMs, isReason } from "#api/index.ts";
+import { fenceTimeoutMsOf, isReason } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { Logger } from "#lib/base/index.ts";
 import { type Client, resourceReferences } from "#api/client/index.ts";
@@ -32,7 +32,7 @@ export class PodFencing {
   }
 
   get areInUse(): boolean {
-    return Iterator.from(this.#options.pods()).some((pod) => fenceAfterMs(pod) !== undefined);
+    return Iterator.from(this.#options.pods()).some((pod) => fenceTimeoutMsOf(pod) !== undefined);
   }
 
   holds(sandboxId: string): boolean {
@@ -58,7 +58,7 @@ export class PodFencing {
    */
   async extend(pod: Pod, sandboxId: string): Promise<void> {
     const { runtime, log } = this.#options;
-    const afterMs = fenceAfterMs(pod);
+    const afterMs = fenceTimeoutMsOf(pod);
     if (afterMs === undefined || this.#busy.has(sandboxId)) return;
     this.#busy.add(sandboxId);
     try {
@@ -88,7 +88,7 @@ export class PodFencing {
   async #extendAll(): Promise<void> {
     const ready = new Set<string>();
     for (const pod of this.#options.pods()) {
-      if (fenceAfterMs(pod) === undefined) continue;
+      if (fenceTimeoutMsOf(pod) === undefined) continue;
       for (const { id, state } of await this.#options.sandboxes(pod.metadata.uid!)) {
         if (state !== "ready") continue;
         ready.add(id);

@@ -1,6 +1,6 @@
 /** Decides which pods the kubelet runs from its offline cache. Pure. See decision 0130 for the reasoning. */
-import { controllerOf, fenceAfterMs, isLocalVolume, isPinned } from "#api/index.ts";
-import { keepPodsLabel, keepsPods } from "#api/kubun/index.ts";
+import { controllerOf, fenceTimeoutMsOf, isLocalVolume, isPinnedToNode } from "#api/index.ts";
+import { keepPodsLabel, hasKeepPodsLabel } from "#api/kubun/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 
 export interface OfflinePodInput {
@@ -23,10 +23,10 @@ export function offlineHoldReason({ pod, node, volumes, hasEnded, isRunning }: O
   if (hasEnded) return "it has ended";
   if (!pod.status?.startTime || !pod.status.podIP) return "it had not started here";
   if (isRunning) return undefined;
-  if (fenceAfterMs(pod) !== undefined) return "its fence has ended";
+  if (fenceTimeoutMsOf(pod) !== undefined) return "its fence has ended";
   const isExclusive = exclusiveOwners.has(controllerOf(pod)?.kind) || [...volumes.values()].some(hasOneWriter);
-  if (!isExclusive || keepsPods(node)) return undefined;
-  if (isPinned(pod, node, (_, claim) => volumes.get(claim)?.spec?.nodeAffinity?.required)) return undefined;
+  if (!isExclusive || hasKeepPodsLabel(node)) return undefined;
+  if (isPinnedToNode(pod, node, (_, claim) => volumes.get(claim)?.spec?.nodeAffinity?.required)) return undefined;
   return `it must not run twice, and the node lacks the label ${keepPodsLabel}=true`;
 }
 

@@ -9,11 +9,11 @@ import {
   type PodAction,
   type PodPlan,
   type PodView,
-  startingKey,
+  containerStartKey,
   type VolumesState,
 } from "./plan.ts";
 import { podStatusOf } from "./pod-status.ts";
-import type { LastStart } from "./start-history.ts";
+import type { LastStartAttempt } from "./start-history.ts";
 
 const container = (name: string, extra: Partial<Container> = {}): Container => ({ name, image: "i:1", ...extra });
 
@@ -29,7 +29,7 @@ class Machine {
   readonly stoppedSandboxes = new Set<string>();
   containers: ContainerStatus[] = [];
   volumes: VolumesState = { type: "unmounted" };
-  readonly lastStarts = new Map<string, LastStart>();
+  readonly lastStarts = new Map<string, LastStartAttempt>();
   readonly failing = new Set<string>();
   readonly transcript: string[] = [];
   #ids = 0;
@@ -482,7 +482,7 @@ test("one container starts at a time", () => {
   const machine = new Machine({ containers: [container("a"), container("b")] });
   machine.step();
   expect(machine.plan().actions.map(describe_)).toEqual(["start a#0"]);
-  const busy = new Set(["start", startingKey("a")]);
+  const busy = new Set(["start", containerStartKey("a")]);
   expect(planPod(machine.view(busy)).actions).toEqual([]);
 });
 

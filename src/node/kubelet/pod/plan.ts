@@ -23,15 +23,15 @@
  */
 import { shutdownReason } from "#api/kubun/index.ts";
 import type { Container, ContainerStatus as ApiContainerStatus, Pod } from "#api/types/core.v1.ts";
-import { containerOptionsOf, fenceAfterMs, parseTime, preventsRestart } from "#api/index.ts";
+import { containerOptionsOf, fenceTimeoutMsOf, parseTime, preventsRestart } from "#api/index.ts";
 import type { ContainerStatus, SandboxStatus } from "#node/runtime/index.ts";
 import { formatDuration } from "#lib/base/index.ts";
-import type { ResizeView } from "../resize/pod-resize.ts";
+import type { PodResizeState } from "../resize/pod-resize.ts";
 import { isResized } from "../resize/sizes.ts";
 import { type PodShutdown, shutdownFailure } from "../shutdown/plan.ts";
 import { hasRestartAllRule, restartRoundOf } from "./rounds.ts";
 import { type Backoff, decideRestart, nextBackoff } from "./restart-backoff.ts";
-import type { LastStart } from "./start-history.ts";
+import type { LastStartAttempt } from "./start-history.ts";
 import {
   containerHash,
   containersOf,
@@ -81,9 +81,9 @@ export interface PodView {
   /** Maximum container restart backoff. Defaults to 5 minutes. */
   readonly restartDelayMsMax?: number | undefined;
   /** Keyed by container name. */
-  readonly lastStarts: ReadonlyMap<string, LastStart>;
+  readonly lastStarts: ReadonlyMap<string, LastStartAttempt>;
   readonly probes: (containerId: string) => ProbeResult;
-  readonly resize: ResizeView;
+  readonly resize: PodResizeState;
   /** IDs of the instances that the kubelet stopped in order to restart them, regardless of their exit code. */
   readonly replaced: ReadonlyMap<string, StopReason>;
 }
@@ -408,11 +408,11 @@ function planInitContainers(builder: PlanBuilder, sandbox: SandboxStatus, isInit
 }
 
 /** The key that is busy from a container's image pull until its postStart hook has finished. */
-export const startingKey = (name: string): string => `starting:${name}`;
+export const containerStartKey = (name: string): string => `starting:${name}`;
 
 /** Returns whether the container's postStart hook is still pending. */
 export const isPostStartPending = ({ busy }: Pick<PodView, "busy">, { container }: ContainerWithRole): boolean =>
-  container.lifecycle?.postStart !== undefined && busy.has(startingKey(container.name));
+  container.lifecycle?.postStart !== undefined && busy.has(containerStartKey(container.name));
 
 function planAppContainers(builder: PlanBuilder, sandbox: SandboxStatus): void {
   for (const target of containersOf(builder.view.pod)) {
@@ -450,7 +450,7 @@ function planContainer(
   const backoff = planRestart(builder, target, latest, previous);
   if (backoff === "wait" || view.volumes.type !== "mounted" || mustRemount(view)) return;
   // Without a valid fence, the runtime would reject this start, and the rejection would count as a container failure.
-  if (fenceAfterMs(view.pod) !== undefined && !view.holdsFence) {
+  if (fenceTimeoutMsOf(view.pod) !== undefined && !view.holdsFence) {
     builder.waiting.set(name, waitingForFence);
     return builder.wakeAt(view.nowMs + fenceCheckMs);
   }
@@ -470,7 +470,7 @@ function planReplacement(builder: PlanBuilder, target: ContainerWithRole, runnin
   const { view } = builder;
   const { container } = target;
   const reason = replacementReasonOf(view, target, running);
-  if (!reason || view.busy.has(startingKey(container.name)) || builder.isBusy(stopKey(running))) return;
+  if (!reason || view.busy.has(containerStartKey(container.name)) || builder.isBusy(stopKey(running))) return;
   const { failed } = view.probes(running.id);
   const probe = failed && container[`${failed}Probe`];
   const graceSeconds = probe?.terminationGracePeriodSeconds ?? specOf(view.pod).terminationGracePeriodSeconds ?? 30;

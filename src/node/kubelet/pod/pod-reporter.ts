@@ -6,9 +6,9 @@ import { resourceReferences } from "#api/client/index.ts";
 import { formatTime, isReason } from "#api/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
 import { backoffMs, sleep } from "#lib/base/index.ts";
-import type { KubeletBase } from "../base.ts";
+import type { KubeletDependencies } from "../base.ts";
 import { isStaticPod } from "./pod-spec.ts";
-import { callBackoff } from "./restart-backoff.ts";
+import { failedCallBackoff } from "./restart-backoff.ts";
 import type { StatusWriter } from "./status-writer.ts";
 
 export type ReportStatus = (pod: Pod, status: PodStatus) => void;
@@ -25,14 +25,14 @@ export interface PodReporterOptions {
 }
 
 export class PodReporter {
-  readonly #base: KubeletBase;
+  readonly #base: KubeletDependencies;
   readonly #options: PodReporterOptions;
   /** The last report of each pod, by UID. */
   readonly #last = new Map<string, Parameters<ReportStatus>>();
   #isStalled = false;
   #isStopped = false;
 
-  constructor(base: KubeletBase, options: PodReporterOptions) {
+  constructor(base: KubeletDependencies, options: PodReporterOptions) {
     this.#base = base;
     this.#options = options;
   }
@@ -83,7 +83,7 @@ export class PodReporter {
         // The object is gone, or a new pod has taken its name.
         if (isReason(error, "NotFound", "Conflict")) return;
         world.log.warn("failed to delete a terminated pod from the API", { pod: name, namespace, error });
-        await sleep(world.clock, backoffMs(callBackoff, retries, world.random));
+        await sleep(world.clock, backoffMs(failedCallBackoff, retries, world.random));
       }
     }
   }

@@ -2,7 +2,7 @@
 import {
   fnv1a32,
   parseQuantity,
-  podAmounts,
+  podResourceAmounts,
   qosClass,
   type Quantity,
   quantityMilliValue,
@@ -88,7 +88,7 @@ export const qosClassOf = (pod: Pod) => qosClass(specOf(pod));
  * (KEP-753). CPU is in millicores.
  */
 export function podRequests(pod: Pod): ReadonlyMap<string, number> {
-  const amounts = [...podAmounts(pod, "requests")];
+  const amounts = [...podResourceAmounts(pod, "requests")];
   return new Map(amounts.map(([name, quantity]) => [name, resourceAmountOf(name, quantity)]));
 }
 

@@ -9,7 +9,7 @@ import {
   formatTime,
   hasPodLevelResources,
   hasResourceClaims,
-  podAmounts,
+  podResourceAmounts,
 } from "#api/index.ts";
 import type { ContainerStatus as ApiContainerStatus, Pod, PodCondition, PodStatus } from "#api/types/core.v1.ts";
 import { type ContainerStatusInput, containerStatusOf, unknownTerminatedState } from "./container-status.ts";
@@ -107,7 +107,7 @@ function endBegunInit(statuses: readonly ApiContainerStatus[]): ApiContainerStat
  * information.
  */
 function podLevelResourcesOf({ pod, resize }: PodView): Pick<PodStatus, "allocatedResources" | "resources"> {
-  const requests = podAmounts(pod, "requests");
+  const requests = podResourceAmounts(pod, "requests");
   const allocatedResources = requests.size > 0 ? formatAmounts(requests) : undefined;
   if (!hasPodLevelResources(specOf(pod))) return { allocatedResources };
   const resources = (resize.inProgress && pod.status?.resources) || specOf(pod).resources;

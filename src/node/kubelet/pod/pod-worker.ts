@@ -19,7 +19,7 @@ import { isWaitingForMultus } from "#api/kubun/index.ts";
 import { type ComponentProblem, FailureTracker } from "#api/problems/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
 import { type Cancel, errorMessage, exactBackoffMs, repeat, sleep, raceTimeout } from "#lib/base/index.ts";
-import type { KubeletBase } from "../base.ts";
+import type { KubeletDependencies } from "../base.ts";
 import { sandboxConfigOf } from "../containers/container-config.ts";
 import type { ContainerSubsystem } from "../containers/subsystem.ts";
 import { dnsConfigOf, omittedSearchDomains, usesHostNameservers } from "../containers/dns.ts";
@@ -45,7 +45,7 @@ import {
   type PodPlan,
   type PodView,
   reportedStatus,
-  startingKey,
+  containerStartKey,
   type PodTermination,
 } from "./plan.ts";
 import {
@@ -61,7 +61,7 @@ import { podStatusOf, withLastComputedStatus } from "./pod-status.ts";
 import { PodVolumes } from "./pod-volumes.ts";
 import { preemptionFailure } from "./preemption.ts";
 import { ContainerReplacements } from "./replacements.ts";
-import { callBackoff } from "./restart-backoff.ts";
+import { failedCallBackoff } from "./restart-backoff.ts";
 import { currentRestartRound } from "./rounds.ts";
 import type { RuntimeCache, RuntimePod } from "./runtime-cache.ts";
 import { StartHistory } from "./start-history.ts";
@@ -69,7 +69,7 @@ import { podResourceVersion } from "./status-writer.ts";
 
 /** The parts of the kubelet that all workers share. */
 export interface PodWorkerDependencies {
-  readonly base: KubeletBase;
+  readonly base: KubeletDependencies;
   readonly hostInfo: Pick<HostInfo, "runtimeVersion" | "podPidsLimit">;
   readonly node: Pick<NodeSubsystem, "enforcer" | "downwardApi" | "object" | "state">;
   readonly volumes: VolumeSubsystem;
@@ -119,7 +119,7 @@ const resolversMs = 5_000;
 const terminationSecondsMin = 1;
 
 export class PodWorker {
-  readonly #base: KubeletBase;
+  readonly #base: KubeletDependencies;
   readonly #parts: PodWorkerDependencies;
   readonly #listener: PodWorkerListener;
   readonly #uid: string;
@@ -536,7 +536,7 @@ export class PodWorker {
     const done = isStop ? this.#stops.stop(this.#pod, action) : this.#perform(action, found);
     if (!done) return;
     const isStart = action.type === "startContainer";
-    const keys = isStart ? [action.key, startingKey(action.target.container.name)] : [action.key];
+    const keys = isStart ? [action.key, containerStartKey(action.target.container.name)] : [action.key];
     for (const key of keys) this.#busy.add(key);
     const { world } = this.#base;
     void done
@@ -544,7 +544,7 @@ export class PodWorker {
         world.log.error("failed to run a pod action", { action: action.type, pod: this.#pod.metadata.name, error });
         // The key stays busy meanwhile, which delays the next attempt.
         if (action.type === "removeContainer" || action.type === "removeSandbox")
-          await sleep(world.clock, exactBackoffMs(callBackoff, this.#failedRemovals++));
+          await sleep(world.clock, exactBackoffMs(failedCallBackoff, this.#failedRemovals++));
         else if (!isStop) this.#sandboxRetryAtMs = world.clock.now() + retryMs;
       })
       .finally(() => {

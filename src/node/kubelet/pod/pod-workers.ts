@@ -17,7 +17,7 @@ import type { PodReporter } from "./pod-reporter.ts";
 import { isStaticPod, isTerminalPhase, qosClassOf, specOf } from "./pod-spec.ts";
 import { PodWorker, type PodWorkerListener, type PodWorkerDependencies, runtimeHandlerOf } from "./pod-worker.ts";
 import { preemptionFailure, selectVictims } from "./preemption.ts";
-import { callBackoff } from "./restart-backoff.ts";
+import { failedCallBackoff } from "./restart-backoff.ts";
 import { ignoredFields, type PodRejection } from "./supported-fields.ts";
 
 /** A victim's grace period must not delay a critical pod for longer than this. */
@@ -214,7 +214,7 @@ export class PodWorkers {
         this.#waiting.delete(uid);
         return this.#start(pod, admitToNode(pod, node));
       }
-      await sleep(world.clock, backoffMs(callBackoff, retries, world.random));
+      await sleep(world.clock, backoffMs(failedCallBackoff, retries, world.random));
     }
   }
 

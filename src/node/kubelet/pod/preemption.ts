@@ -5,7 +5,7 @@
  */
 import type { Pod } from "#api/types/core.v1.ts";
 import { isCriticalPod } from "../eviction/ranking.ts";
-import { firstShortfallOf, hasPortConflict, type NodeCapacity } from "./admission.ts";
+import { firstInsufficientResource, hasPortConflict, type NodeCapacity } from "./admission.ts";
 import { isStaticPod, podRequests, qosClassOf, specOf } from "./pod-spec.ts";
 
 export const preemptionFailure = {
@@ -18,7 +18,7 @@ export const preemptionFailure = {
 export function selectVictims(pod: Pod, { others, allocatable }: NodeCapacity): readonly Pod[] {
   if (!isCriticalPod(pod) || isStaticPod(pod) || hasPortConflict(pod, others)) return [];
   const isCandidate = (other: Pod) => !isStaticPod(other) && (specOf(other).priority ?? 0) < specOf(pod).priority!;
-  const fitsBeside = (pods: readonly Pod[]) => !firstShortfallOf(pod, { others: pods, allocatable });
+  const fitsBeside = (pods: readonly Pod[]) => !firstInsufficientResource(pod, { others: pods, allocatable });
   const spared = others.filter((other) => !isCandidate(other));
   if (!fitsBeside(spared)) return [];
   for (const candidate of others.filter(isCandidate).sort(mostProtectedFirst))

@@ -2,7 +2,7 @@
  * Restart backoff (CrashLoopBackOff). The first restart is immediate. The delay then starts at 10 s and doubles up to 5
  * minutes. Failed image pulls use the same delays.
  */
-import { exactBackoffMs, isFromFuture } from "#lib/base/index.ts";
+import { exactBackoffMs, isFutureTimestamp } from "#lib/base/index.ts";
 
 export interface Backoff {
   readonly delayMs: number;
@@ -16,8 +16,12 @@ const maxMs = 300_000;
 const resetMs = 2 * maxMs;
 
 /** Returns the remaining delay after a failure at `failedAtMs`, or undefined if the next attempt is due. */
-export function remainingDelay(backoff: Backoff | undefined, failedAtMs: number, nowMs: number): number | undefined {
-  if (!backoff || failedAtMs - backoff.sinceMs > resetMs || isFromFuture(failedAtMs, nowMs)) return undefined;
+export function remainingBackoffMs(
+  backoff: Backoff | undefined,
+  failedAtMs: number,
+  nowMs: number,
+): number | undefined {
+  if (!backoff || failedAtMs - backoff.sinceMs > resetMs || isFutureTimestamp(failedAtMs, nowMs)) return undefined;
   const remaining = failedAtMs + backoff.delayMs - nowMs;
   return remaining > 0 ? remaining : undefined;
 }
@@ -28,7 +32,7 @@ export function nextBackoff(backoff: Backoff | undefined, failedAtMs: number): B
 }
 
 /** Backoff of a failing call to the runtime or the API. */
-export const callBackoff = { initialMs: 100, maxMs: 10_000 } as const;
+export const failedCallBackoff = { initialMs: 100, maxMs: 10_000 } as const;
 
 export interface ExitedContainerRun {
   readonly attempt: number;
@@ -53,7 +57,7 @@ export function decideRestart(
 ): RestartDecision {
   const known = backoff ?? backoffFromAttempts(run);
   const inForce = known && { ...known, delayMs: Math.min(known.delayMs, delayMsMax) };
-  const remainingMs = remainingDelay(inForce, run.finishedAtMs, nowMs);
+  const remainingMs = remainingBackoffMs(inForce, run.finishedAtMs, nowMs);
   if (remainingMs === undefined)
     return { type: "restart", backoff: { ...nextBackoff(inForce, run.finishedAtMs), sinceMs: nowMs } };
   return { type: "wait", delayMs: inForce!.delayMs, untilMs: nowMs + remainingMs };

@@ -10,16 +10,16 @@ export interface StartFailure {
   readonly step: "pull" | "configure" | "create" | "start";
 }
 
-export interface LastStart {
+export interface LastStartAttempt {
   /** The delay before the next restart. */
   readonly backoff?: Backoff;
   readonly failure?: StartFailure;
 }
 
 export class StartHistory {
-  readonly #last = new Map<string, LastStart>();
+  readonly #last = new Map<string, LastStartAttempt>();
 
-  get byContainer(): ReadonlyMap<string, LastStart> {
+  get byContainer(): ReadonlyMap<string, LastStartAttempt> {
     return this.#last;
   }
 

@@ -1,8 +1,8 @@
 /** The kubelet part that runs a worker for each pod, feeds the workers their input, and reports their results. */
-import { type Informer, isOffline, type Staleness } from "#api/client/index.ts";
+import { type Informer, isOffline, type InformerStaleness } from "#api/client/index.ts";
 import { isMirrorPod, keyOf, mirrorAnnotation } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import type { KubeletBase } from "../base.ts";
+import type { KubeletDependencies } from "../base.ts";
 import type { ContainerSubsystem } from "../containers/subsystem.ts";
 import type { HostInfo } from "../node/host-info.ts";
 import type { NodeSubsystem } from "../node/subsystem.ts";
@@ -49,7 +49,7 @@ export interface PodSubsystemOptions {
   readonly volumes: VolumeSubsystem;
   readonly containers: ContainerSubsystem;
   /** The pods that are bound to this node. */
-  readonly boundPods: Informer<Pod> & Staleness;
+  readonly boundPods: Informer<Pod> & InformerStaleness;
   readonly settings: Pick<KubeletOptions, "cni" | "manifestDirectory" | "offlineCache" | "sharedImages">;
 }
 
@@ -57,7 +57,7 @@ export interface PodSubsystemOptions {
  * Probes, statuses, fences and static pods all call back into the pod workers that use them, so these components are
  * built together.
  */
-export function createPodSubsystem(base: KubeletBase, options: PodSubsystemOptions): PodSubsystem {
+export function createPodSubsystem(base: KubeletDependencies, options: PodSubsystemOptions): PodSubsystem {
   const { world, client, runtime, host, events, metrics, nodeName } = base;
   const { hostInfo, node, volumes, containers, boundPods, settings } = options;
   const interruptions = new InterruptedContainers(base);

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { httpGet } from "../linux/dial.ts";
-import { createMemoryHost } from "../memory-host.ts";
+import { createInMemoryKubeletHost } from "../memory-host.ts";
 import { type HandlerDependencies, httpRequestOf, runHandler, runHook } from "./handlers.ts";
 
 const target = {
@@ -12,7 +12,7 @@ const target = {
 };
 
 test("an HTTP probe fails on a redirect loop", async () => {
-  const host = createMemoryHost();
+  const host = createInMemoryKubeletHost();
   host.httpGet = async () => ({ status: 302, body: "", location: "/login" });
   const outcome = await runHandler({ host } as unknown as HandlerDependencies, { httpGet: { port: 80 } }, target);
   expect(outcome).toEqual({ ok: false, output: 'Get "/login": stopped after 10 redirects' });
@@ -29,7 +29,7 @@ test("an HTTPS lifecycle hook falls back to HTTP without its credentials, but a 
     port: 0,
     socket: { data: (socket) => void socket.end("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n") },
   });
-  const host = createMemoryHost();
+  const host = createInMemoryKubeletHost();
   host.onHttp = httpGet;
   const dependencies = { host } as unknown as HandlerDependencies;
   const httpHeaders = [{ name: "authorization", value: "secret" }];
@@ -44,7 +44,7 @@ test("an HTTPS lifecycle hook falls back to HTTP without its credentials, but a 
 });
 
 test("a 3xx status that is not a redirect succeeds with a warning", async () => {
-  const host = createMemoryHost();
+  const host = createInMemoryKubeletHost();
   host.httpGet = async () => ({ status: 304, body: "", location: "/" });
   const outcome = await runHandler({ host } as unknown as HandlerDependencies, { httpGet: { port: 80 } }, target);
   expect(outcome).toMatchObject({ ok: true, isDoubtful: true });

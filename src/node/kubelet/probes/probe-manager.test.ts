@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createSimulatedRuntime } from "#node/runtime/index.ts";
-import { createMemoryHost } from "../memory-host.ts";
+import { createInMemoryKubeletHost } from "../memory-host.ts";
 import { PodFreezeTracker } from "../storage/freezes.ts";
 import { createProbeManager } from "./probe-manager.ts";
 
 test("probe failures are ignored only while the pod is frozen", async () => {
   const world = createFakeWorld();
-  const host = createMemoryHost();
+  const host = createInMemoryKubeletHost();
   const freezes = new PodFreezeTracker(world.clock);
   const problems: string[] = [];
   const probes = createProbeManager({

@@ -74,7 +74,7 @@ function covering(inForce: CgroupResources, wanted: CgroupResources): CgroupReso
   };
 }
 
-export const lowersMemory = ({ from, to }: ResizeStep): boolean =>
+export const lowersMemoryLimit = ({ from, to }: ResizeStep): boolean =>
   to.memoryLimitBytes > 0 && (from.memoryLimitBytes === 0 || to.memoryLimitBytes < from.memoryLimitBytes);
 
 /**

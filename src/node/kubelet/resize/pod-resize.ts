@@ -16,7 +16,7 @@ import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
 import { findContainer, qosClassOf } from "../pod/pod-spec.ts";
 import type { RuntimePod } from "../pod/runtime-cache.ts";
-import { lowersMemory, memoryShrinkBlocker, planResize, type ResizeStep } from "./plan.ts";
+import { lowersMemoryLimit, memoryShrinkBlocker, planResize, type ResizeStep } from "./plan.ts";
 import {
   type ContainerAllocation,
   containerAllocationOf,
@@ -41,7 +41,7 @@ export interface ResizeRejection {
   readonly message: string;
 }
 
-export interface ResizeView {
+export interface PodResizeState {
   /** When `actuate` next has work to do, or undefined if it has none. */
   readonly dueAtMs?: number | undefined;
   /** IDs of the containers that must restart to be resized. */
@@ -52,15 +52,15 @@ export interface ResizeView {
   readonly inProgress?: { readonly error: string | undefined; readonly generation: number | undefined } | undefined;
 }
 
-export const notResized: ResizeView = { restarts: new Set(), inForce: new Map() };
+export const notResized: PodResizeState = { restarts: new Set(), inForce: new Map() };
 
-const savedSizesSchema = v.object({
+const allocationCheckpointSchema = v.object({
   allocated: opaqueObject<PodAllocation>(),
   /** The applied resources by ID, where they differ from the annotation. */
   sandboxes: dictionary(opaqueObject<CgroupResources>()),
   containers: dictionary(opaqueObject<ContainerAllocation>()),
 });
-export type AllocationCheckpoint = Readonly<v.InferOutput<typeof savedSizesSchema>>;
+export type AllocationCheckpoint = Readonly<v.InferOutput<typeof allocationCheckpointSchema>>;
 
 const retryMs = 5_000;
 
@@ -76,7 +76,7 @@ export async function readAllocationCheckpoint(
   const bytes = await options.host.readFile(fileOf(options, pod));
   const allocated = initialAllocationOf<PodAllocation>(sandboxes[0]);
   // A power cut may have left the file incomplete.
-  const saved = tryDecodeJson(savedSizesSchema, bytes) as AllocationCheckpoint | undefined;
+  const saved = tryDecodeJson(allocationCheckpointSchema, bytes) as AllocationCheckpoint | undefined;
   return saved ?? (allocated && { allocated, sandboxes: {}, containers: {} });
 }
 
@@ -91,7 +91,7 @@ export class PodResize {
   #allocatedGeneration: number | undefined;
   /** False until the sizes may have changed. Most pods are never resized, and skip all comparisons. */
   #mayDiffer: boolean;
-  #pending: ResizeView["pending"];
+  #pending: PodResizeState["pending"];
   /** The generation whose sizes are allocated but not yet applied. */
   #started: { readonly generation: number | undefined } | undefined;
   #failure: { readonly message: string; readonly retryAtMs: number } | undefined;
@@ -136,7 +136,7 @@ export class PodResize {
   }
 
   /** `pod` has the allocated sizes. Records a ResizeCompleted Event once those sizes are applied. */
-  observe(pod: Pod, found: RuntimePod): ResizeView {
+  observe(pod: Pod, found: RuntimePod): PodResizeState {
     if (!this.#mayDiffer) return this.#pending ? { ...notResized, pending: this.#pending } : notResized;
     const { steps, restarts, running } = this.#plan(pod, found);
     const isDue = steps.length > 0 || !this.#isSaved;
@@ -174,7 +174,7 @@ export class PodResize {
 
   async #perform(step: ResizeStep, sandboxId: string): Promise<void> {
     const { runtime } = this.#options;
-    if (lowersMemory(step)) {
+    if (lowersMemoryLimit(step)) {
       const usage = (await runtime.usage()).find((each) => each.sandboxId === sandboxId);
       const blocker = memoryShrinkBlocker(step, usage);
       if (blocker !== undefined) throw new Error(blocker);

@@ -6,7 +6,7 @@
  *
  * @see k8s.io/kubernetes/pkg/kubelet/cm
  */
-import { hasPodLevelResources, podAmounts, semanticallyEqual } from "#api/index.ts";
+import { hasPodLevelResources, podResourceAmounts, semanticallyEqual } from "#api/index.ts";
 import type { Container, Pod, ResourceRequirements } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
 import { opaqueObject, tryDecodeJson } from "#lib/base/schema/index.ts";
@@ -77,7 +77,7 @@ export function containerCgroupOf(size: ContainerAllocation): CgroupResources {
 /** The pod's cgroup is limited only if it has a pod-level limit, or if all of its containers have limits. */
 export function podCgroupOf(pod: Pod): CgroupResources {
   const spec = specOf(pod);
-  const limits = podAmounts(pod, "limits");
+  const limits = podResourceAmounts(pod, "limits");
   const limitOf = (name: string): number => {
     const has = ({ resources }: Pick<Container, "resources">) => parseMilliValue(resources?.limits?.[name]) > 0;
     const isLimited = has(spec) || [...(spec.initContainers ?? []), ...spec.containers].every(has);

@@ -13,15 +13,15 @@ import { RequestError } from "./request-error.ts";
 const requestBytesMax = 2 * 1024 * 1024;
 
 /** Hono environment that gives each route the client's identity. */
-export interface PeerEnv {
+export interface PeerRouteEnv {
   readonly Bindings: Caller;
 }
 
 export function localVolumeRoutes(
   volumes: LocalVolumes,
-  needs: (subresources: readonly NodeSubresource[]) => MiddlewareHandler<PeerEnv>,
-): Hono<PeerEnv> {
-  const routes = new Hono<PeerEnv>();
+  needs: (subresources: readonly NodeSubresource[]) => MiddlewareHandler<PeerRouteEnv>,
+): Hono<PeerRouteEnv> {
+  const routes = new Hono<PeerRouteEnv>();
   const progress = (isComplete: boolean) => new Response("ok", { status: isComplete ? 200 : 202 });
   for (const kind of localStorageKinds) {
     routes.put(`/${kind}/:directory`, needs(["proxy"]), async (c) => {

@@ -23,7 +23,7 @@ import {
 import { DelegatedAuth, type DelegatedAuthOptions } from "./access/reviews.ts";
 import { findContainerForLogs, findPod, findRunningContainer } from "./find-container.ts";
 import { HealthChecks } from "./health.ts";
-import { localVolumeRoutes, type PeerEnv } from "./local-volume-routes.ts";
+import { localVolumeRoutes, type PeerRouteEnv } from "./local-volume-routes.ts";
 import { logQueryOf, logStream } from "./logs.ts";
 import { nodeLog, redirect } from "./node-logs.ts";
 import { portForwardSession } from "./port-forward.ts";
@@ -57,7 +57,7 @@ export interface KubeletApiOptions extends DelegatedAuthOptions {
   /** Implements `agent volume accept`, and returns the lines to print. */
   readonly acceptPath: (path: string) => Promise<readonly string[]>;
   /** Returns the routes of extensions. */
-  readonly moreRoutes: (needs: RequireAccess) => readonly Hono<PeerEnv>[];
+  readonly moreRoutes: (needs: RequireAccess) => readonly Hono<PeerRouteEnv>[];
   /** Returns an image blob that other nodes may copy. */
   readonly imageBlob: (digest: string) => Blob | undefined;
   readonly isQuarantined?: IsQuarantined | undefined;
@@ -84,7 +84,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
   const app = new Hono<Env>();
   /** Permission for any one of the subresources is enough. */
   const needs =
-    (subresources: readonly NodeSubresource[], verb?: string): MiddlewareHandler<PeerEnv> =>
+    (subresources: readonly NodeSubresource[], verb?: string): MiddlewareHandler<PeerRouteEnv> =>
     async (c, next) => {
       await gate.check(c.req.raw, c.env, subresources, verb);
       await next();

@@ -6,10 +6,10 @@ import { shutdownReason } from "#api/kubun/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { errorMessage, raceTimeout } from "#lib/base/index.ts";
 import type { ContainerStatus } from "#node/runtime/index.ts";
-import type { KubeletBase } from "../base.ts";
+import type { KubeletDependencies } from "../base.ts";
 import { findContainer, shouldRestart } from "../pod/pod-spec.ts";
 
-export type InterruptedContainersOptions = Pick<KubeletBase, "world" | "host" | "runtime" | "directory">;
+export type InterruptedContainersOptions = Pick<KubeletDependencies, "world" | "host" | "runtime" | "directory">;
 
 /** The exit code of a process that SIGTERM has killed. */
 const terminatedExitCode = 143;

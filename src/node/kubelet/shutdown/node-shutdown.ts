@@ -6,16 +6,16 @@
 import { isOffline } from "#api/client/index.ts";
 import { isShutDown } from "#api/kubun/index.ts";
 import { sleep, raceTimeout } from "#lib/base/index.ts";
-import type { KubeletBase } from "../base.ts";
+import type { KubeletDependencies } from "../base.ts";
 import type { NodeSubsystem } from "../node/subsystem.ts";
 import { graceSecondsMin } from "../pod/plan.ts";
 import { graceSecondsOf } from "../pod/pod-spec.ts";
 import type { PodWorker } from "../pod/pod-worker.ts";
 import type { PodSubsystem } from "../pod/subsystem.ts";
 import { shutdownGroups, type ShutdownPeriod } from "./plan.ts";
-import { recordStaleCopies, type StaleCopiesOptions } from "./stale-copies.ts";
+import { recordStaleMounts, type StaleMountsOptions } from "./stale-copies.ts";
 
-export interface NodeShutdownOptions extends StaleCopiesOptions, Pick<KubeletBase, "client" | "events"> {
+export interface NodeShutdownOptions extends StaleMountsOptions, Pick<KubeletDependencies, "client" | "events"> {
   readonly node: NodeSubsystem;
   readonly pods: PodSubsystem;
   readonly periods: readonly ShutdownPeriod[];
@@ -38,7 +38,7 @@ export async function shutDownNode(options: NodeShutdownOptions): Promise<void> 
   node.follow({ isShuttingDown: () => true });
   const workers = pods.workers.all;
   for (const worker of workers) worker.shutDown({ stage: "announced" });
-  const recorded = recordStaleCopies(options);
+  const recorded = recordStaleMounts(options);
   const isWithdrawn = (await announce(options)) && (await withdraw(options, workers));
   if (!isWithdrawn) world.log.warn("failed to announce the shutdown to the cluster; stopping pods anyway");
   await recorded;

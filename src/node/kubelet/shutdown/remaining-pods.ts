@@ -3,7 +3,7 @@ import type { ContainerStatus } from "#node/runtime/index.ts";
 import { graceSecondsMin, isContainerLive } from "../pod/plan.ts";
 import { type ProbeOrHookHandler, runHook } from "../probes/handlers.ts";
 import { InterruptedContainers } from "./interruptions.ts";
-import { recordStaleCopies, type StaleCopiesOptions } from "./stale-copies.ts";
+import { recordStaleMounts, type StaleMountsOptions } from "./stale-copies.ts";
 import { stopInstructionsOf } from "./stop-annotation.ts";
 
 /**
@@ -12,13 +12,13 @@ import { stopInstructionsOf } from "./stop-annotation.ts";
  * @param periodMs the upper limit of each pod's grace period
  * @throws if the runtime still lists a running container afterwards
  */
-export async function stopRemainingPods(options: StaleCopiesOptions, periodMs: number): Promise<void> {
+export async function stopRemainingPods(options: StaleMountsOptions, periodMs: number): Promise<void> {
   const { world, runtime } = options;
   const live = (await runtime.listContainers()).filter(isContainerLive);
   const interruptions = new InterruptedContainers(options);
   await interruptions.load();
   await interruptions.record(live);
-  await recordStaleCopies(options);
+  await recordStaleMounts(options);
   const beganMs = world.clock.monotonicMs();
 
   async function stopContainer(container: ContainerStatus, turn?: Promise<unknown>): Promise<void> {

@@ -1,8 +1,8 @@
 import { raceTimeout } from "#lib/base/index.ts";
-import type { KubeletBase } from "../base.ts";
+import type { KubeletDependencies } from "../base.ts";
 import { MountedDirectories } from "../storage/identity/mounted-directories.ts";
 
-export type StaleCopiesOptions = Pick<KubeletBase, "world" | "host" | "runtime" | "nodeName" | "directory">;
+export type StaleMountsOptions = Pick<KubeletDependencies, "world" | "host" | "runtime" | "nodeName" | "directory">;
 
 /** A hung mount must not delay the shutdown for longer. */
 const checkMsMax = 1_500;
@@ -11,7 +11,7 @@ const checkMsMax = 1_500;
  * Records the directories that were replaced under a running container. A shutdown is the last chance to notice them:
  * after the reboot, their pods would start on the stale copy. Never rejects.
  */
-export async function recordStaleCopies(options: StaleCopiesOptions): Promise<void> {
+export async function recordStaleMounts(options: StaleMountsOptions): Promise<void> {
   const { clock, log } = options.world;
   const directories = new MountedDirectories(options);
   const warn = (error: unknown) => log.warn("failed to verify a mount before the shutdown", { error });

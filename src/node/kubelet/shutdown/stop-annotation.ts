@@ -7,7 +7,7 @@ import { findContainer, graceSecondsOf } from "../pod/pod-spec.ts";
 
 const annotation = "kubun.dev/stop-options";
 
-const instructionsSchema = v.object({
+const stopInstructionsSchema = v.object({
   graceSeconds: v.number(),
   isSidecar: v.optional(v.boolean()),
   /** HTTP hooks are left out, because only the kubelet can check that their target is allowed. */
@@ -18,7 +18,7 @@ const instructionsSchema = v.object({
     }),
   ),
 });
-type StopInstructions = Infer<typeof instructionsSchema>;
+type StopInstructions = Infer<typeof stopInstructionsSchema>;
 
 export function stopAnnotationOf(pod: Pod, { name, lifecycle }: Container): Readonly<Record<string, string>> {
   const { exec, sleep } = lifecycle?.preStop ?? {};
@@ -32,4 +32,4 @@ export function stopAnnotationOf(pod: Pod, { name, lifecycle }: Container): Read
 
 /** A container that an older kubelet has started gets the default grace period of pods. */
 export const stopInstructionsOf = ({ annotations }: ContainerStatus): StopInstructions =>
-  tryDecodeJson(instructionsSchema, annotations[annotation] ?? "") ?? { graceSeconds: 30 };
+  tryDecodeJson(stopInstructionsSchema, annotations[annotation] ?? "") ?? { graceSeconds: 30 };

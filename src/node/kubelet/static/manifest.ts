@@ -6,7 +6,7 @@
 import {
   canonicalJson,
   decodeBody,
-  fenceAfterMs,
+  fenceTimeoutMsOf,
   fnv1a32,
   hasResourceClaims,
   invalid,
@@ -73,7 +73,7 @@ function needOfApi(pod: Pod): string | undefined {
   if (serviceAccountName) return "a service account";
   if (runtimeClassName) return "a runtime class";
   if (hasResourceClaims(pod)) return "resource claims";
-  if (fenceAfterMs(pod) !== undefined) return "a fence";
+  if (fenceTimeoutMsOf(pod) !== undefined) return "a fence";
   const other = volumes.find(
     (each) =>
       !localVolumes.some((type) => each[type]) || each.projected?.sources?.some(({ downwardAPI }) => !downwardAPI),

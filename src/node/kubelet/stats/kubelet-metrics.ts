@@ -8,7 +8,7 @@ import {
   type MetricSample,
 } from "#lib/metrics/index.ts";
 import type { FileSystemUsage } from "./machine-usage.ts";
-import type { ClaimSample, NodeSample } from "./sampler.ts";
+import type { PvcUsageSample, NodeSample } from "./sampler.ts";
 import type { ContainerStatus, SandboxStatus } from "#node/runtime/index.ts";
 
 export interface KubeletMetricsInput {
@@ -17,7 +17,7 @@ export interface KubeletMetricsInput {
   readonly sandboxes: readonly SandboxStatus[];
   readonly containers: readonly ContainerStatus[];
   readonly sample: NodeSample;
-  readonly podClaims: readonly { readonly pod: Pod; readonly claims: readonly ClaimSample[] }[];
+  readonly podClaims: readonly { readonly pod: Pod; readonly claims: readonly PvcUsageSample[] }[];
   /** One entry per pod. */
   readonly volumeCounts: readonly Readonly<Record<"desired" | "actual", number>>[];
 }

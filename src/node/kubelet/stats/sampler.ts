@@ -25,7 +25,7 @@ export interface PodSample {
 }
 
 /** Usage of one of a pod's persistent volumes. */
-export interface ClaimSample {
+export interface PvcUsageSample {
   /** The volume's name in the pod. */
   readonly volume: string;
   readonly claim: string;

@@ -7,7 +7,7 @@ import { formatKubeletMetrics, type KubeletMetricsInput } from "./kubelet-metric
 import type { InstrumentedRuntime } from "./instrumented-runtime.ts";
 import type { ProbeCounts } from "./probe-metrics.ts";
 import { formatResourceMetrics, formatScrapeErrors } from "./resource-metrics.ts";
-import { type ClaimSample, createSampler, type SamplerOptions } from "./sampler.ts";
+import { type PvcUsageSample, createSampler, type SamplerOptions } from "./sampler.ts";
 import { statsSummaryOf } from "./summary.ts";
 import type { TerminationCounts } from "./termination-metrics.ts";
 import { historyPeriodMs, UsageHistory } from "./usage-history.ts";
@@ -27,7 +27,7 @@ export interface StatsProviderOptions extends Omit<SamplerOptions, "runtime"> {
   readonly work: PodWorkerMetrics;
   readonly volumeCounts: () => KubeletMetricsInput["volumeCounts"];
   /** Never rejects, and does not wait for a hung volume. */
-  readonly claimsOf: (pod: Pod) => Promise<readonly ClaimSample[]>;
+  readonly claimsOf: (pod: Pod) => Promise<readonly PvcUsageSample[]>;
   readonly probes: ProbeCounts;
   readonly terminations: TerminationCounts;
   readonly pods: () => Iterable<Pod>;

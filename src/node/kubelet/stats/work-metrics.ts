@@ -1,10 +1,10 @@
 /** Counts and times the kubelet's work, with upstream's metric names. */
 import type { Pod, PodStatus, Volume } from "#api/types/core.v1.ts";
 import type { Clock } from "#lib/base/index.ts";
-import { formatLabels, latencyBounds, Registry } from "#lib/metrics/index.ts";
+import { formatLabels, latencyBuckets, Registry } from "#lib/metrics/index.ts";
 
 /** Upstream's slow pod alert has a 60 s threshold, so there must be buckets above 60 s. */
-const bounds = [...latencyBounds, 120, 300, 600];
+const bounds = [...latencyBuckets, 120, 300, 600];
 
 export class PodWorkerMetrics {
   readonly #clock: Clock;

@@ -6,7 +6,7 @@ import { CsiDrivers, type CsiDriversOptions } from "./csi/csi-drivers.ts";
 import { CsiVolumes, type CsiVolumesOptions } from "./csi/csi-volumes.ts";
 import { PodFreezeTracker } from "./freezes.ts";
 import { createHostPathPlugin } from "./host-paths.ts";
-import { PathGuard, type PathGuardOptions } from "./identity/path-guard.ts";
+import { VolumePathGuard, type VolumePathGuardOptions } from "./identity/path-guard.ts";
 import { VolumeInventory, type VolumeInventoryOptions } from "./inventory.ts";
 import { LocalVolumes, type LocalVolumesOptions } from "./local-volumes.ts";
 import { MountMonitor } from "./mount-monitor.ts";
@@ -19,14 +19,14 @@ export type StorageOptions = Omit<PodStorageOptions, "plugins" | "monitor"> &
   CsiDriversOptions &
   VolumeInventoryOptions &
   Omit<LocalVolumesOptions, "inventory" | "freezes" | "usersOf" | "paths"> &
-  Omit<PathGuardOptions, "monitor"> &
+  Omit<VolumePathGuardOptions, "monitor"> &
   PodMountsOptions;
 
 export function createStorage(options: StorageOptions) {
   const drivers = new CsiDrivers(options);
   const monitor = new MountMonitor(options.world.clock, options.host.storage);
   const csi = new CsiVolumes({ ...options, drivers, monitor });
-  const paths = new PathGuard({ ...options, monitor });
+  const paths = new VolumePathGuard({ ...options, monitor });
   const inventory = new VolumeInventory(options);
   const freezes = new PodFreezeTracker(options.world.clock);
   const local: LocalVolumes = new LocalVolumes({

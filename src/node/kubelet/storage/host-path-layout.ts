@@ -7,4 +7,5 @@ export const savedFileName = "file";
 export const restoreStagingName = ".kubun-restore";
 
 /** Returns true for the entries of a directory that is empty, or that is the root of a new file system. */
-export const holdsNoData = (names: readonly string[]): boolean => names.every((name) => name === "lost+found");
+export const isEffectivelyEmptyDirectory = (names: readonly string[]): boolean =>
+  names.every((name) => name === "lost+found");

@@ -6,11 +6,11 @@
  */
 import { mountRestrictionsOf, normalizeHostPath } from "#api/index.ts";
 import { isWithin, KeyedLock } from "#lib/base/index.ts";
-import type { PathGuard } from "./identity/path-guard.ts";
+import type { VolumePathGuard } from "./identity/path-guard.ts";
 import { createPodMounts, type PodMountsOptions } from "./pod-mounts.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
 
-export function createHostPathPlugin(of: PodMountsOptions, paths: PathGuard): VolumePlugin {
+export function createHostPathPlugin(of: PodMountsOptions, paths: VolumePathGuard): VolumePlugin {
   const { host } = of;
   const mounts = createPodMounts(of, "local-volume");
   /** One lock per device. Two pods may start concurrently, and the device must be formatted only once. */

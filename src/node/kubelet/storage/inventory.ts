@@ -1,5 +1,5 @@
 /** Reports this node's local volume and snapshot directories in its LocalVolumeInventory. */
-import { type Client, ifFound } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound } from "#api/client/index.ts";
 import { inventoryDirectoriesMax, type LocalDirectory, localVolumeInventories, semanticallyEqual } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { type Cancel, repeat, Semaphore, type World } from "#lib/base/index.ts";
@@ -7,10 +7,10 @@ import type { KubeletHost } from "../host.ts";
 import {
   siblingPath,
   isVolumeDirectoryName,
-  labelBytesMax,
+  volumeMetadataBytesMax,
   localDirectories,
   localStorageKinds,
-  parseVolumeLabel,
+  parseVolumeMetadata,
 } from "./local-directories.ts";
 
 export interface VolumeInventoryOptions {
@@ -60,7 +60,7 @@ export class VolumeInventory {
       const { client, nodeName: name, node } = this.#options;
       const directories = await this.#read();
       if (directories.length === 0 && this.#isKnownAbsent) return;
-      const present = await ifFound(client.get(localVolumeInventories, { name }));
+      const present = await undefinedIfNotFound(client.get(localVolumeInventories, { name }));
       this.#isKnownAbsent = present === undefined && directories.length === 0;
       if (this.#isKnownAbsent) return;
       const ownerReferences = [{ apiVersion: "v1", kind: "Node", name, uid: node()!.metadata.uid! }];
@@ -78,8 +78,9 @@ export class VolumeInventory {
       const parent = `${directory}/${localDirectories[kind]}`;
       for (const name of (await host.list(parent)).filter(isVolumeDirectoryName).toSorted()) {
         const label =
-          kind === "localVolumes" && (await host.readFile(siblingPath(`${parent}/${name}`, "label"), labelBytesMax));
-        directories.push({ kind, name, ...(label && parseVolumeLabel(label)) });
+          kind === "localVolumes" &&
+          (await host.readFile(siblingPath(`${parent}/${name}`, "label"), volumeMetadataBytesMax));
+        directories.push({ kind, name, ...(label && parseVolumeMetadata(label)) });
       }
     }
     return directories.slice(0, inventoryDirectoriesMax);

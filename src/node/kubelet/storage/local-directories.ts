@@ -33,16 +33,17 @@ export const siblingPath = (path: string, what: "partial" | "records" | "removed
   path.replace(/[^/]+$/, (name) => `.${name}.${what}`);
 
 /** Returns true for names left behind by an interrupted copy or deletion. */
-export const isLeftover = (name: string): boolean => /^\..+\.(partial|records|records\.open|removed)$/.test(name);
+export const isStaleVolumeDirectory = (name: string): boolean =>
+  /^\..+\.(partial|records|records\.open|removed)$/.test(name);
 
-export type VolumeLabel = Pick<LocalDirectory, "claim" | "capacityBytes">;
+export type VolumeMetadata = Pick<LocalDirectory, "claim" | "capacityBytes">;
 
-const labelSchema = v.object({ claim: v.string(), capacityBytes: v.pipe(v.number(), v.safeInteger()) });
+const volumeMetadataSchema = v.object({ claim: v.string(), capacityBytes: v.pipe(v.number(), v.safeInteger()) });
 
-export const labelBytesMax = 1024;
+export const volumeMetadataBytesMax = 1024;
 
 /** Returns an empty label if the file is missing or corrupt. */
-export function parseVolumeLabel(bytes: Uint8Array | undefined): VolumeLabel {
-  const label = tryDecodeJson(labelSchema, bytes);
+export function parseVolumeMetadata(bytes: Uint8Array | undefined): VolumeMetadata {
+  const label = tryDecodeJson(volumeMetadataSchema, bytes);
   return label ? { claim: label.claim, capacityBytes: label.capacityBytes } : {};
 }

@@ -1,10 +1,10 @@
 import { describe, expect, mock, spyOn, test } from "bun:test";
-import { affinityToNode, localVolumeAnnotations, localVolumeDriver } from "#api/index.ts";
+import { volumeNodeAffinityFor, localVolumeAnnotations, localVolumeDriver } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { VolumeCaptures } from "#features/backup/node/volume-captures.ts";
+import { PointInTimeVolumeCopies } from "#features/backup/node/volume-captures.ts";
 import type { KubeletEvents } from "../events.ts";
-import { createMemoryHost } from "../memory-host.ts";
+import { createInMemoryKubeletHost } from "../memory-host.ts";
 import { PodFreezeTracker } from "./freezes.ts";
 import { LocalVolumes, type LocalVolumesOptions } from "./local-volumes.ts";
 import type { VolumeConsumer } from "./pod-storage.ts";
@@ -20,7 +20,7 @@ interface RunningCopy extends PromiseWithResolvers<void> {
 
 function start(users: readonly VolumeConsumer[] = [], options: Partial<LocalVolumesOptions> = {}) {
   const world = createFakeWorld({ startMs: 0 });
-  const host = createMemoryHost();
+  const host = createInMemoryKubeletHost();
   const running = new Map<string, RunningCopy>();
   host.storage.copyLocal = ({ directories, writers }, { signal, onFreeze }) => {
     const copy = { ...Promise.withResolvers<void>(), writers, onFreeze };
@@ -53,7 +53,7 @@ function start(users: readonly VolumeConsumer[] = [], options: Partial<LocalVolu
     },
     ...options,
   });
-  const captures = new VolumeCaptures({ world, host, directory: "/kubelet", localVolumes: volumes });
+  const captures = new PointInTimeVolumeCopies({ world, host, directory: "/kubelet", localVolumes: volumes });
   const ask = async (handle: string) => {
     const answer = volumes.copy("localSnapshots", handle, source);
     await Promise.allSettled([answer, world.advance(5_000)]);
@@ -61,7 +61,7 @@ function start(users: readonly VolumeConsumer[] = [], options: Partial<LocalVolu
   };
   const setUp = (annotations: Record<string, string>, nodeName = "n1", more: object = {}) => {
     const csi = { driver: localVolumeDriver, volumeHandle: "data" };
-    const spec = { csi, claimRef: { name: "files" }, nodeAffinity: affinityToNode(nodeName), ...more };
+    const spec = { csi, claimRef: { name: "files" }, nodeAffinity: volumeNodeAffinityFor(nodeName), ...more };
     const persistent = { metadata: { name: "data", annotations }, spec };
     return volumes.setUp({
       pod,

@@ -21,10 +21,16 @@ import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
 import { DirectoryUsage } from "./directory-usage.ts";
 import type { PodFreezeTracker } from "./freezes.ts";
-import type { PathGuard } from "./identity/path-guard.ts";
+import type { VolumePathGuard } from "./identity/path-guard.ts";
 import type { VolumeInventory } from "./inventory.ts";
 import { VolumeCopyTasks } from "./local-copies.ts";
-import { isLeftover, localDirectories, localStorageKinds, localPathOf, siblingPath } from "./local-directories.ts";
+import {
+  isStaleVolumeDirectory,
+  localDirectories,
+  localStorageKinds,
+  localPathOf,
+  siblingPath,
+} from "./local-directories.ts";
 import type { VolumeConsumer } from "./pod-storage.ts";
 import type { LocalCopyPaths, LocalVolumeRestore, ResolvePeer } from "./storage-host.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
@@ -38,7 +44,7 @@ export interface LocalVolumesOptions {
   readonly directory: string;
   readonly inventory: Pick<VolumeInventory, "publish" | "refresh">;
   readonly freezes: PodFreezeTracker;
-  readonly paths: Pick<PathGuard, "admit" | "check" | "accept" | "resolve" | "distrust">;
+  readonly paths: Pick<VolumePathGuard, "admit" | "check" | "accept" | "resolve" | "distrust">;
   /**
    * In offline mode, no directory is created. A PersistentVolume that looks new in the offline cache may have been used
    * since it was cached.
@@ -208,7 +214,7 @@ export class LocalVolumes implements VolumePlugin {
     if ((await host.list(mounts)).length > 0) await host.storage.removeMountPoint(mounts, mounts);
     const leftovers: string[] = [];
     for (const parent of localStorageKinds.map((kind) => `${directory}/${localDirectories[kind]}`)) {
-      leftovers.push(...(await host.list(parent)).filter(isLeftover).map((name) => `${parent}/${name}`));
+      leftovers.push(...(await host.list(parent)).filter(isStaleVolumeDirectory).map((name) => `${parent}/${name}`));
     }
     if (leftovers.length > 0)
       await host.storage.removeLeftovers(leftovers, await host.list(podsDirectoryOf(directory)));

@@ -19,8 +19,8 @@ import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
 import { claimNameOf, specOf } from "../pod/pod-spec.ts";
 import type { FileSystemUsage } from "../stats/machine-usage.ts";
-import type { ClaimSample } from "../stats/sampler.ts";
-import type { ReferenceCache } from "../volumes/configmaps-and-secrets.ts";
+import type { PvcUsageSample } from "../stats/sampler.ts";
+import type { ConfigMapSecretCache } from "../volumes/configmaps-and-secrets.ts";
 import { expandOnNode, needsExpansion } from "./expansion.ts";
 import type { MountMonitor } from "./mount-monitor.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
@@ -30,7 +30,7 @@ export interface PodStorageOptions {
   readonly client: Client;
   readonly host: KubeletHost;
   readonly events: KubeletEvents;
-  readonly references: ReferenceCache;
+  readonly references: ConfigMapSecretCache;
   readonly plugins: readonly VolumePlugin[];
   readonly monitor: MountMonitor;
   readonly runtime: Pick<Runtime, "listSandboxes" | "listContainers">;
@@ -169,7 +169,7 @@ export class PodStorage {
   }
 
   /** Returns the usage of the pod's claims. Never rejects. */
-  async measure(pod: Pod): Promise<readonly ClaimSample[]> {
+  async measure(pod: Pod): Promise<readonly PvcUsageSample[]> {
     const { clock } = this.#options.world;
     const samples = (specOf(pod).volumes ?? []).map(async (volume) => {
       const entry = this.#pods.get(pod.metadata.uid!)?.get(volume.name!);

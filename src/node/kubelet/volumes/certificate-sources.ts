@@ -7,7 +7,7 @@ import { canonicalJson, keyOf, terminalConditionOf, parseTime } from "#api/index
 import type { ClusterTrustBundle, PodCertificateRequest } from "#api/types/certificates.v1.ts";
 import type { Pod, PodCertificateProjection } from "#api/types/core.v1.ts";
 import { errorMessage, type World } from "#lib/base/index.ts";
-import { createKeyRequest } from "#lib/pki/index.ts";
+import { generateKeyAndCsr } from "#lib/pki/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import { specOf, usedVolumesOf } from "../pod/pod-spec.ts";
 
@@ -139,7 +139,7 @@ export class CertificateSources {
     const { world, events } = this.#options;
     if (slot.credential && slot.request) events.pod(pod, "Warning", "CertificateOverdueForRefresh", slot.problem);
     try {
-      const { key, request } = await createKeyRequest(projection.keyType!);
+      const { key, request } = await generateKeyAndCsr(projection.keyType!);
       slot.request = { key, objectKey: keyOf(await this.#create(pod, projection, request)) };
       slot.problem = `signer ${projection.signerName} has not answered PodCertificateRequest ${slot.request.objectKey}`;
       slot.dueAtMs = world.clock.now() + signerTimeoutMs;

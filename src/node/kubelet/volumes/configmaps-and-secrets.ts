@@ -49,7 +49,7 @@ export function referencedObjectsOf(pod: Pod): readonly ObjectReferenceKey[] {
   return [...keys("ConfigMap", configMaps), ...keys("Secret", secrets), ...keys("PersistentVolumeClaim", claims)];
 }
 
-export interface ReferenceCache {
+export interface ConfigMapSecretCache {
   /** Sets the objects to watch for the pod. An empty list stops watching. */
   follow(podUid: string, keys: readonly ObjectReferenceKey[]): void;
   /** Resolves once each of the pod's objects has been fetched or found missing. Rejects after 10 seconds. */
@@ -68,12 +68,12 @@ interface WatchedObject {
 const syncTimeoutMs = 10_000;
 
 /** Uses one watch per object, shared by all pods, because a node may only read the objects that its pods refer to. */
-export function createReferenceCache(options: {
+export function createConfigMapSecretCache(options: {
   readonly world: World;
   readonly client: Client;
   /** Called when one of the pod's objects is created, changed or deleted. */
   readonly onChange: (podUid: string) => void;
-}): ReferenceCache {
+}): ConfigMapSecretCache {
   const { world, client } = options;
   const watched = new Map<string, WatchedObject>();
   const ofPod = new Map<string, ReadonlySet<string>>();

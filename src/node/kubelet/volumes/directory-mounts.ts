@@ -1,4 +1,4 @@
-/** Lists the directories of the node that a pod's containers mount, for `PathGuard`. */
+/** Lists the directories of the node that a pod's containers mount, for `VolumePathGuard`. */
 import { hostPathOfVolume, normalizeHostPath } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { containersOf, usedVolumesOf } from "../pod/pod-spec.ts";

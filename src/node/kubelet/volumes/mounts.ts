@@ -6,7 +6,7 @@ import type { ImageMount, Mount, RuntimeVersion } from "#node/runtime/index.ts";
 import { ContainerConfigError } from "../containers/container-config-error.ts";
 import { type ImageVolumeMount, isRecursiveReadOnly } from "../containers/container-mounts.ts";
 import type { EnvironmentVariable } from "../containers/environment.ts";
-import { VariableExpander, variableReferencesIn } from "../containers/expansion.ts";
+import { VariableExpander, findVariableReferences } from "../containers/expansion.ts";
 import type { KubeletHost } from "../host.ts";
 import { specOf } from "../pod/pod-spec.ts";
 import type { PodStorage } from "../storage/pod-storage.ts";
@@ -92,7 +92,7 @@ function nestedPaths(paths: readonly string[], outer: VolumeMount): readonly str
 function subPathOf({ subPath = "", subPathExpr }: VolumeMount, env: readonly EnvironmentVariable[]): string {
   if (!subPathExpr) return subPath;
   const values = new Map(env.map(({ name, value }) => [name, value]));
-  const missing = variableReferencesIn(subPathExpr).find((name) => !values.get(name));
+  const missing = findVariableReferences(subPathExpr).find((name) => !values.get(name));
   if (missing !== undefined) throw new ContainerConfigError(`missing value for ${JSON.stringify(missing)}`);
   return new VariableExpander().expand(subPathExpr, (name) => values.get(name));
 }

@@ -3,7 +3,7 @@ import { dirname } from "node:path/posix";
 import { keyOf } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import type { KubeletBase } from "../base.ts";
+import type { KubeletDependencies } from "../base.ts";
 import { deviceRequestsOf } from "../devices/allocation-plan.ts";
 import { DeviceAllocations } from "../devices/device-allocations.ts";
 import { DevicePlugins } from "../devices/device-plugins.ts";
@@ -16,12 +16,12 @@ import { PluginRegistry } from "../plugins/plugin-registry.ts";
 import { socketPaths } from "../server/socket-paths.ts";
 import { createStorage } from "../storage/create-storage.ts";
 import type { PodFreezeTracker } from "../storage/freezes.ts";
-import type { PathGuard } from "../storage/identity/path-guard.ts";
+import type { VolumePathGuard } from "../storage/identity/path-guard.ts";
 import type { LocalVolumes, LocalVolumesOptions } from "../storage/local-volumes.ts";
 import type { MountMonitor } from "../storage/mount-monitor.ts";
 import type { PodStorage } from "../storage/pod-storage.ts";
 import { CertificateSources } from "./certificate-sources.ts";
-import { createReferenceCache, type ReferenceCache } from "./configmaps-and-secrets.ts";
+import { createConfigMapSecretCache, type ConfigMapSecretCache } from "./configmaps-and-secrets.ts";
 import { createVolumeManager, type VolumeManager } from "./volume-manager.ts";
 import { VolumeViews } from "./volume-views.ts";
 
@@ -30,9 +30,9 @@ export interface VolumeSubsystem extends Disposable {
   readonly devices: PodDevices;
   readonly devicePlugins: DevicePlugins;
   /** The ConfigMaps and Secrets that pods refer to. */
-  readonly references: ReferenceCache;
+  readonly references: ConfigMapSecretCache;
   readonly localVolumes: LocalVolumes;
-  readonly paths: PathGuard;
+  readonly paths: VolumePathGuard;
   /** Returns the path of one of the pod's claims or NFS shares, or undefined if it is not set up. */
   readonly mountPathOf: (pod: Pod, volumeName: string) => string | undefined;
   readonly hasBrokenMount: MountMonitor["hasBrokenMount"];
@@ -72,7 +72,7 @@ export interface VolumeSubsystemOptions {
 }
 
 export function createVolumeSubsystem(
-  base: KubeletBase,
+  base: KubeletDependencies,
   { node, boundPods, callPlugin: call, watchPlugin: watch, reachPeer, admitHostPaths }: VolumeSubsystemOptions,
 ): VolumeSubsystem {
   const { world, client, host, events, nodeName, directory, podDirectory, driverDirectory } = base;
@@ -81,7 +81,7 @@ export function createVolumeSubsystem(
     for (const listener of listeners) listener(podUid);
   };
 
-  const references = createReferenceCache({ world, client, onChange });
+  const references = createConfigMapSecretCache({ world, client, onChange });
   const certificates = new CertificateSources({ world, client, events, nodeName, onChange });
   const plugins = new PluginRegistry({
     world,

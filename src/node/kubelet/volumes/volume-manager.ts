@@ -13,14 +13,14 @@ import type { DeviceMapping, Mount, RuntimeVersion } from "#node/runtime/index.t
 import type { DownwardApiInput } from "../containers/downward-api.ts";
 import type { EnvironmentVariable } from "../containers/environment.ts";
 import type { KubeletHost } from "../host.ts";
-import { pageBytesOf } from "../node/huge-pages.ts";
+import { hugePageBytesOf } from "../node/huge-pages.ts";
 import { isStaticPod, specOf, parseQuantityValue, usedVolumesOf } from "../pod/pod-spec.ts";
 import type { PodWorkerMetrics } from "../stats/work-metrics.ts";
-import type { PathGuard } from "../storage/identity/path-guard.ts";
+import type { VolumePathGuard } from "../storage/identity/path-guard.ts";
 import { isPluginVolume, type PodStorage } from "../storage/pod-storage.ts";
 import type { CertificateSources } from "./certificate-sources.ts";
 import { podCgroupOf } from "../resize/sizes.ts";
-import type { ReferenceCache } from "./configmaps-and-secrets.ts";
+import type { ConfigMapSecretCache } from "./configmaps-and-secrets.ts";
 import { volumePathOf } from "../layout/volume-paths.ts";
 import { type VolumeDirectory, volumeDirectoriesOf } from "./directory-mounts.ts";
 import { containerMountsOf } from "./mounts.ts";
@@ -63,10 +63,10 @@ export interface VolumeManagerOptions {
   readonly client: Client;
   readonly host: KubeletHost;
   readonly metrics: PodWorkerMetrics;
-  readonly references: ReferenceCache;
+  readonly references: ConfigMapSecretCache;
   readonly certificates: CertificateSources;
   readonly storage: PodStorage;
-  readonly paths: PathGuard;
+  readonly paths: VolumePathGuard;
   readonly views: VolumeViews;
   readonly podDirectory: (podUid: string) => string;
   /** Rejects while a pod must not mount one of the host paths, for example during a restore. */
@@ -168,7 +168,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     const isReady = [path, marker].every((each) => names.includes(basename(each)));
     if (!isReady) await host.makeDirectory(path, 0o777);
     const size = medium?.startsWith("HugePages")
-      ? { sizeBytes: parseQuantityValue(sizeLimit), pageBytes: pageBytesOf(pod, medium) }
+      ? { sizeBytes: parseQuantityValue(sizeLimit), pageBytes: hugePageBytesOf(pod, medium) }
       : { sizeBytes: tmpfsBytes(pod, sizeLimit, input) };
     // After a reboot, the marker still exists but the mount does not.
     const isNewMount = !isOnDisk && (await host.mountTmpfs(path, size));

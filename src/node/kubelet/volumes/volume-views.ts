@@ -6,10 +6,10 @@
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { PersistentVolume, Pod, Volume } from "#api/types/core.v1.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { type KubeletBase, podDirectoriesOf, podsDirectoryOf } from "../base.ts";
+import { type KubeletDependencies, podDirectoriesOf, podsDirectoryOf } from "../base.ts";
 import { isBlockVolume, persistentVolumeDirectories, volumePathOf } from "../layout/volume-paths.ts";
 
-export interface ViewSource {
+export interface VolumeViewSource {
   readonly volume: Volume;
   readonly persistent: PersistentVolume | undefined;
   /** Where the volume is actually set up. */
@@ -18,7 +18,7 @@ export interface ViewSource {
   readonly isResolved?: boolean | undefined;
 }
 
-type Directories = Pick<KubeletBase, "host" | "directory" | "driverDirectory">;
+type Directories = Pick<KubeletDependencies, "host" | "directory" | "driverDirectory">;
 
 interface PodViews {
   /** Names of the volumes that have a view. */
@@ -29,11 +29,11 @@ interface PodViews {
 const retryMs = 30_000;
 
 export class VolumeViews {
-  readonly #base: KubeletBase;
+  readonly #base: KubeletDependencies;
   /** Keyed by pod UID, until `remove` is called. */
   readonly #pods = new Map<string, PodViews>();
 
-  constructor(base: KubeletBase) {
+  constructor(base: KubeletDependencies) {
     this.#base = base;
   }
 
@@ -47,7 +47,7 @@ export class VolumeViews {
    * Creates the views. Call this after all volumes are set up. Never rejects: after a failure, returns the time of the
    * next attempt.
    */
-  async show(pod: Pod, sources: readonly ViewSource[]): Promise<number | undefined> {
+  async show(pod: Pod, sources: readonly VolumeViewSource[]): Promise<number | undefined> {
     const { world, events, driverDirectory } = this.#base;
     const { uid, namespace, name } = pod.metadata;
     const known = this.#pods.get(uid!);
@@ -70,7 +70,7 @@ export class VolumeViews {
 
   /** Call this after the drivers have unpublished their volumes. */
   async remove(podUid: string): Promise<void> {
-    await removeViews(this.#base, podUid);
+    await removeVolumeViews(this.#base, podUid);
     this.#pods.delete(podUid);
   }
 
@@ -84,9 +84,9 @@ export class VolumeViews {
     if (driverDirectory !== directory) await host.makeDirectory(podDirectoriesOf(driverDirectory)(podUid), 0o750);
   }
 
-  async #showVolume(podUid: string, source: ViewSource, all: readonly ViewSource[]): Promise<void> {
+  async #showVolume(podUid: string, source: VolumeViewSource, all: readonly VolumeViewSource[]): Promise<void> {
     const { host, driverDirectory } = this.#base;
-    const targetOf = ({ volume, persistent }: ViewSource): string | undefined => {
+    const targetOf = ({ volume, persistent }: VolumeViewSource): string | undefined => {
       const relative = volumePathOf(volume, persistent);
       return relative && `${podDirectoriesOf(driverDirectory)(podUid)}/${relative}`;
     };
@@ -105,7 +105,10 @@ export class VolumeViews {
 }
 
 /** Removes a pod's views, including those of a previous kubelet. Never deletes files in a persistent volume. */
-export async function removeViews({ host, directory, driverDirectory }: Directories, podUid: string): Promise<void> {
+export async function removeVolumeViews(
+  { host, directory, driverDirectory }: Directories,
+  podUid: string,
+): Promise<void> {
   const root = podDirectoriesOf(driverDirectory)(podUid);
   for (const dir of [...persistentVolumeDirectories, "volumeDevices"].map((relative) => `${root}/${relative}`)) {
     if ((await host.list(dir)).length > 0) await host.storage.removeMountPoint(dir, dir);

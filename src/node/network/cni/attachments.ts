@@ -9,7 +9,7 @@ import type { AttachRequest } from "../types.ts";
 import { configListSchema } from "./config-list.ts";
 import { cniResultSchema } from "./result.ts";
 
-const attachmentSchema = v.object({
+const cniAttachmentSchema = v.object({
   request: opaqueObject<AttachRequest>(),
   /** The configuration at the time of ADD. The file may have changed since. */
   list: configListSchema,
@@ -18,7 +18,7 @@ const attachmentSchema = v.object({
   /** The host end of the pod's veth pair, if it has one. */
   device: v.optional(v.string()),
 });
-export type CniAttachment = Infer<typeof attachmentSchema>;
+export type CniAttachment = Infer<typeof cniAttachmentSchema>;
 
 export class CniAttachments {
   readonly #directory: string;
@@ -35,7 +35,7 @@ export class CniAttachments {
       // Any other file is the temporary file of an interrupted write.
       if (!name.endsWith(".json")) rmSync(path);
       else {
-        const attachment = decodeVersionedJson("cniAttachment", attachmentSchema, readFileSync(path), path);
+        const attachment = decodeVersionedJson("cniAttachment", cniAttachmentSchema, readFileSync(path), path);
         this.#bySandbox.set(attachment.request.sandboxId, attachment);
       }
     }

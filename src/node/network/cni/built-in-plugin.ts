@@ -10,7 +10,7 @@ import { decodeJson } from "#lib/base/schema/index.ts";
 import { shellQuote } from "#lib/base/index.ts";
 import { cniVersions, builtInConflistName, builtInConflistText, builtInPluginType } from "./config-list.ts";
 import { type CniDirectories, findPlugin } from "./directories.ts";
-import { type AddRequest, pluginSocketOf } from "./entry.ts";
+import { type CniAddRequest, pluginSocketOf } from "./entry.ts";
 import { builtInPluginResult, podInterface } from "./result.ts";
 import { readVethPair } from "./veth-pair.ts";
 
@@ -40,7 +40,7 @@ export function removeBuiltInPlugin({ configuration, plugins }: CniDirectories):
     removeIf(join(plugins[0]!, name), (text) => text.startsWith(scriptHead));
 }
 
-const configSchema = v.object({ cniVersion: v.picklist(cniVersions), prevResult: v.optional(v.unknown()) });
+const pluginStdinConfigSchema = v.object({ cniVersion: v.picklist(cniVersions), prevResult: v.optional(v.unknown()) });
 
 /**
  * Answers the plugin's ADD for one pod, until the result is disposed.
@@ -49,7 +49,7 @@ const configSchema = v.object({ cniVersion: v.picklist(cniVersions), prevResult:
  */
 export function serveBuiltInPlugin(
   podUid: string,
-  attach: (request: AddRequest) => Promise<readonly string[]>,
+  attach: (request: CniAddRequest) => Promise<readonly string[]>,
 ): AsyncDisposable {
   const path = pluginSocketOf(podUid);
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
@@ -58,8 +58,8 @@ export function serveBuiltInPlugin(
     unix: path,
     development: false,
     async fetch(message) {
-      const request = (await message.json()) as AddRequest;
-      const { cniVersion, prevResult } = decodeJson(configSchema, request.config, "the configuration");
+      const request = (await message.json()) as CniAddRequest;
+      const { cniVersion, prevResult } = decodeJson(pluginStdinConfigSchema, request.config, "the configuration");
       if (request.interfaceName !== podInterface || prevResult)
         throw new Error(`kubun must be the first plugin of the default network, because it creates ${podInterface}`);
       const addresses = await attach(request);

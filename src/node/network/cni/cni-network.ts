@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import {
   type Cidr,
-  cidrHas,
+  cidrContainsIpString,
   type Diagnosis,
   errorMessage,
   formatCidr,
@@ -20,8 +20,8 @@ import { type CniAttachment, CniAttachments } from "./attachments.ts";
 import type { ConfigList, PluginConfig } from "./config-list.ts";
 import { type CniDirectories, standardCniDirectories } from "./directories.ts";
 import { CniAddError, PluginExecutor, type PluginFailure } from "./execute.ts";
-import { ConfigurationMonitor } from "./monitor.ts";
-import { NamedNamespaces } from "./named-namespaces.ts";
+import { CniConfigMonitor } from "./monitor.ts";
+import { NamedNetworkNamespaces } from "./named-namespaces.ts";
 import { removeBuiltInPlugin, serveBuiltInPlugin } from "./built-in-plugin.ts";
 import { type CniResult, podIpsOf } from "./result.ts";
 import { deletePodInterface, readVethPair, routeRepliesThroughNode, setLoopbackUp } from "./veth-pair.ts";
@@ -58,17 +58,17 @@ interface Cleanup {
 
 /** Frees the namespaces of pods that have stopped without an agent. The next agent releases their addresses. */
 export function releasePodNamespaces(directory: string): void {
-  new NamedNamespaces(ownerIdOf(directory)).retain([]);
+  new NamedNetworkNamespaces(ownerIdOf(directory)).retain([]);
 }
 
 export class CniNetwork implements PodNetwork {
-  readonly monitor: ConfigurationMonitor;
+  readonly monitor: CniConfigMonitor;
   readonly #options: CniNetworkOptions;
   readonly #builtIn: PodNetwork | undefined;
   readonly #directories: CniDirectories;
   readonly #executor: PluginExecutor;
   readonly #attachments: CniAttachments;
-  readonly #namespaces: NamedNamespaces;
+  readonly #namespaces: NamedNetworkNamespaces;
   readonly #locks = new KeyedLock();
   /** Sandboxes whose plugins must run again, because the built-in network is about to repair their interface. */
   readonly #broken = new Set<string>();
@@ -80,13 +80,13 @@ export class CniNetwork implements PodNetwork {
   constructor(options: CniNetworkOptions) {
     const { world, directory, builtIn, agentCommand, directories = standardCniDirectories, timeoutMs } = options;
     const execution = { clock: world.clock, directories, timeoutMs };
-    this.monitor = new ConfigurationMonitor({ ...execution, agentCommand, hasBuiltInNetwork: builtIn !== undefined });
+    this.monitor = new CniConfigMonitor({ ...execution, agentCommand, hasBuiltInNetwork: builtIn !== undefined });
     this.#options = options;
     this.#builtIn = builtIn;
     this.#directories = directories;
     this.#executor = new PluginExecutor(execution);
     this.#attachments = new CniAttachments(join(directory, "cni"));
-    this.#namespaces = new NamedNamespaces(ownerIdOf(directory));
+    this.#namespaces = new NamedNetworkNamespaces(ownerIdOf(directory));
   }
 
   /** One problem for each pod whose plugins keep failing. */
@@ -187,7 +187,7 @@ export class CniNetwork implements PodNetwork {
 
   #ipsOf(result: CniResult): readonly string[] {
     const ips = podIpsOf(result);
-    return this.#options.clusterCidrs.flatMap((cidr) => ips.filter((ip) => cidrHas(cidr, ip)));
+    return this.#options.clusterCidrs.flatMap((cidr) => ips.filter((ip) => cidrContainsIpString(cidr, ip)));
   }
 
   deviceOf(sandboxId: string): string | undefined {

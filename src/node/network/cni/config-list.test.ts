@@ -4,7 +4,7 @@ import {
   builtInConflistName,
   builtInConflistText,
   pluginStdinFor,
-  selectConfiguration,
+  selectCniConfiguration,
 } from "./config-list.ts";
 
 const listOf = (name: string, ...types: string[]) =>
@@ -16,7 +16,7 @@ const multusWith = (more: object) => ({
 });
 
 const select = (files: Record<string, string>, hasBuiltInNetwork = true) =>
-  selectConfiguration(
+  selectCniConfiguration(
     Object.entries(files).map(([name, text]) => ({ name, text })),
     hasBuiltInNetwork,
   );

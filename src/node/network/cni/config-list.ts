@@ -25,22 +25,25 @@ export const builtInConflistText = `${JSON.stringify({ cniVersion: "0.4.0", name
 /** Both names end up in paths. */
 const nameSchema = v.pipe(v.string(), v.regex(/^[A-Za-z0-9][\w.-]*$/, "must be a plain file name"));
 
-const pluginSchema = v.looseObject({ type: nameSchema, capabilities: v.optional(v.record(v.string(), v.boolean())) });
-export type PluginConfig = Infer<typeof pluginSchema>;
+const cniPluginConfigSchema = v.looseObject({
+  type: nameSchema,
+  capabilities: v.optional(v.record(v.string(), v.boolean())),
+});
+export type PluginConfig = Infer<typeof cniPluginConfigSchema>;
 
 export const configListSchema = v.object({
   name: nameSchema,
   cniVersion: v.picklist(cniVersions),
-  plugins: v.array(pluginSchema),
+  plugins: v.array(cniPluginConfigSchema),
 });
 export type ConfigList = Infer<typeof configListSchema>;
 
-const fileSchema = v.looseObject({
+const cniConfigFileSchema = v.looseObject({
   name: nameSchema,
   cniVersion: v.optional(v.string()),
   cniVersions: v.optional(v.array(v.string())),
   loadOnlyInlinedPlugins: v.optional(v.boolean()),
-  plugins: v.optional(v.array(pluginSchema)),
+  plugins: v.optional(v.array(cniPluginConfigSchema)),
 });
 
 export interface ConfigFile {
@@ -70,7 +73,7 @@ export interface CniConfiguration {
  *
  * If that file is invalid, no other is tried, because pods would start without a plugin that may protect them.
  */
-export function selectConfiguration(files: readonly ConfigFile[], hasBuiltInNetwork: boolean): CniConfiguration {
+export function selectCniConfiguration(files: readonly ConfigFile[], hasBuiltInNetwork: boolean): CniConfiguration {
   const candidates = files
     .filter(({ name, text }) => !name.includes("/") && !(name === builtInConflistName && text === builtInConflistText))
     .toSorted((a, b) => (a.name < b.name ? -1 : 1));
@@ -104,17 +107,18 @@ const usesOwnPlugin = (file: ConfigFile): boolean =>
   /"clusterNetwork"\s*:\s*"(kubun|[^"]*\/01-kubun\.conflist)"/.test(file.text);
 
 function parseConfigList({ name: fileName, text }: ConfigFile, files: readonly ConfigFile[]): ConfigList {
-  const file = decodeJson(fileSchema, text, fileName);
+  const file = decodeJson(cniConfigFileSchema, text, fileName);
   const named = [file.cniVersion || "0.1.0", ...(file.cniVersions ?? [])];
   const cniVersion = cniVersions.findLast((each) => named.includes(each));
   if (cniVersion === undefined)
     throw new Error(`${fileName} needs CNI version ${named.join(" or ")}; kubun supports up to ${cniVersions.at(-1)}`);
   const { name } = file;
-  if (!fileName.endsWith(".conflist")) return { name, cniVersion, plugins: [decodeJson(pluginSchema, text, fileName)] };
+  if (!fileName.endsWith(".conflist"))
+    return { name, cniVersion, plugins: [decodeJson(cniPluginConfigSchema, text, fileName)] };
   const added = files
     .filter((each) => !file.loadOnlyInlinedPlugins && each.name.startsWith(`${name}/`))
     .toSorted((a, b) => (a.name < b.name ? -1 : 1))
-    .map((each) => decodeJson(pluginSchema, each.text, each.name));
+    .map((each) => decodeJson(cniPluginConfigSchema, each.text, each.name));
   const plugins = [...(file.plugins ?? []), ...added];
   if (plugins.length === 0) throw new Error(`${fileName} lists no plugins`);
   return { name, cniVersion, plugins };

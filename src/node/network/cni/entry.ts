@@ -1,7 +1,7 @@
 /** `agent init cni`: forwards CNI's ADD to the agent that is starting the pod, and prints its response. */
 import { readFileSync, writeSync } from "node:fs";
 
-export interface AddRequest {
+export interface CniAddRequest {
   readonly sandboxId: string;
   readonly netnsPath: string;
   readonly interfaceName: string;
@@ -15,7 +15,7 @@ export const pluginSocketOf = (podUid: string): string => `/run/kubun/cni/${podU
 export async function runCniPlugin(): Promise<void> {
   const { CNI_CONTAINERID: sandboxId = "", CNI_NETNS: netnsPath = "", CNI_IFNAME = "", CNI_ARGS = "" } = process.env;
   const podUid = /(?:^|;)K8S_POD_UID=([\w-]*)/.exec(CNI_ARGS)?.[1] ?? "";
-  const request: AddRequest = { sandboxId, netnsPath, interfaceName: CNI_IFNAME, config: readFileSync(0, "utf8") };
+  const request: CniAddRequest = { sandboxId, netnsPath, interfaceName: CNI_IFNAME, config: readFileSync(0, "utf8") };
   const tryAgainLater = 11;
   const response = await fetch("http://cni/", {
     unix: pluginSocketOf(podUid),

@@ -21,7 +21,7 @@ import {
   cniResultSchema,
 } from "./result.ts";
 
-export interface ExecutorOptions {
+export interface PluginExecutorOptions {
   readonly clock: Clock;
   readonly directories: CniDirectories;
   /** Applies to each plugin call. Defaults to a minute. */
@@ -59,9 +59,9 @@ export class CniAddError extends Error {
 
 /** Every error names the plugin. */
 export class PluginExecutor {
-  readonly #options: ExecutorOptions;
+  readonly #options: PluginExecutorOptions;
 
-  constructor(options: ExecutorOptions) {
+  constructor(options: PluginExecutorOptions) {
     this.#options = options;
   }
 

@@ -2,29 +2,29 @@
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type Diagnosis, errorMessage } from "#lib/base/index.ts";
-import { type CniConfiguration, type CniSelection, selectConfiguration } from "./config-list.ts";
+import { type CniConfiguration, type CniSelection, selectCniConfiguration } from "./config-list.ts";
 import { findPlugin, readConfigFiles } from "./directories.ts";
-import { type ExecutorOptions, PluginExecutor } from "./execute.ts";
+import { type PluginExecutorOptions, PluginExecutor } from "./execute.ts";
 import { installBuiltInPlugin } from "./built-in-plugin.ts";
 
 type ConfigurationProblem = Diagnosis<"CniNotInstalled" | "CniNotWorking" | "CniConfigIgnored">;
 
-export interface MonitorOptions extends ExecutorOptions {
+export interface CniConfigMonitorOptions extends PluginExecutorOptions {
   readonly agentCommand: readonly string[];
   readonly hasBuiltInNetwork: boolean;
 }
 
-export class ConfigurationMonitor {
+export class CniConfigMonitor {
   /** Why pods cannot be connected, as of the last `refresh`. */
   failure: ConfigurationProblem | undefined;
   ignored: readonly ConfigurationProblem[] = [];
   /** The plugins that new pods get, as of the last `refresh`. Empty for the built-in network alone. */
   pluginTypes: readonly string[] = [];
-  readonly #options: MonitorOptions;
+  readonly #options: CniConfigMonitorOptions;
   readonly #installed = Promise.withResolvers<void>();
   #hasBeenInstalled = false;
 
-  constructor(options: MonitorOptions) {
+  constructor(options: CniConfigMonitorOptions) {
     this.#options = options;
   }
 
@@ -82,7 +82,7 @@ export class ConfigurationMonitor {
 
   #read(): CniConfiguration {
     const { directories, agentCommand, hasBuiltInNetwork } = this.#options;
-    const configuration = selectConfiguration(readConfigFiles(directories), hasBuiltInNetwork);
+    const configuration = selectCniConfiguration(readConfigFiles(directories), hasBuiltInNetwork);
     // On a machine without /etc/cni, nothing would read the files.
     if (!hasBuiltInNetwork || !existsSync(dirname(directories.configuration))) return configuration;
     try {

@@ -11,7 +11,7 @@ import { isErrno } from "#lib/netlink/index.ts";
 const directory = "/var/run/netns";
 const idLength = 16;
 
-export class NamedNamespaces {
+export class NamedNetworkNamespaces {
   readonly #prefix: string;
   #isPrepared = false;
 

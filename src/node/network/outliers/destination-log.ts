@@ -15,7 +15,7 @@ const addressesListedMax = 256;
 /** After destination NAT, which has chosen the endpoint. */
 const priority = 300;
 
-export class DestinationLog implements Disposable {
+export class RecentDestinations implements Disposable {
   readonly #clusterCidr: Cidr;
   #socket: NftSocket | undefined;
 

@@ -52,7 +52,7 @@ export function sharedSecret({ privateKey }: KeyPair, otherKey: string): Uint8Ar
  * Strips copied WireGuard keys. A node that published another node's key would take over that node's WireGuard peer
  * entry.
  */
-export function withoutCopiedKeys(members: readonly MeshMember[]): readonly MeshMember[] {
+export function withoutDuplicateKeys(members: readonly MeshMember[]): readonly MeshMember[] {
   const owners = Map.groupBy(members, ({ record }) => record?.wireguard?.key);
   return members.map((member) => {
     const { name, record } = member;

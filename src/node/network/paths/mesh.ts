@@ -14,7 +14,7 @@ import { join } from "node:path";
 import {
   type Diagnosis,
   type Cancel,
-  cidrHas,
+  cidrContainsIpString,
   cidrOf,
   cidrSize,
   cidrsOf,
@@ -28,7 +28,7 @@ import { RouteSocket, RTPROT_KUBUN } from "#lib/netlink/index.ts";
 import type { NodePodNetwork } from "../network.ts";
 import type { PeerRoute } from "../types.ts";
 import { planForwarding, localGuestRoutes } from "./forwarding.ts";
-import { type KeyPair, sharedSecret, withoutCopiedKeys } from "./keys.ts";
+import { type KeyPair, sharedSecret, withoutDuplicateKeys } from "./keys.ts";
 import {
   type Endpoint,
   type PathMeasurements,
@@ -146,7 +146,7 @@ export class Mesh {
    */
   async apply(members: readonly MeshMember[], rangesOfHost: readonly string[] = []): Promise<void> {
     const { network, nodeName, mode, address } = this.#options;
-    const all = withoutCopiedKeys(members);
+    const all = withoutDuplicateKeys(members);
     const self = all.find(({ name }) => name === nodeName);
     const isOnLink = (to: string) => this.#isOnLink(to);
     if (self === undefined) {
@@ -277,6 +277,7 @@ export class Mesh {
         .map(({ destination }) => cidrOf(destination))
         .concat(cidrsOf(this.#options.serviceCidr));
     let ranges: ReturnType<typeof read> | undefined;
-    return (address) => (ranges ??= read()).some((range) => cidrHas(range, address)) || this.#isOnLink(address);
+    return (address) =>
+      (ranges ??= read()).some((range) => cidrContainsIpString(range, address)) || this.#isOnLink(address);
   }
 }

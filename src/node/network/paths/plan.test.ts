@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { planForwarding } from "./forwarding.ts";
-import { keyPairOf, withoutCopiedKeys } from "./keys.ts";
+import { keyPairOf, withoutDuplicateKeys } from "./keys.ts";
 import { type MeshMember, type NetworkRecord, parseNetworkRecord } from "./member.ts";
 import { isEncrypted, planPaths } from "./plan.ts";
 import { neighborsInRing, planProbeTargets } from "./targets.ts";
@@ -159,7 +159,7 @@ test("a duplicated WireGuard key does not disrupt the original node", () => {
   const all = [proof, proof, ofOwnKey, "", "/".repeat(128)].map((each, index) =>
     member(index + 1, { wireguard: { ...kernel, proof: each } }),
   );
-  expect(withoutCopiedKeys(all).flatMap(({ name, record }) => (record!.wireguard ? name : []))).toEqual(["n1"]);
+  expect(withoutDuplicateKeys(all).flatMap(({ name, record }) => (record!.wireguard ? name : []))).toEqual(["n1"]);
 });
 
 test("a malformed network record is treated as missing", () => {

@@ -65,7 +65,7 @@ export const requestsEncapsulation = (mode: Encapsulation, ...ends: readonly Mes
   ends.some(({ record }) => record?.mode === mode);
 
 /** If the two nodes' flags differ, the safer encapsulation wins: WireGuard, then VXLAN, then plain routes. */
-export const allowsRoutes = (a: MeshMember, b: MeshMember): boolean =>
+export const allowsDirectRoutes = (a: MeshMember, b: MeshMember): boolean =>
   !requestsEncapsulation("wireguard", a, b) && !requestsEncapsulation("vxlan", a, b);
 
 export const inSameSegment = (a: MeshMember, b: MeshMember): boolean =>
@@ -87,7 +87,7 @@ function planHop(a: MeshMember, b: MeshMember): Hop {
 }
 
 function usesRoutes(a: MeshMember, b: MeshMember): boolean {
-  if (!allowsRoutes(a, b)) return false;
+  if (!allowsDirectRoutes(a, b)) return false;
   if (requestsEncapsulation("routes", a) && requestsEncapsulation("routes", b)) return true;
   const measured = bothMeasurements("routes", a, b);
   if (measured.some(Boolean)) return true;

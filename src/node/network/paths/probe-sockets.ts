@@ -1,6 +1,6 @@
 /** The prober's sockets: one for tunnels, and one per IP family for plain routes. */
 import { anyAddress, cidrOf, ipFamilyOf, formatIp, isIp, unmapIpv4 } from "#lib/base/index.ts";
-import { prepareForProbes, sendDatagram } from "#lib/linux/io.ts";
+import { configureProbeSocket, sendDatagram } from "#lib/linux/io.ts";
 import { kernelSupportsFamily } from "#lib/netlink/index.ts";
 import { localPorts, routeProbePort } from "../overlay-port.ts";
 import type { Endpoint } from "./member.ts";
@@ -49,7 +49,7 @@ export class ProbeSockets {
       },
     })) as Socket;
     // Limit route probes to one hop, so that a third machine with the peer's address cannot forward them.
-    prepareForProbes(socket.fd, { hopsMax: podCidr ? 1 : 64 });
+    configureProbeSocket(socket.fd, { hopsMax: podCidr ? 1 : 64 });
     return socket;
   }
 }

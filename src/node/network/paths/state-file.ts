@@ -7,7 +7,7 @@ import { decodeJson, dictionary, type Infer } from "#lib/base/schema/index.ts";
 import { type KeyPair, keyPairOf } from "./keys.ts";
 import { endpointSchema } from "./member.ts";
 
-const stateSchema = v.object({
+const meshStateSchema = v.object({
   /** Detects a cloned machine, which must generate its own keys. */
   nodeName: v.string(),
   probeSeed: v.string(),
@@ -18,7 +18,7 @@ const stateSchema = v.object({
   rotationId: v.optional(v.string()),
   endpoints: dictionary(endpointSchema),
 });
-type State = Infer<typeof stateSchema>;
+type State = Infer<typeof meshStateSchema>;
 
 /** Changes take effect even if they cannot be written, because a full disk must not disconnect the pods. */
 export class StateFile {
@@ -102,7 +102,7 @@ export class StateFile {
   #read(): State | undefined {
     if (!existsSync(this.#path)) return undefined;
     try {
-      const state = decodeJson(stateSchema, readFileSync(this.#path), this.#path);
+      const state = decodeJson(meshStateSchema, readFileSync(this.#path), this.#path);
       for (const seed of [state.probeSeed, state.wireguardSeeds[0]!, ...state.wireguardSeeds]) this.#pairOf(seed);
       return state.nodeName === this.#nodeName ? state : undefined;
     } catch {

@@ -5,7 +5,7 @@
 import { cidrOf, ipFamilyOf, formatIp, getKey, type IpFamily } from "#lib/base/index.ts";
 import { overlayPort, routeProbePort } from "../overlay-port.ts";
 import { type Endpoint, type MeshMember, inSameSite } from "./member.ts";
-import { allowsRoutes, type MeshPath, type PathPlanInput } from "./plan.ts";
+import { allowsDirectRoutes, type MeshPath, type PathPlanInput } from "./plan.ts";
 
 /** What a probe travels over: the tunnel port, or a plain route of one IP family. */
 export type ProbeTransport = "tunnel" | IpFamily;
@@ -54,7 +54,7 @@ export function planProbeTargets(
       const carrier = ipFamilyOf(podCidr);
       const own = memberAddressOf(carrier, self);
       const gateway = memberAddressOf(carrier, peer);
-      if (!allowsRoutes(self, peer) || !own || !gateway || own === gateway || !isOnLink(gateway)) return [];
+      if (!allowsDirectRoutes(self, peer) || !own || !gateway || own === gateway || !isOnLink(gateway)) return [];
       const candidates = [{ address: formatIp(cidrOf(podCidr)), port: routeProbePort }];
       return [{ peer, carrier, candidates, gateway, isMetered }];
     });

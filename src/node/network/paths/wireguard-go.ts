@@ -34,7 +34,7 @@ export async function readWireGuardGo(device: string): Promise<WireGuardState> {
   };
 }
 
-export async function changeWireGuardGo(device: string, { identity, peers }: WireGuardChange): Promise<void> {
+export async function configureWireGuardGo(device: string, { identity, peers }: WireGuardChange): Promise<void> {
   const hex = (key: string) => Buffer.from(key, "base64").toString("hex");
   const lines = ["set=1"];
   if (identity)

@@ -1,7 +1,7 @@
 /** Manages a node's WireGuard interface. Only differences are applied, so its sessions survive an agent restart. */
 import { equalJson } from "#lib/base/index.ts";
 import {
-  changeWireGuard,
+  configureWireGuard,
   kernelHasWireGuard,
   readWireGuard,
   RouteSocket,
@@ -11,7 +11,7 @@ import {
 } from "#lib/netlink/index.ts";
 import { localPorts } from "../overlay-port.ts";
 import type { WireGuardPeer } from "./forwarding.ts";
-import { changeWireGuardGo, findWireGuardGo, readWireGuardGo, startWireGuardGo } from "./wireguard-go.ts";
+import { configureWireGuardGo, findWireGuardGo, readWireGuardGo, startWireGuardGo } from "./wireguard-go.ts";
 
 export type WireGuardImplementation = "kernel" | "wireguard-go";
 
@@ -48,7 +48,9 @@ export class WireGuardDevice {
   }
 
   async configure(privateKey: string, peers: readonly WireGuardPeer[]): Promise<void> {
-    const [read, apply] = this.#inKernel ? [readWireGuard, changeWireGuard] : [readWireGuardGo, changeWireGuardGo];
+    const [read, apply] = this.#inKernel
+      ? [readWireGuard, configureWireGuard]
+      : [readWireGuardGo, configureWireGuardGo];
     const change = planChange(await read(this.#name), { privateKey, peers, applied: this.#applied ?? peers });
     if (change.identity || change.peers.length > 0) await apply(this.#name, change);
     this.#applied = peers;

@@ -4,7 +4,7 @@
  * The kernel looks up a route before the rules run, so a host without a default route needs a route to the cluster IPs.
  * No packet actually takes that route, because the rules rewrite the packet's destination before it is sent.
  */
-import { type Cidr, cidrHas, formatCidr, type IpFamily } from "#lib/base/index.ts";
+import { type Cidr, cidrContainsIpString, formatCidr, type IpFamily } from "#lib/base/index.ts";
 import { RouteSocket, writeSysctl } from "#lib/netlink/index.ts";
 
 export interface HostOptions {
@@ -31,7 +31,7 @@ export function prepareHost({ family, clusterCidr, serviceCidr }: HostOptions): 
   const preferredSource = route
     .addresses(family)
     .flatMap(({ address, interfaceIndex }) => (interfaceIndex === loopback ? address.split("/")[0]! : []))
-    .find((address) => cidrHas(clusterCidr, address));
+    .find((address) => cidrContainsIpString(clusterCidr, address));
   route.setRoute({
     destination: formatCidr(serviceCidr),
     interfaceIndex: device.index,

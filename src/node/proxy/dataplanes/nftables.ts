@@ -4,7 +4,7 @@ import { deleteConntrackEntries, deleteUnrepliedEntries, NftBatch, NftSocket } f
 import type { Dataplane } from "../dataplane.ts";
 import { AffinityChains } from "../rules/affinity-chains.ts";
 import { recordNftChange, emptyNftState, planNftChange, planNftReplacement } from "../rules/nft-diff.ts";
-import { addEndpointChain, beginTable, type NftLayout } from "../rules/nft-layout.ts";
+import { addEndpointChain, beginNftTable, type NftLayout } from "../rules/nft-layout.ts";
 import type { Frontend } from "../plan.ts";
 import type { FrontendChange } from "../rule-table.ts";
 import { staleUdpFlows } from "../rules/udp-flows.ts";
@@ -48,7 +48,7 @@ export class NftDataplane implements Dataplane {
     if (old !== undefined && other !== undefined) this.#commit(new NftBatch(this.family).deleteTable(other));
     const [first, second] = tableNames(this.#options.table);
     const layout = { ...this.#options, table: old === first ? second : first };
-    const batch = beginTable(layout);
+    const batch = beginNftTable(layout);
     const change = planNftReplacement(this.family, frontends);
     for (const chain of change.newChains) addEndpointChain(batch, layout, chain);
     const affinity = new AffinityChains(layout);

@@ -5,14 +5,14 @@
  * traffic between servers. The Service proxy would replace those rules, but the proxy starts only after the servers
  * have reached each other.
  */
-import { anyAddress, type Cidr, cidrHas, formatIpBytes } from "#lib/base/index.ts";
+import { anyAddress, type Cidr, cidrContainsIpString, formatIpBytes } from "#lib/base/index.ts";
 import { isErrno, NftBatch, NftSocket } from "#lib/netlink/index.ts";
 import { serviceSets } from "../rules/nft-layout.ts";
 import { tableNames } from "./nftables.ts";
 
 const protocolTcp = 6;
 
-export interface ReleaseOptions {
+export interface ReleasePortsOptions {
   /** The servers' TCP ports. */
   readonly ports: readonly number[];
   /** Also selects the IP family. */
@@ -24,7 +24,7 @@ export interface ReleaseOptions {
 /**
  * Deletes the rules for these ports on external addresses, and returns their number. Does nothing without permission.
  */
-export function releasePorts({ ports, serviceCidr, table = "kubun-services" }: ReleaseOptions): number {
+export function releasePorts({ ports, serviceCidr, table = "kubun-services" }: ReleasePortsOptions): number {
   try {
     using nft = new NftSocket(serviceCidr.family);
     const batch = new NftBatch(serviceCidr.family);
@@ -47,6 +47,6 @@ export function releasePorts({ ports, serviceCidr, table = "kubun-services" }: R
 /** Keys hold address, protocol and port, each padded to four bytes. */
 function isTaken(key: Uint8Array, ports: readonly number[], serviceCidr: Cidr): boolean {
   const address = formatIpBytes(key.subarray(0, -8));
-  const isExternal = address !== anyAddress[serviceCidr.family] && !cidrHas(serviceCidr, address);
+  const isExternal = address !== anyAddress[serviceCidr.family] && !cidrContainsIpString(serviceCidr, address);
   return isExternal && key.at(-8) === protocolTcp && ports.includes((key.at(-4)! << 8) | key.at(-3)!);
 }

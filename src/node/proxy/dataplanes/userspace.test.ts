@@ -8,7 +8,7 @@ import { UserspaceDataplane } from "./userspace.ts";
 import { service, slice, testNode } from "#test/netns/objects.ts";
 import { freePort } from "#test/support/free-ports.ts";
 import { cannotRun } from "#test/support/skip.ts";
-import { EndpointChooser } from "../rules/sessions.ts";
+import { EndpointPicker } from "../rules/sessions.ts";
 
 const world = createSystemWorld({ level: "error" });
 const hostname = "127.0.0.1";
@@ -306,14 +306,14 @@ describe("endpoint selection", () => {
   const target = { type: "endpoints", endpoints } as const;
 
   test("is random and uniform", () => {
-    const chooser = new EndpointChooser();
+    const chooser = new EndpointPicker();
     const choose = (chance: number) =>
       chooser.choose({ target, affinitySeconds: 0, client: "x", nowMs: 0, chance })?.address;
     expect([0, 0.33, 0.34, 0.66, 0.67, 0.999].map(choose)).toEqual(["a", "a", "b", "b", "c", "c"]);
   });
 
   test("with session affinity, returns the same endpoint until it expires or is removed", () => {
-    const chooser = new EndpointChooser();
+    const chooser = new EndpointPicker();
     const choose = (
       nowMs: number,
       chance: number,

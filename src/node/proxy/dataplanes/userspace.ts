@@ -18,7 +18,7 @@ import { BufferedWriter } from "#lib/socket/io.ts";
 import type { Dataplane } from "../dataplane.ts";
 import type { Frontend } from "../plan.ts";
 import type { FrontendChange } from "../rule-table.ts";
-import { EndpointChooser } from "../rules/sessions.ts";
+import { EndpointPicker } from "../rules/sessions.ts";
 import { PortConflicts } from "../port-conflicts.ts";
 
 export interface UserspaceOptions {
@@ -139,7 +139,7 @@ interface Side {
 class TcpNodePort implements NodePort {
   frontend: Frontend;
   readonly #options: UserspaceOptions;
-  readonly #chooser = new EndpointChooser();
+  readonly #chooser = new EndpointPicker();
   readonly #clients: ConnectionsByAddress<Socket<Side>>;
   #listener: TCPSocketListener<Side> | undefined;
 
@@ -272,7 +272,7 @@ interface UdpFlow {
 class UdpNodePort implements NodePort {
   frontend: Frontend;
   readonly #options: UserspaceOptions;
-  readonly #chooser = new EndpointChooser();
+  readonly #chooser = new EndpointPicker();
   readonly #flows = new Map<string, UdpFlow | "opening">();
   #socket: Bun.udp.Socket<"uint8array"> | undefined;
   #cancelSweep: Cancel | undefined;

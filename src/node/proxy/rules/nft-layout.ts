@@ -22,7 +22,7 @@
 import {
   addressBits,
   anyAddress,
-  bytesOfIp,
+  ipAddressToBytes,
   type Cidr,
   cidrOf,
   cidrSize,
@@ -98,7 +98,7 @@ export function chainName(chain: EndpointChain): string {
 }
 
 /** Returns a new table without frontends. */
-export function beginTable(layout: NftLayout): NftBatch {
+export function beginNftTable(layout: NftLayout): NftBatch {
   const { table } = layout;
   const batch = new NftBatch(layout.family).addTable(table);
   const service = ["address", "protocol", "port"] as const;
@@ -467,7 +467,10 @@ function sourceElements(key: Uint8Array, ranges: readonly string[]): SetElement[
       set: setNames.sources,
       key: join(
         key,
-        join(bytesOfIp(network), bytesOfIp({ ...network, value: network.value + cidrSize(network) - 1n })),
+        join(
+          ipAddressToBytes(network),
+          ipAddressToBytes({ ...network, value: network.value + cidrSize(network) - 1n }),
+        ),
       ),
     })),
   ];

@@ -7,7 +7,7 @@ import type { Backend, FrontendTarget } from "../plan.ts";
 /** Maximum session affinity entries per frontend. The least recently used is evicted. */
 const affineClientsMax = 65_536;
 
-export class EndpointChooser {
+export class EndpointPicker {
   readonly #seen = new Map<string, { readonly backend: Backend; readonly expiresMs: number }>();
 
   /** Returns undefined if there are no endpoints. `chance` is a random number in [0, 1). */

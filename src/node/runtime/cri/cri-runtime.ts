@@ -5,7 +5,7 @@ import { type Cancel, KeyedLock, repeat, sleep, timerMsMax, raceTimeout, type Wo
 import { kill } from "#lib/linux/io.ts";
 import { parseSignal } from "#lib/linux/index.ts";
 import type { PodNetwork } from "#node/network/index.ts";
-import { ownerDigestOf, readJsonFile, replaceFileSync } from "#lib/base/io.ts";
+import { directoryOwnerDigest, readJsonFile, replaceFileSync } from "#lib/base/io.ts";
 import {
   type CniDirectories,
   installLoopbackStub,
@@ -16,10 +16,10 @@ import {
   serveBuiltInPlugin,
 } from "#node/network/io.ts";
 import { attachRequestOf } from "../attach-request.ts";
-import { allPodsCgroupAt } from "../all-pods-cgroup.ts";
+import { kubepodsCgroupAt } from "../all-pods-cgroup.ts";
 import { readNodeStats } from "../node-stats.ts";
 import { canLimitSwap, type CgroupLayout, detectCgroups, updatePodCgroup } from "../embedded/cgroup.ts";
-import { logFilesOf, measureLog, rotateLogFiles } from "../logs/log-files.ts";
+import { logFilesOf, measureLogUsage, rotateLogFiles } from "../logs/log-files.ts";
 import { readCriLog } from "../logs/read-cri-log.ts";
 import { dialInNamespace } from "../streams/dial.ts";
 import {
@@ -46,7 +46,7 @@ import type { SandboxUsage } from "../usage/types.ts";
 import { cri } from "./api.ts";
 import { runtimeConditionOf, type CriDaemon, describeCriDaemon } from "./daemon.ts";
 import { addedMountsOf, type ContainerRecord, normalizeLogTime, type SandboxRecord } from "./records.ts";
-import { containerRequest, type RequestContext, criResourcesOf, sandboxRequest } from "./requests.ts";
+import { criContainerRequest, type RequestContext, criResourcesOf, criSandboxRequest } from "./requests.ts";
 import { CriConnection, defaultTimeoutMs, hasGrpcCode, ignoreNotFound, rethrowAs } from "./connection.ts";
 import { createCriImages, findImage } from "./images.ts";
 import { pinMounts, unpinAll, unpinMounts } from "../pinned-mounts.ts";
@@ -226,7 +226,10 @@ class CriRuntime implements Runtime {
       try {
         mkdirSync(config.logDirectory, { recursive: true });
         if (this.#podCgroups) createPodCgroup(this.#podCgroups, config);
-        const request = { config: sandboxRequest(config, this.#context), runtimeHandler: config.runtimeHandler ?? "" };
+        const request = {
+          config: criSandboxRequest(config, this.#context),
+          runtimeHandler: config.runtimeHandler ?? "",
+        };
         return (await this.#changing(this.#connection.call(cri.runSandbox, request))).id;
       } catch (error) {
         if (attachedId !== undefined) await this.#disconnect(attachedId);
@@ -317,8 +320,8 @@ class CriRuntime implements Runtime {
     const hasPrivilegedContainer = sandbox.hasPrivilegedContainer === true || config.security.privileged;
     const created = this.#connection.call(cri.createContainer, {
       sandboxId,
-      config: containerRequest({ ...config, mounts }, { ...this.#context, sandbox, image }),
-      sandboxConfig: sandboxRequest({ ...sandbox, hasPrivilegedContainer }, this.#context),
+      config: criContainerRequest({ ...config, mounts }, { ...this.#context, sandbox, image }),
+      sandboxConfig: criSandboxRequest({ ...sandbox, hasPrivilegedContainer }, this.#context),
     });
     return (await this.#changing(created).catch(rethrowAs("CreateFailed"))).id;
   }
@@ -431,7 +434,7 @@ class CriRuntime implements Runtime {
   }
 
   get allPodsCgroup() {
-    return allPodsCgroupAt(this.#cgroups, this.#daemon.cgroupDriver === "systemd" ? "kubepods.slice" : "kubepods");
+    return kubepodsCgroupAt(this.#cgroups, this.#daemon.cgroupDriver === "systemd" ? "kubepods.slice" : "kubepods");
   }
 
   async nodeStats(directory: string): Promise<NodeStats> {
@@ -449,7 +452,7 @@ class CriRuntime implements Runtime {
     const layer = { bytes: used?.usedBytes?.value ?? 0, inodes: used?.inodesUsed?.value ?? 0 };
     const status = await this.#connection.call(cri.containerStatus, { id, verbose: true }).catch(ignoreNotFound);
     const addedMounts = addedMountsOf(status?.info ?? [], [id, sandboxId]);
-    return { layer, addedMounts, logs: await measureLog(logFilesOf(logPath), options) };
+    return { layer, addedMounts, logs: await measureLogUsage(logFilesOf(logPath), options) };
   }
 
   /**
@@ -567,6 +570,6 @@ const exitReportMsMax = 3_000;
 
 const installationPath = (directory: string): string => join(directory, "cri.json");
 
-const ownerOf = (directory: string): string => ownerDigestOf(directory).toString("hex").slice(0, 12);
+const ownerOf = (directory: string): string => directoryOwnerDigest(directory).toString("hex").slice(0, 12);
 
 const unsupported = (what: string): RuntimeError => new RuntimeError("Unsupported", `the CRI runtime ${what}`);

@@ -105,7 +105,7 @@ export function normalizeLogTime(time: string): string {
   return `${utc}.${fraction.padEnd(9, "0")}Z`;
 }
 
-const specMountsSchema = v.object({
+const runtimeSpecMountsSchema = v.object({
   runtimeSpec: v.object({ mounts: v.array(v.object({ source: v.optional(v.string(), ""), destination: v.string() })) }),
 });
 
@@ -114,7 +114,7 @@ const specMountsSchema = v.object({
  * directories that are named after the container or its sandbox. /dev/shm counts as memory.
  */
 export function addedMountsOf(info: MapEntries, ids: readonly string[]): readonly string[] {
-  return (tryDecodeJson(specMountsSchema, fromMapEntries(info)["info"])?.runtimeSpec.mounts ?? [])
+  return (tryDecodeJson(runtimeSpecMountsSchema, fromMapEntries(info)["info"])?.runtimeSpec.mounts ?? [])
     .filter(({ source, destination }) => destination !== "/dev/shm" && ids.some((id) => source.includes(`/${id}/`)))
     .map(({ source }) => source);
 }

@@ -31,7 +31,7 @@ export interface RequestContext {
   readonly forwardsHostPorts?: boolean;
 }
 
-export function sandboxRequest(config: SandboxConfig, context: RequestContext): PodSandboxConfig {
+export function criSandboxRequest(config: SandboxConfig, context: RequestContext): PodSandboxConfig {
   const { owner, cgroupDriver, forwardsHostPorts } = context;
   const { ingress, egress } = config.bandwidth ?? {};
   const bandwidth = {
@@ -83,7 +83,7 @@ export interface ContainerContext extends RequestContext {
   readonly image: Image;
 }
 
-export function containerRequest(config: ContainerConfig, context: ContainerContext): CriContainerConfig {
+export function criContainerRequest(config: ContainerConfig, context: ContainerContext): CriContainerConfig {
   const { name, attempt, command, args, logPath, stdin, stdinOnce, tty, stopSignal } = config;
   const mounts = config.mounts.map(({ containerPath, hostPath, readOnly, isRecursiveReadOnly, propagation }) => ({
     containerPath,

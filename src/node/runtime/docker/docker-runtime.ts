@@ -7,13 +7,13 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path/posix";
 import type Docker from "dockerode";
 import { type Cancel, repeat, type World } from "#lib/base/index.ts";
-import { ownerDigestOf } from "#lib/base/io.ts";
+import { directoryOwnerDigest } from "#lib/base/io.ts";
 import { removeTree } from "#lib/linux/io.ts";
 import type { PodNetwork } from "#node/network/index.ts";
 import { attachRequestOf, type NetworkConfig } from "../attach-request.ts";
 import { type CgroupLayout, createCgroup, detectCgroups, removeCgroup, updatePodCgroup } from "../embedded/cgroup.ts";
 import { requireDefaultRuntimeHandler } from "../runtime-handler.ts";
-import { allPodsCgroupAt } from "../all-pods-cgroup.ts";
+import { kubepodsCgroupAt } from "../all-pods-cgroup.ts";
 import { readNodeStats } from "../node-stats.ts";
 import {
   type ByteStream,
@@ -271,7 +271,7 @@ class DockerRuntime implements Runtime {
   }
 
   get allPodsCgroup() {
-    return allPodsCgroupAt(this.#cgroups, "kubepods");
+    return kubepodsCgroupAt(this.#cgroups, "kubepods");
   }
 
   async nodeStats(directory: string): Promise<NodeStats> {
@@ -420,7 +420,7 @@ export async function destroyDockerRuntime(directory: string, socketPath?: strin
   await removeTree(directory);
 }
 
-const ownerOf = (directory: string): string => ownerDigestOf(directory).toString("hex").slice(0, 12);
+const ownerOf = (directory: string): string => directoryOwnerDigest(directory).toString("hex").slice(0, 12);
 
 /** A fence must work without the agent, and no kubun process runs alongside Docker's containers to enforce a fence. */
 const cannotFence = (): RuntimeError => new RuntimeError("Unsupported", "the docker runtime cannot fence pods");

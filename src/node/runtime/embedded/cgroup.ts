@@ -254,7 +254,7 @@ function enableControllers(root: string, path: string): void {
  * Inside a container, the root cgroup is an ordinary cgroup to the kernel. In v2, an ordinary cgroup can delegate
  * controllers to pod cgroups only if it contains no processes (cgroups(7), "no internal processes").
  */
-export function vacateRootCgroup(layout = detectCgroups()): void {
+export function evacuateRootCgroup(layout = detectCgroups()): void {
   const root = layout?.mounts["unified"];
   if (root === undefined || !existsSync(join(root, "cgroup.type"))) return;
   mkdirSync(join(root, "node"), { recursive: true });
@@ -325,7 +325,7 @@ function treeOf(directory: string): readonly string[] {
 }
 
 /** Removes a cgroup and then each empty parent, up to but not including `root`. */
-export function removeCgroupUpwards(layout: CgroupLayout, path: string, root: string): void {
+export function removeCgroupAndEmptyParents(layout: CgroupLayout, path: string, root: string): void {
   for (let current = path; current !== root && current !== "." && current !== ""; current = dirname(current)) {
     if (!removeCgroup(layout, current)) return;
   }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { run } from "#scripts/run.ts";
 import { S_IFBLK, S_IFCHR } from "#lib/linux/index.ts";
 import { buildDeviceProgram, deviceRules, formatRule } from "./device-rules.ts";
-import { attachProgram } from "./device-cgroup.ts";
+import { attachBpfProgram } from "./device-cgroup.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 
 const nullDevice = { path: "/dev/null", mode: S_IFCHR | 0o666, device: (1 << 8) | 3 };
@@ -31,7 +31,7 @@ test("generates cgroup v1 device rules", () => {
 
 test.skipIf(!canRun)("the cgroup v2 BPF program lets a process open only its own devices", async () => {
   mkdirSync(group);
-  attachProgram(group, buildDeviceProgram(deviceRules([nullDevice])));
+  attachBpfProgram(group, buildDeviceProgram(deviceRules([nullDevice])));
   const attempts = [
     ": > /dev/null",
     ": < /dev/zero",

@@ -20,11 +20,11 @@ const BPF_F_ALLOW_MULTI = 2;
 const tolerated: ReadonlySet<string | undefined> = new Set(["EPERM", "ENOENT", "ENOSYS", "EINVAL"]);
 
 /** Applies the device rules. Returns whether they are enforced. */
-export function confineDevices(layout: CgroupLayout, path: string, devices: readonly DeviceNode[]): boolean {
+export function restrictCgroupDevices(layout: CgroupLayout, path: string, devices: readonly DeviceNode[]): boolean {
   const rules = deviceRules(devices);
   try {
     if (layout.version === 2) {
-      attachProgram(join(layout.mounts["unified"]!, path), buildDeviceProgram(rules));
+      attachBpfProgram(join(layout.mounts["unified"]!, path), buildDeviceProgram(rules));
       return true;
     }
     const mountPoint = layout.mounts["devices"];
@@ -39,7 +39,7 @@ export function confineDevices(layout: CgroupLayout, path: string, devices: read
 }
 
 /** Attaches a BPF program, which the kernel keeps until the cgroup is removed. */
-export function attachProgram(directory: string, program: Uint8Array): void {
+export function attachBpfProgram(directory: string, program: Uint8Array): void {
   const arena = new Arena();
   const group = openSync(directory, "r");
   try {

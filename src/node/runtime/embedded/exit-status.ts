@@ -10,10 +10,10 @@ export function decodeExitStatus(status: number): ExitStatus | undefined {
   const signal = status & 0x7f;
   if (signal === 0x7f) return undefined;
   if (signal === 0) return { exitCode: (status >> 8) & 0xff, signal: 0 };
-  return killedBy(signal);
+  return exitStatusForSignal(signal);
 }
 
-export const killedBy = (signal: number): ExitStatus => ({ exitCode: 128 + signal, signal });
+export const exitStatusForSignal = (signal: number): ExitStatus => ({ exitCode: 128 + signal, signal });
 
 /** The exit status reported for a container whose monitor has disappeared. The real exit code is lost. */
-export const unknownExit = { exitCode: 255, signal: 0, reason: "Unknown" } as const;
+export const unknownExitStatus = { exitCode: 255, signal: 0, reason: "Unknown" } as const;

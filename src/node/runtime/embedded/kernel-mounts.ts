@@ -20,7 +20,15 @@ import {
   restrictMount,
   pathSegmentsOf,
 } from "./mount-steps.ts";
-import { type SyscallArgument, close, skipSteps, openPath, type SyscallStep, step, unlessError } from "./steps.ts";
+import {
+  type SyscallArgument,
+  close,
+  skipSteps,
+  openPath,
+  type SyscallStep,
+  step,
+  continueUnlessErrno,
+} from "./steps.ts";
 
 export interface DeviceNode {
   readonly path: string;
@@ -132,7 +140,7 @@ function ifPresent(
   // A volume may have any other kind of file at this path, and that file then hides the kernel's file.
   const absent = isInVolume ? (["ENOENT", "ENOTDIR", "ELOOP"] as const) : (["ENOENT"] as const);
   const open = openPath(parent, name, RESOLVE.NO_SYMLINKS, what);
-  return unlessError(open, absent, (target) => [...then(target), close(target)]);
+  return continueUnlessErrno(open, absent, (target) => [...then(target), close(target)]);
 }
 
 function makeReadOnly(location: Location): SyscallStep[] {
@@ -157,7 +165,7 @@ function mask(location: Location, nullDevice: SyscallArgument): SyscallStep[] {
     const maskDirectory = coverWith(newFileSystem("tmpfs", restricted | MOUNT_ATTR.RDONLY, ["ro"]));
     const isDirectory = step("faccessat", what, [target, ".", 0]);
     return [
-      ...unlessError(isDirectory, ["ENOTDIR"], () => [...maskDirectory, skipSteps(maskFile.length)]),
+      ...continueUnlessErrno(isDirectory, ["ENOTDIR"], () => [...maskDirectory, skipSteps(maskFile.length)]),
       ...maskFile,
     ];
   });
@@ -193,7 +201,7 @@ function mountCgroups(layout: CgroupLayout | undefined, sys: SyscallArgument, at
 /** Creating a hierarchy fails with EBUSY if its controller shares a hierarchy with other controllers on the host. */
 function skipIfBusy(steps: readonly SyscallStep[]): SyscallStep[] {
   const create = steps.findIndex(({ call }) => call === "fsmount") - 1;
-  return [...steps.slice(0, create), ...unlessError(steps[create]!, ["EBUSY"], () => steps.slice(create + 1))];
+  return [...steps.slice(0, create), ...continueUnlessErrno(steps[create]!, ["EBUSY"], () => steps.slice(create + 1))];
 }
 
 const standardDevices: readonly DeviceNode[] = [

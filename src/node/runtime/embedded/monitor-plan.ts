@@ -17,7 +17,7 @@ import {
   WEXITED,
   WNOWAIT,
 } from "#lib/linux/index.ts";
-import { type ExitStatus, killedBy } from "./exit-status.ts";
+import { type ExitStatus, exitStatusForSignal } from "./exit-status.ts";
 import { planHelperExec } from "./helper-exec.ts";
 import { fork, step, type SyscallStep } from "./steps.ts";
 
@@ -144,7 +144,7 @@ export function decodeMonitorRecord(bytes: Buffer): MonitorRecord {
   const code = bytes.readInt32LE(monitorRecordOffsets.exit + 8);
   if (code === 0) return { ...start, exit: undefined };
   const value = bytes.readInt32LE(monitorRecordOffsets.exit + 24);
-  const status = code === CLD_EXITED ? { exitCode: value, signal: 0 } : killedBy(value);
+  const status = code === CLD_EXITED ? { exitCode: value, signal: 0 } : exitStatusForSignal(value);
   const nanoseconds = bytes.readBigInt64LE(monitorRecordOffsets.finishedAt + 8);
   const finishedAtMs = Number(bytes.readBigInt64LE(monitorRecordOffsets.finishedAt) * 1000n + nanoseconds / 1_000_000n);
   const fenceEvents = bytes.readInt16LE(monitorRecordOffsets.causes + causes.indexOf(monitorFds.fence) * pollBytes + 6);

@@ -4,7 +4,7 @@ import type { SandboxConfig } from "../types.ts";
 import { seccompFilterStep } from "./execve-plan.ts";
 import { planHelperExec } from "./helper-exec.ts";
 import { buildDefaultFilter } from "./seccomp/default-filter.ts";
-import { resetSignals, step, waitAtGate, type SyscallStep, writeKernelFile } from "./steps.ts";
+import { resetSignals, step, waitAtBarrier, type SyscallStep, writeKernelFile } from "./steps.ts";
 import { becomeRoot, idsPerSandbox } from "./user-namespace.ts";
 
 /**
@@ -39,7 +39,7 @@ export function planPause({
 }: PausePlan): readonly SyscallStep[] {
   const isVisible = emptyRoot !== undefined;
   return [
-    ...waitAtGate(gate, "wait for the shim"),
+    ...waitAtBarrier(gate, "wait for the shim"),
     ...(config.hostUsers ? [] : becomeRoot),
     step("unshare", "create namespaces", [sandboxNamespaces(config)]),
     ...(config.hostNetwork ? [] : prepareNetwork(config)),

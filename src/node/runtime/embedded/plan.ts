@@ -33,13 +33,13 @@ import {
   pathSegmentsOf,
   tryMakeDirectories,
 } from "./mount-steps.ts";
-import type { ResolvedImageMount, RootChanges } from "./records.ts";
+import type { ResolvedImageMount, RootfsChanges } from "./records.ts";
 import {
   type SyscallArgument,
   enterPidNamespace,
   forkSiblingAndExit,
   openPath,
-  reportAndWaitAtGate,
+  reportAndWaitAtBarrier,
   resetSignals,
   type SyscallStep,
   step,
@@ -69,7 +69,7 @@ export interface ContainerPlan extends ProcessPlan, KernelMountsPlan {
   readonly rootDirectory: string;
   readonly mounts: readonly BindMount[];
   readonly imageMounts?: readonly ResolvedImageMount[] | undefined;
-  readonly rootChanges?: RootChanges | undefined;
+  readonly rootChanges?: RootfsChanges | undefined;
   /** The working directory after resolving the image's symlinks. Absent if the path contains none. */
   readonly workingDirectoryTarget?: string;
   /**
@@ -134,7 +134,7 @@ export function planContainer(plan: ContainerPlan): readonly SyscallStep[] {
     ...volumes.flatMap(attachBindMount),
     ...kernel.protectVolumes(volumes),
     ...tryMakeDirectories(plan.workingDirectoryTarget ?? plan.process.workingDirectory),
-    ...reportAndWaitAtGate(plan.gate, plan.statusFd, "wait for the check of the mounts"),
+    ...reportAndWaitAtBarrier(plan.gate, plan.statusFd, "wait for the check of the mounts"),
     // Hooks run while the process waits at the gate, and may write to the root file system.
     ...(security.readOnlyRootFilesystem ? makeRootReadOnly() : []),
     ...planExecve(plan, !security.privileged),

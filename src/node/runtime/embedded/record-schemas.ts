@@ -16,10 +16,10 @@ export type DirectoryAttributes = Infer<typeof directoryAttributesSchema>;
 /**
  * Changes to apply to the root file system on top of the image's layers. Paths are absolute and contain no symlinks.
  */
-const rootChangesSchema = v.object({
+const rootfsChangesSchema = v.object({
   directories: v.array(directoryAttributesSchema),
 });
-export type RootChanges = Infer<typeof rootChangesSchema>;
+export type RootfsChanges = Infer<typeof rootfsChangesSchema>;
 
 const resolvedImageMountSchema = v.object({
   /** Same format as `ContainerRecord.layers`. */
@@ -76,7 +76,7 @@ export const containerRecordSchema = v.object({
   /** Subdirectories of the layers directory, topmost first. */
   layers: v.array(v.string()),
   imageMounts: v.optional(v.array(resolvedImageMountSchema)),
-  rootChanges: v.optional(rootChangesSchema),
+  rootChanges: v.optional(rootfsChangesSchema),
   process: processSpecSchema,
   stopSignal: v.number(),
 });

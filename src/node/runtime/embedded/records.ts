@@ -10,7 +10,7 @@ export type {
   DirectoryAttributes,
   ProcessSpec,
   ResolvedImageMount,
-  RootChanges,
+  RootfsChanges,
   SandboxRecord,
 } from "./record-schemas.ts";
 
@@ -53,7 +53,7 @@ export const sandboxRecordPath = (paths: RuntimePaths, id: string) => join(sandb
 export const shimConfigPath = (paths: RuntimePaths, id: string) => join(sandboxPath(paths, id), "shim.json");
 export const pauseRecordPath = (paths: RuntimePaths, id: string) => join(sandboxPath(paths, id), "pause.json");
 export const monitorRecordPath = (paths: RuntimePaths, id: string) => join(containerPath(paths, id), "monitor.json");
-export const programPath = (paths: RuntimePaths, name: string) => join(paths.directory, "bin", name);
+export const helperBinaryPath = (paths: RuntimePaths, name: string) => join(paths.directory, "bin", name);
 export const shimLogPath = (paths: RuntimePaths) => join(paths.directory, "shim.log");
 export const shimRecordPath = (paths: RuntimePaths) => join(paths.runDirectory, "shim.json");
 export const controlSocketPath = (paths: RuntimePaths) => join(paths.runDirectory, "shim.control");

@@ -49,7 +49,7 @@ export function stringList(texts: readonly string[]): SyscallArgument {
 }
 
 /** Runs `first`, and then the steps of `then` unless `first` failed with one of `errors`. */
-export function unlessError(
+export function continueUnlessErrno(
   first: SyscallStep,
   errors: readonly ErrnoName[],
   then: (result: SyscallArgument) => readonly SyscallStep[],
@@ -90,7 +90,7 @@ export function writeKernelFile(
 /** Replaces the step index in a report to the shim, and indicates that the second word is a PID. */
 export const pidReportTag = -1;
 /** Indicates that the process has reached its gate. */
-export const gateReportTag = -2;
+export const barrierReportTag = -2;
 
 export interface ForkOptions {
   readonly flags: number;
@@ -134,23 +134,23 @@ export function enterPidNamespace(namespace: number | undefined): SyscallStep[] 
   return namespace === undefined ? [] : [step("setns", "enter pid namespace", [namespace, CLONE.NEWPID])];
 }
 
-/** What the shim writes to the pipe of `waitAtGate`. The value must be a path that exists. */
-export const gateOpenMessage = "/";
+/** What the shim writes to the pipe of `waitAtBarrier`. The value must be a path that exists. */
+export const barrierReleaseMessage = "/";
 
-/** Waits for `gateOpenMessage` on a pipe. Fails if the shim exits without writing it. */
-export function waitAtGate(gate: number, what: string): SyscallStep[] {
+/** Waits for `barrierReleaseMessage` on a pipe. Fails if the shim exits without writing it. */
+export function waitAtBarrier(gate: number, what: string): SyscallStep[] {
   const answer = new Uint8Array(2);
   return [step("read", what, [gate, answer, 1]), step("faccessat", what, [AT_FDCWD, answer, 0])];
 }
 
 /** Reports to the shim that the process has reached `gate`, and waits there. */
-export function reportAndWaitAtGate(gate: number, statusFd: number, what: string): SyscallStep[] {
-  const report = new Uint8Array(BigInt64Array.of(BigInt(gateReportTag), 0n).buffer);
-  return [step("write", what, [statusFd, report, report.byteLength]), ...waitAtGate(gate, what)];
+export function reportAndWaitAtBarrier(gate: number, statusFd: number, what: string): SyscallStep[] {
+  const report = new Uint8Array(BigInt64Array.of(BigInt(barrierReportTag), 0n).buffer);
+  return [step("write", what, [statusFd, report, report.byteLength]), ...waitAtBarrier(gate, what)];
 }
 
 /** Leaves the standard streams and `kept` open. */
-export function closeAllBut(kept: readonly number[]): SyscallStep[] {
+export function closeFdsExcept(kept: readonly number[]): SyscallStep[] {
   const limits = [2, ...kept.filter((fd) => fd > 2).toSorted((a, b) => a - b), 2 ** 32];
   const gaps = limits.slice(1).map((next, index) => [limits[index]! + 1, next - 1] as const);
   return gaps.filter(([from, to]) => from <= to).map((gap) => step("close_range", "close files", [...gap, 0]));

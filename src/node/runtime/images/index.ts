@@ -8,7 +8,7 @@ export type {
   ImageVerification,
   ImportOptions,
   LoadOptions,
-  OnSkipped,
+  OnImageSkipped,
   LocalImage,
   LocalImageService,
   PushedImage,

@@ -33,7 +33,7 @@ export interface LayeredFile {
 }
 
 /** A view of layer directories, topmost first. */
-export class LayeredRoot {
+export class LayeredRootfs {
   readonly #layers: readonly string[];
   /** All calls of `resolve` share one limit. */
   readonly #lookups: Lookups = { count: 0 };

@@ -44,7 +44,7 @@ export interface LocalImageService {
    * Returns the images as one archive that `load` and Docker accept. Missing blobs are fetched before the archive's
    * first byte is yielded, and are removed again after its last byte.
    */
-  archive(images: readonly ImageToSave[], onSkipped?: OnSkipped): AsyncIterable<Uint8Array>;
+  archive(images: readonly ImageToSave[], onSkipped?: OnImageSkipped): AsyncIterable<Uint8Array>;
   renameCopy(from: string, to: string): void;
   /** Removes the blobs that were unreferenced when the runtime started. Until then, `copy` can reuse them. */
   removeLeftovers(): void;
@@ -102,11 +102,11 @@ export interface SkippedImage {
 }
 
 /** Called for each image that fails, which is then skipped. Without this callback, the whole operation fails. */
-export type OnSkipped = (image: SkippedImage) => void;
+export type OnImageSkipped = (image: SkippedImage) => void;
 
 export interface LoadOptions {
   /** If set, the archive must be an OCI layout. */
-  readonly onSkipped?: OnSkipped;
+  readonly onSkipped?: OnImageSkipped;
   /** Called for each name once it points to the new image. */
   readonly onLoaded?: (image: LocalImage) => Promise<void>;
 }

@@ -2,15 +2,15 @@
 import { readlinkSync } from "node:fs";
 import { chmod, chown, opendir, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { streamOf } from "#lib/base/index.ts";
+import { streamFromChunks } from "#lib/base/index.ts";
 import { type NewTarEntry, writeTar } from "#lib/tar/index.ts";
 import { syncDirectory } from "#lib/base/io.ts";
 import type { DirectoryAttributes } from "../embedded/records.ts";
-import type { LayeredFile, LayeredRoot } from "./layered-root.ts";
+import type { LayeredFile, LayeredRootfs } from "./layered-root.ts";
 import type { Unpacker } from "./unpacker.ts";
 
-export interface PopulateSource {
-  readonly root: LayeredRoot;
+export interface VolumePopulationSource {
+  readonly root: LayeredRootfs;
   /** Directories whose attributes differ from those in their topmost layer. */
   readonly directories: readonly DirectoryAttributes[];
   readonly path: string;
@@ -23,7 +23,11 @@ const marker = ".kubun-filling";
  * Does nothing if the volume has files or the image has no such directory. Other containers may write to the volume
  * concurrently, so the files are written by the unpacker, which cannot escape the volume.
  */
-export async function populateVolume(volume: string, source: PopulateSource, unpacker: Unpacker): Promise<void> {
+export async function populateVolume(
+  volume: string,
+  source: VolumePopulationSource,
+  unpacker: Unpacker,
+): Promise<void> {
   const path = source.root.resolve(source.path);
   const top = source.root.find(path);
   if (!top?.stats.isDirectory() || !(await stat(volume)).isDirectory()) return;
@@ -35,7 +39,7 @@ export async function populateVolume(volume: string, source: PopulateSource, unp
   if (source.root.list(path).size === 0) return;
   if (!isInterrupted) await writeFile(join(volume, marker), "", { flag: "wx" });
   await syncDirectory(volume);
-  const open = async () => streamOf(writeTar(entriesBelow(source, path, "")));
+  const open = async () => streamFromChunks(writeTar(entriesBelow(source, path, "")));
   await unpacker.unpack({ open, origin: "volumes" }, volume, undefined);
   await rm(join(volume, marker), { force: true });
   // If the marker reappeared after a power failure, the image would overwrite the container's data.
@@ -48,13 +52,13 @@ async function isEmpty(volume: string): Promise<boolean> {
   return true;
 }
 
-function attributesOf({ directories }: PopulateSource, path: string, { stats }: LayeredFile) {
+function attributesOf({ directories }: VolumePopulationSource, path: string, { stats }: LayeredFile) {
   const { uid, gid, mode } = directories.find((each) => each.path === path) ?? stats;
   return { uid, gid, mode: mode & 0o7777, mtime: Math.floor(stats.mtimeMs / 1000) };
 }
 
 /** Skips devices, sockets and pipes. */
-function* entriesBelow(source: PopulateSource, directory: string, prefix: string): Iterable<NewTarEntry> {
+function* entriesBelow(source: VolumePopulationSource, directory: string, prefix: string): Iterable<NewTarEntry> {
   for (const [name, file] of source.root.list(directory)) {
     const path = join(directory, name);
     const common = { name: prefix + name, ...attributesOf(source, path, file) };

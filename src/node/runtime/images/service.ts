@@ -27,7 +27,7 @@ import { type BlobDescriptor, type BlobLease, BlobStore } from "./blobs.ts";
 import { agentRootfsTar } from "./build-self.ts";
 import { defaultMinTransferRate, type MinTransferRate } from "./download.ts";
 import { populateVolume } from "./populate-volume.ts";
-import { LayeredRoot } from "./layered-root.ts";
+import { LayeredRootfs } from "./layered-root.ts";
 import { LayerInstaller } from "./layers.ts";
 import {
   choosePlatform,
@@ -45,7 +45,7 @@ import type {
   ImageVerification,
   ImportOptions,
   LoadOptions,
-  OnSkipped,
+  OnImageSkipped,
   LocalImageService,
   PushedImage,
   TaggedImage,
@@ -81,7 +81,7 @@ export interface EmbeddedImagesOptions {
 
 export type EmbeddedImages = ImageService & LocalImageService;
 
-export interface FoundImage {
+export interface ResolvedImage {
   readonly id: string;
   readonly repoDigests: readonly string[];
   readonly layers: readonly number[];
@@ -135,17 +135,17 @@ export class EmbeddedImageService implements EmbeddedImages {
   }
 
   /** Finds by any name or id that the API may show. */
-  find(reference: string): FoundImage | undefined {
+  find(reference: string): ResolvedImage | undefined {
     return this.#find(reference);
   }
 
-  readFile(image: Pick<FoundImage, "layers">, path: string): string {
+  readFile(image: Pick<ResolvedImage, "layers">, path: string): string {
     return this.#store.readFile(image.layers, path);
   }
 
   /** Implements `Mount.isFilledFromImage`. Throws `CreateFailed`. */
-  async fill({ layers, directories = [] }: FoundImage, { hostPath, containerPath: path }: Mount): Promise<void> {
-    const root = new LayeredRoot(layers.toReversed().map((number) => this.#store.layerPath(number)));
+  async fill({ layers, directories = [] }: ResolvedImage, { hostPath, containerPath: path }: Mount): Promise<void> {
+    const root = new LayeredRootfs(layers.toReversed().map((number) => this.#store.layerPath(number)));
     const unpin = this.#store.pin(layers);
     try {
       await this.#volumes.run(hostPath, () => populateVolume(hostPath, { root, directories, path }, this.#unpacker));
@@ -455,7 +455,7 @@ export class EmbeddedImageService implements EmbeddedImages {
     );
   }
 
-  async *archive(images: readonly ImageToSave[], onSkipped?: OnSkipped): AsyncIterable<Uint8Array> {
+  async *archive(images: readonly ImageToSave[], onSkipped?: OnImageSkipped): AsyncIterable<Uint8Array> {
     using lease = this.#blobs.lease();
     const blobOf = ({ digest }: BlobDescriptor) => ({ digest, content: this.#blobs.get(digest)! });
     const toWrite: ImageToWrite[] = [];

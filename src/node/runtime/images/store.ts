@@ -31,7 +31,7 @@ import { makeDirectorySync, removeDurablySync, renameDurablySync, replaceFileSyn
 import type { ImageProcessConfig } from "../embedded/process-spec.ts";
 import type { DirectoryAttributes } from "../embedded/records.ts";
 import { readRecord } from "../read-record.ts";
-import { inheritedDirectories, LayeredRoot } from "./layered-root.ts";
+import { inheritedDirectories, LayeredRootfs } from "./layered-root.ts";
 import type { ImageHealthcheck, ImageStatus } from "../types.ts";
 
 const imageRecordSchema = v.object({
@@ -258,7 +258,7 @@ export class ImageStore {
    * Returns a small file from the image, or an empty string if it does not exist. Follows symlinks within the image.
    */
   readFile(layers: readonly number[], path: string): string {
-    const root = new LayeredRoot(layers.toReversed().map((number) => this.layerPath(number)));
+    const root = new LayeredRootfs(layers.toReversed().map((number) => this.layerPath(number)));
     const file = root.find(root.resolve(path));
     return file?.stats.isFile() ? readSmallFile(file.path) : "";
   }

@@ -6,7 +6,7 @@ import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import { RuntimeError } from "../types.ts";
 import { type UnpackResult, unpackResultSchema } from "./unpack-result.ts";
 
-export type UnpackOk = Extract<UnpackResult, { readonly type: "ok" }>;
+export type UnpackSuccess = Extract<UnpackResult, { readonly type: "ok" }>;
 
 export interface TarSource {
   /** Opens the tar stream, which may be compressed. Called only once a slot is available. */
@@ -34,7 +34,7 @@ export class Unpacker {
     { open, origin, hasChecksum }: TarSource,
     directory: string,
     signal: AbortSignal | undefined,
-  ): Promise<UnpackOk> {
+  ): Promise<UnpackSuccess> {
     const own = this.#origins.get(origin) ?? { turns: new Semaphore(parallelMax.ofOrigin), users: 0 };
     this.#origins.set(origin, own);
     own.users++;
@@ -70,7 +70,7 @@ export class Unpacker {
     source: ReadableStream<Uint8Array>,
     words: readonly string[],
     signal: AbortSignal | undefined,
-  ): Promise<UnpackOk> {
+  ): Promise<UnpackSuccess> {
     // The child only sees a truncated input, so keep the source's error to report the cause.
     let broken: { readonly error: unknown } | undefined;
     const reader = source.getReader();

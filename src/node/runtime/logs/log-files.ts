@@ -10,7 +10,10 @@ export function logFilesOf(path: string): readonly string[] {
   return names.filter(isOwn).map((name) => join(directory, name));
 }
 
-export async function measureLog(files: readonly string[], options: { readonly pauseMs: number }): Promise<DiskSpace> {
+export async function measureLogUsage(
+  files: readonly string[],
+  options: { readonly pauseMs: number },
+): Promise<DiskSpace> {
   const total = { bytes: 0, inodes: 0 };
   for (const file of files) {
     const { bytes, inodes } = await measureDiskUsage(file, options);

@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import type { Clock } from "#lib/base/index.ts";
 import type { PodNetwork } from "#node/network/index.ts";
 import { detectCgroups } from "../embedded/cgroup.ts";
-import { type MeasuredSandbox, UsageReader } from "./usage-reader.ts";
+import { type SandboxUsageTarget, UsageReader } from "./usage-reader.ts";
 import type { SandboxUsage } from "./types.ts";
 
 export interface RunningContainer {
@@ -29,7 +29,7 @@ export class ProcessUsage {
     const layout = detectCgroups();
     if (layout === undefined) return [];
     this.#reader ??= new UsageReader(layout, () => this.#clock.now());
-    const sandboxes = sandboxIds.map((id): MeasuredSandbox => {
+    const sandboxes = sandboxIds.map((id): SandboxUsageTarget => {
       const own = running.filter(({ sandboxId }) => sandboxId === id);
       const groups = own.flatMap((record) => {
         const group = cgroupOf(record.pid);

@@ -6,7 +6,7 @@ import { vethPeerUsage, parseNetDev } from "./parse-net-dev.ts";
 import type { ContainerUsage, SandboxUsage } from "./types.ts";
 import { OpenFiles } from "./open-files.ts";
 
-export interface MeasuredSandbox {
+export interface SandboxUsageTarget {
   readonly sandboxId: string;
   /** Undefined if the containers have no common cgroup. */
   readonly cgroup: string | undefined;
@@ -29,7 +29,7 @@ export class UsageReader {
     this.#now = now;
   }
 
-  async read(sandboxes: readonly MeasuredSandbox[]): Promise<readonly SandboxUsage[]> {
+  async read(sandboxes: readonly SandboxUsageTarget[]): Promise<readonly SandboxUsage[]> {
     this.#files.nextRound();
     const devices = parseNetDev(this.#files.read("/proc/net/dev"));
     const found: SandboxUsage[] = [];

@@ -33,7 +33,7 @@ export interface RecoveredLog {
   readonly isTorn: boolean;
 }
 
-export interface ConsensusStart {
+export interface ConsensusInitialState {
   readonly identity: MemberIdentity;
   /** See MemberOrigin. */
   readonly initialMembers: Configuration | undefined;
@@ -72,7 +72,7 @@ export interface ConsensusHost {
   /** Reads the log. Returns undefined if there is none. Rejects with CorruptionError or DiskError. */
   open(): Promise<RecoveredLog | undefined>;
   /** Starts delivering events. Resolves once `status` reflects this run. */
-  start(start: ConsensusStart, events: ConsensusHostEvents): Promise<void>;
+  start(start: ConsensusInitialState, events: ConsensusHostEvents): Promise<void>;
 
   readonly isLeader: boolean;
   readonly isSoleVoter: boolean;

@@ -34,7 +34,7 @@ import type {
   SnapshotMeta,
 } from "#store/raft/index.ts";
 import type { CrashPoint } from "../crash-points.ts";
-import { isNoSpace } from "../log/disk.ts";
+import { isDiskFullError } from "../log/disk.ts";
 import type { SpaceReserve } from "../log/space-reserve.ts";
 import type { Wal } from "../log/wal.ts";
 import type { ConsensusEvents } from "./events.ts";
@@ -298,7 +298,7 @@ export class Consensus {
     try {
       await this.#log.reserve(bytes);
     } catch (error) {
-      if (!isNoSpace(error)) throw error;
+      if (!isDiskFullError(error)) throw error;
       this.#proposals.refuseQueued("NoSpace");
     }
   }

@@ -13,7 +13,7 @@ import type {
 import { Consensus } from "./consensus.ts";
 import type {
   ConsensusHost,
-  ConsensusStart,
+  ConsensusInitialState,
   RecoveredLog,
   ConsensusHostEvents,
   ConsensusStatus,
@@ -83,7 +83,7 @@ export class LocalConsensus implements ConsensusHost {
     return { identity, firstIndex: entries[0]?.index, lastIndex: entries.at(-1)?.index, snapshotIndex, isTorn };
   }
 
-  async start(start: ConsensusStart, events: ConsensusHostEvents): Promise<void> {
+  async start(start: ConsensusInitialState, events: ConsensusHostEvents): Promise<void> {
     const { identity, snapshot } = start;
     this.#wal ??= await Wal.create(this.#walOptions, identity);
     const contents =
@@ -134,7 +134,7 @@ export class LocalConsensus implements ConsensusHost {
    * Writes the bootstrap entry with the initial configuration, which is identical on all founding members. It is
    * written whenever the log is empty, which covers a crash during bootstrap.
    */
-  async #writeInitialMembers({ identity, initialMembers }: ConsensusStart): Promise<WalContents | undefined> {
+  async #writeInitialMembers({ identity, initialMembers }: ConsensusInitialState): Promise<WalContents | undefined> {
     const contents = this.#contents;
     const isNew = contents === undefined || (contents.hardState.term === 0 && contents.entries.length === 0);
     if (!isNew || identity.joined === undefined || initialMembers === undefined) return undefined;

@@ -2,11 +2,11 @@
 import { assert } from "#lib/base/index.ts";
 import type { Cancel, World } from "#lib/base/index.ts";
 import type { Entry } from "#store/raft/index.ts";
-import { isNoSpace } from "../log/disk.ts";
+import { isDiskFullError } from "../log/disk.ts";
 import type { SpaceReserve } from "../log/space-reserve.ts";
 import { encodeConfiguration, entryOverheadBytes } from "../log/wal.ts";
 import type { Wal } from "../log/wal.ts";
-import { reserveFillMs, spaceRetryMs } from "./timing.ts";
+import { spaceReserveRefillMs, diskFullRetryMs } from "./timing.ts";
 
 /**
  * Which writes a single member accepts. On a full disk it uses its reserve, at first for updates and deletions, and
@@ -84,7 +84,7 @@ export class LogWriter {
         this.#isOutOfSpace &&= reserve !== undefined;
         return;
       } catch (error) {
-        if (!isNoSpace(error)) throw error;
+        if (!isDiskFullError(error)) throw error;
         if (!this.#isOutOfSpace) world.log.warn("the disk is full; the log is using its reserved space");
         let isExtended: boolean | undefined;
         try {
@@ -111,7 +111,7 @@ export class LogWriter {
       this.#cancelFill = undefined;
       if (!isFull && !isClosed()) this.#fillReserveLater();
     };
-    this.#cancelFill = world.clock.after(reserveFillMs, () => void fill());
+    this.#cancelFill = world.clock.after(spaceReserveRefillMs, () => void fill());
   }
 
   /**
@@ -129,10 +129,10 @@ export class LogWriter {
       try {
         await this.reserve(bytes);
       } catch (error) {
-        if (!isNoSpace(error)) throw error;
+        if (!isDiskFullError(error)) throw error;
         if (entries.length === 0 && wal.hasSpareSpace) return;
         if (!isWaiting) world.log.warn("no disk space for the log; waiting for free space");
-        await new Promise<void>((resolve) => world.clock.after(spaceRetryMs, resolve));
+        await new Promise<void>((resolve) => world.clock.after(diskFullRetryMs, resolve));
       }
     }
   }
@@ -143,7 +143,7 @@ export class LogWriter {
       await this.#options.wal.dropUpTo(index);
     } catch (error) {
       // With no space for a new segment, the current one stays in use. The next snapshot retries.
-      if (!isNoSpace(error)) throw error;
+      if (!isDiskFullError(error)) throw error;
     }
   }
 }

@@ -17,9 +17,9 @@ export const entryRetentionTicks = 600;
 /** How long shutdown waits for a leadership transfer. */
 export const transferTimeoutMs = 1_500;
 /** Delay between attempts to allocate space on a full disk. */
-export const spaceRetryMs = 1_000;
+export const diskFullRetryMs = 1_000;
 /** Delay before filling the disk reserve, and between attempts. */
-export const reserveFillMs = 5_000;
+export const spaceReserveRefillMs = 5_000;
 /** Approximate maximum size of the entries in one log frame. */
 export const frameSizeMaxBytes = 8 * 1024 * 1024;
 /** Approximate maximum size of the entries in one message. */

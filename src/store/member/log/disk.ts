@@ -48,6 +48,6 @@ export class DiskError extends Error {
   }
 }
 
-export function isNoSpace(error: unknown): boolean {
+export function isDiskFullError(error: unknown): boolean {
   return error instanceof DiskError && error.type === "NoSpace";
 }

@@ -4,7 +4,7 @@ import * as fs from "node:fs";
 import { makeDirectorySync, syncDirectorySync } from "#lib/base/io.ts";
 import { DiskError } from "./disk.ts";
 import type { Disk, DiskErrorType, DiskFile, DiskLock } from "./disk.ts";
-import type { SyncTimes } from "./sync-times.ts";
+import type { FsyncDurations } from "./sync-times.ts";
 
 /** Smaller writes are synchronous, because they only go to the page cache. Larger ones use the thread pool. */
 const directWriteMaxBytes = 256 * 1024;
@@ -19,7 +19,7 @@ export interface FileDiskOptions {
    */
   readonly syncsInline?: boolean;
   /** Records the duration of each file sync. */
-  readonly syncTimes?: SyncTimes;
+  readonly syncTimes?: FsyncDurations;
 }
 
 export function createFileDisk({ syncsInline = false, syncTimes }: FileDiskOptions = {}): Disk {
@@ -48,7 +48,7 @@ function readBootId(): string {
 
 interface Pace {
   readonly syncsInline: boolean;
-  readonly syncTimes: SyncTimes | undefined;
+  readonly syncTimes: FsyncDurations | undefined;
   lastSyncMs: number;
 }
 

@@ -82,7 +82,7 @@ export function findLaterFrame(
 }
 
 /** Returns the sequence number of the frame at an offset that `findLaterFrame` has returned. */
-export const sequenceAt = (bytes: Uint8Array, offset: number): number => readHeader(bytes, offset)!.sequence;
+export const frameSequenceAt = (bytes: Uint8Array, offset: number): number => readHeader(bytes, offset)!.sequence;
 
 interface Header {
   readonly length: number;

@@ -2,7 +2,7 @@
 import type { Entry } from "#store/raft/index.ts";
 import type { Disk } from "./disk.ts";
 import { describeCorruption, readFileHeader } from "./file-header.ts";
-import { findLaterFrame, readFrame, sequenceAt } from "./frame.ts";
+import { findLaterFrame, readFrame, frameSequenceAt } from "./frame.ts";
 import type { MemberIdentity } from "./identity.ts";
 import { type FrameContents, decodeWalFrame, walSegmentPattern } from "./wal.ts";
 
@@ -93,6 +93,6 @@ function* framesOf(
     if (later === undefined) return;
     if (offset > 0) damage.push(`${path} is damaged between byte ${offset} and byte ${later}`);
     offset = later;
-    sequence = sequenceAt(bytes, later);
+    sequence = frameSequenceAt(bytes, later);
   }
 }

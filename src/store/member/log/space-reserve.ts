@@ -4,7 +4,7 @@
  */
 import { Semaphore } from "#lib/base/index.ts";
 import type { Disk } from "./disk.ts";
-import { isNoSpace } from "./disk.ts";
+import { isDiskFullError } from "./disk.ts";
 
 export interface SpaceReserveOptions {
   readonly disk: Disk;
@@ -47,7 +47,7 @@ export class SpaceReserve {
         await this.#grow(names.includes(name));
         return true;
       } catch (error) {
-        if (isNoSpace(error)) return false;
+        if (isDiskFullError(error)) return false;
         throw error;
       }
     });

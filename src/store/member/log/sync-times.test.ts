@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
-import { SyncTimes } from "./sync-times.ts";
+import { FsyncDurations } from "./sync-times.ts";
 
 const minute = 60_000;
 
-function after(...syncs: readonly (readonly [nowMs: number, tookMs: number])[]): SyncTimes {
-  const writer = new SyncTimes();
+function after(...syncs: readonly (readonly [nowMs: number, tookMs: number])[]): FsyncDurations {
+  const writer = new FsyncDurations();
   for (const [nowMs, tookMs] of syncs) writer.end({ nowMs, tookMs });
-  return new SyncTimes(writer.buffer);
+  return new FsyncDurations(writer.buffer);
 }
 
 test("the histogram counts each fsync in every bucket at or above its duration", () => {

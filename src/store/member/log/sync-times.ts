@@ -21,7 +21,7 @@ const averageMsMax = 200;
 /** Approximate window of the moving average, in syncs. */
 const averagedSyncs = 32;
 
-export class SyncTimes {
+export class FsyncDurations {
   readonly buffer: SharedArrayBuffer;
   readonly #values: Float64Array;
 

@@ -10,7 +10,7 @@ import { ThreadClient } from "./thread-client.ts";
 import { deserializeThreadError } from "./thread-messages.ts";
 import type { ThreadPort, SerializedThreadError, ThreadMessage } from "./thread-messages.ts";
 import type { PeerTraffic, TlsPeersOptions } from "../peers/tls-peers.ts";
-import { SlicedDelivery } from "./sliced-delivery.ts";
+import { TimeSlicedDelivery } from "./sliced-delivery.ts";
 
 export interface ThreadSetup {
   readonly directory: string;
@@ -18,7 +18,7 @@ export interface ThreadSetup {
   /** See MemberOptions. */
   readonly reserveBytes?: number;
   readonly logLevel: LogLevel;
-  /** Buffer of the `SyncTimes` that records the log's fsync latency. */
+  /** Buffer of the `FsyncDurations` that records the log's fsync latency. */
   readonly syncTimes?: SharedArrayBuffer;
   /** Absent for a member that cannot have peers. */
   readonly peers?: Omit<TlsPeersOptions, "world">;
@@ -67,7 +67,7 @@ export function startConsensusThread(setup: ThreadSetup): Promise<ConsensusThrea
           onMessage: () => {},
         };
         client = new ThreadClient(port, () => worker.terminate(), setImmediate);
-        const delivery = new SlicedDelivery<ThreadMessage>({
+        const delivery = new TimeSlicedDelivery<ThreadMessage>({
           handle: (message) => port.onMessage(message),
           nowMs: () => performance.now(),
           afterOthers: setImmediate,

@@ -1,10 +1,10 @@
 /** Entry point of the consensus thread, which owns the log and peer connections. Started by consensus-thread.ts. */
 import { writeSync } from "node:fs";
-import { LoopLag } from "#lib/metrics/index.ts";
+import { EventLoopLag } from "#lib/metrics/index.ts";
 import { collectGarbageWhenIdle, createSystemWorld, createTextLogger, systemClock } from "#lib/base/io.ts";
 import type { ThreadSetup, ThreadSetupResponse } from "./consensus-thread.ts";
 import { createFileDisk } from "../log/file-disk.ts";
-import { SyncTimes } from "../log/sync-times.ts";
+import { FsyncDurations } from "../log/sync-times.ts";
 import { LocalConsensus } from "../consensus/local-consensus.ts";
 import { serializeThreadError } from "./thread-messages.ts";
 import type { ThreadPort, ThreadMessage } from "./thread-messages.ts";
@@ -30,10 +30,10 @@ function begin({ directory, logLevel, syncTimes, peers: peerOptions, ...sizes }:
     onMessage: () => {},
   };
   const peers = peerOptions === undefined ? undefined : createPeerTransport({ world, ...peerOptions });
-  const lag = new LoopLag(world.clock);
+  const lag = new EventLoopLag(world.clock);
   lag.start();
   collectGarbageWhenIdle();
-  const disk = createFileDisk({ syncsInline: true, syncTimes: new SyncTimes(syncTimes) });
+  const disk = createFileDisk({ syncsInline: true, syncTimes: new FsyncDurations(syncTimes) });
   const { segmentSizeBytes, reserveBytes } = sizes;
   const common = { world, disk, directory, peers, onCrashPoint: () => {} };
   const host = new LocalConsensus({ ...common, segmentSizeBytes, reserveBytes });

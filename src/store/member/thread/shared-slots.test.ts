@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { freeSlot, SharedSlots, slotBytesMax } from "./shared-slots.ts";
+import { freeSlot, SharedMemorySlots, slotBytesMax } from "./shared-slots.ts";
 
 test("a message stays in its shared memory slot until it is freed", () => {
-  const slots = new SharedSlots();
+  const slots = new SharedMemorySlots();
   const buffers: Uint8Array[] = [];
   for (let slot = slots.put(Uint8Array.of(0)); slot !== undefined; slot = slots.put(Uint8Array.of(buffers.length))) {
     buffers.push(slot);
@@ -18,7 +18,7 @@ test("a message stays in its shared memory slot until it is freed", () => {
 
 test("an oversized message is not allocated a shared memory slot", () => {
   const bytes = new Uint8Array(slotBytesMax + 1);
-  const slots = new SharedSlots();
+  const slots = new SharedMemorySlots();
   expect(slots.put(bytes)).toBeUndefined();
   freeSlot(bytes);
   expect(slots.put(bytes.subarray(1))).toHaveLength(slotBytesMax);

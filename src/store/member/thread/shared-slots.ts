@@ -9,7 +9,7 @@ const slotCount = 8;
 /** Size of the header: one flag per slot, which is 1 while the slot is in use. */
 const headBytes = slotCount * Int32Array.BYTES_PER_ELEMENT;
 
-export class SharedSlots {
+export class SharedMemorySlots {
   readonly #memory = new SharedArrayBuffer(headBytes + slotCount * slotBytesMax);
   readonly #taken = new Int32Array(this.#memory, 0, slotCount);
 

@@ -1,16 +1,16 @@
 import { expect, test } from "bun:test";
-import { SlicedDelivery, sliceMsMax } from "./sliced-delivery.ts";
+import { TimeSlicedDelivery, timeSliceMsMax } from "./sliced-delivery.ts";
 
 test("delivering a burst of messages yields to the event loop, and none is lost or reordered", () => {
   let nowMs = 0;
   const ends: (() => void)[] = [];
   const handled: number[] = [];
-  const delivery = new SlicedDelivery<number>({
+  const delivery = new TimeSlicedDelivery<number>({
     nowMs: () => nowMs,
     afterOthers: (callback) => void ends.push(callback),
     handle: (message) => {
       handled.push(message);
-      nowMs += sliceMsMax - 1;
+      nowMs += timeSliceMsMax - 1;
     },
   });
   for (let message = 1; message <= 5; message++) delivery.deliver(message);

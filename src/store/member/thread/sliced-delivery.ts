@@ -1,9 +1,9 @@
 /**
  * Delivers another thread's messages in time slices, so that timers and sockets are not starved. Bun keeps delivering
  * messages for as long as any are pending. Under a steady write load each message triggers the next, so no timer would
- * ever run. A slice therefore ends after `sliceMsMax`, and later messages wait for the next event loop turn.
+ * ever run. A slice therefore ends after `timeSliceMsMax`, and later messages wait for the next event loop turn.
  */
-export interface SlicedDeliveryOptions<T> {
+export interface TimeSlicedDeliveryOptions<T> {
   readonly handle: (message: T) => void;
   readonly nowMs: () => number;
   /** Schedules a callback to run after timers and sockets, like `setImmediate`. */
@@ -11,15 +11,15 @@ export interface SlicedDeliveryOptions<T> {
 }
 
 /** Maximum slice duration, which bounds how long one slice delays a timer. */
-export const sliceMsMax = 5;
+export const timeSliceMsMax = 5;
 
-export class SlicedDelivery<T> {
-  readonly #options: SlicedDeliveryOptions<T>;
+export class TimeSlicedDelivery<T> {
+  readonly #options: TimeSlicedDeliveryOptions<T>;
   #waiting: T[] = [];
   /** Undefined between slices. */
   #sliceStartMs: number | undefined;
 
-  constructor(options: SlicedDeliveryOptions<T>) {
+  constructor(options: TimeSlicedDeliveryOptions<T>) {
     this.#options = options;
   }
 
@@ -30,7 +30,7 @@ export class SlicedDelivery<T> {
       this.#sliceStartMs = nowMs;
       this.#options.afterOthers(() => this.#startSlice());
     }
-    if (this.#waiting.length > 0 || nowMs - this.#sliceStartMs > sliceMsMax) this.#waiting.push(message);
+    if (this.#waiting.length > 0 || nowMs - this.#sliceStartMs > timeSliceMsMax) this.#waiting.push(message);
     else this.#options.handle(message);
   }
 

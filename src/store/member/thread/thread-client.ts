@@ -12,7 +12,7 @@ import type {
 import { ByteWriter } from "../bytes.ts";
 import type {
   ConsensusHost,
-  ConsensusStart,
+  ConsensusInitialState,
   RecoveredLog,
   ConsensusHostEvents,
   ConsensusStatus,
@@ -22,9 +22,9 @@ import type {
 import type { AcceptedWrites } from "../consensus/log-writer.ts";
 import { initialConfiguration } from "../log/identity.ts";
 import type { PeerTls } from "../peers/peer-connection.ts";
-import { SharedSlots, slotBytesMax } from "./shared-slots.ts";
+import { SharedMemorySlots, slotBytesMax } from "./shared-slots.ts";
 import { ThreadCalls } from "./thread-calls.ts";
-import { decodeCommitted, writeProposal } from "./thread-codec.ts";
+import { decodeCommittedEntries, writeProposal } from "./thread-codec.ts";
 import { deserializeThreadError } from "./thread-messages.ts";
 import type { ThreadPort, ThreadCall, ThreadEvent, ThreadMessage, ThreadStatus } from "./thread-messages.ts";
 import type { PeerTraffic } from "../peers/tls-peers.ts";
@@ -63,7 +63,7 @@ export class ThreadClient implements ConsensusHost {
   #snapshotsTaken = 0;
   /** Proposals to send as one batch at the end of this event loop turn. */
   readonly #proposals = new ByteWriter(slotBytesMax);
-  readonly #slots = new SharedSlots();
+  readonly #slots = new SharedMemorySlots();
   #read: number | undefined;
   #nextRead = 1;
   #isFlushScheduled = false;
@@ -84,7 +84,7 @@ export class ThreadClient implements ConsensusHost {
     return (await this.#calls.call({ type: "open" })) as RecoveredLog | undefined;
   }
 
-  async start(start: ConsensusStart, events: ConsensusHostEvents): Promise<void> {
+  async start(start: ConsensusInitialState, events: ConsensusHostEvents): Promise<void> {
     this.#events = events;
     this.#memberId = start.identity.memberId;
     this.#configuration = start.snapshot?.configuration ?? initialConfiguration(start.identity);
@@ -239,7 +239,7 @@ export class ThreadClient implements ConsensusHost {
     const events = this.#events!;
     switch (event.type) {
       case "committed":
-        return events.onCommitted(decodeCommitted(event.bytes));
+        return events.onCommitted(decodeCommittedEntries(event.bytes));
       case "read":
         return events.onRead(event.read, event.index);
       case "refused":

@@ -34,7 +34,7 @@ const hasOrigin = 1;
 const hasConfiguration = 2;
 
 /** Leaves out the data of this member's own proposals, which the member still has. */
-export function encodeCommitted(entries: readonly CommittedEntry[]): Uint8Array {
+export function encodeCommittedEntries(entries: readonly CommittedEntry[]): Uint8Array {
   const writer = new ByteWriter(Math.max(256, entries.length * 64));
   for (const { index, term, data, configuration, origin, proposal } of entries) {
     writer.byte((origin === undefined ? 0 : hasOrigin) | (configuration === undefined ? 0 : hasConfiguration));
@@ -49,7 +49,7 @@ export function encodeCommitted(entries: readonly CommittedEntry[]): Uint8Array 
 }
 
 /** The returned data are views into `bytes`. */
-export function decodeCommitted(bytes: Uint8Array): readonly CommittedEntry[] {
+export function decodeCommittedEntries(bytes: Uint8Array): readonly CommittedEntry[] {
   const reader = new ByteReader(bytes);
   const entries: CommittedEntry[] = [];
   while (!reader.isAtEnd) {

@@ -8,7 +8,12 @@ import type {
   SnapshotMeta,
 } from "#store/raft/index.ts";
 import type { ProposalErrorReason } from "../consensus/events.ts";
-import type { ConsensusStart, ConsensusStatus, MemberMessage, SnapshotMessage } from "../consensus/consensus-host.ts";
+import type {
+  ConsensusInitialState,
+  ConsensusStatus,
+  MemberMessage,
+  SnapshotMessage,
+} from "../consensus/consensus-host.ts";
 import type { AcceptedWrites } from "../consensus/log-writer.ts";
 import { DiskError } from "../log/disk.ts";
 import type { DiskErrorType } from "../log/disk.ts";
@@ -24,7 +29,7 @@ export interface ThreadPort {
 /** Requests. The response carries the same ID. */
 export type ThreadCall =
   | { readonly type: "open" }
-  | { readonly type: "start"; readonly start: ConsensusStart }
+  | { readonly type: "start"; readonly start: ConsensusInitialState }
   | { readonly type: "changeMembership"; readonly target: Membership }
   | { readonly type: "offerSnapshot"; readonly from: MemberId; readonly message: SnapshotMessage }
   | { readonly type: "close" }

@@ -1,13 +1,13 @@
 /** The consensus thread's side of the interface to the member. Events are batched once per event loop turn. */
 import { type Cancel, type Clock, repeat } from "#lib/base/index.ts";
-import type { LoopLag } from "#lib/metrics/index.ts";
+import type { EventLoopLag } from "#lib/metrics/index.ts";
 import { type Configuration, type FollowerStatus, isVoter } from "#store/raft/index.ts";
 import type { ConsensusHost, ConsensusHostEvents } from "../consensus/consensus-host.ts";
 import type { TlsPeers } from "../peers/tls-peers.ts";
 import type { SavedSession } from "../consensus/sessions.ts";
 import { freeSlot } from "./shared-slots.ts";
 import { ThreadCalls } from "./thread-calls.ts";
-import { encodeCommitted, readProposals } from "./thread-codec.ts";
+import { encodeCommittedEntries, readProposals } from "./thread-codec.ts";
 import { serializeThreadError } from "./thread-messages.ts";
 import type { ThreadPort, ThreadCall, ThreadEvent, ThreadMessage } from "./thread-messages.ts";
 import { Watchdog, type WatchdogAction, watchdogTickMs } from "./watchdog.ts";
@@ -16,7 +16,7 @@ export interface ThreadServerOptions {
   readonly port: ThreadPort;
   readonly host: ConsensusHost;
   readonly clock: Clock;
-  readonly lag: LoopLag;
+  readonly lag: EventLoopLag;
   readonly peers: Pick<TlsPeers, "reload" | "setAlternatives" | "traffic"> | undefined;
   /** Called while the member's thread is unresponsive. For `abort`, it must terminate the process. */
   readonly onHang?: (action: Extract<WatchdogAction, "handOver" | "abort">) => void;
@@ -124,7 +124,7 @@ export class ThreadServer {
   #hostEvents(): ConsensusHostEvents {
     return {
       onCommitted: (entries) => {
-        const bytes = encodeCommitted(entries);
+        const bytes = encodeCommittedEntries(entries);
         this.#transfer.push(bytes.buffer as ArrayBuffer);
         this.#tell({ type: "committed", bytes });
       },

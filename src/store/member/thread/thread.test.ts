@@ -11,7 +11,7 @@ import { CorruptionError } from "../log/identity.ts";
 import { openMember } from "../open-member.ts";
 import type { Member } from "../member.ts";
 import { ThreadClient } from "./thread-client.ts";
-import { decodeCommitted, encodeCommitted, readProposals, writeProposal } from "./thread-codec.ts";
+import { decodeCommittedEntries, encodeCommittedEntries, readProposals, writeProposal } from "./thread-codec.ts";
 import type { ThreadPort, ThreadMessage } from "./thread-messages.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
 
@@ -48,7 +48,7 @@ test("committed entries round-trip, except for the data of the member's own prop
   fc.assert(
     fc.property(fc.array(entry), (entries) => {
       const expected = entries.map((each) => (each.proposal === 0 ? each : { ...each, data: new Uint8Array(0) }));
-      expect(decodeCommitted(encodeCommitted(entries))).toEqual(expected);
+      expect(decodeCommittedEntries(encodeCommittedEntries(entries))).toEqual(expected);
     }),
   );
 });

@@ -1,5 +1,5 @@
 import { kinds } from "#api/index.ts";
-import { createKeyRequest } from "#lib/pki/index.ts";
+import { generateKeyAndCsr } from "#lib/pki/index.ts";
 import { testCaCertificate } from "#test/support/test-ca.ts";
 import type { KindSample } from "./sample.ts";
 
@@ -58,7 +58,7 @@ export const certificateSamples: readonly KindSample[] = [
         nodeUID: "2",
         serviceAccountName: "s",
         serviceAccountUID: "3",
-        stubPKCS10Request: (await createKeyRequest("ECDSAP256")).request.toBase64(),
+        stubPKCS10Request: (await generateKeyAndCsr("ECDSAP256")).request.toBase64(),
       },
     },
     status: {

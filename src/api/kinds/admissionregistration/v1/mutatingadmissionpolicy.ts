@@ -4,7 +4,7 @@ import { invalidValue, notSupported, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { MutatingAdmissionPolicy, Mutation } from "#api/types/admissionregistration.v1.ts";
-import { defaultPolicy, paramKindText, validateMutatedOperations, validatePolicy } from "./policies.ts";
+import { setAdmissionPolicyDefaults, formatParamKind, validateMutatedOperations, validatePolicy } from "./policies.ts";
 import { reinvocationPolicies } from "./rules.ts";
 
 export const mutatingAdmissionPolicies = defineResource<MutatingAdmissionPolicy>({
@@ -17,7 +17,7 @@ export const mutatingAdmissionPolicies = defineResource<MutatingAdmissionPolicy>
   allowsUnconditionalUpdate: false,
   hasGeneration: true,
   defaults: ({ spec }) => {
-    if (spec) defaultPolicy(spec);
+    if (spec) setAdmissionPolicyDefaults(spec);
   },
   validate: ({ spec }) => {
     const mutations = spec?.mutations ?? [];
@@ -34,7 +34,7 @@ export const mutatingAdmissionPolicies = defineResource<MutatingAdmissionPolicy>
   columns: [
     nameColumn,
     numberColumn("Mutations", "Number of mutations", ({ spec }) => spec?.mutations?.length ?? 0),
-    textColumn("ParamKind", "Kind of the parameters", ({ spec }) => paramKindText(spec?.paramKind)),
+    textColumn("ParamKind", "Kind of the parameters", ({ spec }) => formatParamKind(spec?.paramKind)),
     ageColumn,
   ],
 });

@@ -1,7 +1,7 @@
 import { defineResource } from "../../resource-definition.ts";
 import type { MutatingAdmissionPolicyBinding } from "#api/types/admissionregistration.v1.ts";
 import {
-  defaultPolicyBinding,
+  setPolicyBindingDefaults,
   policyBindingColumns,
   validateMutatedOperations,
   validatePolicyBinding,
@@ -17,7 +17,7 @@ export const mutatingAdmissionPolicyBindings = defineResource<MutatingAdmissionP
   allowsUnconditionalUpdate: false,
   hasGeneration: true,
   defaults: ({ spec }) => {
-    if (spec) defaultPolicyBinding(spec);
+    if (spec) setPolicyBindingDefaults(spec);
   },
   validate: ({ spec }) => validatePolicyBinding(spec ?? {}, "spec"),
   validateCreate: ({ spec }) => validateMutatedOperations("spec.matchResources", spec?.matchResources),

@@ -2,7 +2,7 @@ import { validateOptionalOneOf } from "#api/meta/checks.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { MutatingWebhookConfiguration } from "#api/types/admissionregistration.v1.ts";
 import { reinvocationPolicies } from "./rules.ts";
-import { defaultWebhook, validateWebhooks, webhookColumns } from "./webhooks.ts";
+import { setWebhookDefaults, validateWebhooks, webhookColumns } from "./webhooks.ts";
 
 export const mutatingWebhookConfigurations = defineResource<MutatingWebhookConfiguration>({
   group: "admissionregistration.k8s.io",
@@ -15,7 +15,7 @@ export const mutatingWebhookConfigurations = defineResource<MutatingWebhookConfi
   hasGeneration: true,
   defaults: ({ webhooks }) => {
     for (const webhook of webhooks ?? []) {
-      defaultWebhook(webhook);
+      setWebhookDefaults(webhook);
       webhook.reinvocationPolicy ??= "Never";
     }
   },

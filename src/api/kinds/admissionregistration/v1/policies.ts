@@ -4,7 +4,7 @@
  */
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { validateDns1123Subdomain } from "#api/meta/checks.ts";
-import { invalidEach } from "#api/meta/checks.ts";
+import { toInvalidFieldErrors } from "#api/meta/checks.ts";
 import { formatLabelSelector, validateLabelSelector } from "#api/meta/labels.ts";
 import { checkDns1035Label, checkDns1123Subdomain, checkPathSegment } from "#api/meta/names.ts";
 import type { KubeObject } from "#api/meta/object.ts";
@@ -18,7 +18,12 @@ import type {
   ParamRef,
   Variable,
 } from "#api/types/admissionregistration.v1.ts";
-import { defaultMatchResources, failurePolicies, validateMatchConditions, validateMatchResources } from "./rules.ts";
+import {
+  setMatchResourcesDefaults,
+  failurePolicies,
+  validateMatchConditions,
+  validateMatchResources,
+} from "./rules.ts";
 
 interface PolicySpec {
   failurePolicy?: "Fail" | "Ignore";
@@ -28,9 +33,9 @@ interface PolicySpec {
   variables?: Variable[];
 }
 
-export function defaultPolicy(spec: PolicySpec): void {
+export function setAdmissionPolicyDefaults(spec: PolicySpec): void {
   spec.failurePolicy ??= "Fail";
-  defaultMatchResources(spec.matchConstraints);
+  setMatchResourcesDefaults(spec.matchConstraints);
 }
 
 export function validatePolicy(spec: PolicySpec, path: string): FieldError[] {
@@ -101,8 +106,8 @@ interface BindingSpec {
   matchResources?: MatchResources;
 }
 
-export function defaultPolicyBinding(spec: BindingSpec): void {
-  defaultMatchResources(spec.matchResources);
+export function setPolicyBindingDefaults(spec: BindingSpec): void {
+  setMatchResourcesDefaults(spec.matchResources);
 }
 
 export function validatePolicyBinding(
@@ -124,7 +129,7 @@ function validateParamRef(
   const exclusive = "name and selector are mutually exclusive";
   const errors: FieldError[] = [];
   if (name !== "") {
-    errors.push(...invalidEach(`${path}.name`, name, checkPathSegment(name)));
+    errors.push(...toInvalidFieldErrors(`${path}.name`, name, checkPathSegment(name)));
     if (selector) errors.push(forbiddenField(`${path}.name`, exclusive));
   }
   if (selector) {
@@ -138,7 +143,7 @@ function validateParamRef(
   return errors;
 }
 
-export function paramKindText(kind: ParamKind | undefined): string {
+export function formatParamKind(kind: ParamKind | undefined): string {
   return kind ? `${kind.apiVersion ?? ""}/${kind.kind ?? ""}` : "<unset>";
 }
 

@@ -19,18 +19,18 @@ const operations = ["*", "CONNECT", "CREATE", "DELETE", "UPDATE"];
 const scopes = ["*", "Cluster", "Namespaced"];
 const matchConditionsMax = 64;
 
-export function defaultAdmissionRules(rules: readonly RuleWithOperations[] | undefined): void {
+export function setAdmissionRuleDefaults(rules: readonly RuleWithOperations[] | undefined): void {
   for (const rule of rules ?? []) rule.scope ??= "*";
 }
 
 /** Policies and their bindings share these defaults. */
-export function defaultMatchResources(resources: MatchResources | undefined): void {
+export function setMatchResourcesDefaults(resources: MatchResources | undefined): void {
   if (!resources) return;
   resources.matchPolicy ??= "Equivalent";
   resources.namespaceSelector ??= {};
   resources.objectSelector ??= {};
-  defaultAdmissionRules(resources.resourceRules);
-  defaultAdmissionRules(resources.excludeResourceRules);
+  setAdmissionRuleDefaults(resources.resourceRules);
+  setAdmissionRuleDefaults(resources.excludeResourceRules);
 }
 
 export function validateAdmissionRules(rules: readonly RuleWithOperations[] | undefined, path: string): FieldError[] {

@@ -11,7 +11,7 @@ import type {
   ValidatingAdmissionPolicySpec,
   Validation,
 } from "#api/types/admissionregistration.v1.ts";
-import { defaultPolicy, paramKindText, validatePolicy } from "./policies.ts";
+import { setAdmissionPolicyDefaults, formatParamKind, validatePolicy } from "./policies.ts";
 
 const auditAnnotationsMax = 20;
 const valueExpressionLengthMax = 5 * 1024;
@@ -27,7 +27,7 @@ export const validatingAdmissionPolicies = defineResource<ValidatingAdmissionPol
   subresources: [statusSubresource("ValidatingAdmissionPolicy")],
   hasGeneration: true,
   defaults: ({ spec }) => {
-    if (spec) defaultPolicy(spec);
+    if (spec) setAdmissionPolicyDefaults(spec);
   },
   ...statusOnlyStrategy,
   prepareForCreate: initialStatus({}),
@@ -42,7 +42,7 @@ export const validatingAdmissionPolicies = defineResource<ValidatingAdmissionPol
   columns: [
     nameColumn,
     numberColumn("Validations", "Number of validations", ({ spec }) => spec?.validations?.length ?? 0),
-    textColumn("ParamKind", "Kind of the parameters", ({ spec }) => paramKindText(spec?.paramKind)),
+    textColumn("ParamKind", "Kind of the parameters", ({ spec }) => formatParamKind(spec?.paramKind)),
     ageColumn,
   ],
 });

@@ -3,7 +3,7 @@ import { duplicate, invalidValue, notSupported, required } from "#api/meta/statu
 import type { FieldError } from "#api/meta/status.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { ValidatingAdmissionPolicyBinding } from "#api/types/admissionregistration.v1.ts";
-import { defaultPolicyBinding, policyBindingColumns, validatePolicyBinding } from "./policies.ts";
+import { setPolicyBindingDefaults, policyBindingColumns, validatePolicyBinding } from "./policies.ts";
 
 export const validatingAdmissionPolicyBindings = defineResource<ValidatingAdmissionPolicyBinding>({
   group: "admissionregistration.k8s.io",
@@ -15,7 +15,7 @@ export const validatingAdmissionPolicyBindings = defineResource<ValidatingAdmiss
   allowsUnconditionalUpdate: false,
   hasGeneration: true,
   defaults: ({ spec }) => {
-    if (spec) defaultPolicyBinding(spec);
+    if (spec) setPolicyBindingDefaults(spec);
   },
   validate: ({ spec }) => [
     ...validatePolicyBinding(spec ?? {}, "spec"),

@@ -1,6 +1,6 @@
 import { defineResource } from "../../resource-definition.ts";
 import type { ValidatingWebhookConfiguration } from "#api/types/admissionregistration.v1.ts";
-import { defaultWebhook, validateWebhooks, webhookColumns } from "./webhooks.ts";
+import { setWebhookDefaults, validateWebhooks, webhookColumns } from "./webhooks.ts";
 
 export const validatingWebhookConfigurations = defineResource<ValidatingWebhookConfiguration>({
   group: "admissionregistration.k8s.io",
@@ -11,7 +11,7 @@ export const validatingWebhookConfigurations = defineResource<ValidatingWebhookC
   namespaced: false,
   allowsUnconditionalUpdate: false,
   hasGeneration: true,
-  defaults: ({ webhooks }) => webhooks?.forEach(defaultWebhook),
+  defaults: ({ webhooks }) => webhooks?.forEach(setWebhookDefaults),
   validate: ({ webhooks }) => validateWebhooks(webhooks),
   columns: webhookColumns,
 });

@@ -11,7 +11,7 @@ import { validateWebhookClient } from "#api/meta/validate-webhook.ts";
 import type { TableColumn } from "../../resource-definition.ts";
 import type { MutatingWebhook, ValidatingWebhook } from "#api/types/admissionregistration.v1.ts";
 import {
-  defaultAdmissionRules,
+  setAdmissionRuleDefaults,
   failurePolicies,
   matchPolicies,
   validateMatchConditions,
@@ -24,14 +24,14 @@ const reviewVersions = ["v1", "v1beta1"];
 /** Webhooks with side effects cannot be called in a dry run, so v1 does not allow them. */
 const sideEffectClasses = ["None", "NoneOnDryRun"];
 
-export function defaultWebhook(webhook: ValidatingWebhook | MutatingWebhook): void {
+export function setWebhookDefaults(webhook: ValidatingWebhook | MutatingWebhook): void {
   webhook.failurePolicy ??= "Fail";
   webhook.matchPolicy ??= "Equivalent";
   webhook.namespaceSelector ??= {};
   webhook.objectSelector ??= {};
   webhook.timeoutSeconds ??= 10;
   if (webhook.clientConfig?.service) webhook.clientConfig.service.port ??= 443;
-  defaultAdmissionRules(webhook.rules);
+  setAdmissionRuleDefaults(webhook.rules);
 }
 
 export function validateWebhooks(webhooks: readonly (ValidatingWebhook | MutatingWebhook)[] | undefined): FieldError[] {

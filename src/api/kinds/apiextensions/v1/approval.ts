@@ -4,19 +4,19 @@ const policy = "see https://github.com/kubernetes/enhancements/pull/1111";
 
 export type ApprovalState = "approved" | "bypassed" | "invalid" | "missing";
 
-export interface Approval {
+export interface ApiApproval {
   readonly state: ApprovalState;
   readonly reason: string;
   readonly text: string;
 }
 
-export const approvalField = `metadata.annotations[${annotation}]`;
+export const apiApprovalFieldPath = `metadata.annotations[${annotation}]`;
 
 /** Returns undefined for groups that need no approval. */
-export function approvalOf(
+export function apiApprovalOf(
   group: string,
   annotations: Readonly<Record<string, string>> | undefined,
-): Approval | undefined {
+): ApiApproval | undefined {
   if (!/(^|\.)(k8s|kubernetes)\.io$/.test(group)) return undefined;
   const text = annotations?.[annotation] ?? "";
   const must = `protected groups must have approval annotation ${JSON.stringify(annotation)}`;

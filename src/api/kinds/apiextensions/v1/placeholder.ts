@@ -13,13 +13,13 @@ export const placeholderAnnotation = "kubun.dev/placeholder";
 export const placeholderVersion = ({ metadata }: Partial<KubeObject>): string | undefined =>
   metadata?.annotations?.[placeholderAnnotation];
 
-export const isPlaceholder = (definition: Partial<KubeObject>): boolean =>
+export const isPlaceholderCrd = (definition: Partial<KubeObject>): boolean =>
   placeholderVersion(definition) !== undefined && definition.metadata?.deletionTimestamp === undefined;
 
 /** Turns `next` into an ordinary CRD if a user changed a placeholder's spec. */
 export function unmarkEditedPlaceholder(next: CustomResourceDefinition, old: CustomResourceDefinition): void {
-  if (!isPlaceholder(old)) return;
-  const isNewPlaceholder = isPlaceholder(next) && placeholderVersion(next) !== placeholderVersion(old);
+  if (!isPlaceholderCrd(old)) return;
+  const isNewPlaceholder = isPlaceholderCrd(next) && placeholderVersion(next) !== placeholderVersion(old);
   if (isNewPlaceholder || equalJson(next.spec, old.spec)) return;
   const { metadata, spec, status } = next;
   delete metadata.annotations?.[placeholderAnnotation];
@@ -39,7 +39,7 @@ function ownsAnnotation({ fieldsV1 }: ManagedFieldsEntry): boolean {
 
 /** Warns if the new CRD does not serve the placeholder's storage version, which kubun's controllers read. */
 export function placeholderWarnings(next: CustomResourceDefinition, old: CustomResourceDefinition): string[] {
-  if (!isPlaceholder(old)) return [];
+  if (!isPlaceholderCrd(old)) return [];
   const used = old.spec.versions.find(({ storage }) => storage)?.name;
   if (next.spec.versions.some(({ name, served }) => name === used && served)) return [];
   return [`kubun ignores each ${old.spec.names.kind} until a definition that serves the version ${used} is installed`];

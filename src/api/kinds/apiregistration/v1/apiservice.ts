@@ -1,6 +1,6 @@
 /** An APIService maps an API group version to the Service that serves it. Without a Service, it is served locally. */
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { invalidEach, validateDns1123Subdomain, validateRequired } from "#api/meta/checks.ts";
+import { toInvalidFieldErrors, validateDns1123Subdomain, validateRequired } from "#api/meta/checks.ts";
 import { findCondition } from "#api/meta/conditions.ts";
 import { checkDns1035Label, checkPathSegment, checkPortNumber } from "#api/meta/names.ts";
 import { invalidValue, notSupported, required } from "#api/meta/status.ts";
@@ -79,7 +79,7 @@ function validateSpec(spec: APIServiceSpec, path: string): FieldError[] {
   else if (version !== "v1") {
     errors.push(required(`${path}.group`, "only v1 may have an empty group and it better be legacy kube"));
   }
-  errors.push(...invalidEach(`${path}.version`, version, checkDns1035Label(version)));
+  errors.push(...toInvalidFieldErrors(`${path}.version`, version, checkDns1035Label(version)));
   const inRange = (field: "groupPriorityMinimum" | "versionPriority", value: number, max: number) => {
     if (value > 0 && value <= max) return;
     errors.push(invalidValue(`${path}.${field}`, value, `must be positive and less than ${max}`));

@@ -13,7 +13,7 @@ import type {
   DaemonSetUpdateStrategy,
   RollingUpdateDaemonSet,
 } from "#api/types/apps.v1.ts";
-import { defaultPodTemplate } from "../../core/v1/pod/defaults.ts";
+import { setPodTemplateDefaults } from "../../core/v1/pod/defaults.ts";
 import { validateReplicatedTemplate } from "../../core/v1/pod/template.ts";
 import { templateWarnings } from "../../core/v1/pod/warnings.ts";
 import { comparableSelector, templateColumns, validateCollisionCount, validateNonEmptySelector } from "./replicas.ts";
@@ -102,7 +102,7 @@ function defaultSpec(spec: DaemonSetSpec): void {
     strategy.rollingUpdate = { maxUnavailable: 1, maxSurge: 0, ...strategy.rollingUpdate };
   }
   spec.revisionHistoryLimit ??= 10;
-  defaultPodTemplate(spec.template);
+  setPodTemplateDefaults(spec.template);
 }
 
 function templateGeneration({ metadata }: DaemonSet): number {

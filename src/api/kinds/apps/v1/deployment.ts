@@ -12,7 +12,7 @@ import {
   initialStatus,
 } from "../../resource-definition.ts";
 import type { Deployment, DeploymentSpec, DeploymentStrategy, RollingUpdateDeployment } from "#api/types/apps.v1.ts";
-import { defaultPodTemplate } from "../../core/v1/pod/defaults.ts";
+import { setPodTemplateDefaults } from "../../core/v1/pod/defaults.ts";
 import { validateReplicatedTemplate } from "../../core/v1/pod/template.ts";
 import { hostnameWarnings, templateWarnings } from "../../core/v1/pod/warnings.ts";
 import {
@@ -82,7 +82,7 @@ function defaults(deployment: Deployment): void {
   if (strategy.type === "RollingUpdate") {
     strategy.rollingUpdate = { ...defaultRollingUpdate, ...strategy.rollingUpdate };
   }
-  defaultPodTemplate((spec.template ??= {}));
+  setPodTemplateDefaults((spec.template ??= {}));
 }
 
 function validate(deployment: Deployment): FieldError[] {

@@ -3,7 +3,7 @@ import type { FieldError } from "#api/meta/status.ts";
 import { validateImmutable, validateNonnegative } from "#api/meta/validate-meta.ts";
 import { defineResource, separateStatusStrategy, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type { ReplicaSet, ReplicaSetSpec } from "#api/types/apps.v1.ts";
-import { defaultPodTemplate } from "../../core/v1/pod/defaults.ts";
+import { setPodTemplateDefaults } from "../../core/v1/pod/defaults.ts";
 import { validateReplicatedTemplate } from "../../core/v1/pod/template.ts";
 import { hostnameWarnings, templateWarnings } from "../../core/v1/pod/warnings.ts";
 import {
@@ -28,7 +28,7 @@ export const replicaSets = defineResource<ReplicaSet>({
   defaults: (replicaSet) => {
     const spec = (replicaSet.spec ??= {} as ReplicaSetSpec);
     spec.replicas ??= 1;
-    defaultPodTemplate(spec.template);
+    setPodTemplateDefaults(spec.template);
   },
   ...separateStatusStrategy,
   prepareForCreate: initialStatus({ replicas: 0 }),

@@ -1,6 +1,6 @@
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { validateAtMost100Percent, validateCountOrPercent, validateCounts, validateOneOf } from "#api/meta/checks.ts";
-import { invalidEach } from "#api/meta/checks.ts";
+import { toInvalidFieldErrors } from "#api/meta/checks.ts";
 import { semanticallyEqual } from "#api/meta/equality.ts";
 import { isZeroCount } from "#api/meta/intstr.ts";
 import { checkDns1123Label } from "#api/meta/names.ts";
@@ -14,9 +14,9 @@ import type {
   StatefulSetUpdateStrategy,
 } from "#api/types/apps.v1.ts";
 import type { PersistentVolumeClaim, PodTemplateSpec, Volume } from "#api/types/core.v1.ts";
-import { validateClaimSpec } from "../../core/v1/claim.ts";
-import { defaultClaim } from "../../core/v1/persistentvolumeclaim.ts";
-import { defaultPodTemplate } from "../../core/v1/pod/defaults.ts";
+import { validatePvcSpec } from "../../core/v1/claim.ts";
+import { setPvcDefaults } from "../../core/v1/persistentvolumeclaim.ts";
+import { setPodTemplateDefaults } from "../../core/v1/pod/defaults.ts";
 import { validateReplicatedTemplate } from "../../core/v1/pod/template.ts";
 import { templateWarnings } from "../../core/v1/pod/warnings.ts";
 import {
@@ -48,7 +48,9 @@ export const statefulSets = defineResource<StatefulSet>({
   prepareForCreate: initialStatus({ replicas: 0, availableReplicas: 0 }),
   validate,
   validateCreate: ({ spec }) =>
-    spec?.serviceName ? invalidEach("spec.serviceName", spec.serviceName, checkDns1123Label(spec.serviceName)) : [],
+    spec?.serviceName
+      ? toInvalidFieldErrors("spec.serviceName", spec.serviceName, checkDns1123Label(spec.serviceName))
+      : [],
   validateUpdate,
   validateStatusUpdate: ({ status = { replicas: 0 } }, old) => [
     ...validateReplicaCounts(status, {
@@ -101,11 +103,11 @@ function defaultSpec(spec: StatefulSetSpec): void {
   retention.whenScaled ||= "Retain";
   spec.replicas ??= 1;
   spec.revisionHistoryLimit ??= 10;
-  defaultPodTemplate(spec.template);
+  setPodTemplateDefaults(spec.template);
   for (const claim of spec.volumeClaimTemplates ?? []) {
     claim.apiVersion = "v1";
     claim.kind = "PersistentVolumeClaim";
-    defaultClaim(claim);
+    setPvcDefaults(claim);
   }
 }
 
@@ -132,7 +134,7 @@ function validate({ spec = {} as StatefulSetSpec }: StatefulSet): FieldError[] {
       kind: "StatefulSet",
     }),
     ...(spec.volumeClaimTemplates ?? []).flatMap((claim, index) =>
-      validateClaimSpec(claim.spec ?? {}, `spec.volumeClaimTemplates[${index}].spec`),
+      validatePvcSpec(claim.spec ?? {}, `spec.volumeClaimTemplates[${index}].spec`),
     ),
   ];
 }

@@ -5,7 +5,7 @@
 import type { KubeObject } from "#api/meta/object.ts";
 import type * as v1 from "#api/types/autoscaling.v1.ts";
 import type * as v2 from "#api/types/autoscaling.v2.ts";
-import { cpuMetric, defaultAutoscalerSpec } from "../v2/horizontalpodautoscaler.ts";
+import { cpuMetric, setHpaSpecDefaults } from "../v2/horizontalpodautoscaler.ts";
 
 const annotations = {
   metrics: "autoscaling.alpha.kubernetes.io/metrics",
@@ -14,7 +14,7 @@ const annotations = {
   behavior: "autoscaling.alpha.kubernetes.io/behavior",
 } as const;
 
-export function toV2(stored: v1.HorizontalPodAutoscaler): v2.HorizontalPodAutoscaler {
+export function convertHpaToV2(stored: v1.HorizontalPodAutoscaler): v2.HorizontalPodAutoscaler {
   const { metadata, spec, status } = stored;
   const read = <T>(name: string): T | undefined => parse<T>(metadata.annotations?.[name]);
   const result: v2.HorizontalPodAutoscaler = { ...withType(stored), metadata: withoutAnnotations(metadata) };
@@ -24,7 +24,7 @@ export function toV2(stored: v1.HorizontalPodAutoscaler): v2.HorizontalPodAutosc
     if (cpu !== undefined) metrics.push(cpuMetric(cpu));
     const behavior = read<v2.HorizontalPodAutoscalerBehavior>(annotations.behavior);
     result.spec = { ...rest, ...(metrics.length > 0 ? { metrics } : {}), ...(behavior ? { behavior } : {}) };
-    defaultAutoscalerSpec(result.spec);
+    setHpaSpecDefaults(result.spec);
   }
   if (status) {
     const { currentCPUUtilizationPercentage: cpu, ...rest } = status;
@@ -43,7 +43,7 @@ export function toV2(stored: v1.HorizontalPodAutoscaler): v2.HorizontalPodAutosc
   return result;
 }
 
-export function fromV2(stored: KubeObject): v1.HorizontalPodAutoscaler {
+export function convertHpaFromV2(stored: KubeObject): v1.HorizontalPodAutoscaler {
   const { metadata, spec, status } = stored as v2.HorizontalPodAutoscaler;
   const result: v1.HorizontalPodAutoscaler = { ...withType(stored), metadata: withoutAnnotations(metadata) };
   const write = (name: string, value: unknown): void => {

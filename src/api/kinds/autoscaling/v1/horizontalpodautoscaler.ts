@@ -4,7 +4,7 @@ import { defineResource, separateStatusStrategy, statusSubresource, initialStatu
 import type { HorizontalPodAutoscaler } from "#api/types/autoscaling.v1.ts";
 import { horizontalPodAutoscalers } from "../v2/horizontalpodautoscaler.ts";
 import { validateApiVersions, validateAutoscalerSpec } from "../v2/validate.ts";
-import { fromV2, toV2 } from "./conversion.ts";
+import { convertHpaFromV2, convertHpaToV2 } from "./conversion.ts";
 
 export const horizontalPodAutoscalersV1 = defineResource<HorizontalPodAutoscaler>({
   group: "autoscaling",
@@ -17,19 +17,19 @@ export const horizontalPodAutoscalersV1 = defineResource<HorizontalPodAutoscaler
   hasGeneration: true,
   subresources: [statusSubresource("HorizontalPodAutoscaler")],
   storedAs: { group: horizontalPodAutoscalers.group, plural: horizontalPodAutoscalers.plural },
-  toStored: toV2,
-  fromStored: fromV2,
+  toStored: convertHpaToV2,
+  fromStored: convertHpaFromV2,
   defaults: ({ spec }) => {
     if (spec) spec.minReplicas ??= 1;
   },
   ...separateStatusStrategy,
   prepareForCreate: initialStatus({ currentReplicas: 0, desiredReplicas: 0 }),
-  validate: (autoscaler) => validateAutoscalerSpec(toV2(autoscaler).spec, "spec"),
-  validateCreate: (autoscaler) => validateApiVersions(toV2(autoscaler)),
-  validateUpdate: (next, old) => validateApiVersions(toV2(next), toV2(old)),
+  validate: (autoscaler) => validateAutoscalerSpec(convertHpaToV2(autoscaler).spec, "spec"),
+  validateCreate: (autoscaler) => validateApiVersions(convertHpaToV2(autoscaler)),
+  validateUpdate: (next, old) => validateApiVersions(convertHpaToV2(next), convertHpaToV2(old)),
   validateStatusUpdate: ({ status }) => validateCounts(status, ["currentReplicas", "desiredReplicas"], "status"),
   columns: horizontalPodAutoscalers.columns.map((column) => ({
     ...column,
-    value: (autoscaler: HorizontalPodAutoscaler, nowMs: number) => column.value(toV2(autoscaler), nowMs),
+    value: (autoscaler: HorizontalPodAutoscaler, nowMs: number) => column.value(convertHpaToV2(autoscaler), nowMs),
   })),
 });

@@ -22,7 +22,7 @@ export const horizontalPodAutoscalers = defineResource<HorizontalPodAutoscaler>(
   roles: { read: "view", write: "edit" },
   subresources: [statusSubresource("HorizontalPodAutoscaler")],
   defaults: ({ spec }) => {
-    if (spec) defaultAutoscalerSpec(spec);
+    if (spec) setHpaSpecDefaults(spec);
   },
   ...separateStatusStrategy,
   prepareForCreate: initialStatus({ desiredReplicas: 0 }),
@@ -50,10 +50,10 @@ export const horizontalPodAutoscalers = defineResource<HorizontalPodAutoscaler>(
 const defaultCpuUtilization = 80;
 
 /** v1 objects also get these defaults, after conversion to v2. */
-export function defaultAutoscalerSpec(spec: HorizontalPodAutoscalerSpec): void {
+export function setHpaSpecDefaults(spec: HorizontalPodAutoscalerSpec): void {
   spec.minReplicas ??= 1;
   if (!spec.metrics?.length) spec.metrics = [cpuMetric(defaultCpuUtilization)];
-  if (spec.behavior) defaultBehavior(spec.behavior);
+  if (spec.behavior) setHpaBehaviorDefaults(spec.behavior);
 }
 
 export function cpuMetric(averageUtilization: number): MetricSpec {
@@ -66,7 +66,7 @@ const quarterMinute = 15;
  * By default, scales up without delay, by 100% or 4 pods per 15 seconds, whichever is more, and scales down without a
  * rate limit.
  */
-export function defaultBehavior(behavior: HorizontalPodAutoscalerBehavior): void {
+export function setHpaBehaviorDefaults(behavior: HorizontalPodAutoscalerBehavior): void {
   behavior.scaleUp = {
     stabilizationWindowSeconds: 0,
     selectPolicy: "Max",

@@ -6,9 +6,9 @@ import { formatAge } from "#api/meta/time.ts";
 import { defineResource, separateStatusStrategy, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type { CronJob, CronJobSpec, JobSpec, JobTemplateSpec } from "#api/types/batch.v1.ts";
 import { templateColumns } from "../../apps/v1/replicas.ts";
-import { defaultPodTemplate } from "../../core/v1/pod/defaults.ts";
+import { setPodTemplateDefaults } from "../../core/v1/pod/defaults.ts";
 import { hostnameWarnings, templateWarnings } from "../../core/v1/pod/warnings.ts";
-import { defaultPodFailurePolicy, validateJobSpec } from "./job/validate-spec.ts";
+import { setPodFailurePolicyDefaults, validateJobSpec } from "./job/validate-spec.ts";
 import { isTimeZone, parseSchedule } from "./schedule.ts";
 
 /** A Job's name is its CronJob's name plus 11 characters for the scheduled minute. */
@@ -33,8 +33,8 @@ export const cronJobs = defineResource<CronJob>({
     spec.failedJobsHistoryLimit ??= 1;
     const job = spec.jobTemplate?.spec;
     if (!job) return;
-    defaultPodFailurePolicy(job);
-    defaultPodTemplate(job.template);
+    setPodFailurePolicyDefaults(job);
+    setPodTemplateDefaults(job.template);
   },
   ...separateStatusStrategy,
   prepareForCreate: initialStatus({}),

@@ -41,7 +41,7 @@ export function countIndexes(intervals: readonly Interval[]): number {
   return intervals.reduce((sum, { first, last }) => sum + last - first + 1, 0);
 }
 
-export function firstOverlap(left: readonly Interval[], right: readonly Interval[]): number | undefined {
+export function firstOverlappingIndex(left: readonly Interval[], right: readonly Interval[]): number | undefined {
   for (let i = 0, j = 0; i < left.length && j < right.length;) {
     const a = left[i]!;
     const b = right[j]!;

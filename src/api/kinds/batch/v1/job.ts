@@ -8,9 +8,9 @@ import { formatHumanDuration, parseTime } from "#api/meta/time.ts";
 import { defineResource, separateStatusStrategy, statusSubresource } from "../../resource-definition.ts";
 import type { Job, JobSpec } from "#api/types/batch.v1.ts";
 import { templateColumns } from "../../apps/v1/replicas.ts";
-import { defaultPodTemplate } from "../../core/v1/pod/defaults.ts";
+import { setPodTemplateDefaults } from "../../core/v1/pod/defaults.ts";
 import { hostnameWarnings, templateWarnings } from "../../core/v1/pod/warnings.ts";
-import { defaultPodFailurePolicy, validateJobSpec } from "./job/validate-spec.ts";
+import { setPodFailurePolicyDefaults, validateJobSpec } from "./job/validate-spec.ts";
 import { validateJobStatusUpdate } from "./job/validate-status.ts";
 import { validateJobUpdate } from "./job/validate-update.ts";
 
@@ -66,8 +66,8 @@ function defaultSpec(spec: JobSpec): void {
   spec.suspend ??= false;
   spec.manualSelector ??= false;
   spec.podReplacementPolicy ??= spec.podFailurePolicy ? "Failed" : "TerminatingOrFailed";
-  defaultPodFailurePolicy(spec);
-  defaultPodTemplate(spec.template);
+  setPodFailurePolicyDefaults(spec);
+  setPodTemplateDefaults(spec.template);
 }
 
 /** A Job without labels inherits its template's labels, including the generated ones. */

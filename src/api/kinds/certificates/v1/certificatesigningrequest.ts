@@ -9,7 +9,7 @@ import { formatHumanDuration } from "#api/meta/time.ts";
 import { defineResource, keepField, statusSubresource, statusVerbs } from "../../resource-definition.ts";
 import type { StrategyContext } from "../../resource-definition.ts";
 import type { CertificateSigningRequest } from "#api/types/certificates.v1.ts";
-import { isApproval, keepConditions, setConditionTimes } from "./conditions.ts";
+import { isApprovedOrDeniedCondition, preserveCsrConditions, setConditionTimes } from "./conditions.ts";
 import { validateCsr, validateCsrUpdate } from "./validate.ts";
 
 type Request = CertificateSigningRequest;
@@ -49,7 +49,7 @@ export const certificateSigningRequests = defineResource<Request>({
   },
   prepareForStatusUpdate: (next, old, context) => {
     keepField(next, old, "spec");
-    keepConditions(next, old, isApproval);
+    preserveCsrConditions(next, old, isApprovedOrDeniedCondition);
     setConditionTimes(next, old, context.nowMs);
   },
   resetFields: { main: ["spec"], status: ["status.conditions"] },

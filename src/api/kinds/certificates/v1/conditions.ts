@@ -1,7 +1,7 @@
 import { formatTime } from "#api/meta/time.ts";
 import type { CertificateSigningRequest, CertificateSigningRequestCondition } from "#api/types/certificates.v1.ts";
 
-export function isApproval({ type }: CertificateSigningRequestCondition): boolean {
+export function isApprovedOrDeniedCondition({ type }: CertificateSigningRequestCondition): boolean {
   return type === "Approved" || type === "Denied";
 }
 
@@ -9,7 +9,7 @@ export function isApproval({ type }: CertificateSigningRequestCondition): boolea
  * Keeps conditions of `old` for which `keeps` is true. A client that writes other conditions may have read the object
  * before these existed.
  */
-export function keepConditions(
+export function preserveCsrConditions(
   next: CertificateSigningRequest,
   old: CertificateSigningRequest,
   keeps: (condition: CertificateSigningRequestCondition) => boolean,

@@ -15,7 +15,7 @@ import { nameColumn, orNone, textColumn } from "../../columns.ts";
 import { defineResource, statusOnlyStrategy, statusSubresource } from "../../resource-definition.ts";
 import { isCsrDer, readPem } from "./pem.ts";
 import { readCsrDer } from "./requested.ts";
-import { lifetimeRangeOf, validateSignerAnnotations, validateSignerName } from "./signer.ts";
+import { certificateLifetimeRangeOf, validateSignerAnnotations, validateSignerName } from "./signer.ts";
 import { type CertificateContent, keyTypeOf, keyTypes, readCertificate } from "./x509.ts";
 
 type Request = PodCertificateRequest;
@@ -83,7 +83,7 @@ function validateSpec(spec: Partial<PodCertificateRequestSpec>): FieldError[] {
     if (uid === "") errors.push(invalidValue(`spec.${of}UID`, uid, "must not be empty"));
     if (byteLength(uid) > uidBytesMax) errors.push(tooLong(`spec.${of}UID`, uidBytesMax));
   }
-  const { min, max } = lifetimeRangeOf(signerName);
+  const { min, max } = certificateLifetimeRangeOf(signerName);
   if (seconds < min || seconds > max) {
     errors.push(invalidValue("spec.maxExpirationSeconds", seconds, `must be in the range [${min}, ${max}]`));
   }
@@ -150,7 +150,7 @@ function leafProblem(leaf: CertificateContent, spec: PodCertificateRequestSpec):
   if (leaf.dnsNames.some((name) => name.split(".").includes("")))
     return "leaf certificate has a DNSName with an empty label";
   const seconds = (leaf.notAfterMs - leaf.notBeforeMs) / 1000;
-  if (seconds < lifetimeRangeOf(spec.signerName).min) return "leaf certificate lifetime must be >= 1 hour";
+  if (seconds < certificateLifetimeRangeOf(spec.signerName).min) return "leaf certificate lifetime must be >= 1 hour";
   const max = spec.maxExpirationSeconds!;
   return seconds > max ? `leaf certificate lifetime must be <= spec.maxExpirationSeconds (${max})` : undefined;
 }

@@ -11,7 +11,7 @@ const hourSeconds = 3600;
  * Returns the range of `maxExpirationSeconds` of a pod's certificate: up to a day for Kubernetes' own signers, else 91
  * days.
  */
-export function lifetimeRangeOf(signerName: string): { readonly min: number; readonly max: number } {
+export function certificateLifetimeRangeOf(signerName: string): { readonly min: number; readonly max: number } {
   const isOwn = /^([^/]*\.)?kubernetes\.io(\/|$)/.test(signerName);
   return { min: hourSeconds, max: (isOwn ? 1 : 91) * 24 * hourSeconds };
 }

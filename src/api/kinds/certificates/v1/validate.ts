@@ -1,4 +1,4 @@
-import { firstIndexes, duplicateChecker } from "#lib/base/index.ts";
+import { firstIndexByElement, duplicateChecker } from "#lib/base/index.ts";
 import { describeDifferences, semanticallyEqual } from "#api/meta/equality.ts";
 import { duplicate, forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
@@ -8,7 +8,7 @@ import type {
   CertificateSigningRequestSpec,
   KeyUsage,
 } from "#api/types/certificates.v1.ts";
-import { isApproval } from "./conditions.ts";
+import { isApprovedOrDeniedCondition } from "./conditions.ts";
 import { validateSignerName } from "./signer.ts";
 import { pemBlocks, csrProblem } from "./pem.ts";
 
@@ -72,7 +72,7 @@ function validateConditions(
   path: string,
 ): FieldError[] {
   const types = conditions.map(({ type = "" }) => type);
-  const first = firstIndexes(types);
+  const first = firstIndexByElement(types);
   return conditions.flatMap(({ type = "", status = "" }, index) => {
     const field = `${path}[${index}]`;
     const errors = type === "" ? [required(`${field}.type`)] : [];
@@ -110,7 +110,7 @@ export function validateCsrUpdate(
     const refuse = (what: string) =>
       errors.push(forbiddenField("status.conditions", `updates may not ${what} a condition of type "${type}"`));
     if (after.length < before.length) refuse("remove");
-    else if (approves || !isApproval({ type, status: "" })) continue;
+    else if (approves || !isApprovedOrDeniedCondition({ type, status: "" })) continue;
     else if (after.length > before.length) refuse("add");
     else if (!semanticallyEqual(before, after)) {
       const changes = describeDifferences(before, after, "status.conditions").join("\n");

@@ -1,7 +1,12 @@
 /**
  * Defaulting and validation for PersistentVolumeClaim specs, which also occur in StatefulSets and ephemeral volumes.
  */
-import { invalidEach, validateDns1123Label, validateDns1123Subdomain, validateRequired } from "#api/meta/checks.ts";
+import {
+  toInvalidFieldErrors,
+  validateDns1123Label,
+  validateDns1123Subdomain,
+  validateRequired,
+} from "#api/meta/checks.ts";
 import { semanticallyEqual } from "#api/meta/equality.ts";
 import { validateLabelSelector } from "#api/meta/labels.ts";
 import { checkDns1123Subdomain } from "#api/meta/names.ts";
@@ -14,13 +19,13 @@ import { normalizeResourceList, validateResourceQuantity } from "./pod/resources
 const accessModes = ["ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod"];
 const volumeModes = ["Block", "Filesystem"];
 
-export function defaultClaimSpec(spec: PersistentVolumeClaimSpec): void {
+export function setPvcSpecDefaults(spec: PersistentVolumeClaimSpec): void {
   spec.volumeMode ??= "Filesystem";
   normalizeResourceList(spec.resources?.requests);
   normalizeResourceList(spec.resources?.limits);
 }
 
-export function validateClaimSpec(spec: PersistentVolumeClaimSpec, path: string): FieldError[] {
+export function validatePvcSpec(spec: PersistentVolumeClaimSpec, path: string): FieldError[] {
   return [
     ...validateAccessModes(spec.accessModes, `${path}.accessModes`, "at least 1 access mode is required"),
     ...validateLabelSelector(spec.selector, `${path}.selector`, { checkValues: true }),
@@ -52,7 +57,7 @@ export function validateVolumeMode(mode: string | undefined, path: string): Fiel
 
 /** An empty name is valid. It means no class. */
 export function validateClassName(name: string | undefined, path: string): FieldError[] {
-  return name ? invalidEach(path, name, checkDns1123Subdomain(name)) : [];
+  return name ? toInvalidFieldErrors(path, name, checkDns1123Subdomain(name)) : [];
 }
 
 export function validatePositiveQuantity(text: string, path: string): FieldError[] {
@@ -93,7 +98,7 @@ function validateSourcesAgree({ dataSource, dataSourceRef }: PersistentVolumeCla
 const shortModes = { ReadWriteOnce: "RWO", ReadOnlyMany: "ROX", ReadWriteMany: "RWX", ReadWriteOncePod: "RWOP" };
 
 /** Returns the short names for tables, in a fixed order: `RWO,ROX`. */
-export function accessModesText(modes: readonly string[] | undefined): string {
+export function formatAccessModes(modes: readonly string[] | undefined): string {
   return Object.entries(shortModes)
     .filter(([mode]) => modes?.includes(mode))
     .map(([, short]) => short)

@@ -1,7 +1,7 @@
 /** Events in the core group. events.k8s.io/v1 serves the same stored objects, with some fields renamed. */
 import { nameColumn, numberColumn, textColumn } from "../../columns.ts";
 import { checkQualifiedName, byteLength } from "#api/meta/names.ts";
-import { invalidEach, validateDns1123Subdomain } from "#api/meta/checks.ts";
+import { toInvalidFieldErrors, validateDns1123Subdomain } from "#api/meta/checks.ts";
 import { invalidValue, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { formatAge } from "#api/meta/time.ts";
@@ -115,7 +115,7 @@ function validateNewStyle(event: Event): FieldError[] {
   }
   const controller = event.reportingComponent ?? "";
   if (controller === "") errors.push(required("reportingController"));
-  errors.push(...invalidEach("reportingController", controller, checkQualifiedName(controller)));
+  errors.push(...toInvalidFieldErrors("reportingController", controller, checkQualifiedName(controller)));
   for (const field of ["reportingInstance", "action", "reason"] as const) {
     const text = event[field] ?? "";
     if (text === "") errors.push(required(field));

@@ -17,7 +17,7 @@ import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { defineResource, separateStatusStrategy, statusSubresource } from "../../resource-definition.ts";
 import { isLocalVolume } from "../../storage/local-volumes.ts";
 import {
-  accessModesText,
+  formatAccessModes,
   storageClassNameOf,
   validateAccessModes,
   validateClassName,
@@ -25,11 +25,11 @@ import {
   validateVolumeMode,
 } from "./claim.ts";
 import { validateDriverName } from "./driver-name.ts";
-import { defaultVolumeSource } from "./pod/defaults.ts";
+import { setVolumeSourceDefaults } from "./pod/defaults.ts";
 import { validateNoBacksteps } from "./pod/paths.ts";
 import { normalizeResourceList, validateResourceQuantity } from "./pod/resources.ts";
 import { validateNodeSelector } from "./pod/validate-scheduling.ts";
-import { validateSourceOfType } from "./pod/validate-volumes.ts";
+import { validateVolumeSourceOfType } from "./pod/validate-volumes.ts";
 
 export const persistentVolumes = defineResource<PersistentVolume>({
   group: "",
@@ -43,7 +43,7 @@ export const persistentVolumes = defineResource<PersistentVolume>({
   defaults: (volume) => {
     const spec = (volume.spec ??= {});
     spec.persistentVolumeReclaimPolicy ||= "Retain";
-    defaultVolumeSpec(spec);
+    setPvSpecDefaults(spec);
     volume.status ??= {};
     volume.status.phase ||= "Pending";
   },
@@ -63,7 +63,7 @@ export const persistentVolumes = defineResource<PersistentVolume>({
   columns: [
     nameColumn,
     textColumn("Capacity", "Size of the volume", ({ spec }) => spec?.capacity?.["storage"] ?? "0"),
-    textColumn("Access Modes", "Supported access modes", ({ spec }) => accessModesText(spec?.accessModes)),
+    textColumn("Access Modes", "Supported access modes", ({ spec }) => formatAccessModes(spec?.accessModes)),
     textColumn(
       "Reclaim Policy",
       "What happens to the volume when its claim is deleted",
@@ -118,10 +118,10 @@ const sourceTypes = [
 const reclaimPolicies = ["Delete", "Recycle", "Retain"];
 
 /** Also applies to the inline volumes of VolumeAttachments. */
-export function defaultVolumeSpec(spec: PersistentVolumeSpec): void {
+export function setPvSpecDefaults(spec: PersistentVolumeSpec): void {
   spec.volumeMode ??= "Filesystem";
   normalizeResourceList(spec.capacity);
-  defaultVolumeSource(spec);
+  setVolumeSourceDefaults(spec);
 }
 
 interface SpecRules {
@@ -193,7 +193,7 @@ function validateSource(spec: PersistentVolumeSpec, path: string): FieldError[] 
   const errors = others.map((type) => forbiddenField(`${path}.${type}`, "may not specify more than 1 volume type"));
   const field = `${path}.${first}`;
   if (first === "csi") return [...validateCsi(spec.csi!, field), ...errors];
-  if (first !== "local") return [...validateSourceOfType(first, spec as VolumeSource, field), ...errors];
+  if (first !== "local") return [...validateVolumeSourceOfType(first, spec as VolumeSource, field), ...errors];
   if (!spec.nodeAffinity) errors.push(required(`${path}.nodeAffinity`, "Local volume requires node affinity"));
   return [...validateLocal(spec.local!, field), ...errors];
 }

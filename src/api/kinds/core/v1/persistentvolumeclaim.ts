@@ -7,7 +7,7 @@ import type { FieldError } from "#api/meta/status.ts";
 import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource, separateStatusStrategy, statusSubresource } from "../../resource-definition.ts";
 import type { PersistentVolumeClaim, PersistentVolumeClaimSpec } from "#api/types/core.v1.ts";
-import { accessModesText, storageClassNameOf, defaultClaimSpec, validateClaimSpec } from "./claim.ts";
+import { formatAccessModes, storageClassNameOf, setPvcSpecDefaults, validatePvcSpec } from "./claim.ts";
 import { normalizeResourceList, validateResourceQuantity } from "./pod/resources.ts";
 
 export const persistentVolumeClaims = defineResource<PersistentVolumeClaim>({
@@ -20,13 +20,13 @@ export const persistentVolumeClaims = defineResource<PersistentVolumeClaim>({
   returnsDeleted: true,
   roles: { read: "view", write: "edit" },
   subresources: [statusSubresource("PersistentVolumeClaim")],
-  defaults: defaultClaim,
+  defaults: setPvcDefaults,
   ...separateStatusStrategy,
   prepareForCreate: (claim) => {
     claim.status = { phase: "Pending" };
     if (claim.spec) alignDataSources(claim.spec);
   },
-  validate: (claim) => validateClaimSpec(claim.spec ?? {}, "spec"),
+  validate: (claim) => validatePvcSpec(claim.spec ?? {}, "spec"),
   validateUpdate,
   validateStatusUpdate: ({ spec, status }) => [
     ...(spec?.accessModes?.length ? [] : [required("Spec.accessModes")]),
@@ -44,7 +44,7 @@ export const persistentVolumeClaims = defineResource<PersistentVolumeClaim>({
       spec?.volumeName ? (status?.capacity?.["storage"] ?? "0") : "",
     ),
     textColumn("Access Modes", "Access modes of the volume", ({ spec, status }) =>
-      spec?.volumeName ? accessModesText(status?.accessModes) : "",
+      spec?.volumeName ? formatAccessModes(status?.accessModes) : "",
     ),
     textColumn("StorageClass", "Name of the StorageClass", storageClassNameOf),
     textColumn(
@@ -61,8 +61,8 @@ export const persistentVolumeClaims = defineResource<PersistentVolumeClaim>({
 });
 
 /** Also applies to the claim templates of StatefulSets. */
-export function defaultClaim(claim: PersistentVolumeClaim): void {
-  defaultClaimSpec((claim.spec ??= {}));
+export function setPvcDefaults(claim: PersistentVolumeClaim): void {
+  setPvcSpecDefaults((claim.spec ??= {}));
   claim.status ??= {};
   claim.status.phase ||= "Pending";
   normalizeResourceList(claim.status.capacity);

@@ -14,9 +14,9 @@ import type { StrategyContext } from "../../resource-definition.ts";
 import type { Pod, PodCondition, PodSpec, PodStatus } from "#api/types/core.v1.ts";
 import { validatePodAnnotations } from "./pod/annotations.ts";
 import { podColumns } from "./pod/columns.ts";
-import { defaultPod } from "./pod/defaults.ts";
+import { setPodDefaults } from "./pod/defaults.ts";
 import { gracePeriodOverrideOf } from "./pod/grace-period.ts";
-import { defaultPodLevelResources } from "./pod/pod-level-resources.ts";
+import { setPodLevelResourceDefaults } from "./pod/pod-level-resources.ts";
 import { qosClass } from "./pod/resources.ts";
 import { ephemeralContainersSubresource, resizeSubresource } from "./pod/subresources.ts";
 import { validateImageWhitespace } from "./pod/validate-containers.ts";
@@ -48,7 +48,7 @@ export const pods = defineResource<Pod>({
   ],
   hasGeneration: true,
   isSameForAllNames,
-  defaults: defaultPod,
+  defaults: setPodDefaults,
   prepareForCreate,
   prepareForUpdate,
   prepareForStatusUpdate,
@@ -83,7 +83,7 @@ function isSameForAllNames({ spec }: Pod): boolean {
 }
 
 function prepareForCreate(pod: Pod, context: StrategyContext): void {
-  if (pod.spec) defaultPodLevelResources(pod.spec);
+  if (pod.spec) setPodLevelResourceDefaults(pod.spec);
   const status = { phase: "Pending", qosClass: qosClass(pod.spec ?? ({} as PodSpec)) } as PodStatus;
   if (pod.spec?.schedulingGates?.length) {
     const gated: PodCondition = {

@@ -3,7 +3,7 @@ import { formatSelector, selectorFromLabels } from "#api/meta/labels.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { PodTemplate } from "#api/types/core.v1.ts";
 import { containersColumn, imagesColumn } from "./pod/template-columns.ts";
-import { defaultPodTemplate } from "./pod/defaults.ts";
+import { setPodTemplateDefaults } from "./pod/defaults.ts";
 import { validatePodTemplate } from "./pod/template.ts";
 import { templateWarnings } from "./pod/warnings.ts";
 
@@ -15,7 +15,7 @@ export const podTemplates = defineResource<PodTemplate>({
   namespaced: true,
   returnsDeleted: true,
   hasGeneration: true,
-  defaults: ({ template }) => defaultPodTemplate(template),
+  defaults: ({ template }) => setPodTemplateDefaults(template),
   validate: ({ template }) => validatePodTemplate(template ?? {}, "template"),
   columns: [
     nameColumn,

@@ -6,7 +6,7 @@ import type { FieldError } from "#api/meta/status.ts";
 import { defineResource, separateStatusStrategy, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type { ReplicationController, ReplicationControllerSpec } from "#api/types/core.v1.ts";
 import { scaleSubresource, validateReplicaCounts } from "../../apps/v1/replicas.ts";
-import { defaultPodTemplate } from "./pod/defaults.ts";
+import { setPodTemplateDefaults } from "./pod/defaults.ts";
 import { validateReplicatedTemplate } from "./pod/template.ts";
 import { containersColumn, imagesColumn } from "./pod/template-columns.ts";
 import { hostnameWarnings, templateWarnings } from "./pod/warnings.ts";
@@ -30,7 +30,7 @@ export const replicationControllers = defineResource<ReplicationController>({
       if (!Object.keys(controller.metadata.labels ?? {}).length) controller.metadata.labels = { ...labels };
     }
     spec.replicas ??= 1;
-    defaultPodTemplate(spec.template);
+    setPodTemplateDefaults(spec.template);
   },
   ...separateStatusStrategy,
   prepareForCreate: initialStatus({ replicas: 0 }),

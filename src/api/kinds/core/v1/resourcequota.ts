@@ -7,7 +7,7 @@ import type { FieldError } from "#api/meta/status.ts";
 import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource, separateStatusStrategy, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type { ResourceQuota, ResourceQuotaSpec, ScopedResourceSelectorRequirement } from "#api/types/core.v1.ts";
-import { countedObjects, normalizeResourceList, validateResourceQuantity } from "./pod/resources.ts";
+import { objectCountResources, normalizeResourceList, validateResourceQuantity } from "./pod/resources.ts";
 
 export const resourceQuotas = defineResource<ResourceQuota>({
   group: "",
@@ -52,7 +52,7 @@ function usage({ status }: ResourceQuota, shows: (name: string) => boolean): str
 
 const compute = ["cpu", "memory", "requests.cpu", "requests.memory", "limits.cpu", "limits.memory"];
 const storage = ["ephemeral-storage", "requests.ephemeral-storage", "limits.ephemeral-storage", "requests.storage"];
-const standard: ReadonlySet<string> = new Set([...compute, ...countedObjects, ...storage]);
+const standard: ReadonlySet<string> = new Set([...compute, ...objectCountResources, ...storage]);
 
 const isStandard = (name: string): boolean => standard.has(name) || /^(requests\.)?hugepages-/.test(name);
 
@@ -92,7 +92,12 @@ function validateAmount(name: string, text: string, path: string): FieldError[] 
   }
   const faults = validateResourceQuantity(name, text, path);
   const quantity = tryParseQuantity(text);
-  if (faults.length === 0 && countedObjects.includes(name) && quantity && quantityMilliValue(quantity) % 1000n !== 0n) {
+  if (
+    faults.length === 0 &&
+    objectCountResources.includes(name) &&
+    quantity &&
+    quantityMilliValue(quantity) % 1000n !== 0n
+  ) {
     faults.push(invalidValue(path, text, "must be an integer"));
   }
   return [...errors, ...faults];

@@ -4,7 +4,7 @@ import { formatSelector, selectorFromLabels } from "#api/meta/labels.ts";
 import { checkDns1123Label } from "#api/meta/names.ts";
 import { defineResource, proxySubresource, statusSubresource } from "../../resource-definition.ts";
 import type { Service, ServicePort } from "#api/types/core.v1.ts";
-import { defaultService } from "./service/defaults.ts";
+import { setServiceDefaults } from "./service/defaults.ts";
 import { prepareServiceForCreate, prepareServiceForUpdate } from "./service/strategy.ts";
 import { validateService, validateServiceStatusUpdate, validateServiceUpdate } from "./service/validate.ts";
 
@@ -21,7 +21,7 @@ export const services = defineResource<Service>({
   roles: { read: "view", write: "edit" },
   subresources: [proxySubresource("ServiceProxyOptions"), statusSubresource("Service")],
   validateName: checkDns1123Label,
-  defaults: defaultService,
+  defaults: setServiceDefaults,
   prepareForCreate: prepareServiceForCreate,
   prepareForUpdate: prepareServiceForUpdate,
   prepareForStatusUpdate: (next, old) => {

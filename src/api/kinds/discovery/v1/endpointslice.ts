@@ -1,7 +1,7 @@
 import { parseIp } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import {
-  invalidEach,
+  toInvalidFieldErrors,
   validateDns1123Label,
   validateDns1123Subdomain,
   validateOneOf,
@@ -135,7 +135,7 @@ function validateHints(hints: EndpointHints, path: string): FieldError[] {
       errors.push(...validateRequired(name, `${item}.name`));
       if (name) {
         const messages = field === "forZones" ? checkDns1123Label(name) : checkDns1123Subdomain(name);
-        errors.push(...invalidEach(`${item}.name`, name, messages));
+        errors.push(...toInvalidFieldErrors(`${item}.name`, name, messages));
       }
     }
   }

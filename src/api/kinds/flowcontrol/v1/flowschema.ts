@@ -1,5 +1,5 @@
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { invalidEach, validateDns1123Label, validateDns1123Subdomain } from "#api/meta/checks.ts";
+import { toInvalidFieldErrors, validateDns1123Label, validateDns1123Subdomain } from "#api/meta/checks.ts";
 import { findCondition } from "#api/meta/conditions.ts";
 import { checkDns1123Label, checkDns1123Subdomain } from "#api/meta/names.ts";
 import { forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
@@ -15,7 +15,7 @@ import type {
   Subject,
 } from "#api/types/flowcontrol.v1.ts";
 import { validateFlowConditions } from "./conditions.ts";
-import { validateMandatoryFlow } from "./mandatory.ts";
+import { validateMandatoryFlowSchema } from "./mandatory.ts";
 
 const defaultPrecedence = 1000;
 const precedenceMax = 10_000;
@@ -36,7 +36,7 @@ export const flowSchemas = defineResource<FlowSchema>({
   validate: ({ metadata, spec }) => {
     const name = metadata.name ?? "";
     const complete = spec ?? ({} as FlowSchemaSpec);
-    return [...validateSpec(name, complete, "spec"), ...validateMandatoryFlow(name, complete)];
+    return [...validateSpec(name, complete, "spec"), ...validateMandatoryFlowSchema(name, complete)];
   },
   validateStatusUpdate: ({ status }) => validateFlowConditions(status?.conditions),
   columns: [
@@ -125,7 +125,7 @@ function validateServiceAccount(
 ): FieldError[] {
   const errors: FieldError[] = [];
   if (name === "") errors.push(required(`${path}.name`));
-  else if (name !== "*") errors.push(...invalidEach(`${path}.name`, name, checkDns1123Subdomain(name)));
+  else if (name !== "*") errors.push(...toInvalidFieldErrors(`${path}.name`, name, checkDns1123Subdomain(name)));
   if (namespace === "") errors.push(required(`${path}.namespace`, "must specify namespace for service account"));
   else errors.push(...validateDns1123Label(namespace, `${path}.namespace`));
   return errors;

@@ -38,14 +38,14 @@ const catchAllLevel: PriorityLevelConfigurationSpec = {
   limited: { nominalConcurrencyShares: 5, lendablePercent: 0, limitResponse: { type: "Reject" } },
 };
 
-export function validateMandatoryFlow(name: string, spec: FlowSchemaSpec): FieldError[] {
+export function validateMandatoryFlowSchema(name: string, spec: FlowSchemaSpec): FieldError[] {
   const fixed = Object.hasOwn(flowSchemas, name) ? flowSchemas[name] : undefined;
   if (!fixed || semanticallyEqual(spec, fixed)) return [];
   return [invalidValue("spec", spec, `spec of '${name}' must equal the fixed value`)];
 }
 
 /** Only the field `exempt` of the level `exempt` may be changed. */
-export function validateMandatoryLevel(name: string, spec: PriorityLevelConfigurationSpec): FieldError[] {
+export function validateMandatoryPriorityLevel(name: string, spec: PriorityLevelConfigurationSpec): FieldError[] {
   if (name === "exempt") {
     const { exempt: _, ...rest } = spec;
     if (semanticallyEqual(rest, { type: "Exempt" })) return [];

@@ -13,7 +13,7 @@ import type {
   QueuingConfiguration,
 } from "#api/types/flowcontrol.v1.ts";
 import { validateFlowConditions } from "./conditions.ts";
-import { validateMandatoryLevel } from "./mandatory.ts";
+import { validateMandatoryPriorityLevel } from "./mandatory.ts";
 
 const queuesMax = 10_000_000;
 /** The hash that assigns queues to flows has this many bits. */
@@ -35,7 +35,7 @@ export const priorityLevelConfigurations = defineResource<PriorityLevelConfigura
   validate: ({ metadata, spec }) => {
     const name = metadata.name ?? "";
     const complete = spec ?? ({} as PriorityLevelConfigurationSpec);
-    return [...validateSpec(name, complete, "spec"), ...validateMandatoryLevel(name, complete)];
+    return [...validateSpec(name, complete, "spec"), ...validateMandatoryPriorityLevel(name, complete)];
   },
   validateStatusUpdate: ({ status }) => validateFlowConditions(status?.conditions),
   columns: [

@@ -1,6 +1,6 @@
 import { isIp } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, orNone, textColumn } from "../../columns.ts";
-import { invalidEach, validateDns1123Subdomain, validateIp } from "#api/meta/checks.ts";
+import { toInvalidFieldErrors, validateDns1123Subdomain, validateIp } from "#api/meta/checks.ts";
 import {
   checkDns1123Label,
   checkDns1123Subdomain,
@@ -94,7 +94,7 @@ const checkHost = (host: string): string[] =>
 
 function validateTls({ hosts = [], secretName }: IngressTLS, path: string): FieldError[] {
   return [
-    ...hosts.flatMap((host, index) => invalidEach(`${path}.hosts[${index}]`, host, checkHost(host))),
+    ...hosts.flatMap((host, index) => toInvalidFieldErrors(`${path}.hosts[${index}]`, host, checkHost(host))),
     ...(secretName ? validateDns1123Subdomain(secretName, `${path}.secretName`) : []),
   ];
 }
@@ -103,7 +103,7 @@ function validateRule({ host = "", http }: IngressRule, path: string): FieldErro
   const errors: FieldError[] = [];
   if (host !== "") {
     if (isIp(host)) errors.push(invalidValue(`${path}.host`, host, "must be a DNS name, not an IP address"));
-    errors.push(...invalidEach(`${path}.host`, host, checkHost(host)));
+    errors.push(...toInvalidFieldErrors(`${path}.host`, host, checkHost(host)));
   }
   if (!http) return errors;
   const paths = http.paths ?? [];
@@ -142,15 +142,16 @@ function validateServiceBackend(service: IngressServiceBackend, path: string): F
   const errors =
     name === ""
       ? [required(`${path}.service.name`)]
-      : invalidEach(`${path}.service.name`, name, checkDns1123Label(name));
+      : toInvalidFieldErrors(`${path}.service.name`, name, checkDns1123Label(name));
   const portName = port?.name ?? "";
   const number = port?.number ?? 0;
   if (portName !== "" && number !== 0) {
     return [...errors, invalidValue(path, "", "cannot set both port name & port number")];
   }
   if (portName !== "")
-    return [...errors, ...invalidEach(`${path}.service.port.name`, portName, checkPortName(portName))];
-  if (number !== 0) return [...errors, ...invalidEach(`${path}.service.port.number`, number, checkPortNumber(number))];
+    return [...errors, ...toInvalidFieldErrors(`${path}.service.port.name`, portName, checkPortName(portName))];
+  if (number !== 0)
+    return [...errors, ...toInvalidFieldErrors(`${path}.service.port.number`, number, checkPortNumber(number))];
   return [...errors, required(path, "port name or number is required")];
 }
 

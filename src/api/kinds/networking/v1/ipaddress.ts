@@ -1,6 +1,6 @@
 import { formatIp, parseIp } from "#lib/base/index.ts";
 import { nameColumn, orNone, textColumn } from "../../columns.ts";
-import { invalidEach, validateDns1123Subdomain, validateRequiredSegment } from "#api/meta/checks.ts";
+import { toInvalidFieldErrors, validateDns1123Subdomain, validateRequiredSegment } from "#api/meta/checks.ts";
 import { checkPathSegment } from "#api/meta/names.ts";
 import { required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
@@ -45,6 +45,6 @@ function validateParent(parent: ParentReference | undefined, path: string): Fiel
     ...(group ? validateDns1123Subdomain(group, `${path}.group`) : []),
     ...validateRequiredSegment(resource, `${path}.resource`),
     ...validateRequiredSegment(name, `${path}.name`),
-    ...(namespace ? invalidEach(`${path}.namespace`, namespace, checkPathSegment(namespace)) : []),
+    ...(namespace ? toInvalidFieldErrors(`${path}.namespace`, namespace, checkPathSegment(namespace)) : []),
   ];
 }

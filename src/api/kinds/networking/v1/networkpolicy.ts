@@ -1,7 +1,7 @@
 import { cidrContains, parseCidr } from "#lib/base/index.ts";
 import { validateCidr } from "#api/meta/checks.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { invalidEach, validateOptionalOneOf } from "#api/meta/checks.ts";
+import { toInvalidFieldErrors, validateOptionalOneOf } from "#api/meta/checks.ts";
 import { formatLabelSelector, validateLabelSelector } from "#api/meta/labels.ts";
 import { checkPortName, checkPortNumber } from "#api/meta/names.ts";
 import { forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
@@ -104,15 +104,15 @@ function validatePort({ protocol, port, endPort }: NetworkPolicyPort, path: stri
     return [
       ...errors,
       ...refuseEnd("may not be specified when `port` is non-numeric"),
-      ...invalidEach(`${path}.port`, port, checkPortName(port)),
+      ...toInvalidFieldErrors(`${path}.port`, port, checkPortName(port)),
     ];
   }
-  errors.push(...invalidEach(`${path}.port`, port, checkPortNumber(port)));
+  errors.push(...toInvalidFieldErrors(`${path}.port`, port, checkPortNumber(port)));
   if (endPort === undefined) return errors;
   if (endPort < port) {
     errors.push(invalidValue(`${path}.endPort`, port, "must be greater than or equal to `port`"));
   }
-  return [...errors, ...invalidEach(`${path}.endPort`, endPort, checkPortNumber(endPort))];
+  return [...errors, ...toInvalidFieldErrors(`${path}.endPort`, endPort, checkPortNumber(endPort))];
 }
 
 function validatePeer({ podSelector, namespaceSelector, ipBlock }: NetworkPolicyPeer, path: string): FieldError[] {

@@ -1,6 +1,6 @@
 /** Defaulting, validation and columns for RoleBindings and ClusterRoleBindings. */
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
-import { invalidEach, validateDns1123Subdomain } from "#api/meta/checks.ts";
+import { toInvalidFieldErrors, validateDns1123Subdomain } from "#api/meta/checks.ts";
 import { semanticallyEqual } from "#api/meta/equality.ts";
 import { checkPathSegment } from "#api/meta/names.ts";
 import type { KubeObject } from "#api/meta/object.ts";
@@ -10,15 +10,15 @@ import type { TableColumn } from "../../resource-definition.ts";
 import type { RoleRef, Subject } from "#api/types/rbac.v1.ts";
 import { rbacGroup } from "./rules.ts";
 
-export interface AnyBinding extends KubeObject {
+export interface AnyRoleBinding extends KubeObject {
   subjects?: Subject[];
   roleRef: RoleRef;
 }
 
 /** A decoded binding, which may lack `roleRef`. */
-type LooseBinding = Omit<AnyBinding, "roleRef"> & { roleRef?: Partial<RoleRef> };
+type LooseBinding = Omit<AnyRoleBinding, "roleRef"> & { roleRef?: Partial<RoleRef> };
 
-export function defaultBinding(binding: AnyBinding): void {
+export function setRoleBindingDefaults(binding: AnyRoleBinding): void {
   const { roleRef, subjects } = binding as LooseBinding;
   if (roleRef) roleRef.apiGroup ||= rbacGroup;
   for (const subject of subjects ?? []) {
@@ -32,14 +32,14 @@ interface BindingRules {
   readonly namespaced: boolean;
 }
 
-export function validateBinding(binding: AnyBinding, { roleKinds, namespaced }: BindingRules): FieldError[] {
+export function validateRoleBinding(binding: AnyRoleBinding, { roleKinds, namespaced }: BindingRules): FieldError[] {
   const { roleRef = {}, subjects = [] } = binding as LooseBinding;
   const { apiGroup = "", kind = "", name = "" } = roleRef;
   const errors: FieldError[] = [];
   if (apiGroup !== rbacGroup) errors.push(notSupported("roleRef.apiGroup", apiGroup, [rbacGroup]));
   if (!roleKinds.includes(kind)) errors.push(notSupported("roleRef.kind", kind, roleKinds));
   if (name === "") errors.push(required("roleRef.name"));
-  else errors.push(...invalidEach("roleRef.name", name, checkPathSegment(name)));
+  else errors.push(...toInvalidFieldErrors("roleRef.name", name, checkPathSegment(name)));
   return [
     ...errors,
     ...subjects.flatMap((subject, index) => validateSubject(subject, `subjects[${index}]`, { namespaced })),
@@ -47,7 +47,7 @@ export function validateBinding(binding: AnyBinding, { roleKinds, namespaced }: 
 }
 
 /** The subjects of a binding may change, its role may not. */
-export function validateBindingUpdate(next: AnyBinding, old: AnyBinding): FieldError[] {
+export function validateRoleBindingUpdate(next: AnyRoleBinding, old: AnyRoleBinding): FieldError[] {
   if (semanticallyEqual(next.roleRef, old.roleRef)) return [];
   return [invalidValue("roleRef", next.roleRef, "cannot change roleRef")];
 }
@@ -77,7 +77,7 @@ function validateSubject(
   }
 }
 
-export const bindingColumns: readonly TableColumn<AnyBinding>[] = [
+export const roleBindingColumns: readonly TableColumn<AnyRoleBinding>[] = [
   nameColumn,
   textColumn("Role", "Granted role", ({ roleRef }) => `${roleRef?.kind ?? ""}/${roleRef?.name ?? ""}`),
   ageColumn,
@@ -88,7 +88,7 @@ export const bindingColumns: readonly TableColumn<AnyBinding>[] = [
   }),
 ];
 
-function subjectNames({ subjects }: AnyBinding, kind: string): string {
+function subjectNames({ subjects }: AnyRoleBinding, kind: string): string {
   const found = (subjects ?? []).filter((each) => each.kind === kind);
   return found
     .map(({ namespace, name }) => (kind === "ServiceAccount" ? `${namespace ?? ""}/${name}` : name))

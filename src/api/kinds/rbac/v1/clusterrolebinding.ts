@@ -1,7 +1,12 @@
 import { checkPathSegment } from "#api/meta/names.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { ClusterRoleBinding } from "#api/types/rbac.v1.ts";
-import { bindingColumns, defaultBinding, validateBinding, validateBindingUpdate } from "./bindings.ts";
+import {
+  roleBindingColumns,
+  setRoleBindingDefaults,
+  validateRoleBinding,
+  validateRoleBindingUpdate,
+} from "./bindings.ts";
 import { rbacGroup } from "./rules.ts";
 
 export const clusterRoleBindings = defineResource<ClusterRoleBinding>({
@@ -12,8 +17,8 @@ export const clusterRoleBindings = defineResource<ClusterRoleBinding>({
   namespaced: false,
   allowsCreateOnUpdate: true,
   validateName: checkPathSegment,
-  defaults: defaultBinding,
-  validate: (binding) => validateBinding(binding, { roleKinds: ["ClusterRole"], namespaced: false }),
-  validateUpdate: validateBindingUpdate,
-  columns: bindingColumns,
+  defaults: setRoleBindingDefaults,
+  validate: (binding) => validateRoleBinding(binding, { roleKinds: ["ClusterRole"], namespaced: false }),
+  validateUpdate: validateRoleBindingUpdate,
+  columns: roleBindingColumns,
 });

@@ -1,7 +1,12 @@
 import { checkPathSegment } from "#api/meta/names.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { RoleBinding } from "#api/types/rbac.v1.ts";
-import { bindingColumns, defaultBinding, validateBinding, validateBindingUpdate } from "./bindings.ts";
+import {
+  roleBindingColumns,
+  setRoleBindingDefaults,
+  validateRoleBinding,
+  validateRoleBindingUpdate,
+} from "./bindings.ts";
 import { rbacGroup } from "./rules.ts";
 
 export const roleBindings = defineResource<RoleBinding>({
@@ -13,8 +18,8 @@ export const roleBindings = defineResource<RoleBinding>({
   allowsCreateOnUpdate: true,
   roles: { read: "admin", write: "admin" },
   validateName: checkPathSegment,
-  defaults: defaultBinding,
-  validate: (binding) => validateBinding(binding, { roleKinds: ["Role", "ClusterRole"], namespaced: true }),
-  validateUpdate: validateBindingUpdate,
-  columns: bindingColumns,
+  defaults: setRoleBindingDefaults,
+  validate: (binding) => validateRoleBinding(binding, { roleKinds: ["Role", "ClusterRole"], namespaced: true }),
+  validateUpdate: validateRoleBindingUpdate,
+  columns: roleBindingColumns,
 });

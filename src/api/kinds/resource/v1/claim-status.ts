@@ -18,7 +18,7 @@ import { validateBindingConditions } from "./binding.ts";
 import { validateDeviceId, validateBoundedList, validateSet } from "./names.ts";
 import {
   deviceConfigsMax,
-  requestNames,
+  deviceRequestNames,
   deviceRequestsMax,
   validateDeviceConfiguration,
   validateRawObject,
@@ -43,7 +43,7 @@ const allocatedIn = ({ status }: ResourceClaim): ReadonlySet<string> =>
   new Set((status?.allocation?.devices?.results ?? []).map(idOf));
 
 /** Removes the status of devices that are no longer allocated. */
-export function dropDeallocated(next: ResourceClaim, old: ResourceClaim): void {
+export function dropDeallocatedDeviceStatus(next: ResourceClaim, old: ResourceClaim): void {
   const devices = next.status?.devices;
   if (!devices) return;
   const before = allocatedIn(old);
@@ -81,7 +81,7 @@ export function validateClaimStatus(next: ResourceClaim, old: ResourceClaim): Fi
   if (allocation === undefined) return errors;
   const field = "status.allocation";
   if (before.allocation) return [...errors, ...validateImmutable(allocation, before.allocation, field)];
-  return [...errors, ...validateAllocation(allocation, requestNames(next.spec?.devices ?? {}), field)];
+  return [...errors, ...validateAllocation(allocation, deviceRequestNames(next.spec?.devices ?? {}), field)];
 }
 
 function validateAllocation(allocation: AllocationResult, names: ReadonlySet<string>, path: string): FieldError[] {

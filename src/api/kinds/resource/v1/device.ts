@@ -1,5 +1,5 @@
 /** Validation of the devices in a ResourceSlice: attributes, capacity, counters and taints. */
-import { invalidEach, validateDns1123Label, validateOneOf, validateQualifiedName } from "#api/meta/checks.ts";
+import { toInvalidFieldErrors, validateDns1123Label, validateOneOf, validateQualifiedName } from "#api/meta/checks.ts";
 import { byteLength, checkLabelValue } from "#api/meta/names.ts";
 import { forbiddenField, invalidValue, required, tooLong, tooMany } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
@@ -90,7 +90,7 @@ function validateVersion(text: string, path: string): FieldError[] {
 export function validateTaint({ key = "", value = "", effect }: DeviceTaint, path: string): FieldError[] {
   return [
     ...validateQualifiedName(key, `${path}.key`),
-    ...invalidEach(`${path}.value`, value, checkLabelValue(value)),
+    ...toInvalidFieldErrors(`${path}.value`, value, checkLabelValue(value)),
     ...validateOneOf(`${path}.effect`, effect, deviceTaintEffects),
   ];
 }

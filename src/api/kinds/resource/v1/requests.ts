@@ -1,6 +1,6 @@
 /** Defaulting and validation for the spec that ResourceClaims and ResourceClaimTemplates share. */
 import { validateDns1123Label, validateDns1123Subdomain, validateQualifiedName } from "#api/meta/checks.ts";
-import { invalidEach, validateOneOf, validateOptionalOneOf } from "#api/meta/checks.ts";
+import { toInvalidFieldErrors, validateOneOf, validateOptionalOneOf } from "#api/meta/checks.ts";
 import { byteLength, checkLabelValue } from "#api/meta/names.ts";
 import { invalidValue, required, tooLong } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
@@ -29,7 +29,7 @@ const parametersBytesMax = 10 * 1024;
 
 export const deviceTaintEffects = ["NoExecute", "NoSchedule", "None"];
 
-export function defaultClaimSpec(spec: ResourceClaimSpec | undefined): void {
+export function setResourceClaimSpecDefaults(spec: ResourceClaimSpec | undefined): void {
   for (const { exactly, firstAvailable = [] } of spec?.devices?.requests ?? []) {
     for (const request of exactly ? [exactly, ...firstAvailable] : firstAvailable) {
       request.allocationMode ||= "ExactCount";
@@ -39,9 +39,9 @@ export function defaultClaimSpec(spec: ResourceClaimSpec | undefined): void {
   }
 }
 
-export function validateClaimSpec({ devices = {} }: ResourceClaimSpec, path: string): FieldError[] {
+export function validateResourceClaimSpec({ devices = {} }: ResourceClaimSpec, path: string): FieldError[] {
   const { requests, constraints, config } = devices;
-  const names = requestNames(devices);
+  const names = deviceRequestNames(devices);
   const where = `${path}.devices`;
   return [
     ...validateSet(requests, deviceRequestsMax, `${where}.requests`, {
@@ -59,7 +59,7 @@ export function validateClaimSpec({ devices = {} }: ResourceClaimSpec, path: str
 }
 
 /** Returns the names of all requests, and `request/alternative` for alternatives. */
-export function requestNames({ requests = [] }: DeviceClaim): ReadonlySet<string> {
+export function deviceRequestNames({ requests = [] }: DeviceClaim): ReadonlySet<string> {
   return new Set(
     requests.flatMap(({ name, firstAvailable = [] }) => [
       name,
@@ -141,7 +141,7 @@ function validateToleration({ key, operator, value = "", effect }: DeviceTolerat
     ...validateOneOf(`${path}.operator`, operator, ["Equal", "Exists"]),
     ...validateOptionalOneOf(`${path}.effect`, effect || undefined, deviceTaintEffects),
   ];
-  if (operator === "Equal") errors.push(...invalidEach(`${path}.value`, value, checkLabelValue(value)));
+  if (operator === "Equal") errors.push(...toInvalidFieldErrors(`${path}.value`, value, checkLabelValue(value)));
   if (operator === "Exists" && value !== "") {
     errors.push(invalidValue(`${path}.value`, value, "must be empty for operator `Exists`"));
   }

@@ -2,8 +2,8 @@ import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource, statusOnlyStrategy, statusSubresource } from "../../resource-definition.ts";
 import type { ResourceClaim } from "#api/types/resource.v1.ts";
-import { dropDeallocated, validateClaimStatus } from "./claim-status.ts";
-import { defaultClaimSpec, validateClaimSpec } from "./requests.ts";
+import { dropDeallocatedDeviceStatus, validateClaimStatus } from "./claim-status.ts";
+import { setResourceClaimSpecDefaults, validateResourceClaimSpec } from "./requests.ts";
 
 export const resourceClaims = defineResource<ResourceClaim>({
   group: "resource.k8s.io",
@@ -15,12 +15,12 @@ export const resourceClaims = defineResource<ResourceClaim>({
   roles: { read: "view", write: "edit" },
   subresources: [statusSubresource("ResourceClaim")],
   ...statusOnlyStrategy,
-  defaults: ({ spec }) => defaultClaimSpec(spec),
-  validateCreate: ({ spec }) => validateClaimSpec(spec ?? {}, "spec"),
+  defaults: ({ spec }) => setResourceClaimSpecDefaults(spec),
+  validateCreate: ({ spec }) => validateResourceClaimSpec(spec ?? {}, "spec"),
   validateUpdate: (next, old) => validateImmutable(next.spec, old.spec, "spec"),
   prepareForStatusUpdate: (next, old) => {
     next.spec = old.spec;
-    dropDeallocated(next, old);
+    dropDeallocatedDeviceStatus(next, old);
   },
   validateStatusUpdate: validateClaimStatus,
   columns: [

@@ -2,7 +2,7 @@ import { ageColumn, nameColumn } from "../../columns.ts";
 import { validateImmutable, validateTemplateMeta } from "#api/meta/validate-meta.ts";
 import { defineResource } from "../../resource-definition.ts";
 import type { ResourceClaimTemplate } from "#api/types/resource.v1.ts";
-import { defaultClaimSpec, validateClaimSpec } from "./requests.ts";
+import { setResourceClaimSpecDefaults, validateResourceClaimSpec } from "./requests.ts";
 
 export const resourceClaimTemplates = defineResource<ResourceClaimTemplate>({
   group: "resource.k8s.io",
@@ -12,10 +12,10 @@ export const resourceClaimTemplates = defineResource<ResourceClaimTemplate>({
   namespaced: true,
   returnsDeleted: true,
   roles: { read: "view", write: "edit" },
-  defaults: ({ spec }) => defaultClaimSpec(spec?.spec),
+  defaults: ({ spec }) => setResourceClaimSpecDefaults(spec?.spec),
   validateCreate: ({ spec }) => [
     ...validateTemplateMeta(spec?.metadata, "spec.metadata"),
-    ...validateClaimSpec(spec?.spec ?? {}, "spec.spec"),
+    ...validateResourceClaimSpec(spec?.spec ?? {}, "spec.spec"),
   ],
   validateUpdate: (next, old) => validateImmutable(next.spec, old.spec, "spec"),
   columns: [nameColumn, ageColumn],

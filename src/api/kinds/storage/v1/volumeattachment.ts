@@ -7,7 +7,7 @@ import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource, statusOnlyStrategy, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type { VolumeAttachment, VolumeAttachmentSource, VolumeAttachmentStatus } from "#api/types/storage.v1.ts";
 import { validateDriverName } from "../../core/v1/driver-name.ts";
-import { defaultVolumeSpec, validateVolumeSpec } from "../../core/v1/persistentvolume.ts";
+import { setPvSpecDefaults, validateVolumeSpec } from "../../core/v1/persistentvolume.ts";
 import { stringMapBytes } from "./parameters.ts";
 
 const metadataSizeMax = 256 * 1024;
@@ -23,7 +23,7 @@ export const volumeAttachments = defineResource<VolumeAttachment>({
   allowsUnconditionalUpdate: false,
   subresources: [statusSubresource("VolumeAttachment")],
   defaults: ({ spec }) => {
-    if (spec?.source?.inlineVolumeSpec) defaultVolumeSpec(spec.source.inlineVolumeSpec);
+    if (spec?.source?.inlineVolumeSpec) setPvSpecDefaults(spec.source.inlineVolumeSpec);
   },
   ...statusOnlyStrategy,
   prepareForCreate: initialStatus({ attached: false }),

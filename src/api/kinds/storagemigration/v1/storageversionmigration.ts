@@ -1,5 +1,5 @@
 /** A request to rewrite all objects of a resource in its current storage version (KEP-4192). */
-import { invalidEach, validateDns1123Subdomain } from "#api/meta/checks.ts";
+import { toInvalidFieldErrors, validateDns1123Subdomain } from "#api/meta/checks.ts";
 import { isConditionTrue } from "#api/meta/conditions.ts";
 import { checkDns1035Label } from "#api/meta/names.ts";
 import { type FieldError, invalidValue, required } from "#api/meta/status.ts";
@@ -43,7 +43,7 @@ function validate({ spec }: Migration): FieldError[] {
   const path = "spec.resource.resource";
   return [
     ...(resource
-      ? invalidEach(path, resource, checkDns1035Label(resource))
+      ? toInvalidFieldErrors(path, resource, checkDns1035Label(resource))
       : [required(path, "resource is required to be set")]),
     ...(group ? validateDns1123Subdomain(group, "spec.resource.group") : []),
   ];

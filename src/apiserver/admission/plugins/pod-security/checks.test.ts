@@ -1,6 +1,6 @@
 /** Tests each rule of the standards by changing one field of a pod that satisfies `restricted`. */
 import { expect, test } from "bun:test";
-import type { SubjectPod } from "./checks.ts";
+import type { PodSecuritySubject } from "./checks.ts";
 import { type PodSecurityLevel, podSecurityViolations } from "./policy.ts";
 
 interface Change {
@@ -21,7 +21,7 @@ function violationsOf({ spec, pod, own, container, annotations }: Change, level:
     containers: [{ name: "harmless", securityContext: safe }, ...(level === "baseline" ? [{ name: "bare" }] : [])],
     ...spec,
   };
-  return podSecurityViolations({ metadata: { annotations }, spec: complete } as SubjectPod, { level, version });
+  return podSecurityViolations({ metadata: { annotations }, spec: complete } as PodSecuritySubject, { level, version });
 }
 
 const appArmor = "container.apparmor.security.beta.kubernetes.io/";

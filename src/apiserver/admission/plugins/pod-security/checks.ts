@@ -12,13 +12,13 @@ export interface PodSecurityViolation {
   readonly detail: string;
 }
 
-export interface SubjectPod {
+export interface PodSecuritySubject {
   readonly metadata: Pick<ObjectMeta, "annotations">;
   readonly spec: PodSpec;
 }
 
 /** A pod and the minor version of the standards to check it against. `latest` is Infinity. */
-type Subject = SubjectPod & { readonly minor: number };
+type Subject = PodSecuritySubject & { readonly minor: number };
 
 export interface PodSecurityCheck {
   readonly id: string;
@@ -73,12 +73,12 @@ const sorted = (values: Iterable<string>): string[] => [...new Set(values)].sort
 const isWindows = ({ spec, minor }: Subject): boolean => minor >= 25 && spec.os?.name === "windows";
 const hasOwnUsers = ({ spec, minor }: Subject): boolean => minor >= 35 && spec.hostUsers === false;
 
-function containers({ spec }: SubjectPod): readonly Container[] {
+function containers({ spec }: PodSecuritySubject): readonly Container[] {
   return [...(spec.initContainers ?? []), ...(spec.containers ?? []), ...(spec.ephemeralContainers ?? [])];
 }
 
 /** Returns the names of the containers that satisfy `isSo`. */
-function names(pod: SubjectPod, isSo: (container: Container) => boolean): string[] {
+function names(pod: PodSecuritySubject, isSo: (container: Container) => boolean): string[] {
   return containers(pod).flatMap((container) => (isSo(container) ? [container.name ?? ""] : []));
 }
 
@@ -131,7 +131,7 @@ function findAddedCapabilities(pod: Subject): PodSecurityViolation | undefined {
   return forbiddenCapabilities(pod, "non-default capabilities", (name) => baselineCapabilities.has(name));
 }
 
-function forbiddenCapabilities(pod: SubjectPod, reason: string, isAllowed: (name: string) => boolean) {
+function forbiddenCapabilities(pod: PodSecuritySubject, reason: string, isAllowed: (name: string) => boolean) {
   const added = (container: Container) =>
     (container.securityContext?.capabilities?.add ?? []).filter((name) => !isAllowed(name));
   const bad = names(pod, (container) => added(container).length > 0);

@@ -9,7 +9,7 @@ import type { Namespace, Pod } from "#api/types/core.v1.ts";
 import { resourceName } from "#apiserver/registry/keys.ts";
 import { type DeepReadonly, equalJson, lookupTable } from "#lib/base/index.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../../plugin.ts";
-import type { SubjectPod } from "./checks.ts";
+import type { PodSecuritySubject } from "./checks.ts";
 import { type Exemptions, defaultPodSecurityConfig, parsePodSecurityConfig } from "./configuration.ts";
 import {
   isStricter,
@@ -117,7 +117,7 @@ function needsCheck({ subresource, object, old }: AdmissionRequest): boolean {
   return JSON.stringify(relevant(object!)) !== JSON.stringify(relevant(old!));
 }
 
-function report({ client, warn }: AdmissionRequest, pod: SubjectPod, { modes }: NamespacePolicy): void {
+function report({ client, warn }: AdmissionRequest, pod: PodSecuritySubject, { modes }: NamespacePolicy): void {
   const violationOf = (level: LevelVersion): string | undefined => {
     const wrong = podSecurityViolations(pod, level);
     return wrong && `would violate PodSecurity ${formatLevelVersion(level)}: ${wrong}`;
@@ -128,7 +128,7 @@ function report({ client, warn }: AdmissionRequest, pod: SubjectPod, { modes }: 
   if (audited !== undefined) client?.annotate(`${annotationPrefix}audit-violations`, audited);
 }
 
-function subjectOf({ metadata, spec }: Pod): SubjectPod | undefined {
+function subjectOf({ metadata, spec }: Pod): PodSecuritySubject | undefined {
   return spec && { metadata, spec };
 }
 

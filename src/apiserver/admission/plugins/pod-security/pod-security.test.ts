@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { podSecurityChecks, type SubjectPod } from "./checks.ts";
+import { podSecurityChecks, type PodSecuritySubject } from "./checks.ts";
 import { isStricter, podSecurityPolicyOf, podSecurityViolations } from "./policy.ts";
 
 const restricted = {
@@ -8,18 +8,18 @@ const restricted = {
   runAsNonRoot: true,
   seccompProfile: { type: "RuntimeDefault" },
 };
-const pod = (spec: object = {}, annotations: Record<string, string> = {}): SubjectPod =>
-  ({ metadata: { annotations }, spec: { containers: [{ name: "a" }], ...spec } }) as SubjectPod;
+const pod = (spec: object = {}, annotations: Record<string, string> = {}): PodSecuritySubject =>
+  ({ metadata: { annotations }, spec: { containers: [{ name: "a" }], ...spec } }) as PodSecuritySubject;
 const container = (name: string, securityContext: object, rest: object = {}) => ({ name, securityContext, ...rest });
 const two = (securityContext: object) =>
   pod({ containers: [container("a", securityContext), container("b", securityContext)] });
-const find = (id: string, subject: SubjectPod) => {
+const find = (id: string, subject: PodSecuritySubject) => {
   const found = podSecurityChecks.find((check) => check.id === id)!.find({ ...subject, minor: Infinity });
   return found && `${found.reason}: ${found.detail}`;
 };
 
 describe("a Pod Security check detects", () => {
-  test.each<[string, SubjectPod, string | undefined]>([
+  test.each<[string, PodSecuritySubject, string | undefined]>([
     [
       "allowPrivilegeEscalation",
       two({}),

@@ -1,6 +1,6 @@
 /** Reads Pod Security levels from namespace labels, and checks pods against a level. Pure. */
 import { invalidValue, type FieldError } from "#api/index.ts";
-import { podSecurityChecks, type SubjectPod } from "./checks.ts";
+import { podSecurityChecks, type PodSecuritySubject } from "./checks.ts";
 
 export type PodSecurityLevel = "privileged" | "baseline" | "restricted";
 export type PodSecurityMode = "enforce" | "audit" | "warn";
@@ -61,7 +61,7 @@ export function podSecurityPolicyOf(
 const pathOf = (label: string): string => `metadata.labels[${label}]`;
 
 /** Returns all violations, `reason (detail), …`, or undefined when there are none. */
-export function podSecurityViolations(pod: SubjectPod, { level, version }: LevelVersion): string | undefined {
+export function podSecurityViolations(pod: PodSecuritySubject, { level, version }: LevelVersion): string | undefined {
   if (level === "privileged") return undefined;
   const minor = version === "latest" ? Infinity : Number(version.slice("v1.".length));
   const subject = { ...pod, minor };

@@ -2,7 +2,7 @@ import type { KubeObject } from "#api/index.ts";
 import type { ConfigMap, Container, EnvVar } from "#api/types/core.v1.ts";
 import { parseList } from "#cli/arguments/lists.ts";
 import { selectObjects } from "#cli/arguments/targets.ts";
-import { changeObjects, objectsToChange, readObject } from "#cli/changes/change-objects.ts";
+import { patchSelectedObjects, objectsToPatch, readObject } from "#cli/changes/change-objects.ts";
 import { parseMetadataUpdates } from "#cli/changes/metadata.ts";
 import { changeContainers, matchContainers } from "#cli/changes/pod-template.ts";
 import { openSession, type Session } from "#cli/connection/session.ts";
@@ -11,7 +11,7 @@ import { oneLine } from "#cli/output/text.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { getKey } from "#lib/base/index.ts";
-import { printingChangeFlags } from "../flags.ts";
+import { mutationOutputFlags } from "../flags.ts";
 
 const syntax = defineCommand("env [resource...]", "set, remove or list environment variables")
   .usage("TYPE NAME NAME=VALUE... NAME-... [flags]")
@@ -22,7 +22,7 @@ const syntax = defineCommand("env [resource...]", "set, remove or list environme
   .option("--prefix <text>", "prefix for the names of the added variables")
   .option("--list", "print the variables")
   .option("--all", "select all objects of the kind in the namespace")
-  .with(printingChangeFlags)
+  .with(mutationOutputFlags)
   .examples(
     "agent set env deploy/web COLOR=blue DEBUG-",
     "agent set env deploy/web --from secret/database --prefix DB_",
@@ -42,7 +42,7 @@ async function setEnv(io: Io, words: readonly string[], options: Options): Promi
   if (isChange === (options.list ?? false))
     throw new UsageError("specify either a change or --list, as in: agent set env deploy/web COLOR=blue");
   const session = await openSession(io, options);
-  const objects = await objectsToChange(io, session, targets, options);
+  const objects = await objectsToPatch(io, session, targets, options);
   if (options.list) {
     for (const chosen of objects) io.out(formatVariables(await readObject(session, chosen), options.containers));
     return;
@@ -61,7 +61,7 @@ async function setEnv(io: Io, words: readonly string[], options: Options): Promi
     const chosen = matchContainers(object, options.containers);
     return changeContainers(object, "env updated", (each) => (chosen.includes(each) ? updated(each, updates) : each));
   };
-  await changeObjects(io, session, { objects, options, manager: "kubectl-set", decide });
+  await patchSelectedObjects(io, session, { objects, options, manager: "kubectl-set", decide });
 }
 
 /** Existing variables keep their position, because a value can refer only to the variables before it. */

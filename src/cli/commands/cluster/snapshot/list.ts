@@ -7,7 +7,11 @@ import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
 import { formatBytes } from "#lib/base/index.ts";
-import { filterSnapshotFiles, type ScheduleStatus, type StoredSnapshot } from "#store/cluster-snapshot/index.ts";
+import {
+  filterSnapshotFiles,
+  type SnapshotScheduleStatus,
+  type StoredSnapshot,
+} from "#store/cluster-snapshot/index.ts";
 import { snapshotLocationOf, s3Flags } from "./location.ts";
 
 const syntax = defineCommand("list [location]", "list snapshots, including scheduled ones")
@@ -60,7 +64,7 @@ async function askForSchedule(io: Io, { dataDir }: Options) {
   });
 }
 
-function formatSchedule({ schedules, success }: ScheduleStatus): string {
+function formatSchedule({ schedules, success }: SnapshotScheduleStatus): string {
   if (schedules.length === 0) return "";
   const lines = [...Map.groupBy(schedules, ({ schedule, target }) => `"${schedule}" to ${target}`)].map(
     ([flags, servers]) => `Schedule     ${flags}, on ${servers.map(({ node }) => node).join(", ")}\n`,

@@ -1,4 +1,4 @@
-import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { isBoundTo, isLocalVolume } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { UsageError } from "#cli/errors.ts";
@@ -9,7 +9,9 @@ export async function localVolumeOf(
   claim: PersistentVolumeClaim,
 ): Promise<PersistentVolume | undefined> {
   const name = claim.spec?.volumeName;
-  const volume = name ? await ifFound(client.get(resourceReferences.persistentVolumes, { name })) : undefined;
+  const volume = name
+    ? await undefinedIfNotFound(client.get(resourceReferences.persistentVolumes, { name }))
+    : undefined;
   if (volume === undefined || !isBoundTo(volume, claim)) return undefined;
   if (isLocalVolume(volume)) return volume;
   throw new UsageError(

@@ -1,4 +1,4 @@
-import { ifFound, resourceReferences } from "#api/client/index.ts";
+import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { localVolumeNodeOf, volumeMoves } from "#api/index.ts";
 import { checkNodeIsReady } from "#cli/arguments/node-name.ts";
 import { waitForVolumeMoves } from "#cli/changes/follow-moves.ts";
@@ -48,13 +48,14 @@ async function moveVolume(io: Io, claimName: string, options: Options): Promise<
       `the volume is being moved already; wait, or cancel the move with "agent delete volumemove ${name}"`,
     );
   }
-  const read = async () => [await ifFound(client.get(volumeMoves, { name }))].filter((each) => each !== undefined);
+  const read = async () =>
+    [await undefinedIfNotFound(client.get(volumeMoves, { name }))].filter((each) => each !== undefined);
   const hasSucceeded = await waitForVolumeMoves(isDataFormat(output) ? { ...io, out() {} } : io, [name], read);
   const [ended] = await read();
   if (isDataFormat(output)) io.out(formatData(ended ?? {}, output));
   // A move that was refused before it chose a node has changed nothing, and must not remain as a problem.
   if (ended?.status?.phase === "Failed" && ended.status.targetNodeName === undefined) {
-    await ifFound(client.delete(volumeMoves, { name }, { preconditions: { uid: ended.metadata.uid } }));
+    await undefinedIfNotFound(client.delete(volumeMoves, { name }, { preconditions: { uid: ended.metadata.uid } }));
   }
   return hasSucceeded ? 0 : 1;
 }

@@ -4,7 +4,7 @@ import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { formatTable } from "#cli/output/table.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { fetchVersions, openHistoryTarget, shortTime, historyVersionsMax } from "./versions.ts";
+import { fetchVersions, openHistoryTarget, formatShortTime, historyVersionsMax } from "./versions.ts";
 
 const syntax = defineCommand(
   "blame <kind/name>",
@@ -32,6 +32,11 @@ async function blameHistory(io: Io, word: string, options: Options): Promise<voi
     value,
   }));
   if (isDataFormat(options.output)) return io.out(formatData(found, options.output));
-  const rows = found.map(({ revision, time, by, path, value }) => [revision, shortTime(time), by, `${path}: ${value}`]);
+  const rows = found.map(({ revision, time, by, path, value }) => [
+    revision,
+    formatShortTime(time),
+    by,
+    `${path}: ${value}`,
+  ]);
   io.out(formatTable(["REVISION", "TIME", "BY", "FIELD"], rows));
 }

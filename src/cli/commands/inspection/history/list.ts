@@ -1,10 +1,10 @@
-import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
+import { parseIntegerFlag } from "#cli/arguments/whole-number.ts";
 import { changedFieldManagers, fieldChangesBetween, type ObjectVersion } from "#cli/history/fields.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { formatTable } from "#cli/output/table.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { fetchVersions, openHistoryTarget, shortTime, historyVersionsMax } from "./versions.ts";
+import { fetchVersions, openHistoryTarget, formatShortTime, historyVersionsMax } from "./versions.ts";
 
 const syntax = defineCommand("list <kind/name>", "list the versions of an object, even a deleted one")
   .option("--limit <number>", "number of versions (default: 20)")
@@ -20,7 +20,7 @@ const pathsShown = 3;
 
 async function listHistory(io: Io, word: string, options: Options): Promise<void> {
   const { session, target } = await openHistoryTarget(io, word, options);
-  const limit = parseWholeNumber("--limit", options.limit ?? "20", { min: 1, max: historyVersionsMax - 1 });
+  const limit = parseIntegerFlag("--limit", options.limit ?? "20", { min: 1, max: historyVersionsMax - 1 });
   // One more version than shown, to see what the oldest shown version changed.
   const versions = await fetchVersions(session, target, limit + 1);
   const shown = versions.slice(0, limit);
@@ -29,7 +29,7 @@ async function listHistory(io: Io, word: string, options: Options): Promise<void
     const previous = versions[index + 1];
     return [
       version.revision,
-      shortTime(version.time),
+      formatShortTime(version.time),
       changedFieldManagers(version, previous),
       summary(version, previous),
     ];

@@ -36,4 +36,4 @@ export async function fetchVersions(
 }
 
 /** Removes fractions of a second: `2026-01-02T03:04:05Z`. */
-export const shortTime = (time: string): string => time.replace(/\.\d+/, "");
+export const formatShortTime = (time: string): string => time.replace(/\.\d+/, "");

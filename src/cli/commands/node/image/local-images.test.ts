@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { deployAdvice } from "./local-images.ts";
+import { deployHint } from "./local-images.ts";
 
 test.each([
   [[5432], "a port that the image exposes", 5432],
@@ -10,7 +10,7 @@ test.each([
     { repoTags: ["docker.io/library/other:1"], tcpPorts: [81] },
     { repoTags: ["docker.io/library/my_shop:latest"], tcpPorts },
   ];
-  const advice = deployAdvice("my_shop", images);
+  const advice = deployHint("my_shop", images);
   expect(advice).toStartWith(`\nNext, with ${which}:\n`);
   expect(advice).toEndWith(` deploy my-shop --image my_shop --port ${port}\n`);
 });

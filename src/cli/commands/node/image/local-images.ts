@@ -17,11 +17,11 @@ const httpPorts = [80, 8080, 8000, 3000];
 /** Prints a suggested `agent deploy` command, in interactive sessions only. */
 export async function suggestDeploy(io: Io, reference: string | undefined, options: LocalNodeOptions): Promise<void> {
   if (!io.interactive || reference === undefined || reference.startsWith("sha256:")) return;
-  io.error(deployAdvice(reference, await callAdminSocket(adminTargetOf(options), "listImages")));
+  io.error(deployHint(reference, await callAdminSocket(adminTargetOf(options), "listImages")));
 }
 
 /** Returns a hint with the command that deploys `reference`, which is one of `images`. */
-export function deployAdvice(reference: string, images: readonly Pick<ImageStatus, "repoTags" | "tcpPorts">[]): string {
+export function deployHint(reference: string, images: readonly Pick<ImageStatus, "repoTags" | "tcpPorts">[]): string {
   const tag = normalizeImageName(reference) ?? reference;
   const ports = images.find(({ repoTags }) => repoTags.includes(tag))?.tcpPorts ?? [];
   const port = httpPorts.find((each) => ports.includes(each)) ?? ports[0];

@@ -1,7 +1,7 @@
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Container } from "#api/types/core.v1.ts";
 import { parseList } from "#cli/arguments/lists.ts";
-import { parsePort, parseWholeNumber } from "#cli/arguments/whole-number.ts";
+import { parsePort, parseIntegerFlag } from "#cli/arguments/whole-number.ts";
 import { createFlags, createObject } from "#cli/changes/create-object.ts";
 import { UsageError } from "#cli/errors.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
@@ -38,7 +38,7 @@ function deploymentOf(name: string, command: readonly string[], { image, replica
     kind: "Deployment",
     metadata: { name, labels },
     spec: {
-      replicas: parseWholeNumber("--replicas", replicas),
+      replicas: parseIntegerFlag("--replicas", replicas),
       selector: { matchLabels: labels },
       template: { metadata: { labels }, spec: { containers } },
       strategy: {},

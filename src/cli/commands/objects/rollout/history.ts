@@ -1,5 +1,5 @@
 import { resourceReferences } from "#api/client/index.ts";
-import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
+import { parseIntegerFlag } from "#cli/arguments/whole-number.ts";
 import { podTemplateLines } from "#cli/describe/pod-spec.ts";
 import { renderDescription } from "#cli/describe/text.ts";
 import { UsageError } from "#cli/errors.ts";
@@ -22,7 +22,7 @@ const { deployments } = resourceReferences;
 const changeCause = "kubernetes.io/change-cause";
 
 async function rolloutHistory(io: Io, words: readonly string[], options: Options): Promise<void> {
-  const wanted = options.revision === undefined ? undefined : parseWholeNumber("--revision", options.revision);
+  const wanted = options.revision === undefined ? undefined : parseIntegerFlag("--revision", options.revision);
   await forEachDeployment(io, words, options, async (session, name) => {
     const deployment = await session.client.get(deployments, name);
     const revisions = await listRevisions(session.client, deployment);

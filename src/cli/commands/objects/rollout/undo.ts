@@ -1,6 +1,6 @@
 import { resourceReferences } from "#api/client/index.ts";
-import { findDeletedSources, type PodSource } from "#api/index.ts";
-import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
+import { findDeletedPodDependencies, type PodDependency } from "#api/index.ts";
+import { parseIntegerFlag } from "#cli/arguments/whole-number.ts";
 import { UsageError } from "#cli/errors.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
@@ -26,7 +26,7 @@ export const rolloutUndoCommand = syntax.runs(rolloutUndo);
 const { deployments } = resourceReferences;
 
 async function rolloutUndo(io: Io, words: readonly string[], options: Options): Promise<void> {
-  const wanted = options.toRevision === undefined ? 0 : parseWholeNumber("--to-revision", options.toRevision);
+  const wanted = options.toRevision === undefined ? 0 : parseIntegerFlag("--to-revision", options.toRevision);
   await forEachDeployment(io, words, options, async (session, name) => {
     const deployment = await session.client.get(deployments, name);
     if (deployment.spec?.paused) {
@@ -42,9 +42,9 @@ async function rolloutUndo(io: Io, words: readonly string[], options: Options): 
     const template = cloneJson(target.replicaSet.spec?.template ?? {});
     delete template.metadata?.labels?.["pod-template-hash"];
     const catalogue = await session.catalogue();
-    const get = (source: PodSource) =>
+    const get = (source: PodDependency) =>
       session.client.get(catalogue.forKind("v1", source.kind), { name: source.name, namespace: name.namespace });
-    const deleted = template.spec ? await findDeletedSources(template.spec, get) : [];
+    const deleted = template.spec ? await findDeletedPodDependencies(template.spec, get) : [];
     if (deleted.length > 0) {
       throw new UsageError(
         `cannot roll back to revision ${target.revision}, because it needs objects that were deleted: ` +

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
+import { parseIntegerFlag } from "#cli/arguments/whole-number.ts";
 import { UsageError } from "#cli/errors.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { formatTable } from "#cli/output/table.ts";
@@ -97,5 +97,5 @@ export function saveBenchResults({ file, chart }: BenchOptions, results: unknown
 }
 
 export function parseCountFlag(flag: string, text: string | undefined, preset: number): number {
-  return text === undefined ? preset : parseWholeNumber(flag, text);
+  return text === undefined ? preset : parseIntegerFlag(flag, text);
 }

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { agentCommand, callAdminSocket } from "#app/index.ts";
-import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
+import { parseIntegerFlag } from "#cli/arguments/whole-number.ts";
 import { UsageError } from "#cli/errors.ts";
 
 export const buildSelfImage = (dataDirectory: string) => callAdminSocket({ dataDirectory }, "buildSelfImage");
@@ -14,7 +14,7 @@ export function requireRoot(): void {
 }
 
 export function parseSeed(text = String(Math.floor(Math.random() * 1_000_000))): number {
-  return parseWholeNumber("--seed", text);
+  return parseIntegerFlag("--seed", text);
 }
 
 /**

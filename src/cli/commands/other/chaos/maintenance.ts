@@ -1,5 +1,5 @@
 import { agentCommand } from "#app/index.ts";
-import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
+import { parseIntegerFlag } from "#cli/arguments/whole-number.ts";
 import { UsageError } from "#cli/errors.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { formatTable } from "#cli/output/table.ts";
@@ -35,8 +35,8 @@ async function maintain(io: Io, options: Options): Promise<number> {
   const [binary, ...scriptArguments] = agentCommand();
   if (scriptArguments.length > 0) throw new UsageError('this command needs the compiled binary; run "npm run build"');
   const seed = parseSeed(options.seed);
-  const steps = parseWholeNumber("--steps", options.steps ?? "30", { min: 1, max: 10_000 });
-  const nodes = parseWholeNumber("--nodes", options.nodes ?? "5", { min: 1, max: 5 });
+  const steps = parseIntegerFlag("--steps", options.steps ?? "30", { min: 1, max: 10_000 });
+  const nodes = parseIntegerFlag("--nodes", options.nodes ?? "5", { min: 1, max: 5 });
   const names = maintenanceOperations.map(({ name }) => name);
   const unknown = options.only.find((name) => !names.includes(name));
   if (unknown !== undefined)

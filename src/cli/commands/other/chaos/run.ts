@@ -1,6 +1,6 @@
 import { agentCommand } from "#app/index.ts";
 import { parseDuration } from "#cli/arguments/duration.ts";
-import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
+import { parseIntegerFlag } from "#cli/arguments/whole-number.ts";
 import { UsageError } from "#cli/errors.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { formatTable } from "#cli/output/table.ts";
@@ -57,7 +57,7 @@ const statusEveryMs = 3_000;
 async function run(io: Io, options: Options, readStatusLine?: ReadStatusLine): Promise<number> {
   requireRoot();
   if (options.statusOf !== undefined && readStatusLine) return printStatusLines(io, options.statusOf, readStatusLine);
-  const nodes = parseWholeNumber("--nodes", options.nodes ?? "3", { min: 1, max: 9 });
+  const nodes = parseIntegerFlag("--nodes", options.nodes ?? "3", { min: 1, max: 9 });
   const seed = parseSeed(options.seed);
   const names = faults.map(({ name }) => name);
   const unknown = options.only.find((name) => !names.includes(name));

@@ -1,6 +1,6 @@
 /** `agent sim run`: the deterministic simulations of src/lab/sim and src/lab/cluster-sim. */
 import { gitCommit } from "#app/index.ts";
-import { parseWholeNumber } from "#cli/arguments/whole-number.ts";
+import { parseIntegerFlag } from "#cli/arguments/whole-number.ts";
 import { UsageError } from "#cli/errors.ts";
 import { type CommandDefinition, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
@@ -45,7 +45,7 @@ const reportMs = 10_000;
 async function runSim(io: Io, loadSimulation: LoadSimulation, options: Options): Promise<number> {
   const { seed, from, seeds, seconds, jobs, ...flags } = options;
   const numbers = Object.entries({ seed, from, seeds, seconds, jobs }).flatMap(([name, text]) =>
-    text === undefined ? [] : [[name, parseWholeNumber(`--${name}`, text)] as const],
+    text === undefined ? [] : [[name, parseIntegerFlag(`--${name}`, text)] as const],
   );
   const program = { self: [process.execPath, "sim", "run"], command: "agent sim run", commit: gitCommit };
   return simulate(io, loadSimulation, { ...flags, ...Object.fromEntries(numbers) }, program);

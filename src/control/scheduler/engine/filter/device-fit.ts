@@ -9,9 +9,9 @@ import { dynamicResources } from "../../plugins/dynamic-resources.ts";
 import type { Filter, FilterStatus, Score, Snapshot } from "../../plugins/plugin.ts";
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo } from "../../state/pod-template.ts";
-import { SlotTable } from "../index/slot-table.ts";
+import { NodeSlotTable } from "../index/slot-table.ts";
 import type { NodeSlots } from "../index/slots.ts";
-import { emptySlotStatus, fitsStatus, type FilterStatuses } from "./filter-statuses.ts";
+import { emptySlotStatus, nodeFitsStatus, type FilterStatuses } from "./filter-statuses.ts";
 
 /**
  * Marks a node whose rejection reason includes the claim name. Claim names differ between pods, so the reason cannot be
@@ -29,7 +29,7 @@ export function deviceFitKey({ pod }: PodInfo, { devices }: Snapshot): string | 
   return JSON.stringify(claims.map(({ spec }) => spec));
 }
 
-export class DeviceFit extends SlotTable {
+export class DeviceFit extends NodeSlotTable {
   /** Indexed by slot. `claimSpecificStatus` means that the plugin must be run. */
   statuses = new Int32Array(0);
   /** Indexed by slot. Scores differ only if requests have alternatives. */
@@ -79,11 +79,11 @@ export class DeviceFit extends SlotTable {
     if (status?.isError) this.errorSlots.add(slot);
     else this.errorSlots.delete(slot);
     this.statuses[slot] = info ? this.#codeOf(status) : emptySlotStatus;
-    this.rawScores[slot] = (this.statuses[slot] === fitsStatus && this.#score?.of(info!)) || 0;
+    this.rawScores[slot] = (this.statuses[slot] === nodeFitsStatus && this.#score?.of(info!)) || 0;
   }
 
   #codeOf(status: FilterStatus | undefined): number {
-    if (!status) return fitsStatus;
+    if (!status) return nodeFitsStatus;
     return status.reasons[0] === cannotAllocateReason
       ? this.#statuses.codeOf("DynamicResources", status)
       : claimSpecificStatus;

@@ -16,28 +16,28 @@ import {
 } from "../../plugins/spread-constraints.ts";
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo, PodTemplate } from "../../state/pod-template.ts";
-import { termMatches, type PodTerm } from "../../state/pod-terms.ts";
+import { affinityTermMatches, type ParsedAffinityTerm } from "../../state/pod-terms.ts";
 import type { ClusterIndex } from "../index/cluster-index.ts";
-import type { DomainCounts, PodCount } from "../index/pod-counts.ts";
-import { noDomain } from "../index/topology.ts";
+import type { TopologyDomainCounts, PodCount } from "../index/pod-counts.ts";
+import { noTopologyDomain } from "../index/topology.ts";
 import type { FeasibleNodes } from "./feasible-nodes.ts";
-import { fitsStatus, type FilterStatuses } from "./filter-statuses.ts";
+import { nodeFitsStatus, type FilterStatuses } from "./filter-statuses.ts";
 
-export interface DomainCheck {
-  readonly counts: DomainCounts;
+export interface TopologyDomainCheck {
+  readonly counts: TopologyDomainCounts;
   readonly min: number;
   readonly max: number;
   /** Status for a node without the topology label. */
   readonly missing: number;
   /** Status for a node whose domain has fewer than `min` or more than `max` pods. */
   readonly outside: number;
-  /** Set for topology spread, where `max` is derived from the counts. See `DomainSimulation`. */
+  /** Set for topology spread, where `max` is derived from the counts. See `TopologyDomainSimulation`. */
   readonly spread?: SpreadLimit;
   /**
    * Set if the pod matches its own required affinity terms. Holds the pod counts of all those terms. While no existing
    * pod matches the terms, `min` is 0, so that the first pod can be placed.
    */
-  readonly selfAffinity?: readonly DomainCounts[];
+  readonly selfAffinity?: readonly TopologyDomainCounts[];
 }
 
 export interface SpreadLimit {
@@ -46,15 +46,21 @@ export interface SpreadLimit {
   readonly minDomains: number;
 }
 
-export function domainStatusAt({ counts, min, max, missing, outside }: DomainCheck, slot: number): number {
+export function topologyFilterStatusAt(
+  { counts, min, max, missing, outside }: TopologyDomainCheck,
+  slot: number,
+): number {
   const domain = counts.topology.domains[slot]!;
-  if (domain === noDomain) return missing;
+  if (domain === noTopologyDomain) return missing;
   const pods = counts.sums[domain]!;
-  return pods < min || pods > max ? outside : fitsStatus;
+  return pods < min || pods > max ? outside : nodeFitsStatus;
 }
 
-/** Equivalent to `feasible.keep` with `domainStatusAt`, inlined into one tight loop. */
-export function filterByDomain(feasible: FeasibleNodes, { counts, min, max, missing }: DomainCheck): void {
+/** Equivalent to `feasible.keep` with `topologyFilterStatusAt`, inlined into one tight loop. */
+export function filterByTopologyDomain(
+  feasible: FeasibleNodes,
+  { counts, min, max, missing }: TopologyDomainCheck,
+): void {
   const { slots, count } = feasible;
   const { domains } = counts.topology;
   const { sums } = counts;
@@ -62,7 +68,8 @@ export function filterByDomain(feasible: FeasibleNodes, { counts, min, max, miss
   for (let at = 0; at < count; at++) {
     const slot = slots[at]!;
     const domain = domains[slot]!;
-    const isKept = domain === noDomain ? missing === fitsStatus : sums[domain]! >= min && sums[domain]! <= max;
+    const isKept =
+      domain === noTopologyDomain ? missing === nodeFitsStatus : sums[domain]! >= min && sums[domain]! <= max;
     if (isKept) slots[kept++] = slot;
   }
   feasible.count = kept;
@@ -76,7 +83,7 @@ interface KnownConstraints extends Partial<Record<WhenUnsatisfiable, SpreadConst
 
 const unlimited = Number.POSITIVE_INFINITY;
 
-export class DomainRules {
+export class TopologyDomainRules {
   readonly #index: ClusterIndex;
   readonly #snapshot: Snapshot;
   readonly #spread: { readonly mismatch: number; readonly missing: number };
@@ -102,15 +109,15 @@ export class DomainRules {
   }
 
   /** Returns the checks in plugin order. */
-  checksOf(template: PodTemplate): readonly DomainCheck[] {
+  checksOf(template: PodTemplate): readonly TopologyDomainCheck[] {
     const { filters } = this.#snapshot.profile;
-    const checks: DomainCheck[] = [];
+    const checks: TopologyDomainCheck[] = [];
     if (filters.has("PodTopologySpread")) this.#addSpreadChecks(template, checks);
     if (filters.has("InterPodAffinity")) this.#addAffinityChecks(template, checks);
     return checks;
   }
 
-  #addSpreadChecks(template: PodTemplate, checks: DomainCheck[]): void {
+  #addSpreadChecks(template: PodTemplate, checks: TopologyDomainCheck[]): void {
     const { constraints } = this.constraintsOf(template, "DoNotSchedule");
     for (const constraint of constraints) {
       const counts = this.spreadDomains(template, constraint, constraints);
@@ -138,7 +145,7 @@ export class DomainRules {
     { namespace }: PodTemplate,
     constraint: SpreadConstraint,
     all: readonly SpreadConstraint[],
-  ): DomainCounts {
+  ): TopologyDomainCounts {
     const { topologyKey, includes, includesKey } = constraint;
     const count = this.spreadCount(namespace, constraint);
     const keys = all.map((each) => each.topologyKey);
@@ -156,7 +163,7 @@ export class DomainRules {
     return this.#index.count(`spread;${namespace};${selectorKey}`, isCounted, () => requiredLabels(selector));
   }
 
-  #addAffinityChecks(template: PodTemplate, checks: DomainCheck[]): void {
+  #addAffinityChecks(template: PodTemplate, checks: TopologyDomainCheck[]): void {
     const { affinity, antiAffinity } = template.terms;
     const { namespaceLabels } = this.#snapshot;
     if (affinity.length > 0) this.#addRequiredAffinity(template, checks);
@@ -165,23 +172,23 @@ export class DomainRules {
         counts: this.matchingPods(term),
         min: 0,
         max: 0,
-        missing: fitsStatus,
+        missing: nodeFitsStatus,
         outside: this.#ownAntiAffinity,
       });
     }
     for (const { term, count } of this.#index.existingTerms("antiAffinity", template, namespaceLabels)) {
       const counts = count.byDomain(this.#index.topology(term.topologyKey));
-      checks.push({ counts, min: 0, max: 0, missing: fitsStatus, outside: this.#existingAntiAffinity });
+      checks.push({ counts, min: 0, max: 0, missing: nodeFitsStatus, outside: this.#existingAntiAffinity });
     }
   }
 
   /** Only pods that match all terms count. */
-  #addRequiredAffinity(template: PodTemplate, checks: DomainCheck[]): void {
+  #addRequiredAffinity(template: PodTemplate, checks: TopologyDomainCheck[]): void {
     const { affinity } = template.terms;
     const { namespaceLabels } = this.#snapshot;
     const key = `affinity;${affinity.map((term) => term.key).join(";")}`;
     const matchesAll = (other: PodTemplate) =>
-      affinity.every((term) => termMatches(term, other, namespaceLabels)) ? 1 : 0;
+      affinity.every((term) => affinityTermMatches(term, other, namespaceLabels)) ? 1 : 0;
     const count = this.#index.count(key, matchesAll, () =>
       affinity.flatMap(({ selector }) => requiredLabels(selector)),
     );
@@ -198,17 +205,17 @@ export class DomainRules {
   /** Returns a node's status after the `coming` pods arrive, considering only their anti-affinity to this pod. */
   statusAfterComing({ labels }: NodeInfo, template: PodTemplate, coming: readonly PodInfo[]): number {
     const { profile, namespaceLabels } = this.#snapshot;
-    if (!profile.filters.has("InterPodAffinity")) return fitsStatus;
-    const forbids = (term: PodTerm) =>
-      getKey(labels, term.topologyKey) !== undefined && termMatches(term, template, namespaceLabels);
+    if (!profile.filters.has("InterPodAffinity")) return nodeFitsStatus;
+    const forbids = (term: ParsedAffinityTerm) =>
+      getKey(labels, term.topologyKey) !== undefined && affinityTermMatches(term, template, namespaceLabels);
     const isForbidden = coming.some((each) => each.template.terms.antiAffinity.some(forbids));
-    return isForbidden ? this.#existingAntiAffinity : fitsStatus;
+    return isForbidden ? this.#existingAntiAffinity : nodeFitsStatus;
   }
 
   /** Counts the pods that match a term, by domain. */
-  matchingPods(term: PodTerm): DomainCounts {
+  matchingPods(term: ParsedAffinityTerm): TopologyDomainCounts {
     const { namespaceLabels } = this.#snapshot;
-    const matches = (other: PodTemplate) => (termMatches(term, other, namespaceLabels) ? 1 : 0);
+    const matches = (other: PodTemplate) => (affinityTermMatches(term, other, namespaceLabels) ? 1 : 0);
     const count = this.#index.count(`match;${term.key}`, matches, () => requiredLabels(term.selector));
     return count.byDomain(this.#index.topology(term.topologyKey));
   }

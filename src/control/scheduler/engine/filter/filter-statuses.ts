@@ -10,7 +10,7 @@ export interface PluginStatus extends FilterStatus {
 }
 
 /** Status code: the node fits. */
-export const fitsStatus = 0;
+export const nodeFitsStatus = 0;
 /** Status code: the slot has no node. */
 export const emptySlotStatus = -1;
 

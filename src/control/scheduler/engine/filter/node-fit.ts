@@ -8,11 +8,11 @@ import type { Filter, Plugin, Score, Snapshot } from "../../plugins/plugin.ts";
 import type { PluginName } from "../../configuration/profile.ts";
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo } from "../../state/pod-template.ts";
-import { SlotTable } from "../index/slot-table.ts";
+import { NodeSlotTable } from "../index/slot-table.ts";
 import type { NodeSlots } from "../index/slots.ts";
-import { emptySlotStatus, fitsStatus, type FilterStatuses } from "./filter-statuses.ts";
+import { emptySlotStatus, nodeFitsStatus, type FilterStatuses } from "./filter-statuses.ts";
 
-export class NodeFit extends SlotTable {
+export class NodeFit extends NodeSlotTable {
   /** Indexed by slot. */
   statuses = new Int32Array(0);
   /**
@@ -60,7 +60,7 @@ export class NodeFit extends SlotTable {
       const status = filter(info);
       if (status) return this.#statuses.codeOf(plugin, status);
     }
-    return fitsStatus;
+    return nodeFitsStatus;
   }
 
   protected allocate(length: number): void {

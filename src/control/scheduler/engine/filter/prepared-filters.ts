@@ -4,12 +4,12 @@ import type { PluginName } from "../../configuration/profile.ts";
 import { isPortTaken, type NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo } from "../../state/pod-template.ts";
 import type { ClusterIndex } from "../index/cluster-index.ts";
-import type { PodMoves } from "../index/pod-counts.ts";
+import type { PodPlacementChanges } from "../index/pod-counts.ts";
 import type { NodeSlots } from "../index/slots.ts";
-import { DomainSimulation } from "../preempt/domain-what-if.ts";
+import { TopologyDomainSimulation } from "../preempt/domain-what-if.ts";
 import { claimSpecificStatus, type DeviceFit } from "./device-fit.ts";
-import { domainStatusAt, type DomainCheck, type DomainRules } from "./domain-checks.ts";
-import { fitsStatus, type FilterStatuses } from "./filter-statuses.ts";
+import { topologyFilterStatusAt, type TopologyDomainCheck, type TopologyDomainRules } from "./domain-checks.ts";
+import { nodeFitsStatus, type FilterStatuses } from "./filter-statuses.ts";
 import type { NodeFit } from "./node-fit.ts";
 import type { ResourceFit } from "./resource-fit.ts";
 
@@ -25,7 +25,7 @@ export interface FilterTables {
   readonly nodeFit: NodeFit;
   readonly resourceFit: ResourceFit;
   readonly volumeFilters: readonly NamedFilter[];
-  readonly domainChecks: readonly DomainCheck[];
+  readonly domainChecks: readonly TopologyDomainCheck[];
   readonly deviceFilters: readonly NamedFilter[];
   /** Cached results of `deviceFilters`, if many pods can share them. */
   readonly deviceFit: DeviceFit | undefined;
@@ -44,9 +44,9 @@ export class PreparedFilters {
   readonly #index: ClusterIndex;
   readonly #slots: NodeSlots;
   readonly #statuses: FilterStatuses;
-  readonly #rules: DomainRules;
+  readonly #rules: TopologyDomainRules;
   readonly #portsTaken: number;
-  #whatIfs: readonly DomainSimulation[] | undefined;
+  #whatIfs: readonly TopologyDomainSimulation[] | undefined;
 
   constructor(
     pod: PodInfo,
@@ -55,7 +55,7 @@ export class PreparedFilters {
       readonly snapshot: Snapshot;
       readonly index: ClusterIndex;
       readonly statuses: FilterStatuses;
-      readonly rules: DomainRules;
+      readonly rules: TopologyDomainRules;
       readonly portsTaken: number;
     },
   ) {
@@ -83,29 +83,29 @@ export class PreparedFilters {
 
   statusAt(slot: number): number {
     const status = this.#nodeStatusAt(slot);
-    if (status !== fitsStatus) return status;
+    if (status !== nodeFitsStatus) return status;
     if (this.hasPorts && this.arePortsTaken(slot)) return this.#portsTaken;
     const resources = this.tables.resourceFit.statuses[slot]!;
-    return resources === fitsStatus ? this.statusAfterResourcesAt(slot) : resources;
+    return resources === nodeFitsStatus ? this.statusAfterResourcesAt(slot) : resources;
   }
 
   /** Returns the status according to the filters that come after resources. */
   statusAfterResourcesAt(slot: number): number {
     const { volumeFilters, domainChecks, otherFilters } = this.tables;
-    const status = volumeFilters.length > 0 ? this.statusBy(volumeFilters, slot) : fitsStatus;
-    if (status !== fitsStatus) return status;
+    const status = volumeFilters.length > 0 ? this.statusBy(volumeFilters, slot) : nodeFitsStatus;
+    if (status !== nodeFitsStatus) return status;
     for (const check of domainChecks) {
-      const status = domainStatusAt(check, slot);
-      if (status !== fitsStatus) return status;
+      const status = topologyFilterStatusAt(check, slot);
+      if (status !== nodeFitsStatus) return status;
     }
-    return this.#deviceStatusAt(slot) || (otherFilters.length > 0 ? this.statusBy(otherFilters, slot) : fitsStatus);
+    return this.#deviceStatusAt(slot) || (otherFilters.length > 0 ? this.statusBy(otherFilters, slot) : nodeFitsStatus);
   }
 
   #deviceStatusAt(slot: number): number {
     const { deviceFilters, deviceFit } = this.tables;
-    if (deviceFilters.length === 0) return fitsStatus;
+    if (deviceFilters.length === 0) return nodeFitsStatus;
     const known = deviceFit?.statuses[slot] ?? claimSpecificStatus;
-    return known === claimSpecificStatus ? this.statusBy(deviceFilters, slot) : Math.max(fitsStatus, known);
+    return known === claimSpecificStatus ? this.statusBy(deviceFilters, slot) : Math.max(nodeFitsStatus, known);
   }
 
   #nodeStatusAt(slot: number): number {
@@ -118,7 +118,7 @@ export class PreparedFilters {
       const status = filter(this.#slots.at(slot)!);
       if (status) return this.#statuses.codeOf(plugin, status);
     }
-    return fitsStatus;
+    return nodeFitsStatus;
   }
 
   arePortsTaken(slot: number): boolean {
@@ -174,15 +174,15 @@ export class PreparedFilters {
    */
   statusWithout(node: NodeInfo, leaving: readonly PodInfo[] = noPods): number {
     const status = this.#nodeStatusAt(this.#slots.slotOf(node));
-    if (status !== fitsStatus) return status;
+    if (status !== nodeFitsStatus) return status;
     const coming = this.#snapshot.cluster.nominatedBefore(this.pod.template.priority, node);
     return (
-      (coming.length > 0 ? this.#statusAfter(node, { leaving, coming }) : fitsStatus) ||
+      (coming.length > 0 ? this.#statusAfter(node, { leaving, coming }) : nodeFitsStatus) ||
       this.#statusAfter(node, { leaving, coming: noPods })
     );
   }
 
-  #statusAfter(node: NodeInfo, moves: PodMoves): number {
+  #statusAfter(node: NodeInfo, moves: PodPlacementChanges): number {
     const { leaving, coming } = moves;
     const { resourceFit, volumeFilters } = this.tables;
     const { template } = this.pod;
@@ -194,15 +194,15 @@ export class PreparedFilters {
     // Both branches already count the nominated pods.
     const resources = leaving.length === 0 ? resourceFit.statuses[slot]! : resourceFit.statusOf(node, leaving);
     const status = resources || this.statusBy(volumeFilters, slot);
-    if (status !== fitsStatus) return status;
+    if (status !== nodeFitsStatus) return status;
     for (const whatIf of this.#domainWhatIfs) {
       const status = whatIf.statusAt(slot, moves);
-      if (status !== fitsStatus) return status;
+      if (status !== nodeFitsStatus) return status;
     }
     return this.#rules.statusAfterComing(node, template, coming) || this.#deviceStatusAt(slot);
   }
 
-  get #domainWhatIfs(): readonly DomainSimulation[] {
-    return (this.#whatIfs ??= this.tables.domainChecks.map((each) => new DomainSimulation(each)));
+  get #domainWhatIfs(): readonly TopologyDomainSimulation[] {
+    return (this.#whatIfs ??= this.tables.domainChecks.map((each) => new TopologyDomainSimulation(each)));
   }
 }

@@ -8,12 +8,12 @@ import { allocationScore, balanceScore } from "../../plugins/resource-scores.ts"
 import type { ClusterState } from "../../state/cluster-state.ts";
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo, PodTemplate } from "../../state/pod-template.ts";
-import { checkedRequests } from "../../state/resources.ts";
-import { SlotTable } from "../index/slot-table.ts";
+import { fitCheckedRequests } from "../../state/resources.ts";
+import { NodeSlotTable } from "../index/slot-table.ts";
 import type { NodeSlots } from "../index/slots.ts";
-import { fitsStatus, type FilterStatuses } from "./filter-statuses.ts";
+import { nodeFitsStatus, type FilterStatuses } from "./filter-statuses.ts";
 
-export class ResourceFit extends SlotTable {
+export class ResourceFit extends NodeSlotTable {
   /** Indexed by slot. */
   statuses = new Int32Array(0);
   /** The weighted sum of the NodeResourcesFit and NodeResourcesBalancedAllocation scores, by slot. */
@@ -40,7 +40,7 @@ export class ResourceFit extends SlotTable {
     this.#profile = profile;
     this.#statuses = statuses;
     this.#isChecked = profile.filters.has("NodeResourcesFit");
-    this.#checked = checkedRequests(template.requests, profile.nodeResourcesFit);
+    this.#checked = fitCheckedRequests(template.requests, profile.nodeResourcesFit);
     const { resources } = profile.nodeResourcesBalancedAllocation;
     const hasRequests = resources.some(({ name }) => template.requests.get(name));
     this.#fitWeight = profile.weights.get("NodeResourcesFit") ?? 0;
@@ -69,7 +69,7 @@ export class ResourceFit extends SlotTable {
 
   /** Returns the status that the node would have without the `leaving` pods. */
   statusOf(node: NodeInfo, leaving: readonly PodInfo[] = []): number {
-    if (!this.#isChecked) return fitsStatus;
+    if (!this.#isChecked) return nodeFitsStatus;
     const nominated = this.#cluster.nominatedBefore(this.#template.priority, node);
     const isFull = node.podCount - leaving.length + nominated.length + 1 > (node.allocatable.get("pods") ?? 0);
     let lacking: string[] | undefined;
@@ -83,7 +83,7 @@ export class ResourceFit extends SlotTable {
       (lacking ??= []).push(insufficientResourceReason(name));
       if (amount > capacity) isResolvable = false;
     }
-    if (!isFull && !lacking) return fitsStatus;
+    if (!isFull && !lacking) return nodeFitsStatus;
     const reasons = isFull ? ["Too many pods", ...(lacking ?? [])] : lacking!;
     return this.#statuses.codeOf("NodeResourcesFit", { reasons, isResolvable });
   }

@@ -4,13 +4,13 @@
  */
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { NodeNameOrder } from "./name-order.ts";
-import { SlotTable } from "./slot-table.ts";
+import { NodeSlotTable } from "./slot-table.ts";
 import type { NodeSlots } from "./slots.ts";
 
 /** A block holds 64 nodes, so a large cluster has about as many blocks as a block has nodes. */
 const blockBits = 6;
 
-export abstract class BlockTable extends SlotTable {
+export abstract class NodeBlockTable extends NodeSlotTable {
   protected readonly order: NodeNameOrder;
   #nodes: NodeNameOrder["nodes"] = [];
   #isOutdated = new Uint8Array(0);

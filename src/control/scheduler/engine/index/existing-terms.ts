@@ -3,22 +3,27 @@
  * Pure.
  */
 import type { PodTemplate } from "../../state/pod-template.ts";
-import { termMatches, type NamespaceLabels, type PodTerm, type PodTerms } from "../../state/pod-terms.ts";
+import {
+  affinityTermMatches,
+  type NamespaceLabels,
+  type ParsedAffinityTerm,
+  type ParsedAffinityTerms,
+} from "../../state/pod-terms.ts";
 
-export type AffinityTermKind = keyof PodTerms;
+export type AffinityTermKind = keyof ParsedAffinityTerms;
 
-const none: readonly PodTerm[] = [];
+const none: readonly ParsedAffinityTerm[] = [];
 const kinds: readonly AffinityTermKind[] = ["affinity", "antiAffinity", "preferredAffinity", "preferredAntiAffinity"];
 
 interface CountedTerm {
-  readonly term: PodTerm;
+  readonly term: ParsedAffinityTerm;
   /** Number of templates with this term that have placed pods. */
   templates: number;
 }
 
 interface MatchingTerms {
   readonly version: number;
-  readonly terms: readonly PodTerm[];
+  readonly terms: readonly ParsedAffinityTerm[];
 }
 
 export class ExistingAffinityTerms {
@@ -27,13 +32,17 @@ export class ExistingAffinityTerms {
   #version = 0;
 
   /** Returns terms that match pods of this template. */
-  matching(kind: AffinityTermKind, template: PodTemplate, namespaceLabels: NamespaceLabels): readonly PodTerm[] {
+  matching(
+    kind: AffinityTermKind,
+    template: PodTemplate,
+    namespaceLabels: NamespaceLabels,
+  ): readonly ParsedAffinityTerm[] {
     const existing = this.#terms[kind];
     if (existing.size === 0) return none;
     const known = this.#matching[kind].get(template);
     if (known?.version === this.#version) return known.terms;
     const terms = [...existing.values()].map((each) => each.term);
-    const matching = terms.filter((term) => termMatches(term, template, namespaceLabels));
+    const matching = terms.filter((term) => affinityTermMatches(term, template, namespaceLabels));
     this.#matching[kind].set(template, { version: this.#version, terms: matching });
     return matching;
   }
@@ -61,14 +70,14 @@ export class ExistingAffinityTerms {
 }
 
 /** Returns how many of the template's terms equal this term. */
-export function countEqualTerms(kind: AffinityTermKind, term: PodTerm, { terms }: PodTemplate): number {
+export function countEqualTerms(kind: AffinityTermKind, term: ParsedAffinityTerm, { terms }: PodTemplate): number {
   const own = terms[kind];
   if (own.length === 0) return 0;
   const key = weightedTermKey(term);
   return own.reduce((times, each) => times + (weightedTermKey(each) === key ? 1 : 0), 0);
 }
 
-export function weightedTermKey({ key, weight }: PodTerm): string {
+export function weightedTermKey({ key, weight }: ParsedAffinityTerm): string {
   return `${weight};${key}`;
 }
 

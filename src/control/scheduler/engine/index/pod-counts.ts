@@ -5,13 +5,13 @@
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo, PodTemplate } from "../../state/pod-template.ts";
 import { growTypedArray, type NodeSlots } from "./slots.ts";
-import { noDomain, type Topology } from "./topology.ts";
+import { noTopologyDomain, type Topology } from "./topology.ts";
 
 /** Returns how many times a pod of this template counts: 0 or 1, or more if it declares the same term repeatedly. */
 export type PodCountWeight = (template: PodTemplate) => number;
 
 /** Pods hypothetically removed from or added to one node. */
-export interface PodMoves {
+export interface PodPlacementChanges {
   readonly leaving: readonly PodInfo[];
   readonly coming: readonly PodInfo[];
 }
@@ -24,7 +24,7 @@ export class PodCount {
   readonly labels: readonly string[];
   bySlot: Int32Array;
   readonly #slots: NodeSlots;
-  readonly #domains = new Map<string, DomainCounts>();
+  readonly #domains = new Map<string, TopologyDomainCounts>();
 
   constructor(
     of: { readonly key: string; readonly membership: PodCountWeight; readonly labels: readonly string[] },
@@ -44,18 +44,18 @@ export class PodCount {
   }
 
   /** `includes` restricts the count to some nodes, and `key` identifies that restriction. */
-  byDomain(topology: Topology, key = "", includes?: (node: NodeInfo) => boolean): DomainCounts {
+  byDomain(topology: Topology, key = "", includes?: (node: NodeInfo) => boolean): TopologyDomainCounts {
     const name = `${topology.key};${key}`;
     let counts = this.#domains.get(name);
     if (counts?.topology !== topology) {
-      this.#domains.set(name, (counts = new DomainCounts(this, topology, this.#slots, includes)));
+      this.#domains.set(name, (counts = new TopologyDomainCounts(this, topology, this.#slots, includes)));
     }
     counts.refresh();
     return counts;
   }
 }
 
-export class DomainCounts {
+export class TopologyDomainCounts {
   readonly topology: Topology;
   /** Number of pods, by domain. */
   sums = new Int32Array(0);
@@ -83,7 +83,7 @@ export class DomainCounts {
   add(slot: number, by: number): void {
     if (this.#builtFrom !== this.#version) return;
     const domain = this.topology.domains[slot]!;
-    if (domain !== noDomain && this.#isIncluded[slot] === 1) this.sums[domain]! += by;
+    if (domain !== noTopologyDomain && this.#isIncluded[slot] === 1) this.sums[domain]! += by;
   }
 
   /** Recounts everything if nodes have changed, which is rare. */
@@ -99,7 +99,7 @@ export class DomainCounts {
     for (let slot = 0; slot < slots.end; slot++) {
       const domain = domains[slot]!;
       const node = slots.at(slot);
-      if (!node || domain === noDomain || (this.#includes && !this.#includes(node))) continue;
+      if (!node || domain === noTopologyDomain || (this.#includes && !this.#includes(node))) continue;
       this.#isIncluded[slot] = 1;
       this.nodes[domain]! += 1;
       this.sums[domain]! += bySlot[slot] ?? 0;
@@ -107,7 +107,7 @@ export class DomainCounts {
   }
 
   /** Returns what the moves would add to the sum of the node's domain. */
-  changeBy(slot: number, { leaving, coming }: PodMoves): number {
+  changeBy(slot: number, { leaving, coming }: PodPlacementChanges): number {
     if (this.#isIncluded[slot] !== 1) return 0;
     const { membership } = this.count;
     let change = 0;

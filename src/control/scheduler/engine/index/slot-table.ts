@@ -2,7 +2,7 @@
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { ChangeLog, NodeSlots } from "./slots.ts";
 
-export abstract class SlotTable {
+export abstract class NodeSlotTable {
   readonly #slots: NodeSlots;
   readonly #log: ChangeLog;
   #readTo = Number.NEGATIVE_INFINITY;

@@ -4,7 +4,7 @@ import type { NodeInfo } from "../../state/node-info.ts";
 import type { NodeSlots } from "./slots.ts";
 
 /** The domain of nodes without the label. */
-export const noDomain = -1;
+export const noTopologyDomain = -1;
 
 export class Topology {
   readonly key: string;
@@ -24,7 +24,7 @@ export class Topology {
 
   constructor(key: string, slots: NodeSlots) {
     this.key = key;
-    this.domains = new Int32Array(slots.capacity).fill(noDomain);
+    this.domains = new Int32Array(slots.capacity).fill(noTopologyDomain);
     for (let slot = 0; slot < slots.end; slot++) this.update(slot, slots.at(slot), slots.capacity);
   }
 
@@ -45,22 +45,22 @@ export class Topology {
 
   update(slot: number, node: NodeInfo | undefined, capacity: number): void {
     if (this.domains.length < capacity) {
-      const longer = new Int32Array(capacity).fill(noDomain);
+      const longer = new Int32Array(capacity).fill(noTopologyDomain);
       longer.set(this.domains);
       this.domains = longer;
     }
     const value = getKey(node?.labels, this.key);
     if (node && value === undefined) this.#unlabelled.add(slot);
     else this.#unlabelled.delete(slot);
-    const domain = value === undefined ? noDomain : this.#idOf(value);
+    const domain = value === undefined ? noTopologyDomain : this.#idOf(value);
     const before = this.domains[slot]!;
     if (before === domain) return;
-    if (before !== noDomain && --this.#nodes[before]! === 1) this.#sharedCount -= 1;
-    if (before !== noDomain && this.#nodes[before] === 0) {
+    if (before !== noTopologyDomain && --this.#nodes[before]! === 1) this.#sharedCount -= 1;
+    if (before !== noTopologyDomain && this.#nodes[before] === 0) {
       this.#ids.delete(this.#values[before]!);
       this.#free.push(before);
     }
-    if (domain !== noDomain && ++this.#nodes[domain]! === 2) this.#sharedCount += 1;
+    if (domain !== noTopologyDomain && ++this.#nodes[domain]! === 2) this.#sharedCount += 1;
     this.domains[slot] = domain;
     this.version += 1;
   }

@@ -1,20 +1,20 @@
 /**
- * Evaluates a `DomainCheck` as if pods had been added to or removed from a node. It works from the counts, because
+ * Evaluates a `TopologyDomainCheck` as if pods had been added to or removed from a node. It works from the counts, because
  * actually moving the pods and recounting would be far slower. Pure.
  */
-import type { DomainCheck } from "../filter/domain-checks.ts";
-import { fitsStatus } from "../filter/filter-statuses.ts";
+import type { TopologyDomainCheck } from "../filter/domain-checks.ts";
+import { nodeFitsStatus } from "../filter/filter-statuses.ts";
 import type { ClusterIndex } from "../index/cluster-index.ts";
-import type { DomainCounts, PodMoves } from "../index/pod-counts.ts";
-import { noDomain } from "../index/topology.ts";
+import type { TopologyDomainCounts, PodPlacementChanges } from "../index/pod-counts.ts";
+import { noTopologyDomain } from "../index/topology.ts";
 
-export class DomainSimulation {
-  readonly #check: DomainCheck;
-  /** Totals of `DomainCheck.selfAffinity`. */
+export class TopologyDomainSimulation {
+  readonly #check: TopologyDomainCheck;
+  /** Totals of `TopologyDomainCheck.selfAffinity`. */
   readonly #totals: readonly number[];
   readonly #emptiest: EmptiestDomain;
 
-  constructor(check: DomainCheck) {
+  constructor(check: TopologyDomainCheck) {
     const { counts, selfAffinity, spread } = check;
     this.#check = check;
     this.#totals = selfAffinity?.map((each) => each.total) ?? [];
@@ -32,26 +32,26 @@ export class DomainSimulation {
   addState(slot: number, to: number[]): void {
     const { counts, spread, selfAffinity } = this.#check;
     const domain = counts.topology.domains[slot]!;
-    to.push(domain === noDomain ? 0 : counts.sums[domain]!);
+    to.push(domain === noTopologyDomain ? 0 : counts.sums[domain]!);
     if (spread) to.push(this.#leastOutside(domain));
     // 1 if this node runs all the pods that satisfy the affinity.
     if (selfAffinity) to.push(Number(this.#totals.every((total) => total === counts.count.bySlot[slot])));
   }
 
-  statusAt(slot: number, moves: PodMoves): number {
+  statusAt(slot: number, moves: PodPlacementChanges): number {
     const { counts, min, max, missing, outside, spread, selfAffinity } = this.#check;
     const domain = counts.topology.domains[slot]!;
-    if (domain === noDomain) return missing;
+    if (domain === noTopologyDomain) return missing;
     const pods = counts.sums[domain]! + counts.changeBy(slot, moves);
     if (spread) {
       const least =
         counts.nodes[domain] === 0 ? this.#leastOutside(domain) : Math.min(pods, this.#leastOutside(domain));
-      return pods - least > spread.skewMax ? outside : fitsStatus;
+      return pods - least > spread.skewMax ? outside : nodeFitsStatus;
     }
-    if (!selfAffinity || pods > 0) return pods < min || pods > max ? outside : fitsStatus;
+    if (!selfAffinity || pods > 0) return pods < min || pods > max ? outside : nodeFitsStatus;
     // If no pod that satisfies the affinity remains anywhere, this pod is the first and may go anywhere.
     const isFirst = selfAffinity.every((each, at) => this.#totals[at]! + each.changeBy(slot, moves) === 0);
-    return isFirst ? fitsStatus : outside;
+    return isFirst ? nodeFitsStatus : outside;
   }
 
   /** Returns the smallest pod count in any other domain. */
@@ -69,12 +69,12 @@ interface EmptiestDomain {
   readonly leastElsewhere: number;
 }
 
-const noneEmptiest: EmptiestDomain = { least: 0, at: noDomain, leastElsewhere: 0 };
+const noneEmptiest: EmptiestDomain = { least: 0, at: noTopologyDomain, leastElsewhere: 0 };
 
-function emptiestOf({ sums, nodes }: DomainCounts, minDomains: number): EmptiestDomain {
+function emptiestOf({ sums, nodes }: TopologyDomainCounts, minDomains: number): EmptiestDomain {
   let least = Number.POSITIVE_INFINITY;
   let leastElsewhere = Number.POSITIVE_INFINITY;
-  let at = noDomain;
+  let at = noTopologyDomain;
   let domains = 0;
   for (let domain = 0; domain < sums.length; domain++) {
     if (nodes[domain] === 0) continue;

@@ -3,23 +3,23 @@
  * domains' counts change. Pure.
  */
 import type { Preemption } from "../../preemption/preemption.ts";
-import type { DomainCounts } from "../index/pod-counts.ts";
-import { SlotTable } from "../index/slot-table.ts";
+import type { TopologyDomainCounts } from "../index/pod-counts.ts";
+import { NodeSlotTable } from "../index/slot-table.ts";
 import type { NodeSlots } from "../index/slots.ts";
 
 /** The best preemption on a node, or the status that it would still have after removing all lower-priority pods. */
 export type PreemptionResult = Preemption | number;
 
-export class PreemptionCache extends SlotTable {
+export class PreemptionCache extends NodeSlotTable {
   readonly #known = new Map<number, { readonly domainState: readonly number[]; readonly result: PreemptionResult }>();
-  #counts: readonly DomainCounts[] = [];
+  #counts: readonly TopologyDomainCounts[] = [];
 
   constructor(slots: NodeSlots) {
     super(slots, slots.podChanges);
   }
 
   /** `counts` are the counts that `domainState` is derived from. */
-  refreshFor(counts: readonly DomainCounts[]): void {
+  refreshFor(counts: readonly TopologyDomainCounts[]): void {
     const isSame = counts.length === this.#counts.length && counts.every((each, at) => each === this.#counts[at]);
     if (!isSame) this.#known.clear();
     this.#counts = counts;

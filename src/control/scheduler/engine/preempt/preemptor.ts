@@ -18,11 +18,11 @@ import {
 } from "../../preemption/preemption.ts";
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo, PodTemplate } from "../../state/pod-template.ts";
-import { fitsStatus, type FilterStatuses } from "../filter/filter-statuses.ts";
+import { nodeFitsStatus, type FilterStatuses } from "../filter/filter-statuses.ts";
 import type { PreparedFilters } from "../filter/prepared-filters.ts";
 import type { ClusterIndex } from "../index/cluster-index.ts";
 import { PreemptionCache, type PreemptionResult } from "./preemption-cache.ts";
-import { noLowerPriority, preemptible, VictimTable } from "./victim-table.ts";
+import { noLowerPriorityPods, preemptible, VictimTable } from "./victim-table.ts";
 import { tableCache } from "../table-cache.ts";
 
 export interface PreemptorOptions {
@@ -81,7 +81,7 @@ export class Preemptor {
     );
     if (reason !== undefined) return preemptionFailed(reason);
     if (!filters || !this.#index.hasPodsBelow(pod.template.priority)) {
-      return this.#explain(isCandidate, () => noLowerPriority);
+      return this.#explain(isCandidate, () => noLowerPriorityPods);
     }
     const table = this.#tables.getOrCreate(pod.template.requestsKey, () => {
       return new VictimTable(pod, filters.tables.resourceFit, this.#snapshot.budgets, slots);
@@ -123,7 +123,7 @@ export class Preemptor {
       if (!isCandidate(slot)) continue;
       const byResources = table.results[slot]!;
       let result: PreemptionResult = byResources;
-      if (byResources !== noLowerPriority && isExamined[slot] === 1) {
+      if (byResources !== noLowerPriorityPods && isExamined[slot] === 1) {
         const examine = () => this.#preemptionOn(slots.at(slot)!, filters);
         result = cache ? cache.getOrExamine(slot, filters.domainStateAt(slot), examine) : examine();
       } else if (byResources === preemptible) result = filters.statusAfterResourcesAt(slot) || preemptible;
@@ -148,8 +148,8 @@ export class Preemptor {
         ? filters.statusWithout(node, victims)
         : cluster.without(node, victims, () => this.#statusAt(pod, node));
     const status = statusWithout(potential);
-    if (status !== fitsStatus) return status;
-    return chooseVictims(node, potential, (victims) => statusWithout(victims) === fitsStatus, budgets);
+    if (status !== nodeFitsStatus) return status;
+    return chooseVictims(node, potential, (victims) => statusWithout(victims) === nodeFitsStatus, budgets);
   }
 
   #explain(isCandidate: (slot: number) => boolean, resultAt: (slot: number) => number): string {
@@ -164,7 +164,7 @@ export class Preemptor {
     let others = nodes.length;
     for (const [result, count] of byResult) {
       others -= count;
-      const texts = result === noLowerPriority ? [noVictimsMessage] : this.#statuses.get(result).reasons;
+      const texts = result === noLowerPriorityPods ? [noVictimsMessage] : this.#statuses.get(result).reasons;
       for (const text of texts) reasons.set(text, (reasons.get(text) ?? 0) + count);
     }
     if (others > 0) reasons.set(preemptionNotHelpfulMessage, others);

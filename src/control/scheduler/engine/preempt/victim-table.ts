@@ -2,7 +2,7 @@
  * Caches each node's preemption victims for pods with the same requests and priority, considering only resources. The
  * harm values are stored in a typed array, so one pass finds the best of thousands of nodes. Pure.
  */
-import { tieRank } from "../../decision/tie-break.ts";
+import { tieBreakRank } from "../../decision/tie-break.ts";
 import {
   chooseVictims,
   preemptionCriteriaCount,
@@ -12,19 +12,19 @@ import {
 } from "../../preemption/preemption.ts";
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo } from "../../state/pod-template.ts";
-import { fitsStatus } from "../filter/filter-statuses.ts";
+import { nodeFitsStatus } from "../filter/filter-statuses.ts";
 import type { ResourceFit } from "../filter/resource-fit.ts";
-import { SlotTable } from "../index/slot-table.ts";
+import { NodeSlotTable } from "../index/slot-table.ts";
 import type { NodeSlots } from "../index/slots.ts";
 
 /** Preemption makes the pod fit on this node. */
 export const preemptible = -1;
 /** The node has no pod of a lower priority. */
-export const noLowerPriority = 0;
+export const noLowerPriorityPods = 0;
 
-export class VictimTable extends SlotTable {
+export class VictimTable extends NodeSlotTable {
   /**
-   * By slot: `preemptible`, `noLowerPriority`, or the status that would remain after removing all lower-priority pods.
+   * By slot: `preemptible`, `noLowerPriorityPods`, or the status that would remain after removing all lower-priority pods.
    */
   results = new Int32Array(0);
   readonly #pod: PodInfo;
@@ -64,18 +64,18 @@ export class VictimTable extends SlotTable {
   }
 
   protected update(slot: number, node: NodeInfo | undefined): void {
-    const result = node ? this.#preemptionOn(node) : noLowerPriority;
+    const result = node ? this.#preemptionOn(node) : noLowerPriorityPods;
     this.results[slot] = typeof result === "object" ? preemptible : result;
     if (typeof result === "object") this.#harm.set(result.harm, slot * preemptionCriteriaCount);
   }
 
   #preemptionOn(node: NodeInfo): Preemption | number {
     const potential = potentialVictims(this.#pod, node);
-    if (potential.length === 0) return noLowerPriority;
+    if (potential.length === 0) return noLowerPriorityPods;
     const fit = this.#resourceFit;
     const status = fit.statusOf(node, potential);
-    if (status !== fitsStatus) return status;
-    return chooseVictims(node, potential, (victims) => fit.statusOf(node, victims) === fitsStatus, this.#budgets);
+    if (status !== nodeFitsStatus) return status;
+    return chooseVictims(node, potential, (victims) => fit.statusOf(node, victims) === nodeFitsStatus, this.#budgets);
   }
 
   #compare(a: number, b: number): number {
@@ -88,7 +88,7 @@ export class VictimTable extends SlotTable {
   }
 
   #isFirst(a: number, b: number, hashes: Uint32Array, seed: number): boolean {
-    const order = tieRank(hashes[a]!, seed) - tieRank(hashes[b]!, seed);
+    const order = tieBreakRank(hashes[a]!, seed) - tieBreakRank(hashes[b]!, seed);
     return order < 0 || (order === 0 && this.#slots.at(a)!.name < this.#slots.at(b)!.name);
   }
 }

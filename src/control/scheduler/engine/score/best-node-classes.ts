@@ -2,21 +2,21 @@
  * Finds the best node for pods whose filters and scores also depend on other pods: affinity, anti-affinity and topology
  * spread. Nodes in the same topology domains, or with the same number of matching pods, are equivalent under these
  * rules and form a class. There are few classes, so a decision scans the classes in each block of nodes (see
- * `block-table.ts`) instead of all nodes. The result is the same as checking every node with `DomainCheck` and
- * `DomainScores`. Pure.
+ * `block-table.ts`) instead of all nodes. The result is the same as checking every node with `TopologyDomainCheck` and
+ * `TopologyDomainScores`. Pure.
  */
 import { tieBreakIndex } from "../../decision/tie-break.ts";
 import { hostnameLabel, type SpreadConstraints } from "../../plugins/spread-constraints.ts";
 import type { PodTemplate } from "../../state/pod-template.ts";
-import type { DomainCheck, DomainRules } from "../filter/domain-checks.ts";
-import { fitsStatus } from "../filter/filter-statuses.ts";
+import type { TopologyDomainCheck, TopologyDomainRules } from "../filter/domain-checks.ts";
+import { nodeFitsStatus } from "../filter/filter-statuses.ts";
 import type { NodeFit } from "../filter/node-fit.ts";
 import type { ResourceFit } from "../filter/resource-fit.ts";
-import { BlockTable } from "../index/block-table.ts";
+import { NodeBlockTable } from "../index/block-table.ts";
 import type { ClusterIndex } from "../index/cluster-index.ts";
 import type { NodeNameOrder } from "../index/name-order.ts";
-import type { DomainCounts } from "../index/pod-counts.ts";
-import { noDomain } from "../index/topology.ts";
+import type { TopologyDomainCounts } from "../index/pod-counts.ts";
+import { noTopologyDomain } from "../index/topology.ts";
 import { affinityScore, spreadScore, type AffinityTerm } from "./domain-scores.ts";
 
 /** A class key is a number in this base, with one digit per constraint, check and affinity term. */
@@ -33,7 +33,7 @@ const refused = Number.NEGATIVE_INFINITY;
 interface ScoringInputs {
   readonly nodeFit: NodeFit;
   readonly resourceFit: ResourceFit;
-  readonly checks: readonly DomainCheck[];
+  readonly checks: readonly TopologyDomainCheck[];
   readonly spread: SpreadConstraints;
   readonly affinity: readonly AffinityTerm[];
 }
@@ -73,10 +73,10 @@ interface ClassInBlock {
   equals: number;
 }
 
-export class BestNodeClasses extends BlockTable {
+export class TopScoringNodeClasses extends NodeBlockTable {
   readonly #template: PodTemplate;
   readonly #index: ClusterIndex;
-  readonly #rules: DomainRules;
+  readonly #rules: TopologyDomainRules;
   #inputs!: ScoringInputs;
   #keyInputs: readonly unknown[] = [];
   readonly #byKey = new Map<number, NodeClass>();
@@ -87,7 +87,7 @@ export class BestNodeClasses extends BlockTable {
 
   constructor(
     template: PodTemplate,
-    context: { readonly index: ClusterIndex; readonly rules: DomainRules; readonly order: NodeNameOrder },
+    context: { readonly index: ClusterIndex; readonly rules: TopologyDomainRules; readonly order: NodeNameOrder },
   ) {
     super(context.order, context.index.slots);
     this.#template = template;
@@ -141,7 +141,7 @@ export class BestNodeClasses extends BlockTable {
     const end = this.endOf(block);
     for (let at = this.startOf(block); at < end; at++) {
       const slot = slots[at]!;
-      if (nodeFit.statuses[slot] !== fitsStatus || resourceFit.statuses[slot] !== fitsStatus) {
+      if (nodeFit.statuses[slot] !== nodeFitsStatus || resourceFit.statuses[slot] !== nodeFitsStatus) {
         this.#classAt[at] = unfit;
         continue;
       }
@@ -165,7 +165,7 @@ export class BestNodeClasses extends BlockTable {
     const { domains } = this.#index.topology(constraint.topologyKey);
     if (constraint.topologyKey !== hostnameLabel) return (slot) => domains[slot]! + 1;
     const { bySlot } = this.#rules.spreadCount(this.#template.namespace, constraint);
-    return (slot) => (domains[slot] === noDomain ? 0 : (bySlot[slot] ?? 0) + 1);
+    return (slot) => (domains[slot] === noTopologyDomain ? 0 : (bySlot[slot] ?? 0) + 1);
   }
 
   #classOf(key: number): NodeClass {
@@ -253,20 +253,20 @@ export class BestNodeClasses extends BlockTable {
   }
 }
 
-function digitOf({ topology, sums }: DomainCounts): (slot: number) => number {
+function digitOf({ topology, sums }: TopologyDomainCounts): (slot: number) => number {
   const { domains, isByNode } = topology;
   if (!isByNode) return (slot) => domains[slot]! + 1;
-  return (slot) => (domains[slot] === noDomain ? 0 : sums[domains[slot]!]! + 1);
+  return (slot) => (domains[slot] === noTopologyDomain ? 0 : sums[domains[slot]!]! + 1);
 }
 
 /** Returns the pod count of the domain that the digit encodes, or 0 if there is no domain. */
-function podsOf({ topology, sums }: DomainCounts, digit: number): number {
+function podsOf({ topology, sums }: TopologyDomainCounts, digit: number): number {
   if (digit === 0) return 0;
   return topology.isByNode ? digit - 1 : sums[digit - 1]!;
 }
 
-function passesCheck({ counts, min, max, missing }: DomainCheck, digit: number): boolean {
-  if (digit === 0) return missing === fitsStatus;
+function passesCheck({ counts, min, max, missing }: TopologyDomainCheck, digit: number): boolean {
+  if (digit === 0) return missing === nodeFitsStatus;
   const pods = podsOf(counts, digit);
   return pods >= min && pods <= max;
 }

@@ -1,13 +1,13 @@
 /** Finds the best node for pods whose scores differ by resources only. Pure. */
 import { tieBreakIndex } from "../../decision/tie-break.ts";
-import { fitsStatus } from "../filter/filter-statuses.ts";
+import { nodeFitsStatus } from "../filter/filter-statuses.ts";
 import type { NodeFit } from "../filter/node-fit.ts";
 import type { ResourceFit } from "../filter/resource-fit.ts";
-import { BlockTable } from "../index/block-table.ts";
+import { NodeBlockTable } from "../index/block-table.ts";
 import type { NodeNameOrder } from "../index/name-order.ts";
 import type { NodeSlots } from "../index/slots.ts";
 
-export class BestNodes extends BlockTable {
+export class TopScoringNodes extends NodeBlockTable {
   readonly #nodeFit: NodeFit;
   readonly #resourceFit: ResourceFit;
   /** Each block's highest score, and the number of nodes with that score. */
@@ -55,7 +55,8 @@ export class BestNodes extends BlockTable {
     for (let at = this.startOf(block); at < end; at++) {
       const slot = slots[at]!;
       const score = scores[slot]!;
-      if (score < highest || nodeStatuses[slot] !== fitsStatus || resourceStatuses[slot] !== fitsStatus) continue;
+      if (score < highest || nodeStatuses[slot] !== nodeFitsStatus || resourceStatuses[slot] !== nodeFitsStatus)
+        continue;
       equals = score > highest ? 1 : equals + 1;
       highest = score;
     }
@@ -78,7 +79,7 @@ export class BestNodes extends BlockTable {
     for (let at = this.startOf(block); ; at++) {
       const slot = slots[at]!;
       const isEqual =
-        scores[slot] === score && nodeStatuses[slot] === fitsStatus && resourceStatuses[slot] === fitsStatus;
+        scores[slot] === score && nodeStatuses[slot] === nodeFitsStatus && resourceStatuses[slot] === nodeFitsStatus;
       if (isEqual && left-- === 0) return slot;
     }
   }

@@ -5,19 +5,19 @@
 import { nodeScoreMax, type Snapshot } from "../../plugins/plugin.ts";
 import { hostnameLabel } from "../../plugins/spread-constraints.ts";
 import type { PodTemplate } from "../../state/pod-template.ts";
-import type { DomainRules } from "../filter/domain-checks.ts";
+import type { TopologyDomainRules } from "../filter/domain-checks.ts";
 import type { FeasibleNodes } from "../filter/feasible-nodes.ts";
 import type { ClusterIndex } from "../index/cluster-index.ts";
 import type { AffinityTermKind } from "../index/existing-terms.ts";
-import type { DomainCounts } from "../index/pod-counts.ts";
-import { noDomain, type Topology } from "../index/topology.ts";
+import type { TopologyDomainCounts } from "../index/pod-counts.ts";
+import { noTopologyDomain, type Topology } from "../index/topology.ts";
 
 /** The raw score of a node that lacks a topology label and therefore gets no spread score. */
 export const unscored = -1;
 
 /** The pods that match or declare an affinity term, and the weight that each adds to the nodes in its domain. */
 export interface AffinityTerm {
-  readonly counts: DomainCounts;
+  readonly counts: TopologyDomainCounts;
   readonly weight: number;
 }
 
@@ -26,12 +26,12 @@ export interface ScoreBounds {
   readonly most: number;
 }
 
-export class DomainScores {
+export class TopologyDomainScores {
   readonly #index: ClusterIndex;
-  readonly #rules: DomainRules;
+  readonly #rules: TopologyDomainRules;
   readonly #snapshot: Snapshot;
 
-  constructor(index: ClusterIndex, rules: DomainRules, snapshot: Snapshot) {
+  constructor(index: ClusterIndex, rules: TopologyDomainRules, snapshot: Snapshot) {
     this.#index = index;
     this.#rules = rules;
     this.#snapshot = snapshot;
@@ -119,7 +119,7 @@ function addSums(
 ): void {
   for (let at = 0; at < count; at++) {
     const domain = domains[slots[at]!]!;
-    if (domain !== noDomain) raw[at]! += sums[domain]! * weight;
+    if (domain !== noTopologyDomain) raw[at]! += sums[domain]! * weight;
   }
 }
 
@@ -133,7 +133,7 @@ function addSpread(
 ): void {
   for (let at = 0; at < count; at++) {
     const domain = domains[slots[at]!]!;
-    if (domain !== noDomain && raw[at] !== unscored) raw[at]! += sums[domain]! * weight + tolerance;
+    if (domain !== noTopologyDomain && raw[at] !== unscored) raw[at]! += sums[domain]! * weight + tolerance;
   }
 }
 
@@ -148,7 +148,7 @@ function addSpreadByNode(
 ): void {
   for (let at = 0; at < count; at++) {
     const slot = slots[at]!;
-    if (domains[slot] !== noDomain && raw[at] !== unscored) raw[at]! += (pods[slot] ?? 0) * weight + tolerance;
+    if (domains[slot] !== noTopologyDomain && raw[at] !== unscored) raw[at]! += (pods[slot] ?? 0) * weight + tolerance;
   }
 }
 
@@ -156,7 +156,7 @@ function addSpreadByNode(
 function markUnscored(raw: Float64Array, { slots, count }: FeasibleNodes, domains: Int32Array): number {
   let marked = 0;
   for (let at = 0; at < count; at++) {
-    if (domains[slots[at]!] !== noDomain || raw[at] === unscored) continue;
+    if (domains[slots[at]!] !== noTopologyDomain || raw[at] === unscored) continue;
     raw[at] = unscored;
     marked += 1;
   }

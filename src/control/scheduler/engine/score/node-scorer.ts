@@ -7,16 +7,16 @@ import type { PluginName } from "../../configuration/profile.ts";
 import { noSpreadConstraints } from "../../plugins/spread-constraints.ts";
 import type { PodInfo, PodTemplate } from "../../state/pod-template.ts";
 import type { DeviceFit } from "../filter/device-fit.ts";
-import type { DomainRules } from "../filter/domain-checks.ts";
+import type { TopologyDomainRules } from "../filter/domain-checks.ts";
 import type { FeasibleNodes } from "../filter/feasible-nodes.ts";
 import type { NodeFit } from "../filter/node-fit.ts";
 import type { FilterTables } from "../filter/prepared-filters.ts";
 import type { ResourceFit } from "../filter/resource-fit.ts";
 import type { ClusterIndex } from "../index/cluster-index.ts";
 import type { NodeNameOrder } from "../index/name-order.ts";
-import { BestNodeClasses } from "./best-node-classes.ts";
-import { BestNodes } from "./best-nodes.ts";
-import { affinityScore, DomainScores, spreadScore, unscored, type ScoreBounds } from "./domain-scores.ts";
+import { TopScoringNodeClasses } from "./best-node-classes.ts";
+import { TopScoringNodes } from "./best-nodes.ts";
+import { affinityScore, TopologyDomainScores, spreadScore, unscored, type ScoreBounds } from "./domain-scores.ts";
 import { ImageScores } from "./image-scores.ts";
 import { tableCache } from "../table-cache.ts";
 
@@ -26,11 +26,11 @@ const tablesMax = 256;
 export class NodeScorer {
   readonly #snapshot: Snapshot;
   readonly #index: ClusterIndex;
-  readonly #domains: DomainScores;
-  readonly #rules: DomainRules;
+  readonly #domains: TopologyDomainScores;
+  readonly #rules: TopologyDomainRules;
   readonly #order: NodeNameOrder;
-  readonly #bestNodes = new WeakMap<ResourceFit, WeakMap<NodeFit, BestNodes>>();
-  readonly #bestNodeClasses = tableCache<PodTemplate, BestNodeClasses>({
+  readonly #bestNodes = new WeakMap<ResourceFit, WeakMap<NodeFit, TopScoringNodes>>();
+  readonly #bestNodeClasses = tableCache<PodTemplate, TopScoringNodeClasses>({
     name: "scheduler-node-classes",
     tablesMax,
     bytesPerNode: 10,
@@ -56,13 +56,13 @@ export class NodeScorer {
   constructor(
     snapshot: Snapshot,
     index: ClusterIndex,
-    { rules, order }: { readonly rules: DomainRules; readonly order: NodeNameOrder },
+    { rules, order }: { readonly rules: TopologyDomainRules; readonly order: NodeNameOrder },
   ) {
     this.#rules = rules;
     this.#order = order;
     this.#snapshot = snapshot;
     this.#index = index;
-    this.#domains = new DomainScores(index, rules, snapshot);
+    this.#domains = new TopologyDomainScores(index, rules, snapshot);
     const weight = (plugin: PluginName) => snapshot.profile.weights.get(plugin) ?? 0;
     this.#weights = {
       taints: weight("TaintToleration"),
@@ -118,14 +118,14 @@ export class NodeScorer {
     const affinity = weights.affinity > 0 ? this.#domains.affinityTerms(template) : [];
     if (spread.constraints.length + checks.length + affinity.length > 0) {
       const context = { index: this.#index, rules: this.#rules, order: this.#order };
-      const classes = this.#bestNodeClasses.getOrCreate(template, () => new BestNodeClasses(template, context));
+      const classes = this.#bestNodeClasses.getOrCreate(template, () => new TopScoringNodeClasses(template, context));
       return classes.best({ nodeFit, resourceFit, checks, spread, affinity }, { seed, weights });
     }
     let byNodeFit = this.#bestNodes.get(resourceFit);
     if (!byNodeFit) this.#bestNodes.set(resourceFit, (byNodeFit = new WeakMap()));
     let bestNodes = byNodeFit.get(nodeFit);
     if (!bestNodes) {
-      bestNodes = new BestNodes({ nodeFit, resourceFit }, this.#order, this.#index.slots);
+      bestNodes = new TopScoringNodes({ nodeFit, resourceFit }, this.#order, this.#index.slots);
       byNodeFit.set(nodeFit, bestNodes);
     }
     return bestNodes.best(seed);

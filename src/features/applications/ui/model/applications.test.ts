@@ -1,12 +1,18 @@
 import { describe, expect, test } from "bun:test";
-import { affinityToNode, type KubeObject, localVolumeAnnotations, localVolumeDriver, serverLabel } from "#api/index.ts";
+import {
+  volumeNodeAffinityFor,
+  type KubeObject,
+  localVolumeAnnotations,
+  localVolumeDriver,
+  serverLabel,
+} from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { wellKnownResources, type Resource } from "#dashboard/model/resources.ts";
 import { publishedAddressesOf } from "./addresses.ts";
 import { type ApplicationObjects, applicationsOf, statusSummaryOf } from "./applications.ts";
 import { nodeFailureOf } from "./node-failure.ts";
 import { type ResourceTreeNode, resourceTreeOf } from "./tree.ts";
-import { type Infrastructure, applicationVolumesOf } from "./volumes.ts";
+import { type ClusterInfrastructure, applicationVolumesOf } from "./volumes.ts";
 
 const namespace = "shop";
 const compose = { labels: { "compose.kubun.dev/project": "shop" } };
@@ -136,7 +142,7 @@ const claim = (annotations = {}) =>
   object("data", { annotations }, { spec: { volumeName: "pv", accessModes: ["ReadWriteOnce"] } });
 const volume = (spec: object) =>
   object("pv", {}, { spec: { claimRef: { namespace, name: "data" }, ...spec }, status: { phase: "Bound" } });
-const localVolume = volume({ csi: { driver: localVolumeDriver }, nodeAffinity: affinityToNode("m1") });
+const localVolume = volume({ csi: { driver: localVolumeDriver }, nodeAffinity: volumeNodeAffinityFor("m1") });
 const time = "2026-01-02T03:00:00Z";
 const backup = object<never>(
   "nightly",
@@ -150,7 +156,7 @@ const backup = object<never>(
     },
   },
 );
-const infrastructure: Infrastructure = {
+const infrastructure: ClusterInfrastructure = {
   nodes,
   persistentVolumeClaims: [claim()],
   persistentVolumes: [localVolume],
@@ -162,7 +168,7 @@ describe("the predicted effect of a node failure on a service", () => {
   const server = (name: string) => node(name, { labels: { [serverLabel]: "" } });
   const failover = { persistentVolumeClaims: [claim({ [localVolumeAnnotations.failoverAfter]: "5m" })] };
   const nfs = { persistentVolumes: [volume({ nfs: {} })] };
-  test.each<[string, string | undefined, Shape, Partial<Infrastructure>]>([
+  test.each<[string, string | undefined, Shape, Partial<ClusterInfrastructure>]>([
     ["without state", "moves", {}, {}],
     ["without pods", undefined, { on: [] }, {}],
     ["on two nodes", "continues", { on: ["m1", "m2"] }, {}],
@@ -197,7 +203,7 @@ describe("the predicted effect of a node failure on a service", () => {
   });
 });
 
-test.each<[string, unknown, object, Partial<Infrastructure>]>([
+test.each<[string, unknown, object, Partial<ClusterInfrastructure>]>([
   ["a claim in a backup", { time }, withClaim, { backups: [backup] }],
   ["a claim in no backup", "none", withClaim, {}],
   ["a claim whose backups the user may not list", "unknown", withClaim, { backups: undefined }],

@@ -1,5 +1,5 @@
 /** Groups workloads into applications by the labels of the tool that created them, and summarizes their state. */
-import { managedByDeploy } from "#api/application/index.ts";
+import { managedByDeployLabel } from "#api/application/index.ts";
 import { controllerOf, findCondition, type KubeObject, selectorFromLabels, selectorMatches } from "#api/index.ts";
 import type { Node, Pod, Service } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
@@ -8,7 +8,7 @@ import {
   ingressRoutesOf,
   sortedBy,
   workloadPodTemplate,
-  type Tone,
+  type StatusTone,
   type Workload,
   workloadOfPod,
   type WorkloadState,
@@ -54,7 +54,7 @@ export interface ApplicationRoute {
 
 export interface StatusSummary {
   readonly state: WorkloadState | "exited" | "nodeLost" | "unknown";
-  readonly tone: Tone;
+  readonly tone: StatusTone;
   /** Ready and desired pods. */
   readonly counts?: readonly [have: number, want: number] | undefined;
 }
@@ -76,7 +76,7 @@ export function applicationIdOf({ metadata }: KubeObject): ApplicationId | undef
   const names = [
     ["helm", annotations["meta.helm.sh/release-name"]],
     ["compose", labels[composeLabels.project]],
-    ["deploy", labels[managedByDeploy.label] === managedByDeploy.value && labels["app"]],
+    ["deploy", labels[managedByDeployLabel.label] === managedByDeployLabel.value && labels["app"]],
   ] as const;
   const [origin, name] = names.find(([, each]) => each) ?? [];
   return origin && name ? { origin, namespace, name } : undefined;

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { decodeHelmRelease, latestReleaseSecret, releaseBytesMax } from "./helm.ts";
+import { decodeHelmRelease, latestReleaseSecret, helmReleaseBytesMax } from "./helm.ts";
 
 const encode = (bytes: Uint8Array) => btoa(Buffer.from(bytes).toString("base64"));
 const record = {
@@ -22,7 +22,7 @@ test("a release is decoded with or without compression, and without its values",
 
 test("malformed, truncated and oversized releases are rejected", async () => {
   const truncated = Bun.gzipSync(JSON.stringify(record)).subarray(0, 30);
-  const oversized = Bun.gzipSync(JSON.stringify(record) + " ".repeat(releaseBytesMax), { level: 1 });
+  const oversized = Bun.gzipSync(JSON.stringify(record) + " ".repeat(helmReleaseBytesMax), { level: 1 });
   for (const data of ["", "%", encode(truncated), encode(oversized)])
     expect(await decodeHelmRelease(data)).toBeUndefined();
 });

@@ -12,7 +12,7 @@ export interface HelmReleaseInfo {
 }
 
 /** A Secret holds at most 1 MiB, but anyone who can create one can make it expand to a gigabyte. */
-export const releaseBytesMax = 16 * 2 ** 20;
+export const helmReleaseBytesMax = 16 * 2 ** 20;
 
 /** Returns the Secret of the release's newest revision. Its labels have the `version` and the `status`. */
 export function latestReleaseSecret(records: readonly KubeObject[], release: string): KubeObject | undefined {
@@ -24,7 +24,7 @@ export function latestReleaseSecret(records: readonly KubeObject[], release: str
 /**
  * Decodes the key `release` as the API returns it: JSON, usually compressed with gzip, in two layers of base64.
  *
- * @returns undefined if the data is malformed, or expands to more than `releaseBytesMax`
+ * @returns undefined if the data is malformed, or expands to more than `helmReleaseBytesMax`
  */
 export async function decodeHelmRelease(data: string): Promise<HelmReleaseInfo | undefined> {
   try {
@@ -57,7 +57,7 @@ async function gunzip(bytes: Uint8Array<ArrayBuffer>): Promise<string> {
   const limit = new TransformStream<Uint8Array, Uint8Array>({
     transform(chunk, controller) {
       sizeBytes += chunk.length;
-      if (sizeBytes > releaseBytesMax) throw new RangeError("the release is too large");
+      if (sizeBytes > helmReleaseBytesMax) throw new RangeError("the release is too large");
       controller.enqueue(chunk);
     },
   });

@@ -1,9 +1,9 @@
 /** Predicts what happens to a service if a node that runs it dies. The rules are in docs/guides/high-availability.md. */
 import {
-  fenceAfterMs,
+  fenceTimeoutMsOf,
   hasUntoleratedTaint,
   isLocalVolume,
-  isPinned,
+  isPinnedToNode,
   localVolumeAnnotations,
   pinnedByAnnotation,
   selectorFromLabels,
@@ -11,10 +11,10 @@ import {
   serverLabel,
 } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { isPodCompleted, nodeState, podState, type Tone } from "#dashboard/model/index.ts";
-import { failoverAfterMs, newestCopies } from "#features/backup/api/backups.ts";
+import { isPodCompleted, nodeState, podState, type StatusTone } from "#dashboard/model/index.ts";
+import { failoverAfterMs, latestVolumeCopies } from "#features/backup/api/backups.ts";
 import type { ApplicationService } from "./applications.ts";
-import { claimNamesIn, findClaim, hostPathsOf, type Infrastructure } from "./volumes.ts";
+import { pvcNamesOf, findClaim, hostPathsOf, type ClusterInfrastructure } from "./volumes.ts";
 
 export const outcomeTones = {
   /** Other nodes have ready pods. */
@@ -33,7 +33,7 @@ export const outcomeTones = {
   noOtherNode: "busy",
   /** The user may not read the nodes or the volumes. */
   unknown: "idle",
-} as const satisfies Record<string, Tone>;
+} as const satisfies Record<string, StatusTone>;
 
 export interface NodeFailure {
   readonly outcome: keyof typeof outcomeTones;
@@ -43,7 +43,10 @@ export interface NodeFailure {
 }
 
 /** Returns undefined if the service has no pod on a node. */
-export function nodeFailureOf(part: ApplicationService, infrastructure: Infrastructure): NodeFailure | undefined {
+export function nodeFailureOf(
+  part: ApplicationService,
+  infrastructure: ClusterInfrastructure,
+): NodeFailure | undefined {
   const placed = part.pods.filter((pod) => pod.spec?.nodeName && !isPodCompleted(pod));
   const serving = placed.filter(
     (pod) => podState(pod).tone === "good" && !part.stranded.includes(pod) && !pod.metadata.deletionTimestamp,
@@ -56,32 +59,36 @@ export function nodeFailureOf(part: ApplicationService, infrastructure: Infrastr
 }
 
 /** The checks are ordered so that a certain answer comes before one that needs more permissions. */
-function outcomeFor(pod: Pod, part: ApplicationService, infrastructure: Infrastructure): Omit<NodeFailure, "node"> {
+function outcomeFor(
+  pod: Pod,
+  part: ApplicationService,
+  infrastructure: ClusterInfrastructure,
+): Omit<NodeFailure, "node"> {
   const { nodes, backups } = infrastructure;
   const name = pod.spec!.nodeName;
   const node = nodes?.find(({ metadata }) => metadata.name === name) ?? { metadata: { name } };
   const detail = part.workload.metadata.annotations?.[pinnedByAnnotation];
   if (part.resource.kind === "DaemonSet") return { outcome: "noOtherNode" };
-  if (isPinned(pod, node, () => undefined)) return { outcome: "pinned", detail };
+  if (isPinnedToNode(pod, node, () => undefined)) return { outcome: "pinned", detail };
 
-  const claims = claimNamesIn(pod.spec).map((each) => findClaim(each, infrastructure));
+  const claims = pvcNamesOf(pod.spec).map((each) => findClaim(each, infrastructure));
   if (nodes === undefined || claims.some(({ volume }) => volume === undefined)) return { outcome: "unknown" };
   const others = nodes.filter((each) => each !== node);
   if (!others.some((each) => canRun(pod, each))) return { outcome: "noOtherNode" };
 
-  const isFenced = fenceAfterMs(pod) !== undefined;
+  const isFenced = fenceTimeoutMsOf(pod) !== undefined;
   const local = claims.filter(({ volume }) => isLocalVolume(volume!));
   const asksForFailover = isFenced && local.every(({ claim }) => failoverAfterMs(claim!) !== undefined);
   if (local.length > 0) {
     if (asksForFailover && backups === undefined) return { outcome: "unknown" };
-    const copies = newestCopies(backups ?? []);
+    const copies = latestVolumeCopies(backups ?? []);
     if (!asksForFailover || !local.every(({ volume }) => copies.has(volume!.metadata.name!)))
       return { outcome: "localVolume" };
   }
   const external = claims.filter((each) => !local.includes(each));
   const affinityOf = (_: string, claimName: string) =>
     external.find(({ claim }) => claim!.metadata.name === claimName)?.volume!.spec?.nodeAffinity?.required;
-  if (isPinned(pod, node, affinityOf)) return { outcome: "pinned" };
+  if (isPinnedToNode(pod, node, affinityOf)) return { outcome: "pinned" };
   if (isServer(node) && others.filter((each) => isServer(each) && isUp(each)).length < 2)
     return { outcome: "losesQuorum" };
   if (local.length > 0)

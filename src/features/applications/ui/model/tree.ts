@@ -2,7 +2,7 @@
 import { allPortsAnnotation, isControlledBy } from "#api/index.ts";
 import type { ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod, Service } from "#api/types/core.v1.ts";
-import { podState, type Tone } from "#dashboard/model/index.ts";
+import { podState, type StatusTone } from "#dashboard/model/index.ts";
 import type { ApplicationService } from "./applications.ts";
 
 export interface ResourceTreeNode {
@@ -16,7 +16,7 @@ export interface ResourceTreeItem {
   readonly name: string;
   /** In the API's own words, such as `Running · m1` or `10.43.0.7:80`. */
   readonly note: string;
-  readonly tone?: Tone;
+  readonly tone?: StatusTone;
 }
 
 export function resourceTreeOf(part: ApplicationService, replicaSets: readonly ReplicaSet[]): ResourceTreeNode {

@@ -3,13 +3,13 @@ import { hostMountsOf, isInDirectory, isLocalVolume, localVolumeNodeOf } from "#
 import type { Node, PersistentVolume, PersistentVolumeClaim, PodSpec } from "#api/types/core.v1.ts";
 import { workloadPodTemplate } from "#dashboard/model/index.ts";
 import type { BackupSource } from "#features/backup/api/backup-sources.ts";
-import { newestCopies, timeOfBackup } from "#features/backup/api/backups.ts";
+import { latestVolumeCopies, backupTimeOf } from "#features/backup/api/backups.ts";
 import type { Backup, BackupRule } from "#features/backup/api/index.ts";
 import { backupSourcesOf } from "#features/backup/problems/summary.ts";
 import { type Application, belongsToApplication, type ApplicationService } from "./applications.ts";
 
 /** Each list is undefined if the user may not read it, or if it is still loading. */
-export interface Infrastructure {
+export interface ClusterInfrastructure {
   readonly nodes: readonly Node[] | undefined;
   /** Those in the application's namespace. */
   readonly persistentVolumeClaims: readonly PersistentVolumeClaim[] | undefined;
@@ -32,18 +32,21 @@ export interface DataVolume {
 /** `time` is in RFC 3339 format. `undecided` means that backups skip the volume until an administrator includes it. */
 export type LastBackup = { readonly time: string } | "none" | "excluded" | "undecided" | "unknown";
 
-export function applicationVolumesOf(application: Application, infrastructure: Infrastructure): readonly DataVolume[] {
+export function applicationVolumesOf(
+  application: Application,
+  infrastructure: ClusterInfrastructure,
+): readonly DataVolume[] {
   const { namespace, parts } = application;
   const { persistentVolumeClaims: claims = [], backups = [] } = infrastructure;
   const isKnown = Object.values(infrastructure).every((list) => list !== undefined);
   const sources = backupSourcesOf({ ...infrastructure, pods: parts.flatMap(({ pods }) => pods) });
-  const copies = newestCopies(backups);
+  const copies = latestVolumeCopies(backups);
   const lastBackupOf = (source: BackupSource | undefined): LastBackup => {
     if (!isKnown) return "unknown";
     if (source?.decision === "Excluded") return "excluded";
     if (source?.decision === "Undecided") return "undecided";
     const copy = source && copies.get(source.name);
-    return copy ? { time: timeOfBackup(copy.backup) } : "none";
+    return copy ? { time: backupTimeOf(copy.backup) } : "none";
   };
   const labelled = claims
     .filter((claim) => belongsToApplication(claim, application))
@@ -75,17 +78,17 @@ export function applicationVolumesOf(application: Application, infrastructure: I
   return [...ofClaims, ...ofPaths];
 }
 
-export function findClaim(name: string, { persistentVolumeClaims, persistentVolumes }: Infrastructure) {
+export function findClaim(name: string, { persistentVolumeClaims, persistentVolumes }: ClusterInfrastructure) {
   const claim = persistentVolumeClaims?.find(({ metadata }) => metadata.name === name);
   return { claim, volume: persistentVolumes?.find(({ metadata }) => metadata.name === claim?.spec?.volumeName) };
 }
 
-export const claimNamesIn = (spec: PodSpec | undefined): readonly string[] =>
+export const pvcNamesOf = (spec: PodSpec | undefined): readonly string[] =>
   (spec?.volumes ?? []).flatMap(({ persistentVolumeClaim }) => persistentVolumeClaim?.claimName ?? []);
 
 /** A StatefulSet's claims appear only in its pods. */
 const claimNamesOf = ({ workload, pods }: ApplicationService): readonly string[] =>
-  [workloadPodTemplate(workload), ...pods].flatMap((each) => claimNamesIn(each?.spec));
+  [workloadPodTemplate(workload), ...pods].flatMap((each) => pvcNamesOf(each?.spec));
 
 /** Returns the paths on the node that the service writes to. */
 export const hostPathsOf = ({ workload }: ApplicationService): readonly string[] => [

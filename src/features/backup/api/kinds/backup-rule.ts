@@ -1,5 +1,5 @@
 /** The BackupRule kind, which includes a volume or host path in backups or excludes it (decision 0147). */
-import { defineBundledKind, describedString, objectProperty } from "#api/bundled/index.ts";
+import { defineBundledKind, describedStringProperty, objectProperty } from "#api/bundled/index.ts";
 import type { KubeObject } from "#api/index.ts";
 
 export interface BackupRule extends KubeObject {
@@ -24,12 +24,12 @@ export const { reference: backupRules, definition: backupRuleDefinition } = defi
   spec: objectProperty(
     {
       source: {
-        ...describedString("NAMESPACE/CLAIM, NODE:/PATH, *:/PATH for all nodes, or nfs://SERVER/PATH."),
+        ...describedStringProperty("NAMESPACE/CLAIM, NODE:/PATH, *:/PATH for all nodes, or nfs://SERVER/PATH."),
         pattern: "^([a-z0-9-]+/[a-z0-9.-]+|([a-z0-9.-]+|\\*):/.*)$",
         maxLength: 4_400,
       },
-      action: { ...describedString("Include or Exclude."), enum: ["Include", "Exclude"] },
-      project: describedString("The namespace of the Compose project that mounts the path."),
+      action: { ...describedStringProperty("Include or Exclude."), enum: ["Include", "Exclude"] },
+      project: describedStringProperty("The namespace of the Compose project that mounts the path."),
     },
     ["source", "action"],
   ),

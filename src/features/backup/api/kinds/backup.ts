@@ -5,7 +5,7 @@
 import {
   countProperty,
   defineBundledKind,
-  describedString,
+  describedStringProperty,
   arrayProperty,
   objectProperty,
   stringProperty,
@@ -63,7 +63,7 @@ export interface BackupStatus {
   readonly repositories?: readonly PinnedRepository[];
   /** Error message, set if a repository is not the same one that earlier backups used. */
   readonly keyMismatchError?: string;
-  readonly volumes?: readonly SavedVolume[];
+  readonly volumes?: readonly BackedUpVolume[];
   /** Storage that pods write to and that was skipped on purpose. Failures are listed in `errors`. */
   readonly skipped?: readonly SkippedSource[];
   /** `state` is the store and its keys, `objects` the objects in all namespaces, and `images` the loaded images. */
@@ -123,7 +123,7 @@ export interface SkippedSource {
   readonly reason: (typeof skipReasons)[number];
 }
 
-export interface SavedVolume {
+export interface BackedUpVolume {
   /** The PersistentVolume name, or `BackupSource.id` for an inline volume. */
   readonly name: string;
   /** `namespace/name`, or empty for an inline volume. */
@@ -199,13 +199,15 @@ const copies = arrayProperty(objectProperty({ location: stringProperty, snapshot
 const target = objectProperty(
   {
     location: {
-      ...describedString(
+      ...describedStringProperty(
         "nodes for the disks of other nodes, node:NODE:/DIRECTORY, or a restic URL without a password.",
       ),
       pattern: "^(nodes|node:[a-z0-9.-]+:/[^,]*|(azure|b2|gs|rclone|rest|s3|sftp|swift):[^,]+)$",
       maxLength: 1_000,
     },
-    secretName: describedString("A Secret in kube-system with the key password and the credentials for the location."),
+    secretName: describedStringProperty(
+      "A Secret in kube-system with the key password and the credentials for the location.",
+    ),
     copies: setting("With the location nodes, the number of other nodes that store each backup.", 2, 1),
     hookBudgetSeconds: limit(
       "Total time allowed for hooks, per namespace and node.",
@@ -233,8 +235,10 @@ export const { reference: backups, definition: backupDefinition } = defineBundle
   spec: objectProperty(
     {
       target,
-      scheduleName: describedString("The schedule that created the backup, and whose retention policy deletes it."),
-      verificationRequest: describedString(
+      scheduleName: describedStringProperty(
+        "The schedule that created the backup, and whose retention policy deletes it.",
+      ),
+      verificationRequest: describedStringProperty(
         "Set a new value to make the cluster read and check all data in the backup.",
       ),
       recreate: { type: "boolean", description: "Recreate the repositories if they are missing from the target." },
@@ -312,7 +316,9 @@ export const { reference: backupSchedules, definition: backupScheduleDefinition 
   ],
   spec: objectProperty(
     {
-      schedule: describedString("When to back up, in CronJob syntax (UTC). The first backup starts immediately."),
+      schedule: describedStringProperty(
+        "When to back up, in CronJob syntax (UTC). The first backup starts immediately.",
+      ),
       target,
       keep: {
         ...objectProperty({

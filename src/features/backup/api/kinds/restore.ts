@@ -1,7 +1,7 @@
 /** The Restore kind, which restores part of a Backup into the running cluster. */
 import {
   defineBundledKind,
-  describedString,
+  describedStringProperty,
   immutableSpecRule,
   arrayProperty,
   objectProperty,
@@ -68,14 +68,14 @@ export const { reference: restores, definition: restoreDefinition } = defineBund
   spec: {
     ...objectProperty(
       {
-        backupName: describedString("The name of the Backup."),
+        backupName: describedStringProperty("The name of the Backup."),
         volumes: {
           ...arrayProperty(
             objectProperty(
               {
-                source: describedString("The volume in the backup."),
-                volumeName: describedString("The PersistentVolume to restore it to."),
-                claimUid: describedString(
+                source: describedStringProperty("The volume in the backup."),
+                volumeName: describedStringProperty("The PersistentVolume to restore it to."),
+                claimUid: describedStringProperty(
                   "The UID of the claim that receives the files. Required to restore to another namespace.",
                 ),
               },
@@ -87,22 +87,24 @@ export const { reference: restores, definition: restoreDefinition } = defineBund
         },
         hostPath: objectProperty(
           {
-            source: describedString("The volume or host path in the backup."),
-            path: { ...describedString("The directory or file to restore it to."), pattern: "^/." },
+            source: describedStringProperty("The volume or host path in the backup."),
+            path: { ...describedStringProperty("The directory or file to restore it to."), pattern: "^/." },
           },
           ["source", "path"],
         ),
-        node: describedString("The node to restore to. Defaults to the volumes' node, or a node where their pods fit."),
+        node: describedStringProperty(
+          "The node to restore to. Defaults to the volumes' node, or a node where their pods fit.",
+        ),
         policy: {
-          ...describedString(
+          ...describedStringProperty(
             "Always, Missing (only if the files are missing), or NodeLost (only if the node is down).",
           ),
           enum: ["Always", "Missing", "NodeLost"],
         },
         namespace: objectProperty(
           {
-            source: describedString("The namespace in the backup."),
-            name: describedString("The namespace to restore to."),
+            source: describedStringProperty("The namespace in the backup."),
+            name: describedStringProperty("The namespace to restore to."),
           },
           ["source", "name"],
         ),

@@ -1,12 +1,12 @@
 /** Restores one PersistentVolumeClaim into the running cluster. */
-import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import {
   controllerOf,
   volumeGroupOf,
   isConditionTrue,
   keyOf,
   localVolumeNodeOf,
-  mustRestartFor,
+  mustRestartForVolume,
   usesVolume,
 } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
@@ -14,7 +14,7 @@ import { localVolumeOf } from "#cli/commands/index.ts";
 import { awaitStoppedPods, checkNodeIsReady, openSession } from "#cli/connection/index.ts";
 import { type Io, isConfirmed, UsageError } from "#cli/index.ts";
 import { restorableVolumes } from "../../api/backups.ts";
-import type { Backup, SavedVolume } from "../../api/kinds/backup.ts";
+import type { Backup, BackedUpVolume } from "../../api/kinds/backup.ts";
 import type { Restore } from "../../api/kinds/restore.ts";
 import { newClaim } from "./new-claim.ts";
 import { chooseBackup, describeBackup, type PartialRestoreOptions, reportRestores, runRestore } from "./run.ts";
@@ -32,7 +32,7 @@ export async function restoreClaim(
   await checkNodeIsReady(client, options.node);
   const source = `${sourceNamespace}/${claimName}`;
   const [name = "", namespace = sourceNamespace] = (options.as ?? claimName).split("/").reverse();
-  const claim = await ifFound(client.get(claims, { namespace, name }));
+  const claim = await undefinedIfNotFound(client.get(claims, { namespace, name }));
   const volume = claim && (await localVolumeOf(client, claim));
   // The backup may also contain a volume left over from an earlier claim with the same name.
   const savedIn = (from: Backup) => {
@@ -84,11 +84,14 @@ async function planReplacement(
     volume,
     saved,
     backup,
-  }: { readonly volume: PersistentVolume; readonly saved: SavedVolume; readonly backup: Backup },
+  }: { readonly volume: PersistentVolume; readonly saved: BackedUpVolume; readonly backup: Backup },
   { node, force }: PartialRestoreOptions,
 ) {
   const oldNode = localVolumeNodeOf(volume);
-  const isLost = !isConditionTrue((await ifFound(client.get(nodes, { name: oldNode })))?.status?.conditions, "Ready");
+  const isLost = !isConditionTrue(
+    (await undefinedIfNotFound(client.get(nodes, { name: oldNode })))?.status?.conditions,
+    "Ready",
+  );
   const leaves = isLost || (node !== undefined && node !== oldNode);
   const [all, neighbours] = await Promise.all([
     client.list(volumes, {}),
@@ -104,7 +107,9 @@ async function planReplacement(
       `a pod that uses this claim also uses the claim ${each.spec!.claimRef!.name}, which is not in the backup ${backup.metadata.name}; choose another backup`,
     );
   });
-  const bare = group.pods.find((pod) => controllerOf(pod) === undefined && (leaves || mustRestartFor(pod, oldNode)));
+  const bare = group.pods.find(
+    (pod) => controllerOf(pod) === undefined && (leaves || mustRestartForVolume(pod, oldNode)),
+  );
   if (bare !== undefined && !force) {
     throw new UsageError(`the pod ${keyOf(bare)} has no controller to recreate it; delete it first, or pass --force`);
   }

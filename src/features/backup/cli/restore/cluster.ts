@@ -7,7 +7,7 @@ import {
   type MissingNodePolicy,
   type NodeComposition,
   type NodeSettings,
-  type FormerNode,
+  type PreviousNode,
   planRestore,
   resolveConfig,
   restoreNode,
@@ -20,15 +20,15 @@ import {
   type Backup,
   isInFuture,
   repositoryHostOf,
-  type SavedVolume,
+  type BackedUpVolume,
   snapshotContents,
   snapshotTagOf,
-  targetOnNode,
+  nodeBackupTarget,
 } from "#features/backup/api/index.ts";
 import { openSnapshotLocation, readClusterSnapshot, writeFileDurably } from "#store/cluster-snapshot/index.ts";
 import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { stateFiles, writePendingRestore } from "../../app/pending-restore.ts";
-import { describeSkipped } from "../backups.ts";
+import { describeSkippedSources } from "../backups.ts";
 import { isEarlyStateSnapshot, openRestoreSource, type RestoreSourceOptions } from "../source.ts";
 
 export interface ClusterRestoreOptions extends RestoreSourceOptions, MissingNodePolicy {
@@ -98,7 +98,7 @@ async function writeDataDirectory(
   if (choice === undefined) return false;
 
   const from = snapshotTagOf(snapshot, "location");
-  const to = source.url.startsWith("/") ? targetOnNode(nodeName, source.url) : source.url;
+  const to = source.url.startsWith("/") ? nodeBackupTarget(nodeName, source.url) : source.url;
   const host = repositoryHostOf(from);
   const { nodes } = await planRestore(store, { ...given, ...choice });
   // A worker that rejoins the cluster will serve its repositories to all nodes again. This command reads the worker's
@@ -116,7 +116,9 @@ async function writeDataDirectory(
     }),
   );
   for (const error of saved.status!.errors ?? []) io.error(`Warning: this backup is incomplete: ${oneLine(error)}\n`);
-  io.error(describeSkipped(saved) + describeOtherVolumes(saved, nodeName, outcome.nodes) + restoredAccessWarning);
+  io.error(
+    describeSkippedSources(saved) + describeOtherVolumes(saved, nodeName, outcome.nodes) + restoredAccessWarning,
+  );
   if (isDataFormat(options.output)) io.out(formatData({ backup: saved.metadata.name, ...outcome }, options.output));
   else {
     io.out(
@@ -128,8 +130,8 @@ async function writeDataDirectory(
 }
 
 /** Describes which directories the restore creates on this machine, and which backed-up volumes it skips. */
-function describeOtherVolumes({ status }: Backup, nodeName: string, others: readonly FormerNode[]): string {
-  const lineOf = ({ name, claim, node, hostPath, external }: SavedVolume): string => {
+function describeOtherVolumes({ status }: Backup, nodeName: string, others: readonly PreviousNode[]): string {
+  const lineOf = ({ name, claim, node, hostPath, external }: BackedUpVolume): string => {
     if (external) {
       const command = `agent volume restore ${shellQuoteIfNeeded(claim || name)} --path DIRECTORY --node ${nodeName}`;
       return `${claim || name} is on external storage and is not restored. To get the backed-up files, run "${command}".`;

@@ -19,7 +19,7 @@ import { awaitStoppedPods, checkNodeIsReady } from "#cli/connection/index.ts";
 import { type Io, isConfirmed, UsageError } from "#cli/index.ts";
 import { hasChangedNamespace } from "../../api/backup-sources.ts";
 import { restorableVolumes } from "../../api/backups.ts";
-import type { Backup, SavedVolume } from "../../api/kinds/backup.ts";
+import type { Backup, BackedUpVolume } from "../../api/kinds/backup.ts";
 import { chooseBackup, describeBackup, type PartialRestoreOptions, reportRestores, runRestore } from "./run.ts";
 
 const { nodes, pods } = resourceReferences;
@@ -44,7 +44,7 @@ export async function restoreToHostPath(
     if (volume !== undefined)
       return all.find((each) => each.name === volume.metadata.name && !hasChangedNamespace(each, volume));
     // After a restore under a new node name, the backups still use the old name.
-    const isFormer = ({ hostPath, node, claim }: SavedVolume) =>
+    const isFormer = ({ hostPath, node, claim }: BackedUpVolume) =>
       named !== undefined && !claim && hostPath?.path === named.path && !nodeNames.has(node);
     return all.find(({ name, claim }) => name === id || claim === id) ?? all.find(isFormer);
   };

@@ -1,7 +1,7 @@
 /** `agent backup restore -n`: restores one namespace into the running cluster. */
 import { openSession } from "#cli/connection/index.ts";
 import { type Io, UsageError } from "#cli/index.ts";
-import { isCopyLost } from "../../api/backups.ts";
+import { isBackupCopyLost } from "../../api/backups.ts";
 import { type Restore, restores } from "../../api/kinds/restore.ts";
 import {
   chooseBackup,
@@ -22,7 +22,7 @@ export async function restoreNamespace(
   if (!/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(name)) throw new UsageError(`${name} is not a valid namespace name`);
   const { client } = await openSession(io, options);
   const backup = await chooseBackup(client, backupName, (each) =>
-    (each.status!.objects ?? []).some((copy) => !isCopyLost(each, copy)),
+    (each.status!.objects ?? []).some((copy) => !isBackupCopyLost(each, copy)),
   );
   const restore = await runRestore(io, client, { backupName: backup.metadata.name!, namespace: { source, name } });
   const isOwned = ({ metadata }: Restore) => metadata.ownerReferences?.some(({ uid }) => uid === restore.metadata.uid);

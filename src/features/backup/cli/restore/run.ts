@@ -10,7 +10,7 @@ import {
   isRestoreFinished,
   isBackupDamaged,
   isNotRestoredWarning,
-  timeOfBackup,
+  backupTimeOf,
 } from "../../api/backups.ts";
 import { type Backup, backups } from "../../api/kinds/backup.ts";
 import { type Restore, restores } from "../../api/kinds/restore.ts";
@@ -48,7 +48,7 @@ export async function chooseBackup(
 }
 
 export const describeBackup = (backup: Backup): string =>
-  `${backup.metadata.name} (${formatAge(timeOfBackup(backup), Date.now())} old)`;
+  `${backup.metadata.name} (${formatAge(backupTimeOf(backup), Date.now())} old)`;
 
 /** Follows the same restore instead of starting another, if an interrupted command has left it running. */
 export async function runRestore(io: Io, client: Client, spec: Restore["spec"]): Promise<Restore> {

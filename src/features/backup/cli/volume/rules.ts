@@ -33,7 +33,7 @@ export async function setBackupRule(
   options: ConnectionOptions & { readonly output?: string },
 ): Promise<void> {
   const { client, namespace } = await openSession(io, options);
-  const id = sourceIdOf(argument, namespace, options);
+  const id = backupSourceIdOf(argument, namespace, options);
   const sources = await readSources(client);
   const hostPath = parseHostPathId(id);
   if (hostPath !== undefined) await checkHostPath(client, { id, ...hostPath }, action, sources);
@@ -90,7 +90,7 @@ async function checkHostPath(
 /**
  * Converts an argument to a BackupSource ID. A bare claim name is in `namespace`, and a bare path is on this machine.
  */
-export function sourceIdOf(argument: string, namespace: string, options: LocalNodeOptions): string {
+export function backupSourceIdOf(argument: string, namespace: string, options: LocalNodeOptions): string {
   const [, server, share] = /^nfs:\/\/([^/]+)(\/.*)?$/.exec(argument) ?? [];
   if (server !== undefined) return nfsShareId({ server, path: share ?? "/" });
   const hostPath = parseHostPathId(argument);

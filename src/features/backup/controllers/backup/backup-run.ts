@@ -8,7 +8,7 @@
  * The store is saved last, so any backup that a restore finds in a repository is complete. If the other parts are slow, the
  * store is also saved early, so that neither a tenant's hook nor a worker can delay it (decision 0138).
  */
-import { ifFound, resourceReferences } from "#api/client/index.ts";
+import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { clusterImages, formatTime, hostPathId, isReason, storageBytes } from "#api/index.ts";
 import { errorMessage, repeat, Semaphore, raceTimeout } from "#lib/base/index.ts";
 import { type BackupSource, claimOfVolume } from "../../api/backup-sources.ts";
@@ -20,7 +20,7 @@ import {
   type VolumeBackupJob,
   type VolumeBackupResult,
   backupSequenceOf,
-  sequenceOfSnapshot,
+  snapshotSequenceOf,
   snapshotContents,
 } from "../../api/backups.ts";
 import { passwordGenerationOf } from "../../api/generations.ts";
@@ -33,33 +33,33 @@ import {
   type BackupStatus,
   type PinnedRepository,
   type RepositoryName,
-  type SavedVolume,
+  type BackedUpVolume,
   type SkippedSource,
   type SnapshotCopy,
 } from "../../api/kinds/backup.ts";
 import { restores } from "../../api/kinds/restore.ts";
-import type { OpenRepository, Repository, ResticBackupSummary, SaveOptions } from "../../restic/index.ts";
-import { copyCheckStatusOf } from "../copy-check/plan.ts";
+import type { OpenRepository, Repository, ResticBackupSummary, ResticBackupOptions } from "../../restic/index.ts";
+import { backupCopyCheckStatusOf } from "../copy-check/plan.ts";
 import { backupTimeoutOf, withDeadline } from "../deadline.ts";
 import type { BackupContext, SkippedImage } from "../engine.ts";
-import { describeRepository, Repositories, runKubeletJob, RepositoryMismatchError } from "../repositories.ts";
+import { describeRepository, BackupRepositories, runKubeletJob, RepositoryMismatchError } from "../repositories.ts";
 import { patchBackupStatus, uidTagOf } from "../status.ts";
 import { UnreachableNodes } from "../unreachable-nodes.ts";
 import { exportObjects } from "./export-objects.ts";
 import { inspectPaths } from "./inspect-paths.ts";
 import {
   copiedRepositories,
-  describeUnsavedSource,
-  describeUnsavedImage,
+  describeSourceBackupFailure,
+  describeImageBackupFailure,
   groupBackupSources,
-  keyOfRepository,
+  repositoryKeyOf,
   mayRecreateTarget,
   type NodeBackupPlan,
   planBackup,
   planImageBackup,
   snapshotsOf,
-  type SourceGroup,
-  volumeToSave,
+  type BackupSourceGroup,
+  volumeToBackUp,
 } from "./plan.ts";
 
 const nodeConcurrency = 8;
@@ -77,13 +77,13 @@ export class BackupRun {
   /** The other backups in the same location. */
   readonly #earlier: readonly Backup[];
   readonly #errors = new Set<string>();
-  readonly #volumes: SavedVolume[] = [];
+  readonly #volumes: BackedUpVolume[] = [];
   readonly #skipped: SkippedSource[] = [];
   /** Progress message for each part that is being saved. */
   readonly #progress = new Map<string, string>();
-  /** The repositories that this or an earlier attempt may have written to, by `keyOfRepository`. */
+  /** The repositories that this or an earlier attempt may have written to, by `repositoryKeyOf`. */
   readonly #touched = new Map<string, PinnedRepository>();
-  /** Results of `#prepare`, by `keyOfRepository`. */
+  /** Results of `#prepare`, by `repositoryKeyOf`. */
   readonly #prepared = new Map<string, Promise<void>>();
   readonly #unreachableNodes: UnreachableNodes;
   readonly #recordingLoss = new Semaphore(1);
@@ -95,7 +95,7 @@ export class BackupRun {
     this.#context = context;
     this.#backup = backup;
     this.#earlier = earlier;
-    for (const each of backup.status?.repositories ?? []) this.#touched.set(keyOfRepository(each), each);
+    for (const each of backup.status?.repositories ?? []) this.#touched.set(repositoryKeyOf(each), each);
     // Whatever interrupted an earlier attempt, such as a power failure, may also have restarted the nodes that the
     // attempt used.
     this.#unreachableNodes = new UnreachableNodes(
@@ -131,7 +131,7 @@ export class BackupRun {
     // A rotation that starts after this check waits for the backup, whose status is already Running.
     if (await engine.isPasswordExposed())
       throw new Error('"agent rotate-credentials" is replacing the backup password');
-    using repositories = await Repositories.open(this.#context, target);
+    using repositories = await BackupRepositories.open(this.#context, target);
     const { generation: passwordGeneration } = repositories;
     if (passwordGeneration !== passwordGenerationOf(this.#backup))
       await patchBackupStatus(client, this.#backup, { passwordGeneration });
@@ -141,7 +141,7 @@ export class BackupRun {
       throw new Error('no other node is ready to store the backup; specify a target with "--to"');
     }
     const planned = [...plan.cluster, ...plan.nodes.flatMap((node) => node.repositories)];
-    for (const name of planned) this.#touched.getOrInsert(keyOfRepository(name), name);
+    for (const name of planned) this.#touched.getOrInsert(repositoryKeyOf(name), name);
     await this.#writeRepositories();
     for (const error of [...plan.errors, ...images.errors]) this.#errors.add(error);
 
@@ -158,7 +158,7 @@ export class BackupRun {
       exportObjects(engine.administrator, { signal, onError: (text) => this.#errors.add(text) });
     const onSkipped = ({ reference, reason }: SkippedImage): void => {
       const image = images.saved.find(({ spec }) => spec.reference === reference);
-      if (image !== undefined) this.#errors.add(describeUnsavedImage(image, reason));
+      if (image !== undefined) this.#errors.add(describeImageBackupFailure(image, reason));
     };
     const references = images.saved.map(({ spec }) => spec.reference);
     const readImages = () => engine.images!.archive(references, signal, onSkipped);
@@ -202,12 +202,12 @@ export class BackupRun {
       const path = saved?.hostPath && saved.sizeBytes > 0 && hostPathId(saved.node, saved.hostPath.path);
       if (!path || metadata.annotations?.[savedPathAnnotation] === path) continue;
       const patch = { metadata: { annotations: { [savedPathAnnotation]: path } } };
-      await ifFound(client.patch(backupRules, { name: metadata.name! }, patch, { type: "merge" }));
+      await undefinedIfNotFound(client.patch(backupRules, { name: metadata.name! }, patch, { type: "merge" }));
     }
   }
 
   async #saveState(
-    repositories: Repositories,
+    repositories: BackupRepositories,
     names: readonly RepositoryName[],
     status: BackupStatus,
     moreTags: readonly string[],
@@ -217,14 +217,14 @@ export class BackupRun {
     return await this.#saveHere(repositories, names, snapshotContents.state, async (repository, options) => {
       // Each repository has its own counter, because a repository outlives Backup objects and even clusters (decision
       // 0145).
-      const sequence = Math.max(0, ...(await repository.snapshots()).map(sequenceOfSnapshot)) + 1;
+      const sequence = Math.max(0, ...(await repository.snapshots()).map(snapshotSequenceOf)) + 1;
       const tags = [...options.tags, ...moreTags, `sequence=${sequence}`];
       return repository.saveDirectory(staged.path, { ...options, tags });
     });
   }
 
   /** Returns the passwords of all nodes that have a repository in this location, by node name. */
-  async #nodePasswords(repositories: Repositories): Promise<ReadonlyMap<string, string>> {
+  async #nodePasswords(repositories: BackupRepositories): Promise<ReadonlyMap<string, string>> {
     const all = [...this.#touched.values(), ...this.#earlier.flatMap(copiedRepositories)];
     const passwords = new Map<string, string>();
     for (const name of new Set(all.map((each) => each.name))) {
@@ -287,13 +287,13 @@ export class BackupRun {
    * Prepares the repository and pins its key digest, at most once per attempt. A failure is also recorded in the
    * backup's errors.
    */
-  #prepare(repositories: Repositories, name: RepositoryName): Promise<void> {
-    return this.#prepared.getOrInsertComputed(keyOfRepository(name), async () => {
+  #prepare(repositories: BackupRepositories, name: RepositoryName): Promise<void> {
+    return this.#prepared.getOrInsertComputed(repositoryKeyOf(name), async () => {
       try {
         const keyDigest = await this.#retry(name, () =>
           repositories.prepare(name, () => this.#onMissing(name, repositories.generation)),
         );
-        this.#touched.set(keyOfRepository(name), { ...name, keyDigest });
+        this.#touched.set(repositoryKeyOf(name), { ...name, keyDigest });
         await this.#writeRepositories();
       } catch (error) {
         if (error instanceof RepositoryMismatchError) this.#substitution ??= error.message;
@@ -310,7 +310,7 @@ export class BackupRun {
 
   /** Returns the repositories that the node can write to, and records an error for each of the other repositories. */
   async #grantToNode(
-    repositories: Repositories,
+    repositories: BackupRepositories,
     { nodeName, repositories: planned }: NodeBackupPlan,
   ): Promise<readonly GrantedRepository[]> {
     const grant = async (name: RepositoryName): Promise<readonly GrantedRepository[]> => {
@@ -329,15 +329,15 @@ export class BackupRun {
   /** An unmounted disk looks like an empty directory, so a missing repository must not be recreated silently. */
   async #onMissing(name: RepositoryName, generation: string): Promise<void> {
     const { target, recreate } = this.#backup.spec;
-    const key = keyOfRepository(name);
-    const stored = this.#earlier.filter((backup) => snapshotsOf(backup).some((copy) => keyOfRepository(copy) === key));
+    const key = repositoryKeyOf(name);
+    const stored = this.#earlier.filter((backup) => snapshotsOf(backup).some((copy) => repositoryKeyOf(copy) === key));
     const affected = stored.filter((backup) => passwordGenerationOf(backup) === generation);
     const newestSequence = Math.max(...this.#earlier.map(backupSequenceOf));
     // Node repositories are prepared after the cluster repository, which proves that the disk is mounted.
     const mustExist =
       stored.length > 0 && name.name === clusterRepository && !recreate && !mayRecreateTarget(target.location);
     // After a new password, the previous password's repository is that proof.
-    if (mustExist && (affected.length > 0 || !(await Repositories.exists(this.#context, stored.at(-1)!, name)))) {
+    if (mustExist && (affected.length > 0 || !(await BackupRepositories.exists(this.#context, stored.at(-1)!, name)))) {
       throw new Error(
         `${describeRepository(name)} is gone; make it available again, or start over with "agent backup create --to ${target.location} --recreate"`,
       );
@@ -345,19 +345,19 @@ export class BackupRun {
     for (const { metadata } of affected) {
       // Several repositories may be missing, so each write must build on the previous one.
       await this.#recordingLoss.run(async () => {
-        const backup = await ifFound(this.#context.client.get(backups, { name: metadata.name! }));
+        const backup = await undefinedIfNotFound(this.#context.client.get(backups, { name: metadata.name! }));
         if (backup === undefined) return;
-        const findings = copyCheckStatusOf(backup, new Map([[key, { snapshotIds: [] }]]), newestSequence);
+        const findings = backupCopyCheckStatusOf(backup, new Map([[key, { snapshotIds: [] }]]), newestSequence);
         await patchBackupStatus(this.#context.client, backup, findings);
       });
     }
   }
 
   async #saveHere(
-    repositories: Repositories,
+    repositories: BackupRepositories,
     names: readonly RepositoryName[],
     part: string,
-    save: (repository: OpenRepository, options: SaveOptions) => Promise<ResticBackupSummary>,
+    save: (repository: OpenRepository, options: ResticBackupOptions) => Promise<ResticBackupSummary>,
   ): Promise<readonly SnapshotCopy[]> {
     const saveTo = async (name: RepositoryName) => {
       const tags = [...this.#tags(), `part=${part}`, `place=${name.location}`];
@@ -417,7 +417,7 @@ export class BackupRun {
         this.#skipped.push({ source: source.id, reason: type });
       else {
         const reason = type === "Unusable" ? inspection.reason : `${source.path} is missing or is not a directory`;
-        this.#errors.add(describeUnsavedSource(source, reason));
+        this.#errors.add(describeSourceBackupFailure(source, reason));
       }
       return false;
     };
@@ -426,7 +426,7 @@ export class BackupRun {
   }
 
   /** Never rejects. */
-  async #saveNode(repositories: Repositories, plan: NodeBackupPlan): Promise<void> {
+  async #saveNode(repositories: BackupRepositories, plan: NodeBackupPlan): Promise<void> {
     const { nodeName, isServer } = plan;
     const { groups, files } = await this.#findGroups(plan);
     if (groups.length === 0) return;
@@ -460,7 +460,7 @@ export class BackupRun {
    * Returns true if the user deleted the volumes during the backup, which is not an error. Returns false if the API
    * fails.
    */
-  async #isDeleted({ sources }: SourceGroup): Promise<boolean> {
+  async #isDeleted({ sources }: BackupSourceGroup): Promise<boolean> {
     const { client } = this.#context;
     const volumes = sources.flatMap(({ volume }) => volume ?? []);
     if (volumes.length < sources.length) return false;
@@ -479,7 +479,7 @@ export class BackupRun {
   ): Promise<VolumeBackupResult> {
     const job: VolumeBackupJob = {
       volumes: group.sources.map((source) => {
-        const volume = volumeToSave(source, files.has(source));
+        const volume = volumeToBackUp(source, files.has(source));
         return { ...volume, tags: [...this.#tags(), ...volume.tags] };
       }),
       podUids: group.pods.flatMap(({ metadata, status }) => (status?.phase === "Running" ? [metadata.uid!] : [])),
@@ -568,7 +568,7 @@ export class BackupRun {
 interface GroupOnNode {
   readonly nodeName: string;
   readonly isServer: boolean;
-  readonly group: SourceGroup;
+  readonly group: BackupSourceGroup;
   /** The sources that are single files. */
   readonly files: ReadonlySet<BackupSource>;
   readonly granted: readonly GrantedRepository[];

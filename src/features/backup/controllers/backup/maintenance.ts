@@ -1,12 +1,12 @@
 /** Verifies backups and deletes their data. Runs only on the leader. */
-import { ifFound, resourceReferences } from "#api/client/index.ts";
+import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { repositoryHostOf } from "../../api/backups.ts";
 import type { Backup, RepositoryName } from "../../api/kinds/backup.ts";
 import type { BackupContext } from "../engine.ts";
-import { hasResticReason, describeRepository, Repositories, RepositoryMismatchError } from "../repositories.ts";
+import { hasResticReason, describeRepository, BackupRepositories, RepositoryMismatchError } from "../repositories.ts";
 import { uidTagOf } from "../status.ts";
-import { copiedRepositories, distinctRepositories, keyOfRepository, snapshotsOf } from "./plan.ts";
+import { copiedRepositories, distinctRepositories, repositoryKeyOf, snapshotsOf } from "./plan.ts";
 
 /** Applied as a merge patch, so null clears the field from an earlier verification. */
 export interface VerificationResult {
@@ -19,11 +19,11 @@ export interface VerificationResult {
 
 /** Reads and checks all data in the repositories that contain part of the backup. */
 export async function verifyBackup(context: BackupContext, backup: Backup): Promise<VerificationResult> {
-  using repositories = await Repositories.of(context, backup);
+  using repositories = await BackupRepositories.of(context, backup);
   const errors: unknown[] = [];
   const failedRepositories: RepositoryName[] = [];
   if (backup.status?.phase === "Failed") errors.push(new Error("the backup failed"));
-  for (const snapshots of Map.groupBy(snapshotsOf(backup), keyOfRepository).values()) {
+  for (const snapshots of Map.groupBy(snapshotsOf(backup), repositoryKeyOf).values()) {
     const name = snapshots[0]!;
     try {
       const repository = await repositories.onLeader(name, "read");
@@ -57,12 +57,12 @@ export async function discardBackups(
   const failures = new Map<Backup, string>();
   const names = distinctRepositories(discarded.flatMap(({ status }) => status?.repositories ?? []));
   if (names.length === 0) return failures;
-  using repositories = await Repositories.of(context, discarded[0]!);
+  using repositories = await BackupRepositories.of(context, discarded[0]!);
   const tags = new Set(discarded.map(uidTagOf));
   for (const name of names) {
     try {
       const host = repositoryHostOf(name.location)?.nodeName;
-      if (host && !(await ifFound(context.client.get(resourceReferences.nodes, { name: host })))) continue;
+      if (host && !(await undefinedIfNotFound(context.client.get(resourceReferences.nodes, { name: host })))) continue;
       const repository = await repositories.onLeader(name, "full");
       const own = (await repository.snapshots()).filter((snapshot) => snapshot.tags?.some((tag) => tags.has(tag)));
       // A backup that ran out of space, or a failed prune, leaves data that no snapshot references.
@@ -74,7 +74,7 @@ export async function discardBackups(
       if (repositoryHostOf(name.location)?.directory === undefined && hasResticReason(error, "NoRepository")) continue;
       // A failed attempt may not have created a repository, or may have found a repository with a different password.
       const hasData = (backup: Backup) =>
-        copiedRepositories(backup).some((each) => keyOfRepository(each) === keyOfRepository(name));
+        copiedRepositories(backup).some((each) => repositoryKeyOf(each) === repositoryKeyOf(name));
       for (const backup of discarded.filter(hasData)) failures.getOrInsert(backup, errorMessage(error));
     }
   }

@@ -2,7 +2,7 @@
 import {
   type ClusterImage,
   fnv1a32,
-  holdsImage,
+  nodeHasImage,
   isLocalVolumeUsed,
   isNodeReady,
   localVolumeAnnotations,
@@ -24,11 +24,11 @@ import {
   compareBackups,
   finishedBackups,
   isRestoreFinished,
-  otherNodesTarget,
-  partsOfBackup,
-  targetOnNode,
+  peerNodesBackupTarget,
+  snapshotCopiesByPart,
+  nodeBackupTarget,
   type StoredSnapshot,
-  type VolumeToSave,
+  type VolumeToBackUp,
 } from "../../api/backups.ts";
 import type { Backup, BackupTarget, PinnedRepository, RepositoryName } from "../../api/kinds/backup.ts";
 import type { Restore } from "../../api/kinds/restore.ts";
@@ -62,7 +62,7 @@ export interface NodeBackupPlan {
 }
 
 /** Sources that share pods, and are therefore captured at the same point in time. */
-export interface SourceGroup {
+export interface BackupSourceGroup {
   readonly sources: readonly BackupSource[];
   readonly pods: readonly Pod[];
 }
@@ -92,7 +92,7 @@ export function planBackup(input: BackupInput): BackupPlan {
       );
       for (const source of group.sources) {
         const reason = skipReasonOf(source, input) || ofNode || (isMoving && "it is being moved");
-        if (reason) errors.push(describeUnsavedSource(source, reason));
+        if (reason) errors.push(describeSourceBackupFailure(source, reason));
         else savable.push(source);
       }
     }
@@ -120,7 +120,7 @@ function skipReasonOf({ type, nodeName, path, pods }: BackupSource, { restores }
 }
 
 /** For any source but a local volume, the cause may be permanent, so the message explains how to exclude the source. */
-export function describeUnsavedSource({ id, type }: BackupSource, reason: string): string {
+export function describeSourceBackupFailure({ id, type }: BackupSource, reason: string): string {
   const advice = type === "Local" ? "" : `. To exclude it, run "agent volume exclude ${shellQuoteIfNeeded(id)}"`;
   return `${id} was not saved: ${reason}${advice}`;
 }
@@ -137,12 +137,12 @@ const isAvailable = (node: Node, { awaited }: BackupInput): boolean =>
 export function groupBackupSources(
   sources: readonly BackupSource[],
   isFile: (source: BackupSource) => boolean = () => false,
-): readonly SourceGroup[] {
+): readonly BackupSourceGroup[] {
   const needsOwnGroup = (source: BackupSource) => source.type === "Mounted" || isFile(source);
   const sourcesByPod = new Map<Pod, BackupSource[]>();
   for (const source of sources.filter((each) => !needsOwnGroup(each)))
     for (const pod of source.pods) sourcesByPod.getOrInsert(pod, []).push(source);
-  const groups: SourceGroup[] = [];
+  const groups: BackupSourceGroup[] = [];
   const grouped = new Set<BackupSource>();
   for (const first of sources) {
     if (grouped.has(first)) continue;
@@ -159,13 +159,13 @@ export function groupBackupSources(
   return groups.sort((a, b) => Number(hasHooks(a)) - Number(hasHooks(b)));
 }
 
-const hasHooks = ({ pods }: SourceGroup): boolean =>
+const hasHooks = ({ pods }: BackupSourceGroup): boolean =>
   pods.some(({ metadata }) =>
     Object.keys(metadata.annotations ?? {}).some((name) => name.endsWith("hook.backup.velero.io/command")),
   );
 
 /** Returns where the kubelet finds the source, and the tags that identify its snapshots. */
-export function volumeToSave({ id, name, type, path, volume, pods }: BackupSource, isFile: boolean): VolumeToSave {
+export function volumeToBackUp({ id, name, type, path, volume, pods }: BackupSource, isFile: boolean): VolumeToBackUp {
   const tags = volume ? [`claim=${claimOfVolume(volume)}`, `volume=${name}`] : [`source=${id.replaceAll(",", "%2C")}`];
   if (type === "Local") return { directory: localDirectoryOf(volume!), tags };
   const directory = `source.${fnv1a32(name).toString(16)}`;
@@ -190,14 +190,14 @@ function repositoriesOf(
   input: BackupInput,
 ): readonly RepositoryName[] {
   const { target, nodes, earlier } = input;
-  if (target.location !== otherNodesTarget) return [{ location: target.location, name }];
+  if (target.location !== peerNodesBackupTarget) return [{ location: target.location, name }];
   const used = finishedBackups(earlier)
     .flatMap(copiedRepositories)
     .filter((each) => each.name === name);
   const candidates = nodes
     .filter((node) => node.metadata.name !== writer && isAvailable(node, input))
     .map(({ metadata, spec }) => {
-      const location = targetOnNode(metadata.name!);
+      const location = nodeBackupTarget(metadata.name!);
       const age = used.findIndex((each) => each.location === location);
       const rank = [
         Number(spec?.unschedulable === true && age < 0),
@@ -215,19 +215,19 @@ function repositoriesOf(
 }
 
 /** Returns all snapshots that make up the backup. */
-export const snapshotsOf = (backup: Backup): readonly StoredSnapshot[] => partsOfBackup(backup).flat();
+export const snapshotsOf = (backup: Backup): readonly StoredSnapshot[] => snapshotCopiesByPart(backup).flat();
 
 /**
  * Returns true if a missing repository in this location is certainly lost. A directory, including one on an SFTP or
  * REST server, may just be on an unmounted disk, so its repositories are recreated only at the user's request.
  */
 export const mayRecreateTarget = (location: string): boolean =>
-  location === otherNodesTarget || /^(s3|b2|gs|azure|swift):/.test(location);
+  location === peerNodesBackupTarget || /^(s3|b2|gs|azure|swift):/.test(location);
 
-export const keyOfRepository = ({ location, name }: RepositoryName): string => `${location} ${name}`;
+export const repositoryKeyOf = ({ location, name }: RepositoryName): string => `${location} ${name}`;
 
 export const distinctRepositories = (all: readonly RepositoryName[]): readonly RepositoryName[] => [
-  ...new Map(all.map(({ location, name }) => [keyOfRepository({ location, name }), { location, name }])).values(),
+  ...new Map(all.map(({ location, name }) => [repositoryKeyOf({ location, name }), { location, name }])).values(),
 ];
 
 /** Returns the repositories that contain a snapshot of the backup. */
@@ -246,7 +246,7 @@ export interface RepositoryHistory {
  * repository is recreated with a new key.
  */
 export function repositoryHistoryOf(name: RepositoryName, all: readonly Backup[]): RepositoryHistory {
-  const isSame = (other: RepositoryName) => keyOfRepository(other) === keyOfRepository(name);
+  const isSame = (other: RepositoryName) => repositoryKeyOf(other) === repositoryKeyOf(name);
   const snapshots = finishedBackups(all).flatMap(snapshotsOf).filter(isSame);
   const pinned: PinnedRepository | undefined = all
     .toSorted(compareBackups)
@@ -269,12 +269,12 @@ export function planImageBackup(
     const reason =
       image.spec.architecture !== architecture
         ? `the leader cannot handle ${image.spec.architecture} images; export it with "agent image save"`
-        : !nodes.some((node) => isNodeReady(node) && holdsImage(node, image)) && "no ready node has it";
-    if (reason) errors.push(describeUnsavedImage(image, reason));
+        : !nodes.some((node) => isNodeReady(node) && nodeHasImage(node, image)) && "no ready node has it";
+    if (reason) errors.push(describeImageBackupFailure(image, reason));
     else saved.push(image);
   }
   return { saved, errors };
 }
 
-export const describeUnsavedImage = ({ metadata, spec }: ClusterImage, reason: string): string =>
+export const describeImageBackupFailure = ({ metadata, spec }: ClusterImage, reason: string): string =>
   `the image ${spec.reference} was not saved: ${reason}. If you no longer need it, run "agent delete clusterimage ${metadata.name}"`;

@@ -12,7 +12,7 @@ import { type Backup, backups, backupSchedules } from "../../api/kinds/backup.ts
 import { restores } from "../../api/kinds/restore.ts";
 import { backupControllerIdentity, LongRunningReconciles, backupPermissions, restorePendingMs } from "../descriptor.ts";
 import type { BackupOptions } from "../engine.ts";
-import type { CopyCheck } from "./copy-check.ts";
+import type { BackupCopyCheck } from "./copy-check.ts";
 import { planReplacementBackup } from "./plan.ts";
 
 const periodMs = 30_000;
@@ -40,7 +40,7 @@ export const backupCopyCheckController: ControllerDescriptor<BackupOptions> = {
     const allRestores = informers.informer(restores);
     const nodes = informers.informer(resourceReferences.nodes);
     /** Both maps are keyed by location. Each password generation has its own repositories, and so its own check. */
-    const checks = new Map<string, Map<string, CopyCheck>>();
+    const checks = new Map<string, Map<string, BackupCopyCheck>>();
     const replacements = new Map<string, Replacements>();
     const locationOf = ({ spec }: Backup) => spec.target.location;
 
@@ -83,13 +83,13 @@ export const backupCopyCheckController: ControllerDescriptor<BackupOptions> = {
           replacements.delete(location);
           return undefined;
         }
-        const { CopyCheck } = await import("./copy-check.ts");
+        const { BackupCopyCheck } = await import("./copy-check.ts");
         const byGeneration = checks.getOrInsert(location, new Map());
         let hasChanged = false;
         for (const [generation, group] of Map.groupBy(ended, passwordGenerationOf)) {
           const check = byGeneration.getOrInsertComputed(
             generation,
-            () => new CopyCheck(context, (name) => nodes.get(name)),
+            () => new BackupCopyCheck(context, (name) => nodes.get(name)),
           );
           const outcome = await check.run(group, all, backupSequenceOf(ended[0]!));
           hasChanged ||= outcome.hasChanged;

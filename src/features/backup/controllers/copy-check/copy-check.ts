@@ -10,12 +10,12 @@ import { errorMessage } from "#lib/base/index.ts";
 import { repositoryHostOf } from "../../api/backups.ts";
 import { passwordGenerationOf, repositoryDirectory } from "../../api/generations.ts";
 import type { Backup, RepositoryName } from "../../api/kinds/backup.ts";
-import { copiedRepositories, distinctRepositories, keyOfRepository } from "../backup/plan.ts";
+import { copiedRepositories, distinctRepositories, repositoryKeyOf } from "../backup/plan.ts";
 import { withDeadline } from "../deadline.ts";
 import type { BackupContext } from "../engine.ts";
-import { hasResticReason, describeRepository, listHostedRepository, Repositories } from "../repositories.ts";
+import { hasResticReason, describeRepository, listHostedRepository, BackupRepositories } from "../repositories.ts";
 import { patchBackupStatus } from "../status.ts";
-import { copyCheckStatusOf, type SnapshotListing } from "./plan.ts";
+import { backupCopyCheckStatusOf, type SnapshotListing } from "./plan.ts";
 
 const remotePeriodMs = 3 * 60_000;
 const listMsMax = 60_000;
@@ -23,18 +23,18 @@ const listMsMax = 60_000;
 const failingMsMin = 25_000;
 const errorLengthMax = 1_000;
 
-export interface CopyCheckOutcome {
+export interface BackupCopyCheckOutcome {
   readonly hasChanged: boolean;
   /** A backup that needs verification because data files disappeared from one of its repositories. */
   readonly suspect: Backup | undefined;
 }
 
-export class CopyCheck {
+export class BackupCopyCheck {
   readonly #context: BackupContext;
   readonly #nodeOf: (name: string) => Node | undefined;
-  /** The start of the current failure on the monotonic clock, by `keyOfRepository`. */
+  /** The start of the current failure on the monotonic clock, by `repositoryKeyOf`. */
   readonly #failingSinceMs = new Map<string, number>();
-  /** The number of data files at the last check, by `keyOfRepository`. */
+  /** The number of data files at the last check, by `repositoryKeyOf`. */
   readonly #fileCounts = new Map<string, number>();
   /** UIDs of the backups at the last check. */
   #uids: readonly string[] = [];
@@ -51,7 +51,7 @@ export class CopyCheck {
    * @param all all backups in the cluster
    * @param newestSequence the sequence number of the location's newest backup, of any generation
    */
-  async run(ended: readonly Backup[], all: readonly Backup[], newestSequence: number): Promise<CopyCheckOutcome> {
+  async run(ended: readonly Backup[], all: readonly Backup[], newestSequence: number): Promise<BackupCopyCheckOutcome> {
     this.#forgetCountsAfterPruning(ended, all);
     const names = distinctRepositories(ended.flatMap(copiedRepositories));
     const onNodes = names.filter(({ location }) => repositoryHostOf(location) !== undefined);
@@ -59,11 +59,11 @@ export class CopyCheck {
     const listings = new Map<string, SnapshotListing>();
     const list = async (name: RepositoryName): Promise<void> => {
       const listing = await this.#list(name, ended[0]!);
-      if (listing !== undefined) listings.set(keyOfRepository(name), listing);
+      if (listing !== undefined) listings.set(repositoryKeyOf(name), listing);
     };
     const findChanges = () =>
       ended.flatMap((backup) => {
-        const next = copyCheckStatusOf(backup, listings, newestSequence);
+        const next = backupCopyCheckStatusOf(backup, listings, newestSequence);
         const { lostCopies = [], uncheckedRepositories = [] } = backup.status!;
         const isSame =
           semanticallyEqual(next.lostCopies, lostCopies) &&
@@ -81,7 +81,7 @@ export class CopyCheck {
     const changes = findChanges();
     for (const { backup, next } of changes) await patchBackupStatus(this.#context.client, backup, next);
     const shrunk = this.#findShrunk(listings);
-    const isSuspect = (backup: Backup) => copiedRepositories(backup).some((name) => shrunk.has(keyOfRepository(name)));
+    const isSuspect = (backup: Backup) => copiedRepositories(backup).some((name) => shrunk.has(repositoryKeyOf(name)));
     return { hasChanged: changes.length > 0, suspect: changes.length > 0 ? undefined : ended.find(isSuspect) };
   }
 
@@ -90,7 +90,7 @@ export class CopyCheck {
     const nowMs = this.#context.world.clock.monotonicMs();
     if (remote.length === 0 || nowMs < this.#remoteDueMs) return [];
     this.#remoteDueMs = nowMs + remotePeriodMs;
-    const failing = remote.find((name) => this.#failingSinceMs.has(keyOfRepository(name)));
+    const failing = remote.find((name) => this.#failingSinceMs.has(repositoryKeyOf(name)));
     const next = remote[this.#remoteTurn++ % remote.length]!;
     return failing === undefined || failing === next ? [next] : [failing, next];
   }
@@ -98,7 +98,7 @@ export class CopyCheck {
   /** Returns undefined after a failure that is too recent to be recorded. */
   async #list(name: RepositoryName, newest: Backup): Promise<SnapshotListing | undefined> {
     const { world, signal } = this.#context;
-    const key = keyOfRepository(name);
+    const key = repositoryKeyOf(name);
     try {
       const listing = await this.#read(name, newest);
       this.#failingSinceMs.delete(key);
@@ -126,7 +126,7 @@ export class CopyCheck {
         name: repositoryDirectory(name.name, passwordGenerationOf(backup)),
       });
     }
-    using repositories = await Repositories.of(context, backup);
+    using repositories = await BackupRepositories.of(context, backup);
     try {
       return { snapshotIds: (await repositories.listSnapshots(name)).map(({ id }) => id) };
     } catch (error) {

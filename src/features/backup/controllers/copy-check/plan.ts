@@ -6,43 +6,45 @@ import {
   finishedBackups,
   isBackupFinished,
   isRestoreFinished,
-  isCopyLost,
+  isBackupCopyLost,
   newBackupName,
-  otherNodesTarget,
+  peerNodesBackupTarget,
   restoredBackupAnnotation,
   backupSequenceOf,
   backupsWithLostCopies,
 } from "../../api/backups.ts";
 import type { Backup, BackupSchedule, BackupStatus, RepositoryName } from "../../api/kinds/backup.ts";
 import type { Restore } from "../../api/kinds/restore.ts";
-import { copiedRepositories, keyOfRepository, mayRecreateTarget, snapshotsOf } from "../backup/plan.ts";
+import { copiedRepositories, repositoryKeyOf, mayRecreateTarget, snapshotsOf } from "../backup/plan.ts";
 
 /** The snapshots in a repository, or why they could not be listed. A missing repository has no snapshots. */
 export type SnapshotListing =
   { readonly snapshotIds: readonly string[]; readonly dataFileCount?: number } | { readonly error: string };
 
-export type CopyCheckStatus = Required<Pick<BackupStatus, "lostCopies" | "uncheckedRepositories" | "lostAtSequence">>;
+export type BackupCopyCheckStatus = Required<
+  Pick<BackupStatus, "lostCopies" | "uncheckedRepositories" | "lostAtSequence">
+>;
 
 /**
  * Returns the backup's status fields after a check. Repositories without a listing keep their previous result.
  *
- * @param listings taken after the backup finished, by `keyOfRepository`
+ * @param listings taken after the backup finished, by `repositoryKeyOf`
  * @param newestSequence sequence number of the newest finished backup in the same location
  */
-export function copyCheckStatusOf(
+export function backupCopyCheckStatusOf(
   backup: Backup,
   listings: ReadonlyMap<string, SnapshotListing>,
   newestSequence: number,
-): CopyCheckStatus {
+): BackupCopyCheckStatus {
   const { uncheckedRepositories: before = [], lostAtSequence = 0 } = backup.status!;
   const lost = snapshotsOf(backup).filter((copy) => {
-    const listing = listings.get(keyOfRepository(copy));
-    if (listing === undefined || "error" in listing) return isCopyLost(backup, copy);
+    const listing = listings.get(repositoryKeyOf(copy));
+    if (listing === undefined || "error" in listing) return isBackupCopyLost(backup, copy);
     return !listing.snapshotIds.some((id) => id.startsWith(copy.snapshotId));
   });
   const unchecked = (name: RepositoryName) => {
-    const listing = listings.get(keyOfRepository(name));
-    const known = before.filter((each) => keyOfRepository(each) === keyOfRepository(name));
+    const listing = listings.get(repositoryKeyOf(name));
+    const known = before.filter((each) => repositoryKeyOf(each) === repositoryKeyOf(name));
     if (listing === undefined) return known;
     if (!("error" in listing)) return [];
     // Keep the first error, because a varying message would cause a write on every check.
@@ -54,7 +56,7 @@ export function copyCheckStatusOf(
   return {
     lostCopies: lost.map(({ location, snapshotId }) => ({ location, snapshotId })),
     uncheckedRepositories: copiedRepositories(backup).flatMap(unchecked),
-    lostAtSequence: lost.some((copy) => !isCopyLost(backup, copy)) ? noticedAt : lostAtSequence,
+    lostAtSequence: lost.some((copy) => !isBackupCopyLost(backup, copy)) ? noticedAt : lostAtSequence,
   };
 }
 
@@ -86,9 +88,9 @@ export function planReplacementBackup(
   if (lost === undefined) return undefined;
   if (here.some((each) => !isBackupFinished(each) && !each.spec.discard)) return undefined;
   if (newest.status!.keyMismatchError !== undefined || !input.restores.every(isRestoreFinished)) return undefined;
-  if (location === otherNodesTarget && input.nodes.filter(isNodeReady).length < 2) return undefined;
+  if (location === peerNodesBackupTarget && input.nodes.filter(isNodeReady).length < 2) return undefined;
   const hasClusterRepository = finishedBackups(here).some((backup) =>
-    snapshotsOf(backup).some((copy) => copy.name === clusterRepository && !isCopyLost(backup, copy)),
+    snapshotsOf(backup).some((copy) => copy.name === clusterRepository && !isBackupCopyLost(backup, copy)),
   );
   if (!hasClusterRepository && !mayRecreateTarget(location)) return undefined;
 

@@ -13,7 +13,7 @@ import {
   localVolumeNodeOf,
   parseTime,
 } from "#api/index.ts";
-import { keepsPods } from "#api/kubun/index.ts";
+import { hasKeepPodsLabel } from "#api/kubun/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { createIfAbsent, defineController, watchChanges } from "#control/controllers/public.ts";
 import { failoverAfterMs, isRestoreFinished, newestBackupOf } from "../../api/backups.ts";
@@ -75,7 +75,7 @@ export const volumeFailoverController = defineController<PersistentVolumeClaim, 
         );
         const backup = newestBackupOf(allBackups.list(), names);
         const isDue = nowMs - lostAtMs >= Math.max(...group.volumes.map(waitOf));
-        const mayRun = keepsPods(node) || group.pods.some(({ spec }) => spec?.nodeName === nodeName);
+        const mayRun = hasKeepPodsLabel(node) || group.pods.some(({ spec }) => spec?.nodeName === nodeName);
         if (!isDue || mayRun || isRestoring || !backup || options.backups?.isRestorePending())
           return { requeueAfterMs: pollMs };
 

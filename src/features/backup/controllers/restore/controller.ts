@@ -1,9 +1,9 @@
 /** Runs Restores, retries them after errors, and decides when to give up. */
-import { ifFound } from "#api/client/index.ts";
+import { undefinedIfNotFound } from "#api/client/index.ts";
 import { formatTime, parseTime } from "#api/index.ts";
 import { defineController, deleteObject, writeStatus } from "#control/controllers/public.ts";
 import { errorMessage, pollDelayMs } from "#lib/base/index.ts";
-import { isBackupFinished, isRestoreFinished, hasUnseenWarnings, snapshotContents } from "../../api/backups.ts";
+import { isBackupFinished, isRestoreFinished, hasUnacknowledgedWarnings, snapshotContents } from "../../api/backups.ts";
 import { type Backup, backups } from "../../api/kinds/backup.ts";
 import { type Restore, restores, type RestoreStatus } from "../../api/kinds/restore.ts";
 import { backupControllerIdentity, LongRunningReconciles, backupPermissions, restorePendingMs } from "../descriptor.ts";
@@ -38,7 +38,7 @@ export const restoreController = defineController<Restore, BackupOptions>({
         throw new PermanentRestoreError("this cluster has no backups");
       const context = { world, client, engine, signal };
       const { spec, status } = restore;
-      const backup = await ifFound(client.get(backups, { name: spec.backupName }));
+      const backup = await undefinedIfNotFound(client.get(backups, { name: spec.backupName }));
       if (backup === undefined || backup.spec.discard)
         throw new PermanentRestoreError(`there is no backup ${spec.backupName}`);
       if (!isBackupFinished(backup)) return { phase: "Pending", message: "waiting for the backup to finish" };
@@ -77,7 +77,7 @@ export const restoreController = defineController<Restore, BackupOptions>({
     async function clearAway(restore: Restore) {
       const { metadata, status } = restore;
       const isOwner = (each: Restore) => each.metadata.ownerReferences?.some(({ uid }) => uid === metadata.uid);
-      if (status!.phase === "Failed" || hasUnseenWarnings(restore)) return undefined;
+      if (status!.phase === "Failed" || hasUnacknowledgedWarnings(restore)) return undefined;
       const leftMs = (parseTime(status!.lastTransitionTime) ?? 0) + succeededMs - world.clock.now();
       // Keep a Restore that owns other Restores, because the garbage collector would delete those too.
       if (leftMs > 0 || [...informer.list()].some(isOwner))
@@ -132,7 +132,7 @@ async function restoreImages(context: BackupContext, backup: Backup) {
   const { images } = context.engine;
   if (images === undefined)
     throw new Error("the leader cannot load images because it does not use the embedded runtime");
-  using repositories = await (await import("../repositories.ts")).Repositories.of(context, backup);
+  using repositories = await (await import("../repositories.ts")).BackupRepositories.of(context, backup);
   const { names, skipped } = await readFromAnyCopy("loaded images", backup.status!.images, async (name, snapshotId) =>
     images.load((await repositories.onLeader(name, "read")).dump(snapshotId, snapshotContents.images)),
   );

@@ -4,14 +4,14 @@ import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { PersistentVolumeClaim, Pod, Secret, Service } from "#api/types/core.v1.ts";
 import type { RoleBinding } from "#api/types/rbac.v1.ts";
-import type { SavedVolume } from "../../api/kinds/backup.ts";
+import type { BackedUpVolume } from "../../api/kinds/backup.ts";
 
 export interface NamespaceRestoreInput {
   readonly source: string;
   readonly name: string;
   /** The Namespace and its objects, as backed up. */
   readonly objects: readonly KubeObject[];
-  readonly volumes: readonly SavedVolume[];
+  readonly volumes: readonly BackedUpVolume[];
   /** Suffix for the names of new volumes. */
   readonly unique: string;
 }
@@ -20,7 +20,7 @@ export interface PlannedObject {
   readonly saved: KubeObject;
   readonly wanted: KubeObject;
   /** For a claim, the volume to restore into it. */
-  readonly volume?: SavedVolume | undefined;
+  readonly volume?: BackedUpVolume | undefined;
   readonly warning?: string | undefined;
 }
 
@@ -134,7 +134,7 @@ const ownVolumesOf = ({ metadata: { name, uid } }: KubeObject, { source, volumes
  */
 function rebindClaim(
   { metadata, spec }: PersistentVolumeClaim,
-  volumes: readonly SavedVolume[],
+  volumes: readonly BackedUpVolume[],
   unique: string,
 ): Pick<PlannedObject, "volume" | "warning"> {
   const { annotations = {} } = metadata;

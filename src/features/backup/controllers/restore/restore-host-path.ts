@@ -4,9 +4,9 @@
  * - Pending: choose the node.
  * - Restoring: have the node restore the files, move rules and workloads if the node changed, and restart the pods.
  */
-import { ifFound, type ResourceReference, resourceReferences } from "#api/client/index.ts";
+import { undefinedIfNotFound, type ResourceReference, resourceReferences } from "#api/client/index.ts";
 import {
-  affinityToNode,
+  volumeNodeAffinityFor,
   controllerOf,
   hostMountsOf,
   hostPathId,
@@ -23,14 +23,14 @@ import type { PersistentVolume, PodSpec } from "#api/types/core.v1.ts";
 import { createIfAbsent, deleteObject } from "#control/controllers/public.ts";
 import { errorMessage, isWithin, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { hasChangedNamespace, newBackupRule } from "../../api/backup-sources.ts";
-import type { HostPathJob, HostPathOutcome } from "../../api/backups.ts";
-import { hostPathOutcomeSchema } from "../../api/job-reports.ts";
+import type { HostPathRestoreJob, HostPathRestoreOutcome } from "../../api/backups.ts";
+import { hostPathRestoreOutcomeSchema } from "../../api/job-reports.ts";
 import { backupRules } from "../../api/kinds/backup-rule.ts";
-import type { Backup, SavedVolume } from "../../api/kinds/backup.ts";
+import type { Backup, BackedUpVolume } from "../../api/kinds/backup.ts";
 import type { Restore, RestoreStatus } from "../../api/kinds/restore.ts";
 import { backupTimeoutOf, withDeadline } from "../deadline.ts";
 import type { BackupContext } from "../engine.ts";
-import { Repositories, runKubeletJob } from "../repositories.ts";
+import { BackupRepositories, runKubeletJob } from "../repositories.ts";
 import { repinPodSpec } from "./repin.ts";
 import { readFromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
 
@@ -41,7 +41,7 @@ export class HostPathRestore {
   readonly #context: BackupContext;
   readonly #restore: Restore;
   readonly #backup: Backup;
-  readonly #saved: SavedVolume;
+  readonly #saved: BackedUpVolume;
   /** The destination. */
   readonly #path: string;
   /** True if the user requested this restore and specified the path. Only such a restore may replace files. */
@@ -63,7 +63,7 @@ export class HostPathRestore {
   async plan(): Promise<RestoreStatus> {
     const { client, engine } = this.#context;
     const name = this.#restore.spec.node ?? this.#saved.node;
-    const node = await ifFound(client.get(nodes, { name }));
+    const node = await undefinedIfNotFound(client.get(nodes, { name }));
     if (isNodeReady(node)) return { phase: "Restoring", node: name };
     if (this.#isNamed) throw new PermanentRestoreError(`the node ${name} is not ready; choose another with --node`);
     if (node !== undefined) return { phase: "Pending", node: name, message: `waiting for the node ${name}` };
@@ -79,13 +79,13 @@ export class HostPathRestore {
   async carryOut(): Promise<RestoreStatus> {
     const { client } = this.#context;
     const nodeName = this.#restore.status!.node!;
-    if (!isNodeReady(await ifFound(client.get(nodes, { name: nodeName }))))
+    if (!isNodeReady(await undefinedIfNotFound(client.get(nodes, { name: nodeName }))))
       return { phase: "Pending", node: nodeName, message: `the node ${nodeName} is not ready` };
     const { isKept, setAside, refusal } = await this.#fill(nodeName);
     if (refusal !== undefined) throw new PermanentRestoreError(refusal);
     const isMove = nodeName !== this.#saved.node && this.#path === this.#saved.hostPath?.path;
     const named = this.#saved.claim
-      ? await ifFound(client.get(persistentVolumes, { name: this.#saved.name }))
+      ? await undefinedIfNotFound(client.get(persistentVolumes, { name: this.#saved.name }))
       : undefined;
     const volume = named && hasChangedNamespace(this.#saved, named) ? undefined : named;
     if (isMove) await this.#move(nodeName, volume);
@@ -114,7 +114,7 @@ export class HostPathRestore {
     return `"agent volume restore ${subject} --backup ${this.#backup.metadata.name} --node ${nodeName}"`;
   }
 
-  async #fill(nodeName: string): Promise<HostPathOutcome> {
+  async #fill(nodeName: string): Promise<HostPathRestoreOutcome> {
     const { name, node, copies, sizeBytes, hostPath } = this.#saved;
     const { target } = this.#backup.spec;
     const fill = {
@@ -125,19 +125,19 @@ export class HostPathRestore {
       ...(this.#isNamed && { asideSuffix: this.#asideSuffix() }),
       mountPoints: await this.#mountPoints(),
     };
-    using repositories = await Repositories.of(this.#context, this.#backup);
+    using repositories = await BackupRepositories.of(this.#context, this.#backup);
     // Try without a snapshot first: a node that already has the files needs no repository.
-    const ask = async (job: HostPathJob): Promise<HostPathOutcome> => {
+    const ask = async (job: HostPathRestoreJob): Promise<HostPathRestoreOutcome> => {
       using context = withDeadline(this.#context, backupTimeoutOf(target, `the node ${nodeName}`));
       return await runKubeletJob(
         context,
-        { nodeName, path: "restore-host-path", resultSchema: hostPathOutcomeSchema },
+        { nodeName, path: "restore-host-path", resultSchema: hostPathRestoreOutcomeSchema },
         job,
       );
     };
     const present = await ask(fill);
     if (!present.needsSnapshot) return present;
-    const read: Parameters<typeof readFromAnyCopy<HostPathOutcome>>[2] = async (repositoryName, snapshotId) =>
+    const read: Parameters<typeof readFromAnyCopy<HostPathRestoreOutcome>>[2] = async (repositoryName, snapshotId) =>
       ask({
         ...fill,
         snapshot: { repository: await repositories.forNode(repositoryName, nodeName, "read"), snapshotId },
@@ -178,7 +178,7 @@ export class HostPathRestore {
     const rules = await this.#rulesOfPath();
     if (volume?.spec?.nodeAffinity) {
       const metadata = { annotations: { [restoredByAnnotation]: this.#restore.metadata.uid! } };
-      const patch = { metadata, spec: { nodeAffinity: affinityToNode(to) } };
+      const patch = { metadata, spec: { nodeAffinity: volumeNodeAffinityFor(to) } };
       await client.patch(persistentVolumes, { name: volume.metadata.name! }, patch, { type: "merge" });
     }
     const projects = new Set(rules.map(({ rule }) => rule.spec.project));
@@ -227,7 +227,7 @@ export class HostPathRestore {
       const hasOldFiles = this.#isNamed && current === nodeName;
       const isStuck = !current && controllerOf(pod) && repinPodSpec(pod.spec!, { from, to: nodeName }) !== undefined;
       if (!hasOldFiles && !(isMove && (current === from || isStuck))) continue;
-      const isAlive = !current || isNodeReady(await ifFound(client.get(nodes, { name: current })));
+      const isAlive = !current || isNodeReady(await undefinedIfNotFound(client.get(nodes, { name: current })));
       await deleteObject(client, pods, pod, isAlive ? {} : { gracePeriodSeconds: 0 });
     }
   }

@@ -3,7 +3,7 @@ import {
   apiVersionOf,
   type DiscoveredResource,
   discoverResources,
-  ifFound,
+  undefinedIfNotFound,
   resourceReferences,
 } from "#api/client/index.ts";
 import { isReason, type KubeObject } from "#api/index.ts";
@@ -14,7 +14,7 @@ import { notRestoredWarning, snapshotContents } from "../../api/backups.ts";
 import type { Backup } from "../../api/kinds/backup.ts";
 import { type Restore, restores } from "../../api/kinds/restore.ts";
 import type { BackupContext } from "../engine.ts";
-import { Repositories } from "../repositories.ts";
+import { BackupRepositories } from "../repositories.ts";
 import { type PlannedObject, planNamespaceRestore } from "./namespace-plan.ts";
 import { readFromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
 
@@ -38,7 +38,7 @@ export async function restoreNamespace(
   const { source, name } = restore.spec.namespace!;
   const objects = await readObjects(context, backup, source);
   if (objects.length === 0) throw new PermanentRestoreError(`the backup has no namespace ${source}`);
-  const present = await ifFound(administrator.get(resourceReferences.namespaces, { name }));
+  const present = await undefinedIfNotFound(administrator.get(resourceReferences.namespaces, { name }));
   if (present?.metadata.deletionTimestamp) throw new Error(`the namespace ${name} is still being deleted`);
   const unique = restore.metadata.uid!.slice(0, 8);
   const planned = planNamespaceRestore({ source, name, objects, volumes: backup.status!.volumes ?? [], unique });
@@ -62,7 +62,7 @@ export async function restoreNamespace(
       const read = () =>
         administrator.get(resource, { name: wanted.metadata.name!, namespace: wanted.metadata.namespace });
       // Read first, because a quota or a webhook may deny the creation of an object that already exists.
-      const existing = await ifFound(read());
+      const existing = await undefinedIfNotFound(read());
       const isNew = existing === undefined && (await createIfAbsent(administrator, resource, wanted));
       const object = existing ?? (await read());
       uids.set(saved.metadata.uid!, object.metadata.uid!);
@@ -87,7 +87,7 @@ export async function restoreNamespace(
     );
     if (!ownerReferences?.length) continue;
     const objectName = { name: wanted.metadata.name!, namespace: name };
-    await ifFound(
+    await undefinedIfNotFound(
       administrator.patch(resourceOf(wanted), objectName, { metadata: { ownerReferences } }, { type: "merge" }),
     );
   }
@@ -123,7 +123,7 @@ async function restoreClaims(
 }
 
 async function readObjects(context: BackupContext, backup: Backup, namespace: string): Promise<readonly KubeObject[]> {
-  using repositories = await Repositories.of(context, backup);
+  using repositories = await BackupRepositories.of(context, backup);
   return await readFromAnyCopy("the objects", backup.status!.objects, async (name, snapshotId) => {
     const bytes = (await repositories.onLeader(name, "read")).dump(snapshotId, snapshotContents.objects);
     const objects: KubeObject[] = [];

@@ -9,9 +9,9 @@
  * A volume's old directory is never modified. Afterwards that directory is listed as unknown data.
  */
 import * as v from "valibot";
-import { ifFound, resourceReferences } from "#api/client/index.ts";
+import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import {
-  claimPatchOf,
+  pvcResyncPatchOf,
   formatTime,
   isLocalVolume,
   isNodeReady,
@@ -19,22 +19,22 @@ import {
   localVolumeAnnotations,
   localDirectoryOf,
   localVolumeNodeOf,
-  locationPatchOf,
-  mustRestartFor,
+  volumeLocationPatchOf,
+  mustRestartForVolume,
   newVolumeDirectoryName,
   newLocalVolume,
   storageBytes,
   usesVolume,
 } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
-import { type ChooseNodeForVolumes, deleteObject, removeFromNode } from "#control/controllers/public.ts";
+import { type ChooseNodeForVolumes, deleteObject, removeVolumeFromNode } from "#control/controllers/public.ts";
 import { hasChangedNamespace } from "../../api/backup-sources.ts";
-import type { RestoreJob } from "../../api/backups.ts";
-import type { Backup, SavedVolume } from "../../api/kinds/backup.ts";
+import type { VolumeRestoreJob } from "../../api/backups.ts";
+import type { Backup, BackedUpVolume } from "../../api/kinds/backup.ts";
 import type { Restore, RestoreStatus } from "../../api/kinds/restore.ts";
 import { backupTimeoutOf, withDeadline } from "../deadline.ts";
 import type { BackupContext } from "../engine.ts";
-import { Repositories, runKubeletJob } from "../repositories.ts";
+import { BackupRepositories, runKubeletJob } from "../repositories.ts";
 import { readFromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
 
 const { nodes, persistentVolumeClaims: claims, persistentVolumes: volumes, pods } = resourceReferences;
@@ -42,7 +42,7 @@ const merge = { type: "merge" } as const;
 
 /** A volume that `saved` is restored into. */
 interface Destination {
-  readonly saved: SavedVolume;
+  readonly saved: BackedUpVolume;
   /** If the claim is still waiting for its volume, the volume that will be created. */
   readonly volume: PersistentVolume;
   readonly exists: boolean;
@@ -65,7 +65,7 @@ export class VolumeRestore {
     const unneeded = await this.#whyUnneeded(destinations);
     if (unneeded !== undefined) return { phase: "Succeeded", message: unneeded };
     const own = localVolumeNodeOf(destinations[0]!.volume);
-    const ownNode = own === "" ? undefined : await ifFound(this.#context.client.get(nodes, { name: own }));
+    const ownNode = own === "" ? undefined : await undefinedIfNotFound(this.#context.client.get(nodes, { name: own }));
     if (spec.policy === "Missing" && ownNode !== undefined) {
       if (!isNodeReady(ownNode)) return { phase: "Pending", message: `waiting for the node ${own}` };
       // The kubelet keeps an existing directory, whose files are newer than the backup.
@@ -87,7 +87,7 @@ export class VolumeRestore {
     const hasSwitched = planned.some(
       ({ volume, exists }, index) => exists && localDirectoryOf(volume) === directories[index],
     );
-    if (!isNodeReady(await ifFound(client.get(nodes, { name: nodeName })))) {
+    if (!isNodeReady(await undefinedIfNotFound(client.get(nodes, { name: nodeName })))) {
       if (this.#restore.spec.policy === "Missing" || !hasSwitched)
         return { phase: "Pending", message: `the node ${nodeName} is not ready` };
     }
@@ -96,7 +96,8 @@ export class VolumeRestore {
     const destinations = await this.#destinations();
     const unneeded = hasSwitched ? undefined : await this.#whyUnneeded(destinations);
     if (unneeded !== undefined) {
-      for (const directory of directories) await removeFromNode(client, { nodeName, kind: "localVolumes", directory });
+      for (const directory of directories)
+        await removeVolumeFromNode(client, { nodeName, kind: "localVolumes", directory });
       return { phase: "Succeeded", message: unneeded };
     }
     for (const [index, destination] of destinations.entries())
@@ -128,12 +129,12 @@ export class VolumeRestore {
   }
 
   async #fill(destinations: readonly Destination[], nodeName: string, directories: readonly string[]): Promise<void> {
-    using repositories = await Repositories.of(this.#context, this.#backup);
+    using repositories = await BackupRepositories.of(this.#context, this.#backup);
     for (const [index, { saved, volume }] of destinations.entries()) {
       const sizes = { capacityBytes: storageBytes(volume.spec!.capacity), sizeBytes: saved.sizeBytes };
       const read: Parameters<typeof readFromAnyCopy>[2] = async (name, snapshotId) => {
         const repository = await repositories.forNode(name, nodeName, "read");
-        const job: RestoreJob = { repository, snapshotId, directory: directories[index]!, ...sizes };
+        const job: VolumeRestoreJob = { repository, snapshotId, directory: directories[index]!, ...sizes };
         using context = withDeadline(this.#context, backupTimeoutOf(this.#backup.spec.target, `the node ${nodeName}`));
         await runKubeletJob(context, { nodeName, path: "restore", resultSchema: v.unknown() }, job);
       };
@@ -144,7 +145,7 @@ export class VolumeRestore {
   async #switch({ volume, exists }: Destination, nodeName: string, directory: string): Promise<void> {
     const { client, world } = this.#context;
     const annotations = { [localVolumeAnnotations.used]: formatTime(world.clock.now()) };
-    const patch = locationPatchOf(volume, { nodeName, directory, annotations });
+    const patch = volumeLocationPatchOf(volume, { nodeName, directory, annotations });
     if (!exists) {
       const metadata = {
         ...volume.metadata,
@@ -159,8 +160,8 @@ export class VolumeRestore {
       await client.patch(volumes, { name: volume.metadata.name! }, patch, merge);
     const { namespace, name } = volume.spec!.claimRef ?? {};
     if (!exists || name === undefined || volume.status?.phase !== "Bound") return;
-    await ifFound(
-      client.patch(claims, { namespace, name }, claimPatchOf(nodeName, this.#restore.metadata.uid!), merge),
+    await undefinedIfNotFound(
+      client.patch(claims, { namespace, name }, pvcResyncPatchOf(nodeName, this.#restore.metadata.uid!), merge),
     );
   }
 
@@ -173,8 +174,8 @@ export class VolumeRestore {
     const { client } = this.#context;
     const unique = this.#restore.metadata.uid!.slice(0, 8);
     const replaced = destinations.filter(({ exists }, index) => exists && directories[index]!.endsWith(`.${unique}`));
-    for (const pod of (await this.#podsOf(replaced)).filter((each) => mustRestartFor(each, nodeName))) {
-      const isAlive = isNodeReady(await ifFound(client.get(nodes, { name: pod.spec!.nodeName! })));
+    for (const pod of (await this.#podsOf(replaced)).filter((each) => mustRestartForVolume(each, nodeName))) {
+      const isAlive = isNodeReady(await undefinedIfNotFound(client.get(nodes, { name: pod.spec!.nodeName! })));
       await deleteObject(client, pods, pod, isAlive ? {} : { gracePeriodSeconds: 0 });
     }
   }
@@ -183,7 +184,7 @@ export class VolumeRestore {
   async #whyUnneeded(destinations: readonly Destination[]): Promise<string | undefined> {
     if (this.#restore.spec.policy !== "NodeLost") return undefined;
     const name = localVolumeNodeOf(destinations[0]!.volume);
-    if (isNodeReady(await ifFound(this.#context.client.get(nodes, { name }))))
+    if (isNodeReady(await undefinedIfNotFound(this.#context.client.get(nodes, { name }))))
       return `nothing was restored, because the node ${name} is ready`;
     const pod = (await this.#podsOf(destinations)).find(({ spec }) => spec?.nodeName === name);
     if (pod !== undefined) throw new Error(`the pod ${keyOf(pod)} may still be running on ${name}`);
@@ -207,7 +208,7 @@ export class VolumeRestore {
     }: NonNullable<Restore["spec"]["volumes"]>[number]): Promise<Destination> => {
       const saved = this.#backup.status!.volumes?.find(({ name }) => name === source);
       if (saved === undefined) throw new PermanentRestoreError(`the backup does not contain the volume ${source}`);
-      const existing = await ifFound(this.#context.client.get(volumes, { name: volumeName }));
+      const existing = await undefinedIfNotFound(this.#context.client.get(volumes, { name: volumeName }));
       const volume = existing ?? (await this.#newVolume(volumeName, claimUid));
       if (claimUid === undefined ? hasChangedNamespace(saved, volume) : volume.spec!.claimRef?.uid !== claimUid)
         throw new PermanentRestoreError(
@@ -232,7 +233,7 @@ export class VolumeRestore {
     const claim: PersistentVolumeClaim = naming[0]!;
     const className = claim.spec!.storageClassName;
     const storageClass = className
-      ? await ifFound(client.get(resourceReferences.storageClasses, { name: className }))
+      ? await undefinedIfNotFound(client.get(resourceReferences.storageClasses, { name: className }))
       : undefined;
     return newLocalVolume(claim, {
       name,

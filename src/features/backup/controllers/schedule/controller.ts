@@ -15,7 +15,7 @@ import { type Backup, backups, backupSchedules } from "../../api/kinds/backup.ts
 import { restores } from "../../api/kinds/restore.ts";
 import { backupControllerIdentity, backupPermissions, restorePendingMs } from "../descriptor.ts";
 import type { BackupOptions } from "../engine.ts";
-import { planSchedule } from "./plan.ts";
+import { planBackupSchedule } from "./plan.ts";
 
 /** Also the interval at which an overdue backup is reported. */
 const requeueMsMax = 30 * 60_000;
@@ -46,7 +46,7 @@ export const backupScheduleController = defineController<BackupSchedule, BackupO
           client.list(restores, {}),
         ]);
         const nowMs = world.clock.now();
-        const plan = planSchedule({
+        const plan = planBackupSchedule({
           schedule,
           // Backups in a location that the schedule no longer uses are left to the user.
           backups: all.items.filter(

@@ -8,12 +8,12 @@ import {
   isBackupLost,
   isInFuture,
   isVerificationPending,
-  newestCopies,
-  timeOfBackup,
+  latestVolumeCopies,
+  backupTimeOf,
 } from "../../api/backups.ts";
 import type { Backup, BackupSchedule, BackupScheduleStatus } from "../../api/kinds/backup.ts";
 
-export interface ScheduleInput {
+export interface BackupScheduleInput {
   readonly schedule: BackupSchedule;
   /** Backups created by this schedule. */
   readonly backups: readonly Backup[];
@@ -24,7 +24,7 @@ export interface ScheduleInput {
   readonly nowMs: number;
 }
 
-export interface SchedulePlan {
+export interface BackupSchedulePlan {
   readonly status: BackupScheduleStatus;
   readonly isDue: boolean;
   readonly verify?: Backup | undefined;
@@ -39,7 +39,7 @@ const retryMs = { Failed: 15 * minuteMs, PartiallyFailed: 60 * minuteMs };
 const graceMs = 10 * minuteMs;
 const firstBackupMsMax = dayMs;
 
-export function planSchedule(input: ScheduleInput): SchedulePlan {
+export function planBackupSchedule(input: BackupScheduleInput): BackupSchedulePlan {
   const { schedule, backups, nowMs } = input;
   const { spec, status: before = {} } = schedule;
   const parsed = parseSchedule(spec.schedule);
@@ -57,14 +57,14 @@ export function planSchedule(input: ScheduleInput): SchedulePlan {
   const known = {
     message,
     lastScheduleTime: before.lastScheduleTime,
-    lastSuccessfulTime: success ? timeOfBackup(success) : before.lastSuccessfulTime,
+    lastSuccessfulTime: success ? backupTimeOf(success) : before.lastSuccessfulTime,
     lastVerificationTime: latestPast([before.lastVerificationTime, ...verified]),
   };
   if (message !== undefined || spec.suspend) return { status: known, isDue: false, discard: [] };
 
   const running = backups.find((each) => !isBackupFinished(each) && !each.spec.discard);
   const last = backups.toSorted(compareBackups).at(-1);
-  const lastTimes = [before.lastScheduleTime, last && timeOfBackup(last)].filter((time) => time !== undefined);
+  const lastTimes = [before.lastScheduleTime, last && backupTimeOf(last)].filter((time) => time !== undefined);
   // If all known timestamps are in the future, count from now.
   const lastTime = lastTimes.length === 0 ? undefined : (latestPast(lastTimes) ?? formatTime(nowMs));
   const lastMs = parseTime(lastTime);
@@ -120,9 +120,9 @@ const latest = (times: readonly (string | undefined)[]): string | undefined =>
  * Returns the backups to delete. A complete backup can be displaced only by another complete backup. The retention
  * policy is applied separately to the incomplete backups made since the last complete backup.
  */
-function expiredOf(ended: readonly Backup[], { schedule, volumeNames, inUse }: ScheduleInput): readonly Backup[] {
+function expiredOf(ended: readonly Backup[], { schedule, volumeNames, inUse }: BackupScheduleInput): readonly Backup[] {
   const { last = 3, daily = 7, weekly = 4, monthly = 6 } = schedule.spec.keep ?? {};
-  const timeMsOf = (backup: Backup) => parseTime(timeOfBackup(backup))!;
+  const timeMsOf = (backup: Backup) => parseTime(backupTimeOf(backup))!;
   const keep = { last, calendar: { daily, weekly, monthly, timeMsOf } };
   const withPhase = (all: readonly Backup[], phase: string) => all.filter(({ status }) => status!.phase === phase);
   const complete = withPhase(ended, "Completed");
@@ -136,7 +136,7 @@ function expiredOf(ended: readonly Backup[], { schedule, volumeNames, inUse }: S
     ...Array.from(volumeNames, newestWith),
     ...applyRetentionPolicy(withPhase(sinceComplete, "PartiallyFailed"), keep),
     ...withPhase(sinceComplete, "Failed").slice(0, 1),
-    ...[...newestCopies(ended)].flatMap(([name, { backup }]) => (volumeNames.has(name) ? [backup] : [])),
+    ...[...latestVolumeCopies(ended)].flatMap(([name, { backup }]) => (volumeNames.has(name) ? [backup] : [])),
   ]);
   return ended.filter((each) => !kept.has(each) && !inUse.has(each.metadata.name!) && !isVerificationPending(each));
 }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { aliasesOf, containerOptionsOf, networkNamesOf } from "#api/index.ts";
+import { serviceAliasesOf, containerOptionsOf, networkNamesOf } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { Ingress, NetworkPolicy } from "#api/types/networking.v1.ts";
@@ -144,14 +144,18 @@ describe("storage", () => {
 describe("the network", () => {
   test("the service name, container_name and network aliases become DNS aliases", () => {
     const file = "services: {my_db: {image: a, container_name: pg, networks: {default: {aliases: [db.internal]}}}}";
-    expect(aliasesOf(convertTestProject(file).get<Service>("Service/my-db"))).toEqual(["my_db", "pg", "db.internal"]);
+    expect(serviceAliasesOf(convertTestProject(file).get<Service>("Service/my-db"))).toEqual([
+      "my_db",
+      "pg",
+      "db.internal",
+    ]);
   });
 
   test("a service has a virtual IP, unless it sets endpoint_mode dnsrr", () => {
     expect(convertTestProject(fileOf("")).keys).toContain("Service/web--vip");
     const { keys, spec } = web(fileOf("deploy: {endpoint_mode: dnsrr}"));
     expect(keys).not.toContain("Service/web--vip");
-    expect(aliasesOf({ metadata: spec.template.metadata! })).toEqual([]);
+    expect(serviceAliasesOf({ metadata: spec.template.metadata! })).toEqual([]);
   });
 
   test("other projects can resolve only the names on the shared network", () => {

@@ -1,5 +1,5 @@
 /** The steps that `up` and `rollback` share: checking a set of changes, applying it in a safe order, and cleaning up. */
-import { ifFound } from "#api/client/index.ts";
+import { undefinedIfNotFound } from "#api/client/index.ts";
 import { isReason, type KubeObject } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import { findUnusedConfigs, isConfig, kindNameKey } from "#features/releases/api/index.ts";
@@ -54,12 +54,12 @@ export async function previewChanges(
     if (old?.metadata.deletionTimestamp) return `the ${key} is still being deleted; try again when it is gone`;
     if (
       old === undefined &&
-      (await ifFound(client.get(resourceOf(object), { namespace, name: object.metadata.name! })))
+      (await undefinedIfNotFound(client.get(resourceOf(object), { namespace, name: object.metadata.name! })))
     )
       return `the namespace ${namespace} has a ${key} that is not part of this project; choose another name with -p`;
     try {
       // With `up --dry-run`, the namespace may not exist yet.
-      result.set(key, (await ifFound(dryRun(handle, object, old))) ?? object);
+      result.set(key, (await undefinedIfNotFound(dryRun(handle, object, old))) ?? object);
       return undefined;
     } catch (error) {
       if (!isReason(error, "Invalid", "BadRequest", "Forbidden")) throw error;

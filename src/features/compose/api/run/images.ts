@@ -1,6 +1,6 @@
 /** Resolves a project's image names to an image loaded into the cluster, or to the digest from the last pull. */
 import { imageIdAnnotation } from "#api/application/index.ts";
-import { ifFound, resourceReferences } from "#api/client/index.ts";
+import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import {
   type ClusterImage,
   clusterImages,
@@ -83,7 +83,7 @@ export async function readClusterInventory(
 const pinsName = ({ project, namespace }: ProjectHandle) => ({ namespace, name: `${toDnsLabel(project)}-images` });
 
 async function readPins(handle: ProjectHandle): Promise<Map<string, string>> {
-  const found = await ifFound(handle.client.get(resourceReferences.configMaps, pinsName(handle)));
+  const found = await undefinedIfNotFound(handle.client.get(resourceReferences.configMaps, pinsName(handle)));
   return new Map(Object.entries(JSON.parse(found?.data?.["digests"] ?? "{}") as Record<string, string>));
 }
 

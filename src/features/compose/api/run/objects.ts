@@ -1,5 +1,5 @@
 /** Lists, applies and deletes a project's objects. */
-import { ifFound, type ResourceReference, resourceReferences } from "#api/client/index.ts";
+import { undefinedIfNotFound, type ResourceReference, resourceReferences } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import type { PodTemplateSpec, Service } from "#api/types/core.v1.ts";
 import type { NetworkPolicy } from "#api/types/networking.v1.ts";
@@ -45,7 +45,7 @@ export async function listObjects({ client, project, namespace }: ProjectHandle)
 /** Does not delete a newer object with the same name. */
 export async function deleteObject({ client, namespace }: ProjectHandle, object: KubeObject): Promise<void> {
   const { name = "", uid } = object.metadata;
-  await ifFound(
+  await undefinedIfNotFound(
     client.delete(resourceOf(object), { namespace, name }, { propagationPolicy: "Background", preconditions: { uid } }),
   );
 }

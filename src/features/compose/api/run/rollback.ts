@@ -1,5 +1,5 @@
 /** Restores a recorded release. It needs no Compose files, changes no volume, and reruns no migration. */
-import { ifFound } from "#api/client/index.ts";
+import { undefinedIfNotFound } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import {
@@ -157,7 +157,7 @@ async function findMissingSources(
     ["PersistentVolumeClaim", "Secret", "ConfigMap"].flatMap((kind) =>
       referencesOf(workloadTemplateOf(object) ?? {}, kind).map(async (name) => {
         if (name === undefined || known.has(`${kind}/${name}`)) return [];
-        const found = await ifFound(client.get(resourceOf({ kind }), { namespace, name }));
+        const found = await undefinedIfNotFound(client.get(resourceOf({ kind }), { namespace, name }));
         if (found && !found.metadata.deletionTimestamp) return [];
         return [
           `${composeServiceOf(object)} needs the ${kind}/${name}, which was deleted; restore it, or choose another release`,

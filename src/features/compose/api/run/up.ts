@@ -4,7 +4,7 @@
  *     inspect new images ─► check all ─► record the release ─► remove stale objects ─► apply networks, volumes and names
  *                        ─► for each service: wait for its dependencies ─► apply its workload ─► wait until it has started
  */
-import { ignoreAlreadyExists, ifFound, resourceReferences } from "#api/client/index.ts";
+import { ignoreAlreadyExists, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { isReason, type KubeObject } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
@@ -242,7 +242,7 @@ export function warnOfOrphans(
 /** Tolerates Forbidden: a user with only namespaced permissions can neither read nor create the namespace. */
 export async function ensureNamespace({ client, namespace: name }: ProjectHandle): Promise<void> {
   try {
-    if (await ifFound(client.get(resourceReferences.namespaces, { name }))) return;
+    if (await undefinedIfNotFound(client.get(resourceReferences.namespaces, { name }))) return;
   } catch (error) {
     if (isReason(error, "Forbidden")) return;
     throw error;
@@ -268,7 +268,7 @@ async function findMissingExternals(
   const checks = names
     .flatMap((name) => services.get(name)!.externals)
     .map(async ({ kind, name }) =>
-      (await ifFound(client.get(resourceOf({ kind }), { namespace, name })))
+      (await undefinedIfNotFound(client.get(resourceOf({ kind }), { namespace, name })))
         ? []
         : [`the external ${kind}/${name} does not exist in the namespace ${namespace}; create it first`],
     );

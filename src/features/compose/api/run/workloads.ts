@@ -2,7 +2,7 @@
  * Stops and reruns a single workload. A stopped service keeps its workload, so it can start without the Compose files:
  * a Deployment has no replicas, a Job is suspended, and a DaemonSet selects no node.
  */
-import { ifFound, resourceReferences } from "#api/client/index.ts";
+import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { gracePeriodAnnotation, type KubeObject } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { Pod, Volume } from "#api/types/core.v1.ts";
@@ -136,7 +136,7 @@ export async function applyStopTimeout(
   if (timeoutSeconds === undefined) return;
   const metadata = { annotations: { [gracePeriodAnnotation]: String(timeoutSeconds) } };
   const pods = servicePodsOf(before, composeServiceOf(workload)!);
-  await Promise.all(pods.map((pod) => ifFound(mergePatch(handle, pod, { metadata }))));
+  await Promise.all(pods.map((pod) => undefinedIfNotFound(mergePatch(handle, pod, { metadata }))));
 }
 
 /** Does not wait for pods on dead nodes, which cannot confirm that their containers have exited. */

@@ -11,7 +11,7 @@ import {
   outcomesOrPassed,
   checkSkipped,
 } from "#app/checks/index.ts";
-import { bindAddress, clusterFamilies, containerdSocket, dataPaths, type NodeConfig } from "#app/config/index.ts";
+import { bindAddress, clusterIpFamilies, containerdSocket, dataPaths, type NodeConfig } from "#app/config/index.ts";
 import { findDetachedProcesses } from "#app/config/io.ts";
 import {
   checkPort,
@@ -113,7 +113,7 @@ function checkAppArmor({ config }: MachineCheckContext): CheckOutcome | CheckOut
 
 function checkPacketFilter({ config }: MachineCheckContext): CheckOutcome | CheckOutcome[] {
   if (!usesDataplane(config) || process.getuid?.() !== 0) return [];
-  const unsupportedReason = clusterFamilies(config)
+  const unsupportedReason = clusterIpFamilies(config)
     .map(probeNftables)
     .find((each) => each !== undefined);
   if (unsupportedReason === undefined) return checkPassed("the kernel can forward Services");

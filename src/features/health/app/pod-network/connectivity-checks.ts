@@ -3,7 +3,7 @@
  * them.
  */
 import { findCondition, internalAddressOf, isConditionTrue } from "#api/index.ts";
-import { componentConditionOf, isRemote, probeComponent } from "#api/kubun/index.ts";
+import { componentConditionOf, isRemoteNode, probeComponent } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { type CheckResult, checkResultOf, checkPassed } from "#app/checks/index.ts";
@@ -61,7 +61,7 @@ export function toProbePeer(node: Node): readonly Peer[] {
   const address = internalAddressOf(node);
   if (!hasProbe || !isConditionTrue(status?.conditions, "Ready") || !spec?.podCIDRs || !address) return [];
   const echoAddresses = cidrsOf(spec.podCIDRs.join()).map(echoAddressOf);
-  return [{ name: metadata.name!, address, isRemote: isRemote(node), echoAddresses }];
+  return [{ name: metadata.name!, address, isRemote: isRemoteNode(node), echoAddresses }];
 }
 
 /**

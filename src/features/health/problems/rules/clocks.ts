@@ -1,6 +1,6 @@
 /** Detects clock skew between nodes by comparing the renew times of their Leases. */
 import { formatHumanDuration, isConditionTrue, parseTime } from "#api/index.ts";
-import type { CoreState, RuleContext } from "#api/problems/index.ts";
+import type { CoreClusterState, RuleContext } from "#api/problems/index.ts";
 import type { HealthFinding } from "../definitions.ts";
 
 /** Beyond this, nodes reject each other's new certificates and tokens. */
@@ -11,7 +11,7 @@ const skewMsMax = 60_000;
  * because that clock may be wrong too.
  */
 export function* clockProblems(
-  { nodes = [], nodeLeases = [] }: CoreState,
+  { nodes = [], nodeLeases = [] }: CoreClusterState,
   { nowMs }: RuleContext,
 ): Iterable<HealthFinding> {
   const ready = new Set(

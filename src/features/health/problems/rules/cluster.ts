@@ -1,7 +1,12 @@
 /** Rules for the store, nodes, certificates, scheduled snapshots and extension API servers. */
 import { findCondition, isConditionTrue } from "#api/index.ts";
-import { reconnectRoleOf, isShutDown, keepsPods, rebootMsMax } from "#api/kubun/index.ts";
-import { type CoreState, withDescribeCommand, type LocalState, type RuleContext } from "#api/problems/index.ts";
+import { reconnectRoleOf, isShutDown, hasKeepPodsLabel, rebootMsMax } from "#api/kubun/index.ts";
+import {
+  type CoreClusterState,
+  withDescribeCommand,
+  type LocalNodeState,
+  type RuleContext,
+} from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
 
@@ -11,7 +16,7 @@ const mayBeRebooting = (node: Node, { ageMs }: RuleContext): boolean =>
   isShutDown(node) && ageMs(findCondition(node.status?.conditions, "Ready")?.lastTransitionTime) <= rebootMsMax;
 
 export function* storeProblems(
-  { members = [], nodes = [], localNode }: CoreState & LocalState,
+  { members = [], nodes = [], localNode }: CoreClusterState & LocalNodeState,
   context: RuleContext,
 ): Iterable<HealthFinding> {
   const voters = members.filter(({ role }) => role === "leader" || role === "voter");
@@ -44,7 +49,10 @@ const pressures = [
   ["PIDPressure", "NodePidPressure"],
 ] as const;
 
-export function* nodeProblems({ nodes = [], pods = [] }: CoreState, context: RuleContext): Iterable<HealthFinding> {
+export function* nodeProblems(
+  { nodes = [], pods = [] }: CoreClusterState,
+  context: RuleContext,
+): Iterable<HealthFinding> {
   const podCounts = new Map<string | undefined, number>();
   for (const { spec } of pods) podCounts.set(spec?.nodeName, (podCounts.get(spec?.nodeName) ?? 0) + 1);
   for (const each of nodes) {
@@ -61,11 +69,11 @@ export function* nodeProblems({ nodes = [], pods = [] }: CoreState, context: Rul
     }
     if (isShutDown(each)) {
       const since = ready?.lastTransitionTime;
-      const severity = mayBeRebooting(each, context) || keepsPods(each) ? "warning" : "critical";
+      const severity = mayBeRebooting(each, context) || hasKeepPodsLabel(each) ? "warning" : "critical";
       yield { code: "NodeShutDown", ...node, since, severity, parameters: { pods: podCounts.get(metadata.name) ?? 0 } };
     } else if (ready?.status !== "True" && (ready || context.isOverdue(metadata.creationTimestamp))) {
       const isReporting = ready?.status === "False";
-      const code = isReporting ? "NodeNotReady" : keepsPods(each) ? "NodeOffline" : "NodeNotReporting";
+      const code = isReporting ? "NodeNotReady" : hasKeepPodsLabel(each) ? "NodeOffline" : "NodeNotReporting";
       yield {
         code,
         ...node,
@@ -81,20 +89,23 @@ export function* nodeProblems({ nodes = [], pods = [] }: CoreState, context: Rul
   }
 }
 
-export function* certificateProblems({ certificates }: CoreState): Iterable<HealthFinding> {
+export function* certificateProblems({ certificates }: CoreClusterState): Iterable<HealthFinding> {
   for (const { node, reason, message } of certificates?.warnings ?? []) {
     yield { code: reason, object: nodeNamed(node), detail: message, command: "agent certs show" };
   }
 }
 
-export function* snapshotProblems({ snapshotSchedule }: CoreState): Iterable<HealthFinding> {
+export function* snapshotProblems({ snapshotSchedule }: CoreClusterState): Iterable<HealthFinding> {
   for (const { reason: code, node, since, message: detail } of snapshotSchedule?.warnings ?? []) {
     const object = { kind: "Cluster", name: "store" };
     yield { code, object, since, parameters: { node }, detail, command: "agent snapshot list" };
   }
 }
 
-export function* apiServiceProblems({ apiServices = [] }: CoreState, context: RuleContext): Iterable<HealthFinding> {
+export function* apiServiceProblems(
+  { apiServices = [] }: CoreClusterState,
+  context: RuleContext,
+): Iterable<HealthFinding> {
   for (const { metadata, spec, status } of apiServices) {
     if (!spec?.service || isConditionTrue(status?.conditions, "Available")) continue;
     const available = findCondition(status?.conditions, "Available");

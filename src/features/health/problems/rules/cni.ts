@@ -6,12 +6,12 @@ import {
   networkStatusAnnotation,
   parseBandwidth,
 } from "#api/kubun/index.ts";
-import { type CoreState, withDescribeCommand, type RuleContext } from "#api/problems/index.ts";
+import { type CoreClusterState, withDescribeCommand, type RuleContext } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
 
 export function* podAnnotationProblems(
-  { pods = [], nodes = [] }: CoreState,
+  { pods = [], nodes = [] }: CoreClusterState,
   context: RuleContext,
 ): Iterable<HealthFinding> {
   const pluginsByNode = new Map(nodes.map((node) => [node.metadata.name, cniPluginsOf(node)]));
@@ -42,7 +42,11 @@ export function* podAnnotationProblems(
   }
 }
 
-export function* networkPolicyProblems({ networkPolicies = [], nodes = [], pods }: CoreState): Iterable<HealthFinding> {
+export function* networkPolicyProblems({
+  networkPolicies = [],
+  nodes = [],
+  pods,
+}: CoreClusterState): Iterable<HealthFinding> {
   if (networkPolicies.length === 0 || pods === undefined) return;
   const { plugins: enforcers } = thirdPartyKeys.policyEnforcers;
   const unprotected = nodes.filter((node) => !enforcers.some((each) => cniPluginsOf(node).includes(each)));

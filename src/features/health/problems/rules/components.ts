@@ -4,13 +4,16 @@ import { componentConditionOf, componentConditionPrefix, parseDiagnoses } from "
 import {
   type ComponentProblem,
   componentProblemDefinitions,
-  type CoreState,
-  type LocalState,
+  type CoreClusterState,
+  type LocalNodeState,
 } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
 
-export function* componentProblems({ nodes = [], localNode }: CoreState & LocalState): Iterable<HealthFinding> {
+export function* componentProblems({
+  nodes = [],
+  localNode,
+}: CoreClusterState & LocalNodeState): Iterable<HealthFinding> {
   const localName = localNode?.components.length ? localNode.name : undefined;
   for (const node of nodes) {
     // Skip an unreachable node, whose conditions are outdated, and the local node, whose agent has just sent newer

@@ -7,13 +7,13 @@ import {
   findCondition,
   isConditionTrue,
   isFenceable,
-  isPinned,
+  isPinnedToNode,
   outOfServiceTaint,
   singleWriterVolumesOf,
   type VolumeLookup,
 } from "#api/index.ts";
-import { isShutDown, keepsPods } from "#api/kubun/index.ts";
-import { type CoreState, problemObjectOf, type RuleContext } from "#api/problems/index.ts";
+import { isShutDown, hasKeepPodsLabel } from "#api/kubun/index.ts";
+import { type CoreClusterState, problemObjectOf, type RuleContext } from "#api/problems/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
 import { workloadOf } from "./workloads.ts";
@@ -26,7 +26,7 @@ export interface BlockedPod {
   readonly unfenceable?: PersistentVolume | undefined;
 }
 
-export function* deadNodeProblems(state: CoreState, context: RuleContext): Iterable<HealthFinding> {
+export function* deadNodeProblems(state: CoreClusterState, context: RuleContext): Iterable<HealthFinding> {
   for (const { pod, node, unfenceable } of findBlockedPods(state, context)) {
     const name = node.metadata.name!;
     const fileSystem = unfenceable?.spec?.csi?.fsType;
@@ -51,7 +51,7 @@ export function* deadNodeProblems(state: CoreState, context: RuleContext): Itera
  * Returns the pods on unreachable nodes that block their own replacements, and the pods on other nodes that wait for
  * volumes held by an unreachable node.
  */
-export function findBlockedPods(state: CoreState, context: RuleContext): readonly BlockedPod[] {
+export function findBlockedPods(state: CoreClusterState, context: RuleContext): readonly BlockedPod[] {
   const { nodes = [], pods = [] } = state;
   const unreachable = new Map(nodes.filter(canBeReleased).map((node) => [node.metadata.name, node]));
   if (unreachable.size === 0) return [];
@@ -96,7 +96,7 @@ const isAttachedTo = ({ status }: Node, { spec }: PersistentVolume): boolean =>
 const isReleased = ({ spec }: Node): boolean => spec?.taints?.some(({ key }) => key === outOfServiceTaint) ?? false;
 
 const canBeReleased = (node: Node): boolean =>
-  findCondition(node.status?.conditions, "Ready")?.status === "Unknown" && !keepsPods(node) && !isReleased(node);
+  findCondition(node.status?.conditions, "Ready")?.status === "Unknown" && !hasKeepPodsLabel(node) && !isReleased(node);
 
 const unreachableSince = ({ status }: Node) => findCondition(status?.conditions, "Ready")?.lastTransitionTime;
 
@@ -105,11 +105,11 @@ function canMove(pod: Pod, node: Node, { claim, volume }: VolumeLookup): boolean
   const affinityOf = (namespace: string, name: string) =>
     volume(claim(`${namespace}/${name}`)?.spec?.volumeName ?? "")?.spec?.nodeAffinity?.required;
   const owner = controllerOf(pod)?.kind;
-  return owner !== undefined && owner !== "Node" && !isPinned(pod, node, affinityOf);
+  return owner !== undefined && owner !== "Node" && !isPinnedToNode(pod, node, affinityOf);
 }
 
 /** Reports whether the pod's controller waits for the pod to disappear before replacing it. */
-function isAwaitedByOwner(pod: Pod, { jobs = [], deployments = [] }: CoreState): boolean {
+function isAwaitedByOwner(pod: Pod, { jobs = [], deployments = [] }: CoreClusterState): boolean {
   const { kind, namespace, name } = workloadOf(pod);
   const isOwner = ({ metadata }: Pick<Pod, "metadata">) => metadata.namespace === namespace && metadata.name === name;
   if (kind === "Job") return jobs.find(isOwner)?.spec?.podReplacementPolicy === "Failed";
@@ -118,7 +118,7 @@ function isAwaitedByOwner(pod: Pod, { jobs = [], deployments = [] }: CoreState):
   return spec?.strategy?.type === "Recreate" && spec.replicas !== 0 && !status?.updatedReplicas;
 }
 
-function lookupOf({ persistentVolumeClaims = [], persistentVolumes = [] }: CoreState): VolumeLookup {
+function lookupOf({ persistentVolumeClaims = [], persistentVolumes = [] }: CoreClusterState): VolumeLookup {
   const claims = new Map(
     persistentVolumeClaims.map((each) => [`${each.metadata.namespace}/${each.metadata.name}`, each]),
   );

@@ -1,8 +1,8 @@
 /** Rules for loaded images that have too few copies. */
 import {
   type ClusterImage,
-  copyBlockerOf,
-  holdsImage,
+  imageCopyBlockerOf,
+  nodeHasImage,
   imageKey,
   imageReportOf,
   loadedAtAnnotation,
@@ -35,7 +35,7 @@ export function* imageProblems(state: BackupState, context: RuleContext): Iterab
     times.filter((time) => time !== undefined).sort((a, b) => context.ageMs(a) - context.ageMs(b))[0];
   for (const image of clusterImages) {
     const { metadata, spec } = image;
-    const holders = nodes.filter((node) => holdsImage(node, image));
+    const holders = nodes.filter((node) => nodeHasImage(node, image));
     const reachable = holders.filter(({ status }) => isConditionTrue(status?.conditions, "Ready"));
     // In a single-node cluster, an unready node is already reported as a node problem.
     if (metadata.deletionTimestamp || reachable.length > 1 || (nodes.length === 1 && holders.length === 1)) continue;
@@ -58,7 +58,7 @@ export function* imageProblems(state: BackupState, context: RuleContext): Iterab
     }
     const others = nodes.filter((node) => node !== reachable[0]);
     const failed = others.filter((node) => failureOf(node, image) !== undefined);
-    const able = others.filter((node) => !failed.includes(node) && copyBlockerOf(node, image) === undefined);
+    const able = others.filter((node) => !failed.includes(node) && imageCopyBlockerOf(node, image) === undefined);
     const hints = able.flatMap((node) => [readinessChangeOf(node), imageReportOf(node)?.copyingSince]);
     const began = newest([since, ...hints, ...others.map((node) => node.metadata.creationTimestamp)]);
     if (able.length > 0 ? context.ageMs(began) < copyMsMax(image) : !context.isOverdue(began)) continue;
@@ -77,9 +77,9 @@ export function* imageProblems(state: BackupState, context: RuleContext): Iterab
 }
 
 function causeOf(node: Node, image: ClusterImage): string {
-  const blocker = copyBlockerOf(node, image);
+  const blocker = imageCopyBlockerOf(node, image);
   const failure = failureOf(node, image);
-  if (blocker !== undefined) return holdsImage(node, image) ? `has a copy, but ${blocker}` : blocker;
+  if (blocker !== undefined) return nodeHasImage(node, image) ? `has a copy, but ${blocker}` : blocker;
   if (failure !== undefined) return `cannot copy it: ${failure}`;
   return imageReportOf(node)?.copyingSince ? "is still copying images" : "has not begun to copy it";
 }

@@ -1,14 +1,14 @@
 /** Rules for Services. A Service whose pods are unready is not reported, because the pod problem covers it. */
 import { backendsOf } from "#api/index.ts";
 import { scrapeTargetOf, uncheckedServerPathsOf } from "#api/kubun/index.ts";
-import { type CoreState, withDescribeCommand, type RuleContext } from "#api/problems/index.ts";
+import { type CoreClusterState, withDescribeCommand, type RuleContext } from "#api/problems/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
-export function* serviceProblems(state: CoreState, context: RuleContext): Iterable<HealthFinding> {
+export function* serviceProblems(state: CoreClusterState, context: RuleContext): Iterable<HealthFinding> {
   const { services = [], pods, deployments = [], statefulSets = [], daemonSets = [], jobs = [] } = state;
   if (services.length === 0) return;
   const live = (pods ?? []).filter(({ status }) => status?.phase !== "Succeeded" && status?.phase !== "Failed");

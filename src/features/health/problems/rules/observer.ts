@@ -1,10 +1,10 @@
 /**
  * Rules for failures that prevent the client from observing the cluster. An unknown state does not count as healthy.
  */
-import type { LocalState } from "#api/problems/index.ts";
+import type { LocalNodeState } from "#api/problems/index.ts";
 import type { HealthFinding } from "../definitions.ts";
 
-export function* localAgentProblems({ localNode, apiFailure, unread = [] }: LocalState): Iterable<HealthFinding> {
+export function* localAgentProblems({ localNode, apiFailure, unread = [] }: LocalNodeState): Iterable<HealthFinding> {
   if (localNode?.agentFailure)
     yield { code: "AgentDown", object: { kind: "Node", name: localNode.name }, ...localNode.agentFailure };
   const common = { object: { kind: "Cluster", name: "API" }, node: localNode?.name };

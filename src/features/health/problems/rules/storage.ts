@@ -1,6 +1,6 @@
 /** Rules for PersistentVolumeClaims, released volumes and objects that are stuck terminating. */
 import { isLocalVolume, type KubeObject, localVolumeNodeOf } from "#api/index.ts";
-import { type CoreState, withDescribeCommand, type RuleContext } from "#api/problems/index.ts";
+import { type CoreClusterState, withDescribeCommand, type RuleContext } from "#api/problems/index.ts";
 import type { Namespace } from "#api/types/core.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
 
@@ -13,8 +13,8 @@ const withoutDefaultClass = {
     'Mark a class with the annotation storageclass.kubernetes.io/is-default-class=true. If the class "local" was deleted, restart the leader\'s agent to recreate it.',
 };
 
-export function* claimProblems(
-  { persistentVolumeClaims = [] }: CoreState,
+export function* pvcProblems(
+  { persistentVolumeClaims = [] }: CoreClusterState,
   context: RuleContext,
 ): Iterable<HealthFinding> {
   for (const { metadata, spec, status } of persistentVolumeClaims) {
@@ -34,7 +34,7 @@ export function* claimProblems(
 }
 
 export function* releasedVolumeProblems(
-  { persistentVolumes = [] }: CoreState,
+  { persistentVolumes = [] }: CoreClusterState,
   context: RuleContext,
 ): Iterable<HealthFinding> {
   for (const volume of persistentVolumes) {
@@ -67,7 +67,7 @@ const deletableKinds = {
   persistentVolumeClaims: "PersistentVolumeClaim",
 } as const;
 
-export function* deletionProblems(state: CoreState, context: RuleContext): Iterable<HealthFinding> {
+export function* deletionProblems(state: CoreClusterState, context: RuleContext): Iterable<HealthFinding> {
   for (const [key, kind] of Object.entries(deletableKinds)) {
     const objects: readonly KubeObject[] = state[key as keyof typeof deletableKinds] ?? [];
     for (const object of objects) {

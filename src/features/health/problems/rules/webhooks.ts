@@ -1,9 +1,9 @@
 /** Admission webhooks that cannot be called, and so block requests. Webhooks with a URL are not checked. */
 import { findCondition, isConditionTrue } from "#api/index.ts";
-import { type CoreState, problemObjectOf, type RuleContext } from "#api/problems/index.ts";
+import { type CoreClusterState, problemObjectOf, type RuleContext } from "#api/problems/index.ts";
 import type { HealthFinding } from "../definitions.ts";
 
-export function* webhookProblems(state: CoreState, context: RuleContext): Iterable<HealthFinding> {
+export function* webhookProblems(state: CoreClusterState, context: RuleContext): Iterable<HealthFinding> {
   const configurations = [
     ["ValidatingWebhookConfiguration", state.validatingWebhooks ?? []],
     ["MutatingWebhookConfiguration", state.mutatingWebhooks ?? []],
@@ -25,7 +25,7 @@ export function* webhookProblems(state: CoreState, context: RuleContext): Iterab
 
 function isUnserved(
   { namespace, name }: { readonly namespace: string; readonly name: string },
-  { services, pods }: CoreState,
+  { services, pods }: CoreClusterState,
   context: RuleContext,
 ): boolean {
   if (services === undefined || pods === undefined || !context.hasNamespace(namespace)) return false;

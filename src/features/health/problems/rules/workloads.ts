@@ -2,7 +2,7 @@
 import { controllerOf, findCondition } from "#api/index.ts";
 import {
   agentCommandFor,
-  type CoreState,
+  type CoreClusterState,
   withDescribeCommand,
   problemObjectOf,
   type ProblemObject,
@@ -17,7 +17,7 @@ import type { HealthFinding } from "../definitions.ts";
  * A Deployment reports rejected pods in a condition. The other workload kinds report them only in an Event, which
  * remains after the cause is fixed.
  */
-export function* podCreationProblems(state: CoreState, context: RuleContext): Iterable<HealthFinding> {
+export function* podCreationProblems(state: CoreClusterState, context: RuleContext): Iterable<HealthFinding> {
   const { deployments = [], statefulSets = [], daemonSets = [], jobs = [] } = state;
   for (const { metadata, status } of deployments) {
     const failure = findCondition(status?.conditions, "ReplicaFailure");
@@ -45,7 +45,7 @@ export function* podCreationProblems(state: CoreState, context: RuleContext): It
   }
 }
 
-export function* rolloutProblems({ deployments = [] }: CoreState): Iterable<HealthFinding> {
+export function* rolloutProblems({ deployments = [] }: CoreClusterState): Iterable<HealthFinding> {
   for (const { metadata, spec, status } of deployments) {
     const progress = findCondition(status?.conditions, "Progressing");
     if (progress?.reason !== "ProgressDeadlineExceeded") continue;
@@ -63,7 +63,7 @@ export function* rolloutProblems({ deployments = [] }: CoreState): Iterable<Heal
 }
 
 /** For a CronJob, only the most recently finished Job counts. */
-export function* jobProblems({ jobs = [] }: CoreState, context: RuleContext): Iterable<HealthFinding> {
+export function* jobProblems({ jobs = [] }: CoreClusterState, context: RuleContext): Iterable<HealthFinding> {
   const latest = new Map<string, Job>();
   const endedMsAgo = (job: Job) => context.ageMs(endOf(job)?.lastTransitionTime);
   for (const job of jobs.filter(endOf)) {
@@ -83,7 +83,10 @@ export function* jobProblems({ jobs = [] }: CoreState, context: RuleContext): It
 }
 
 /** The CronJob controller decides when a Job is stuck, because it knows the schedule. Its Event names the Job. */
-export function* blockedCronJobProblems({ jobs = [] }: CoreState, context: RuleContext): Iterable<HealthFinding> {
+export function* blockedCronJobProblems(
+  { jobs = [] }: CoreClusterState,
+  context: RuleContext,
+): Iterable<HealthFinding> {
   for (const job of jobs) {
     const owner = controllerOf(job);
     if (owner?.kind !== "CronJob" || endOf(job) || job.metadata.deletionTimestamp) continue;

@@ -1,7 +1,7 @@
 /** The HostClaim kind, which records the namespace that owns a host name, for both Ingresses and Gateways. */
 import {
   defineBundledKind,
-  describedString,
+  describedStringProperty,
   arrayProperty,
   objectProperty,
   stringProperty,
@@ -33,11 +33,11 @@ export const { reference: hostClaims, definition: hostClaimDefinition } = define
   spec: objectProperty(
     {
       host: {
-        ...describedString("A lowercase host name, such as shop.example.com or *.example.com."),
+        ...describedStringProperty("A lowercase host name, such as shop.example.com or *.example.com."),
         pattern: "^(\\*\\.)?[a-z0-9]([-.a-z0-9]*[a-z0-9])?$",
         maxLength: 253,
       },
-      namespace: describedString("The namespace whose Ingresses and routes serve the host."),
+      namespace: describedStringProperty("The namespace whose Ingresses and routes serve the host."),
       sharedWith: {
         ...arrayProperty(stringProperty),
         description: 'Other namespaces that may serve the host. "*" allows all.',
@@ -46,5 +46,7 @@ export const { reference: hostClaims, definition: hostClaimDefinition } = define
     },
     ["host", "namespace"],
   ),
-  status: objectProperty({ unusedSinceTime: describedString("The time since which no object has used the host.") }),
+  status: objectProperty({
+    unusedSinceTime: describedStringProperty("The time since which no object has used the host."),
+  }),
 });

@@ -4,7 +4,7 @@
  */
 import {
   defineBundledKind,
-  describedString,
+  describedStringProperty,
   arrayProperty,
   objectProperty,
   stringProperty,
@@ -17,7 +17,7 @@ export interface RouteReport extends KubeObject {
     readonly kind: string;
     readonly name: string;
     readonly problems?: readonly ReportedProblem[];
-    readonly annotations?: readonly AnnotationVerdict[];
+    readonly annotations?: readonly AnnotationSupport[];
   };
 }
 
@@ -30,7 +30,7 @@ export interface ReportedProblem {
   readonly startTime?: string | undefined;
 }
 
-export interface AnnotationVerdict {
+export interface AnnotationSupport {
   readonly name: string;
   /** If any annotation is `refused`, the object's routes return 503. */
   readonly outcome: "honored" | "ignored" | "refused";
@@ -64,7 +64,11 @@ export const { reference: routeReports, definition: routeReportDefinition } = de
       annotations: {
         ...arrayProperty(
           objectProperty(
-            { name: stringProperty, outcome: describedString("honored, ignored or refused."), message: stringProperty },
+            {
+              name: stringProperty,
+              outcome: describedStringProperty("honored, ignored or refused."),
+              message: stringProperty,
+            },
             ["name", "outcome"],
           ),
         ),

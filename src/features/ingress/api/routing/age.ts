@@ -1,7 +1,7 @@
 import type { KubeObject } from "#api/index.ts";
 
 /** Sorts oldest first. Timestamps have one-second resolution, so namespace and name break ties. */
-export function byAge({ metadata: a }: KubeObject, { metadata: b }: KubeObject): number {
+export function compareByCreationTime({ metadata: a }: KubeObject, { metadata: b }: KubeObject): number {
   return (
     compare(a.creationTimestamp, b.creationTimestamp) || compare(a.namespace, b.namespace) || compare(a.name, b.name)
   );

@@ -7,10 +7,10 @@
  * lock out everyone else.
  */
 import { automaticClaimLabel, type HostClaim } from "../kinds/host-claim.ts";
-import { byAge } from "./age.ts";
+import { compareByCreationTime } from "./age.ts";
 
 /** One object's use of a host. Wildcards are written as `*.example.com`. */
-export interface HostUse {
+export interface HostnameUsage {
   readonly host: string;
   readonly namespace: string;
   /** The object's creation time (RFC 3339). */
@@ -32,16 +32,16 @@ export class HostOwners {
   /** For each host, the namespaces of the Gateways that the host's owner has attached a route to. */
   readonly #trusted = new Map<string, Set<string>>();
 
-  constructor(claims: Iterable<HostClaim>, uses: readonly HostUse[]) {
+  constructor(claims: Iterable<HostClaim>, uses: readonly HostnameUsage[]) {
     const byRank = (a: HostClaim, b: HostClaim) =>
-      Number(isAutoCreatedClaim(a)) - Number(isAutoCreatedClaim(b)) || byAge(a, b);
+      Number(isAutoCreatedClaim(a)) - Number(isAutoCreatedClaim(b)) || compareByCreationTime(a, b);
     for (const claim of claims) {
       const { host, namespace, sharedWith = [] } = claim.spec;
       const other = this.#owners.get(host)?.claim;
       if (other && byRank(other, claim) < 0) continue;
       this.#owners.set(host, { host, namespace, sharedWith, claim, isReserved: !isAutoCreatedClaim(claim) });
     }
-    const order = ({ since, namespace }: HostUse): string => `${since} ${namespace}`;
+    const order = ({ since, namespace }: HostnameUsage): string => `${since} ${namespace}`;
     const unowned = uses.filter(({ host }) => host !== "" && !this.#owners.has(host));
     for (const { host, namespace } of unowned.toSorted((a, b) => (order(a) < order(b) ? -1 : 1))) {
       if (this.#owners.has(host) || this.rivalOf(host, namespace) !== undefined) continue;

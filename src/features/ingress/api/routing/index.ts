@@ -1,5 +1,5 @@
 export { annotationsOfIngress, annotationsOfRoute } from "./annotations/read.ts";
-export { verdictMessage } from "./annotations/reader.ts";
+export { annotationSupportMessage } from "./annotations/reader.ts";
 export { nginxPrefix, routeAnnotations } from "./annotations/tables.ts";
 export {
   type PlannedCondition,
@@ -10,12 +10,12 @@ export {
   isNegativePolarity,
   isProblemCondition,
   isReferencedByGateway,
-  isServedGateway,
-  referencesOfGateway,
-  referencesOfPolicy,
+  isManagedGateway,
+  gatewayDataReferencesOf,
+  policyDataReferencesOf,
   gatewayRoutesOf,
 } from "./gateway/input.ts";
-export { type HostUseInput, hostUsesOfRoutes } from "./gateway/host-uses.ts";
+export { type HostnameUsageInput, allRouteHostnameUsages } from "./gateway/host-uses.ts";
 export type { GatewayPlan } from "./gateway/plan.ts";
 export {
   addressRequestsOf,
@@ -29,22 +29,22 @@ export {
   parentDomainsOf,
   type HostOwner,
   HostOwners,
-  type HostUse,
+  type HostnameUsage,
   isAutoCreatedClaim,
   wildcardOf,
 } from "./hosts.ts";
-export { keyOfOwner } from "./ingress/plan.ts";
-export { hostUsesOf, referencesOfIngress } from "./ingress/rules.ts";
+export { routeOwnerKey } from "./ingress/plan.ts";
+export { ingressHostnameUsages, ingressDataReferencesOf } from "./ingress/rules.ts";
 export { MatchBudgetError } from "./pattern.ts";
 export { IncrementalPlanner, planRouting, type RoutingPlan } from "./plan.ts";
 export { probeHost } from "./probe-host.ts";
 export {
   type DecodedData,
   decodedDataOf,
-  nameOfReference,
+  formatDataReference,
   validateReferencedData,
   routeDataReferencesOf,
-  schemeOfHash,
+  passwordHashSchemeOf,
   basicAuthUsersOf,
 } from "./references.ts";
 export type * from "./route.ts";
@@ -52,10 +52,10 @@ export {
   challengeAnnotation,
   ingressClassNameOf,
   ingressControllerName,
-  isServedIngress,
+  isManagedIngress,
   type ProxySettings,
   readProxySettings,
-  servedIngresses,
+  managedIngresses,
   proxySettingsOf,
   thumbprintAnnotation,
 } from "./settings.ts";

@@ -2,7 +2,7 @@
  * Regular expressions in routes, in RE2 syntax. Matching time is proportional to text length × expression size. Both
  * are limited, because all tenants share the proxy. Pure.
  */
-import { CostBudget, patternCost, PatternError, Regex } from "#api/cel/index.ts";
+import { CostBudget, regexCompileCost, PatternError, Regex } from "#api/cel/index.ts";
 
 /** Allows about 500 instructions; `[0-9a-f]{32}` has 32. */
 const costMax = 5_000;
@@ -37,7 +37,7 @@ export class RouteRegex {
 
   /** Throws PatternError. */
   constructor(text: string, extent: MatchAnchoring = "whole") {
-    this.cost = patternCost(text);
+    this.cost = regexCompileCost(text);
     if (this.cost > costMax) throw new PatternError(`the regular expression is too large: ${text}`);
     // Compile the text without the wrapper first, because `a)|(b` would become valid inside parentheses.
     void new Regex(text);

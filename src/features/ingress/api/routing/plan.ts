@@ -5,9 +5,9 @@ import type { HostClaim } from "../kinds/host-claim.ts";
 import { AttachmentCache } from "./gateway/attachments.ts";
 import type { GatewayInput } from "./gateway/input.ts";
 import { type GatewayPlan, GatewayPlanner } from "./gateway/plan.ts";
-import { HostOwners, type HostUse } from "./hosts.ts";
+import { HostOwners, type HostnameUsage } from "./hosts.ts";
 import { planIngresses } from "./ingress/plan.ts";
-import { hostUsesOf } from "./ingress/rules.ts";
+import { ingressHostnameUsages } from "./ingress/rules.ts";
 import { areIdentical, RecordedLookups } from "./reuse.ts";
 import type { DataReference, Routes } from "./route.ts";
 
@@ -15,7 +15,7 @@ export interface RoutingPlan {
   readonly ingresses: Routes;
   readonly gateways: GatewayPlan | undefined;
   readonly owners: HostOwners;
-  readonly uses: readonly HostUse[];
+  readonly uses: readonly HostnameUsage[];
 }
 
 /**
@@ -28,7 +28,7 @@ export function planRouting(
   attachments = new AttachmentCache(),
 ): RoutingPlan {
   const gateways = input && new GatewayPlanner(input, attachments);
-  const uses = [...ingresses.flatMap(hostUsesOf), ...(gateways?.uses ?? [])];
+  const uses = [...ingresses.flatMap(ingressHostnameUsages), ...(gateways?.uses ?? [])];
   const owners = new HostOwners(claims, uses);
   return { ingresses: planIngresses(ingresses, owners), gateways: gateways?.finish(owners), owners, uses };
 }

@@ -12,7 +12,7 @@ export function decodedDataOf(kind: DataReference["kind"], { data = {} }: Secret
 }
 
 /** Returns the name used in messages, such as `Secret shop/users`. */
-export const nameOfReference = ({ kind, namespace, name }: Omit<DataReference, "use">): string =>
+export const formatDataReference = ({ kind, namespace, name }: Omit<DataReference, "use">): string =>
   `${kind} ${namespace}/${name}`;
 
 /** Returns a route's references. The route is not served while any of them is missing or invalid. */
@@ -28,11 +28,14 @@ export function routeDataReferencesOf({
     access?.basicAuth?.users,
     access?.forwardAuth?.requestHeadersFrom,
     responseHeadersFrom,
-    ...all.flatMap(({ tls }) => referencesOfTls(tls)),
+    ...all.flatMap(({ tls }) => tlsDataReferencesOf(tls)),
   ].filter((each) => each !== undefined);
 }
 
-export const referencesOfTls = ({ authorities = [], clientCertificate }: BackendTls = {}): readonly DataReference[] =>
+export const tlsDataReferencesOf = ({
+  authorities = [],
+  clientCertificate,
+}: BackendTls = {}): readonly DataReference[] =>
   clientCertificate ? [...authorities, clientCertificate] : authorities;
 
 /** Returns why the data is invalid for this use, or undefined. Keys and certificates are not parsed. */
@@ -52,7 +55,7 @@ export function validateReferencedData(use: DataReference["use"], data: DecodedD
       const users = basicAuthUsersOf(use, data);
       if (users.size === 0)
         return use === "userFile" ? 'it has no entry "auth" with lines like USER:HASH' : "it is empty";
-      const [name] = users.entries().find(([, hash]) => schemeOfHash(hash) === undefined) ?? [];
+      const [name] = users.entries().find(([, hash]) => passwordHashSchemeOf(hash) === undefined) ?? [];
       return (
         name &&
         `the password of the user ${name} uses an unknown or too expensive hash; generate one with "htpasswd -nB ${name}"`
@@ -82,5 +85,5 @@ const hashSchemes = {
   plain: /^\{PLAIN\}./,
 } as const;
 
-export const schemeOfHash = (hash: string) =>
+export const passwordHashSchemeOf = (hash: string) =>
   (Object.keys(hashSchemes) as (keyof typeof hashSchemes)[]).find((scheme) => hashSchemes[scheme].test(hash));

@@ -110,7 +110,7 @@ export interface RouteFilters {
   readonly redirect?: Redirect | undefined;
   readonly limits?: RequestLimits | undefined;
   readonly access?: AccessPolicy | undefined;
-  readonly rewrite?: { readonly host?: string | undefined; readonly path?: PathChange | undefined } | undefined;
+  readonly rewrite?: { readonly host?: string | undefined; readonly path?: PathRewrite | undefined } | undefined;
   /** Adds ingress-nginx's extra request headers, and drops headers with an underscore in their name. */
   readonly hasNginxHeaders?: boolean | undefined;
   readonly requestHeaders?: HeaderChange | undefined;
@@ -123,7 +123,7 @@ export interface RouteFilters {
   readonly responseHeaders?: HeaderChange | undefined;
   /** ConfigMap whose entries are added as response headers. */
   readonly responseHeadersFrom?: DataReference | undefined;
-  readonly replacements?: ResponseReplacements | undefined;
+  readonly replacements?: ResponseRewrites | undefined;
   /** Strict-Transport-Security value for HTTPS responses (RFC 6797). */
   readonly hsts?: string | undefined;
   readonly compresses?: boolean | undefined;
@@ -229,7 +229,7 @@ export interface RouteTimeouts {
 }
 
 /** Each pair holds a string that the backend sends, and its replacement for the client. */
-export interface ResponseReplacements {
+export interface ResponseRewrites {
   /** Applies to the start of Location and of the URL in Refresh. */
   readonly location?: readonly [string, NginxTemplate] | undefined;
   readonly cookieDomain?: readonly [string, NginxTemplate] | undefined;
@@ -243,7 +243,7 @@ export interface HeaderChange {
   readonly remove?: readonly string[] | undefined;
 }
 
-export type PathChange =
+export type PathRewrite =
   /** `prefix` replaces the part of the path that the route matched. */
   | { readonly type: "full" | "prefix"; readonly value: string }
   /** The template can use the route's capture groups, and can include a query. */
@@ -257,7 +257,7 @@ export interface Redirect {
   readonly scheme?: string | undefined;
   readonly host?: string | undefined;
   readonly port?: number | undefined;
-  readonly path?: PathChange | undefined;
+  readonly path?: PathRewrite | undefined;
 }
 
 export interface Mirror extends RouteBackend {

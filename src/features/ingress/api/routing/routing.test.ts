@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import type { HTTPIngressPath, Ingress, IngressSpec } from "#api/types/networking.v1.ts";
 import { planRouting } from "./plan.ts";
 import type { Route } from "./route.ts";
-import { isServedIngress } from "./settings.ts";
+import { isManagedIngress } from "./settings.ts";
 import { type RoutedRequest, RouteTable } from "./table.ts";
 
 const planIngresses = (ingresses: readonly Ingress[]) => planRouting(ingresses, undefined).ingresses;
@@ -156,10 +156,10 @@ test("only kubun's IngressClasses are served", () => {
     metadata: { name, annotations: { "kubun.dev/class-aliases": "nginx, traefik" } },
     spec: { controller: name === "ours" ? "kubun.dev/ingress" : "nginx" },
   });
-  expect(isServedIngress(ingress("n/a", { ingressClassName: "ours" }), { get })).toBe(true);
-  expect(isServedIngress(ingress("n/a", { ingressClassName: "other" }), { get })).toBe(false);
-  expect(isServedIngress(ingress("n/a", { ingressClassName: "nginx" }), { get })).toBe(true);
-  expect(isServedIngress(ingress("n/a", {}), { get })).toBe(false);
+  expect(isManagedIngress(ingress("n/a", { ingressClassName: "ours" }), { get })).toBe(true);
+  expect(isManagedIngress(ingress("n/a", { ingressClassName: "other" }), { get })).toBe(false);
+  expect(isManagedIngress(ingress("n/a", { ingressClassName: "nginx" }), { get })).toBe(true);
+  expect(isManagedIngress(ingress("n/a", {}), { get })).toBe(false);
 });
 
 test("an Ingress with thousands of hosts is served, but its certificates are capped and that is reported", () => {

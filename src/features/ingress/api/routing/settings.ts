@@ -2,7 +2,7 @@
 import { builtInIngressClassName } from "#api/kubun/index.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import type { Cidr } from "#lib/base/index.ts";
-import type { AnnotationVerdict } from "../kinds/route-report.ts";
+import type { AnnotationSupport } from "../kinds/route-report.ts";
 import { AnnotationReader } from "./annotations/reader.ts";
 import { classAnnotations } from "./annotations/tables.ts";
 import * as values from "./annotations/values.ts";
@@ -28,7 +28,7 @@ export interface ProxySettings {
   /** `hsts` and `compresses` are defaults for all routes. An empty `hsts` disables the header. */
   readonly hsts: string | undefined;
   readonly compresses: boolean;
-  readonly verdicts: readonly AnnotationVerdict[];
+  readonly verdicts: readonly AnnotationSupport[];
 }
 
 export interface IngressClassLister {
@@ -65,7 +65,7 @@ export function readProxySettings({ metadata }: IngressClass): ProxySettings {
 export const ingressClassNameOf = ({ metadata, spec }: Ingress): string | undefined =>
   spec?.ingressClassName ?? metadata.annotations?.["kubernetes.io/ingress.class"];
 
-export function isServedIngress(ingress: Ingress, classes: IngressClassLister): boolean {
+export function isManagedIngress(ingress: Ingress, classes: IngressClassLister): boolean {
   const name = ingressClassNameOf(ingress);
   if (name === undefined) return false;
   return (
@@ -74,13 +74,13 @@ export function isServedIngress(ingress: Ingress, classes: IngressClassLister): 
   );
 }
 
-export function servedIngresses(
+export function managedIngresses(
   ingresses: { list(): Iterable<Ingress> },
   classes: IngressClassLister,
 ): readonly Ingress[] {
   const byClass = new Map<string | undefined, boolean>();
   return [...ingresses.list()].filter((each) => {
     const name = ingressClassNameOf(each);
-    return byClass.get(name) ?? byClass.getOrInsert(name, isServedIngress(each, classes));
+    return byClass.get(name) ?? byClass.getOrInsert(name, isManagedIngress(each, classes));
   });
 }

@@ -8,7 +8,7 @@ import type { GatewayInformers } from "../gateway-informers.ts";
 import type { HostClaim } from "../kinds/host-claim.ts";
 import type { GatewayInput } from "./gateway/input.ts";
 import { IncrementalPlanner, type RoutingPlan } from "./plan.ts";
-import { servedIngresses, proxySettingsOf } from "./settings.ts";
+import { managedIngresses, proxySettingsOf } from "./settings.ts";
 
 export interface RoutingInformers {
   readonly ingresses: Informer<Ingress>;
@@ -63,7 +63,7 @@ export class RoutingSource {
   }
 
   get served(): readonly Ingress[] {
-    return servedIngresses(this.informers.ingresses, this.informers.classes);
+    return managedIngresses(this.informers.ingresses, this.informers.classes);
   }
 
   /**

@@ -1,9 +1,9 @@
 /**
  * Replaces the Ingress's stolen keys, for `agent rotate-credentials`. Call `replaceIngressCa` and
- * `expireHostCertificates`, wait for the certificates controller, and then call `retireAcmeAccount`. Each can be repeated.
+ * `expireHostCertificates`, wait for the certificates controller, and then call `deactivateAcmeAccount`. Each can be repeated.
  */
 import { X509Certificate } from "node:crypto";
-import { type Client, ifFound, resourceReferences } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { builtInIngressClassName } from "#api/kubun/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { type Clock, errorMessage } from "#lib/base/index.ts";
@@ -31,7 +31,7 @@ export const isIngressSecret = ({ metadata }: Secret): boolean =>
 
 /** The old CA signs the new one, so that its clients keep working. Returns false if there is no Ingress CA. */
 export async function replaceIngressCa(client: Client, clock: Clock, rotationId: string): Promise<boolean> {
-  const secret = await ifFound(client.get(secrets, { namespace, name: caSecretName }));
+  const secret = await undefinedIfNotFound(client.get(secrets, { namespace, name: caSecretName }));
   if (secret === undefined) return false;
   if (secret.metadata.annotations?.[certificateAnnotations.rotation] === rotationId) return true;
   const { cert: certificate, key } = certificatePairOf(secret);
@@ -55,12 +55,12 @@ export async function expireHostCertificates(client: Client, rotationId: string)
     const marks = {
       [certificateAnnotations.rotation]: rotationId,
       [certificateAnnotations.renewAt]: expired,
-      ...(isFromAcme({ metadata }) && {
+      ...(isIssuedByAcme({ metadata }) && {
         [certificateAnnotations.replacedCertificate]: data?.["tls.crt"]?.slice(0, chainBytesMax),
       }),
     };
     const name = { namespace: metadata.namespace, name: metadata.name! };
-    await ifFound(client.patch(secrets, name, { metadata: { annotations: marks } }, merge));
+    await undefinedIfNotFound(client.patch(secrets, name, { metadata: { annotations: marks } }, merge));
   }
 }
 
@@ -73,7 +73,7 @@ export const findExpiredCertificates = async (client: Client): Promise<readonly 
 
 const isExpired = ({ metadata }: Secret): boolean => metadata.annotations![certificateAnnotations.renewAt] === expired;
 
-export const isFromAcme = ({ metadata }: Secret): boolean =>
+export const isIssuedByAcme = ({ metadata }: Secret): boolean =>
   metadata.annotations![certificateAnnotations.issuer] === "acme";
 
 async function listHostCertificates(client: Client): Promise<readonly Secret[]> {
@@ -87,11 +87,11 @@ async function listHostCertificates(client: Client): Promise<readonly Secret[]> 
  *
  * @returns the requests to the ACME server that failed. They must not keep the rotation from ending.
  */
-export async function retireAcmeAccount(client: Client, clock: Clock): Promise<readonly string[]> {
-  const account = await ifFound(client.get(secrets, { namespace, name: accountSecretName }));
+export async function deactivateAcmeAccount(client: Client, clock: Clock): Promise<readonly string[]> {
+  const account = await undefinedIfNotFound(client.get(secrets, { namespace, name: accountSecretName }));
   if (account === undefined) return [];
   const acme = acmeSettings(
-    (await ifFound(client.get(ingressClasses, { name: builtInIngressClassName })))?.metadata ?? {},
+    (await undefinedIfNotFound(client.get(ingressClasses, { name: builtInIngressClassName })))?.metadata ?? {},
   );
   const refusals = acme ? [] : ["deactivate the ACME account: ACME is turned off, so its server is unknown"];
   const attempt = (what: string, request: Promise<void>): Promise<unknown> =>
@@ -108,7 +108,7 @@ export async function retireAcmeAccount(client: Client, clock: Clock): Promise<r
       const replaced = leafOf(secret.metadata.annotations![certificateAnnotations.replacedCertificate]);
       if (replaced === undefined || inUse.has(replaced.serialNumber)) continue;
       await attempt(`revoke the old certificate of ${name.namespace}/${name.name}`, server.revoke(replaced.raw));
-      await ifFound(
+      await undefinedIfNotFound(
         client.patch(
           secrets,
           name,
@@ -121,8 +121,8 @@ export async function retireAcmeAccount(client: Client, clock: Clock): Promise<r
   }
   // Nodes answer every HTTP-01 challenge for the key with this thumbprint, also at another ACME server.
   const patch = { metadata: { annotations: { [certificateAnnotations.thumbprint]: null } } };
-  await ifFound(client.patch(ingressClasses, { name: builtInIngressClassName }, patch, merge));
-  await ifFound(client.delete(secrets, { namespace, name: accountSecretName }));
+  await undefinedIfNotFound(client.patch(ingressClasses, { name: builtInIngressClassName }, patch, merge));
+  await undefinedIfNotFound(client.delete(secrets, { namespace, name: accountSecretName }));
   return refusals;
 }
 

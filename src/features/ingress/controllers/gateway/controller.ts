@@ -26,15 +26,21 @@ import {
 import {
   gatewayControllerName as controllerName,
   type GatewayPlan,
-  isServedGateway,
-  referencesOfGateway,
-  referencesOfPolicy,
+  isManagedGateway,
+  gatewayDataReferencesOf,
+  policyDataReferencesOf,
 } from "../../api/routing/index.ts";
 import type { RoutingOptions } from "../options.ts";
 import { ReferenceChecks, referencePermission } from "../reference-checks.ts";
 import { watchRouting } from "../routing.ts";
 import { GatewayServices } from "./gateway-services.ts";
-import { newConditionProblems, statusOfClass, statusOfGateway, statusOfPolicy, statusOfRoute } from "./status.ts";
+import {
+  newConditionProblems,
+  gatewayClassStatusOf,
+  gatewayStatusOf,
+  policyStatusOf,
+  routeStatusOf,
+} from "./status.ts";
 
 const resources = resourceReferences;
 /** The only queue key. Ports and hosts are shared, so all Gateways are planned together. */
@@ -124,15 +130,15 @@ export const gatewayController: ControllerDescriptor<RoutingOptions> = {
         const now = formatTime(world.clock.now());
         await writeAll(
           [...gateways.classes.list()].filter(({ spec }) => spec.controllerName === controllerName),
-          (each) => writeStatus(client, gatewayResources.classes, each, statusOfClass(each, now).status),
+          (each) => writeStatus(client, gatewayResources.classes, each, gatewayClassStatusOf(each, now).status),
         );
         const objects = gateways.objects;
         if (objects === undefined) return undefined;
         const eligible = [...nodes.list()].filter(isLoadBalancerNode);
-        const own = [...objects.gateways.list()].filter((each) => isServedGateway(each, objects.classes));
+        const own = [...objects.gateways.list()].filter((each) => isManagedGateway(each, objects.classes));
         await checks.update([
-          ...own.flatMap(referencesOfGateway),
-          ...[...objects.tlsPolicies.list()].flatMap(referencesOfPolicy),
+          ...own.flatMap(gatewayDataReferencesOf),
+          ...[...objects.tlsPolicies.list()].flatMap(policyDataReferencesOf),
         ]);
         const kept = await Promise.all(own.map((each) => addresses.keep(each, eligible)));
         if (kept.includes(false)) return { requeueAfterMs: staleCacheRequeueMs };
@@ -151,16 +157,16 @@ export const gatewayController: ControllerDescriptor<RoutingOptions> = {
         );
         if (balancers.includes(false)) return { requeueAfterMs: staleCacheRequeueMs };
         await writeAll(judged, (each) => {
-          const next = statusOfGateway(each, { now, addresses: addresses.of(each.gateway) ?? shared });
+          const next = gatewayStatusOf(each, { now, addresses: addresses.of(each.gateway) ?? shared });
           return report(gatewayResources.gateways, each.gateway, next);
         });
         const changedRoutes = plan.routes.filter((each) => !reportedRoutes.has(each));
         await writeAll(changedRoutes, async (each) => {
-          await report<GatewayRoute>(routeResources[each.kind], each.route, statusOfRoute(each, now));
+          await report<GatewayRoute>(routeResources[each.kind], each.route, routeStatusOf(each, now));
           reportedRoutes.add(each);
         });
         await writeAll(plan.policies, (each) =>
-          report(gatewayResources.tlsPolicies, each.policy, statusOfPolicy(each, now)),
+          report(gatewayResources.tlsPolicies, each.policy, policyStatusOf(each, now)),
         );
         return balancers.includes("refused") ? { requeueAfterMs: refusedServiceRetryMs } : undefined;
       },

@@ -65,12 +65,12 @@ const features = [
   "TLSRoute",
 ].map((name) => ({ name }));
 
-export function statusOfClass(object: GatewayClass, now: string): GatewayClass {
+export function gatewayClassStatusOf(object: GatewayClass, now: string): GatewayClass {
   const conditions = merge(object.status?.conditions, [plannedCondition("Accepted", true, "Accepted")], object, now);
   return { ...object, status: { ...object.status, conditions, supportedFeatures: features } };
 }
 
-export function statusOfGateway(
+export function gatewayStatusOf(
   planned: GatewayPlan["gateways"][number],
   { now, addresses }: GatewayStatusContext,
 ): Gateway {
@@ -103,7 +103,7 @@ export function statusOfGateway(
 const addressesMax = 16;
 
 /** Keeps the entries that other controllers wrote. */
-export function statusOfRoute(planned: GatewayPlan["routes"][number], now: string): GatewayRoute {
+export function routeStatusOf(planned: GatewayPlan["routes"][number], now: string): GatewayRoute {
   const { route, parents } = planned;
   const before = route.status?.parents ?? [];
   const own = parents.map(({ parentRef, plannedConditions }): RouteParentStatus => {
@@ -119,7 +119,7 @@ export function statusOfRoute(planned: GatewayPlan["routes"][number], now: strin
 }
 
 /** The Gateway API limits ancestors to the same number as Gateway addresses. */
-export function statusOfPolicy(
+export function policyStatusOf(
   { policy, plannedConditions, ancestors }: GatewayPlan["policies"][number],
   now: string,
 ): BackendTlsPolicy {

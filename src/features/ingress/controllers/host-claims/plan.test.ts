@@ -2,17 +2,17 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { formatTime } from "#api/index.ts";
 import type { HostClaim } from "../../api/kinds/host-claim.ts";
-import { HostOwners, type HostUse } from "../../api/routing/index.ts";
+import { HostOwners, type HostnameUsage } from "../../api/routing/index.ts";
 import { planHostClaims, hostClaimUnusedMsMax } from "./plan.ts";
 
-const use = (host: string, namespace: string, sinceMs = 0): HostUse => ({
+const use = (host: string, namespace: string, sinceMs = 0): HostnameUsage => ({
   host,
   namespace,
   since: formatTime(sinceMs),
 });
 
 /** Returns the claims after the controller has applied its plan. */
-function reconcile(claims: readonly HostClaim[], uses: readonly HostUse[], nowMs = 0): readonly HostClaim[] {
+function reconcile(claims: readonly HostClaim[], uses: readonly HostnameUsage[], nowMs = 0): readonly HostClaim[] {
   const namespaceOf = (name: string) => (name === "gone" ? undefined : { metadata: { name, uid: name } });
   const owners = new HostOwners(claims, uses);
   const { create, update, remove } = planHostClaims({ owners, uses, claims, namespaceOf, nowMs });

@@ -2,7 +2,7 @@
 import { type Client, ignoreAlreadyExists, resourceReferences } from "#api/client/index.ts";
 import { formatTime, type KubeObject } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
-import { ifFound, ignoreConflictOrNotFound } from "#control/controllers/public.ts";
+import { undefinedIfNotFound, ignoreConflictOrNotFound } from "#control/controllers/public.ts";
 import type { RouteCertificate } from "../../api/routing/index.ts";
 import {
   certificateAnnotations,
@@ -35,7 +35,7 @@ export const encodeSecretData = (texts: Texts): Texts =>
 /** Reads or creates a Secret in `ingressSecretNamespace`. If two leaders race, both use the first Secret created. */
 export async function getOrCreateSecret(client: Client, name: string, make: () => Promise<Texts>): Promise<Secret> {
   const where = { namespace: ingressSecretNamespace, name };
-  const found = await ifFound(client.get(secrets, where));
+  const found = await undefinedIfNotFound(client.get(secrets, where));
   if (found !== undefined) return found;
   const fresh = { metadata: where, type: "Opaque", data: encodeSecretData(await make()) };
   return (await ignoreAlreadyExists(client.create(secrets, fresh))) ?? client.get(secrets, where);
@@ -44,7 +44,7 @@ export async function getOrCreateSecret(client: Client, name: string, make: () =
 /** Returns undefined if the user has not created this Secret. Throws if it is incomplete. */
 export async function readExternalAccount(client: Client): Promise<ExternalAccount | undefined> {
   const name = "kubun-acme-external-account";
-  const secret = await ifFound(client.get(secrets, { namespace: ingressSecretNamespace, name }));
+  const secret = await undefinedIfNotFound(client.get(secrets, { namespace: ingressSecretNamespace, name }));
   if (secret === undefined) return undefined;
   const { keyID, hmacKey } = secret.data ?? {};
   if (!keyID || !hmacKey)
@@ -72,7 +72,7 @@ export async function writeCertificate(client: Client, given: NewCertificate): P
     [certificateAnnotations.renewAt]: formatTime(renewalTimeMs(issued.notAfterMs, nowMs)),
   };
   const data = encodeSecretData(tlsSecretDataOf(issued));
-  const found = await ifFound(client.get(secrets, { namespace, name }));
+  const found = await undefinedIfNotFound(client.get(secrets, { namespace, name }));
   if (found === undefined) {
     const { apiVersion = "", kind = "", metadata: of } = owner;
     const ownerReferences = isImplicit ? [{ apiVersion, kind, name: of.name!, uid: of.uid! }] : [];

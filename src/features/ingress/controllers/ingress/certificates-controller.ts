@@ -12,12 +12,12 @@ import {
   type ControllerContext,
   type ControllerDescriptor,
   eventPermission,
-  ifFound,
+  undefinedIfNotFound,
   isLoadBalancerNode,
   watch,
 } from "#control/controllers/public.ts";
 import { backoffMs, errorMessage } from "#lib/base/index.ts";
-import { keyOfOwner, type RouteCertificate } from "../../api/routing/index.ts";
+import { routeOwnerKey, type RouteCertificate } from "../../api/routing/index.ts";
 import type { RoutingOptions } from "../options.ts";
 import { watchRouting } from "../routing.ts";
 import { orderCertificate } from "./acme-order.ts";
@@ -40,8 +40,8 @@ import {
   type IssuedCertificate,
   type Issuer,
   isWildcard,
-  type NeededCertificate,
-  neededCertificates,
+  type RequiredCertificate,
+  requiredCertificates,
 } from "./host-certificates.ts";
 import { AcmeError } from "../../acme/protocol.ts";
 
@@ -137,7 +137,7 @@ class Certificates {
     }
     const secret = (key: string) => this.#secrets.get(key)?.metadata;
     const owner = (each: RouteCertificate) => this.#ownerOf(each)?.metadata;
-    const needs = neededCertificates({
+    const needs = requiredCertificates({
       certificates,
       secret,
       owner,
@@ -153,14 +153,14 @@ class Certificates {
 
   #ownerOf({ owner, isOfGateway }: RouteCertificate): KubeObject | undefined {
     const { gateways, ingresses } = this.#routing;
-    return (isOfGateway ? gateways.objects?.gateways : ingresses)?.get(keyOfOwner(owner));
+    return (isOfGateway ? gateways.objects?.gateways : ingresses)?.get(routeOwnerKey(owner));
   }
 
   #waitMs(issuer: Issuer, certificate: RouteCertificate): number {
     return (this.#failures[issuer].get(secretKey(certificate))?.retryAtMs ?? 0) - this.#context.world.clock.now();
   }
 
-  #sign(by: HostCertificateIssuer, need: NeededCertificate): Promise<void> {
+  #sign(by: HostCertificateIssuer, need: RequiredCertificate): Promise<void> {
     const sign = async (): Promise<IssuedCertificate> => {
       const authority = await getOrCreateSecret(this.#context.client, caSecretName, () =>
         by.createCa().then(tlsSecretDataOf),
@@ -174,7 +174,7 @@ class Certificates {
     return this.#issue(need, { issuer: "cluster", signer: "the cluster", remark, sign });
   }
 
-  #order(by: HostCertificateIssuer, acme: AcmeSettings, need: NeededCertificate): Promise<void> {
+  #order(by: HostCertificateIssuer, acme: AcmeSettings, need: RequiredCertificate): Promise<void> {
     const { certificate } = need;
     const failures = this.#failures.acme.get(secretKey(certificate))?.count ?? 0;
     const { hosts, ownerNamespace } = certificate;
@@ -188,7 +188,10 @@ class Certificates {
   }
 
   /** A failure, such as an exceeded quota, affects only this certificate. */
-  async #issue({ certificate, blocker }: NeededCertificate, { issuer, signer, remark, sign }: Signing): Promise<void> {
+  async #issue(
+    { certificate, blocker }: RequiredCertificate,
+    { issuer, signer, remark, sign }: Signing,
+  ): Promise<void> {
     const { client, recorder, world } = this.#context;
     const owner = this.#ownerOf(certificate);
     const key = secretKey(certificate);
@@ -227,7 +230,7 @@ class Certificates {
     if (metadata === undefined || owner === undefined || isImplicit) return;
     if (metadata.annotations?.[certificateAnnotations.issuer] || this.#checked.get(key) === metadata.resourceVersion)
       return;
-    const found = await ifFound(client.get(resourceReferences.secrets, { namespace, name }));
+    const found = await undefinedIfNotFound(client.get(resourceReferences.secrets, { namespace, name }));
     if (found === undefined) return;
     this.#checked.set(key, metadata.resourceVersion);
     const problem = by.problemOf(certificatePairOf(found), hosts);

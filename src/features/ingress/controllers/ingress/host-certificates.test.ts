@@ -6,7 +6,7 @@ import {
   certificateAnnotations,
   type HostCertificateInput,
   letsEncryptDirectoryUrl,
-  neededCertificates,
+  requiredCertificates,
   renewalTimeMs,
 } from "./host-certificates.ts";
 
@@ -47,7 +47,7 @@ function needs(certificates: RouteCertificate[], secret?: ObjectMeta, input: Par
     dnsBlockerOf: () => undefined,
     ...input,
   };
-  return neededCertificates(all).map(
+  return requiredCertificates(all).map(
     ({ certificate, issuer, blocker }) => `${certificate.hosts.join()} ${blocker ?? issuer}`,
   );
 }

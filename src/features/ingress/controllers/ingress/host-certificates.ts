@@ -113,7 +113,7 @@ export interface HostCertificateInput {
   readonly nowMs: number;
 }
 
-export interface NeededCertificate {
+export interface RequiredCertificate {
   readonly certificate: RouteCertificate;
   readonly issuer: Issuer;
   /** If set, the certificate must not be issued, and this reason is reported to its owner. */
@@ -151,7 +151,7 @@ export function challengesFor({
  * `input.certificates` excludes the Secrets that Gateway listeners reference. The Gateway API requires that such a
  * Secret be reported as missing, so it must not be created automatically.
  */
-export function neededCertificates(input: HostCertificateInput): readonly NeededCertificate[] {
+export function requiredCertificates(input: HostCertificateInput): readonly RequiredCertificate[] {
   const { certificates, hasAcme, owners, dnsBlockerOf } = input;
   const named = Map.groupBy(
     certificates
@@ -164,7 +164,7 @@ export function neededCertificates(input: HostCertificateInput): readonly Needed
       named.get(name)?.some(({ ownerNamespace }) => owners.mayServe(host, ownerNamespace)),
     );
   const seen = new Set<string>();
-  return certificates.flatMap((certificate): readonly NeededCertificate[] => {
+  return certificates.flatMap((certificate): readonly RequiredCertificate[] => {
     const { hosts, isImplicit, isOfGateway, namespace, ownerNamespace, secret } = certificate;
     const key = `${namespace}/${secret}`;
     if (seen.has(key) || hosts.includes("") || (isImplicit && !isOfGateway && hosts.every(isCovered))) return [];

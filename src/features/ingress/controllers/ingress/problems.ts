@@ -1,6 +1,6 @@
 /** Finds the Services and ports that Ingresses reference but that do not exist. Pure. */
 import type { Service } from "#api/types/core.v1.ts";
-import { keyOfOwner, type RouteBackend, type Routes } from "../../api/routing/index.ts";
+import { routeOwnerKey, type RouteBackend, type Routes } from "../../api/routing/index.ts";
 
 export interface BackendProblem {
   /** The Ingress's `namespace/name`. */
@@ -16,7 +16,7 @@ export function findBackendProblems({ routes }: Routes, find: FindService): read
   return routes.flatMap(({ owner, backends }) =>
     backends.flatMap((backend) => {
       const problem = problemOf(backend, find);
-      return problem === undefined ? [] : [{ key: keyOfOwner(owner), ...problem }];
+      return problem === undefined ? [] : [{ key: routeOwnerKey(owner), ...problem }];
     }),
   );
 }

@@ -14,12 +14,12 @@ import {
   writeAll,
 } from "#control/controllers/public.ts";
 import { type RouteReport, routeReports } from "../../api/kinds/route-report.ts";
-import { isServedIngress, gatewayRoutesOf } from "../../api/routing/index.ts";
+import { isManagedIngress, gatewayRoutesOf } from "../../api/routing/index.ts";
 import type { RoutingOptions } from "../options.ts";
 import { ReferenceChecks, referencePermission } from "../reference-checks.ts";
 import { watchRouting } from "../routing.ts";
 import {
-  foreignClassGraceMs,
+  otherIngressClassGraceMs,
   hasProxyAnnotations,
   requiredDataReferences,
   newWarnings,
@@ -104,8 +104,8 @@ export const routeReportController: ControllerDescriptor<RoutingOptions> = {
         );
         await writeAll([...wanted], ([key, subject]) => write(subject, reports.get(key)));
         const waitsMs = ingresses
-          .filter((each) => !isServedIngress(each, classes))
-          .map(({ metadata }) => Date.parse(metadata.creationTimestamp ?? "") + foreignClassGraceMs - nowMs)
+          .filter((each) => !isManagedIngress(each, classes))
+          .map(({ metadata }) => Date.parse(metadata.creationTimestamp ?? "") + otherIngressClassGraceMs - nowMs)
           .filter((ms) => ms > 0);
         return waitsMs.length === 0 ? undefined : { requeueAfterMs: waitsMs.reduce((a, b) => Math.min(a, b)) };
       },

@@ -11,15 +11,15 @@ import {
   ingressClassNameOf,
   type DataReference,
   type GatewayObjects,
-  isServedIngress,
-  isServedGateway,
+  isManagedIngress,
+  isManagedGateway,
   memoizeByObject,
-  nameOfReference,
+  formatDataReference,
   findGatewayService,
   routeDataReferencesOf,
-  referencesOfIngress,
+  ingressDataReferencesOf,
   type RoutingPlan,
-  verdictMessage,
+  annotationSupportMessage,
 } from "../../api/routing/index.ts";
 import { conditionProblemsOf } from "../gateway/status.ts";
 
@@ -43,7 +43,7 @@ export interface RouteReportSubject {
 }
 
 /** Time allowed for another controller to assign an address to an Ingress in its class. */
-export const foreignClassGraceMs = 60_000;
+export const otherIngressClassGraceMs = 60_000;
 /** These limits bound a report's size, however many rules and annotations its object has. */
 const entriesMax = 50;
 const textLengthMax = 500;
@@ -51,7 +51,7 @@ const textLengthMax = 500;
 /** Returns the Secrets and ConfigMaps without which a route returns 503. */
 export function requiredDataReferences(object: KubeObject, kind: string): readonly DataReference[] {
   if (kind !== "Ingress") return routeDataReferencesOf({ filters: annotationsOfRoute(object).filters, backends: [] });
-  return referencesOfIngress(object as Ingress).filter(({ use }) => use !== "certificate");
+  return ingressDataReferencesOf(object as Ingress).filter(({ use }) => use !== "certificate");
 }
 
 /** Returns the objects that need a report. */
@@ -80,7 +80,7 @@ function ofIngresses(input: RouteReportInput, takers: ReadonlyMap<number, string
   return input.ingresses.map((ingress) => {
     const common = { kind: "Ingress", name: ingress.metadata.name! };
     const subject = { object: ingress, apiVersion: "networking.k8s.io/v1" };
-    if (!isServedIngress(ingress, input.classes))
+    if (!isManagedIngress(ingress, input.classes))
       return { ...subject, spec: { ...common, problems: problemsOfClass(ingress, input) } };
     const problems = [
       ...problemsOfAnnotations(ingress, "Ingress", input),
@@ -106,7 +106,7 @@ function ofGateways(input: RouteReportInput, takers: ReadonlyMap<number, string>
   };
   return [
     ...[...objects.gateways.list()]
-      .filter((each) => isServedGateway(each, objects.classes))
+      .filter((each) => isManagedGateway(each, objects.classes))
       .map((each) =>
         subject("Gateway", each, {
           problems: [...conditionProblemsOf(each).values(), ...problemsOfPorts(sharedPortsOf(each), takers)],
@@ -140,12 +140,12 @@ function problemsOfAnnotations(
 ): readonly ReportedProblem[] {
   const { verdicts } = kind === "Ingress" ? annotationsOfIngress(object as Ingress) : annotationsOfRoute(object);
   const unusable = new Map(
-    requiredDataReferences(object, kind).map((each) => [nameOfReference(each), problemOfData(each)]),
+    requiredDataReferences(object, kind).map((each) => [formatDataReference(each), problemOfData(each)]),
   );
   return [
     ...verdicts
       .filter(({ outcome }) => outcome === "refused")
-      .map((each) => ({ reason: "AnnotationRefused", subject: each.name, message: verdictMessage(each) })),
+      .map((each) => ({ reason: "AnnotationRefused", subject: each.name, message: annotationSupportMessage(each) })),
     ...[...unusable].flatMap(([subject, why]) =>
       why === undefined
         ? []
@@ -168,7 +168,7 @@ function problemsOfClass(ingress: Ingress, { classes, nowMs }: RouteReportInput)
   const controller = classes.get(subject)?.spec?.controller;
   if (controller === undefined)
     return [{ reason: "ClassUnserved", subject, message: `there is no IngressClass ${subject}` }];
-  if (Date.parse(ingress.metadata.creationTimestamp ?? "") + foreignClassGraceMs > nowMs) return [];
+  if (Date.parse(ingress.metadata.creationTimestamp ?? "") + otherIngressClassGraceMs > nowMs) return [];
   return [
     {
       reason: "ClassUnserved",
@@ -236,7 +236,7 @@ export function newWarnings(
   const warningsOf = ({ spec: { kind, problems = [], annotations = [] } }: RouteReport) => [
     ...problems.filter(({ reason }) => kind === "Ingress" || reason === "DataUnusable" || reason === "PortTaken"),
     ...annotations.flatMap((each) =>
-      each.outcome === "ignored" ? { reason: "AnnotationIgnored", message: verdictMessage(each) } : [],
+      each.outcome === "ignored" ? { reason: "AnnotationIgnored", message: annotationSupportMessage(each) } : [],
     ),
   ];
   const isSameObject = before?.metadata.ownerReferences?.[0]?.uid === next.metadata.ownerReferences?.[0]?.uid;

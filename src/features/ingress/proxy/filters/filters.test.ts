@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import { mulberry32 } from "#lib/base/index.ts";
-import type { PathChange, Route } from "../../api/routing/index.ts";
+import type { PathRewrite, Route } from "../../api/routing/index.ts";
 import { parseRequestTarget } from "../request/request-target.ts";
-import { changeHeaders, chooseBackend, redirectReply, rewriteRequest } from "./filters.ts";
+import { applyHeaderChanges, chooseBackend, redirectReply, rewriteRequest } from "./filters.ts";
 
-const route = (path: string, change?: PathChange): Route => ({
+const route = (path: string, change?: PathRewrite): Route => ({
   owner: "",
   namespace: "",
   host: "",
@@ -64,7 +64,7 @@ test("headers are set, added and removed, except for framing headers", () => {
     remove: ["d", "content-length"],
   };
   const before = ["a", "b", "d", "content-length"].map((name) => [name, "7"] as const);
-  expect(changeHeaders(before, change)).toEqual([
+  expect(applyHeaderChanges(before, change)).toEqual([
     ["b", "7"],
     ["content-length", "7"],
     ["a", "new"],

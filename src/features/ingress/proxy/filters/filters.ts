@@ -1,9 +1,9 @@
 /** Applies a route's header, rewrite and redirect filters, and picks a weighted backend. */
 import type { Header, RequestHead } from "#lib/http/index.ts";
-import type { HeaderChange, PathChange, Redirect, WeightedBackend } from "../../api/routing/index.ts";
+import type { HeaderChange, PathRewrite, Redirect, WeightedBackend } from "../../api/routing/index.ts";
 import { type LocalReply, redirectTo } from "../local-replies.ts";
 import { normalizeHeaderName } from "../request/forwarded.ts";
-import { encodePath, hasDotSegment, hostOfAuthority } from "../request/request-target.ts";
+import { encodePath, hasDotSegment, hostFromAuthority } from "../request/request-target.ts";
 import { expandRequestTemplate, type ProxyRequest, schemeOf } from "../request/request.ts";
 
 /** Picks a backend by weight, or returns undefined if all weights are zero. `random` returns a number from 0 to 1. */
@@ -26,7 +26,7 @@ const ofMessage: ReadonlySet<string> = new Set([
   "upgrade",
 ]);
 
-export function changeHeaders(headers: readonly Header[], change: HeaderChange | undefined): readonly Header[] {
+export function applyHeaderChanges(headers: readonly Header[], change: HeaderChange | undefined): readonly Header[] {
   if (change === undefined) return headers;
   const { set = [], add = [], remove = [] } = change;
   return [
@@ -73,11 +73,11 @@ export function redirectReply(request: ProxyRequest, to: Redirect): LocalReply {
   const port = to.port ?? (to.scheme === undefined ? client.port : usual);
   return redirectTo(
     to.status,
-    `${scheme}://${to.host ?? hostOfAuthority(head.authority)}${port === usual ? "" : `:${port}`}${target}`,
+    `${scheme}://${to.host ?? hostFromAuthority(head.authority)}${port === usual ? "" : `:${port}`}${target}`,
   );
 }
 
-function changeTarget(request: ProxyRequest, change: PathChange | undefined): string {
+function changeTarget(request: ProxyRequest, change: PathRewrite | undefined): string {
   const { head, route, path, query } = request;
   if (change === undefined) return head.target;
   if (change.type === "template") {

@@ -19,7 +19,7 @@ import type { ForwardAuth, RouteBackend } from "../../api/routing/index.ts";
 import type { Upstream } from "../exchange.ts";
 import { expandRequestTemplate, type ProxyRequest, schemeOf } from "../request/request.ts";
 import type { RecentFailures } from "../telemetry/recent-failures.ts";
-import { changeHeaders, withoutHeaders } from "./filters.ts";
+import { applyHeaderChanges, withoutHeaders } from "./filters.ts";
 import type { ReferencedData } from "./referenced-data.ts";
 
 export interface ForwardAuthOptions {
@@ -137,7 +137,7 @@ export class ForwardAuthClient {
       about.map(([name]) => name),
     ).filter(([name]) => name !== "content-length");
     const set = auth.requestHeadersFrom && this.#options.data.headers(auth.requestHeadersFrom);
-    const headers = changeHeaders([...own, ...about], set && { set });
+    const headers = applyHeaderChanges([...own, ...about], set && { set });
     return { method: auth.method, authority: url.host, target: url.pathname + url.search, headers, hasBody: false };
   }
 }

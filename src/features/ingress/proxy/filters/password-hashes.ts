@@ -2,15 +2,15 @@
 import { createHash, timingSafeEqual } from "node:crypto";
 import apacheMd5 from "apache-md5";
 import { encrypt } from "unixcrypt";
-import { schemeOfHash } from "../../api/routing/index.ts";
+import { passwordHashSchemeOf } from "../../api/routing/index.ts";
 
 /**
  * Returns false for an unknown hash scheme. bcrypt runs on another thread, and the other schemes take a few
  * milliseconds.
  */
-export async function matchesHash(password: Uint8Array, hash: string): Promise<boolean> {
+export async function verifyPasswordHash(password: Uint8Array, hash: string): Promise<boolean> {
   const bytes = Buffer.from(password);
-  switch (schemeOfHash(hash)) {
+  switch (passwordHashSchemeOf(hash)) {
     case "bcrypt":
       // htpasswd truncates passwords to 72 bytes, whereas Bun would prehash a longer password.
       return Bun.password.verify(bytes.subarray(0, 72), hash).catch(() => false);

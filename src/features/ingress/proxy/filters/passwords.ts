@@ -2,7 +2,7 @@
  * Checks basic auth passwords (RFC 7617). Hashes are deliberately slow, so the proxy caches successes, computes one
  * hash at a time, and serves clients round-robin. A client that guesses passwords delays others by at most one hash.
  */
-import { type Clock, networkOfClient, sleep } from "#lib/base/index.ts";
+import { type Clock, clientSubnetOf, sleep } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 
 /** Implemented in `password-hashes.ts`. */
@@ -54,9 +54,7 @@ export class PasswordVerifier {
     if (this.#right.get(key)) return "right";
     return (
       this.#checking.get(key) ??
-      this.#enqueue(key, networkOfClient(address), () =>
-        this.#hashes.matchesHash(credentials.subarray(colon + 1), hash),
-      )
+      this.#enqueue(key, clientSubnetOf(address), () => this.#hashes.matchesHash(credentials.subarray(colon + 1), hash))
     );
   }
 

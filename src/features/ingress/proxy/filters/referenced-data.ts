@@ -11,20 +11,20 @@ import {
   type DecodedData,
   decodedDataOf,
   type DataReference,
-  nameOfReference,
+  formatDataReference,
   validateReferencedData,
   basicAuthUsersOf,
   type ValueMatch,
 } from "../../api/routing/index.ts";
 
 /** Watches one object. `onChange` receives undefined when it is deleted. */
-export type WatchData = (
+export type WatchReferencedData = (
   reference: DataReference,
   onChange: (object: Secret | ConfigMap | undefined) => void,
 ) => { readonly synced: Promise<void>; stop(): void };
 
-export const createDataWatcher =
-  (world: World, client: Client): WatchData =>
+export const createReferencedDataWatcher =
+  (world: World, client: Client): WatchReferencedData =>
   ({ kind, namespace, name }, onChange) => {
     const resource = kind === "Secret" ? resourceReferences.secrets : resourceReferences.configMaps;
     const informer = createInformer<Secret | ConfigMap>({
@@ -40,7 +40,7 @@ export const createDataWatcher =
   };
 
 export interface ReferencedDataOptions {
-  readonly watch: WatchData;
+  readonly watch: WatchReferencedData;
   /** Throws if the key or a certificate is invalid. */
   readonly loadTlsContext: (material: TlsMaterial) => TlsContext;
 }
@@ -54,7 +54,7 @@ interface Version {
 }
 
 interface Followed {
-  watch?: ReturnType<WatchData>;
+  watch?: ReturnType<WatchReferencedData>;
   version?: Version | undefined;
 }
 
@@ -63,7 +63,7 @@ const contextBytes = 16 * 1024;
 
 export class ReferencedData {
   readonly #options: ReferencedDataOptions;
-  /** Keyed by `nameOfReference`. */
+  /** Keyed by `formatDataReference`. */
   readonly #followed = new Map<string, Followed>();
   /** Keyed by version IDs. The context is undefined if the data is invalid. */
   readonly #contexts = new Cache<string, { readonly context: TlsContext | undefined }>({
@@ -79,7 +79,7 @@ export class ReferencedData {
   }
 
   follow(references: Iterable<DataReference>): void {
-    const wanted = new Map(Array.from(references, (each) => [nameOfReference(each), each]));
+    const wanted = new Map(Array.from(references, (each) => [formatDataReference(each), each]));
     for (const [name, { watch }] of this.#followed) {
       if (wanted.has(name)) continue;
       watch?.stop();
@@ -161,6 +161,6 @@ export class ReferencedData {
   }
 
   #versionOf(reference: DataReference): Version | undefined {
-    return this.#followed.get(nameOfReference(reference))?.version;
+    return this.#followed.get(formatDataReference(reference))?.version;
   }
 }

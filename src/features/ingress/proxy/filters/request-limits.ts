@@ -1,5 +1,5 @@
 /** Per-client rate and concurrency limits for routes. */
-import { type Clock, PerClientCounter, networkOfClient, TokenBucket } from "#lib/base/index.ts";
+import { type Clock, PerClientCounter, clientSubnetOf, TokenBucket } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import type { RequestLimits } from "../../api/routing/index.ts";
 import { isInCidrs } from "../request/forwarded.ts";
@@ -32,7 +32,7 @@ export class RequestLimiter {
    */
   admit({ route, client }: ProxyRequest, { rates, runningMax, exempt = [] }: RequestLimits): boolean | (() => void) {
     if (isInCidrs(exempt, client.address)) return true;
-    const key = `${route.owner} ${networkOfClient(client.address)}`;
+    const key = `${route.owner} ${clientSubnetOf(client.address)}`;
     if (rates.length > 0 && !this.#take(key, rates)) return false;
     if (runningMax === undefined) return true;
     return this.#running.take(key, runningMax) && (() => this.#running.giveBack(key));

@@ -1,9 +1,9 @@
 /** Applies a route's response filters, to backend responses and local replies alike. */
-import type { GzipEncoder, Header, InterimHead, ResponseHead, ServerStream } from "#lib/http/index.ts";
-import type { ResponseReplacements, NginxTemplate, ValueMatch } from "../../api/routing/index.ts";
+import type { GzipEncoder, Header, InterimResponseHead, ResponseHead, ServerStream } from "#lib/http/index.ts";
+import type { ResponseRewrites, NginxTemplate, ValueMatch } from "../../api/routing/index.ts";
 import { expandRequestTemplate, headerOf, type ProxyRequest } from "../request/request.ts";
 import { corsHeaders } from "./cors.ts";
-import { changeHeaders } from "./filters.ts";
+import { applyHeaderChanges } from "./filters.ts";
 
 export interface ResponseFilters {
   readonly hsts: string | undefined;
@@ -41,8 +41,8 @@ export class FilteredStream implements ServerStream {
         ...headers.filter(([name]) => !name.startsWith("access-control-")),
         ...corsHeaders(cors, request.head),
       ];
-    if (extraHeaders) headers = changeHeaders(headers, { set: extraHeaders });
-    if (hsts) headers = changeHeaders(headers, { set: [{ name: "strict-transport-security", value: hsts }] });
+    if (extraHeaders) headers = applyHeaderChanges(headers, { set: extraHeaders });
+    if (hsts) headers = applyHeaderChanges(headers, { set: [{ name: "strict-transport-security", value: hsts }] });
     if (head.status < 400 || access?.forwardAuth?.alwaysSetsCookies) headers = [...headers, ...this.cookies];
     if (createEncoder && isCompressible(head)) {
       headers = [...headers, ["vary", "Accept-Encoding"]];
@@ -63,7 +63,7 @@ export class FilteredStream implements ServerStream {
     this.#stream.end(trailers);
   }
 
-  inform(head: InterimHead): void {
+  inform(head: InterimResponseHead): void {
     this.#stream.inform(head);
   }
 
@@ -78,7 +78,7 @@ export class FilteredStream implements ServerStream {
 
 function replace(
   header: Header,
-  { location, cookieDomain, cookiePath }: ResponseReplacements,
+  { location, cookieDomain, cookiePath }: ResponseRewrites,
   request: ProxyRequest,
 ): Header {
   const [name, value] = header;

@@ -15,7 +15,7 @@ type Classes = Pick<Informer<IngressClass>, "get" | "subscribe">;
 export const isChallengePath = (path: string): boolean => path.startsWith(challengePath);
 
 /** Answers HTTP-01 (RFC 8555 §8.3). Returns undefined for other paths, or if the cluster has no ACME account. */
-export function answerChallenge(path: string, classes: Classes): LocalReply | undefined {
+export function respondToAcmeChallenge(path: string, classes: Classes): LocalReply | undefined {
   if (!isChallengePath(path)) return undefined;
   const token = path.slice(challengePath.length);
   const proof = /^[\w-]+$/.test(token) ? keyAuthorization(token, classes) : undefined;
@@ -30,7 +30,7 @@ export interface TlsChallengeOptions<Context> {
 }
 
 /** Answers TLS-ALPN-01. Returns a function that finds the certificate for a host while it is being validated. */
-export function followTlsChallenge<Context>(
+export function watchTlsAlpnChallenge<Context>(
   options: TlsChallengeOptions<Context>,
 ): (host: string) => Context | undefined {
   const { log, classes, certify } = options;

@@ -7,7 +7,7 @@ import {
   wildcardOf,
 } from "../../api/routing/index.ts";
 
-export const referenceOfCertificate = ({ namespace, secret: name }: RouteCertificate): DataReference => ({
+export const certificateReferenceOf = ({ namespace, secret: name }: RouteCertificate): DataReference => ({
   kind: "Secret",
   namespace,
   name,
@@ -41,6 +41,6 @@ export class CertificateTable {
       ...wildcards.flatMap((name, depth) => at(name, ({ isOfGateway = false }) => depth === 0 || isOfGateway)),
       ...at(""),
     ];
-    return all.filter(({ ownerNamespace }) => this.#owners.mayServe(host, ownerNamespace)).map(referenceOfCertificate);
+    return all.filter(({ ownerNamespace }) => this.#owners.mayServe(host, ownerNamespace)).map(certificateReferenceOf);
   }
 }

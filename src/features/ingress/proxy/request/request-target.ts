@@ -6,7 +6,7 @@
 /**
  * Removes the port and a trailing dot: `a.example.com.:8080` becomes `a.example.com`, and `[::1]:80` becomes `[::1]`.
  */
-export function hostOfAuthority(authority: string): string {
+export function hostFromAuthority(authority: string): string {
   const end = authority.indexOf(":", authority.lastIndexOf("]") + 1);
   const host = end < 0 ? authority : authority.slice(0, end);
   return host.endsWith(".") ? host.slice(0, -1) : host;

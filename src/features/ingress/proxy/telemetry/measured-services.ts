@@ -6,7 +6,7 @@ import type { RequestRecord } from "./recorded-stream.ts";
 
 type NewPods = NonNullable<ServiceTrafficSpec["canary"]>;
 
-export class MeasuredServices {
+export class ServiceTrafficMeter {
   readonly traffic: Informer<ServiceTraffic>;
   readonly #reporter: TrafficReporter;
   readonly #addresses = new WeakMap<NewPods, ReadonlySet<string>>();

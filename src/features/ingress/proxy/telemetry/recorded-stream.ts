@@ -1,6 +1,13 @@
 /** Records what happens to a request, for metrics and the access log. */
 import type { Clock } from "#lib/base/index.ts";
-import type { BodyEvents, Header, InterimHead, RequestHead, ResponseHead, ServerStream } from "#lib/http/index.ts";
+import type {
+  BodyEvents,
+  Header,
+  InterimResponseHead,
+  RequestHead,
+  ResponseHead,
+  ServerStream,
+} from "#lib/http/index.ts";
 import type { Backend } from "#node/proxy/index.ts";
 
 export interface RequestRecord {
@@ -70,7 +77,7 @@ export class RecordedStream implements ServerStream, BodyEvents, RequestRecord {
     this.#stream.respond(head);
   }
 
-  inform(head: InterimHead): void {
+  inform(head: InterimResponseHead): void {
     this.#stream.inform(head);
   }
 

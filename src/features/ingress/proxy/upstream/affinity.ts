@@ -6,7 +6,11 @@ import { cookieOf, headerOf, type ProxyRequest } from "../request/request.ts";
 import { mixedFnv1a } from "./load-balancer.ts";
 
 /** `random` returns a number from 0 to 1. Throws MatchBudgetError. */
-export function wantsCanary({ header, cookie, fraction }: Canary, head: RequestHead, random: () => number): boolean {
+export function shouldRouteToCanary(
+  { header, cookie, fraction }: Canary,
+  head: RequestHead,
+  random: () => number,
+): boolean {
   const wishOf = (value: string | undefined) => (value === "always" ? true : value === "never" ? false : undefined);
   const value = header && headerOf(head.headers, header.name);
   if (header && value !== undefined) {
@@ -24,7 +28,7 @@ export function wantsCanary({ header, cookie, fraction }: Canary, head: RequestH
 const cookieValueOf = ({ address, port }: Backend): string =>
   [`${address}:${port}`, `${port}:${address}`].map((text) => mixedFnv1a(text).toString(16).padStart(8, "0")).join("");
 
-export function endpointOfCookie(
+export function endpointFromAffinityCookie(
   endpoints: readonly Backend[],
   { name }: CookieAffinity,
   head: RequestHead,

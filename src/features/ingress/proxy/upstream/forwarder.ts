@@ -5,16 +5,16 @@ import type { BodyEvents, BodyWriter, RequestHead, UpstreamServer, ServerStream 
 import type { Backend } from "#node/proxy/index.ts";
 import type { Mirror, RouteBackend, WeightedBackend } from "../../api/routing/index.ts";
 import { ProxyExchange, RetryBudget, type Upstream } from "../exchange.ts";
-import { changeHeaders, chooseBackend, rewriteRequest } from "../filters/filters.ts";
+import { applyHeaderChanges, chooseBackend, rewriteRequest } from "../filters/filters.ts";
 import type { ReferencedData } from "../filters/referenced-data.ts";
 import { errorReply, sendLocalReply } from "../local-replies.ts";
 import { expandRequestTemplate, type ProxyRequest } from "../request/request.ts";
-import type { MeasuredServices } from "../telemetry/measured-services.ts";
+import type { ServiceTrafficMeter } from "../telemetry/measured-services.ts";
 import type { RecentFailures } from "../telemetry/recent-failures.ts";
 import type { RecordedStream } from "../telemetry/recorded-stream.ts";
-import { affinityCookieFor, endpointOfCookie, wantsCanary } from "./affinity.ts";
+import { affinityCookieFor, endpointFromAffinityCookie, shouldRouteToCanary } from "./affinity.ts";
 import { type EndpointSources, ServiceEndpoints } from "./endpoints.ts";
-import { HeldRequests } from "./held-requests.ts";
+import { ProxyRequestQueue } from "./held-requests.ts";
 import { chooseEndpoint, chooseEndpointByHash, hashToFraction } from "./load-balancer.ts";
 import { startMirrorRequest, teeToMirrors } from "./mirror.ts";
 import { UpstreamHosts } from "./upstream-hosts.ts";
@@ -23,7 +23,7 @@ export interface ForwarderOptions extends EndpointSources {
   readonly world: World;
   readonly upstream: Upstream;
   /** If absent, ServiceTraffic is ignored: requests are not counted or held, and canary pods get no fixed share. */
-  readonly measured?: MeasuredServices | undefined;
+  readonly measured?: ServiceTrafficMeter | undefined;
   readonly data: ReferencedData;
   readonly failures: RecentFailures;
 }
@@ -48,7 +48,7 @@ export class Forwarder {
   readonly #options: ForwarderOptions;
   readonly #endpoints: ServiceEndpoints;
   readonly #hosts: UpstreamHosts;
-  readonly #held: HeldRequests;
+  readonly #held: ProxyRequestQueue;
   readonly #retryBudget = new RetryBudget();
   readonly #copies = { running: 0 };
   /** The exchanges with endpoints on other nodes. */
@@ -60,7 +60,7 @@ export class Forwarder {
     this.#options = options;
     this.#endpoints = new ServiceEndpoints(options);
     this.#hosts = new UpstreamHosts(options.world.clock);
-    this.#held = new HeldRequests(options.world.clock);
+    this.#held = new ProxyRequestQueue(options.world.clock);
   }
 
   start(): void {
@@ -120,10 +120,13 @@ export class Forwarder {
     const { affinity } = filters ?? {};
     const bound =
       affinity &&
-      [...backends, canary.backend].find((each) => endpointOfCookie(this.#endpoints.of(each).all, affinity, head));
+      [...backends, canary.backend].find((each) =>
+        endpointFromAffinityCookie(this.#endpoints.of(each).all, affinity, head),
+      );
     const isServable = this.#endpoints.of(canary.backend).all.length > 0;
     return (
-      bound ?? (isServable && wantsCanary(canary, head, random) ? canary.backend : chooseBackend(backends, random))
+      bound ??
+      (isServable && shouldRouteToCanary(canary, head, random) ? canary.backend : chooseBackend(backends, random))
     );
   }
 
@@ -139,10 +142,10 @@ export class Forwarder {
     if (server === undefined)
       return sendLocalReply(stream, errorReply(request.head, 503, "The route's TLS settings are invalid."));
     const common = filters.requestHeaders
-      ? { ...rewritten, headers: changeHeaders(rewritten.headers, filters.requestHeaders) }
+      ? { ...rewritten, headers: applyHeaderChanges(rewritten.headers, filters.requestHeaders) }
       : rewritten;
     const head = backend.requestHeaders
-      ? { ...common, headers: changeHeaders(common.headers, backend.requestHeaders) }
+      ? { ...common, headers: applyHeaderChanges(common.headers, backend.requestHeaders) }
       : common;
     const subject = (): string => `The Service ${backend.namespace}/${backend.service} of the ${owner}`;
     const exchange = new ProxyExchange(head, stream, {
@@ -174,7 +177,10 @@ export class Forwarder {
         }),
       filterResponseHeaders: (headers) => {
         if (!failures.isEmpty) failures.end(subject());
-        const changed = changeHeaders(changeHeaders(headers, backend.responseHeaders), filters.responseHeaders);
+        const changed = applyHeaderChanges(
+          applyHeaderChanges(headers, backend.responseHeaders),
+          filters.responseHeaders,
+        );
         return affinity
           ? [...changed, ...affinityCookieFor(record.endpoint!, affinity, request, world.clock.now())]
           : changed;
@@ -225,7 +231,7 @@ export class Forwarder {
     const { affinity, hashKey } = request.route.filters ?? {};
     const others = refused.length === 0 ? all : all.filter((each) => !refused.includes(each));
     const usable = this.#hosts.preferHealthy(others);
-    const bound = affinity && endpointOfCookie(usable, affinity, request.head);
+    const bound = affinity && endpointFromAffinityCookie(usable, affinity, request.head);
     if (bound) return bound;
     const key = hashKey ? expandRequestTemplate(hashKey, request) : hasAffinity ? request.client.address : undefined;
     const draw = (): number => (key === undefined ? world.random.float() : hashToFraction(key));

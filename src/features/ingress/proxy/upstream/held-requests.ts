@@ -3,7 +3,7 @@ import type { Clock } from "#lib/base/index.ts";
 import type { BodyEvents } from "#lib/http/index.ts";
 import { WaitingRequest } from "./waiting-request.ts";
 
-export interface HeldRequest {
+export interface QueuedProxyRequest {
   /** `namespace/name`. */
   readonly service: string;
   /** Returns false while the request must wait. */
@@ -17,10 +17,10 @@ const waitMsMax = 120_000;
 const requestsOfServiceMax = 2_000;
 const requestsMax = 10_000;
 
-export class HeldRequests {
+export class ProxyRequestQueue {
   readonly #clock: Clock;
   /** The waiting requests of each Service, each with the function that releases it. */
-  readonly #waiting = new Map<string, Map<HeldRequest, () => void>>();
+  readonly #waiting = new Map<string, Map<QueuedProxyRequest, () => void>>();
   #count = 0;
 
   constructor(clock: Clock) {
@@ -28,8 +28,8 @@ export class HeldRequests {
   }
 
   /** Returns undefined if too many requests are already waiting. */
-  hold(request: HeldRequest): BodyEvents | undefined {
-    const waiting = this.#waiting.get(request.service) ?? new Map<HeldRequest, () => void>();
+  hold(request: QueuedProxyRequest): BodyEvents | undefined {
+    const waiting = this.#waiting.get(request.service) ?? new Map<QueuedProxyRequest, () => void>();
     if (this.#count >= requestsMax || waiting.size >= requestsOfServiceMax) return undefined;
     const events = new WaitingRequest();
     const end = (): void => {

@@ -3,7 +3,7 @@ import { dirname } from "node:path/posix";
 import type { Logger } from "#lib/base/index.ts";
 import { podsDirectoryOf } from "../../base.ts";
 import { VolumeRecords } from "../../storage/csi/volume-records.ts";
-import { removeViews } from "../../volumes/volume-views.ts";
+import { removeVolumeViews } from "../../volumes/volume-views.ts";
 import { createLinuxHost } from "../linux-host.ts";
 
 /** Does not call the drivers, whose containers have already stopped. Volume data is kept. */
@@ -23,5 +23,5 @@ export async function destroyDriverMounts(of: {
     await records.remove(record);
   }
   const directories = { host, directory: of.kubeletDirectory, driverDirectory: of.root };
-  for (const uid of await host.list(podsDirectoryOf(of.kubeletDirectory))) await removeViews(directories, uid);
+  for (const uid of await host.list(podsDirectoryOf(of.kubeletDirectory))) await removeVolumeViews(directories, uid);
 }

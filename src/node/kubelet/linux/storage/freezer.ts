@@ -10,7 +10,7 @@ import { join } from "node:path/posix";
 import { trySystemCall } from "#lib/linux/io.ts";
 import { InconsistentCopyError } from "../../storage/storage-host.ts";
 
-export interface Freeze {
+export interface PodFreeze {
   /** Throws InconsistentCopyError once the freeze has timed out. */
   readonly checkTime: () => void;
   isFrozen(): boolean;
@@ -74,7 +74,7 @@ export async function freezePods(
   podUids: readonly string[],
   freezeMsMax: number,
   onFreeze: (isFrozen: boolean) => void,
-): Promise<Freeze | undefined> {
+): Promise<PodFreeze | undefined> {
   const freezer = freezerOfMachine();
   const groups = groupsOfPods(freezer, podUids).filter(hasProcesses);
   if (groups.length === 0) return undefined;

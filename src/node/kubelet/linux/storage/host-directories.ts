@@ -10,7 +10,7 @@ import { type DiskReserve, errorMessage, isWithin } from "#lib/base/index.ts";
 import { renameDurablySync, syncDirectorySync } from "#lib/base/io.ts";
 import { O } from "#lib/linux/index.ts";
 import { mountPointsBelow, removeTreeSync, syncFileSystem } from "#lib/linux/io.ts";
-import { holdsNoData, restoreStagingName, savedFileName } from "../../storage/host-path-layout.ts";
+import { isEffectivelyEmptyDirectory, restoreStagingName, savedFileName } from "../../storage/host-path-layout.ts";
 import type {
   HostPathRestoreRequest,
   HostPathRestoreResult,
@@ -20,7 +20,7 @@ import type {
 import { isHostDevice } from "./devices.ts";
 import { withDirectoryFd } from "./directory-calls.ts";
 import { createDiskSpaceCheck } from "./local-disk.ts";
-import { pinPath, pinOrCreate, tracePath } from "./symlinks.ts";
+import { pinPath, pinOrCreatePath, tracePath } from "./symlinks.ts";
 import { readXattrs, writeXattrs } from "./tree/attributes.ts";
 
 /** Name that the unpacked directory gets once it is complete and checked. */
@@ -75,7 +75,7 @@ export async function beginHostPathRestore(
   if (fs.existsSync(dirname(stage))) removeStage(stage);
   createDiskSpaceCheck(stage, reserves, `the disk of ${path} has too little free space`)(sizeBytes);
   for (const directory of [stage, join(stage, inner)]) {
-    using parent = pinOrCreate(dirname(directory));
+    using parent = pinOrCreatePath(dirname(directory));
     // Keep other users of the host away from the files until they are checked.
     fs.mkdirSync(join(parent.path, basename(directory)), { mode: 0o700 });
   }
@@ -139,7 +139,10 @@ const isMountPoint = async (path: string): Promise<boolean> => (await mountPoint
 function isVacant(path: string): boolean {
   const info = fs.statSync(path, { throwIfNoEntry: false });
   if (info === undefined) return true;
-  return info.isDirectory() && holdsNoData(fs.readdirSync(path).filter((name) => name !== restoreStagingName));
+  return (
+    info.isDirectory() &&
+    isEffectivelyEmptyDirectory(fs.readdirSync(path).filter((name) => name !== restoreStagingName))
+  );
 }
 
 /** Moves the staged entries up into `realPath`. Safe to repeat after a crash. */
@@ -149,7 +152,8 @@ function moveUp(realPath: string): void {
   using complete = pinPath(join(stage, completeName));
   const { uid, gid, mode } = fs.statSync(complete.path);
   for (const name of fs.readdirSync(complete.path, { encoding: "buffer" })) {
-    if (!holdsNoData([name.toString()])) fs.renameSync(below(complete.path, name), below(target.path, name));
+    if (!isEffectivelyEmptyDirectory([name.toString()]))
+      fs.renameSync(below(complete.path, name), below(target.path, name));
   }
   fs.chownSync(target.path, uid, gid);
   fs.chmodSync(target.path, mode & 0o7777);

@@ -6,10 +6,10 @@ import { until } from "#test/support/eventually.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
 import { directoryFingerprintOf, mountIdleVolumes } from "./idle-volumes.ts";
-import { timestampsMmapWrites } from "./tree/source-tree.ts";
+import { mmapWritesUpdateMtime } from "./tree/source-tree.ts";
 
 const root = testDirectory();
-const inexactTimes = timestampsMmapWrites(root)
+const inexactTimes = mmapWritesUpdateMtime(root)
   ? undefined
   : "the temporary directory is not on ext4, xfs, btrfs or f2fs";
 

@@ -9,8 +9,8 @@ import { bindWithAttributes, syncFileSystem, SystemCallError } from "#lib/linux/
 import type { IdleVolumeMounts } from "../../storage/storage-host.ts";
 import { isSubvolume } from "./btrfs.ts";
 import { withDirectoryFd } from "./directory-calls.ts";
-import { pinSources } from "./symlinks.ts";
-import { timestampsMmapWrites, SourceTree } from "./tree/source-tree.ts";
+import { pinMountSources } from "./symlinks.ts";
+import { mmapWritesUpdateMtime, SourceTree } from "./tree/source-tree.ts";
 
 /**
  * Without NOSYMFOLLOW, a container could redirect the reader out of the volume by replacing a directory with a symlink.
@@ -24,10 +24,10 @@ const viewAttributes = {
 export function mountIdleVolumes({ directories: wanted, changedBeforeMs }: IdleVolumeMounts): string | undefined {
   if (!wanted.every(({ from }) => existsSync(from))) return undefined;
   using stack = new DisposableStack();
-  const directories = pinSources(wanted, stack);
+  const directories = pinMountSources(wanted, stack);
   const sources = directories.map(({ from }) => from);
   // Subvolumes are snapshotted instead, because a snapshot costs nothing and is unaffected by later writes.
-  if (!sources.every((from) => timestampsMmapWrites(from) && !isSubvolume(from))) return undefined;
+  if (!sources.every((from) => mmapWritesUpdateMtime(from) && !isSubvolume(from))) return undefined;
   // A write through mmap updates the timestamp only if the page was clean, so write back all pages first.
   for (const from of sources) withDirectoryFd(from, syncFileSystem);
   const fingerprint = directoryFingerprintOf(sources, changedBeforeMs);

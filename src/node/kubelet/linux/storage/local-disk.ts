@@ -22,7 +22,7 @@ import {
 import { dirname } from "node:path/posix";
 import * as btrfs from "./btrfs.ts";
 import * as projects from "./project-quotas.ts";
-import { type DiskReserve, joinHostPort, streamOf } from "#lib/base/index.ts";
+import { type DiskReserve, joinHostPort, streamFromChunks } from "#lib/base/index.ts";
 import { findDiskShortage, makeDirectorySync, removeDurablySync, renameDurablySync } from "#lib/base/io.ts";
 import { mountPointsBelowSync, throwIfMounted, removeTreeSync, syncFileSystem } from "#lib/linux/io.ts";
 import { savedFileName } from "../../storage/host-path-layout.ts";
@@ -38,7 +38,7 @@ import type {
 import { removeHostDevices } from "./devices.ts";
 import { withDirectoryFd } from "./directory-calls.ts";
 import { freezePods, thawPods } from "./freezer.ts";
-import { pinSources } from "./symlinks.ts";
+import { pinMountSources } from "./symlinks.ts";
 import { syncFileContent } from "./tree/content.ts";
 
 export function prepareLocalVolume(
@@ -70,7 +70,7 @@ export async function copyLocalVolumes(
     prepareLocalVolume(to, { sizeBytes, mayCreate: true });
   }
   using sources = new DisposableStack();
-  const present = pinSources(found, sources);
+  const present = pinMountSources(found, sources);
   using partials = new DisposableStack();
   for (const { to } of present) discardPartial(partials.adopt(to, discardPartial));
   if (present[0]?.isFile) await copyFile(present[0], writers, reserves, onFreeze);
@@ -235,7 +235,7 @@ export async function receiveLocalVolume(
       timeout: false,
       tls: { ...tls, serverName: from.nodeName },
     } as BunFetchRequestInit);
-    if (response.status === 200 && response.body) return streamOf(refreshing(response.body));
+    if (response.status === 200 && response.body) return streamFromChunks(refreshing(response.body));
     throw new Error(`node ${from.nodeName} responded with status ${response.status}`);
   };
   const onData = createDiskSpaceCheck(partial, reserves, "the new node's disk has too little free space");
@@ -269,7 +269,7 @@ export function removeLocalVolume(path: string): void {
   removeDurablySync(siblingPath(path, "label"));
 }
 
-export function removeLeftovers(paths: readonly string[], podUids: readonly string[]): void {
+export function removeStaleVolumeDirectories(paths: readonly string[], podUids: readonly string[]): void {
   thawPods(podUids);
   for (const path of paths) {
     if (/\.(partial|removed)$/.test(path)) remove(path);

@@ -4,7 +4,7 @@
  */
 import { writeSync } from "node:fs";
 import { errorMessage } from "#lib/base/index.ts";
-import { processControl, setOutOfMemoryScore, unmountTree } from "#lib/linux/io.ts";
+import { processControl, setOomScoreAdj, unmountTree } from "#lib/linux/io.ts";
 import { PR, signals } from "#lib/linux/index.ts";
 import { InconsistentCopyError } from "../../storage/storage-host.ts";
 import { findBrokenMounts } from "./broken-mounts.ts";
@@ -21,17 +21,17 @@ import {
   commitVolumeRestore,
   prepareLocalVolume,
   receiveLocalVolume,
-  removeLeftovers,
+  removeStaleVolumeDirectories,
   removeLocalVolume,
 } from "./local-disk.ts";
 import { mountNfs } from "./mount-nfs.ts";
 import { pathOperations } from "./path-operations.ts";
 import { directoryFingerprintOf, mountIdleVolumes } from "./idle-volumes.ts";
-import { bindResolved } from "./symlinks.ts";
+import { bindMountResolvedPath } from "./symlinks.ts";
 
 export const storageOperations = {
   ...pathOperations,
-  bind: bindResolved,
+  bind: bindMountResolvedPath,
   mountNfs,
   mountDisk,
   growDisk,
@@ -49,7 +49,7 @@ export const storageOperations = {
   commitHostPathRestore,
   discardHostPathRestore,
   removeLocal: removeLocalVolume,
-  removeLeftovers,
+  removeLeftovers: removeStaleVolumeDirectories,
 };
 
 export type StorageOperations = typeof storageOperations;
@@ -74,7 +74,7 @@ export async function runStorageOperation([name = "", path = ""]: readonly strin
   processControl(PR.SET_PDEATHSIG, signals.SIGKILL);
   // These operations decode another node's messages, which can expand in memory. If this process kept the agent's OOM
   // score, the kernel would kill pods instead of this process.
-  if (name === "receiveLocal" || name === "sendLocal") setOutOfMemoryScore(1000);
+  if (name === "receiveLocal" || name === "sendLocal") setOomScoreAdj(1000);
   if (name === "sendLocal") return sendLocal(path);
   const report = (line: StorageOperationReport): void => void writeSync(1, `${JSON.stringify(line)}\n`);
   try {

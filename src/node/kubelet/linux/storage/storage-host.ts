@@ -1,7 +1,7 @@
 /** The Linux implementation of StorageHost. Every call that can block on a file system runs in a child process. */
 import { mkdir, readdir, rmdir, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path/posix";
-import { type DiskReserve, isWithin, KeyedLock, linesOf, streamOf } from "#lib/base/index.ts";
+import { type DiskReserve, isWithin, KeyedLock, linesOf, streamFromChunks } from "#lib/base/index.ts";
 import type { MountEntry } from "#lib/linux/index.ts";
 import { locatePaths, mountPointsBelow, pathsOnRemoteFileSystems, makeMountShared } from "#lib/linux/io.ts";
 import type { KubeletHost } from "../../host.ts";
@@ -14,7 +14,7 @@ import {
 import { findMountSource } from "./identities.ts";
 import type { StorageOperations, StorageOperationReport } from "./operations.ts";
 import { pathOperations, type PathOperations } from "./path-operations.ts";
-import { bindResolved } from "./symlinks.ts";
+import { bindMountResolvedPath } from "./symlinks.ts";
 
 interface Limits {
   readonly timeoutMs?: number;
@@ -102,7 +102,7 @@ export function createStorageHost(
       await mkdir(target, { recursive: true, mode: 0o750 });
       try {
         if (isRemote) await run("bind", [source, target], { timeoutMs: answerTimeoutMs });
-        else bindResolved(source, target);
+        else bindMountResolvedPath(source, target);
       } catch (error) {
         await rmdir(target).catch(unless("EBUSY", "ENOTEMPTY"));
         throw error;
@@ -130,7 +130,7 @@ export function createStorageHost(
       run("fingerprintOf", [directories, changedBeforeMs], { signal }),
     receiveLocal: (receipt, signal) => run("receiveLocal", [receipt, diskReserves()], { signal }),
     sendLocal(path, request, signal) {
-      if (agentCommand === undefined) return streamOf(sendHere(path, request));
+      if (agentCommand === undefined) return streamFromChunks(sendHere(path, request));
       const command = [...agentCommand, "storage-operation", "sendLocal", path];
       return Bun.spawn(command, { stdin: request, stderr: "ignore", env: {}, signal, killSignal: "SIGKILL" }).stdout;
     },

@@ -2,7 +2,7 @@
 import { closeSync, lstatSync, mkdirSync, readlinkSync, type Stats } from "node:fs";
 import { basename, dirname, join } from "node:path/posix";
 import { syncDirectorySync } from "#lib/base/io.ts";
-import { bindPrivately, openWithoutSymlinks } from "#lib/linux/io.ts";
+import { bindMountPrivate, openWithoutSymlinks } from "#lib/linux/io.ts";
 import type { LocalCopyPaths, PathTrace, ResolvedPath, Symlink } from "../../storage/storage-host.ts";
 
 /** As in the kernel; see path_resolution(7). */
@@ -55,13 +55,13 @@ export function pinPath(realPath: string): PinnedPath {
   return { path: `/proc/self/fd/${fd}`, [Symbol.dispose]: () => closeSync(fd) };
 }
 
-export const pinIfResolved = ({ path, isResolved }: ResolvedPath): PinnedPath =>
+export const pinPathIfResolved = ({ path, isResolved }: ResolvedPath): PinnedPath =>
   isResolved ? pinPath(path) : { path, [Symbol.dispose]() {} };
 
 /** Like `pinPath`, but first creates the missing directories, durably. */
-export function pinOrCreate(realPath: string): PinnedPath {
+export function pinOrCreatePath(realPath: string): PinnedPath {
   if (statIfPresent(realPath) === undefined) {
-    using parent = pinOrCreate(dirname(realPath));
+    using parent = pinOrCreatePath(dirname(realPath));
     mkdirSync(join(parent.path, basename(realPath)), { recursive: true, mode: 0o755 });
     syncDirectorySync(parent.path);
   }
@@ -69,13 +69,13 @@ export function pinOrCreate(realPath: string): PinnedPath {
 }
 
 /** Pins the sources of a copy until `stack` is disposed. */
-export const pinSources = <T extends Pick<LocalCopyPaths, "from" | "isResolved">>(
+export const pinMountSources = <T extends Pick<LocalCopyPaths, "from" | "isResolved">>(
   directories: readonly T[],
   stack: DisposableStack,
 ): readonly T[] =>
   directories.map((each) => (each.isResolved ? { ...each, from: stack.use(pinPath(each.from)).path } : each));
 
-export function bindResolved(source: ResolvedPath, target: string): void {
-  using pinned = pinIfResolved(source);
-  bindPrivately(pinned.path, target);
+export function bindMountResolvedPath(source: ResolvedPath, target: string): void {
+  using pinned = pinPathIfResolved(source);
+  bindMountPrivate(pinned.path, target);
 }

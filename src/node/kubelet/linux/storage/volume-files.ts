@@ -7,7 +7,7 @@
 import { constants } from "node:fs";
 import { chmod, chown, lstat, mkdir, open, readdir, readlink, realpath, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path/posix";
-import { pinIfResolved, pinOrCreate } from "./symlinks.ts";
+import { pinPathIfResolved, pinOrCreatePath } from "./symlinks.ts";
 
 const directoryOnly = constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW;
 /** O_PATH references a file of any type, including a symlink, without opening it. */
@@ -34,7 +34,7 @@ export async function setVolumeOwnership(
   policy?: string,
   isResolved = false,
 ): Promise<void> {
-  using root = pinIfResolved({ path, isResolved });
+  using root = pinPathIfResolved({ path, isResolved });
   const top = policy === "OnRootMismatch" ? await stat(root.path) : undefined;
   if (top?.gid === gid && (top.mode & groupMode) === groupMode) return;
   // The volume path itself may be a symlink, but no symlink inside it is followed.
@@ -120,9 +120,9 @@ async function makeBelow(parent: string, name: string): Promise<void> {
 export async function prepareHostPath(path: string, type: string, isResolved = false): Promise<void> {
   const info = await stat(path).catch(undefinedIfMissing);
   const makeDirectory = async () =>
-    isResolved ? pinOrCreate(path)[Symbol.dispose]() : mkdir(path, { recursive: true, mode: 0o755 });
+    isResolved ? pinOrCreatePath(path)[Symbol.dispose]() : mkdir(path, { recursive: true, mode: 0o755 });
   const makeFile = async () => {
-    using parent = pinIfResolved({ path: dirname(path), isResolved });
+    using parent = pinPathIfResolved({ path: dirname(path), isResolved });
     const flags = constants.O_CREAT | constants.O_NONBLOCK | (isResolved ? constants.O_NOFOLLOW : 0);
     await (await open(join(parent.path, basename(path)), flags, 0o644)).close();
   };

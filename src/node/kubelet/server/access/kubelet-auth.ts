@@ -2,7 +2,7 @@
  * Authenticates and authorizes requests to the kubelet's ports. API servers are always allowed, without an access
  * review.
  */
-import { certificateExtra, certificateKeyExtra, credentialIdExtra, keepsIdentity } from "#api/kubun/index.ts";
+import { certificateExtra, certificateKeyExtra, credentialIdExtra, isIdentityPreserved } from "#api/kubun/index.ts";
 import { type CredentialState, lookupTable, OpenStreams, type World } from "#lib/base/index.ts";
 import type { OpenExchange } from "#lib/http/index.ts";
 import type { CertificateIdentity } from "#lib/pki/index.ts";
@@ -123,7 +123,7 @@ export function createKubeletAuth(
   async function stateOfToken(token: string, user: User): Promise<CredentialState> {
     const owner = await reviews.ownerOf(token);
     if (typeof owner !== "object") return owner;
-    return keepsIdentity(user, owner) ? "valid" : "revoked";
+    return isIdentityPreserved(user, owner) ? "valid" : "revoked";
   }
 
   async function userOf(request: Request, peer: TlsPeerIdentity): Promise<User> {

@@ -2,13 +2,13 @@
  * Tracks this node's CSI drivers, and publishes them in the Node's labels and annotation and in the CSINode. The
  * scheduler and CSI sidecars read node IDs, limits and topology from those two objects.
  */
-import { type Client, ifFound, isOffline, resourceReferences } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound, isOffline, resourceReferences } from "#api/client/index.ts";
 import { semanticallyEqual } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { CSINode, CSINodeDriver } from "#api/types/storage.v1.ts";
 import { type Cancel, getKey, KeyedLock, type World } from "#lib/base/index.ts";
 import type { PluginCall } from "../../plugins/plugin-call.ts";
-import { pluginAbsenceMs, type PluginRegistry, type Plugins } from "../../plugins/plugin-registry.ts";
+import { missingPluginGraceMs, type PluginRegistry, type Plugins } from "../../plugins/plugin-registry.ts";
 import type { PluginInfo } from "../../plugins/registration-api.ts";
 import { type NodeInfo, nodeService } from "./node-api.ts";
 
@@ -66,7 +66,7 @@ export class CsiDrivers {
 
   start(): void {
     // Drivers may have been removed while the kubelet was down.
-    this.#after("", pluginAbsenceMs, async () => {
+    this.#after("", missingPluginGraceMs, async () => {
       for (const { name } of (await this.#read())?.spec.drivers ?? []) await this.#withdraw(name);
     });
   }
@@ -90,7 +90,7 @@ export class CsiDrivers {
   /** A driver with `nodeAllocatableUpdatePeriodSeconds` is polled for its limit (KEP-4876). */
   async #announce(name: string, info: NodeInfo): Promise<void> {
     const { client, call } = this.#options;
-    const object = await ifFound(client.get(csiDrivers, { name }));
+    const object = await undefinedIfNotFound(client.get(csiDrivers, { name }));
     const periodSeconds = object?.spec.nodeAllocatableUpdatePeriodSeconds;
     await this.#writes.run("", () => this.#write(name, info));
     this.#after(name, periodSeconds ? Number(periodSeconds) * 1000 : renewalMs, async () => {
@@ -136,7 +136,7 @@ export class CsiDrivers {
   }
 
   #read(): Promise<CSINode | undefined> {
-    return ifFound(this.#options.client.get(csiNodes, { name: this.#options.nodeName }));
+    return undefinedIfNotFound(this.#options.client.get(csiNodes, { name: this.#options.nodeName }));
   }
 
   /** Replaces the driver's timer. `act` is retried until it succeeds. */

@@ -16,7 +16,7 @@
  */
 import { dirname } from "node:path/posix";
 import {
-  attachmentName,
+  volumeAttachmentName,
   csiDigest,
   isDetaching,
   isReason,
@@ -24,7 +24,7 @@ import {
   storageBytes,
   uniqueVolumeName,
 } from "#api/index.ts";
-import { type Client, clientForPod, ifFound, resourceReferences } from "#api/client/index.ts";
+import { type Client, clientForPod, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import type { CSIDriver } from "#api/types/storage.v1.ts";
@@ -221,7 +221,7 @@ export class CsiVolumes implements VolumePlugin {
       driverName: plan.driver,
       volumeHandle: plan.volumeHandle,
       nodeName,
-      attachmentID: plan.needsAttachment ? await attachmentName(plan, nodeName) : "",
+      attachmentID: plan.needsAttachment ? await volumeAttachmentName(plan, nodeName) : "",
       volumeLifecycleMode: persistent ? "Persistent" : "Ephemeral",
     });
     if (plan.needsAttachment || known?.attachmentID) onInUseChanged();
@@ -229,7 +229,9 @@ export class CsiVolumes implements VolumePlugin {
   }
 
   #objectOf(driver: string, podUid: string): Promise<CSIDriver | undefined> {
-    return ifFound(clientForPod(this.#options.client, podUid).get(resourceReferences.csiDrivers, { name: driver }));
+    return undefinedIfNotFound(
+      clientForPod(this.#options.client, podUid).get(resourceReferences.csiDrivers, { name: driver }),
+    );
   }
 
   /**

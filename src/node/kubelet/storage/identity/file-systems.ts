@@ -2,13 +2,13 @@
 import { dirname } from "node:path/posix";
 import * as v from "valibot";
 import { isWithin } from "#lib/base/index.ts";
-import type { KubeletBase } from "../../base.ts";
-import { holdsNoData } from "../host-path-layout.ts";
+import type { KubeletDependencies } from "../../base.ts";
+import { isEffectivelyEmptyDirectory } from "../host-path-layout.ts";
 import type { FileSystemMount, PathFileSystem } from "../storage-host.ts";
-import { acceptCommand, PathError } from "./path-error.ts";
-import { PathRecords } from "./path-records.ts";
+import { formatVolumeAcceptCommand, PathError } from "./path-error.ts";
+import { PathIdentityRecords } from "./path-records.ts";
 
-const recordSchema = v.object({
+const fileSystemRecordSchema = v.object({
   point: v.string(),
   root: v.string(),
   type: v.string(),
@@ -19,17 +19,17 @@ const recordSchema = v.object({
    */
   isEssential: v.boolean(),
 });
-type FileSystemRecord = v.InferOutput<typeof recordSchema>;
+type FileSystemRecord = v.InferOutput<typeof fileSystemRecordSchema>;
 
-type Dependencies = Pick<KubeletBase, "host" | "nodeName" | "directory">;
+type Dependencies = Pick<KubeletDependencies, "host" | "nodeName" | "directory">;
 
 export class FileSystemTracker {
   readonly #of: Dependencies;
-  readonly #records: PathRecords<FileSystemRecord>;
+  readonly #records: PathIdentityRecords<FileSystemRecord>;
 
   constructor(of: Dependencies) {
     this.#of = of;
-    this.#records = new PathRecords(of.host, `${of.directory}/file-systems.json`, recordSchema);
+    this.#records = new PathIdentityRecords(of.host, `${of.directory}/file-systems.json`, fileSystemRecordSchema);
   }
 
   /**
@@ -46,7 +46,7 @@ export class FileSystemTracker {
       await this.#remember(path, found);
       return found;
     }
-    const command = acceptCommand(nodeName, missing.isEssential ? path : missing.point);
+    const command = formatVolumeAcceptCommand(nodeName, missing.isEssential ? path : missing.point);
     const repair = missing.isEssential ? `Put the files back in ${path}` : `Mount ${missing.point}`;
     throw new PathError({
       code: "FileSystemMissing",
@@ -80,7 +80,7 @@ export class FileSystemTracker {
   async #hasData(path: string): Promise<boolean> {
     const { storage } = this.#of.host;
     const file = await storage.fileIdOf(path);
-    return file !== undefined && !(file.isDirectory && holdsNoData(await storage.listHostPath(path)));
+    return file !== undefined && !(file.isDirectory && isEffectivelyEmptyDirectory(await storage.listHostPath(path)));
   }
 }
 

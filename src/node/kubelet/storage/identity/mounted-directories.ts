@@ -8,10 +8,10 @@ import { pathsOverlap } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { isWithin, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
-import type { KubeletBase } from "../../base.ts";
+import type { KubeletDependencies } from "../../base.ts";
 import type { FileId, PathFileSystem } from "../storage-host.ts";
-import { acceptCommand, PathError, type PathProblem } from "./path-error.ts";
-import { PathRecords } from "./path-records.ts";
+import { formatVolumeAcceptCommand, PathError, type PathProblem } from "./path-error.ts";
+import { PathIdentityRecords } from "./path-records.ts";
 
 export interface DirectoryMount {
   readonly containerPath: string;
@@ -30,7 +30,7 @@ export interface LiveMount extends DirectoryMount {
 
 /** Paths in the kubelet's directory are stored relative to it, because that directory can move. */
 const annotation = "kubun.dev/mounted-files";
-const annotationSchema = v.array(
+const mountIdentityAnnotationSchema = v.array(
   v.object({
     containerPath: v.string(),
     path: v.string(),
@@ -40,23 +40,23 @@ const annotationSchema = v.array(
 );
 
 /** A copy that lacks a container's writes. The record applies for as long as the path leads to the copy. */
-const copySchema = v.object({
+const staleDirectoryCopySchema = v.object({
   id: v.string(),
   /** Where the container's directory was found. */
   original: v.optional(v.string()),
   isAccepted: v.boolean(),
 });
-type StaleCopy = v.InferOutput<typeof copySchema>;
+type StaleCopy = v.InferOutput<typeof staleDirectoryCopySchema>;
 
-type Dependencies = Pick<KubeletBase, "host" | "runtime" | "nodeName" | "directory">;
+type Dependencies = Pick<KubeletDependencies, "host" | "runtime" | "nodeName" | "directory">;
 
 export class MountedDirectories {
   readonly #of: Dependencies;
-  readonly #copies: PathRecords<StaleCopy>;
+  readonly #copies: PathIdentityRecords<StaleCopy>;
 
   constructor(of: Dependencies) {
     this.#of = of;
-    this.#copies = new PathRecords(of.host, `${of.directory}/stale-copies.json`, copySchema);
+    this.#copies = new PathIdentityRecords(of.host, `${of.directory}/stale-copies.json`, staleDirectoryCopySchema);
   }
 
   /** Returns the annotations for a container that is about to be created with these mounts. */
@@ -87,7 +87,7 @@ export class MountedDirectories {
           uid: labels["io.kubernetes.pod.uid"],
         },
       };
-      const entries = tryDecodeJson(annotationSchema, annotations[annotation]) ?? [];
+      const entries = tryDecodeJson(mountIdentityAnnotationSchema, annotations[annotation]) ?? [];
       return entries.map((entry) => ({ ...entry, containerId, pod, path: resolve(directory, entry.path) }));
     });
   }
@@ -150,7 +150,7 @@ export class MountedDirectories {
       detail: `${path} was replaced while it was mounted, and lacks what was written to ${original ?? "the original"} since`,
       remedy:
         `Do not delete the original. Run "agent stop" on the node, ${repair}, and start the node again. ` +
-        `To use the files as they are instead, run "${acceptCommand(this.#of.nodeName, path)}".`,
+        `To use the files as they are instead, run "${formatVolumeAcceptCommand(this.#of.nodeName, path)}".`,
     };
   }
 }

@@ -17,5 +17,5 @@ export class PathError extends Error {
   }
 }
 
-export const acceptCommand = (nodeName: string, path: string): string =>
+export const formatVolumeAcceptCommand = (nodeName: string, path: string): string =>
   `agent volume accept ${shellQuoteIfNeeded(hostPathId(nodeName, path))}`;

@@ -1,10 +1,14 @@
 import { expect, test } from "bun:test";
-import { createMemoryHost } from "../../memory-host.ts";
-import { PathGuard, type PathGuardOptions } from "./path-guard.ts";
+import { createInMemoryKubeletHost } from "../../memory-host.ts";
+import { VolumePathGuard, type VolumePathGuardOptions } from "./path-guard.ts";
 
 async function resolvePlantedLink(directory: string) {
-  const host = createMemoryHost();
-  const guard = new PathGuard({ host, nodeName: "n1", directory: "/kubelet" } as unknown as PathGuardOptions);
+  const host = createInMemoryKubeletHost();
+  const guard = new VolumePathGuard({
+    host,
+    nodeName: "n1",
+    directory: "/kubelet",
+  } as unknown as VolumePathGuardOptions);
   await guard.distrust(directory);
   host.storage.tracePath = async (path) => ({
     realPath: "/root",

@@ -8,7 +8,7 @@ import { isNodeAgentPath, isSystemPath, pathsOverlap } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { type Cancel, isWithin, repeat } from "#lib/base/index.ts";
-import type { KubeletBase } from "../../base.ts";
+import type { KubeletDependencies } from "../../base.ts";
 import { localDirectories } from "../local-directories.ts";
 import { describePods, type MountMonitor } from "../mount-monitor.ts";
 import { type ResolvedPath, UnresponsiveError } from "../storage-host.ts";
@@ -17,7 +17,10 @@ import { type DirectoryMount, type LiveMount, MountedDirectories } from "./mount
 import { PathError, type PathProblem } from "./path-error.ts";
 import { UntrustedDirectories } from "./untrusted-directories.ts";
 
-export interface PathGuardOptions extends Pick<KubeletBase, "world" | "host" | "runtime" | "nodeName" | "directory"> {
+export interface VolumePathGuardOptions extends Pick<
+  KubeletDependencies,
+  "world" | "host" | "runtime" | "nodeName" | "directory"
+> {
   readonly monitor: MountMonitor;
   /** Called when the path that a pod has been waiting for is usable. */
   readonly onUsable: (podUid: string) => void;
@@ -32,8 +35,8 @@ interface PodPaths {
 /** Paths are polled only while one of them is unusable. */
 const recheckMs = 3_000;
 
-export class PathGuard {
-  readonly #options: PathGuardOptions;
+export class VolumePathGuard {
+  readonly #options: VolumePathGuardOptions;
   readonly #fileSystems: FileSystemTracker;
   readonly #directories: MountedDirectories;
   readonly #untrusted: UntrustedDirectories;
@@ -44,7 +47,7 @@ export class PathGuard {
   #cancel: Cancel | undefined;
   #isStopped = false;
 
-  constructor(options: PathGuardOptions) {
+  constructor(options: VolumePathGuardOptions) {
     this.#options = options;
     this.#fileSystems = new FileSystemTracker(options);
     this.#directories = new MountedDirectories(options);

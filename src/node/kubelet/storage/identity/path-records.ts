@@ -7,7 +7,7 @@ import type { KubeletHost } from "../../host.ts";
 /** Beyond this number, the oldest records are dropped. */
 const recordsMax = 4_000;
 
-export class PathRecords<T> {
+export class PathIdentityRecords<T> {
   readonly #host: KubeletHost;
   readonly #file: string;
   readonly #schema: v.GenericSchema<T>;

@@ -6,25 +6,25 @@
 import { dirname } from "node:path/posix";
 import * as v from "valibot";
 import { isWithin } from "#lib/base/index.ts";
-import type { KubeletBase } from "../../base.ts";
+import type { KubeletDependencies } from "../../base.ts";
 import { localDirectories } from "../local-directories.ts";
 import type { ResolvedPath, Symlink } from "../storage-host.ts";
-import { acceptCommand, PathError } from "./path-error.ts";
-import { PathRecords } from "./path-records.ts";
+import { formatVolumeAcceptCommand, PathError } from "./path-error.ts";
+import { PathIdentityRecords } from "./path-records.ts";
 
-type Dependencies = Pick<KubeletBase, "host" | "nodeName" | "directory">;
+type Dependencies = Pick<KubeletDependencies, "host" | "nodeName" | "directory">;
 
 export class UntrustedDirectories {
   readonly #of: Dependencies;
   /** Keyed by real path. A record outlives its pod, as the pod's symlinks do. */
-  readonly #directories: PathRecords<true>;
+  readonly #directories: PathIdentityRecords<true>;
   /** The targets of the symlinks that an administrator has made or accepted. */
-  readonly #trustedSymlinks: PathRecords<string>;
+  readonly #trustedSymlinks: PathIdentityRecords<string>;
 
   constructor(of: Dependencies) {
     this.#of = of;
-    this.#directories = new PathRecords(of.host, `${of.directory}/untrusted-directories.json`, v.literal(true));
-    this.#trustedSymlinks = new PathRecords(of.host, `${of.directory}/trusted-symlinks.json`, v.string());
+    this.#directories = new PathIdentityRecords(of.host, `${of.directory}/untrusted-directories.json`, v.literal(true));
+    this.#trustedSymlinks = new PathIdentityRecords(of.host, `${of.directory}/trusted-symlinks.json`, v.string());
   }
 
   async add(path: string): Promise<void> {
@@ -76,7 +76,7 @@ export class UntrustedDirectories {
     return new PathError({
       code: "SymlinkUntrusted",
       detail: `${path} is a symbolic link to ${target}, ${reason}`,
-      remedy: `If you made the link, run "${acceptCommand(this.#of.nodeName, path)}". Otherwise, remove it.`,
+      remedy: `If you made the link, run "${formatVolumeAcceptCommand(this.#of.nodeName, path)}". Otherwise, remove it.`,
     });
   }
 }

@@ -15,13 +15,13 @@ import { architecture, measureDiskUsage, removeTree, removeTreeSync } from "#lib
 import type { PodNetwork } from "#node/network/index.ts";
 import { AppArmorProfiles } from "../../apparmor.ts";
 import { attachRequestOf } from "../../attach-request.ts";
-import { allPodsCgroupAt } from "../../all-pods-cgroup.ts";
+import { kubepodsCgroupAt } from "../../all-pods-cgroup.ts";
 import { readNodeStats } from "../../node-stats.ts";
-import { logFilesOf, measureLog } from "../../logs/log-files.ts";
+import { logFilesOf, measureLogUsage } from "../../logs/log-files.ts";
 import { readRecord } from "../../read-record.ts";
 import { requireDefaultRuntimeHandler } from "../../runtime-handler.ts";
 import { readCriLog } from "../../logs/read-cri-log.ts";
-import { type EmbeddedImages, EmbeddedImageService, type FoundImage } from "../../images/service.ts";
+import { type EmbeddedImages, EmbeddedImageService, type ResolvedImage } from "../../images/service.ts";
 import type { Registries } from "../../images/registries.ts";
 import {
   type ByteStream,
@@ -47,7 +47,7 @@ import { containerRecordSchema, containerStateSchema, sandboxRecordSchema } from
 import { protectBinary } from "./agent-binary.ts";
 import { explainCopiedDirectory } from "./copied-directory.ts";
 import { detectCgroups } from "../cgroup.ts";
-import { sinceBootMs } from "../shim/fence.ts";
+import { systemUptimeMs } from "../shim/fence.ts";
 import { StateFiles, writeJson } from "../files.ts";
 import { checkKernelMountPoints, layersOf, resolveImageMount, volumeMountsOf } from "./image-mounts.ts";
 import { checkDirectory, checkHost, readHostInfo } from "./preflight.ts";
@@ -261,7 +261,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   }
 
   fenceClockMs(): number {
-    return sinceBootMs();
+    return systemUptimeMs();
   }
 
   async extendFence(sandboxId: string, untilMs: number): Promise<void> {
@@ -340,7 +340,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   }
 
   /** Populates the image's volumes. On failure, it removes `directory`, the directory of the new container. */
-  async #fillVolumes(image: FoundImage, volumes: readonly Mount[], directory: string): Promise<void> {
+  async #fillVolumes(image: ResolvedImage, volumes: readonly Mount[], directory: string): Promise<void> {
     try {
       for (const { hostPath } of volumes) mkdirSync(hostPath, { recursive: true, mode: 0o755 });
       for (const volume of volumes) await this.images.fill(image, volume);
@@ -411,7 +411,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   }
 
   get allPodsCgroup() {
-    return allPodsCgroupAt(this.#host?.cgroups, join(this.#options.cgroupRoot ?? "", "kubepods"));
+    return kubepodsCgroupAt(this.#host?.cgroups, join(this.#options.cgroupRoot ?? "", "kubepods"));
   }
 
   async nodeStats(directory: string): Promise<NodeStats> {
@@ -425,7 +425,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
     const volumes = await measure("volumes");
     const layer = { bytes: upper.bytes + volumes.bytes, inodes: upper.inodes + volumes.inodes };
     const addedMounts = sandboxMountsOf(this.#paths, sandbox.id).map(({ hostPath }) => hostPath);
-    return { layer, addedMounts, logs: await measureLog(logFiles(sandbox, entry), options) };
+    return { layer, addedMounts, logs: await measureLogUsage(logFiles(sandbox, entry), options) };
   }
 
   async exec(containerId: string, options: ExecOptions): Promise<ProcessSession> {

@@ -1,7 +1,7 @@
 /** Mounts that come from images: the root file system, the image's `VOLUME` paths, and image volumes. */
 import { join } from "node:path";
-import { LayeredRoot } from "../../images/layered-root.ts";
-import type { FoundImage } from "../../images/service.ts";
+import { LayeredRootfs } from "../../images/layered-root.ts";
+import type { ResolvedImage } from "../../images/service.ts";
 import { type ImageMount, type Mount, RuntimeError } from "../../types.ts";
 import { kernelMountPoints } from "../kernel-mounts.ts";
 import { layersPath, type RuntimePaths, type ResolvedImageMount } from "../records.ts";
@@ -10,13 +10,15 @@ import { layersPath, type RuntimePaths, type ResolvedImageMount } from "../recor
  * Returns the layers, topmost first, without duplicates. An overlay cannot contain a layer twice, and the upper copy
  * would hide the lower copy anyway.
  */
-export const layersOf = (image: FoundImage): readonly string[] => [...new Set(image.layers.map(String).toReversed())];
+export const layersOf = (image: ResolvedImage): readonly string[] => [
+  ...new Set(image.layers.map(String).toReversed()),
+];
 
 const layeredRootOf = (paths: RuntimePaths, layers: readonly string[]) =>
-  new LayeredRoot(layers.map((layer) => join(layersPath(paths), layer)));
+  new LayeredRootfs(layers.map((layer) => join(layersPath(paths), layer)));
 
 /** Throws `CreateFailed` if the image has a symlink or a file where the runtime mounts /proc, /sys or /dev. */
-export function checkKernelMountPoints(paths: RuntimePaths, image: FoundImage): void {
+export function checkKernelMountPoints(paths: RuntimePaths, image: ResolvedImage): void {
   const root = layeredRootOf(paths, layersOf(image));
   const path = kernelMountPoints.find((each) => root.find(each)?.stats.isDirectory() === false);
   if (path === undefined) return;
@@ -30,7 +32,7 @@ export function checkKernelMountPoints(paths: RuntimePaths, image: FoundImage): 
  */
 export function volumeMountsOf(
   paths: RuntimePaths,
-  image: FoundImage,
+  image: ResolvedImage,
   { mounted, directory }: { mounted: readonly string[]; directory: string },
 ): readonly Mount[] {
   const root = layeredRootOf(paths, layersOf(image));

@@ -1,7 +1,7 @@
 /** Implements `agent init node …`, which prepares a container to run a node and then executes `agent …`. */
-import { vacateRootCgroup } from "../cgroup.ts";
+import { evacuateRootCgroup } from "../cgroup.ts";
 
-export function runAsNode(words: readonly string[]): void {
-  vacateRootCgroup();
+export function execAgentInContainer(words: readonly string[]): void {
+  evacuateRootCgroup();
   process.execve!(process.execPath, [process.argv0, ...words], process.env);
 }

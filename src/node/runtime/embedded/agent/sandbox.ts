@@ -18,13 +18,13 @@ import {
   type CgroupLayout,
   createCgroup,
   destroyCgroup,
-  removeCgroupUpwards,
+  removeCgroupAndEmptyParents,
   signalCgroup,
   updateCgroup,
   updatePodCgroup,
 } from "../cgroup.ts";
 import { type StateFiles, writeJson } from "../files.ts";
-import { unknownExit } from "../exit-status.ts";
+import { unknownExitStatus } from "../exit-status.ts";
 import type { ShimSupervisor } from "./shim-supervisor.ts";
 import { ShimClient } from "./shim-client.ts";
 import {
@@ -221,7 +221,7 @@ export class Sandbox {
       if (entry.state.state !== "exited") entry.state = recorded ?? createdState;
       if (entry.state.state === "running") {
         const finishedAtMs = Math.floor(host.now());
-        entry.state = { ...entry.state, state: "exited", pid: 0, finishedAtMs, ...unknownExit };
+        entry.state = { ...entry.state, state: "exited", pid: 0, finishedAtMs, ...unknownExitStatus };
       }
       const isRecorded = recorded?.state === entry.state.state;
       if (!isRecorded && entry.state.state === "exited") host.stateFiles.write(path, entry.state);
@@ -236,7 +236,7 @@ export class Sandbox {
     const { config, id } = this.record;
     for (const containerId of this.containers.keys()) await this.disposeContainer(containerId);
     this.containers.clear();
-    removeCgroupUpwards(host.cgroups, sandboxCgroup(host.cgroupRoot, config), "");
+    removeCgroupAndEmptyParents(host.cgroups, sandboxCgroup(host.cgroupRoot, config), "");
     unmount(shmPath(host, id));
     removeTreeSync(shmPath(host, id));
     rmSync(shimSocketPath(host, id), { force: true });

@@ -11,7 +11,7 @@ const TFD_TIMER_ABSTIME = 1;
 /**
  * Returns the milliseconds since boot, including suspend. The clock is the same for all processes and cannot be set.
  */
-export function sinceBootMs(): number {
+export function systemUptimeMs(): number {
   return Number.parseFloat(readFileSync("/proc/uptime", "utf8")) * 1_000;
 }
 
@@ -24,7 +24,7 @@ export function createFence(): number {
 }
 
 /** Returns the remaining time, or 0 if the fence is unarmed or has expired. */
-export function fenceLeftMs(fence: number): number {
+export function fenceRemainingMs(fence: number): number {
   const arena = new Arena();
   const timer = new BigInt64Array(4);
   systemCall("timerfd_gettime", "read fence", fence, arena.bytes(timer));
@@ -32,9 +32,9 @@ export function fenceLeftMs(fence: number): number {
   return Number(timer[2]) * 1e3 + Number(timer[3]) / 1e6;
 }
 
-/** Never shortens the fence. `untilMs` is a value of `sinceBootMs`. */
+/** Never shortens the fence. `untilMs` is a value of `systemUptimeMs`. */
 export function extendFence(fence: number, untilMs: number): void {
-  if (untilMs <= sinceBootMs() + fenceLeftMs(fence)) return;
+  if (untilMs <= systemUptimeMs() + fenceRemainingMs(fence)) return;
   const arena = new Arena();
   const until = BigInt(Math.floor(untilMs));
   const timer = arena.words([0n, 0n, until / 1000n, (until % 1000n) * 1_000_000n]);

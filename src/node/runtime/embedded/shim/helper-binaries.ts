@@ -5,7 +5,7 @@ import { architecture, cloneMountTree } from "#lib/linux/io.ts";
 import { MOUNT_ATTR, MS } from "#lib/linux/index.ts";
 import { pauseProgram } from "../../pause-program.ts";
 import { monitorProgram } from "../monitor-plan.ts";
-import { type RuntimePaths, programPath } from "../records.ts";
+import { type RuntimePaths, helperBinaryPath } from "../records.ts";
 
 const sources = { pause: pauseProgram, monitor: monitorProgram };
 
@@ -14,7 +14,7 @@ export type OpenHelperBinary = (name: keyof typeof sources) => number;
 /** Writes each executable on first use, because a shim must be able to adopt sandboxes on a full disk. */
 export function createHelperBinaries(paths: RuntimePaths): OpenHelperBinary {
   const opened: Partial<Record<keyof typeof sources, number>> = {};
-  return (name) => (opened[name] ??= install(programPath(paths, name), sources[name](architecture())));
+  return (name) => (opened[name] ??= install(helperBinaryPath(paths, name), sources[name](architecture())));
 }
 
 function install(path: string, program: Uint8Array): number {

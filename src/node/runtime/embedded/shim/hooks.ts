@@ -10,13 +10,13 @@ import { type ContainerHook, RuntimeError } from "../../types.ts";
 import { writeJson } from "../files.ts";
 import { planHook } from "../plan.ts";
 import type { PauseProcess } from "./pause.ts";
-import { type ChildTable, openPipes } from "./shim-process.ts";
+import { type ChildProcessTable, openPipes } from "./shim-process.ts";
 
 const ociVersion = "1.2.0";
 const timeoutMsMax = 60_000;
 
 export interface HookOptions {
-  readonly children: ChildTable;
+  readonly children: ChildProcessTable;
   readonly pause: PauseProcess;
   readonly containerId: string;
   /** The container's OCI bundle. Its `root` subdirectory is the root file system. */

@@ -20,7 +20,7 @@ import {
   monitorRecordOffsets as layout,
 } from "../monitor-plan.ts";
 import { containerPath, type ContainerRecord, monitorRecordPath, type RuntimePaths } from "../records.ts";
-import { enterPidNamespace, gateOpenMessage, type SyscallStep } from "../steps.ts";
+import { enterPidNamespace, barrierReleaseMessage, type SyscallStep } from "../steps.ts";
 import { writeJson } from "../files.ts";
 import type { PauseProcess } from "./pause.ts";
 import { waitForPipeEof } from "./pump.ts";
@@ -152,7 +152,7 @@ async function run(start: MonitorStartOptions, own: OwnFiles, lifelineEnd: numbe
   const pid = await spawned.reportedPid;
   if (pid !== undefined && (await spawned.reachedGate)) {
     await start.atGate(pid);
-    writeSync(opener, gateOpenMessage);
+    writeSync(opener, barrierReleaseMessage);
   }
   const failure = await spawned.started;
   if (failure) throw startFailure(failure, container.process.argv[0] ?? "");

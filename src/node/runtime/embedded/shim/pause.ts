@@ -15,7 +15,7 @@ import { readJsonFile } from "#lib/base/io.ts";
 import { RuntimeError } from "../../types.ts";
 import { enterSandbox, pauseCloneFlags, pauseFds, planPause, sharesPidNamespace } from "../pause-plan.ts";
 import { type RuntimePaths, pauseRecordPath, sandboxPath, type SandboxRecord } from "../records.ts";
-import { gateOpenMessage } from "../steps.ts";
+import { barrierReleaseMessage } from "../steps.ts";
 import { idMap, type UserNamespace } from "../user-namespace.ts";
 import { writeJson } from "../files.ts";
 import { createFence } from "./fence.ts";
@@ -63,7 +63,7 @@ export class PauseProcess {
         for (const ids of ["uid", "gid"]) writeFileSync(`/proc/${pid}/${ids}_map`, idMap(hostId));
       // Record the process before opening the gate, so that no process leaks if the shim is killed.
       writeJson(pauseRecordPath(paths, id), identifyProcess(pid));
-      writeSync(opener, gateOpenMessage);
+      writeSync(opener, barrierReleaseMessage);
       const failure = await started;
       if (failure) throw new RuntimeError("CreateFailed", startFailure(failure, "/pause").message);
     } finally {

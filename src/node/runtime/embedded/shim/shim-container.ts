@@ -14,7 +14,7 @@ import {
   architecture,
 } from "#lib/linux/io.ts";
 import { CLONE, MOUNT_ATTR, MS, O, parseMountInfo, signals } from "#lib/linux/index.ts";
-import { LayeredRoot } from "../../images/layered-root.ts";
+import { LayeredRootfs } from "../../images/layered-root.ts";
 import type { ContainerExit } from "../monitor-plan.ts";
 import { mountPoints } from "../mount-points.ts";
 import { type DeviceNode, permittedDevices } from "../kernel-mounts.ts";
@@ -31,13 +31,13 @@ import {
   readOomKills,
 } from "../cgroup.ts";
 import { tunDevice } from "../device-rules.ts";
-import { confineDevices } from "../device-cgroup.ts";
+import { restrictCgroupDevices } from "../device-cgroup.ts";
 import type { ShimConnection } from "../connection.ts";
-import { unknownExit } from "../exit-status.ts";
+import { unknownExitStatus } from "../exit-status.ts";
 import type { StateFiles } from "../files.ts";
 import { formatLogTime } from "../../logs/cri-log-format.ts";
 import { deviceNodeOf, hostDevices } from "./devices.ts";
-import { fenceLeftMs } from "./fence.ts";
+import { fenceRemainingMs } from "./fence.ts";
 import { LogWriter } from "./log-writer.ts";
 import { ContainerMonitor } from "./monitor.ts";
 import type { PauseProcess } from "./pause.ts";
@@ -54,7 +54,14 @@ import {
 } from "../plan.ts";
 import { type ShimRequest, stdioStreamIds } from "../protocol.ts";
 import { InputPump, OutputPump } from "./pump.ts";
-import { type ChildTable, closeFds, closeStdio, openPipes, openTerminalStdio, type Stdio } from "./shim-process.ts";
+import {
+  type ChildProcessTable,
+  closeFds,
+  closeStdio,
+  openPipes,
+  openTerminalStdio,
+  type Stdio,
+} from "./shim-process.ts";
 import {
   type ContainerRecord,
   containerCgroup,
@@ -73,7 +80,7 @@ import {
 export interface ShimContext {
   readonly config: ShimConfig;
   readonly sandbox: SandboxRecord;
-  readonly children: ChildTable;
+  readonly children: ChildProcessTable;
   readonly cgroups: CgroupLayout | undefined;
   readonly pause: PauseProcess;
   readonly openProgram: OpenHelperBinary;
@@ -144,7 +151,9 @@ export class ShimContainer {
       ...(cgroups ? cgroupDirectories(cgroups, this.#cgroup) : []),
     ];
     if (!traces.some((path) => existsSync(path))) return;
-    this.starting = this.#destroyCgroup().then(() => this.#recordExit({ ...unknownExit, finishedAtMs: Date.now() }));
+    this.starting = this.#destroyCgroup().then(() =>
+      this.#recordExit({ ...unknownExitStatus, finishedAtMs: Date.now() }),
+    );
   }
 
   /**
@@ -198,7 +207,7 @@ export class ShimContainer {
     const { config, process } = this.record;
     const { cgroups, pause, sandbox } = this.#context;
     if (this.#isEnding) throw new RuntimeError("StartFailed", "the sandbox has ended");
-    if (sandbox.config.isFenced && fenceLeftMs(pause.fence) === 0) {
+    if (sandbox.config.isFenced && fenceRemainingMs(pause.fence) === 0) {
       throw new RuntimeError("StartFailed", "the node has lost contact with the cluster");
     }
     const opened: number[] = [];
@@ -210,7 +219,7 @@ export class ShimContainer {
       const isConfined =
         cgroups !== undefined &&
         !config.security.privileged &&
-        confineDevices(cgroups, this.#cgroup, permittedDevices([...given, ...tun]));
+        restrictCgroupDevices(cgroups, this.#cgroup, permittedDevices([...given, ...tun]));
       const hostId = pause.users?.hostId ?? 0;
       const terminals = { ptmxmode: "0666", mode: "0620", gid: String(hostId + 5) };
       const devptsFd = createFileSystem("devpts", terminals, deviceAttributes);
@@ -292,7 +301,7 @@ export class ShimContainer {
     const layers = layersPath(shim);
     const directory = containerPath(shim, this.record.id);
     const own = relative(layers, directory);
-    const root = new LayeredRoot(this.record.layers.map((layer) => join(layers, layer)));
+    const root = new LayeredRootfs(this.record.layers.map((layer) => join(layers, layer)));
     const mounts = this.#openMounts(opened, root, isConfined);
     const { workingDirectory } = this.record.process;
     const paths = [...this.record.config.mounts.map((mount) => mount.containerPath), workingDirectory];
@@ -344,7 +353,7 @@ export class ShimContainer {
     };
   }
 
-  #openMounts(opened: number[], root: LayeredRoot, isConfined: boolean): readonly BindMount[] {
+  #openMounts(opened: number[], root: LayeredRootfs, isConfined: boolean): readonly BindMount[] {
     const { config: shim, pause } = this.#context;
     const { config } = this.record;
     const { security } = config;
@@ -420,7 +429,7 @@ export class ShimContainer {
     await Promise.all(pumps.map((pump) => pump.done));
     this.flushLog();
     this.#log?.close();
-    this.#recordExit(exit ? describeExit(exit, isOutOfMemory) : { ...unknownExit, finishedAtMs: Date.now() });
+    this.#recordExit(exit ? describeExit(exit, isOutOfMemory) : { ...unknownExitStatus, finishedAtMs: Date.now() });
     monitor.release();
     for (const connection of this.#attached) {
       connection.sendMessage({ type: "exit", exitCode: this.state.exitCode });
@@ -530,7 +539,7 @@ export class ShimContainer {
 function describeExit({ isFenced, ...exit }: ContainerExit, isOutOfMemory: boolean): Partial<ContainerState> {
   if (isFenced) return { ...exit, reason: "Fenced" };
   // Every process of the container was signaled, so even the exit code 0 does not mean that its work is complete.
-  if (isSystemdShutdownRunning()) return { ...exit, ...unknownExit };
+  if (isSystemdShutdownRunning()) return { ...exit, ...unknownExitStatus };
   if (isOutOfMemory) return { ...exit, reason: "OOMKilled" };
   return { ...exit, reason: exit.exitCode === 0 ? "Completed" : "Error" };
 }

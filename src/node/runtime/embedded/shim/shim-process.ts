@@ -82,7 +82,7 @@ export function startFailure({ step, errno }: StepFailure, command: string): Run
 }
 
 /** The SIGCHLD handler is installed once per process. */
-export class ChildTable {
+export class ChildProcessTable {
   readonly #waiting = new Map<number, (status: ExitStatus) => void>();
   /** Exits of unknown children, one of which may turn out to be a process that is still starting. */
   readonly #unknown = new Map<number, ExitStatus>();

@@ -6,7 +6,7 @@
  * The shim imports little code and leaves all decisions to the kubelet.
  */
 import { rmSync, writeSync } from "node:fs";
-import { isSystemdShutdownRunning, processControl, resetScheduling, setOutOfMemoryScore } from "#lib/linux/io.ts";
+import { isSystemdShutdownRunning, processControl, resetScheduling, setOomScoreAdj } from "#lib/linux/io.ts";
 import { PR } from "#lib/linux/index.ts";
 import { readJsonFile } from "#lib/base/io.ts";
 import { RuntimeError } from "../../types.ts";
@@ -24,7 +24,7 @@ import { StateFiles } from "../files.ts";
 import { PauseProcess } from "./pause.ts";
 import { createHelperBinaries } from "./helper-binaries.ts";
 import { sendShimResponse, serveShimRequests } from "./requests.ts";
-import { ChildTable } from "./shim-process.ts";
+import { ChildProcessTable } from "./shim-process.ts";
 import { type SharedShimContext, ShimSandbox } from "./shim-sandbox.ts";
 
 /** How long a shim without sandboxes waits before it exits. */
@@ -45,7 +45,7 @@ export async function runShim([directory = "", runDirectory = ""]: readonly stri
   processControl(PR.SET_CHILD_SUBREAPER, 1);
   // Children inherit this setting until execve, so a container cannot read the shim's memory through a child.
   processControl(PR.SET_DUMPABLE, 0);
-  setOutOfMemoryScore(-998);
+  setOomScoreAdj(-998);
   const shim = new Shim({ directory, runDirectory });
   // A failure that concerns one container must not disturb the others.
   for (const event of ["uncaughtException", "unhandledRejection"] as const) {
@@ -70,7 +70,7 @@ class Shim {
   constructor(paths: RuntimePaths) {
     this.#paths = paths;
     this.#parts = {
-      children: new ChildTable(),
+      children: new ChildProcessTable(),
       cgroups: detectCgroups(),
       openProgram: createHelperBinaries(paths),
       stateFiles: new StateFiles(warn),

@@ -9,7 +9,7 @@ import { dlopen, ptr } from "bun:ffi";
 import { closeSync } from "node:fs";
 import { duplicateFd, pipe, Arena, SystemCallError, systemCallNumber } from "#lib/linux/io.ts";
 import { errnos, SIGCHLD } from "#lib/linux/index.ts";
-import { type SyscallArgument, closeAllBut, gateReportTag, pidReportTag, type SyscallStep } from "../steps.ts";
+import { type SyscallArgument, closeFdsExcept, barrierReportTag, pidReportTag, type SyscallStep } from "../steps.ts";
 import { dynamicFdMin } from "../helper-exec.ts";
 import { loadSpawnFunction, type SpawnFunction, spawnStepsMax } from "./spawn-code.ts";
 
@@ -32,7 +32,7 @@ export interface SpawnedProcess {
   readonly pid: number;
   /** The PID that a `fork` step reports, or undefined if there is none. */
   readonly reportedPid: Promise<number | undefined>;
-  /** True once a `reportAndWaitAtGate` step is reached, or false if the program ends without one. */
+  /** True once a `reportAndWaitAtBarrier` step is reached, or false if the program ends without one. */
   readonly reachedGate: Promise<boolean>;
   /** The failed step, or undefined once all processes of the program have called execve or exited. */
   readonly started: Promise<StepFailure | undefined>;
@@ -66,7 +66,7 @@ export function spawnProgram(options: SpawnOptions): SpawnedProcess {
     statusWrite = duplicateFd(low, dynamicFdMin);
     closeSync(low);
     const kept = [statusWrite, ...options.files.filter((fd) => fd !== undefined)];
-    const steps = [...closeAllBut(kept), ...options.steps(statusWrite)];
+    const steps = [...closeFdsExcept(kept), ...options.steps(statusWrite)];
     if (steps.length > spawnStepsMax)
       throw new Error(`a program has at most ${spawnStepsMax} steps, this has ${steps.length}`);
     const request = BigInt64Array.from([
@@ -109,7 +109,7 @@ function readReports(fd: number): Reports {
       for (; rest.byteLength >= 16; rest = rest.slice(16)) {
         const [first, second] = [...new BigInt64Array(rest.buffer, 0, 2)].map(Number) as [number, number];
         if (first === pidReportTag) pid.resolve(second);
-        else if (first === gateReportTag) gate.resolve(true);
+        else if (first === barrierReportTag) gate.resolve(true);
         else failure ??= { index: first, errno: second };
       }
     }

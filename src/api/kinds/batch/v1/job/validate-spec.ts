@@ -38,7 +38,7 @@ const counts = [
   "maxFailedIndexes",
 ] as const;
 
-export function defaultPodFailurePolicy({ podFailurePolicy }: JobSpec): void {
+export function setPodFailurePolicyDefaults({ podFailurePolicy }: JobSpec): void {
   for (const rule of podFailurePolicy?.rules ?? []) {
     for (const pattern of rule.onPodConditions ?? []) pattern.status ||= "True";
   }

@@ -8,7 +8,7 @@ import { duplicate, fieldErrorBody, invalidValue, required } from "#api/meta/sta
 import type { FieldError } from "#api/meta/status.ts";
 import { parseTime } from "#api/meta/time.ts";
 import type { Job, JobStatus } from "#api/types/batch.v1.ts";
-import { firstOverlap, parseIndexes } from "../indexes.ts";
+import { firstOverlappingIndex, parseIndexes } from "../indexes.ts";
 
 export function validateJobStatusUpdate(next: Job, old: Job): FieldError[] {
   // Errors already present in the old status do not block an update.
@@ -139,7 +139,7 @@ function indexErrors({ spec, status }: Job): FieldError[] {
     errors.push(invalidValue("status.failedIndexes", failedIndexes, `error parsing failedIndexes: ${failed}`));
   }
   if (typeof completed === "string" || typeof failed === "string") return errors;
-  const overlap = firstOverlap(completed, failed);
+  const overlap = firstOverlappingIndex(completed, failed);
   if (overlap !== undefined) {
     const detail = `failedIndexes and completedIndexes overlap at index: ${overlap}`;
     errors.push(invalidValue("status.failedIndexes", failedIndexes, detail));

@@ -1,4 +1,4 @@
-/** Defaults for pods and pod templates. `defaultPod` applies only to pods. */
+/** Defaults for pods and pod templates. `setPodDefaults` applies only to pods. */
 import type {
   Container,
   EphemeralContainer,
@@ -15,7 +15,7 @@ import type {
   VolumeSource,
   DownwardAPIVolumeFile,
 } from "#api/types/core.v1.ts";
-import { defaultClaimSpec } from "../claim.ts";
+import { setPvcSpecDefaults } from "../claim.ts";
 import { normalizeQuantityField, normalizeResourceList } from "./resources.ts";
 
 const defaultSchedulerName = "default-scheduler";
@@ -24,7 +24,7 @@ const defaultFileMode = 0o644;
 const defaultTokenExpirationSeconds = 3600;
 
 /** Idempotent, like all defaulting. */
-export function defaultPod(pod: Pod): void {
+export function setPodDefaults(pod: Pod): void {
   const spec = (pod.spec ??= { containers: [] } as unknown as PodSpec);
   defaultPodSpec(spec);
   if (spec.terminationGracePeriodSeconds! < 0) spec.terminationGracePeriodSeconds = 1;
@@ -35,7 +35,7 @@ export function defaultPod(pod: Pod): void {
   spec.enableServiceLinks ??= true;
 }
 
-export function defaultPodTemplate(template: PodTemplateSpec | undefined): void {
+export function setPodTemplateDefaults(template: PodTemplateSpec | undefined): void {
   if (template) defaultPodSpec((template.spec ??= { containers: [] } as unknown as PodSpec));
 }
 
@@ -119,12 +119,12 @@ function defaultVolume(volume: Volume): void {
     volume.projected.defaultMode ??= defaultFileMode;
     for (const source of volume.projected.sources ?? []) defaultProjection(source);
   }
-  if (volume.ephemeral?.volumeClaimTemplate?.spec) defaultClaimSpec(volume.ephemeral.volumeClaimTemplate.spec);
-  defaultVolumeSource(volume);
+  if (volume.ephemeral?.volumeClaimTemplate?.spec) setPvcSpecDefaults(volume.ephemeral.volumeClaimTemplate.spec);
+  setVolumeSourceDefaults(volume);
 }
 
 /** Also applies to PersistentVolumes. */
-export function defaultVolumeSource(source: Sources): void {
+export function setVolumeSourceDefaults(source: Sources): void {
   if (source.hostPath) source.hostPath.type ??= "";
   if (source.iscsi) source.iscsi.iscsiInterface ||= "default";
   if (source.rbd) {

@@ -10,7 +10,7 @@ export const fenceAnnotation = "kubun.dev/fence-after";
 const fenceMsMin = 5_000;
 
 /** Returns the pod's fencing timeout, or undefined if it has none. */
-export function fenceAfterMs(pod: Pod): number | undefined {
+export function fenceTimeoutMsOf(pod: Pod): number | undefined {
   const value = pod.metadata.annotations?.[fenceAnnotation];
   return value === undefined ? undefined : parseFenceTimeout(value);
 }

@@ -10,10 +10,10 @@ const hostnameLabel = "kubernetes.io/hostname";
 export const pinnedByAnnotation = "kubun.dev/pinned-by";
 
 /** Returns the node affinity of the volume that a claim is bound to. */
-export type AffinityOfClaim = (namespace: string, claimName: string) => NodeSelector | undefined;
+export type PvcAffinityLookup = (namespace: string, claimName: string) => NodeSelector | undefined;
 
 /** Ephemeral volumes do not pin a pod, because its replacement gets new ones. */
-export function isPinned({ metadata, spec }: Pod, node: Node, affinityOfClaim: AffinityOfClaim): boolean {
+export function isPinnedToNode({ metadata, spec }: Pod, node: Node, affinityOfClaim: PvcAffinityLookup): boolean {
   const { nodeSelector = {}, affinity, volumes = [] } = spec!;
   const selectors = [
     affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution,

@@ -10,7 +10,7 @@ const isCompute = (name: string): boolean => name === "cpu" || name === "memory"
  * A missing request is the sum of the containers' requests, or else the pod's limit. A missing limit is the sum of the
  * containers' limits if each container has one, and at least the request.
  */
-export function defaultPodLevelResources(spec: PodSpec): void {
+export function setPodLevelResourceDefaults(spec: PodSpec): void {
   if (!hasPodLevelResources(spec)) return;
   const resources = spec.resources!;
   const requests = { ...resources.requests };

@@ -38,7 +38,7 @@ export function normalizeQuantityField<K extends string>(holder: { [P in K]?: st
 
 const standardContainerResources: ReadonlySet<string> = new Set(["cpu", "memory", "ephemeral-storage"]);
 /** Kinds whose object count a ResourceQuota can limit. */
-export const countedObjects: readonly string[] = [
+export const objectCountResources: readonly string[] = [
   "configmaps",
   "persistentvolumeclaims",
   "pods",
@@ -52,7 +52,7 @@ export const countedObjects: readonly string[] = [
 /** Resource names without a domain prefix, including those that only ResourceQuotas use. */
 const standardResources: ReadonlySet<string> = new Set([
   ...standardContainerResources,
-  ...countedObjects,
+  ...objectCountResources,
   "storage",
   ...["requests", "limits"].flatMap((kind) => [`${kind}.cpu`, `${kind}.memory`, `${kind}.ephemeral-storage`]),
   "requests.storage",

@@ -2,34 +2,40 @@
 import { isReason } from "#api/meta/status.ts";
 import type { Container, EnvVar, PodSpec, Volume } from "#api/types/core.v1.ts";
 
-export interface PodSource {
+export interface PodDependency {
   readonly kind: "Secret" | "ConfigMap" | "PersistentVolumeClaim";
   readonly name: string;
   readonly isOptional?: boolean | undefined;
 }
 
-export const sourceOfVariable = ({ valueFrom }: EnvVar): PodSource | undefined =>
+export const envVarDependencyOf = ({ valueFrom }: EnvVar): PodDependency | undefined =>
   sourceOf("Secret", valueFrom?.secretKeyRef) ?? sourceOf("ConfigMap", valueFrom?.configMapKeyRef);
 
 /** Returns the objects whose keys all become variables. */
-export const variableSourcesOf = ({ envFrom = [] }: Container): readonly (PodSource & { readonly prefix: string })[] =>
+export const envFromDependenciesOf = ({
+  envFrom = [],
+}: Container): readonly (PodDependency & { readonly prefix: string })[] =>
   envFrom.flatMap(({ secretRef, configMapRef, prefix = "" }) => {
     const source = sourceOf("Secret", secretRef) ?? sourceOf("ConfigMap", configMapRef);
     return source ? [{ ...source, prefix }] : [];
   });
 
-export const sourceOfVolume = ({ secret, configMap, persistentVolumeClaim }: Volume): PodSource | undefined =>
+export const volumeDependencyOf = ({ secret, configMap, persistentVolumeClaim }: Volume): PodDependency | undefined =>
   sourceOf("Secret", { name: secret?.secretName, optional: secret?.optional }) ??
   sourceOf("ConfigMap", configMap) ??
   sourceOf("PersistentVolumeClaim", { name: persistentVolumeClaim?.claimName });
 
 /** Returns the objects without which the pod cannot start, each once. */
-export function requiredSourcesOf({ containers, initContainers = [], volumes = [] }: PodSpec): readonly PodSource[] {
+export function requiredPodDependencies({
+  containers,
+  initContainers = [],
+  volumes = [],
+}: PodSpec): readonly PodDependency[] {
   const all = [
-    ...volumes.flatMap((volume) => sourceOfVolume(volume) ?? []),
+    ...volumes.flatMap((volume) => volumeDependencyOf(volume) ?? []),
     ...[...initContainers, ...containers].flatMap((container) => [
-      ...variableSourcesOf(container),
-      ...(container.env ?? []).flatMap((each) => sourceOfVariable(each) ?? []),
+      ...envFromDependenciesOf(container),
+      ...(container.env ?? []).flatMap((each) => envVarDependencyOf(each) ?? []),
     ]),
   ];
   const required = all.filter(({ isOptional }) => !isOptional);
@@ -42,11 +48,11 @@ export function requiredSourcesOf({ containers, initContainers = [], volumes = [
  *
  * @param get rejects with NotFound for a missing object. After any other error, the object is assumed to exist.
  */
-export async function findDeletedSources(
+export async function findDeletedPodDependencies(
   spec: PodSpec,
-  get: (source: PodSource) => Promise<unknown>,
+  get: (source: PodDependency) => Promise<unknown>,
 ): Promise<readonly string[]> {
-  const checks = requiredSourcesOf(spec).map((source) =>
+  const checks = requiredPodDependencies(spec).map((source) =>
     get(source).then(
       () => [],
       (error: unknown) => (isReason(error, "NotFound") ? [`${source.kind} ${source.name}`] : []),
@@ -56,8 +62,8 @@ export async function findDeletedSources(
 }
 
 function sourceOf(
-  kind: PodSource["kind"],
+  kind: PodDependency["kind"],
   reference: { readonly name?: string | undefined; readonly optional?: boolean | undefined } | undefined,
-): PodSource | undefined {
+): PodDependency | undefined {
   return reference?.name ? { kind, name: reference.name, isOptional: reference.optional } : undefined;
 }

@@ -5,8 +5,8 @@ import { type FieldError, forbiddenField } from "#api/meta/status.ts";
 import type { Container, Pod, PodSpec } from "#api/types/core.v1.ts";
 import { keepField, statusVerbs, type Subresource } from "#api/kinds/resource-definition.ts";
 import { isMirrorPod } from "./annotations.ts";
-import { defaultPod } from "./defaults.ts";
-import { defaultPodLevelResources } from "./pod-level-resources.ts";
+import { setPodDefaults } from "./defaults.ts";
+import { setPodLevelResourceDefaults } from "./pod-level-resources.ts";
 import { validateResize } from "./validate-resize.ts";
 
 type ValidatePod = (pod: Pod) => FieldError[];
@@ -37,7 +37,7 @@ const keptMetadata = ["annotations", "finalizers", "labels", "ownerReferences"] 
 
 function keepAllButSpec(next: Pod, old: Pod, merge: Merge): void {
   // Mutating admission may have added fields without their defaults.
-  defaultPod(next);
+  setPodDefaults(next);
   next.spec = merge(next.spec!, cloneJson(old.spec!));
   keepField(next, old, "status");
   for (const field of keptMetadata) keepField(next.metadata, old.metadata, field);
@@ -69,7 +69,7 @@ function withResources(given: PodSpec, kept: PodSpec): PodSpec {
     kept.initContainers = resized(given.initContainers ?? [], kept.initContainers ?? []);
   }
   if (given.resources) kept.resources = given.resources;
-  defaultPodLevelResources(kept);
+  setPodLevelResourceDefaults(kept);
   return kept;
 }
 

@@ -1,6 +1,6 @@
 /** Validation of containers, init containers and ephemeral containers. */
 import {
-  invalidEach,
+  toInvalidFieldErrors,
   validateOneOf,
   validateOptionalOneOf,
   validatePortNumber,
@@ -185,7 +185,7 @@ function validatePorts(ports: readonly ContainerPort[] | undefined, path: string
     const field = `${path}[${index}]`;
     if (port.name) {
       const messages = checkPortName(port.name);
-      errors.push(...invalidEach(`${field}.name`, port.name, messages));
+      errors.push(...toInvalidFieldErrors(`${field}.name`, port.name, messages));
       if (names.has(port.name)) errors.push(duplicate(`${field}.name`, port.name));
       else if (messages.length === 0) names.add(port.name);
     }

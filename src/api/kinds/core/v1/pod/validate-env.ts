@@ -1,5 +1,5 @@
 /** Validation of environment variables, and of the field references that they share with downward API volumes. */
-import { invalidEach, validateDns1123Subdomain, validateQualifiedName } from "#api/meta/checks.ts";
+import { toInvalidFieldErrors, validateDns1123Subdomain, validateQualifiedName } from "#api/meta/checks.ts";
 import { checkConfigMapKey, checkEnvironmentName } from "#api/meta/names.ts";
 import { formatQuantity, tryParseQuantity } from "#api/meta/quantity.ts";
 import { invalidValue, notSupported, required } from "#api/meta/status.ts";
@@ -50,7 +50,7 @@ const byteDivisors = ["1", "1k", "1M", "1G", "1T", "1P", "1E", "1Ki", "1Mi", "1G
 export function validateEnv(variables: readonly EnvVar[] | undefined, path: string): FieldError[] {
   return (variables ?? []).flatMap((variable, index) => [
     ...(variable.name
-      ? invalidEach(`${path}[${index}].name`, variable.name, checkEnvironmentName(variable.name))
+      ? toInvalidFieldErrors(`${path}[${index}].name`, variable.name, checkEnvironmentName(variable.name))
       : [required(`${path}[${index}].name`)]),
     ...validateValueFrom(variable, `${path}[${index}].valueFrom`),
   ]);
@@ -88,14 +88,14 @@ function validateKeyRef(reference: ConfigMapKeySelector, path: string): FieldErr
   const key = reference.key ?? "";
   return [
     ...validateDns1123Subdomain(reference.name ?? "", `${path}.name`),
-    ...(key === "" ? [required(`${path}.key`)] : invalidEach(`${path}.key`, key, checkConfigMapKey(key))),
+    ...(key === "" ? [required(`${path}.key`)] : toInvalidFieldErrors(`${path}.key`, key, checkConfigMapKey(key))),
   ];
 }
 
 function validateFileKeyRef(reference: FileKeySelector, path: string): FieldError[] {
   const errors: FieldError[] = [];
   if (!reference.key) errors.push(required(`${path}.key`));
-  else errors.push(...invalidEach(`${path}.key`, reference.key, checkEnvironmentName(reference.key)));
+  else errors.push(...toInvalidFieldErrors(`${path}.key`, reference.key, checkEnvironmentName(reference.key)));
   if (!reference.volumeName) errors.push(required(`${path}.volumeName`));
   if (!reference.path) errors.push(required(`${path}.path`));
   else errors.push(...validateLocalNonReservedPath(reference.path, `${path}.path`));
@@ -169,7 +169,7 @@ export function validateEnvFrom(sources: readonly EnvFromSource[] | undefined, p
   for (const [index, source] of (sources ?? []).entries()) {
     const field = `${path}[${index}]`;
     if (source.prefix) {
-      errors.push(...invalidEach(`${field}.prefix`, source.prefix, checkEnvironmentName(source.prefix)));
+      errors.push(...toInvalidFieldErrors(`${field}.prefix`, source.prefix, checkEnvironmentName(source.prefix)));
     }
     if (source.configMapRef) errors.push(...validateSourceName(source.configMapRef.name, `${field}.configMapRef.name`));
     if (source.secretRef) errors.push(...validateSourceName(source.secretRef.name, `${field}.secretRef.name`));

@@ -1,5 +1,5 @@
 /** Validation of probes and lifecycle hooks. */
-import { invalidEach, validateOneOf, validatePortNumberOrName } from "#api/meta/checks.ts";
+import { toInvalidFieldErrors, validateOneOf, validatePortNumberOrName } from "#api/meta/checks.ts";
 import { checkHttpHeaderName } from "#api/meta/names.ts";
 import { forbiddenField, invalidValue, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
@@ -97,7 +97,9 @@ function validateHttpGet(action: HTTPGetAction, path: string): FieldError[] {
   errors.push(...validatePortNumberOrName(action.port, `${path}.port`));
   errors.push(...validateOneOf(`${path}.scheme`, action.scheme, ["HTTP", "HTTPS"]));
   for (const header of action.httpHeaders ?? []) {
-    errors.push(...invalidEach(`${path}.httpHeaders`, header.name ?? "", checkHttpHeaderName(header.name ?? "")));
+    errors.push(
+      ...toInvalidFieldErrors(`${path}.httpHeaders`, header.name ?? "", checkHttpHeaderName(header.name ?? "")),
+    );
   }
   return errors;
 }

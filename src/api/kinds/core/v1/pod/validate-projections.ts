@@ -11,7 +11,11 @@ import type {
   ServiceAccountTokenProjection,
   VolumeProjection,
 } from "#api/types/core.v1.ts";
-import { lifetimeRangeOf, validateSignerAnnotations, validateSignerName } from "#api/kinds/certificates/v1/signer.ts";
+import {
+  certificateLifetimeRangeOf,
+  validateSignerAnnotations,
+  validateSignerName,
+} from "#api/kinds/certificates/v1/signer.ts";
 import { keyTypes } from "#api/kinds/certificates/v1/x509.ts";
 import { validateFileMode, validateKeyToPaths, validateLocalNonReservedPath } from "./paths.ts";
 import { validateFieldRef, validateResourceFieldRef } from "./validate-env.ts";
@@ -24,7 +28,7 @@ const fieldsForVolumes = [
   "metadata.uid",
 ];
 
-export function validateProjected(source: ProjectedVolumeSource | undefined, path: string): FieldError[] {
+export function validateProjectedVolume(source: ProjectedVolumeSource | undefined, path: string): FieldError[] {
   const errors = validateFileMode(source?.defaultMode, `${path}.defaultMode`);
   const taken = new Set<string>();
   for (const [index, projection] of (source?.sources ?? []).entries()) {
@@ -56,7 +60,7 @@ function validateProjection(projection: VolumeProjection, { field, volume }: Pat
     errors.push(...validateRequired(configMap.name, `${field}.configMap.name`));
     errors.push(...validateKeyToPaths(configMap.items, `${field}.configMap.items`));
   }
-  for (const file of downwardAPI?.items ?? []) errors.push(...validateDownwardFile(file, `${field}.downwardAPI`));
+  for (const file of downwardAPI?.items ?? []) errors.push(...validateDownwardApiFile(file, `${field}.downwardAPI`));
   if (serviceAccountToken) errors.push(...validateToken(serviceAccountToken, { field, volume }));
   if (clusterTrustBundle) errors.push(...validateTrustBundle(clusterTrustBundle, `${field}.clusterTrustBundle`));
   if (podCertificate) errors.push(...validatePodCertificate(podCertificate, `${field}.podCertificate`));
@@ -78,7 +82,7 @@ function targetsOf(projection: VolumeProjection): { target: string; owner: strin
   ].filter(({ target }) => target);
 }
 
-export function validateDownwardFile(file: DownwardAPIVolumeFile, path: string): FieldError[] {
+export function validateDownwardApiFile(file: DownwardAPIVolumeFile, path: string): FieldError[] {
   const errors = [
     ...validateRequired(file.path, `${path}.path`),
     ...validateLocalNonReservedPath(file.path ?? "", `${path}.path`),
@@ -148,7 +152,7 @@ function validatePodCertificate(certificate: PodCertificateProjection, path: str
     ...validateSignerAnnotations(userAnnotations, `${path}.userAnnotations`),
   ];
   if (!keyTypes.some((each) => each === keyType)) errors.push(notSupported(`${path}.keyType`, keyType, keyTypes));
-  const { min, max } = lifetimeRangeOf(signerName);
+  const { min, max } = certificateLifetimeRangeOf(signerName);
   if (seconds !== undefined && (seconds < min || seconds > max)) {
     const detail = `if provided, maxExpirationSeconds must be ${seconds < min ? `>= ${min}` : `<= ${max}`}`;
     errors.push(invalidValue(`${path}.maxExpirationSeconds`, seconds, detail));

@@ -1,5 +1,5 @@
 /** Validation of pod and container security contexts, including Windows options. */
-import { invalidEach, validateDns1123Subdomain, validateOptionalOneOf } from "#api/meta/checks.ts";
+import { toInvalidFieldErrors, validateDns1123Subdomain, validateOptionalOneOf } from "#api/meta/checks.ts";
 import { byteLength, checkUserId } from "#api/meta/names.ts";
 import { duplicate, forbiddenField, invalidValue, notSupported, required, tooLong } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
@@ -22,10 +22,10 @@ export function validatePodSecurityContext(
   const errors: FieldError[] = [];
   for (const field of ["fsGroup", "runAsUser", "runAsGroup"] as const) {
     const id = context[field];
-    if (id !== undefined) errors.push(...invalidEach(`${path}.${field}`, id, checkUserId(id)));
+    if (id !== undefined) errors.push(...toInvalidFieldErrors(`${path}.${field}`, id, checkUserId(id)));
   }
   for (const [index, id] of (context.supplementalGroups ?? []).entries()) {
-    errors.push(...invalidEach(`${path}.supplementalGroups[${index}]`, id, checkUserId(id)));
+    errors.push(...toInvalidFieldErrors(`${path}.supplementalGroups[${index}]`, id, checkUserId(id)));
   }
   if (spec.shareProcessNamespace && spec.hostPID) {
     const detail = "ShareProcessNamespace and HostPID cannot both be enabled";
@@ -52,7 +52,7 @@ export function validateSecurityContext(
   const errors: FieldError[] = [];
   for (const field of ["runAsUser", "runAsGroup"] as const) {
     const id = context[field];
-    if (id !== undefined) errors.push(...invalidEach(`${path}.${field}`, id, checkUserId(id)));
+    if (id !== undefined) errors.push(...toInvalidFieldErrors(`${path}.${field}`, id, checkUserId(id)));
   }
   errors.push(...validateOptionalOneOf(`${path}.procMount`, context.procMount, ["Default", "Unmasked"]));
   if (options.hostUsers && context.procMount === "Unmasked") {
@@ -183,7 +183,8 @@ function validateWindowsOptions(options: WindowsSecurityContextOptions | undefin
     const detail = `gmsaCredentialSpec size must be under ${credentialSpecKibMax} KiB`;
     errors.push(invalidValue(`${path}.gmsaCredentialSpec`, spec, detail));
   }
-  if (userName !== undefined) errors.push(...invalidEach(`${path}.runAsUserName`, userName, checkUserName(userName)));
+  if (userName !== undefined)
+    errors.push(...toInvalidFieldErrors(`${path}.runAsUserName`, userName, checkUserName(userName)));
   return errors;
 }
 

@@ -1,6 +1,6 @@
 /** Validation of pod specs in pods and pod templates. */
 import {
-  invalidEach,
+  toInvalidFieldErrors,
   validateDns1123Label,
   validateDns1123Subdomain,
   validateIp,
@@ -126,7 +126,7 @@ function validateHostnameOverride(spec: PodSpec, path: string): FieldError[] {
 function validateNumbers(spec: PodSpec, path: string): FieldError[] {
   const deadline = spec.activeDeadlineSeconds;
   if (deadline === undefined) return [];
-  return invalidEach(`${path}.activeDeadlineSeconds`, deadline, checkRange(deadline, 1, int32Max));
+  return toInvalidFieldErrors(`${path}.activeDeadlineSeconds`, deadline, checkRange(deadline, 1, int32Max));
 }
 
 function validateGates(spec: PodSpec, path: string): FieldError[] {
@@ -221,7 +221,7 @@ function validateDnsConfig(config: PodDNSConfig | undefined, policy: string | un
   for (const [index, search] of searches.entries()) {
     if (search === ".") continue;
     const name = search.replace(/\.$/, "");
-    errors.push(...invalidEach(`${path}.searches[${index}]`, name, checkDns1123SubdomainWithUnderscore(name)));
+    errors.push(...toInvalidFieldErrors(`${path}.searches[${index}]`, name, checkDns1123SubdomainWithUnderscore(name)));
   }
   for (const [index, option] of (config?.options ?? []).entries()) {
     if (!option.name) errors.push(required(`${path}.options[${index}]`, "must not be empty"));

@@ -22,10 +22,10 @@ import type {
   Volume,
   VolumeSource,
 } from "#api/types/core.v1.ts";
-import { validateClaimSpec } from "../claim.ts";
+import { validatePvcSpec } from "../claim.ts";
 import { validateDriverName } from "../driver-name.ts";
 import { validateFileMode, validateKeyToPaths, validateLocalDescendingPath, validateNoBacksteps } from "./paths.ts";
-import { validateDownwardFile, validateProjected } from "./validate-projections.ts";
+import { validateDownwardApiFile, validateProjectedVolume } from "./validate-projections.ts";
 
 export type VolumesByName = ReadonlyMap<string, VolumeSource>;
 
@@ -110,7 +110,7 @@ const sources: readonly (readonly [SourceType, SourceValidator])[] = [
     "downwardAPI",
     (volume, path) => [
       ...validateFileMode(volume.downwardAPI?.defaultMode, `${path}.defaultMode`),
-      ...(volume.downwardAPI?.items ?? []).flatMap((file) => validateDownwardFile(file, path)),
+      ...(volume.downwardAPI?.items ?? []).flatMap((file) => validateDownwardApiFile(file, path)),
     ],
   ],
   ["fc", (volume, path) => validateFibreChannel(volume, path)],
@@ -129,7 +129,7 @@ const sources: readonly (readonly [SourceType, SourceValidator])[] = [
   ["portworxVolume", requires("volumeID")],
   ["azureDisk", requires("diskName", "diskURI")],
   ["storageos", requires("volumeName")],
-  ["projected", (volume, path) => validateProjected(volume.projected, path)],
+  ["projected", (volume, path) => validateProjectedVolume(volume.projected, path)],
   ["scaleIO", requires("gateway", "system", "volumeName")],
   [
     "csi",
@@ -145,7 +145,7 @@ const sources: readonly (readonly [SourceType, SourceValidator])[] = [
 ];
 
 /** Validates a volume source that PersistentVolumes also support. `holder` is the spec that contains it. */
-export function validateSourceOfType(type: SourceType, holder: VolumeSource, path: string): FieldError[] {
+export function validateVolumeSourceOfType(type: SourceType, holder: VolumeSource, path: string): FieldError[] {
   const validate = sources.find(([each]) => each === type)?.[1];
   return validate?.({ name: "", ...holder }, path, undefined) ?? [];
 }
@@ -264,7 +264,7 @@ function validateClaimTemplate({ volumeClaimTemplate }: EphemeralVolumeSource, p
   if (!volumeClaimTemplate) return [required(`${path}.volumeClaimTemplate`)];
   return [
     ...validateTemplateMeta(volumeClaimTemplate.metadata, `${path}.volumeClaimTemplate.metadata`),
-    ...validateClaimSpec(volumeClaimTemplate.spec ?? {}, `${path}.volumeClaimTemplate.spec`),
+    ...validatePvcSpec(volumeClaimTemplate.spec ?? {}, `${path}.volumeClaimTemplate.spec`),
   ];
 }
 

@@ -1,7 +1,7 @@
 /**
  * Warnings for valid pod specs that are probably mistakes. They are sent as `Warning:` headers, which kubectl prints.
  */
-import { firstIndexes, lookupTable, duplicateChecker } from "#lib/base/index.ts";
+import { firstIndexByElement, lookupTable, duplicateChecker } from "#lib/base/index.ts";
 import { checkDns1123Label } from "#api/meta/names.ts";
 import type { KubeObject } from "#api/meta/object.ts";
 import { semanticallyEqual } from "#api/meta/equality.ts";
@@ -107,7 +107,7 @@ function containerWarnings(container: Container, path: string): string[] {
     warnings.push(`${path}.env[${index}]: ${what}`);
   }
   const ports = (container.ports ?? []).map((each) => `${each.protocol}/${each.containerPort}/${each.hostPort ?? 0}`);
-  const firstPorts = firstIndexes(ports);
+  const firstPorts = firstIndexByElement(ports);
   for (const [index, port] of ports.entries()) {
     const first = firstPorts.get(port)!;
     if (first < index) warnings.push(`${path}.ports[${index}]: duplicate port definition with ${path}.ports[${first}]`);

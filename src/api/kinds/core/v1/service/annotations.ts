@@ -55,7 +55,7 @@ function namesIn({ metadata }: Service | Pod, annotation: string): readonly stri
   return names.map((name) => name.trim()).filter((name) => /^\S{1,253}$/.test(name));
 }
 
-export const aliasesOf = (object: Service | Pod): readonly string[] => namesIn(object, aliasesAnnotation);
+export const serviceAliasesOf = (object: Service | Pod): readonly string[] => namesIn(object, aliasesAnnotation);
 
 export const joinedNetworksOf = (service: Service): readonly string[] => namesIn(service, networksAnnotation);
 

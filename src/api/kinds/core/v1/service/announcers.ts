@@ -7,13 +7,15 @@ import { type Cidr, parseCidr } from "#lib/base/index.ts";
 
 export const announcersAnnotation = "kubun.dev/announced-by";
 
-export const announcersOf = ({ metadata }: Service): readonly string[] =>
+export const announcingNodesOf = ({ metadata }: Service): readonly string[] =>
   metadata.annotations?.[announcersAnnotation]?.split(",") ?? [];
 
 /** In a multi-node cluster, each node lists its interfaces' networks in this annotation, separated by commas. */
-export const segmentsAnnotation = "kubun.dev/network-segments";
+export const networkSegmentsAnnotation = "kubun.dev/network-segments";
 export const networkSegmentsMax = 16;
 
 /** Returns the networks that the node's announcements reach, or undefined if it has not reported them. */
 export const networkSegmentsOf = ({ metadata }: Node): readonly Cidr[] | undefined =>
-  metadata.annotations?.[segmentsAnnotation]?.split(",", networkSegmentsMax).flatMap((each) => parseCidr(each) ?? []);
+  metadata.annotations?.[networkSegmentsAnnotation]
+    ?.split(",", networkSegmentsMax)
+    .flatMap((each) => parseCidr(each) ?? []);

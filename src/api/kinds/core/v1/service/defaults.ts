@@ -7,7 +7,7 @@ const clientAffinitySeconds = 10800;
 
 const canonical = (address: string): string => canonicalIp(address) ?? address;
 
-export function defaultService(service: Service): void {
+export function setServiceDefaults(service: Service): void {
   const spec = (service.spec ??= {} as ServiceSpec);
   spec.sessionAffinity ||= "None";
   if (spec.sessionAffinity === "None") delete spec.sessionAffinityConfig;

@@ -8,5 +8,5 @@ export const loadBalancerCondition = "kubun.dev/LoadBalancer";
  * kubun lists ports in the status only for shared node addresses. Other controllers, such as kube-vip, also list them
  * for virtual IPs.
  */
-export const hasBuiltInBalancer = ({ status }: Service): boolean =>
+export const usesBuiltInLoadBalancer = ({ status }: Service): boolean =>
   status?.conditions?.some(({ type }) => type === loadBalancerCondition) ?? false;

@@ -1,7 +1,7 @@
 /** Converts the annotations of an Ingress or a Gateway route into filters for all of its rules. Pure. */
 import type { KubeObject } from "#api/index.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
-import type { AnnotationVerdict } from "../../kinds/route-report.ts";
+import type { AnnotationSupport } from "../../kinds/route-report.ts";
 import type { Canary, RouteFilters } from "../route.ts";
 import { ingressClassNameOf } from "../settings.ts";
 import { readAccessPolicy, readBodyLimit, readClientCertificates, readCors, readRateLimits } from "./protections.ts";
@@ -12,7 +12,7 @@ import * as values from "./values.ts";
 
 export interface ParsedAnnotations {
   readonly filters: RouteFilters;
-  readonly verdicts: readonly AnnotationVerdict[];
+  readonly verdicts: readonly AnnotationSupport[];
   /** True if any annotation was refused, so the object's routes return 503. */
   readonly isRefused: boolean;
 }
@@ -109,7 +109,7 @@ function readPassthrough(given: AnnotationReader, filters: RouteFilters): boolea
   return isOn;
 }
 
-const judged = (filters: RouteFilters, verdicts: readonly AnnotationVerdict[]): ParsedAnnotations => ({
+const judged = (filters: RouteFilters, verdicts: readonly AnnotationSupport[]): ParsedAnnotations => ({
   filters,
   verdicts,
   isRefused: verdicts.some(({ outcome }) => outcome === "refused"),

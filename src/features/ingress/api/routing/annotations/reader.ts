@@ -1,6 +1,6 @@
 /** Reads one object's annotations and records the outcome of each, so that none is dropped silently. Pure. */
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
-import type { AnnotationVerdict } from "../../kinds/route-report.ts";
+import type { AnnotationSupport } from "../../kinds/route-report.ts";
 import type { DataReference } from "../route.ts";
 import {
   type AnnotationGroup,
@@ -20,7 +20,7 @@ export class AnnotationReader {
   readonly #namespace: string;
   readonly #given: Readonly<Record<string, string>>;
   readonly #tables: AnnotationTables;
-  readonly #verdicts = new Map<string, AnnotationVerdict>();
+  readonly #verdicts = new Map<string, AnnotationSupport>();
 
   constructor({ namespace = "", annotations = {} }: ObjectMeta, tables: AnnotationTables) {
     this.#namespace = namespace;
@@ -82,12 +82,12 @@ export class AnnotationReader {
    * Returns the outcome of each annotation, sorted by name. `whyUnread` explains known annotations that were never
    * read.
    */
-  verdicts(whyUnread = "it needs another annotation, which is missing"): readonly AnnotationVerdict[] {
+  verdicts(whyUnread = "it needs another annotation, which is missing"): readonly AnnotationSupport[] {
     const names = Object.keys(this.#given).filter((name) => proxyPrefix.test(name) || this.#groupOf(name));
     return names.toSorted().map((name) => this.#verdicts.get(name) ?? this.#verdictOfUnread(name, whyUnread));
   }
 
-  #verdictOfUnread(name: string, whyUnread: string): AnnotationVerdict {
+  #verdictOfUnread(name: string, whyUnread: string): AnnotationSupport {
     const group = this.#groupOf(name);
     const asksForNothing = nothing.has(this.#given[name]!.trim().toLowerCase());
     if (group?.outcome === "ignored") return { name, outcome: "ignored", message: group.note };
@@ -110,7 +110,7 @@ export class AnnotationReader {
 }
 
 /** Returns the message for a warning, an Event or a problem. */
-export const verdictMessage = ({ name, outcome, message }: AnnotationVerdict): string =>
+export const annotationSupportMessage = ({ name, outcome, message }: AnnotationSupport): string =>
   outcome === "refused"
     ? `the annotation ${name} cannot be enforced, so the routes return 503: ${message}`
     : `the annotation ${name} has no effect: ${message}`;

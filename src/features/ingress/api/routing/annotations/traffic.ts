@@ -1,12 +1,5 @@
 /** Parses the annotations that control routing, rewrites, affinity, timeouts and backend protocols. Pure. */
-import type {
-  BackendTls,
-  Canary,
-  CookieAffinity,
-  ResponseReplacements,
-  RouteFilters,
-  RouteTimeouts,
-} from "../route.ts";
+import type { BackendTls, Canary, CookieAffinity, ResponseRewrites, RouteFilters, RouteTimeouts } from "../route.ts";
 import { parseTemplate, type NginxTemplate } from "../template.ts";
 import { unanchoredPattern } from "./protections.ts";
 import type { AnnotationReader } from "./reader.ts";
@@ -104,7 +97,7 @@ const pair: values.ValueType<readonly [string, NginxTemplate] | "off"> = {
   },
 };
 
-export function readReplacements(given: AnnotationReader): ResponseReplacements | undefined {
+export function readReplacements(given: AnnotationReader): ResponseRewrites | undefined {
   const from = given.has(`${nginxPrefix}proxy-redirect-to`) ? given.nginx("proxy-redirect-from", literal) : undefined;
   const to = from === undefined ? undefined : given.nginx("proxy-redirect-to", replacement);
   const [cookieDomain, cookiePath] = ["domain", "path"]

@@ -2,20 +2,26 @@
 import { keyOf } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { GatewayRoute, ParentReference } from "../../kinds/gateway-api.ts";
-import type { HostUse } from "../hosts.ts";
+import type { HostnameUsage } from "../hosts.ts";
 import { areIdentical, RecordedLookups } from "../reuse.ts";
 import type { Route } from "../route.ts";
 import { type GatewayInput, type PlannedCondition, plannedCondition, type RouteKindName } from "./input.ts";
-import { ForeignPolicies } from "./foreign-policies.ts";
-import { hostClaimantsOf, gatewayKeyOf, intersectHostnames, hostUsesOfRoute, matchesParentRef } from "./host-uses.ts";
+import { ThirdPartyPolicies } from "./foreign-policies.ts";
+import {
+  hostClaimantsOf,
+  gatewayKeyOf,
+  intersectHostnames,
+  routeHostnameUsages,
+  matchesParentRef,
+} from "./host-uses.ts";
 import { admitsNamespace, type ValidatedListener } from "./listeners.ts";
-import { type CompiledRouteRules, compileRouteRules, failClosedRules, type RuleRoute } from "./rules.ts";
+import { type CompiledRouteRules, compileRouteRules, failClosedRules, type CompiledRuleRoute } from "./rules.ts";
 import { UnsupportedRouteError } from "./unsupported.ts";
 
 export interface AttachedRoute {
   readonly kind: RouteKindName;
   readonly route: GatewayRoute;
-  readonly uses: readonly HostUse[];
+  readonly uses: readonly HostnameUsage[];
   /** Only the parents that kubun serves. */
   readonly parents: readonly RouteAttachment[];
 }
@@ -45,7 +51,7 @@ type Listeners = ReadonlyMap<string, readonly ValidatedListener[]>;
 interface Context {
   readonly input: GatewayInput;
   readonly listeners: Listeners;
-  readonly foreignPolicies: ForeignPolicies;
+  readonly foreignPolicies: ThirdPartyPolicies;
 }
 
 /** Remembers each route's attachments until the route, its Services or something that affects all routes changes. */
@@ -65,7 +71,7 @@ export class AttachmentCache {
     const inputs = [describe(listeners), ...policies, ...input.grants.list(), ...input.namespaces.list()];
     if (!areIdentical(inputs, this.#inputs)) this.#entries = new WeakMap();
     this.#inputs = inputs;
-    const foreignPolicies = new ForeignPolicies(policies);
+    const foreignPolicies = new ThirdPartyPolicies(policies);
     const findService = (key: string) => input.services.get(key);
     return routes.map(({ kind, route }) => {
       const known = this.#entries.get(route);
@@ -91,7 +97,7 @@ const describe = (listeners: Listeners): string =>
 function attachRoute(kind: RouteKindName, route: GatewayRoute, context: Context): AttachedRoute {
   const subject = { kind, route, rules: compileRouteRules(kind, route, context.input) };
   const parents = (route.spec.parentRefs ?? []).flatMap((parentRef) => attach(subject, parentRef, context) ?? []);
-  return { kind, route, parents, uses: hostUsesOfRoute(route, context.input) };
+  return { kind, route, parents, uses: routeHostnameUsages(route, context.input) };
 }
 
 interface Subject extends Pick<AttachedRoute, "kind" | "route"> {
@@ -136,7 +142,7 @@ const isAllowed = (at: ValidatedListener, kind: string, { metadata }: GatewayRou
 function unlessProtected(
   { gateway, listener }: ValidatedListener,
   { kind, route, rules }: Subject,
-  policies: ForeignPolicies,
+  policies: ThirdPartyPolicies,
 ): CompiledRouteRules {
   const policy =
     policies.find({ kind, object: route }) ??
@@ -150,7 +156,7 @@ function attachHost(
   at: ValidatedListener,
   host: string,
   object: GatewayRoute,
-  rules: readonly RuleRoute[],
+  rules: readonly CompiledRuleRoute[],
 ): AttachedHost {
   const { gateway, listener, clientCertificates } = at;
   const claimants = hostClaimantsOf(host, at, object);

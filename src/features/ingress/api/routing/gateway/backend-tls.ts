@@ -1,7 +1,7 @@
 /** Evaluates BackendTLSPolicies (GEP-1897), which configure TLS from Gateways to Service ports. Pure. */
 import { keyOf } from "#api/index.ts";
 import type { BackendTlsPolicy, Gateway } from "../../kinds/gateway-api.ts";
-import { byAge } from "../age.ts";
+import { compareByCreationTime } from "../age.ts";
 import type { BackendTls, DataReference, RouteBackend } from "../route.ts";
 import { caReferenceOf, type PlannedCondition, plannedCondition, type GatewayInput } from "./input.ts";
 
@@ -28,7 +28,7 @@ export class BackendTlsPolicies {
 
   constructor(input: GatewayInput) {
     this.#input = input;
-    this.#all = [...input.tlsPolicies.list()].toSorted(byAge).map((policy) => judge(policy, input));
+    this.#all = [...input.tlsPolicies.list()].toSorted(compareByCreationTime).map((policy) => judge(policy, input));
     for (const judged of this.#all) {
       const { metadata, spec } = judged.policy;
       for (const { group, kind, name, sectionName = "" } of spec.targetRefs) {

@@ -13,7 +13,7 @@ interface Target {
   readonly sectionName?: string;
 }
 
-export interface ForeignPolicy extends KubeObject {
+export interface ThirdPartyPolicy extends KubeObject {
   readonly spec?: {
     readonly targetRef?: Target;
     readonly targetRefs?: readonly Target[];
@@ -28,10 +28,10 @@ export interface PolicyTarget {
   readonly sectionName?: string;
 }
 
-export class ForeignPolicies {
-  readonly #byNamespace: ReadonlyMap<string | undefined, readonly ForeignPolicy[]>;
+export class ThirdPartyPolicies {
+  readonly #byNamespace: ReadonlyMap<string | undefined, readonly ThirdPartyPolicy[]>;
 
-  constructor(policies: Iterable<ForeignPolicy>) {
+  constructor(policies: Iterable<ThirdPartyPolicy>) {
     this.#byNamespace = Map.groupBy(policies, ({ metadata }) => metadata.namespace);
   }
 
@@ -43,7 +43,7 @@ export class ForeignPolicies {
 }
 
 /** A policy that cannot be read targets everything in its namespace. Its schema belongs to someone else. */
-function targets({ spec = {} }: ForeignPolicy, { kind, object: { metadata }, sectionName }: PolicyTarget): boolean {
+function targets({ spec = {} }: ThirdPartyPolicy, { kind, object: { metadata }, sectionName }: PolicyTarget): boolean {
   const isNamed = (reference: Target) =>
     reference.kind === kind &&
     reference.name === metadata.name &&

@@ -1,22 +1,25 @@
 /** Determines which hosts Gateway routes use, and on behalf of which namespace. Pure. */
 import { gatewayGroup } from "#api/kubun/index.ts";
 import type { Gateway, GatewayListener, GatewayRoute, ParentReference } from "../../kinds/gateway-api.ts";
-import type { HostUse } from "../hosts.ts";
-import { type GatewayObjects, isServedGateway, gatewayRoutesOf } from "./input.ts";
+import type { HostnameUsage } from "../hosts.ts";
+import { type GatewayObjects, isManagedGateway, gatewayRoutesOf } from "./input.ts";
 import { admitsNamespace } from "./listeners.ts";
 
-export type HostUseInput = Pick<GatewayObjects, "classes" | "gateways" | "httpRoutes" | "grpcRoutes" | "tlsRoutes"> & {
+export type HostnameUsageInput = Pick<
+  GatewayObjects,
+  "classes" | "gateways" | "httpRoutes" | "grpcRoutes" | "tlsRoutes"
+> & {
   readonly namespaces: Pick<GatewayObjects["namespaces"], "get">;
 };
 
-export const hostUsesOfRoutes = (input: HostUseInput): readonly HostUse[] =>
-  gatewayRoutesOf(input).flatMap(({ route }) => hostUsesOfRoute(route, input));
+export const allRouteHostnameUsages = (input: HostnameUsageInput): readonly HostnameUsage[] =>
+  gatewayRoutesOf(input).flatMap(({ route }) => routeHostnameUsages(route, input));
 
 /** A route that its Gateway does not allow claims no hosts, because any namespace can create such a route. */
-export function hostUsesOfRoute(route: GatewayRoute, input: HostUseInput): readonly HostUse[] {
+export function routeHostnameUsages(route: GatewayRoute, input: HostnameUsageInput): readonly HostnameUsage[] {
   return (route.spec.parentRefs ?? []).flatMap((parent) => {
     const gateway = input.gateways.get(gatewayKeyOf(route, parent) ?? "");
-    if (gateway === undefined || !isServedGateway(gateway, input.classes)) return [];
+    if (gateway === undefined || !isManagedGateway(gateway, input.classes)) return [];
     const { namespace = "", creationTimestamp: since = "" } = route.metadata;
     return gateway.spec.listeners
       .filter(

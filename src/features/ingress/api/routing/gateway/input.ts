@@ -13,9 +13,9 @@ import type {
   ReferenceGrant,
 } from "../../kinds/gateway-api.ts";
 import { autoTlsSecretSuffix } from "../certificates.ts";
-import { nameOfReference } from "../references.ts";
+import { formatDataReference } from "../references.ts";
 import type { DataReference } from "../route.ts";
-import type { ForeignPolicy } from "./foreign-policies.ts";
+import type { ThirdPartyPolicy } from "./foreign-policies.ts";
 
 /** The objects of one kind, by `namespace/name`. */
 interface Objects<T> {
@@ -31,7 +31,7 @@ export interface GatewayObjects {
   readonly grpcRoutes: Objects<GatewayRoute<GrpcRouteRule>>;
   readonly tlsRoutes: Objects<GatewayRoute<GrpcRouteRule>>;
   readonly tlsPolicies: Objects<BackendTlsPolicy>;
-  readonly foreignPolicies: Pick<Objects<ForeignPolicy>, "list">;
+  readonly foreignPolicies: Pick<Objects<ThirdPartyPolicy>, "list">;
   readonly grants: Objects<ReferenceGrant>;
   readonly namespaces: Objects<KubeObject>;
   readonly services: Pick<Objects<Service>, "get">;
@@ -64,7 +64,7 @@ export function gatewayRoutesOf(objects: Pick<GatewayObjects, "httpRoutes" | "gr
 /** `spec.controllerName` of the GatewayClasses that kubun serves. */
 export const gatewayControllerName = "kubun.dev/gateway";
 
-export const isServedGateway = ({ spec }: Gateway, classes: Pick<Objects<GatewayClass>, "get">): boolean =>
+export const isManagedGateway = ({ spec }: Gateway, classes: Pick<Objects<GatewayClass>, "get">): boolean =>
   classes.get(spec.gatewayClassName)?.spec.controllerName === gatewayControllerName;
 
 /** Returns true if the reference stays within a namespace or a ReferenceGrant allows it. */
@@ -129,7 +129,7 @@ export function caReferenceOf({
 }
 
 /** Returns the Secrets and ConfigMaps that a Gateway references, whether or not the references are permitted. */
-export function referencesOfGateway({ metadata, spec }: Gateway): readonly DataReference[] {
+export function gatewayDataReferencesOf({ metadata, spec }: Gateway): readonly DataReference[] {
   const placed = (reference: ObjectReference) => ({
     ...reference,
     namespace: reference.namespace ?? metadata.namespace ?? "",
@@ -150,7 +150,7 @@ export function referencesOfGateway({ metadata, spec }: Gateway): readonly DataR
   ];
 }
 
-export const referencesOfPolicy = ({
+export const policyDataReferencesOf = ({
   metadata: { namespace = "" },
   spec,
 }: BackendTlsPolicy): readonly DataReference[] =>
@@ -168,6 +168,8 @@ export function isReferencedByGateway(
   const { namespace = "" } = gateway.metadata;
   const isAutomatic = to.kind === "Secret" && to.namespace === namespace && to.name.endsWith(autoTlsSecretSuffix);
   if (isAutomatic && gateway.spec.listeners.some(hasAutomaticCertificates)) return true;
-  const isNamed = referencesOfGateway(gateway).some((each) => nameOfReference(each) === nameOfReference(to));
+  const isNamed = gatewayDataReferencesOf(gateway).some(
+    (each) => formatDataReference(each) === formatDataReference(to),
+  );
   return isNamed && isReferenceGranted(grants, { group: gatewayGroup, kind: "Gateway", namespace }, to);
 }

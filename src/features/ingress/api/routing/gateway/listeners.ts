@@ -3,7 +3,7 @@ import { selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
 import { gatewayGroup } from "#api/kubun/index.ts";
 import { lookupTable } from "#lib/base/index.ts";
 import type { Gateway, GatewayListener, RouteKind } from "../../kinds/gateway-api.ts";
-import { nameOfReference } from "../references.ts";
+import { formatDataReference } from "../references.ts";
 import type { ClientCertificates, DataReference, RouteCertificate } from "../route.ts";
 import {
   caReferenceOf,
@@ -176,10 +176,11 @@ function clientCertificatesOf(
       return failed("InvalidCACertificateKind", `${reference.kind} ${reference.name} is not a ConfigMap or Secret`);
     }
     if (!isReferenceGranted(input.grants, { group: gatewayGroup, kind: "Gateway", namespace }, authority)) {
-      return failed("RefNotPermitted", `no ReferenceGrant permits the use of ${nameOfReference(authority)}`);
+      return failed("RefNotPermitted", `no ReferenceGrant permits the use of ${formatDataReference(authority)}`);
     }
     const problem = input.problemOfData(authority);
-    if (problem !== undefined) return failed("InvalidCACertificateRef", `${nameOfReference(authority)}: ${problem}`);
+    if (problem !== undefined)
+      return failed("InvalidCACertificateRef", `${formatDataReference(authority)}: ${problem}`);
     authorities.push(authority);
   }
   const mode = validation.mode === "AllowInsecureFallback" ? "unverified" : "handshake";
@@ -201,11 +202,11 @@ export function backendCertificateOf(
     return failed("InvalidClientCertificateRef", `${kind} ${name} is not a Secret`);
   const certificate: DataReference = { kind, namespace: reference.namespace ?? namespace, name, use: "certificate" };
   if (!isReferenceGranted(input.grants, { group: gatewayGroup, kind: "Gateway", namespace }, certificate)) {
-    return failed("RefNotPermitted", `no ReferenceGrant permits the use of ${nameOfReference(certificate)}`);
+    return failed("RefNotPermitted", `no ReferenceGrant permits the use of ${formatDataReference(certificate)}`);
   }
   const problem = input.problemOfData(certificate);
   return problem
-    ? failed("InvalidClientCertificateRef", `${nameOfReference(certificate)}: ${problem}`)
+    ? failed("InvalidClientCertificateRef", `${formatDataReference(certificate)}: ${problem}`)
     : { certificate };
 }
 

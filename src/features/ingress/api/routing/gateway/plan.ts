@@ -1,9 +1,9 @@
 /** Computes the routes of all Gateways, and the status of each Gateway API object. Pure. */
 import { keyOf } from "#api/index.ts";
 import type { Gateway, GatewayRoute, ParentReference, RouteKind } from "../../kinds/gateway-api.ts";
-import { byAge } from "../age.ts";
+import { compareByCreationTime } from "../age.ts";
 import { secretForHost } from "../certificates.ts";
-import { hostConflictMessage, type HostOwners, type HostUse } from "../hosts.ts";
+import { hostConflictMessage, type HostOwners, type HostnameUsage } from "../hosts.ts";
 import { areIdentical } from "../reuse.ts";
 import type { Route, RouteBackend, RouteCertificate } from "../route.ts";
 import type { AttachedHost, AttachedRoute, RouteAttachment, AttachmentCache } from "./attachments.ts";
@@ -13,7 +13,7 @@ import {
   plannedCondition,
   type GatewayInput,
   hasAutomaticCertificates,
-  isServedGateway,
+  isManagedGateway,
   type RouteKindName,
   gatewayRoutesOf,
 } from "./input.ts";
@@ -80,7 +80,7 @@ interface Listener extends ValidatedListener {
 
 /** Plans in two steps, because the hosts that routes use determine the owners that `finish` needs. */
 export class GatewayPlanner {
-  readonly uses: readonly HostUse[];
+  readonly uses: readonly HostnameUsage[];
   readonly #ports = new Map<number, OpenPort>();
   readonly #policies: BackendTlsPolicies;
   readonly #input: GatewayInput;
@@ -97,9 +97,11 @@ export class GatewayPlanner {
   constructor(input: GatewayInput, cache: AttachmentCache) {
     this.#input = input;
     this.#policies = new BackendTlsPolicies(input);
-    this.#gateways = [...input.gateways.list()].filter((each) => isServedGateway(each, input.classes)).toSorted(byAge);
+    this.#gateways = [...input.gateways.list()]
+      .filter((each) => isManagedGateway(each, input.classes))
+      .toSorted(compareByCreationTime);
     for (const gateway of this.#gateways) this.#addGateway(gateway);
-    const routes = gatewayRoutesOf(input).toSorted((a, b) => byAge(a.route, b.route));
+    const routes = gatewayRoutesOf(input).toSorted((a, b) => compareByCreationTime(a.route, b.route));
     this.#routes = cache.attachAll(routes, input, this.#listeners);
     this.uses = this.#routes.flatMap(({ uses }) => uses);
   }

@@ -12,9 +12,9 @@ import type {
   PathModifier,
 } from "../../kinds/gateway-api.ts";
 import { annotationsOfRoute, needsHttpInspection } from "../annotations/read.ts";
-import { verdictMessage } from "../annotations/reader.ts";
+import { annotationSupportMessage } from "../annotations/reader.ts";
 import { literalPrefixOf } from "../pattern.ts";
-import type { Cors, HeaderChange, PathChange, Route, RouteFilters, ValueMatch, WeightedBackend } from "../route.ts";
+import type { Cors, HeaderChange, PathRewrite, Route, RouteFilters, ValueMatch, WeightedBackend } from "../route.ts";
 import {
   type PlannedCondition,
   plannedCondition,
@@ -26,10 +26,10 @@ import { routeMatchesOf } from "./matches.ts";
 import { UnsupportedRouteError } from "./unsupported.ts";
 
 /** A route without the fields that the listener determines. */
-export type RuleRoute = Omit<Route, "host" | "namespace" | "needsTls">;
+export type CompiledRuleRoute = Omit<Route, "host" | "namespace" | "needsTls">;
 
 export interface CompiledRouteRules {
-  readonly routes: readonly RuleRoute[];
+  readonly routes: readonly CompiledRuleRoute[];
   /** The `ResolvedRefs` condition for the backend references. */
   readonly resolved: PlannedCondition;
   /** Why the rules cannot be applied, if so. The routes then return 503. */
@@ -50,7 +50,7 @@ export function compileRouteRules(kind: RouteKindName, object: GatewayRoute, inp
   try {
     const annotated = filtersOfAnnotations(object, isPassthrough);
     const matches = routeMatchesOf(kind, object);
-    const routes = rules.flatMap((rule, index): readonly RuleRoute[] => {
+    const routes = rules.flatMap((rule, index): readonly CompiledRuleRoute[] => {
       const { backendRefs = [], timeouts } = rule;
       const backends = backendRefs.map((each) => ({ ...resolve(each), ...headerFiltersOf(each) }));
       const responseMs = timeoutOf(timeouts?.request, timeouts?.backendRequest);
@@ -90,7 +90,7 @@ export function failClosedRules(
 function filtersOfAnnotations(object: GatewayRoute, isPassthrough: boolean): RouteFilters {
   const { filters, verdicts } = annotationsOfRoute(object);
   const refused = verdicts.find(({ outcome }) => outcome === "refused");
-  if (refused) throw new UnsupportedRouteError("UnsupportedValue", verdictMessage(refused));
+  if (refused) throw new UnsupportedRouteError("UnsupportedValue", annotationSupportMessage(refused));
   if (isPassthrough && needsHttpInspection(filters)) {
     throw new UnsupportedRouteError("UnsupportedValue", "annotations that need to inspect the requests of a TLSRoute");
   }
@@ -190,7 +190,7 @@ function headersOf(modifier: HeaderModifier | undefined): HeaderChange | undefin
   };
 }
 
-function pathChange(modifier: PathModifier | undefined): PathChange | undefined {
+function pathChange(modifier: PathModifier | undefined): PathRewrite | undefined {
   if (modifier === undefined) return undefined;
   const isFull = modifier.type === "ReplaceFullPath";
   const value = (isFull ? modifier.replaceFullPath : modifier.replacePrefixMatch) ?? "/";

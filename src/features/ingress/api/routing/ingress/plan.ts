@@ -7,7 +7,7 @@
  */
 import { keyOf } from "#api/index.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
-import { byAge } from "../age.ts";
+import { compareByCreationTime } from "../age.ts";
 import { annotationsOfIngress } from "../annotations/read.ts";
 import { hostConflictMessage, type HostOwners, wildcardOf } from "../hosts.ts";
 import type { Route, RouteCertificate, RouteFilters, RouteProblem, Routes, WeightedBackend } from "../route.ts";
@@ -15,7 +15,7 @@ import { parseTemplate } from "../template.ts";
 import {
   certificatesMax,
   certificatesOf,
-  wantedCertificatesOf,
+  desiredCertificatesOf,
   type IngressRule,
   compileIngressPath,
   ingressRulesOf,
@@ -23,12 +23,12 @@ import {
 } from "./rules.ts";
 
 /** Turns `Ingress shop/web` into `shop/web`. */
-export const keyOfOwner = (owner: string): string => owner.slice(owner.indexOf(" ") + 1);
+export const routeOwnerKey = (owner: string): string => owner.slice(owner.indexOf(" ") + 1);
 
 /** `ingresses` must contain only the Ingresses that kubun serves. */
 export function planIngresses(ingresses: readonly Ingress[], owners: HostOwners): Routes {
   const planner = new Planner(owners);
-  const all = ingresses.toSorted(byAge).map((ingress) => ({ ingress, rules: planner.admit(ingress) }));
+  const all = ingresses.toSorted(compareByCreationTime).map((ingress) => ({ ingress, rules: planner.admit(ingress) }));
   const isCanary = ({ ingress }: (typeof all)[number]): boolean => annotationsOfIngress(ingress).canary !== undefined;
   const main = all.filter((each) => !isCanary(each));
   for (const { ingress, rules } of main) planner.noteHosts(ingress, rules);
@@ -96,7 +96,7 @@ class Planner {
       const hosts = each.hosts.filter((host) => host.startsWith("*") || !this.#owners.rivalOf(host, namespace));
       if (hosts.length > 0) this.certificates.push({ ...each, hosts, owner, namespace, ownerNamespace: namespace });
     }
-    const [uncertified] = wantedCertificatesOf(ingress)[certificatesMax]?.hosts ?? [];
+    const [uncertified] = desiredCertificatesOf(ingress)[certificatesMax]?.hosts ?? [];
     if (uncertified !== undefined) {
       const message = `an Ingress gets at most ${certificatesMax} certificates, so ${uncertified} and the hosts after it have none. Use one Secret for many hosts, or split the Ingress`;
       this.problems.push({ key: keyOf(ingress), reason: "TooManyCertificates", message, subject: uncertified });

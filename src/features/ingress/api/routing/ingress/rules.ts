@@ -3,9 +3,9 @@ import { PatternError } from "#api/cel/index.ts";
 import type { Ingress, IngressBackend } from "#api/types/networking.v1.ts";
 import { annotationsOfIngress } from "../annotations/read.ts";
 import { type SecretForHosts, tlsSecretsOf } from "../certificates.ts";
-import type { HostUse } from "../hosts.ts";
+import type { HostnameUsage } from "../hosts.ts";
 import { literalPrefixOf, RouteRegex, patternCompiler } from "../pattern.ts";
-import { routeDataReferencesOf, referencesOfTls } from "../references.ts";
+import { routeDataReferencesOf, tlsDataReferencesOf } from "../references.ts";
 import { memoizeByObject } from "../reuse.ts";
 import type { DataReference, PathMatch } from "../route.ts";
 
@@ -63,17 +63,17 @@ export const certificatesMax = 200;
  * Each host in a rule, alias or redirect gets its own certificate, unless the Ingress specifies a certificate for that
  * host.
  */
-export const wantedCertificatesOf = memoizeByObject((ingress: Ingress): readonly SecretForHosts[] =>
+export const desiredCertificatesOf = memoizeByObject((ingress: Ingress): readonly SecretForHosts[] =>
   tlsSecretsOf(ingress, [...annotationsOfIngress(ingress).aliases, ...wwwRedirectsOf(ingress).map(([from]) => from)]),
 );
 
 /** Certificates that the Ingress specifies come first. */
-export const certificatesOf = (ingress: Ingress) => wantedCertificatesOf(ingress).slice(0, certificatesMax);
+export const certificatesOf = (ingress: Ingress) => desiredCertificatesOf(ingress).slice(0, certificatesMax);
 
 /**
  * A wildcard in a `tls` entry does not claim the host, because many namespaces may hold copies of the same certificate.
  */
-export const hostUsesOf = memoizeByObject((ingress: Ingress): readonly HostUse[] => {
+export const ingressHostnameUsages = memoizeByObject((ingress: Ingress): readonly HostnameUsage[] => {
   const { namespace = "", creationTimestamp: since = "" } = ingress.metadata;
   const certified = certificatesOf(ingress).flatMap(({ hosts }) => hosts.filter((host) => !host.startsWith("*")));
   const hosts = new Set([...ingressRulesOf(ingress).map(({ host }) => host), ...certified]);
@@ -81,12 +81,12 @@ export const hostUsesOf = memoizeByObject((ingress: Ingress): readonly HostUse[]
 });
 
 /** Returns the Secrets and ConfigMaps that an Ingress references in its annotations and `tls` entries. */
-export const referencesOfIngress = memoizeByObject((ingress: Ingress): readonly DataReference[] => {
+export const ingressDataReferencesOf = memoizeByObject((ingress: Ingress): readonly DataReference[] => {
   const { namespace = "" } = ingress.metadata;
   const { filters, protocol } = annotationsOfIngress(ingress);
   return [
     ...routeDataReferencesOf({ filters, backends: [] }),
-    ...referencesOfTls(protocol.tlsFor("")),
+    ...tlsDataReferencesOf(protocol.tlsFor("")),
     ...certificatesOf(ingress).map(
       ({ secret: name }) => ({ kind: "Secret", namespace, name, use: "certificate" }) as const,
     ),

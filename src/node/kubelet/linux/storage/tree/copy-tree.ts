@@ -11,7 +11,7 @@ import { closeSync } from "node:fs";
 import { InconsistentCopyError, type VolumeWriters } from "#node/kubelet/storage/storage-host.ts";
 import { freezePods } from "../freezer.ts";
 import { syncFileContent } from "./content.ts";
-import { timestampsMmapWrites, timestampGranularityMs, SourceTree } from "./source-tree.ts";
+import { mmapWritesUpdateMtime, timestampGranularityMs, SourceTree } from "./source-tree.ts";
 import type { CopyPassResult, TargetTree } from "./target-tree.ts";
 
 /** Each pass that runs before the pods are frozen shortens the freeze. More passes than this gain little. */
@@ -36,7 +36,7 @@ export async function copyTrees(
 ): Promise<void> {
   using sources = new DisposableStack();
   const trees = directories.map(({ from, target }) => ({ source: sources.use(new SourceTree(from)), target }));
-  const hasExactTimes = podUids.length === 0 || directories.every(({ from }) => timestampsMmapWrites(from));
+  const hasExactTimes = podUids.length === 0 || directories.every(({ from }) => mmapWritesUpdateMtime(from));
   const hasLivePassChanges = () =>
     trees.map((tree) => copyChanges(tree, { isLive: true, onProgress: onData })).some(({ changes }) => changes > 0);
   const finish = () => trees.forEach(({ target }) => target.finish());

@@ -14,7 +14,7 @@ const idSchema = v.pipe(v.string(), v.maxLength(idLengthMax));
 export const numberOrBigintSchema = <T extends number | bigint>() =>
   v.custom<T>((value) => typeof value === "number" || typeof value === "bigint");
 
-const entrySchema = v.object({
+const treeEntrySchema = v.object({
   /** Relative to the volume, and empty for the root. Encoded as Latin-1, because file names need not be UTF-8. */
   path: v.pipe(v.string(), v.maxLength(pathLengthMax)),
   mode: numberOrBigintSchema<number>(),
@@ -30,17 +30,17 @@ const entrySchema = v.object({
   stamp: idSchema,
   isSettled: v.boolean(),
 });
-export type TreeEntry = Infer<typeof entrySchema>;
+export type TreeEntry = Infer<typeof treeEntrySchema>;
 
 const attributeSchema = v.tuple([bytesSchema, bytesSchema]);
 export type Xattr = Infer<typeof attributeSchema>;
 
 /** Additional metadata, which is read only for changed entries. */
-export const entryDetailsSchema = v.object({
+export const treeEntryDetailsSchema = v.object({
   attributes: v.array(attributeSchema),
   symlinkTarget: v.optional(bytesSchema),
 });
-export type EntryDetails = Infer<typeof entryDetailsSchema>;
+export type TreeEntryDetails = Infer<typeof treeEntryDetailsSchema>;
 
 export type EntryType = "directory" | "file" | "symlink" | "special";
 
@@ -69,7 +69,7 @@ export function isSafeRelativePath(path: unknown): boolean {
  * Validates an entry from another node, and drops unknown fields. Throws if a field has the wrong type or is too long.
  */
 export function parseTreeEntry(received: unknown): TreeEntry {
-  const { success, output } = v.safeParse(entrySchema, received);
+  const { success, output } = v.safeParse(treeEntrySchema, received);
   if (!success) throw new Error("the other node sent an invalid entry");
   return output;
 }

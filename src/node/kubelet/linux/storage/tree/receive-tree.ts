@@ -7,7 +7,7 @@ import type { CopyPassResult, TargetTree } from "./target-tree.ts";
 import {
   BlockDigests,
   decodeTransferMessages,
-  partBytesMax,
+  fileChunkBytesMax,
   transferRequestFormat,
   type TransferMessage,
   type TransferRequest,
@@ -81,8 +81,8 @@ class PartReceiver {
     const fd = this.#target.openFile(entry);
     try {
       ftruncateSync(fd, entry.size);
-      for (let start = 0; start === 0 || start < entry.size; start += partBytesMax) {
-        await this.#add(entry, { start, end: Math.min(start + partBytesMax, entry.size) }, fd);
+      for (let start = 0; start === 0 || start < entry.size; start += fileChunkBytesMax) {
+        await this.#add(entry, { start, end: Math.min(start + fileChunkBytesMax, entry.size) }, fd);
       }
     } finally {
       closeSync(fd);

@@ -6,8 +6,8 @@ import { SourceTree } from "./source-tree.ts";
 import {
   BlockDigests,
   encodeTransferMessage,
-  partBytesMax,
-  type FilePart,
+  fileChunkBytesMax,
+  type FileChunk,
   transferRequestFormat,
   type TransferMessage,
 } from "./transfer-format.ts";
@@ -61,11 +61,11 @@ function* sendEntries(source: SourceTree): Generator<TransferMessage> {
 
 function* sendPart(
   source: SourceTree,
-  part: FilePart,
+  part: FileChunk,
   { seed, isLive }: { readonly seed: number; readonly isLive: boolean },
 ): Generator<TransferMessage> {
   const length = part.end - part.start;
-  if (!isSafeRelativePath(part.path) || !(part.start >= 0 && length >= 0 && length <= partBytesMax)) {
+  if (!isSafeRelativePath(part.path) || !(part.start >= 0 && length >= 0 && length <= fileChunkBytesMax)) {
     throw new Error("the request specifies an invalid path or range");
   }
   using opened = source.open(part, { isLive });

@@ -16,7 +16,7 @@ import {
 import { O, RESOLVE, S_IFMT } from "#lib/linux/index.ts";
 import { Arena, SystemCallError, systemCall, trySystemCall } from "#lib/linux/io.ts";
 import { readXattrs } from "./attributes.ts";
-import { pathToBytes, type EntryDetails, type TreeEntry, joinEntryPath, entryTypeOf } from "./entry.ts";
+import { pathToBytes, type TreeEntryDetails, type TreeEntry, joinEntryPath, entryTypeOf } from "./entry.ts";
 
 export interface SourceEntry extends TreeEntry {
   /** The ctime: when the content or metadata last changed. Containers cannot set it. */
@@ -25,7 +25,7 @@ export interface SourceEntry extends TreeEntry {
 
 /** A source entry that is open for reading. */
 export interface OpenEntry extends Disposable {
-  readonly details: EntryDetails;
+  readonly details: TreeEntryDetails;
   /** Only a regular file has a descriptor. */
   readonly fd: number | undefined;
 }
@@ -43,7 +43,7 @@ const magicsWithExactTimes: ReadonlySet<number> = new Set([0xef53, 0x58465342, 0
  * Returns whether an `mmap` write to a clean page updates the file's timestamps. True on ext4, xfs, btrfs and f2fs, but
  * not on tmpfs.
  */
-export const timestampsMmapWrites = (path: string): boolean => magicsWithExactTimes.has(statfsSync(path).type >>> 0);
+export const mmapWritesUpdateMtime = (path: string): boolean => magicsWithExactTimes.has(statfsSync(path).type >>> 0);
 
 /** WAIT_BEFORE | WRITE | WAIT_AFTER for sync_file_range(2). */
 const writeAndWait = 7;

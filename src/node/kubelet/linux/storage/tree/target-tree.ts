@@ -15,7 +15,7 @@ import { withDirectoryFd } from "../directory-calls.ts";
 import { writeXattrs } from "./attributes.ts";
 import {
   pathToBytes,
-  type EntryDetails,
+  type TreeEntryDetails,
   type TreeEntry,
   type EntryType,
   isSafeRelativePath,
@@ -47,7 +47,7 @@ const schema = `
   ) WITHOUT ROWID;
   CREATE INDEX IF NOT EXISTS byInode ON entries (sharedInode) WHERE sharedInode IS NOT NULL AND type != 'hardLink';`;
 
-const metadataFormat = new PackedFormat<readonly [TreeEntry, EntryDetails]>(
+const metadataFormat = new PackedFormat<readonly [TreeEntry, TreeEntryDetails]>(
   "metadata of a directory",
   formatVersions.volumeTransfer.writes,
 );
@@ -117,7 +117,7 @@ export class TargetTree implements Disposable {
   }
 
   /** Records that the entry is up to date. The content of a regular file must be complete. */
-  install(entry: TreeEntry, details: EntryDetails): void {
+  install(entry: TreeEntry, details: TreeEntryDetails): void {
     const path = this.#pathOf(entry.path);
     const type = entryTypeOf(entry);
     if (type === "symlink") symlinkSync(Buffer.from(details.symlinkTarget!), path);
@@ -232,7 +232,7 @@ function makeSpecialFile(path: Buffer, { mode, device }: TreeEntry): void {
 }
 
 /** Changes the owner first, because chown clears setuid bits and capabilities. */
-function writeMetadata(path: Buffer, entry: TreeEntry, { attributes }: EntryDetails): void {
+function writeMetadata(path: Buffer, entry: TreeEntry, { attributes }: TreeEntryDetails): void {
   lchownSync(path, entry.uid, entry.gid);
   if (entryTypeOf(entry) !== "symlink") {
     writeXattrs(path, attributes);

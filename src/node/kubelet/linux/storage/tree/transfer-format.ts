@@ -9,14 +9,14 @@ import { createByteReader, formatVersions } from "#lib/base/index.ts";
 import { bytesSchema, type Infer, opaqueObject } from "#lib/base/schema/index.ts";
 import { PackedFormat } from "#lib/pack/index.ts";
 import { dataRanges, type ByteRange, readAt } from "./content.ts";
-import { entryDetailsSchema, type TreeEntry, numberOrBigintSchema } from "./entry.ts";
+import { treeEntryDetailsSchema, type TreeEntry, numberOrBigintSchema } from "./entry.ts";
 
 export const blockBytes = 64 * 1024;
 /** Larger files are split into several parts. */
-export const partBytesMax = 256 * 1024 * 1024;
+export const fileChunkBytesMax = 256 * 1024 * 1024;
 
 /** An entry other than a regular file has a single empty part. */
-const partSchema = v.object({
+const fileChunkSchema = v.object({
   path: v.string(),
   mode: v.number(),
   start: v.number(),
@@ -24,11 +24,11 @@ const partSchema = v.object({
   /** Eight bytes per block of the range. */
   digests: bytesSchema,
 });
-export type FilePart = Infer<typeof partSchema>;
+export type FileChunk = Infer<typeof fileChunkSchema>;
 
 const transferRequestSchema = v.variant("type", [
   v.object({ type: v.literal("entries") }),
-  v.object({ type: v.literal("parts"), parts: v.array(partSchema), seed: v.number(), isLive: v.boolean() }),
+  v.object({ type: v.literal("parts"), parts: v.array(fileChunkSchema), seed: v.number(), isLive: v.boolean() }),
 ]);
 export type TransferRequest = Infer<typeof transferRequestSchema>;
 
@@ -37,7 +37,7 @@ const transferMessageSchema = v.variant("type", [
   /** The block at `start` consists of `pieces`, with holes between them. */
   v.object({ type: v.literal("block"), start: v.number(), pieces: v.array(v.tuple([v.number(), bytesSchema])) }),
   /** `digest` covers all blocks of the part, as the sender read them. */
-  v.object({ type: v.literal("partEnd"), details: entryDetailsSchema, digest: numberOrBigintSchema<bigint>() }),
+  v.object({ type: v.literal("partEnd"), details: treeEntryDetailsSchema, digest: numberOrBigintSchema<bigint>() }),
   v.object({ type: v.literal("gone") }),
   v.object({ type: v.literal("error"), message: v.string() }),
   v.object({ type: v.literal("end") }),

@@ -4,7 +4,7 @@
 import { describe, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { join } from "node:path";
-import { mulberry32, streamOf } from "#lib/base/index.ts";
+import { mulberry32, streamFromChunks } from "#lib/base/index.ts";
 import { getExtendedAttribute, setExtendedAttribute } from "#lib/linux/io.ts";
 import { firstSeed } from "#test/support/seed.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
@@ -18,7 +18,7 @@ import { TargetTree } from "./target-tree.ts";
 import {
   blockBytes,
   encodeTransferMessage,
-  partBytesMax,
+  fileChunkBytesMax,
   transferRequestFormat,
   type TransferMessage,
 } from "./transfer-format.ts";
@@ -33,7 +33,7 @@ function setUp() {
   const pass = async ({ isLast = false, answer = (request: Uint8Array) => sendTree(from, request) } = {}) => {
     let bytes = 0;
     using target = open();
-    const ask = async (request: Uint8Array) => streamOf(answer(request));
+    const ask = async (request: Uint8Array) => streamFromChunks(answer(request));
     const outcome = await receiveTree(target, {
       ask,
       isLive: !isLast,
@@ -151,7 +151,7 @@ describe("a volume transfer", () => {
     const { directory, from, to, pass } = setUp();
     const fd = fs.openSync(join(from, "table"), "w");
     fs.writeSync(fd, Buffer.alloc(16 * blockBytes, 1));
-    fs.writeSync(fd, "end", 3 * partBytesMax);
+    fs.writeSync(fd, "end", 3 * fileChunkBytesMax);
     const answer = (request: Uint8Array) => asSettled(sendTree(from, request));
     expect((await pass({ answer })).bytes).toBe(16 * blockBytes + 3);
     expect(await pass({ answer })).toEqual({ changes: 0, misses: 0, bytes: 0 });
@@ -160,7 +160,7 @@ describe("a volume transfer", () => {
     fs.closeSync(fd);
     expect(await pass({ answer, isLast: true })).toEqual({ changes: 1, misses: 0, bytes: blockBytes });
     const copy = fs.statSync(join(to, "table"));
-    expect(copy.size).toBe(3 * partBytesMax + 3);
+    expect(copy.size).toBe(3 * fileChunkBytesMax + 3);
     expect(copy.blocks * 512).toBeLessThan(20 * blockBytes);
   });
 
@@ -254,7 +254,7 @@ describe("a hostile node", () => {
     const onData = () => {
       if (fs.readdirSync(to).length > 0) throw new Error("the disk is full");
     };
-    const ask = async (request: Uint8Array) => streamOf(answer(request));
+    const ask = async (request: Uint8Array) => streamFromChunks(answer(request));
     await expect(receiveTree(target, { ask, onData, isLive: true })).rejects.toThrow("the disk is full");
     expect(fs.readdirSync(to)).toEqual(["a"]);
   });
