@@ -4,13 +4,13 @@ const areas = {
   authorization: ["apiserver/authz/**"],
   admission: ["apiserver/admission/**"],
   "container security": [
-    "node/kubelet/containers/{container-config,container-mounts,private-images}.ts",
+    "node/kubelet/containers/{container-config,container-mounts,image-pull-records}.ts",
     "node/kubelet/pod/apparmor.ts",
     "node/runtime/embedded/{capabilities,process-spec,users}.ts",
   ],
   "garbage collection": [
     "control/controllers/{garbage-collector,namespace,pod-gc}/*",
-    "node/kubelet/eviction/{image-collector,unused-images}.ts",
+    "node/kubelet/eviction/{image-gc-manager,unused-images}.ts",
   ],
   "volume deletion": [
     "control/controllers/persistentvolume/{binder,protection}.ts",
@@ -22,7 +22,7 @@ const areas = {
   "backup retention and restore": [
     "features/backup/controllers/{schedule,restore}/*",
     "features/backup/controllers/backup/{controller,maintenance}.ts",
-    "features/backup/node/{host-path-restores,volume-captures}.ts",
+    "features/backup/node/{host-path-restores,point-in-time-volume-copies}.ts",
     "app/maintenance/restore.ts",
   ],
   membership: [

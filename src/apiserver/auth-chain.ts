@@ -16,7 +16,7 @@ import { type Authorizer, type AuthorizerMode, createAuthorizer } from "./authz/
 import { authorizerModesFor, systemUserMatcher } from "./authz/modes.ts";
 import { createWebhookAuthorizer } from "./authz/webhook-authorizer.ts";
 import type { Transport } from "./outbound/http-transport.ts";
-import { AuthWebhookFailures } from "./outbound/review-failures.ts";
+import { AuthWebhookFailures } from "./outbound/auth-webhook-failures.ts";
 import type { SendReview } from "./outbound/review-server.ts";
 
 export interface AuthChainOptions {

@@ -23,7 +23,7 @@ import { WatchCache } from "./cache/watch-cache.ts";
 import { crdLifecycle } from "./custom-resources/lifecycle.ts";
 import { EventLoop } from "./event-loop.ts";
 import { ProtobufMessageCache } from "./handlers/response/message-cache.ts";
-import type { ApiServerDependencies } from "./handlers/server-parts.ts";
+import type { ApiServerDependencies } from "./handlers/api-server-dependencies.ts";
 import { virtualResources } from "./handlers/unstored-kinds.ts";
 import { defaultLimits } from "./limits.ts";
 import { ApiServerMetrics } from "./metrics.ts";

@@ -28,7 +28,7 @@ import type { FlowControl } from "./flow-control/flow-control.ts";
 import { createFlowControl } from "./flow-control/follow-flows.ts";
 import { handleResource } from "./handlers/resource.ts";
 import { streamOverWebSocket } from "./handlers/response/over-websocket.ts";
-import type { ApiServerDependencies } from "./handlers/server-parts.ts";
+import type { ApiServerDependencies } from "./handlers/api-server-dependencies.ts";
 import { handleBatch, isBatch } from "./handlers/write/batch.ts";
 import { createNonResourcePaths, type NonResourcePathsOptions } from "./non-resource-paths.ts";
 import type { ApiServerOptions } from "./options.ts";

@@ -4,7 +4,7 @@ import { cannotRun, noRoot } from "../support/skip.ts";
 import { tokenProtocol } from "#api/index.ts";
 import { FailoverUpstream } from "#cli/connection/failover.ts";
 import { startLocalServer } from "#cli/dashboard/local-server.ts";
-import { signInCodeTtlMs, SignInStore } from "#cli/dashboard/sign-ins.ts";
+import { signInCodeTtlMs, SignInStore } from "#cli/dashboard/sign-in-store.ts";
 import { mergePatch, pod } from "../integration/apiserver/fixtures.ts";
 import { startServer } from "../integration/apiserver/harness.ts";
 

@@ -14,7 +14,7 @@ import type { ExtensionClient } from "./extension-client.ts";
 import { proxyResponseHeaders } from "./headers.ts";
 import { checkPathSegments } from "../request-info.ts";
 import { isBuiltInGroup } from "./priorities.ts";
-import type { AggregatedDocument, AggregatedDocumentCache } from "./remote-documents.ts";
+import type { AggregatedDocument, AggregatedDocumentCache } from "./aggregated-document-cache.ts";
 
 export interface RemoteApiService extends RemoteVersion {
   readonly service: APIService;

@@ -13,7 +13,7 @@ import { publishAuthenticationConfig } from "./authentication-config.ts";
 import { ExtensionClient } from "./extension-client.ts";
 import { ApiServiceController } from "./api-service-controller.ts";
 import { apiRegistrationGroup } from "./registrations.ts";
-import { AggregatedDocumentCache } from "./remote-documents.ts";
+import { AggregatedDocumentCache } from "./aggregated-document-cache.ts";
 
 export interface Aggregation {
   readonly aggregator: Aggregator;

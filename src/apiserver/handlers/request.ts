@@ -9,7 +9,7 @@ import type { WriteRequest } from "../registry/registry.ts";
 import type { ResourceRequestInfo } from "../request-info.ts";
 import { ClientWrite } from "./write/client-request.ts";
 import { fieldManagerOf } from "./write/field-manager.ts";
-import type { ApiServerDependencies } from "./server-parts.ts";
+import type { ApiServerDependencies } from "./api-server-dependencies.ts";
 
 export interface ResourceRequest {
   readonly parts: ApiServerDependencies;

@@ -44,7 +44,7 @@ import {
   negotiateObjectFormat,
   objectResponse,
 } from "./response/responses.ts";
-import type { ApiServerDependencies } from "./server-parts.ts";
+import type { ApiServerDependencies } from "./api-server-dependencies.ts";
 import { subresourceHandlers } from "./subresources.ts";
 import { findVirtualResource } from "./unstored-kinds.ts";
 import { openWatchStream } from "./read/watch.ts";

@@ -2,7 +2,7 @@
 import { isConditionTrue } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { kubeletTargetOf } from "../handlers/pods/kubelet-target.ts";
-import type { ApiServerDependencies } from "../handlers/server-parts.ts";
+import type { ApiServerDependencies } from "../handlers/api-server-dependencies.ts";
 import { readText } from "../outbound/send-buffered.ts";
 import type { UsageReaderOptions } from "./usage-reader.ts";
 

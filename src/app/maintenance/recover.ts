@@ -14,7 +14,7 @@ import { type NodeFile, readNodeFile, writeNodeFile } from "../config/data-direc
 import { type DataPaths, dataPaths } from "../config/data-directory/paths.ts";
 import { readStoreRecord, writeStoreRecord } from "../config/data-directory/store-record.ts";
 import { assertAgentNotRunning } from "../preflight/preflight.ts";
-import { type StoreCorruption, findRecoverableStoreState } from "./intact-state.ts";
+import { type StoreCorruption, findRecoverableStoreState } from "./recoverable-store-state.ts";
 import {
   newClusterContents,
   type MissingNodePolicy,

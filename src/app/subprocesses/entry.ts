@@ -10,7 +10,7 @@ import { exitCodes } from "../components/exit-codes.ts";
 import { ComponentRunner } from "../components/runner.ts";
 import { dataPaths } from "../config/data-directory/paths.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import { AgentIpcChannel, agentIpcChannel } from "./agent-link.ts";
+import { AgentIpcChannel, agentIpcChannel } from "./agent-ipc-channel.ts";
 import { offlineCache, openOfflineCache } from "./offline-cache.ts";
 import {
   type AgentMethods,

@@ -1,5 +1,5 @@
 /** What a component in a subprocess uses to reach the agent and the API. */
-export { AgentIpcChannel, agentIpcChannel } from "./agent-link.ts";
+export { AgentIpcChannel, agentIpcChannel } from "./agent-ipc-channel.ts";
 export { type ApiAccess, connectToApi } from "./api-access.host.ts";
 export { egressInputOf } from "./egress-input.ts";
 export { offlineCache, offlineCacheComponentFor } from "./offline-cache.ts";

@@ -5,7 +5,7 @@
 import type { World } from "#lib/base/index.ts";
 import { type CacheFiles, OfflineCache } from "#node/offline-mode/index.ts";
 import { defineComponent, defineComponentSlot, startedComponent } from "../components/component.ts";
-import type { AgentIpcChannel } from "./agent-link.ts";
+import type { AgentIpcChannel } from "./agent-ipc-channel.ts";
 import type { SubprocessName } from "./protocol.ts";
 
 export const offlineCache = defineComponentSlot<OfflineCache>("offline-cache");

@@ -9,7 +9,7 @@ import { type ApiError, badRequest, offeredProtocols, serviceUnavailable, unauth
 import { errorMessage } from "#lib/base/index.ts";
 import type { Upstream, WebSocketConnection } from "../connection/connection.ts";
 import { WebSocketUpgradeError } from "../connection/websocket.ts";
-import { SignInStore } from "./sign-ins.ts";
+import { SignInStore } from "./sign-in-store.ts";
 import { isSameUserConnection } from "./socket-owner.ts";
 
 export interface LocalServerOptions {

@@ -13,7 +13,7 @@ import {
   readNodeRecords,
 } from "#store/cluster/index.ts";
 import { listCertificates } from "./certificate-handlers.ts";
-import { type ClusterApiRequest, conflict, readJson } from "./cluster-call.ts";
+import { type ClusterApiRequest, conflict, readJson } from "./cluster-api-request.ts";
 
 /**
  * Whether clients outside the nodes depend on the CA: kubeconfigs, etcd clients, and ServiceAccount tokens, which

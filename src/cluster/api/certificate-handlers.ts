@@ -2,7 +2,7 @@
 import { badRequest } from "#api/index.ts";
 import { parseCertificateReport, putCertificates, readCertificateList } from "#cluster/certificates/index.ts";
 import { encodeRecord } from "#store/cluster/index.ts";
-import { callingNode, type ClusterApiRequest, findNodeRecord, readJson } from "./cluster-call.ts";
+import { callingNode, type ClusterApiRequest, findNodeRecord, readJson } from "./cluster-api-request.ts";
 
 export const listCertificates = async ({ storage, world }: ClusterApiRequest): Promise<Response> =>
   Response.json(await readCertificateList(storage, { nowMs: world.clock.now() }));

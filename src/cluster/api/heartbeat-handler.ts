@@ -3,7 +3,7 @@ import { badRequest } from "#api/index.ts";
 import { type NodeHeartbeatResponse, heartbeatTtlMs } from "#api/kubun/index.ts";
 import { isIp } from "#lib/base/index.ts";
 import { checkDuplicateInstance, type NodeInstance, recordHeartbeat } from "#store/cluster/index.ts";
-import { callingNode, type ClusterApiRequest } from "./cluster-call.ts";
+import { callingNode, type ClusterApiRequest } from "./cluster-api-request.ts";
 
 export async function handleNodeHeartbeat(call: Pick<ClusterApiRequest, "request" | "storage">): Promise<Response> {
   const node = callingNode(call);

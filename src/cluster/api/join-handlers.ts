@@ -31,7 +31,7 @@ import {
   renewalProofPayload,
   workerCertificates,
 } from "#store/cluster/index.ts";
-import { callingNode, type ClusterApiRequest, conflict, findNodeRecord, readJson } from "./cluster-call.ts";
+import { callingNode, type ClusterApiRequest, conflict, findNodeRecord, readJson } from "./cluster-api-request.ts";
 import { parseNodeInstance } from "./heartbeat-handler.ts";
 
 export async function serveCaBundle({

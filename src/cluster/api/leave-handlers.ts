@@ -18,7 +18,7 @@ import {
 } from "#cluster/membership/index.ts";
 import { isUpgradeInProgress, readUpgrade } from "#cluster/upgrade/index.ts";
 import { type NodeRecord, readNodeRecords } from "#store/cluster/index.ts";
-import { callerClient, callingNode, type ClusterApiRequest, conflict, readJson } from "./cluster-call.ts";
+import { callerClient, callingNode, type ClusterApiRequest, conflict, readJson } from "./cluster-api-request.ts";
 import { checkMemberRemoval, findMember, removeNodeRecord, transferVoterRole } from "./member-handlers.ts";
 
 const steps: Readonly<Record<LeaveStep, (call: ClusterApiRequest, node: NodeRecord) => Promise<unknown>>> = {

@@ -19,7 +19,14 @@ import {
   serverAddresses,
   type ServerList,
 } from "#store/cluster/index.ts";
-import { callingNode, type ClusterApiRequest, conflict, findNodeRecord, readJson, timeout } from "./cluster-call.ts";
+import {
+  callingNode,
+  type ClusterApiRequest,
+  conflict,
+  findNodeRecord,
+  readJson,
+  timeout,
+} from "./cluster-api-request.ts";
 
 /** Workers poll this to keep their server list up to date. */
 export async function listServers(call: ClusterApiRequest): Promise<Response> {

@@ -23,7 +23,7 @@ import type { Member } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { expediteCaRotations, rotateCas } from "./ca-handlers.ts";
 import { listCertificates, reportCertificates } from "./certificate-handlers.ts";
-import type { ClusterApiRequest, ClusterContext } from "./cluster-call.ts";
+import type { ClusterApiRequest, ClusterContext } from "./cluster-api-request.ts";
 import { handleNodeHeartbeat } from "./heartbeat-handler.ts";
 import { serverPkiFiles, workerPkiFiles } from "./join-files.ts";
 import {

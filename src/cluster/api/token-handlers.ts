@@ -11,7 +11,7 @@ import {
   tokenRecordSchema,
   type TokenRole,
 } from "#store/cluster/index.ts";
-import { type ClusterApiRequest, deleteKey, notFound, readJson } from "./cluster-call.ts";
+import { type ClusterApiRequest, deleteKey, notFound, readJson } from "./cluster-api-request.ts";
 
 export interface TokenInfo {
   readonly id: string;

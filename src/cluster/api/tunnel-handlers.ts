@@ -20,7 +20,7 @@ import {
   streamPair,
 } from "#lib/base/index.ts";
 import { type NodeRecord, readNodeRecord, replaceNodeRecord } from "#store/cluster/index.ts";
-import { callingNode, type ClusterApiRequest, conflict, findNodeRecord, notFound } from "./cluster-call.ts";
+import { callingNode, type ClusterApiRequest, conflict, findNodeRecord, notFound } from "./cluster-api-request.ts";
 
 /** Keeps one node from using up the connections of another node's tunnel. */
 const relaysOfNodeMax = 64;

@@ -22,7 +22,14 @@ import {
 import type { BinaryStore } from "#cluster/upgrade/io.ts";
 import { equalJson, isJsonObject } from "#lib/base/index.ts";
 import { encodeRecord, nodePrefix, nodePrefixEnd } from "#store/cluster/index.ts";
-import { callingNode, type ClusterApiRequest, conflict, findNodeRecord, notFound, readJson } from "./cluster-call.ts";
+import {
+  callingNode,
+  type ClusterApiRequest,
+  conflict,
+  findNodeRecord,
+  notFound,
+  readJson,
+} from "./cluster-api-request.ts";
 
 export interface UpgradeStatus {
   /** The latest upgrade, which may have finished. */

@@ -31,7 +31,7 @@ import {
 import { errorMessage, raceTimeout } from "#lib/base/index.ts";
 import { isPublicKey, sha256Hex, signCertificate } from "#lib/pki/index.ts";
 import { readNodeRecords } from "#store/cluster/index.ts";
-import { callerClient, type ClusterApiRequest, conflict, notFound, readJson } from "./cluster-call.ts";
+import { callerClient, type ClusterApiRequest, conflict, notFound, readJson } from "./cluster-api-request.ts";
 import { deleteTokensOf } from "./token-handlers.ts";
 
 const dayMs = 86_400_000;

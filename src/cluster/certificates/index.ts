@@ -8,7 +8,7 @@ export {
   type ServingCertificateSans,
   servingCertificateSans,
 } from "./kubelet-names.ts";
-export { DynamicCertificates } from "./live-certificates.ts";
+export { DynamicCertificates } from "./dynamic-certificates.ts";
 export { createCaRecord, replaceCaRecords } from "./new-ca.ts";
 export { nextWorkerKeys } from "./next-keys.ts";
 export { inspectNodeCertificates } from "./node-certificates.ts";

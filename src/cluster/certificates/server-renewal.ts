@@ -4,7 +4,7 @@ import { type ClusterPki, type PkiDirectory, restoreCaFiles } from "#lib/pki/ind
 import { nodeCertificatesStoreKey, encodeRecord, type NodeRecord, readNodeRecords } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { putCertificates } from "./certificate-list.ts";
-import type { DynamicCertificates } from "./live-certificates.ts";
+import type { DynamicCertificates } from "./dynamic-certificates.ts";
 import { inspectNodeCertificates } from "./node-certificates.ts";
 import { certificatePurposes } from "./purposes.ts";
 import { syncCaFiles } from "./server-ca-files.ts";

@@ -1,5 +1,5 @@
 export { type NodeFingerprint, RotationCoordinator, type RotationProgress } from "./coordinator.ts";
-export { KubeletCredentialRenewer } from "./kubelet-renewal.ts";
+export { KubeletCredentialRenewer } from "./kubelet-credential-renewer.ts";
 export { advanceCredentialRotation, findCredentialProblems } from "./leader-task.ts";
 export { rotateServerCredentials } from "./server.ts";
 export { readReplacementKeys, readRotationNotice } from "./state.ts";

@@ -4,7 +4,7 @@
  */
 import { describeCertificate, type PkiDirectory } from "#lib/pki/index.ts";
 import type { RotationNotice } from "#store/cluster/index.ts";
-import type { KubeletCredentialRenewer } from "./kubelet-renewal.ts";
+import type { KubeletCredentialRenewer } from "./kubelet-credential-renewer.ts";
 
 /** Holds the CAs whose clients are admitted. It is empty until the new CAs exist. */
 const file = "quarantine.crt";

@@ -12,7 +12,7 @@ import {
 } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { updateKubeletQuarantine } from "./kubelet-quarantine.ts";
-import type { KubeletCredentialRenewer } from "./kubelet-renewal.ts";
+import type { KubeletCredentialRenewer } from "./kubelet-credential-renewer.ts";
 import { keySetFingerprint, readRotationNotice, replaceRotationReport } from "./state.ts";
 
 export interface ServerRotationContext {

@@ -5,7 +5,7 @@ import type { Logger } from "#lib/base/index.ts";
 import { proofOfPossession, type PkiDirectory } from "#lib/pki/index.ts";
 import { clusterApiPaths, type RotationNotice } from "#store/cluster/index.ts";
 import { updateKubeletQuarantine } from "./kubelet-quarantine.ts";
-import type { KubeletCredentialRenewer } from "./kubelet-renewal.ts";
+import type { KubeletCredentialRenewer } from "./kubelet-credential-renewer.ts";
 import { newKeysOf } from "./plan.ts";
 import { keySetFingerprint } from "./state.ts";
 import { reportSigningPayload, type WorkerRotationReport } from "./worker-keys.ts";

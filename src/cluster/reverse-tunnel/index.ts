@@ -1,4 +1,4 @@
-export { DirectReachability } from "./direct-paths.ts";
+export { DirectReachability } from "./direct-reachability.ts";
 export { raceByPreference } from "./first-preferred.ts";
 export { LocalSockets } from "./local-sockets.ts";
 export { locateServer } from "./locate-server.ts";

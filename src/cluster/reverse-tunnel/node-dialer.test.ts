@@ -3,7 +3,7 @@ import { serverPathsAnnotation } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { errorMessage, sleep, streamPair } from "#lib/base/index.ts";
-import { DirectReachability } from "./direct-paths.ts";
+import { DirectReachability } from "./direct-reachability.ts";
 import { NodeDialer } from "./node-dialer.ts";
 import { DialError, type Endpoint, type DialRoute } from "./protocol.ts";
 

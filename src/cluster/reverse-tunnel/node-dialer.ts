@@ -6,7 +6,7 @@ import { internalAddressOf, kubeletEndpointOf, kubeletPortDefault } from "#api/i
 import { serverNetworkPathsOf } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { type ByteStream, type Clock, errorMessage, isIp, joinHostPort, raceTimeout } from "#lib/base/index.ts";
-import type { DirectReachability, KubeletAddresses } from "./direct-paths.ts";
+import type { DirectReachability, KubeletAddresses } from "./direct-reachability.ts";
 import type { LocalSockets } from "./local-sockets.ts";
 import { DialError, type Endpoint, type DialRoute } from "./protocol.ts";
 import type { TunnelClient } from "./tunnel-client.ts";

@@ -15,7 +15,7 @@ export { freezeShared, markShared, type DeepReadonly } from "./collections/reado
 export { CompactHashMap } from "./collections/table.ts";
 export { ApplyLoop } from "./concurrency/apply-loop.ts";
 export { type Backoff, backoffMs, exactBackoffMs, pollDelayMs } from "./concurrency/backoff.ts";
-export type { RunSupervised, Stoppable } from "./concurrency/keep-running.ts";
+export type { RunSupervised, Stoppable } from "./concurrency/run-supervised.ts";
 export { KeyedLock } from "./concurrency/keyed-lock.ts";
 export { repeat } from "./concurrency/repeat.ts";
 export { Semaphore } from "./concurrency/semaphore.ts";

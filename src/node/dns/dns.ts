@@ -24,7 +24,7 @@ import {
 } from "#lib/base/index.ts";
 import type { SocketAddress } from "#lib/linux/index.ts";
 import { isErrno, NetlinkError, RouteSocket } from "#lib/netlink/index.ts";
-import { CustomDnsRecords } from "./custom-names.ts";
+import { CustomDnsRecords } from "./custom-dns-records.ts";
 import { Forwarders } from "./forwarders.ts";
 import { ensureDnsRedirect, removeDnsRedirect } from "./redirect.ts";
 import { DnsServer, type DnsServerStats } from "./server.ts";

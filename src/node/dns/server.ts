@@ -6,7 +6,7 @@ import { cidrContainsIpString, type World } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import { type NameAndType, resolveName, addressFromPtrName } from "./answers.ts";
 import { AnswerCache } from "./cache.ts";
-import { nxdomainAnswer, type CustomDnsRecords, type CustomResolution, renameRecords } from "./custom-names.ts";
+import { nxdomainAnswer, type CustomDnsRecords, type CustomResolution, renameRecords } from "./custom-dns-records.ts";
 import {
   AnswerEncoder,
   dnsClassIn,

@@ -5,7 +5,7 @@ import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Informer } from "#api/client/index.ts";
 import { clusterIps, tasksPrefix, type Zone } from "./answers.ts";
-import type { NodeNames } from "./custom-names.ts";
+import type { NodeNames } from "./custom-dns-records.ts";
 
 export interface ClusterDnsZoneOptions {
   readonly clock: Clock;

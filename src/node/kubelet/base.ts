@@ -4,7 +4,7 @@ import type { World } from "#lib/base/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "./events.ts";
 import type { KubeletHost } from "./host.ts";
-import type { PodWorkerMetrics } from "./stats/work-metrics.ts";
+import type { PodWorkerMetrics } from "./stats/pod-worker-metrics.ts";
 
 export interface KubeletDependencies {
   readonly world: World;

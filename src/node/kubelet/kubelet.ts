@@ -26,7 +26,7 @@ import { shutDownNode } from "./shutdown/node-shutdown.ts";
 import type { ShutdownPeriod } from "./shutdown/plan.ts";
 import { instrumentRuntime } from "./stats/instrumented-runtime.ts";
 import { createStatsProvider } from "./stats/stats-provider.ts";
-import { PodWorkerMetrics } from "./stats/work-metrics.ts";
+import { PodWorkerMetrics } from "./stats/pod-worker-metrics.ts";
 import { createVolumeSubsystem, type VolumeSubsystem } from "./volumes/subsystem.ts";
 
 export interface Kubelet {

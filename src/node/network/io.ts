@@ -14,4 +14,4 @@ export {
   serveBuiltInPlugin,
 } from "./cni/built-in-plugin.ts";
 export { redirectDockerDns } from "./docker-dns.ts";
-export { RecentDestinations } from "./outliers/destination-log.ts";
+export { RecentDestinations } from "./outliers/recent-destinations.ts";

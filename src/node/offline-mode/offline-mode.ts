@@ -2,7 +2,7 @@
 import { formatTime } from "#api/index.ts";
 import { type Cancel, equalJson, repeat, type World } from "#lib/base/index.ts";
 import type { CacheDirectory } from "./cache-directory.ts";
-import { type ServerProbe, ServerConnectivity } from "./server-link.ts";
+import { type ServerProbe, ServerConnectivity } from "./server-connectivity.ts";
 import type {
   OfflineStatus,
   OfflineModeMethods,

@@ -6,7 +6,7 @@ import { type Cancel, type Clock, errorMessage, quietWorld, repeat, type World }
 import { GoalContext, type Lesson, lessonById } from "../lessons/index.ts";
 import { type EditorFiles, playgroundLimits, type Scenario } from "../scenario.ts";
 import { servedByHeader, playgroundImages, type ShellStreams } from "../shell/index.ts";
-import { type ApiClient, PlaygroundApiBridge } from "./api-service.ts";
+import { type ApiClient, PlaygroundApiBridge } from "./playground-api-bridge.ts";
 import { exportUserObjects } from "./user-objects.ts";
 import { type ClusterState, type ClusterDiagram, clusterDiagramOf } from "./diagram.ts";
 import { sandboxSourceOf, UserScript } from "./script.ts";

@@ -17,7 +17,7 @@ import { DiskError } from "./log/disk.ts";
 import type { DiskLock } from "./log/disk.ts";
 import { initialConfiguration, randomSeedFrom } from "./log/identity.ts";
 import type { MemberIdentity } from "./log/identity.ts";
-import { ForwardedRequests } from "./leader-requests.ts";
+import { ForwardedRequests } from "./forwarded-requests.ts";
 import { PendingProposals, PendingReads } from "./pending-requests.ts";
 import type { PendingProposal } from "./pending-requests.ts";
 import type { ReplicationStatus, Member, MemberOptions, MemberStatus } from "./member.ts";

@@ -8,7 +8,7 @@ export type { Disk, DiskErrorType, DiskFile, DiskLock } from "./log/disk.ts";
 export { FaultyDisk } from "./log/faulty-disk.ts";
 export type { DiskOperation, DiskFault, FaultyDiskOptions } from "./log/faulty-disk.ts";
 export { createFileDisk } from "./log/file-disk.ts";
-export { FsyncDurations } from "./log/sync-times.ts";
+export { FsyncDurations } from "./log/fsync-durations.ts";
 export { CorruptionError, randomIdentity } from "./log/identity.ts";
 export type { MemberIdentity } from "./log/identity.ts";
 export { LocalConsensus } from "./consensus/local-consensus.ts";

@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { expediteCaRotations, rotateCas } from "#cluster/api/ca-handlers.ts";
-import type { ClusterApiRequest } from "#cluster/api/cluster-call.ts";
+import type { ClusterApiRequest } from "#cluster/api/cluster-api-request.ts";
 import { workerPkiFiles } from "#cluster/api/join-files.ts";
 import { renewCertificates, serveCaBundle } from "#cluster/api/join-handlers.ts";
 import { putCertificates } from "#cluster/certificates/certificate-list.ts";

@@ -6,7 +6,7 @@ import { resourceReferences } from "#api/client/index.ts";
 import { clusterImages } from "#api/index.ts";
 import { imageCommands } from "#node/images/index.ts";
 import { clusterImageNameOf } from "#node/images/plan.ts";
-import { ImageGcManager, type ImageGcManagerOptions } from "#node/kubelet/eviction/image-collector.ts";
+import { ImageGcManager, type ImageGcManagerOptions } from "#node/kubelet/eviction/image-gc-manager.ts";
 import { mustRun } from "#scripts/run.ts";
 import { until } from "../../support/eventually.ts";
 import {

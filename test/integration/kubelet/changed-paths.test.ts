@@ -4,7 +4,7 @@ import { resourceReferences } from "#api/client/index.ts";
 import { isNodeReady } from "#api/index.ts";
 import type { KubeletExtensionContext } from "#node/kubelet/extension.ts";
 import { type FileSystemMount, UnresponsiveError } from "#node/kubelet/storage/storage-host.ts";
-import { PointInTimeVolumeCopies } from "#features/backup/node/volume-captures.ts";
+import { PointInTimeVolumeCopies } from "#features/backup/node/point-in-time-volume-copies.ts";
 import { Hono } from "hono";
 import { nodeName, startKubelet } from "./harness.ts";
 import { isReady, containerStatusByName, waitingReason } from "./pods.ts";

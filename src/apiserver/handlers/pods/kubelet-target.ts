@@ -3,7 +3,7 @@ import { errorMessage, joinHostPort } from "#lib/base/index.ts";
 import { ApiError, kubeletEndpointOf, kubeletPortDefault, notFound, serviceUnavailable } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { KubeletTarget } from "../../types.ts";
-import type { ApiServerDependencies } from "../server-parts.ts";
+import type { ApiServerDependencies } from "../api-server-dependencies.ts";
 
 export async function kubeletTargetOf(
   parts: Pick<ApiServerDependencies, "registry" | "versions">,

@@ -4,7 +4,7 @@ import { lookupTable } from "#lib/base/index.ts";
 import type { ClientRequest } from "../../admission/plugin.ts";
 import type { RequestContext } from "../../context.ts";
 import type { ResourceRequestInfo } from "../../request-info.ts";
-import type { ApiServerDependencies } from "../server-parts.ts";
+import type { ApiServerDependencies } from "../api-server-dependencies.ts";
 
 /** Admission sees a patch as an update. */
 const kindOfVerb = lookupTable<string>({

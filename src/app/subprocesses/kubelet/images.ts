@@ -8,7 +8,7 @@ import {
   type StartedComponent,
   startedComponent,
 } from "../../components/component.ts";
-import { agentIpcChannel } from "../agent-link.ts";
+import { agentIpcChannel } from "../agent-ipc-channel.ts";
 import { connectToApi } from "../api-access.host.ts";
 import { offlineCache } from "../offline-cache.ts";
 import type { NodeTls } from "../protocol.ts";

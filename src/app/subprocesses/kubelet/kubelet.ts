@@ -22,7 +22,7 @@ import { agentCommand } from "../../config/agent-command.ts";
 import { diskReservesOf } from "../../config/data-directory/disk-reserves.ts";
 import { readInstanceId } from "../../config/instance.ts";
 import { kubernetesVersion } from "../../config/version.ts";
-import { agentIpcChannel } from "../agent-link.ts";
+import { agentIpcChannel } from "../agent-ipc-channel.ts";
 import { connectToApi } from "../api-access.host.ts";
 import { egressInputOf } from "../egress-input.ts";
 import { formatMemoryMetrics } from "../memory-metrics.ts";

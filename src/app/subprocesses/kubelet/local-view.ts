@@ -5,7 +5,7 @@ import { type Cancel, type Clock, equalJson, repeat } from "#lib/base/index.ts";
 import type { LocalPod, LocalNodeView } from "#node/offline-mode/index.ts";
 import { tryConnect } from "../../checks/try-connect.ts";
 import { defineComponent, startedWithCleanup } from "../../components/component.ts";
-import { agentIpcChannel } from "../agent-link.ts";
+import { agentIpcChannel } from "../agent-ipc-channel.ts";
 import { offlineCache } from "../offline-cache.ts";
 import { kubelet } from "./kubelet.ts";
 import { allNodes } from "./network.ts";

@@ -6,7 +6,7 @@ import type { MetricsComponent } from "#api/kubun/index.ts";
 import { type Clock, raceTimeout, type World } from "#lib/base/index.ts";
 import { hasDns } from "../../config/features.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
-import type { AgentIpcChannel } from "../agent-link.ts";
+import type { AgentIpcChannel } from "../agent-ipc-channel.ts";
 import type { KubeletSetup, MetricsSource } from "../protocol.ts";
 
 /**

@@ -4,7 +4,7 @@
 import type { Informer } from "#api/client/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { DialRoute } from "#cluster/reverse-tunnel/index.ts";
-import type { AgentIpcChannel } from "../agent-link.ts";
+import type { AgentIpcChannel } from "../agent-ipc-channel.ts";
 
 type Kubelet = DialRoute & { readonly nodeName: string };
 

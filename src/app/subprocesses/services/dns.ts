@@ -7,7 +7,7 @@ import { readDnsNamespace } from "#node/network/io.ts";
 import { withCache } from "#node/offline-mode/index.ts";
 import { defineComponent, defineComponentSlot, startedComponent } from "../../components/component.ts";
 import { hasDns, hasVirtualIps } from "../../config/features.ts";
-import { agentIpcChannel } from "../agent-link.ts";
+import { agentIpcChannel } from "../agent-ipc-channel.ts";
 import { type ApiAccess, connectToApi } from "../api-access.host.ts";
 import { offlineCache } from "../offline-cache.ts";
 import { sharedNodes } from "./proxy.ts";

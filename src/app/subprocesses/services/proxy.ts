@@ -12,7 +12,7 @@ import { createDataplanes, HealthCheckPorts, NftPacketCounters, raiseConntrackSe
 import { defineComponent, defineComponentSlot, startedComponent } from "../../components/component.ts";
 import { hasBuiltInNetwork, usesExternalServiceProxy } from "../../config/features.ts";
 import { clusterPorts } from "../../config/network/cluster-ports.ts";
-import { agentIpcChannel } from "../agent-link.ts";
+import { agentIpcChannel } from "../agent-ipc-channel.ts";
 import { type ApiAccess, connectToApi } from "../api-access.host.ts";
 import { offlineCache } from "../offline-cache.ts";
 import { startOutlierDetector } from "./outliers.ts";

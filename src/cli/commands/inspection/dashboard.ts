@@ -6,7 +6,7 @@ import { ApiError } from "#api/index.ts";
 import type { SelfSubjectReview } from "#api/types/authentication.v1.ts";
 import { openSession, type Session } from "../../connection/session.ts";
 import { type LocalServer, startLocalServer } from "../../dashboard/local-server.ts";
-import { signInCodeTtlMs } from "../../dashboard/sign-ins.ts";
+import { signInCodeTtlMs } from "../../dashboard/sign-in-store.ts";
 import { UsageError } from "../../errors.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";

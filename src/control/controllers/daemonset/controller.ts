@@ -15,7 +15,7 @@ import { createRevisionHistory, revisionPermission } from "../shared/revision-hi
 import { hashOfRevision, podRevisionLabel } from "../shared/revision-plan.ts";
 import { writeStatus } from "../shared/writes.ts";
 import { daemonPodPlacementOn, targetNodeOf } from "./daemon-pod.ts";
-import { FailedPodBackoff } from "./failed-pod-back-off.ts";
+import { FailedPodBackoff } from "./failed-pod-backoff.ts";
 import { planDaemonSet } from "./plan.ts";
 
 const { daemonSets: daemonSetResource, pods: podResource, nodes: nodeResource } = resourceReferences;

@@ -3,7 +3,7 @@ import type { ControllerRevision, DaemonSet, DaemonSetSpec } from "#api/types/ap
 import type { Node, NodeSpec, Pod } from "#api/types/core.v1.ts";
 import { startMs, testPod } from "../shared/test-objects.ts";
 import { newDaemonPod, daemonPodPlacementOn, targetNodeOf } from "./daemon-pod.ts";
-import { FailedPodBackoff } from "./failed-pod-back-off.ts";
+import { FailedPodBackoff } from "./failed-pod-backoff.ts";
 import { planDaemonSet, type DaemonSetInput } from "./plan.ts";
 
 const template = { metadata: { labels: { app: "d" } }, spec: { containers: [{ name: "c", image: "new" }] } };

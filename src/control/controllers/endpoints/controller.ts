@@ -16,7 +16,7 @@ import {
 } from "../controller.ts";
 import { indexPods } from "../shared/pods.ts";
 import { Throttle, listThrottlePodsPerMs } from "../shared/throttle.ts";
-import { createPodSelectorIndex } from "../shared/pod-selections.ts";
+import { createPodSelectorIndex } from "../shared/pod-selector-index.ts";
 import { endpointsSelector, hasManagedEndpoints } from "../shared/service-endpoints.ts";
 import { deleteObject } from "../shared/writes.ts";
 import { endpointsManagedByLabel, planEndpoints } from "./plan.ts";

@@ -11,7 +11,7 @@ import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
 import { defineController, eventPermission, watch, watchChanges } from "../controller.ts";
 import { byNodeName, indexPods } from "../shared/pods.ts";
 import { Throttle, listThrottlePodsPerMs } from "../shared/throttle.ts";
-import { createPodSelectorIndex } from "../shared/pod-selections.ts";
+import { createPodSelectorIndex } from "../shared/pod-selector-index.ts";
 import { endpointsSelector, hasManagedEndpoints } from "../shared/service-endpoints.ts";
 import { ignoreConflictOrNotFound } from "../shared/writes.ts";
 import { sliceControllerName, managedByLabel, planSlices } from "./plan.ts";

@@ -15,7 +15,7 @@ import {
 import { undefinedIfNotFound, writeAll } from "../shared/writes.ts";
 import { OwnerGraph, ownersOf, type GraphNode } from "./graph.ts";
 import { GraphBuilder } from "./graph-builder.ts";
-import { canOwn, OwnerStateCache } from "./owner-states.ts";
+import { canOwn, OwnerStateCache } from "./owner-state-cache.ts";
 import { planGarbageCollection, type GarbageCollectionPlan, type OwnerState } from "./plan.ts";
 
 /** Interval for rechecking an owner that exists on the API server but is not in any informer. */

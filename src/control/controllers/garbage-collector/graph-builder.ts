@@ -4,7 +4,7 @@ import type { DiscoveredResource, Informer, InformerSet } from "#api/client/inde
 import type { Cancel, Clock } from "#lib/base/index.ts";
 import { supportsVerbs, type ServedKinds } from "../shared/served-kinds.ts";
 import type { OwnerGraph } from "./graph.ts";
-import type { OwnerStateCache } from "./owner-states.ts";
+import type { OwnerStateCache } from "./owner-state-cache.ts";
 
 /** Maximum kinds listed concurrently. The API server would reject requests if many more lists ran at the same time. */
 const listsMax = 16;

@@ -11,7 +11,7 @@ import { errorMessage } from "#lib/base/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { indexPods } from "../shared/pods.ts";
 import { Throttle, countThrottlePodsPerMs } from "../shared/throttle.ts";
-import { createPodSelectorIndex } from "../shared/pod-selections.ts";
+import { createPodSelectorIndex } from "../shared/pod-selector-index.ts";
 import { writeStatus } from "../shared/writes.ts";
 import { createScaleReader } from "./desired-scale.ts";
 import { type PdbPlan, needsControllerScale, planPdbStatus, planPdbFailSafe } from "./plan.ts";

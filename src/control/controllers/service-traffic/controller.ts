@@ -24,7 +24,7 @@ import { childrenOf, indexPods } from "../shared/pods.ts";
 import { deleteObject } from "../shared/writes.ts";
 import { GuardedDeployments } from "./guarded-deployments.ts";
 import { byMetricTargetService, indexAutoscalers, metricTargetServices } from "./measured-services.ts";
-import { ServiceTrafficHistory } from "./traffic-log.ts";
+import { ServiceTrafficHistory } from "./service-traffic-history.ts";
 
 const { group, version, kind, plural } = serviceTraffic;
 const cleanUpMs = 60_000;

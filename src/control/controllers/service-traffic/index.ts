@@ -5,4 +5,4 @@ export {
   metricTargetService,
   metricTargetServices,
 } from "./measured-services.ts";
-export { ServiceTrafficHistory } from "./traffic-log.ts";
+export { ServiceTrafficHistory } from "./service-traffic-history.ts";

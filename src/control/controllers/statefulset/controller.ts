@@ -15,7 +15,7 @@ import { createRevisionHistory, revisionPermission } from "../shared/revision-hi
 import { podRevisionLabel } from "../shared/revision-plan.ts";
 import { slowStartBatch } from "../shared/slow-start.ts";
 import { writeStatus } from "../shared/writes.ts";
-import { StatefulSetPvcWriter } from "./claim-writer.ts";
+import { StatefulSetPvcWriter } from "./stateful-set-pvc-writer.ts";
 import { identityLabels, isCondemnedPod, ordinalOf, usesClaim } from "./members.ts";
 import { planStatefulSet, type StatefulSetPlan } from "./plan.ts";
 

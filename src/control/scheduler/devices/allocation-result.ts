@@ -10,7 +10,7 @@ import type {
   DeviceRequestAllocationResult,
   ResourceClaim,
 } from "#api/types/resource.v1.ts";
-import type { SelectedDevice } from "./picked-device.ts";
+import type { SelectedDevice } from "./selected-device.ts";
 import { formatConsumption } from "./capacity.ts";
 import type { DeviceLocation } from "./pools.ts";
 

@@ -18,7 +18,7 @@ import { capacityConsumptionOf, hasCapacityFor, type CapacityConsumption } from 
 import { satisfiesDeviceConstraint } from "./constraints.ts";
 import type { DevicePool, NodeDevicePool, PooledDevice } from "./pools.ts";
 import { matchDeviceSelectors } from "./selectors.ts";
-import type { SelectedDevice, DeviceRequestOption } from "./picked-device.ts";
+import type { SelectedDevice, DeviceRequestOption } from "./selected-device.ts";
 
 export interface DeviceInput {
   readonly poolsAt: (node: Node) => readonly NodeDevicePool[];

@@ -10,7 +10,7 @@ import {
 import type { Pod } from "#api/types/core.v1.ts";
 import type { AllocationResult, ResourceClaim } from "#api/types/resource.v1.ts";
 import type { World } from "#lib/base/index.ts";
-import { InformerWaiters } from "../state/informer-waits.ts";
+import { InformerWaiters } from "../state/informer-waiters.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import { areDevicesReady } from "./binding-conditions.ts";
 import { claimKey } from "./claim-cache.ts";

@@ -16,7 +16,7 @@ import { isPortTaken, type NodeInfo } from "../state/node-info.ts";
 import type { Snapshot } from "../plugins/plugin.ts";
 import type { PluginName } from "../configuration/profile.ts";
 import type { PodInfo } from "../state/pod-template.ts";
-import { affinityTermMatches, type ParsedAffinityTerm } from "../state/pod-terms.ts";
+import { affinityTermMatches, type ParsedAffinityTerm } from "../state/parsed-affinity-terms.ts";
 import { countsTowardSpread, spreadConstraints } from "../plugins/spread-constraints.ts";
 
 interface Refused {

@@ -2,7 +2,7 @@ import { getKey } from "#lib/base/index.ts";
 import { affinityReasons } from "../decision/messages.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";
-import { affinityTermMatches, type ParsedAffinityTerm } from "../state/pod-terms.ts";
+import { affinityTermMatches, type ParsedAffinityTerm } from "../state/parsed-affinity-terms.ts";
 import { nodeScoreMax, type Filter, type Plugin, type Score, type Snapshot } from "./plugin.ts";
 
 /** Checks inter-pod affinity and anti-affinity, using the terms of both the new pod and the placed pods. */

@@ -8,7 +8,7 @@ import type { SchedulerProfile, PluginName } from "../configuration/profile.ts";
 import type { ClusterEventType, ClusterState } from "../state/cluster-state.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";
-import type { NamespaceLabels } from "../state/pod-terms.ts";
+import type { NamespaceLabels } from "../state/parsed-affinity-terms.ts";
 import type { StorageLister } from "../storage/claims.ts";
 import type { SpreadSelector } from "./spread-constraints.ts";
 

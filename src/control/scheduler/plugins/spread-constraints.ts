@@ -9,7 +9,7 @@ import {
 } from "#api/index.ts";
 import type { Node, TopologySpreadConstraint } from "#api/types/core.v1.ts";
 import type { PodTemplate } from "../state/pod-template.ts";
-import { labelKeyRequirements } from "../state/pod-terms.ts";
+import { labelKeyRequirements } from "../state/parsed-affinity-terms.ts";
 import type { SchedulerProfile } from "../configuration/profile.ts";
 
 /** Selects the pods of the pod's Services and workload; undefined if it has none. */

@@ -7,7 +7,7 @@ import { controllerOf, findCondition, hasResourceClaims, isSidecar, type Labels 
 import type { Container, ContainerStatus, Pod, Toleration } from "#api/types/core.v1.ts";
 import type { OwnerReference } from "#api/types/meta.v1.ts";
 import { Cache } from "#lib/cache/index.ts";
-import { affinityTermsOf, type ParsedAffinityTerms } from "./pod-terms.ts";
+import { affinityTermsOf, type ParsedAffinityTerms } from "./parsed-affinity-terms.ts";
 import { claimKeys, hasInlineDisks } from "../storage/claims.ts";
 import { isExtendedResourceName, podRequests, type PodRequests, type Resources } from "./resources.ts";
 

@@ -13,7 +13,7 @@ import {
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import type { CSINode } from "#api/types/storage.v1.ts";
 import type { World } from "#lib/base/index.ts";
-import { InformerWaiters } from "../state/informer-waits.ts";
+import { InformerWaiters } from "../state/informer-waiters.ts";
 import type { NodeInfo } from "../state/node-info.ts";
 import type { PodInfo } from "../state/pod-template.ts";
 import { isBound, annSelectedNode, type StorageLister } from "./claims.ts";

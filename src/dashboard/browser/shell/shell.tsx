@@ -13,7 +13,7 @@ import { replaceRoute, navigateTo, hrefOf, isViewingHistory, namespace, route } 
 import { t } from "../state/preferences.ts";
 import { type NavigationItem, menuSections } from "./destinations.ts";
 import { CommandPalette } from "./palette.tsx";
-import { HistoryTimeline } from "./time-bar.tsx";
+import { HistoryTimeline } from "./history-timeline.tsx";
 
 /** `account` is the menu footer. */
 export function Shell({ account }: { readonly account?: ComponentChildren }) {

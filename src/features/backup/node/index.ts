@@ -5,7 +5,7 @@ import { HostPathRestores, rejectWhileRestoring } from "./host-path-restores.ts"
 import { HostedRepositories } from "./hosted-repositories.ts";
 import { backupRoutes } from "./routes.ts";
 import { VolumeBackups } from "./volume-backups.ts";
-import { PointInTimeVolumeCopies } from "./volume-captures.ts";
+import { PointInTimeVolumeCopies } from "./point-in-time-volume-copies.ts";
 
 export interface BackupExtensionOptions {
   readonly restic: Restic;

@@ -12,7 +12,7 @@ import {
 } from "../api/backups.ts";
 import { type Restic, ResticError, type ResticBackupSummary } from "../restic/index.ts";
 import { type BackupHook, type HookDependencies, backupHookOf, runBackupHook } from "./hooks.ts";
-import type { BackupOrigin, PointInTimeVolumeCopies } from "./volume-captures.ts";
+import type { BackupOrigin, PointInTimeVolumeCopies } from "./point-in-time-volume-copies.ts";
 
 export interface VolumeBackupsOptions extends HookDependencies {
   readonly nodeName: string;

@@ -8,7 +8,7 @@ import type { Informer, InformerChange } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import { thirdPartyKeys } from "#api/kubun/index.ts";
 import { gatewayResources } from "./kinds/gateway-api.ts";
-import type { ThirdPartyPolicy } from "./routing/gateway/foreign-policies.ts";
+import type { ThirdPartyPolicy } from "./routing/gateway/third-party-policies.ts";
 
 /** Called without a change when an informer finishes its initial sync. */
 type Handler = (change?: InformerChange<KubeObject>) => void;

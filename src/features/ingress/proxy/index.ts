@@ -1,5 +1,5 @@
 export { type GatewayPort, IngressProxy, type IngressOptions } from "./ingress.ts";
 export { AccessLog } from "./telemetry/access-log.ts";
 export { watchTlsAlpnChallenge } from "./listener/acme-answers.ts";
-export { ServiceTrafficMeter } from "./telemetry/measured-services.ts";
+export { ServiceTrafficMeter } from "./telemetry/service-traffic-meter.ts";
 export { createReferencedDataWatcher } from "./filters/referenced-data.ts";

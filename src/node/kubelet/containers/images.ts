@@ -13,7 +13,7 @@ import { specOf } from "../pod/pod-spec.ts";
 import { type Backoff, nextBackoff, remainingBackoffMs } from "../pod/restart-backoff.ts";
 import type { StartFailure } from "../pod/start-history.ts";
 import type { ConfigSourceLookup } from "./environment.ts";
-import type { ImagePullRecords } from "./private-images.ts";
+import type { ImagePullRecords } from "./image-pull-records.ts";
 import { credentialsFor, type PullCredential } from "./registry-auth.ts";
 
 export interface ImageManager {

@@ -10,7 +10,7 @@ import { type ContainerStarter, createContainerStarter } from "./container-start
 import type { ClusterDnsSettings } from "./dns.ts";
 import { createImageManager, type ImageManager } from "./images.ts";
 import { createPodLogs, type PodLogs } from "./pod-logs.ts";
-import { ImagePullRecords } from "./private-images.ts";
+import { ImagePullRecords } from "./image-pull-records.ts";
 
 export interface ContainerSubsystem extends Disposable {
   readonly start: ContainerStarter;

@@ -11,7 +11,7 @@ import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import { errorMessage, getKey, KeyedLock, type World } from "#lib/base/index.ts";
 import type { KubeletHost } from "../host.ts";
 import type { PluginCall } from "../plugins/plugin-call.ts";
-import { type ResourceClaimCheckpoint, ResourceClaimCheckpoints } from "./claim-records.ts";
+import { type ResourceClaimCheckpoint, ResourceClaimCheckpoints } from "./resource-claim-checkpoints.ts";
 import { DevicesError } from "./devices-error.ts";
 import type { PreparedDevice } from "./driver-api.ts";
 import type { DraDriver, DraDrivers } from "./drivers.ts";

@@ -7,7 +7,7 @@ import type { PodSubsystem } from "../pod/subsystem.ts";
 import type { VolumeManager } from "../volumes/volume-manager.ts";
 import { defaultEvictionPolicy, defaultImageGcPolicy } from "./defaults.ts";
 import { EvictionManager } from "./eviction-manager.ts";
-import { ImageGcManager } from "./image-collector.ts";
+import { ImageGcManager } from "./image-gc-manager.ts";
 import { createPodUsageMeter } from "./measure-pod.ts";
 import { StorageLimitMonitor } from "./storage-limit-monitor.ts";
 import { withAllocatableMemory } from "./thresholds.ts";

@@ -36,7 +36,7 @@ import { PodResize, type ResizeRejection, type AllocationCheckpoint } from "../r
 import type { InterruptedContainers } from "../shutdown/interruptions.ts";
 import { isMarkedForRescheduling, type PodShutdown, shutdownFailure } from "../shutdown/plan.ts";
 import type { VolumeSubsystem } from "../volumes/subsystem.ts";
-import { ContainerStopper } from "./container-stops.ts";
+import { ContainerStopper } from "./container-stopper.ts";
 import type { PodFencing } from "./fences.ts";
 import {
   isPostStartPending,

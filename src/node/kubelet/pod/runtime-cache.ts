@@ -5,7 +5,7 @@
  * @see k8s.io/kubernetes/pkg/kubelet/pleg
  */
 import type { ContainerStatus, Runtime, SandboxStatus } from "#node/runtime/index.ts";
-import type { PodWorkerMetrics } from "../stats/work-metrics.ts";
+import type { PodWorkerMetrics } from "../stats/pod-worker-metrics.ts";
 
 export interface RuntimePod {
   /** Newest attempt first. */

@@ -3,7 +3,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import type { RuntimeVersion } from "#node/runtime/index.ts";
 import { hasPodLevelLimits } from "../resize/sizes.ts";
 import { appArmorProfileOf } from "./apparmor.ts";
-import { graceMsMax } from "./container-stops.ts";
+import { graceMsMax } from "./container-stopper.ts";
 import { containersOf, isStaticPod, specOf } from "./pod-spec.ts";
 
 export interface PodRejection {

@@ -11,7 +11,7 @@ import { type PvcUsageSample, createSampler, type SamplerOptions } from "./sampl
 import { statsSummaryOf } from "./summary.ts";
 import type { TerminationCounts } from "./termination-metrics.ts";
 import { historyPeriodMs, UsageHistory } from "./usage-history.ts";
-import type { PodWorkerMetrics } from "./work-metrics.ts";
+import type { PodWorkerMetrics } from "./pod-worker-metrics.ts";
 
 export interface StatsProvider {
   /** Each returns the Prometheus text format. */

@@ -2,7 +2,7 @@ import { describe, expect, mock, spyOn, test } from "bun:test";
 import { volumeNodeAffinityFor, localVolumeAnnotations, localVolumeDriver } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { PointInTimeVolumeCopies } from "#features/backup/node/volume-captures.ts";
+import { PointInTimeVolumeCopies } from "#features/backup/node/point-in-time-volume-copies.ts";
 import type { KubeletEvents } from "../events.ts";
 import { createInMemoryKubeletHost } from "../memory-host.ts";
 import { PodFreezeTracker } from "./freezes.ts";

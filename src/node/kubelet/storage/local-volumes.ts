@@ -23,7 +23,7 @@ import { DirectoryUsage } from "./directory-usage.ts";
 import type { PodFreezeTracker } from "./freezes.ts";
 import type { VolumePathGuard } from "./identity/path-guard.ts";
 import type { VolumeInventory } from "./inventory.ts";
-import { VolumeCopyTasks } from "./local-copies.ts";
+import { VolumeCopyTasks } from "./volume-copy-tasks.ts";
 import {
   isStaleVolumeDirectory,
   localDirectories,

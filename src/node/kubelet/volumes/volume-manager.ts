@@ -15,7 +15,7 @@ import type { EnvironmentVariable } from "../containers/environment.ts";
 import type { KubeletHost } from "../host.ts";
 import { hugePageBytesOf } from "../node/huge-pages.ts";
 import { isStaticPod, specOf, parseQuantityValue, usedVolumesOf } from "../pod/pod-spec.ts";
-import type { PodWorkerMetrics } from "../stats/work-metrics.ts";
+import type { PodWorkerMetrics } from "../stats/pod-worker-metrics.ts";
 import type { VolumePathGuard } from "../storage/identity/path-guard.ts";
 import { isPluginVolume, type PodStorage } from "../storage/pod-storage.ts";
 import type { CertificateSources } from "./certificate-sources.ts";

@@ -1,7 +1,7 @@
 /** Turns a container's configuration and its image into what execve gets. */
 import { resolveCapabilities } from "./capabilities.ts";
 import { defaultPath, parseSignal, signals } from "#lib/linux/index.ts";
-import { checkPathLength } from "../images/layered-root.ts";
+import { checkPathLength } from "../images/layered-rootfs.ts";
 import { type ContainerConfig, RuntimeError } from "../types.ts";
 import type { ProcessSpec } from "./records.ts";
 import { buildProfileFilter } from "./seccomp/profile-filter.ts";

@@ -6,7 +6,7 @@ import { streamFromChunks } from "#lib/base/index.ts";
 import { type NewTarEntry, writeTar } from "#lib/tar/index.ts";
 import { syncDirectory } from "#lib/base/io.ts";
 import type { DirectoryAttributes } from "../embedded/records.ts";
-import type { LayeredFile, LayeredRootfs } from "./layered-root.ts";
+import type { LayeredFile, LayeredRootfs } from "./layered-rootfs.ts";
 import type { Unpacker } from "./unpacker.ts";
 
 export interface VolumePopulationSource {

@@ -27,7 +27,7 @@ import { type BlobDescriptor, type BlobLease, BlobStore } from "./blobs.ts";
 import { agentRootfsTar } from "./build-self.ts";
 import { defaultMinTransferRate, type MinTransferRate } from "./download.ts";
 import { populateVolume } from "./populate-volume.ts";
-import { LayeredRootfs } from "./layered-root.ts";
+import { LayeredRootfs } from "./layered-rootfs.ts";
 import { LayerInstaller } from "./layers.ts";
 import {
   choosePlatform,

@@ -31,7 +31,7 @@ import { makeDirectorySync, removeDurablySync, renameDurablySync, replaceFileSyn
 import type { ImageProcessConfig } from "../embedded/process-spec.ts";
 import type { DirectoryAttributes } from "../embedded/records.ts";
 import { readRecord } from "../read-record.ts";
-import { inheritedDirectories, LayeredRootfs } from "./layered-root.ts";
+import { inheritedDirectories, LayeredRootfs } from "./layered-rootfs.ts";
 import type { ImageHealthcheck, ImageStatus } from "../types.ts";
 
 const imageRecordSchema = v.object({

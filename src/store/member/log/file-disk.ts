@@ -4,7 +4,7 @@ import * as fs from "node:fs";
 import { makeDirectorySync, syncDirectorySync } from "#lib/base/io.ts";
 import { DiskError } from "./disk.ts";
 import type { Disk, DiskErrorType, DiskFile, DiskLock } from "./disk.ts";
-import type { FsyncDurations } from "./sync-times.ts";
+import type { FsyncDurations } from "./fsync-durations.ts";
 
 /** Smaller writes are synchronous, because they only go to the page cache. Larger ones use the thread pool. */
 const directWriteMaxBytes = 256 * 1024;

@@ -4,7 +4,7 @@ import { EventLoopLag } from "#lib/metrics/index.ts";
 import { collectGarbageWhenIdle, createSystemWorld, createTextLogger, systemClock } from "#lib/base/io.ts";
 import type { ThreadSetup, ThreadSetupResponse } from "./consensus-thread.ts";
 import { createFileDisk } from "../log/file-disk.ts";
-import { FsyncDurations } from "../log/sync-times.ts";
+import { FsyncDurations } from "../log/fsync-durations.ts";
 import { LocalConsensus } from "../consensus/local-consensus.ts";
 import { serializeThreadError } from "./thread-messages.ts";
 import type { ThreadPort, ThreadMessage } from "./thread-messages.ts";

@@ -16,7 +16,7 @@ import {
 } from "../../plugins/spread-constraints.ts";
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo, PodTemplate } from "../../state/pod-template.ts";
-import { affinityTermMatches, type ParsedAffinityTerm } from "../../state/pod-terms.ts";
+import { affinityTermMatches, type ParsedAffinityTerm } from "../../state/parsed-affinity-terms.ts";
 import type { ClusterIndex } from "../index/cluster-index.ts";
 import type { TopologyDomainCounts, PodCount } from "../index/pod-counts.ts";
 import { noTopologyDomain } from "../index/topology.ts";

@@ -6,7 +6,7 @@ import type { PodInfo } from "../../state/pod-template.ts";
 import type { ClusterIndex } from "../index/cluster-index.ts";
 import type { PodPlacementChanges } from "../index/pod-counts.ts";
 import type { NodeSlots } from "../index/slots.ts";
-import { TopologyDomainSimulation } from "../preempt/domain-what-if.ts";
+import { TopologyDomainSimulation } from "../preempt/domain-simulation.ts";
 import { claimSpecificStatus, type DeviceFit } from "./device-fit.ts";
 import { topologyFilterStatusAt, type TopologyDomainCheck, type TopologyDomainRules } from "./domain-checks.ts";
 import { nodeFitsStatus, type FilterStatuses } from "./filter-statuses.ts";

@@ -6,7 +6,7 @@ import { labelPairs } from "#api/index.ts";
 import type { ClusterObserver } from "../../state/cluster-state.ts";
 import type { NodeInfo } from "../../state/node-info.ts";
 import type { PodInfo, PodTemplate } from "../../state/pod-template.ts";
-import type { NamespaceLabels, ParsedAffinityTerm } from "../../state/pod-terms.ts";
+import type { NamespaceLabels, ParsedAffinityTerm } from "../../state/parsed-affinity-terms.ts";
 import { ExistingAffinityTerms, countEqualTerms, weightedTermKey, type AffinityTermKind } from "./existing-terms.ts";
 import { PodCount, type PodCountWeight } from "./pod-counts.ts";
 import { NodeSlots } from "./slots.ts";

@@ -8,7 +8,7 @@ import {
   type NamespaceLabels,
   type ParsedAffinityTerm,
   type ParsedAffinityTerms,
-} from "../../state/pod-terms.ts";
+} from "../../state/parsed-affinity-terms.ts";
 
 export type AffinityTermKind = keyof ParsedAffinityTerms;
 

@@ -9,12 +9,12 @@ import { applyHeaderChanges, chooseBackend, rewriteRequest } from "../filters/fi
 import type { ReferencedData } from "../filters/referenced-data.ts";
 import { errorReply, sendLocalReply } from "../local-replies.ts";
 import { expandRequestTemplate, type ProxyRequest } from "../request/request.ts";
-import type { ServiceTrafficMeter } from "../telemetry/measured-services.ts";
+import type { ServiceTrafficMeter } from "../telemetry/service-traffic-meter.ts";
 import type { RecentFailures } from "../telemetry/recent-failures.ts";
 import type { RecordedStream } from "../telemetry/recorded-stream.ts";
 import { affinityCookieFor, endpointFromAffinityCookie, shouldRouteToCanary } from "./affinity.ts";
 import { type EndpointSources, ServiceEndpoints } from "./endpoints.ts";
-import { ProxyRequestQueue } from "./held-requests.ts";
+import { ProxyRequestQueue } from "./proxy-request-queue.ts";
 import { chooseEndpoint, chooseEndpointByHash, hashToFraction } from "./load-balancer.ts";
 import { startMirrorRequest, teeToMirrors } from "./mirror.ts";
 import { UpstreamHosts } from "./upstream-hosts.ts";

@@ -12,7 +12,7 @@ import type { KubeletDependencies } from "../../base.ts";
 import { localDirectories } from "../local-directories.ts";
 import { describePods, type MountMonitor } from "../mount-monitor.ts";
 import { type ResolvedPath, UnresponsiveError } from "../storage-host.ts";
-import { FileSystemTracker } from "./file-systems.ts";
+import { FileSystemTracker } from "./file-system-tracker.ts";
 import { type DirectoryMount, type LiveMount, MountedDirectories } from "./mounted-directories.ts";
 import { PathError, type PathProblem } from "./path-error.ts";
 import { UntrustedDirectories } from "./untrusted-directories.ts";

@@ -1,6 +1,6 @@
 /** Mounts that come from images: the root file system, the image's `VOLUME` paths, and image volumes. */
 import { join } from "node:path";
-import { LayeredRootfs } from "../../images/layered-root.ts";
+import { LayeredRootfs } from "../../images/layered-rootfs.ts";
 import type { ResolvedImage } from "../../images/service.ts";
 import { type ImageMount, type Mount, RuntimeError } from "../../types.ts";
 import { kernelMountPoints } from "../kernel-mounts.ts";

@@ -14,7 +14,7 @@ import {
   architecture,
 } from "#lib/linux/io.ts";
 import { CLONE, MOUNT_ATTR, MS, O, parseMountInfo, signals } from "#lib/linux/index.ts";
-import { LayeredRootfs } from "../../images/layered-root.ts";
+import { LayeredRootfs } from "../../images/layered-rootfs.ts";
 import type { ContainerExit } from "../monitor-plan.ts";
 import { mountPoints } from "../mount-points.ts";
 import { type DeviceNode, permittedDevices } from "../kernel-mounts.ts";

@@ -6,7 +6,7 @@ import type { HostnameUsage } from "../hosts.ts";
 import { areIdentical, RecordedLookups } from "../reuse.ts";
 import type { Route } from "../route.ts";
 import { type GatewayInput, type PlannedCondition, plannedCondition, type RouteKindName } from "./input.ts";
-import { ThirdPartyPolicies } from "./foreign-policies.ts";
+import { ThirdPartyPolicies } from "./third-party-policies.ts";
 import {
   hostClaimantsOf,
   gatewayKeyOf,

@@ -15,7 +15,7 @@ import type {
 import { autoTlsSecretSuffix } from "../certificates.ts";
 import { formatDataReference } from "../references.ts";
 import type { DataReference } from "../route.ts";
-import type { ThirdPartyPolicy } from "./foreign-policies.ts";
+import type { ThirdPartyPolicy } from "./third-party-policies.ts";
 
 /** The objects of one kind, by `namespace/name`. */
 interface Objects<T> {

@@ -1,7 +1,7 @@
 import { expect, spyOn, test } from "bun:test";
 import type { ImageStatus } from "#node/runtime/index.ts";
 import { createInMemoryKubeletHost } from "../memory-host.ts";
-import { ImagePullRecords } from "./private-images.ts";
+import { ImagePullRecords } from "./image-pull-records.ts";
 
 const file = "/kubelet/private-images.json";
 const everyone = ["anonymous", "ada", "bob"];

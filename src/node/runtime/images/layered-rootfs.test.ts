@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { testDirectory } from "#test/support/test-directory.ts";
-import { LayeredRootfs } from "./layered-root.ts";
+import { LayeredRootfs } from "./layered-rootfs.ts";
 
 function layer(files: Readonly<Record<string, string | { readonly link: string }>>): string {
   const root = testDirectory();

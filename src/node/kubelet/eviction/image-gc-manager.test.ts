@@ -3,7 +3,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import type { ImageStatus, Runtime } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
-import { ImageGcManager, type ImageGcManagerOptions } from "./image-collector.ts";
+import { ImageGcManager, type ImageGcManagerOptions } from "./image-gc-manager.ts";
 
 const minuteMs = 60_000;
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { FsyncDurations } from "./sync-times.ts";
+import { FsyncDurations } from "./fsync-durations.ts";
 
 const minute = 60_000;
 

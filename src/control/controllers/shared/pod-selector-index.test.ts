@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { keyOf, type KubeObject, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
-import { createPodSelectorIndex } from "./pod-selections.ts";
+import { createPodSelectorIndex } from "./pod-selector-index.ts";
 import { testInformer, testPod, testService } from "./test-objects.ts";
 
 const labels = fc.record({ app: fc.constantFrom("a", "b"), tier: fc.constantFrom("x", "y") }, { requiredKeys: [] });

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { sleep } from "#lib/base/index.ts";
-import { ServerConnectivity } from "./server-link.ts";
+import { ServerConnectivity } from "./server-connectivity.ts";
 
 const pace = { patienceMs: 4_000, retryMs: 2_000 };
 
