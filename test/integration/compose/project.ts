@@ -20,6 +20,7 @@ export function useCluster(): void {
       seed: 1,
       images: {
         failing: () => 3,
+        endless: ({ signal }) => new Promise((resolve) => signal.addEventListener("abort", () => resolve(0))),
         noisy: ({ log }) => {
           log("no such table");
           return 4;

@@ -2,6 +2,7 @@ export { serviceImageOf } from "./convert/container.ts";
 export { localPortsAnnotation, sharedDirectoriesAnnotation, type TargetCluster } from "./convert/context.ts";
 export { type ConvertedProject, convertProject, objectsInApplyOrder } from "./convert/convert.ts";
 export { type LoadedProject, loadProject, readEnvironment } from "./load/load-project.ts";
+export { serviceTemplateOf } from "./convert/pod-template.ts";
 export { loadPastedProject } from "./load/pasted.ts";
 export { withDependencies } from "./load/selection.ts";
 export { parseCommand } from "./load/short-forms.ts";

@@ -7,6 +7,8 @@ export const composeLabels = {
   service: "compose.kubun.dev/service",
   /** Pods from `agent compose run` have this label instead of `service`, so that they receive no traffic. */
   oneOff: "compose.kubun.dev/one-off",
+  /** The Jobs of a scheduled service have this label instead of `project` and `service`. */
+  scheduledRun: "compose.kubun.dev/scheduled-run",
   /** No node has this label. A DaemonSet is stopped by selecting it. */
   stopped: "compose.kubun.dev/stopped",
 } as const;

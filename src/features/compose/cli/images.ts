@@ -1,7 +1,7 @@
 import { imageIdAnnotation } from "#api/application/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
-import { servicePodsOf, composeServiceOf, takeProjectSnapshot, workloadsOf } from "../api/index.ts";
+import { composeServiceOf, servicePodsOf, serviceTemplateOf, takeProjectSnapshot, workloadsOf } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { formatLines, formatListing, listingFlags } from "./listing.ts";
 import { connectToProject, projectNameOf } from "./project.ts";
@@ -23,7 +23,7 @@ async function composeImages(io: Io, args: readonly string[], options: Options):
   const rows = workloadsOf(snapshot, args).flatMap((workload) => {
     const service = composeServiceOf(workload)!;
     const pods = servicePodsOf(snapshot, service);
-    const containers: readonly Partial<Pod>[] = pods.length > 0 ? pods : [workload.spec!.template];
+    const containers: readonly Partial<Pod>[] = pods.length > 0 ? pods : [serviceTemplateOf(workload)];
     return containers.map(({ metadata, spec, status }, index) => {
       const [, Repository, Tag = "latest"] = /^(.*?)(?::([^/:@]+))?(?:@.*)?$/.exec(spec!.containers[0]!.image!)!;
       const id = metadata?.annotations?.[imageIdAnnotation] ?? status?.containerStatuses?.[0]?.imageID ?? "";

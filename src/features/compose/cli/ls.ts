@@ -32,10 +32,10 @@ export const composeLsCommand = syntax.runs(composeLs);
 
 async function composeLs(io: Io, options: Options): Promise<void> {
   const { client, namespace: own } = await openSession(io, options);
-  const { deployments, jobs, daemonSets } = resourceReferences;
+  const { deployments, jobs, cronJobs, daemonSets } = resourceReferences;
   const listIn = (namespace: string | undefined) =>
     Promise.all(
-      [deployments, jobs, daemonSets].map((resource: ResourceReference<KubeObject>) =>
+      [deployments, jobs, cronJobs, daemonSets].map((resource: ResourceReference<KubeObject>) =>
         client.list(resource, { namespace, labelSelector: composeLabels.project }),
       ),
     );
@@ -67,6 +67,8 @@ async function statesOf(handle: ProjectHandle): Promise<string[]> {
     const states = servicePodsOf(snapshot, composeServiceOf(workload)!).map((pod) =>
       dockerStateOf(podContainerState(snapshot, pod)),
     );
+    if (workload.kind === "CronJob" && !states.includes("running"))
+      return isServiceDown(snapshot, workload) ? "exited" : "scheduled";
     return states.length > 0 ? states : [isServiceDown(snapshot, workload) ? "exited" : "created"];
   });
 }

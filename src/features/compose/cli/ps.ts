@@ -1,17 +1,19 @@
 import { formatAge } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
+import type { CronJob } from "#api/types/batch.v1.ts";
 import {
+  composeServiceOf,
   type ContainerState,
   hasHealthcheck,
   imageInfoOf,
   isOneOff,
   isStopped,
-  servicePodsOf,
-  replicasToRun,
-  composeServiceOf,
-  type ProjectSnapshot,
   podContainerState,
+  type ProjectSnapshot,
+  replicasToRun,
+  servicePodsOf,
+  serviceTemplateOf,
   takeProjectSnapshot,
   type Workload,
   workloadsOf,
@@ -35,6 +37,7 @@ const syntax = defineCommand("ps [service...]", "list the containers")
     "restarting",
     "exited",
     "created",
+    "scheduled",
     "unknown",
   ])
   .with(
@@ -58,13 +61,17 @@ async function composePs(io: Io, args: readonly string[], options: Options): Pro
       (args.length === 0 || args.includes(composeServiceOf(pod)!)) &&
       (options.all || !isOneOff(pod)),
   );
-  const stopped = workloadsOf(snapshot, args).filter(
+  const { scheduled = [], others = [] } = Object.groupBy(workloadsOf(snapshot, args), ({ kind }) =>
+    kind === "CronJob" ? "scheduled" : "others",
+  );
+  const stopped = others.filter(
     (each) =>
       isStopped(each) && replicasToRun(each) > 0 && servicePodsOf(snapshot, composeServiceOf(each)!).length === 0,
   );
   const rows = [
     ...pods.map((pod) => rowOf(handle.project, snapshot, pod)),
     ...stopped.map((each) => stoppedRowOf(handle.project, each)),
+    ...scheduled.map((each) => scheduledRowOf(handle.project, snapshot, each as CronJob)),
   ]
     .filter(({ State }) => (options.status ? State === options.status : options.all || State !== "exited"))
     .sort((a, b) => a.Name.localeCompare(b.Name, "en", { numeric: true }));
@@ -86,7 +93,7 @@ async function composePs(io: Io, args: readonly string[], options: Options): Pro
 const stoppedRowOf = (project: string, workload: Workload) => ({
   ID: "",
   Name: `${project}-${composeServiceOf(workload)}-1`,
-  Image: workload.spec!.template.spec!.containers[0]!.image!,
+  Image: serviceTemplateOf(workload).spec!.containers[0]!.image!,
   Project: project,
   Service: composeServiceOf(workload)!,
   Node: "",
@@ -97,6 +104,15 @@ const stoppedRowOf = (project: string, workload: Workload) => ({
   Ports: "",
   Publishers: [],
 });
+
+/** Describes the schedule itself. Each run has its own row. */
+function scheduledRowOf(project: string, snapshot: ProjectSnapshot, cronJob: CronJob) {
+  const row = { ...stoppedRowOf(project, cronJob), Name: `${project}-${composeServiceOf(cronJob)}` };
+  if (isStopped(cronJob)) return row;
+  const last = servicePodsOf(snapshot, row.Service).at(-1);
+  const outcome = last ? `, last run: ${rowOf(project, snapshot, last).Status}` : "";
+  return { ...row, State: "scheduled", Status: `Scheduled (${cronJob.spec!.schedule})${outcome}` };
+}
 
 export const dockerStateOf = ({ type }: ContainerState): string =>
   type === "starting" || type === "unhealthy" ? "running" : type === "failed" ? "created" : type;

@@ -11,9 +11,10 @@ import {
   type ComposeService,
   type ConvertedProject,
   deleteObject,
-  ProjectObserver,
   parseCommand,
   podContainerState,
+  ProjectObserver,
+  serviceTemplateOf,
   up,
   withDependencies,
 } from "../api/index.ts";
@@ -104,7 +105,7 @@ function withFlags(
 
 /** The pod has the service's volumes and networks, but not its ports or its name. */
 function oneOffPod({ services, namespace }: ConvertedProject, name: string, options: Options): Pod {
-  const { metadata, spec } = services.get(name)!.workload.spec!.template;
+  const { metadata, spec } = serviceTemplateOf(services.get(name)!.workload);
   const { [composeLabels.service]: label, ...labels } = metadata!.labels!;
   // The service's names must lead to the service, as in `run db psql -h db`.
   const { [aliasesAnnotation]: _aliases, ...annotations } = metadata!.annotations!;

@@ -3,14 +3,15 @@ import { formatData, formatUserCommand, isDataFormat } from "#cli/output/index.t
 import { formatReleaseChanges, readReleaseSource } from "#features/releases/cli/index.ts";
 import {
   type ConvertedProject,
-  servicePodsOf,
-  type ProjectSnapshot,
   podContainerState,
   previewUp,
+  type ProjectSnapshot,
+  servicePodsOf,
   stop,
   up,
   type UpPreview,
   withDependencies,
+  workloadsOf,
 } from "../api/index.ts";
 import { projectFlags, timeoutFlag, timeoutSecondsOf } from "./flags.ts";
 import { ProjectLogs } from "./follow-logs.ts";
@@ -157,9 +158,11 @@ async function attach(
   let hasStarted = false;
   const exitCodeOf = (snapshot: ProjectSnapshot): number | undefined => {
     const codesOf = (service: string) =>
-      servicePodsOf(snapshot, service)
-        .map((pod) => podContainerState(snapshot, pod))
-        .map((state) => (state.type === "exited" ? state.exitCode : undefined));
+      service !== options.exitCodeFrom && workloadsOf(snapshot, [service])[0]?.kind === "CronJob"
+        ? [undefined]
+        : servicePodsOf(snapshot, service)
+            .map((pod) => podContainerState(snapshot, pod))
+            .map((state) => (state.type === "exited" ? state.exitCode : undefined));
     const codes = (options.exitCodeFrom ? [options.exitCodeFrom] : services).flatMap(codesOf);
     if (!hasStarted) return undefined;
     return isAborting ? codes.find((code) => code !== undefined) : codes.includes(undefined) ? undefined : 0;

@@ -11,6 +11,7 @@ import { composeLabels, toDnsLabel, projectLabel, composeServiceOf } from "../ap
 import { ComposeError } from "../api/diagnostics.ts";
 import { revisionOf } from "../api/run/conditions.ts";
 import type { ProjectHandle } from "../api/run/observer.ts";
+import { serviceTemplateOf } from "../api/convert/pod-template.ts";
 
 export interface ComposeSource {
   readonly file: string;
@@ -89,6 +90,6 @@ export async function storeComposeFile(
 /** Changes when a service is added, removed, updated or rolled back, but not when it is restarted, stopped or scaled. */
 export const projectFingerprintOf = (workloads: readonly Workload[]): string =>
   workloads
-    .map((each) => `${composeServiceOf(each)}=${revisionOf(each.spec!.template)}`)
+    .map((each) => `${composeServiceOf(each)}=${revisionOf(serviceTemplateOf(each))}`)
     .sort()
     .join("\n");

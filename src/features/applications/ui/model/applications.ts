@@ -153,7 +153,9 @@ const isStranded = (pod: Pod, silentNodes: readonly string[]): boolean =>
 function summaryOfPart(part: Pick<ApplicationService, "resource" | "workload" | "pods" | "stranded">): StatusSummary {
   const { resource, workload, stranded } = part;
   const { state, tone, pods: counts } = workloadSummary(resource.kind, workload);
-  if (resource.kind === "Job" && state === "paused") return { state: "stopped", tone };
+  const isStoppable =
+    resource.kind === "Job" || (resource.kind === "CronJob" && composeServiceOf(workload) !== undefined);
+  if (isStoppable && state === "paused") return { state: "stopped", tone };
   if (tone === "idle" || counts === undefined) return { state, tone, counts };
   const states = part.pods
     .filter((pod) => !pod.metadata.deletionTimestamp && !stranded.includes(pod))

@@ -3,11 +3,12 @@
  * the container that it replaces, and otherwise gets new ones. Pure.
  */
 import type { DaemonSet, Deployment } from "#api/types/apps.v1.ts";
-import type { Job } from "#api/types/batch.v1.ts";
+import type { CronJob, Job } from "#api/types/batch.v1.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { composeAnnotations, toDnsLabel, composeServiceOf, shortHash } from "../names.ts";
+import { serviceTemplateOf } from "./pod-template.ts";
 
-type Workload = Deployment | Job | DaemonSet;
+type Workload = Deployment | Job | DaemonSet | CronJob;
 
 /** What the cluster already has of a project. */
 export interface DeployedObjects {
@@ -54,8 +55,8 @@ export const anonymousClaimsOf = (workload: Workload): readonly string[] =>
     .filter(([path, name]) => isAnonymousClaim(name, composeServiceOf(workload)!, path))
     .map(([, name]) => name);
 
-function claimsByPath({ spec }: Workload): ReadonlyMap<string, string> {
-  const { volumes = [], containers } = spec!.template.spec!;
+function claimsByPath(workload: Workload): ReadonlyMap<string, string> {
+  const { volumes = [], containers } = serviceTemplateOf(workload).spec!;
   return new Map(
     (containers[0]!.volumeMounts ?? []).flatMap(({ name, mountPath, subPath }) => {
       const claim = volumes.find((each) => each.name === name)?.persistentVolumeClaim;

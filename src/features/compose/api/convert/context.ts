@@ -68,6 +68,8 @@ export interface ServiceExtension {
   readonly host?: string | readonly string[];
   readonly port?: number | string;
   readonly node?: string;
+  readonly schedule?: string;
+  readonly timezone?: string;
 }
 
 export function projectMetadata({ project, target }: ConversionContext, name: string): ObjectMeta {

@@ -136,8 +136,19 @@ export function objectsInApplyOrder(
 function serviceContextOf(context: ConversionContext, name: string): ServiceContext {
   const service = context.project.services[name]!;
   const at: ServiceContext["at"] = (...steps) => ["services", name, ...steps];
-  const types = { host: ["string", "list"], port: ["number", "string"], node: ["string"] };
+  const types = {
+    host: ["string", "list"],
+    port: ["number", "string"],
+    node: ["string"],
+    schedule: ["string"],
+    timezone: ["string"],
+  };
   const extension = readExtension<ServiceExtension>(service["x-kubun"], types, at("x-kubun"), context.notes);
+  if (extension.timezone !== undefined && extension.schedule === undefined)
+    context.notes.warn(
+      at("x-kubun", "timezone"),
+      "has no effect without a schedule; for the container's clock, set the variable TZ",
+    );
   const { nodes } = context.target;
   if (extension.node !== undefined && nodes?.length && !nodes.some((node) => node.name === extension.node)) {
     context.notes.reject(

@@ -145,7 +145,7 @@ const projectTable: Table = {
   volumes: { "*": { ...supported("name external driver driver_opts"), ...withoutEffect("labels", onlyLabels) } },
   ...all("secrets configs", { "*": fileObject }),
   ...rejected("models", "it needs Docker, which the cluster does not run"),
-  ...rejected("jobs", "kubun reads only services; use a Kubernetes Job or CronJob instead"),
+  ...rejected("jobs", "kubun reads only services; use a service with x-kubun.schedule instead"),
 };
 
 export function checkKeySupport(

@@ -17,6 +17,7 @@ import {
   type ServiceContext,
   serviceMetadata,
 } from "./context.ts";
+import { hasSchedule } from "./schedule.ts";
 
 /** One container mount, with everything that it needs. */
 export interface ConvertedMount {
@@ -128,7 +129,7 @@ function anonymousVolumeOf(
   const { name: service, target, notes } = context;
   const path = use.mount.mountPath;
   const temporary = { ...use, source: { emptyDir: {} } };
-  if (target.oneOff === service) return temporary;
+  if (target.oneOff === service || hasSchedule(context.service)) return temporary;
   if (replicasOf(context) > 1 || context.service.deploy?.mode === "global") {
     notes.warn(at, `each replica has its own anonymous volume at ${path}, which is lost when its pod is replaced`);
     return temporary;

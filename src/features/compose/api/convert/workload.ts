@@ -1,4 +1,4 @@
-/** Builds a service's pod template and its Deployment, Job or DaemonSet. */
+/** Builds a service's pod template and its Deployment, Job, CronJob or DaemonSet. */
 import { imageIdAnnotation, withResilientReplicas } from "#api/application/index.ts";
 import {
   checkDns1123Label,
@@ -10,7 +10,7 @@ import {
   pinnedByAnnotation,
 } from "#api/index.ts";
 import type { DaemonSet, Deployment, DeploymentStrategy } from "#api/types/apps.v1.ts";
-import type { Job } from "#api/types/batch.v1.ts";
+import type { CronJob, Job } from "#api/types/batch.v1.ts";
 import type { Affinity, HostAlias, PodSpec, PodTemplateSpec } from "#api/types/core.v1.ts";
 import { isIp } from "#lib/base/index.ts";
 import { composeAnnotations, composeLabels, toDnsLabel, projectLabel, shortHash } from "../names.ts";
@@ -27,8 +27,9 @@ import {
 import { dnsAnnotationsOf, type PortExposure, networkLabelsOf } from "./network.ts";
 import { isProxyLabel } from "./proxy-labels.ts";
 import { type ConvertedMount, replicasOf } from "./storage.ts";
+import { cronJobSpecOf, hasSchedule } from "./schedule.ts";
 
-export type Workload = Deployment | Job | DaemonSet;
+export type Workload = Deployment | Job | DaemonSet | CronJob;
 
 export interface WorkloadParts {
   readonly process: ConvertedContainer;
@@ -78,9 +79,12 @@ export function workloadOf(context: ServiceContext, parts: WorkloadParts): Workl
   if (isOneShot(context)) {
     const isRepeated = restart.restart === "on-failure";
     const spec: PodSpec = { ...template.spec!, restartPolicy: isRepeated ? "OnFailure" : "Never" };
-    const backoffLimit = isRepeated ? (restart.maxRestarts ?? 2 ** 31 - 1) : 0;
-    const counts = { completions: replicas, parallelism: replicas, backoffLimit };
-    return { apiVersion: "batch/v1", kind: "Job", metadata, spec: { ...counts, template: { ...template, spec } } };
+    // A scheduled run that is retried forever would block all later runs.
+    const backoffLimit = isRepeated ? (restart.maxRestarts ?? (hasSchedule(service) ? 6 : 2 ** 31 - 1)) : 0;
+    const job = { completions: replicas, parallelism: replicas, backoffLimit, template: { ...template, spec } };
+    return hasSchedule(service)
+      ? { apiVersion: "batch/v1", kind: "CronJob", metadata, spec: cronJobSpecOf(context, job) }
+      : { apiVersion: "batch/v1", kind: "Job", metadata, spec: job };
   }
   const common = { selector: { matchLabels: serviceSelectorOf(context) }, template };
   if (mode === "global") return { apiVersion: "apps/v1", kind: "DaemonSet", metadata, spec: common };
@@ -114,7 +118,12 @@ function isOneShot({ project, name, service }: ServiceContext): boolean {
   const isAwaited = Object.values(project.services).some(
     ({ depends_on: all = {} }) => Object.hasOwn(all, name) && all[name]!.condition === "service_completed_successfully",
   );
-  return isAwaited || service.restart === "no" || service.deploy?.restart_policy?.condition === "none";
+  return (
+    isAwaited ||
+    hasSchedule(service) ||
+    service.restart === "no" ||
+    service.deploy?.restart_policy?.condition === "none"
+  );
 }
 
 type Restart = Pick<ContainerOptions, "restart" | "maxRestarts">;

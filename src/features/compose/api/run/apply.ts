@@ -23,6 +23,7 @@ import {
   rolloutRestartPatch,
   stopWorkload,
 } from "./workloads.ts";
+import { serviceTemplateOf } from "../convert/pod-template.ts";
 
 export interface ChangeSet {
   /** The project's objects in the cluster. */
@@ -85,7 +86,7 @@ async function dryRun(handle: ProjectHandle, object: KubeObject, old: KubeObject
 }
 
 const isNewRevision = (old: Workload, next: Workload): boolean =>
-  revisionOf(old.spec!.template) !== revisionOf(next.spec!.template) ||
+  revisionOf(serviceTemplateOf(old)) !== revisionOf(serviceTemplateOf(next)) ||
   (old as Deployment).spec!.strategy?.type !== (next as Deployment).spec!.strategy?.type;
 
 /** Server-side apply would keep the fields that another manager has set, such as those from `rollout undo`. */
@@ -127,14 +128,20 @@ export async function applyWorkload(
   operation: ComposeOperation,
   workload: Workload,
   mustRestart: boolean,
-): Promise<"Started" | "Updated" | "Running"> {
+): Promise<"Started" | "Updated" | "Running" | "Scheduled"> {
   const { handle, before } = operation;
   const old = before.workloads.find((each) => kindNameKey(each) === kindNameKey(workload));
+  if (workload.kind === "CronJob") {
+    // A run in progress finishes with the release that started it.
+    if (old && (isStopped(old) || isNewRevision(old, workload))) await replaceSpec(handle, workload);
+    await applyObject(handle, workload);
+    return "Scheduled";
+  }
   if (old === undefined) {
     await applyObject(handle, workload);
     return "Started";
   }
-  const isChanged = revisionOf(old.spec!.template) !== revisionOf(workload.spec!.template);
+  const isChanged = revisionOf(serviceTemplateOf(old)) !== revisionOf(serviceTemplateOf(workload));
   const pods = servicePodsOf(before, composeServiceOf(old)!).filter((pod) => isUpToDate(pod, old));
   const exited = pods.filter((pod) => hasExited(before, pod));
   const isResized = workload.kind !== "DaemonSet" && desiredPodCount(old) !== desiredPodCount(workload);

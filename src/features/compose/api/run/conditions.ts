@@ -9,6 +9,7 @@ import type { ServiceDependency } from "../model.ts";
 import { composeAnnotations, composeServiceOf } from "../names.ts";
 import type { ContainerState } from "./container-state.ts";
 import { servicePodsOf, type ProjectSnapshot, podContainerState } from "./observer.ts";
+import { serviceTemplateOf } from "../convert/pod-template.ts";
 
 /** `settled` means that the service is healthy or has exited successfully. */
 export type WaitCondition = ServiceDependency["condition"] | "settled";
@@ -27,6 +28,7 @@ export function evaluateWaitCondition(
 ): ConditionResult {
   const workload = snapshot.workloads.find((each) => composeServiceOf(each) === service);
   if (workload === undefined) return { failure: "it was removed" };
+  if (workload.kind === "CronJob") return "met";
   const all = servicePodsOf(snapshot, service).filter(({ metadata }) => metadata.deletionTimestamp === undefined);
   const current = all.filter((pod) => isUpToDate(pod, workload));
   const results = current.map((pod) => resultOf(podContainerState(snapshot, pod), condition));
@@ -44,9 +46,10 @@ export function evaluateWaitCondition(
   return isMet ? portsResult(snapshot, service) : undefined;
 }
 
-export function isUpToDate(pod: PodTemplateSpec, { spec }: Workload): boolean {
+export function isUpToDate(pod: PodTemplateSpec, workload: Workload): boolean {
+  const template = serviceTemplateOf(workload);
   const restartOf = ({ metadata }: PodTemplateSpec) => metadata?.annotations?.[composeAnnotations.restartedAt];
-  return revisionOf(pod) === revisionOf(spec!.template) && restartOf(pod) === restartOf(spec!.template);
+  return revisionOf(pod) === revisionOf(template) && restartOf(pod) === restartOf(template);
 }
 
 /** Identifies a pod's configuration. The hash omits the copied files, because `restart` replaces them on their own. */

@@ -32,6 +32,7 @@ import {
   takeProjectSnapshot,
 } from "./observer.ts";
 import type { ComposeOperation } from "./workloads.ts";
+import { serviceTemplateOf } from "../convert/pod-template.ts";
 
 /** Returns the fully qualified image name, or undefined if the name is invalid. */
 export type ImageNameResolver = (image: string) => string | undefined;
@@ -48,7 +49,7 @@ export async function readClusterInventory(
   fullName: ImageNameResolver,
 ): Promise<ClusterInventory> {
   const { client, namespace } = handle;
-  const { deployments, jobs, daemonSets, persistentVolumeClaims } = resourceReferences;
+  const { deployments, jobs, cronJobs, daemonSets, persistentVolumeClaims } = resourceReferences;
   const selection = { namespace, labelSelector: projectSelector(handle.project) };
   const [nodes, loaded, pinned, claims, ...workloads] = await Promise.all([
     client.list(resourceReferences.nodes).catch(emptyIfDenied),
@@ -57,6 +58,7 @@ export async function readClusterInventory(
     client.list(persistentVolumeClaims, selection),
     client.list(deployments, selection),
     client.list(jobs, selection),
+    client.list(cronJobs, selection),
     client.list(daemonSets, selection),
   ]);
   const idOf = (image: string) =>
@@ -132,9 +134,9 @@ export async function inspectImages(
   workloads: readonly Workload[],
   { rechecks = false } = {},
 ): Promise<ReadonlyMap<string, ImageInfo>> {
-  const imageOf = ({ spec }: Workload) => ({
-    image: spec!.template.spec!.containers[0]!.image!,
-    id: spec!.template.metadata!.annotations?.[imageIdAnnotation],
+  const imageOf = (workload: Workload) => ({
+    image: serviceTemplateOf(workload).spec!.containers[0]!.image!,
+    id: serviceTemplateOf(workload).metadata!.annotations?.[imageIdAnnotation],
   });
   const keyOf = ({ image, id }: Partial<ImageInfo> = {}) => `${image} ${id}`;
   const unknown = workloads.filter((each) => rechecks || keyOf(imageInfoOf(each)) !== keyOf(imageOf(each)));
@@ -144,7 +146,7 @@ export async function inspectImages(
   await Promise.all(leftovers.map((pod) => deleteObject(handle, pod)));
   const inspect = async (users: readonly Workload[]): Promise<readonly string[]> => {
     const services = users.map((each) => composeServiceOf(each)!);
-    const { containers, affinity, nodeSelector } = users[0]!.spec!.template.spec!;
+    const { containers, affinity, nodeSelector } = serviceTemplateOf(users[0]!).spec!;
     const { image, imagePullPolicy, resources } = containers[0]!;
     // Prefer the node that will need the image.
     const matchFields = servicePodsOf(before, services[0]!)

@@ -5,10 +5,12 @@ import type { PodTemplateSpec, Service } from "#api/types/core.v1.ts";
 import type { NetworkPolicy } from "#api/types/networking.v1.ts";
 import { projectSelector } from "../names.ts";
 import type { ProjectHandle, ProjectSnapshot } from "./observer.ts";
+import { serviceTemplateOf } from "../convert/pod-template.ts";
 
 const {
   deployments,
   jobs,
+  cronJobs,
   daemonSets,
   ingresses,
   services,
@@ -19,7 +21,7 @@ const {
 } = resourceReferences;
 
 const resources: readonly ResourceReference<KubeObject>[] = [
-  ...[deployments, jobs, daemonSets],
+  ...[deployments, jobs, cronJobs, daemonSets],
   ...[ingresses, services, networkPolicies, secrets, configMaps, persistentVolumeClaims],
 ];
 
@@ -27,7 +29,7 @@ export const resourceOf = ({ kind }: Pick<KubeObject, "kind">): ResourceReferenc
   [...resources, resourceReferences.pods].find((each) => each.kind === kind)!;
 
 export const isWorkload = ({ kind }: KubeObject): boolean =>
-  kind === "Deployment" || kind === "Job" || kind === "DaemonSet";
+  kind === "Deployment" || kind === "Job" || kind === "CronJob" || kind === "DaemonSet";
 export const isClaim = ({ kind }: KubeObject): boolean => kind === "PersistentVolumeClaim";
 
 export const isProjectKind = ({ kind }: KubeObject): boolean => resources.some((each) => each.kind === kind);
@@ -69,7 +71,7 @@ export function applyObject(
 export function isInUse(object: KubeObject, { pods, workloads }: Pick<ProjectSnapshot, "pods" | "workloads">): boolean {
   const users: readonly PodTemplateSpec[] = [
     ...pods.filter(({ metadata }) => !metadata.deletionTimestamp),
-    ...workloads.map(({ spec }) => spec!.template),
+    ...workloads.map(serviceTemplateOf),
   ];
   if (object.kind !== "NetworkPolicy")
     return users.some((user) => referencesOf(user, object.kind).includes(object.metadata.name));

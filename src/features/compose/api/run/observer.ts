@@ -44,6 +44,7 @@ export async function takeProjectSnapshot(
     client.list(resourceReferences.events, { namespace, fieldSelector: "type=Warning" }),
     client.list(resourceReferences.deployments, selection),
     client.list(resourceReferences.jobs, selection),
+    client.list(resourceReferences.cronJobs, selection),
     client.list(resourceReferences.daemonSets, selection),
   ]);
   const ageOf = ({ metadata }: Pod) => `${metadata.creationTimestamp} ${metadata.name}`;

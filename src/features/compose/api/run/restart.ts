@@ -15,18 +15,20 @@ import {
   takeProjectSnapshot,
 } from "./observer.ts";
 import {
+  type ComposeOperation,
   dependsOn,
   hasExited,
   inDependencyOrder,
+  isBatchWorkload,
   isServiceDown,
   isStopped,
   mergePatch,
-  type ComposeOperation,
   replicasToRun,
   rerunWorkload,
   workloadsOf,
 } from "./workloads.ts";
 import { waitForService } from "./wait.ts";
+import { serviceTemplateOf } from "../convert/pod-template.ts";
 
 export interface StartOptions {
   /** The project as its files are now. Only the contents of mounted files are taken from it, as in Docker. */
@@ -57,7 +59,7 @@ export async function start(
     }
     const isStarted = await startWorkload(operation, workload, conversion);
     await reach(operation, name, waits ? "settled" : "service_started");
-    handle.report(name, isStarted ? "Started" : "Running");
+    handle.report(name, workload.kind === "CronJob" ? "Scheduled" : isStarted ? "Started" : "Running");
   });
 }
 
@@ -73,7 +75,7 @@ export async function startWorkload(
     return true;
   }
   const exited = servicePodsOf(before, composeServiceOf(workload)!).filter(
-    (pod) => workload.kind !== "Job" && hasExited(before, pod),
+    (pod) => !isBatchWorkload(workload) && hasExited(before, pod),
   );
   await Promise.all(exited.map((pod) => deleteObject(handle, pod)));
   return exited.length > 0;
@@ -99,7 +101,7 @@ export async function restart(
   await inDependencyOrder(closureOf(before, named, isFollowedBy), dependsOn, async (workload, name) => {
     await rerun(operation, workload, conversion);
     await reach(operation, name, "settled");
-    handle.report(name, "Restarted");
+    handle.report(name, workload.kind === "CronJob" ? "Scheduled" : "Restarted");
   });
 }
 
@@ -109,7 +111,7 @@ export const restartDependenciesOf = ({ metadata }: Workload): readonly string[]
 
 /** Returns true if the workload must restart because one of the services got new pods. */
 export const restartsWithDependency = (workload: Workload, services: readonly string[]): boolean =>
-  workload.kind !== "Job" &&
+  !isBatchWorkload(workload) &&
   !isStopped(workload) &&
   restartDependenciesOf(workload).some((name) => services.includes(name));
 
@@ -125,6 +127,7 @@ export async function scale(handle: ProjectHandle, service: string, replicas: nu
   const remedy = `run "agent compose scale ${service}=${replicas}" in the project's directory`;
   if (workload.kind === "DaemonSet")
     throw new ComposeError(`${service} runs once on every node, so it cannot be scaled`);
+  if (workload.kind === "CronJob") throw new ComposeError(`${service} runs on a schedule, so it cannot be scaled`);
   if (workload.kind === "Job") throw new ComposeError(`${service} runs to completion; to scale it, ${remedy}`);
   if (replicas > 1 && anonymousClaimsOf(workload).length > 0)
     throw new ComposeError(`the containers of ${service} would share an anonymous volume; to scale it, ${remedy}`);
@@ -147,7 +150,7 @@ async function rerun(
   await rerunWorkload(operation, workload, edited?.volumes);
 }
 
-const podSpecOf = ({ spec }: Workload) => spec!.template.spec!;
+const podSpecOf = (workload: Workload) => serviceTemplateOf(workload).spec!;
 
 const reach = (operation: ComposeOperation, service: string, condition: WaitCondition): Promise<void> =>
   waitForService(operation, service, (snapshot) => evaluateWaitCondition(snapshot, service, condition));

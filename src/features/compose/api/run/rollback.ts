@@ -40,6 +40,7 @@ import { projectManifestsOf, releaseContextOf } from "./releases.ts";
 import { awaitedBy, restartsWithDependency } from "./restart.ts";
 import { waitForService } from "./wait.ts";
 import { type ComposeOperation, dependsOn, inDependencyOrder, removeWorkload } from "./workloads.ts";
+import { serviceTemplateOf } from "../convert/pod-template.ts";
 
 export interface RollbackOptions {
   /** Defaults to the last release that succeeded and differs from the current one. */
@@ -191,7 +192,8 @@ async function requireImages(operation: ComposeOperation, workloads: readonly Wo
 /** Replaces a Job without running it, so that neither a retry nor `start` runs the code that was rolled back. */
 async function restoreSuspended(operation: ComposeOperation, job: Job): Promise<void> {
   const old = operation.before.workloads.find((each) => kindNameKey(each) === kindNameKey(job));
-  if (old && revisionOf(old.spec!.template) === revisionOf(job.spec!.template) && !(old as Job).status?.failed) return;
+  if (old && revisionOf(serviceTemplateOf(old)) === revisionOf(serviceTemplateOf(job)) && !(old as Job).status?.failed)
+    return;
   if (old) await removeWorkload(operation, old);
   await applyObject(operation.handle, { ...job, spec: { ...job.spec!, suspend: true } } as Job);
 }
@@ -202,10 +204,11 @@ async function restoreWorkloads(operation: ComposeOperation, workloads: readonly
   const failures: string[] = [];
   await inDependencyOrder(workloads, dependsOn, async (workload, name) => {
     const outcome = await applyWorkload(operation, workload, restartsWithDependency(workload, renewed));
-    if (outcome !== "Running") renewed.push(name);
+    const isRenewed = outcome === "Started" || outcome === "Updated";
+    if (isRenewed) renewed.push(name);
     try {
       await waitForService(operation, name, (snapshot) => evaluateWaitCondition(snapshot, name, "settled"), workload);
-      operation.handle.report(name, outcome === "Running" ? outcome : "Restored");
+      operation.handle.report(name, isRenewed ? "Restored" : outcome);
     } catch (error) {
       if (!(error instanceof ComposeError)) throw error;
       failures.push(error.message);

@@ -44,6 +44,7 @@ import { restartsWithDependency, restartDependenciesOf, restart, startWorkload }
 import { planRollback } from "./rollback.ts";
 import { waitForService } from "./wait.ts";
 import { type ComposeOperation, dependsOn, inDependencyOrder, isServiceDown, workloadsOf } from "./workloads.ts";
+import { serviceTemplateOf } from "../convert/pod-template.ts";
 
 export interface UpOptions extends Pick<ComposeOperation, "timeoutSeconds"> {
   /** The services to start. Dependencies that are not listed are not waited for. */
@@ -127,6 +128,7 @@ export async function previewUp(
   const starts = options.services.filter((name) => !running.some((each) => composeServiceOf(each) === name));
   const restarts: string[] = [];
   await inDependencyOrder(running, dependsOn, async (workload, service) => {
+    if (workload.kind === "CronJob") return;
     const isChanged = changes.some((each) => each.restarts && `${each.kind}/${each.name}` === kindNameKey(workload));
     if (isChanged || options.recreated?.includes(service) || restartsWithDependency(workload, [...starts, ...restarts]))
       restarts.push(service);
@@ -207,7 +209,7 @@ async function complete(
   const inspected = imageInfo.size === 0 ? given : given.retarget({ imageInfo });
   if (!renewsVolumes) return inspected;
   const hashOf = (workload?: Workload) =>
-    workload?.spec!.template.metadata?.annotations?.[composeAnnotations.templateHash];
+    workload && serviceTemplateOf(workload).metadata?.annotations?.[composeAnnotations.templateHash];
   const isChanged = (name: string) =>
     hashOf(workloadsOf(operation.before, [name])[0]) !== hashOf(inspected.services.get(name)!.workload);
   return inspected.retarget({ renewed: services.filter((name) => recreated.includes(name) || isChanged(name)) });
@@ -353,6 +355,7 @@ class Starter {
       return;
     }
     await this.#start(name);
+    if (this.#of.conversion.services.get(name)!.workload.kind === "CronJob") return;
     if (waits || rollsBackOnFailure(this.#of.conversion, name)) await this.#await(name, "settled");
   }
 
@@ -372,8 +375,9 @@ class Starter {
     const isUnchecked = (workload as Deployment).spec?.minReadySeconds !== undefined;
     if (outcome === "Updated" && isUnchecked && objects.some(isPublic))
       handle.warn(`${name} has no healthcheck, so its new container got requests without proof that it works; add one`);
-    if (outcome !== "Running") this.#renewed.push(name);
-    return outcome !== "Running";
+    const isRenewed = outcome === "Started" || outcome === "Updated";
+    if (isRenewed) this.#renewed.push(name);
+    return isRenewed;
   }
 
   /** Returns true if a dependency got new pods and this service must restart with it. */

@@ -7,6 +7,7 @@ import { composeServiceOf } from "../names.ts";
 import { type ConditionResult, isUpToDate, revisionOf } from "./conditions.ts";
 import { podContainerState, type ProjectHandle, type ProjectSnapshot, servicePodsOf } from "./observer.ts";
 import { type ComposeOperation, workloadsOf } from "./workloads.ts";
+import { serviceTemplateOf } from "../convert/pod-template.ts";
 
 const logLinesMax = 20;
 
@@ -24,7 +25,8 @@ export async function waitForService(
 ): Promise<void> {
   const [result, snapshot] = await observer.until((now) => {
     const [live] = workloadsOf(now, [service]);
-    const isReplaced = applied && live && revisionOf(live.spec!.template) !== revisionOf(applied.spec!.template);
+    const isReplaced =
+      applied && live && revisionOf(serviceTemplateOf(live)) !== revisionOf(serviceTemplateOf(applied));
     if (isReplaced) throw new ComposeError(`${service}: it was rolled back or changed while it was being deployed`);
     const found = evaluate(now);
     return found && ([found, now] as const);

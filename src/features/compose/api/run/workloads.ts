@@ -1,9 +1,9 @@
 /**
  * Stops and reruns a single workload. A stopped service keeps its workload, so it can start without the Compose files:
- * a Deployment has no replicas, a Job is suspended, and a DaemonSet selects no node.
+ * a Deployment has no replicas, a Job or CronJob is suspended, and a DaemonSet selects no node.
  */
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
-import { gracePeriodAnnotation, type KubeObject } from "#api/index.ts";
+import { controllerOf, gracePeriodAnnotation, isConditionTrue, type KubeObject } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { Pod, Volume } from "#api/types/core.v1.ts";
 import type { Workload } from "../convert/workload.ts";
@@ -17,6 +17,7 @@ import {
   type ProjectSnapshot,
   podContainerState,
 } from "./observer.ts";
+import { serviceTemplateOf } from "../convert/pod-template.ts";
 
 /** The context of one command. */
 export interface ComposeOperation {
@@ -28,14 +29,17 @@ export interface ComposeOperation {
   readonly timeoutSeconds?: number | undefined;
 }
 
+export const isBatchWorkload = ({ kind }: Workload): boolean => kind === "Job" || kind === "CronJob";
+
 export function isStopped(workload: Workload): boolean {
-  if (workload.kind === "Job") return (workload as Job).spec?.suspend === true;
+  if (isBatchWorkload(workload)) return (workload as Job).spec?.suspend === true;
   if (workload.kind === "Deployment") return desiredPodCount(workload) === 0;
-  return workload.spec!.template.spec!.nodeSelector?.[composeLabels.stopped] !== undefined;
+  return serviceTemplateOf(workload).spec!.nodeSelector?.[composeLabels.stopped] !== undefined;
 }
 
 /** Returns true if the service was stopped, or none of its containers will run again by itself. */
 export function isServiceDown(snapshot: ProjectSnapshot, workload: Workload): boolean {
+  if (workload.kind === "CronJob") return isStopped(workload);
   const pods = servicePodsOf(snapshot, composeServiceOf(workload)!);
   const hasEnded = workload.kind === "Job" && !(workload as Job).status?.active;
   return isStopped(workload) || ((pods.length > 0 || hasEnded) && pods.every((pod) => hasExited(snapshot, pod)));
@@ -64,10 +68,25 @@ export async function stopWorkload(operation: ComposeOperation, workload: Worklo
   const patches: Readonly<Record<string, object>> = {
     Deployment: { metadata: { annotations }, spec: { replicas: 0 } },
     Job: { spec: { suspend: true } },
+    CronJob: { spec: { suspend: true } },
     DaemonSet: { spec: { template: { spec: { nodeSelector: { [composeLabels.stopped]: "true" } } } } },
   };
   await mergePatch(operation.handle, workload, patches[workload.kind!]!);
-  await untilGone(operation, workload, (pod) => workload.kind === "Job" && hasTerminalPhase(pod));
+  if (workload.kind === "CronJob") await deleteActiveRuns(operation.handle, workload);
+  await untilGone(operation, workload, (pod) => isBatchWorkload(workload) && hasTerminalPhase(pod));
+}
+
+/** Suspending a CronJob does not stop the Jobs that it has already started. */
+async function deleteActiveRuns(handle: ProjectHandle, { metadata: { uid } }: Workload): Promise<void> {
+  const { client, namespace } = handle;
+  const { items } = await client.list(resourceReferences.jobs, {
+    namespace,
+    labelSelector: composeLabels.scheduledRun,
+  });
+  const hasFinished = ({ status }: Job) =>
+    ["Complete", "Failed"].some((type) => isConditionTrue(status?.conditions, type));
+  const active = items.filter((job) => controllerOf(job)?.uid === uid && !hasFinished(job));
+  await Promise.all(active.map((job) => deleteObject(handle, job)));
 }
 
 const hasTerminalPhase = ({ status }: Pod): boolean => status?.phase === "Succeeded" || status?.phase === "Failed";
@@ -86,6 +105,11 @@ export async function rerunWorkload(
   volumes?: readonly Volume[],
 ): Promise<void> {
   const { handle, before } = operation;
+  if (workload.kind === "CronJob") {
+    const jobTemplate = { spec: { template: { spec: { volumes } } } };
+    await mergePatch(handle, workload, { spec: { suspend: false, jobTemplate } });
+    return;
+  }
   if (workload.kind === "Job") {
     await removeWorkload(operation, workload);
     await handle.client.create(resourceReferences.jobs, copyOfJob(workload as Job, volumes));
