@@ -55,7 +55,7 @@ test.skipIf(cannotRun(skipReason))(
 
     await server.must(["uncordon", "m1"]);
     writeFileSync(path, file.replace("      - ./certs:/certs\n", ""));
-    expect(await compose("up", "--wait")).toMatchObject({ code: 0 });
+    expect(await compose("up", "--wait", "--yes")).toMatchObject({ code: 0 });
     expect(await server.cli(["drain", "m1"])).toMatchObject({ code: 0 });
     await server.must(["uncordon", "m1"]);
 

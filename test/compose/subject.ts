@@ -43,7 +43,10 @@ export class ProjectUnderTest {
   async perform(step: ComposeTestStep): Promise<number> {
     this.output = "";
     if (step.type === "command") {
-      const { code, stdout, stderr } = await this.#compose(...step.words);
+      const first = await this.#compose(...step.words);
+      // Only kubun asks before it points a service at a renamed volume.
+      const asks = /from the volume (db|renamed) to[^]*--yes/.test(first.stderr);
+      const { code, stdout, stderr } = asks ? await this.#compose(...step.words, "--yes") : first;
       this.output = stdout + stderr;
       return code;
     }

@@ -136,7 +136,7 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
       await person.press("Deploy");
     };
     await goTo(page, "compose");
-    await paste("volumes: [./data:/data]");
+    await paste("volumes: [./data:/data:ro]");
     await person.sees(/compose.yaml:3: .*no cluster node can access/);
     await paste("volumes: [data:/data]");
     await person.sees("blog is running.");

@@ -9,6 +9,9 @@ export class ComposeError extends Error {
 /** Aborts loading immediately, because every later step would fail the same way. */
 export class TooLargeError extends ComposeError {}
 
+/** The command line names a service that the files do not define. */
+export class UnknownServiceError extends ComposeError {}
+
 /** Returns a location such as `compose.yaml:12`, or undefined if no file contains the path. */
 export type SourceLocator = (path: YamlPath) => string | undefined;
 

@@ -1,9 +1,19 @@
 export { serviceImageOf } from "./convert/container.ts";
 export { localPortsAnnotation, sharedDirectoriesAnnotation, type TargetCluster } from "./convert/context.ts";
 export { type ConvertedProject, convertProject, objectsInApplyOrder } from "./convert/convert.ts";
-export { type LoadedProject, loadProject, readEnvironment } from "./load/load-project.ts";
+export {
+  type LoadedProject,
+  loadProject,
+  loadProjectName,
+  type LoadRequest,
+  readEnvironment,
+  readVariables,
+} from "./load/load-project.ts";
 export { serviceTemplateOf } from "./convert/pod-template.ts";
-export { loadPastedProject } from "./load/pasted.ts";
+export { readEnvFile } from "./load/dotenv.ts";
+export { isWithinDirectory } from "./load/local-paths.ts";
+export { selectsProject } from "./load/variable-origins.ts";
+export { loadPastedProject, pastedProjectNameOf } from "./load/pasted.ts";
 export { withDependencies } from "./load/selection.ts";
 export { parseCommand } from "./load/short-forms.ts";
 export { composeLabels, toDnsLabel, pathOnNode, composeServiceOf } from "./names.ts";
@@ -13,9 +23,12 @@ export {
   type Environment,
   type ProjectFileSystem,
   type Project,
+  type StringMapping,
   composeFileBytesMax,
 } from "./model.ts";
-export { claimNamesOf, isWithinDirectory } from "./convert/storage.ts";
+export { claimNamesOf } from "./convert/storage.ts";
+export { isProjectDirectoryClaim } from "./convert/bind-mounts.ts";
+export { dataChangesOf } from "./convert/data-changes.ts";
 export type { ContainerState } from "./run/container-state.ts";
 export { down, stop } from "./run/down.ts";
 export { restart, scale, start } from "./run/restart.ts";
@@ -36,4 +49,5 @@ export {
 export { releaseContextOf } from "./run/releases.ts";
 export { planRollback, type RollbackPlan } from "./run/rollback.ts";
 export { ensureNamespace, orphansOf, previewUp, up, type UpPreview, warnOfOrphans } from "./run/up.ts";
-export { ComposeError } from "./diagnostics.ts";
+export { changeStoredVariables, readStoredVariables } from "./run/stored-variables.ts";
+export { ComposeError, UnknownServiceError } from "./diagnostics.ts";

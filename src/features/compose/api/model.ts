@@ -202,6 +202,8 @@ export interface ProjectFileSystem {
    * `composeFileBytesMax`.
    */
   read(path: string): Uint8Array | undefined;
+  /** Returns the names in a directory, or nothing for any other path. Throws if it is unreadable. */
+  list(path: string): readonly string[];
   /** Follows symlinks. Returns undefined if the path does not exist. */
   stat(path: string): FileStat | undefined;
   /** Returns whether `path` is in `directory`, but a symlink leads it out. Absent if there are no symlinks. */

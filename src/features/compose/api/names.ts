@@ -9,6 +9,8 @@ export const composeLabels = {
   oneOff: "compose.kubun.dev/one-off",
   /** The Jobs of a scheduled service have this label instead of `project` and `service`. */
   scheduledRun: "compose.kubun.dev/scheduled-run",
+  /** The Secret of `agent compose env` has this label instead of `project`, so `down` and releases leave it alone. */
+  variablesOf: "compose.kubun.dev/variables-of",
   /** No node has this label. A DaemonSet is stopped by selecting it. */
   stopped: "compose.kubun.dev/stopped",
 } as const;
@@ -27,6 +29,8 @@ export const composeAnnotations = {
   image: "compose.kubun.dev/image",
   /** On the claim of an anonymous volume, the service that it was created for. */
   anonymousVolumeOf: "compose.kubun.dev/anonymous-volume-of",
+  /** On a workload that mounts paths from a checkout on its node, a description of that checkout, as JSON. */
+  hostCheckout: "compose.kubun.dev/host-checkout",
   /** Comma-separated services whose replacement also restarts this workload. */
   restartsWith: "compose.kubun.dev/restarts-with",
 } as const;

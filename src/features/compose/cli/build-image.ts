@@ -31,7 +31,7 @@ export async function buildService(
   name: string,
   flags: BuildFlags,
 ): Promise<void> {
-  const { project, environment } = loaded;
+  const { project } = loaded;
   const service = project.services[name]!;
   const builder = process.env["KUBUN_BUILDER"] || builders.find((each) => Bun.which(each));
   if (builder === undefined) {
@@ -46,7 +46,7 @@ export async function buildService(
     throw new UsageError(`${JSON.stringify(image)}, the image of ${name}, is not a valid image name such as shop:1`);
   using directory = temporaryDirectory("kubun-build-");
   const archive = join(directory.path, "image.tar");
-  const env = { ...builderDefaults, ...environment };
+  const env = { ...builderDefaults, ...builderEnvironmentOf(loaded) };
   const run = async (args: readonly string[]) => {
     // Send the builder's output to stderr, because stdout is reserved for results.
     const child = Bun.spawn([builder, ...args], {
@@ -110,4 +110,13 @@ export function buildArgs(
     ...(flags.quiet ? ["--quiet"] : []),
     context,
   ];
+}
+
+/** Passes on only the stored variables that secrets name. Others, such as LD_PRELOAD, would control this machine. */
+export function builderEnvironmentOf({ project, environment, localEnvironment }: LoadedProject) {
+  const names = Object.values(project.secrets ?? {}).flatMap((secret) => secret.environment ?? []);
+  return {
+    ...localEnvironment,
+    ...Object.fromEntries(Object.entries(environment).filter(([name]) => names.includes(name))),
+  };
 }

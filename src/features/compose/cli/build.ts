@@ -27,7 +27,7 @@ type Options = OptionsOf<typeof syntax, keyof BuildFlags>;
 export const composeBuildCommand = syntax.runs(composeBuild);
 
 async function composeBuild(io: Io, args: readonly string[], options: Options): Promise<void> {
-  const loaded = readProject(options, args);
+  const loaded = await readProject(io, options, args);
   const { services, name: project } = loaded.project;
   const connection = await connectToProject(io, options, project);
   const names = (args.length > 0 ? args : Object.keys(services)).filter((name) => services[name]!.build);

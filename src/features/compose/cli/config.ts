@@ -2,7 +2,7 @@ import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { formatData } from "#cli/output/index.ts";
 import { serviceImageOf, type Project, withDependencies } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
-import { readProject, progressReporters } from "./project.ts";
+import { readProjectToPrint, progressReporters } from "./project.ts";
 import { unsupportedFlags } from "./unsupported.ts";
 
 const syntax = defineCommand("config [service...]", "print the merged project with variables resolved")
@@ -30,7 +30,7 @@ type Options = OptionsOf<typeof syntax>;
 export const composeConfigCommand = syntax.runs(composeConfig);
 
 async function composeConfig(io: Io, args: readonly string[], options: Options): Promise<void> {
-  const { project: whole, warnings } = readProject(options, args);
+  const { project: whole, warnings } = await readProjectToPrint(io, options, args);
   for (const warning of warnings) progressReporters(io, io).warn(warning);
   const names = args.length > 0 ? withDependencies(whole, args) : Object.keys(whole.services);
   const project: Project = {

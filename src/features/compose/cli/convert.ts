@@ -4,7 +4,7 @@ import { formatList } from "#cli/output/index.ts";
 import { convertProject, objectsInApplyOrder, withDependencies } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { localFiles } from "./local-files.ts";
-import { projectNamespaceOf, readProject, progressReporters } from "./project.ts";
+import { projectNamespaceOf, readProjectToPrint, progressReporters } from "./project.ts";
 
 const syntax = defineCommand("convert [service...]", "print the Kubernetes objects that up would apply")
   .inherits(projectFlags)
@@ -18,7 +18,7 @@ export const composeConvertCommand = syntax.runs(composeConvert);
 
 /** Does not need a cluster. */
 async function composeConvert(io: Io, args: readonly string[], options: Options): Promise<void> {
-  const loaded = readProject(options, args);
+  const loaded = await readProjectToPrint(io, options, args);
   const { project } = loaded;
   const namespace = projectNamespaceOf(options, project.name);
   const conversion = convertProject(loaded, localFiles, { namespace });

@@ -1,7 +1,14 @@
 import { undefinedIfNotFound } from "#api/client/index.ts";
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { formatUserCommand } from "#cli/output/index.ts";
-import { claimNamesOf, down, orphansOf, takeProjectSnapshot, warnOfOrphans } from "../api/index.ts";
+import {
+  claimNamesOf,
+  down,
+  isProjectDirectoryClaim,
+  orphansOf,
+  takeProjectSnapshot,
+  warnOfOrphans,
+} from "../api/index.ts";
 import { projectFlags, timeoutFlag, timeoutSecondsOf } from "./flags.ts";
 import { connectToProject, findProject, orphanPolicyOf, resolveServiceSelection } from "./project.ts";
 import { unsupportedFlags } from "./unsupported.ts";
@@ -29,15 +36,18 @@ async function composeDown(io: Io, args: readonly string[], options: Options): P
     );
   }
   const timeoutSeconds = timeoutSecondsOf(options);
-  const { project, services, loaded } = resolveServiceSelection(options, args);
-  const defining = loaded ?? (options.volumes ? findProject(options) : undefined);
+  const { project, services, loaded } = await resolveServiceSelection(io, options, args);
+  const defining = loaded ?? (options.volumes ? await findProject(io, options) : undefined);
+  // Docker never deletes a bind mount.
   const isDeleted = (claim: string) =>
-    options.volumes === true && (defining === undefined || claimNamesOf(defining.project).includes(claim));
+    options.volumes === true &&
+    !isProjectDirectoryClaim(claim) &&
+    (defining === undefined || claimNamesOf(defining.project).includes(claim));
   const connection = await connectToProject(io, options, project);
   // Without a namespace, there is nothing to lock.
   await using locked = await undefinedIfNotFound(connection.lock());
   const { handle, perform } = locked ?? connection;
-  const kept = await perform(`removing ${project}`, async (own) => {
+  const claims = await perform(`removing ${project}`, async (own) => {
     const snapshot = await takeProjectSnapshot(own);
     const policy = loaded && orphanPolicyOf(loaded, options);
     if (loaded && policy === "warn" && args.length === 0) warnOfOrphans(own, loaded, snapshot);
@@ -51,7 +61,15 @@ async function composeDown(io: Io, args: readonly string[], options: Options): P
       timeoutSeconds,
     });
   });
-  if (kept.length === 0 || args.length > 0) return;
+  if (args.length > 0) return;
+  const { directories = [], kept = [] } = Object.groupBy(claims, (name) =>
+    isProjectDirectoryClaim(name) ? "directories" : "kept",
+  );
+  for (const name of directories)
+    io.error(
+      `The bind mounts were kept. To delete them, run "${formatUserCommand(`agent delete pvc -n ${handle.namespace} ${name}`)}".\n`,
+    );
+  if (kept.length === 0) return;
   const command = formatUserCommand(
     options.volumes ? `agent delete pvc -n ${handle.namespace} ${kept.join(" ")}` : "agent compose down -v",
   );

@@ -27,6 +27,8 @@ export const timeoutFlag = defineFlags().option(
 export const timeoutSecondsOf = ({ timeout }: OptionsOf<typeof timeoutFlag>): number | undefined =>
   timeout === undefined ? undefined : parseIntegerFlag("--timeout", timeout);
 
+export const dataChangeFlag = defineFlags().option("-y, --yes", "do not ask before pointing a service at other data");
+
 export const indexFlag = defineFlags().option(
   "--index <number>",
   "index of the container if there are several replicas (default: 1)",

@@ -15,6 +15,11 @@ export const composeCommands: readonly CommandEntry[] = [
       { name: "down", load: async () => (await import("./down.ts")).composeDownCommand },
       { name: "history", load: async () => (await import("./history.ts")).composeHistoryCommand },
       { name: "rollback", load: async () => (await import("./rollback.ts")).composeRollbackCommand },
+      defineCommand("env", "store the project's variables in the cluster").subcommands([
+        { name: "set", load: async () => (await import("./env.ts")).composeEnvSetCommand },
+        { name: "unset", load: async () => (await import("./env.ts")).composeEnvUnsetCommand },
+        { name: "list", load: async () => (await import("./env.ts")).composeEnvListCommand },
+      ]),
       { name: "start", load: async () => (await import("./start.ts")).composeStartCommand },
       { name: "stop", load: async () => (await import("./stop.ts")).composeStopCommand },
       { name: "restart", load: async () => (await import("./restart.ts")).composeRestartCommand },

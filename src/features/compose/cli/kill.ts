@@ -18,7 +18,7 @@ export const composeKillCommand = syntax.runs(composeKill);
 
 async function composeKill(io: Io, args: readonly string[], options: Options): Promise<void> {
   const { signal = "SIGKILL" } = options;
-  const selection = resolveServiceSelection(options, args);
+  const selection = await resolveServiceSelection(io, options, args);
   const services = options.removeOrphans ? args : selection.services;
   const { session, perform } = await connectToProject(io, options, selection.project);
   await perform(`killing ${selection.project}`, async (handle) => {

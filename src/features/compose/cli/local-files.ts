@@ -1,5 +1,6 @@
-import { existsSync, realpathSync, statSync } from "node:fs";
+import { existsSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { homedir } from "node:os";
+import { resolve } from "node:path";
 import { type ProjectFileSystem, isWithinDirectory } from "../api/index.ts";
 import { readBounded } from "./read-bounded.ts";
 
@@ -7,6 +8,7 @@ export const localFiles: ProjectFileSystem = {
   home: homedir(),
   // Pipes, as from `-f <(…)`, are allowed too.
   read: (path) => (statSync(path, { throwIfNoEntry: false })?.isDirectory() === false ? readBounded(path) : undefined),
+  list: (path) => (statSync(path, { throwIfNoEntry: false })?.isDirectory() ? readdirSync(path) : []),
   escapes: (path, directory) =>
     isWithinDirectory(path, directory) &&
     existsSync(path) &&
@@ -17,5 +19,19 @@ export const localFiles: ProjectFileSystem = {
     const { size: sizeBytes, mode, uid, gid } = stat;
     const permissions = process.platform === "win32" ? undefined : { mode: mode & 0o777, uid, gid };
     return { isFile: stat.isFile(), sizeBytes, permissions };
+  },
+};
+
+/** A project is loaded once for its name and again with its stored variables, but a pipe can be read only once. */
+const pipes = new Map<string, Uint8Array | undefined>();
+
+/** Like `localFiles`, and reads the file `-` from standard input. */
+export const projectFiles: ProjectFileSystem = {
+  ...localFiles,
+  read(path) {
+    const isStdin = path === resolve("-");
+    if (!isStdin && localFiles.stat(path)?.isFile !== false) return localFiles.read(path);
+    if (!pipes.has(path)) pipes.set(path, isStdin ? readBounded(0) : localFiles.read(path));
+    return pipes.get(path);
   },
 };

@@ -1,18 +1,19 @@
 /** Turns a loaded project into objects: inspects the cluster, and builds and pulls images as needed. */
 import { findLocalNodeName } from "#cli/connection/index.ts";
-import type { Io } from "#cli/index.ts";
+import { type Io, isConfirmed } from "#cli/index.ts";
 import { normalizeImageName } from "#node/runtime/images/index.ts";
 import {
   ComposeError,
   type ConvertedProject,
   convertProject,
+  dataChangesOf,
   ensureNamespace,
-  serviceImageOf,
   isWithinDirectory,
   type LoadedProject,
   type ProjectHandle,
   pullProjectImages,
   readClusterInventory,
+  serviceImageOf,
   type TargetCluster,
 } from "../api/index.ts";
 import { buildService } from "./build-image.ts";
@@ -25,6 +26,25 @@ export interface PrepareOptions {
   readonly pull?: string | undefined;
   readonly quietBuild?: boolean | undefined;
   readonly quietPull?: boolean | undefined;
+}
+
+/**
+ * Asks before services are pointed at other data. Call it without the lock, so that the question blocks nobody.
+ *
+ * @returns the accepted changes, or undefined if the user declined
+ */
+export async function confirmDataChanges(
+  io: Io,
+  { handle }: ProjectConnection,
+  loaded: LoadedProject,
+  { services, oneOff, yes }: { services: readonly string[]; oneOff?: string; yes: boolean | undefined },
+): Promise<readonly string[] | "all" | undefined> {
+  const { conversion } = await convertFor(handle, loaded, oneOff);
+  const changes = dataChangesOf(conversion, services);
+  for (const change of changes) handle.warn(change);
+  if (yes) return "all";
+  const question = "The old data is kept, but it is not copied. Switch to the other data?";
+  return changes.length === 0 || (await isConfirmed(io, question)) ? changes : undefined;
 }
 
 /** Takes the deployment lock. Converts first, so that an invalid project neither waits nor gets a namespace. */
@@ -82,12 +102,13 @@ async function convertFor(handle: ProjectHandle, loaded: LoadedProject, oneOff?:
 
 /** For `start` and `restart`, which read only the mounted files again. Returns undefined if there is no valid project. */
 export async function convertForFiles(
+  io: Io,
   handle: ProjectHandle,
   options: ProjectOptions,
   selection: ServiceSelection,
 ): Promise<ConvertedProject | undefined> {
   try {
-    const loaded = selection.loaded ?? findProject(options, selection.services);
+    const loaded = selection.loaded ?? (await findProject(io, options, selection.services));
     return loaded && (await convertFor(handle, loaded)).conversion;
   } catch (error) {
     if (!(error instanceof ComposeError)) throw error;

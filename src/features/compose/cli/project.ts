@@ -1,60 +1,92 @@
 /** Finds and loads a command's Compose files, and connects to the project's namespace. */
 import { existsSync } from "node:fs";
 import { delimiter, dirname, join, resolve } from "node:path";
-import { type ConnectionOptions, openSession, type Session } from "#cli/connection/index.ts";
+import { type ConnectionOptions, openSession, type Session, withOptionalTimeout } from "#cli/connection/index.ts";
 import { type Io, type OptionsOf, type Progress, UsageError, withProgress, writeStyled } from "#cli/index.ts";
 import { oneLine } from "#cli/output/index.ts";
 import { lockSession } from "#features/releases/cli/index.ts";
 import { systemClock } from "#lib/base/io.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import {
+  ComposeError,
   type LoadedProject,
   loadProject,
-  toDnsLabel,
-  readEnvironment,
-  releaseContextOf,
+  loadProjectName,
+  type LoadRequest,
   type ProjectHandle,
+  readEnvironment,
+  readStoredVariables,
+  readVariables,
+  releaseContextOf,
+  type StringMapping,
+  toDnsLabel,
+  UnknownServiceError,
 } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
-import { localFiles } from "./local-files.ts";
-import { readBounded } from "./read-bounded.ts";
+import { projectFiles } from "./local-files.ts";
 
 export type ProjectOptions = OptionsOf<typeof projectFlags>;
 
 const usualNames = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
 
-/** `services` are enabled regardless of their profiles. */
-export function readProject(options: ProjectOptions, services: readonly string[] = []): LoadedProject {
-  const found = findProject(options, services);
+/** Loads the project with its stored variables. `services` are enabled regardless of their profiles. */
+export async function readProject(
+  io: Io,
+  options: ProjectOptions,
+  services: readonly string[] = [],
+): Promise<LoadedProject> {
+  const name = loadProjectName(requireFiles(options));
+  const { handle } = await connectToProject(io, options, name);
+  return loadProject({ ...requireFiles(options, await readStoredVariables(handle)), name, services });
+}
+
+/** Returns undefined if there is no Compose file. */
+export const findProject = async (io: Io, options: ProjectOptions, services: readonly string[] = []) =>
+  findFiles(options) && readProject(io, options, services);
+
+const optionalClusterTimeoutMs = 5000;
+
+/** For commands that only print, and work without a cluster. Warns if the configured cluster cannot be read. */
+export async function readProjectToPrint(
+  io: Io,
+  options: ProjectOptions,
+  services: readonly string[],
+): Promise<LoadedProject> {
+  const name = loadProjectName(requireFiles(options));
+  const limited = { ...io, signal: withOptionalTimeout(io.signal, optionalClusterTimeoutMs) };
+  const connection = await connectToProject(limited, options, name).catch((error: unknown) => {
+    if (options.kubeconfig !== undefined || options.context !== undefined) throw error;
+    return undefined;
+  });
+  let stored = {};
+  try {
+    if (connection) stored = await readStoredVariables(connection.handle);
+  } catch (error) {
+    io.signal.throwIfAborted();
+    connection?.handle.warn(`stored variables are left out, because they cannot be read: ${errorMessage(error)}`);
+  }
+  return loadProject({ ...requireFiles(options, stored), name, services });
+}
+
+function requireFiles(options: ProjectOptions, stored?: StringMapping): LoadRequest {
+  const found = findFiles(options, stored);
   if (found) return found;
   throw new UsageError(
     "no compose.yaml found in this directory or its parents; specify a file with -f, before the subcommand",
   );
 }
 
-/** Returns undefined if there is no Compose file. */
-export function findProject(options: ProjectOptions, services: readonly string[] = []): LoadedProject | undefined {
+function findFiles(options: ProjectOptions, stored: StringMapping = {}): LoadRequest | undefined {
   const envFiles = options.envFile.map((path) => resolve(path));
   const start = resolve(options.projectDirectory ?? ".");
-  const ofStart = readEnvironment(localFiles, process.env, { paths: envFiles, directory: start });
+  const ofStart = readEnvironment(projectFiles, process.env, { paths: envFiles, directory: start });
   const listed = ofStart["COMPOSE_FILE"]?.split(ofStart["COMPOSE_PATH_SEPARATOR"] ?? delimiter).filter(Boolean) ?? [];
   const named = options.file.length > 0 ? options.file : listed;
   const paths = named.length > 0 ? named.map((path) => resolve(path)) : usualFiles(start);
   if (paths.length === 0) return undefined;
   const directory = resolve(options.projectDirectory ?? dirname(paths[0]!));
-  const environment = readEnvironment(localFiles, process.env, { paths: envFiles, directory });
-  const files = {
-    ...localFiles,
-    read: (path: string) => (path === resolve("-") ? readBounded(0) : localFiles.read(path)),
-  };
-  return loadProject({
-    files,
-    paths,
-    directory,
-    environment,
-    services,
-    name: options.projectName,
-    profiles: options.profile,
-  });
+  const variables = readVariables(projectFiles, { shell: process.env, stored }, { paths: envFiles, directory });
+  return { ...variables, files: projectFiles, paths, directory, name: options.projectName, profiles: options.profile };
 }
 
 /** Returns the Compose file in the nearest directory that has one, plus its override file. */
@@ -78,18 +110,33 @@ export interface ServiceSelection {
 }
 
 /** For commands that work without the files. As in Docker Compose, -p without -f does not load them. */
-export function resolveServiceSelection(options: ProjectOptions, services: readonly string[] = []): ServiceSelection {
+export async function resolveServiceSelection(
+  io: Io,
+  options: ProjectOptions,
+  services: readonly string[] = [],
+): Promise<ServiceSelection> {
   if (options.projectName !== undefined && options.file.length === 0)
     return { project: options.projectName, services, loaded: undefined };
-  const loaded = readProject(options, services);
+  const loaded = await readProject(io, options, services);
   const enabled = Object.keys(loaded.project.services);
   if (enabled.length === 0) throw new UsageError("no service is enabled; pass --profile");
   return { project: loaded.project.name, services: services.length > 0 ? services : enabled, loaded };
 }
 
-/** For commands that need only the project name. With -p, the files are not loaded. */
-export const projectNameOf = (options: ProjectOptions, services: readonly string[] = []): string =>
-  options.projectName ?? readProject(options, services).project.name;
+/**
+ * For commands that need only the project name, and so neither its variables nor the permission to read them. With -p,
+ * the files are not loaded.
+ */
+export function projectNameOf(options: ProjectOptions, services: readonly string[] = []): string {
+  if (options.projectName !== undefined) return options.projectName;
+  const request = requireFiles(options);
+  try {
+    if (services.length > 0) loadProject({ ...request, services });
+  } catch (error) {
+    if (error instanceof UnknownServiceError || !(error instanceof ComposeError)) throw error;
+  }
+  return loadProjectName(request);
+}
 
 /** Combines `--remove-orphans` with the variables that Docker Compose reads, which may also be set in `.env`. */
 export function orphanPolicyOf({ environment }: LoadedProject, flags: { readonly removeOrphans?: true }) {

@@ -24,7 +24,7 @@ type Options = OptionsOf<typeof syntax>;
 export const composePullCommand = syntax.runs(composePull);
 
 async function composePull(io: Io, args: readonly string[], options: Options): Promise<void> {
-  const { project } = readProject(options, args);
+  const { project } = await readProject(io, options, args);
   const { handle, perform } = await connectToProject(
     io,
     options.quiet ? { ...options, progress: "quiet" } : options,

@@ -17,9 +17,9 @@ export const composeRestartCommand = syntax.runs(composeRestart);
 
 async function composeRestart(io: Io, args: readonly string[], options: Options): Promise<void> {
   const timeoutSeconds = timeoutSecondsOf(options);
-  const selection = resolveServiceSelection(options, args);
+  const selection = await resolveServiceSelection(io, options, args);
   const { handle, perform } = await connectToProject(io, options, selection.project);
-  const conversion = await convertForFiles(handle, options, selection);
+  const conversion = await convertForFiles(io, handle, options, selection);
   await perform(`restarting ${selection.project}`, (own) =>
     restart(own, selection.services, { conversion, timeoutSeconds, withFollowers: options.deps }),
   );

@@ -17,7 +17,7 @@ type Options = OptionsOf<typeof syntax>;
 export const composeRmCommand = syntax.runs(composeRm);
 
 async function composeRm(io: Io, args: readonly string[], options: Options): Promise<number> {
-  const selection = resolveServiceSelection(options, args);
+  const selection = await resolveServiceSelection(io, options, args);
   const { handle, lock } = await connectToProject(io, options, selection.project);
   const snapshot = await takeProjectSnapshot(handle);
   const services = workloadsOf(snapshot, selection.services)

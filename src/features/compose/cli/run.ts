@@ -18,8 +18,8 @@ import {
   up,
   withDependencies,
 } from "../api/index.ts";
-import { processFlags, projectFlags } from "./flags.ts";
-import { lockProject, prepareProject, type PrepareOptions } from "./prepare.ts";
+import { dataChangeFlag, processFlags, projectFlags } from "./flags.ts";
+import { confirmDataChanges, lockProject, type PrepareOptions, prepareProject } from "./prepare.ts";
 import { connectToProject, type ProjectConnection, orphanPolicyOf, readProject } from "./project.ts";
 import { usesTerminal } from "./terminal.ts";
 import { unsupportedFlags } from "./unsupported.ts";
@@ -37,6 +37,7 @@ const syntax = defineCommand("run <service> [command...]", "run a one-off comman
   .option("--quiet-build", "do not print the builder's progress")
   .option("--quiet-pull", "do not print the progress of pulls")
   .choice("--pull <policy>", "always: pull newer images first", ["always", "missing", "never"])
+  .with(dataChangeFlag)
   .option("--remove-orphans", "remove the services that the files do not define")
   .with(
     unsupportedFlags({
@@ -55,7 +56,7 @@ export const composeRunCommand = syntax.runs(composeRun);
 async function composeRun(io: Io, name: string, args: readonly string[], options: Options): Promise<number> {
   if (options.rm && options.detach)
     throw new UsageError('use --rm or --detach, not both; "agent compose down" removes exited containers');
-  const loaded = readProject(options, [name]);
+  const loaded = await readProject(io, options, [name]);
   const { project } = loaded;
   const services = { ...project.services, [name]: withFlags(project.services[name]!, args, options) };
   const needed = options.deps ? withDependencies(project, [name]) : [name];
@@ -65,12 +66,24 @@ async function composeRun(io: Io, name: string, args: readonly string[], options
     project.name,
   );
   const changed = { ...loaded, project: { ...project, services } };
+  const confirmedDataChanges = await confirmDataChanges(io, connection, changed, {
+    services: needed,
+    oneOff: name,
+    yes: options.yes,
+  });
+  if (confirmedDataChanges === undefined) return 1;
   await using locked = await lockProject(connection, changed, name);
   const source = await readReleaseSource(loaded.directory);
   const conversion = await prepareProject(io, locked, changed, needed, { ...options, oneOff: name });
   const dependencies = needed.filter((each) => each !== name);
   await locked.perform(`preparing ${name}`, (own) =>
-    up(own, conversion, { services: dependencies, prepared: [name], source, orphans: orphanPolicyOf(loaded, options) }),
+    up(own, conversion, {
+      services: dependencies,
+      prepared: [name],
+      source,
+      confirmedDataChanges,
+      orphans: orphanPolicyOf(loaded, options),
+    }),
   );
   const pod = await locked.handle.client.create(resourceReferences.pods, oneOffPod(conversion, name, options));
   await locked[Symbol.asyncDispose]();

@@ -19,7 +19,7 @@ export const composeScaleCommand = syntax.runs(composeScale);
 async function composeScale(io: Io, args: readonly string[], options: Options): Promise<void> {
   const scales = parseScales(args);
   const named = [...scales.keys()];
-  const loaded = withScales(readProject(options, named), scales);
+  const loaded = withScales(await readProject(io, options, named), scales);
   const services = options.deps ? withDependencies(loaded.project, named) : named;
   await using connection = await lockProject(await connectToProject(io, options, loaded.project.name), loaded);
   const conversion = await prepareProject(io, connection, loaded, services, {});

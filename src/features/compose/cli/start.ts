@@ -16,9 +16,9 @@ type Options = OptionsOf<typeof syntax>;
 export const composeStartCommand = syntax.runs(composeStart);
 
 async function composeStart(io: Io, args: readonly string[], options: Options): Promise<void> {
-  const selection = resolveServiceSelection(options, args);
+  const selection = await resolveServiceSelection(io, options, args);
   const { handle, perform } = await connectToProject(io, options, selection.project);
-  const conversion = await convertForFiles(handle, options, selection);
+  const conversion = await convertForFiles(io, handle, options, selection);
   // Only a service that the user named must exist.
   const deployed = workloadsOf(await takeProjectSnapshot(handle), selection.services).map((each) =>
     composeServiceOf(each)!,

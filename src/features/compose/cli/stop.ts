@@ -15,7 +15,7 @@ export const composeStopCommand = syntax.runs(composeStop);
 
 async function composeStop(io: Io, args: readonly string[], options: Options): Promise<void> {
   const timeoutSeconds = timeoutSecondsOf(options);
-  const { project, services } = resolveServiceSelection(options, args);
+  const { project, services } = await resolveServiceSelection(io, options, args);
   const { perform } = await connectToProject(io, options, project);
   await perform(`stopping ${project}`, (handle) => stop(handle, services, { timeoutSeconds }));
 }

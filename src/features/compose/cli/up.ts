@@ -13,9 +13,9 @@ import {
   withDependencies,
   workloadsOf,
 } from "../api/index.ts";
-import { projectFlags, timeoutFlag, timeoutSecondsOf } from "./flags.ts";
+import { dataChangeFlag, projectFlags, timeoutFlag, timeoutSecondsOf } from "./flags.ts";
 import { ProjectLogs } from "./follow-logs.ts";
-import { lockProject, prepareProject, type PrepareOptions } from "./prepare.ts";
+import { confirmDataChanges, lockProject, type PrepareOptions, prepareProject } from "./prepare.ts";
 import { connectToProject, describeTarget, type ProjectConnection, orphanPolicyOf, readProject } from "./project.ts";
 import { parseScales, withScales } from "./scales.ts";
 import { unsupportedFlags } from "./unsupported.ts";
@@ -40,6 +40,7 @@ const syntax = defineCommand("up [service...]", "start or update the services, a
   .repeatable("--scale <service=number>", "number of pods for a service; repeatable")
   .option("--abort-on-container-exit", "stop all services when any container exits")
   .option("--exit-code-from <service>", "stop all services when this one exits, and return its exit code")
+  .with(dataChangeFlag)
   .option("--remove-orphans", "remove the services that the files do not define")
   .option("--quiet-build", "do not print the builder's progress")
   .option("--quiet-pull", "do not print the progress of pulls")
@@ -53,7 +54,7 @@ const syntax = defineCommand("up [service...]", "start or update the services, a
       "--attach <service> | --no-attach <service> | --attach-dependencies":
         'pass -d, and then run "agent compose logs -f" with the services',
       "--abort-on-container-failure": "use --abort-on-container-exit or --exit-code-from",
-      "--menu | -y, --yes": "omit it, because up never prompts",
+      "--menu": "omit it",
     }),
   )
   .examples("agent compose up", "agent compose up --wait", "agent compose -f compose.yaml -f prod.yaml up -d web");
@@ -71,7 +72,11 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
   if (options.output && !options.dryRun) throw new UsageError("-o formats the result of --dry-run; add that flag");
   const scales = parseScales(options.scale);
   const loaded = withScales(
-    readProject(options, [...args, ...scales.keys(), ...(options.exitCodeFrom ? [options.exitCodeFrom] : [])]),
+    await readProject(io, options, [
+      ...args,
+      ...scales.keys(),
+      ...(options.exitCodeFrom ? [options.exitCodeFrom] : []),
+    ]),
     scales,
   );
   const { project } = loaded;
@@ -81,14 +86,20 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
   const notify = (text: string) => options.progress !== "quiet" && io.error(`${text}\n`);
   notify(`${options.dryRun ? "Comparing with" : "Deploying"} ${describeTarget(connection)}`);
   const recreated = services.filter((name) => (named.includes(name) ? recreates : options.alwaysRecreateDeps));
+  const updated = services.filter((name) => options.recreate || scales.has(name));
+  const confirmedDataChanges = options.dryRun
+    ? []
+    : await confirmDataChanges(io, connection, loaded, { services: updated, yes: options.yes });
+  if (confirmedDataChanges === undefined) return 1;
   const settings = {
+    confirmedDataChanges,
     services,
     recreated,
     timeoutSeconds,
     waits: options.wait === true,
     orphans: orphanPolicyOf(loaded, options),
     renewsVolumes: options.renewAnonVolumes,
-    unchanged: options.recreate ? [] : services.filter((name) => !scales.has(name)),
+    unchanged: services.filter((name) => !updated.includes(name)),
     source: await readReleaseSource(loaded.directory),
   } as const;
   await using locked = options.dryRun ? undefined : await lockProject(connection, loaded);
@@ -118,8 +129,9 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
   return 0;
 }
 
-const formatPreview = ({ changes, restarts, starts }: UpPreview): string =>
+const formatPreview = ({ changes, restarts, starts, dataChanges }: UpPreview): string =>
   formatReleaseChanges(changes) +
+  dataChanges.map((change) => `Needs confirmation: ${change}\n`).join("") +
   (starts.length > 0 ? `Would start: ${starts.join(", ")}\n` : "") +
   `Would restart: ${restarts.join(", ") || "nothing"}\n`;
 

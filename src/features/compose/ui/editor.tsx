@@ -80,8 +80,8 @@ function Editor({ projectRef, hrefOf, ...props }: EditorProps) {
       namespace: projectRef?.namespace,
     };
     const planned = await planDeployment(pasted, (each) => handleOf({ ...each, report, warn }));
-    planned.warnings.forEach(warn);
-    if (planned.isNew) await deploy(planned, false);
+    [...planned.dataChanges, ...planned.warnings].forEach(warn);
+    if (planned.isNew && planned.dataChanges.length === 0) await deploy(planned, false);
     else setPlan(planned);
   };
   const submit = (event: Event) => {
@@ -178,17 +178,24 @@ interface ReviewProps {
   readonly onCancel: () => void;
 }
 
-function Review({ plan: { stored, orphans }, source, onApply, onCancel }: ReviewProps) {
+function Review({ plan: { stored, orphans, dataChanges }, source, onApply, onCancel }: ReviewProps) {
   const [removesOrphans, setRemovesOrphans] = useState(false);
+  const [isConfirmed, setConfirmed] = useState(dataChanges.length === 0);
   const bar = useRef<HTMLDivElement>(null);
-  useLayoutEffect(() => bar.current!.querySelector<HTMLElement>(".primary")!.focus(), []);
+  useLayoutEffect(() => bar.current!.querySelector<HTMLElement>(isConfirmed ? ".primary" : "input")!.focus(), []);
   return (
     <>
       <div class="actions" ref={bar}>
-        <Button look="primary" icon="check" onClick={() => onApply(removesOrphans)}>
+        <Button look="primary" icon="check" isDisabled={!isConfirmed} onClick={() => onApply(removesOrphans)}>
           {t.apply}
         </Button>
         <Button onClick={onCancel}>{t.keepEditing}</Button>
+        {dataChanges.length > 0 && (
+          <label class="actions">
+            <input type="checkbox" checked={isConfirmed} onChange={() => setConfirmed(!isConfirmed)} />
+            {t.composeSwitchData}
+          </label>
+        )}
         {orphans.length > 0 && (
           <label class="actions">
             <input type="checkbox" checked={removesOrphans} onChange={() => setRemovesOrphans(!removesOrphans)} />

@@ -3,13 +3,16 @@ import { normalizeImageName } from "#node/runtime/images/index.ts";
 import {
   ComposeError,
   convertProject,
-  serviceImageOf,
+  dataChangesOf,
   loadPastedProject,
-  toDnsLabel,
   orphansOf,
+  pastedProjectNameOf,
   type ProjectHandle,
   readClusterInventory,
+  readStoredVariables,
+  serviceImageOf,
   takeProjectSnapshot,
+  toDnsLabel,
   up,
 } from "../api/index.ts";
 import { projectLabel } from "../api/names.ts";
@@ -39,6 +42,8 @@ export interface ComposeDeployPlan extends OpenedProject {
   readonly isNew: boolean;
   /** The deployed services that the file does not define. */
   readonly orphans: readonly string[];
+  /** The mounts that would lead to other data. Call `deploy` only after the user has confirmed them. */
+  readonly dataChanges: readonly string[];
   readonly warnings: readonly string[];
   /** Resolves when all services are healthy. The file is stored unless it was rejected before any service changed. */
   deploy(options: { readonly removesOrphans: boolean }): Promise<void>;
@@ -63,10 +68,11 @@ export async function planDeployment(
     throw new ComposeError(
       `a pasted file may have at most ${sourceBytesMax / 1000} kB; run "agent compose up" instead`,
     );
-  const { loaded, files } = loadPastedProject(pasted);
-  const { project } = loaded;
-  const projectRef = { project: project.name, namespace: namespace ?? toDnsLabel(project.name) };
+  const projectName = pastedProjectNameOf(pasted);
+  const projectRef = { project: projectName, namespace: namespace ?? toDnsLabel(projectName) };
   const reading = handleOf(projectRef);
+  const { loaded, files } = loadPastedProject(pasted, await readStoredVariables(reading));
+  const { project } = loaded;
   const [survey, opened] = await Promise.all([readClusterInventory(reading, normalizeImageName), openProject(reading)]);
   const conversion = convertProject(loaded, files, survey);
   for (const [name, service] of Object.entries(project.services)) {
@@ -74,6 +80,7 @@ export async function planDeployment(
       throw new ComposeError(`the image for ${name} must be built first; run "agent compose build"`);
   }
 
+  const dataChanges = dataChangesOf(conversion, Object.keys(project.services));
   const deploy: ComposeDeployPlan["deploy"] = async ({ removesOrphans }) => {
     const handle = handleOf(projectRef);
     const before = await openProject(handle);
@@ -81,7 +88,12 @@ export async function planDeployment(
       throw new ComposeError("the stored file has changed since the review; review your changes again");
     const services = Object.keys(project.services);
     const [outcome] = await Promise.allSettled([
-      up(handle, conversion, { services, waits: true, orphans: removesOrphans ? "remove" : "warn" }),
+      up(handle, conversion, {
+        services,
+        waits: true,
+        confirmedDataChanges: dataChanges,
+        orphans: removesOrphans ? "remove" : "warn",
+      }),
     ]);
     const { fingerprint } = await openProject(handle);
     if (outcome.status === "fulfilled" || fingerprint !== before.fingerprint)
@@ -93,6 +105,7 @@ export async function planDeployment(
     projectRef: { ...projectRef, project: projectLabel(project.name) },
     isNew: opened.workloads.length === 0,
     orphans: orphansOf(conversion, opened.workloads),
+    dataChanges,
     warnings: conversion.warnings,
     deploy,
   };

@@ -5,13 +5,13 @@
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
-import { toBase64 } from "../api/convert/storage.ts";
 import type { Workload } from "../api/convert/workload.ts";
 import { composeLabels, toDnsLabel, projectLabel, composeServiceOf } from "../api/names.ts";
 import { ComposeError } from "../api/diagnostics.ts";
 import { revisionOf } from "../api/run/conditions.ts";
 import type { ProjectHandle } from "../api/run/observer.ts";
 import { serviceTemplateOf } from "../api/convert/pod-template.ts";
+import { toBase64 } from "../api/convert/uploads.ts";
 
 export interface ComposeSource {
   readonly file: string;

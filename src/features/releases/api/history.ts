@@ -169,6 +169,12 @@ async function readManifests(context: ReleaseContext, release: Release): Promise
   return tryDecodeJson(manifestsSchema, bytes) as readonly KubeObject[] | undefined;
 }
 
+/** Returns the manifests of all retained releases, newest first. Skips releases whose Secret is missing or damaged. */
+export async function readAllReleaseManifests(context: ReleaseContext): Promise<readonly KubeObject[]> {
+  const history = (await listReleases(context)).toReversed();
+  return (await Promise.all(history.map((release) => readManifests(context, release)))).flatMap((each) => each ?? []);
+}
+
 /**
  * Returns the manifests that restore a release, including its immutable configuration.
  *

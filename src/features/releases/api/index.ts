@@ -1,6 +1,13 @@
 export { type ReleaseContext, ReleaseError } from "./context.ts";
 export { diffManifests, hiddenValue } from "./diff.ts";
-export { deleteReleases, listReleases, readReleaseHistory, readReleaseManifests, recordRelease } from "./history.ts";
+export {
+  deleteReleases,
+  listReleases,
+  readAllReleaseManifests,
+  readReleaseHistory,
+  readReleaseManifests,
+  recordRelease,
+} from "./history.ts";
 export { acquireDeploymentLock } from "./lock.ts";
 export {
   isConfig,

@@ -252,10 +252,10 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     return mounts;
   }
 
-  async function writeHosts(pod: Pod, { podIps }: DownwardApiInput, path: string): Promise<void> {
+  async function writeHosts(pod: Pod, { podIps, hostIps }: DownwardApiInput, path: string): Promise<void> {
     const machine = specOf(pod).hostNetwork ? await host.readFile("/etc/hosts") : undefined;
     const machineHosts = machine ? new TextDecoder().decode(machine) : "";
-    await host.writeFileInPlace(path, hostsFileOf(pod, options.names, { podIps, machineHosts }), 0o644);
+    await host.writeFileInPlace(path, hostsFileOf(pod, options.names, { podIps, hostIps, machineHosts }), 0o644);
   }
 
   /**

@@ -3,7 +3,7 @@
  *
  * @see k8s.io/kubernetes/pkg/kubelet/network/dns
  */
-import { serviceAliasesOf, dockerDnsAnnotation } from "#api/index.ts";
+import { dockerDnsAnnotation, nodeAliasesOf, serviceAliasesOf } from "#api/index.ts";
 import type { HostAlias, Pod } from "#api/types/core.v1.ts";
 import type { DnsConfig, SandboxConfig } from "#node/runtime/index.ts";
 import { specOf } from "../pod/pod-spec.ts";
@@ -115,10 +115,12 @@ fe00::2\tip6-allrouters
 export function hostsFileOf(
   pod: Pod,
   names: ClusterDnsSettings,
-  options: { readonly podIps: readonly string[]; readonly machineHosts: string },
+  options: { readonly podIps: readonly string[]; readonly hostIps: readonly string[]; readonly machineHosts: string },
 ): string {
   const spec = specOf(pod);
-  const aliases = aliasLines(spec.hostAliases ?? []);
+  const hostnames = [...nodeAliasesOf(pod)];
+  const ofNode = hostnames.length === 0 ? [] : options.hostIps.map((ip) => ({ ip, hostnames }));
+  const aliases = aliasLines([...(spec.hostAliases ?? []), ...ofNode]);
   if (spec.hostNetwork) {
     return `# Kubernetes-managed hosts file (host network).\n${options.machineHosts}${aliases}`;
   }

@@ -13,6 +13,8 @@ type Workload = Deployment | Job | DaemonSet | CronJob;
 /** What the cluster already has of a project. */
 export interface DeployedObjects {
   readonly workloads: readonly Workload[];
+  /** The last recorded workload of each service that has none now, as after `down`. */
+  readonly removed?: readonly Workload[];
   readonly claims: readonly PersistentVolumeClaim[];
 }
 

@@ -5,7 +5,7 @@ import type { Container, Probe, ResourceRequirements, Secret, SecurityContext, S
 import { parseComposeDuration } from "../load/short-forms.ts";
 import { toDnsLabel, shortHash } from "../names.ts";
 import { omitEmptyFields, type ServiceContext, serviceMetadata } from "./context.ts";
-import { toBase64 } from "./storage.ts";
+import { toBase64 } from "./uploads.ts";
 
 export interface ConvertedContainer {
   readonly container: Container;
@@ -38,6 +38,8 @@ export function convertContainer(
   const variables = Object.entries(service.environment ?? {}).filter(
     (entry): entry is [string, string] => entry[1] !== null,
   );
+  // The order of a user's env file must not change the name of the Secret.
+  variables.sort(([a], [b]) => (a < b ? -1 : 1));
   const isKey = ([key]: readonly [string, string]) => /^[\w-][\w.-]*$/.test(key);
   const data = Object.fromEntries(
     variables.filter(isKey).map(([key, value]) => [key, toBase64(new TextEncoder().encode(value))]),

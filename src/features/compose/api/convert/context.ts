@@ -5,11 +5,12 @@ import type { ComposeService, Environment, ProjectFileSystem, YamlPath, Project 
 import { composeLabels, toDnsLabel, projectLabel, composeServiceOf } from "../names.ts";
 import type { Diagnostics } from "../diagnostics.ts";
 import { type DeployedObjects, type ImageInfo, imageInfoOf } from "./anonymous-volumes.ts";
+import type { ProjectPaths } from "../load/load-project.ts";
 
 /** The cluster that a project will run on. */
 export interface TargetCluster {
   readonly namespace: string;
-  /** Undefined if the objects are only printed. */
+  /** Undefined if the objects are only printed. Empty if the user may not list nodes. */
   readonly nodes?: readonly TargetNode[] | undefined;
   /** Returns the node that can see this path from the user's machine at the same location. */
   readonly nodeWithPath?: (path: string) => string | undefined;
@@ -49,6 +50,7 @@ export const localNodeOf = ({ nodes }: TargetCluster): TargetNode | undefined =>
 export interface ConversionContext {
   readonly project: Project;
   readonly directory: string;
+  readonly paths: ProjectPaths;
   readonly environment: Environment;
   readonly files: ProjectFileSystem;
   readonly target: TargetCluster;

@@ -131,11 +131,11 @@ describe("storage", () => {
     expect(container.volumeMounts!.map(({ mountPath }) => mountPath)).toEqual(["/db", "/cache"]);
   });
 
-  test("with a remote client, a small bind-mounted file is copied and a directory is rejected", () => {
+  test("with a remote client, a small bind-mounted file is copied and a missing path is rejected", () => {
     expect(
       web(fileOf("volumes: ['./a.conf:/a:ro']"), { nodes }, { "a.conf": "x" }).pod.volumes![0]!.secret,
     ).toBeDefined();
-    expect(() => convertTestProject(fileOf("volumes: ['./site:/s']"), { nodes })).toThrow(
+    expect(() => convertTestProject(fileOf("volumes: ['./site:/s:ro']"), { nodes })).toThrow(
       "no cluster node can access /home/jane/shop/site",
     );
   });
@@ -182,7 +182,9 @@ describe("the network", () => {
     expect(convertTestProject(fileOf("ports: ['8080:80', '9000:80']"), local).warnings).toEqual([
       expect.stringContaining("agent local create --port 9000"),
     ]);
-    expect(() => convertTestProject(fileOf("volumes: ['./site:/s']"), local)).toThrow("agent local create --share .");
+    expect(() => convertTestProject(fileOf("volumes: ['./site:/s:ro']"), local)).toThrow(
+      "agent local create --share .",
+    );
   });
 
   test("an internal network has no egress", () => {

@@ -17,8 +17,10 @@ import { checkKeySupport } from "./keys.ts";
 import { portExposureOf, networkPoliciesOf } from "./network.ts";
 import { placementOf } from "./placement.ts";
 import { routingByService } from "./routes.ts";
-import { type ConvertedMount, convertMounts } from "./storage.ts";
+import { convertMounts } from "./storage.ts";
 import { needsRecreateStrategy, type Workload, workloadOf } from "./workload.ts";
+import type { ConvertedMount } from "./mounts.ts";
+import { findDataChanges } from "./data-changes.ts";
 
 export interface ConvertedProject {
   readonly project: Project;
@@ -43,6 +45,8 @@ export interface ConvertedService {
   readonly urls: readonly string[];
   /** The bind mounts inside the project's directory, as `NODE:/PATH`. */
   readonly projectPaths: readonly string[];
+  /** Describes each mount that would lead to other data than before. */
+  readonly dataChanges: readonly string[];
 }
 
 /** Throws a ComposeError that lists everything that is unsupported or invalid. */
@@ -51,9 +55,9 @@ export function convertProject(
   files: ProjectFileSystem,
   target: TargetCluster,
 ): ConvertedProject {
-  const { project, directory, environment, disabled } = loaded;
+  const { project, directory, paths, environment, disabled } = loaded;
   const notes = new Diagnostics(loaded.locate, new Set(loaded.warnings));
-  const context: ConversionContext = { project, directory, environment, files, target, notes };
+  const context: ConversionContext = { project, directory, paths, environment, files, target, notes };
   checkKeySupport(project, notes);
   const contexts = Object.keys(project.services).map((name) => serviceContextOf(context, name));
   if (contexts.length === 0)
@@ -84,7 +88,8 @@ export function convertProject(
       ...routes,
     ];
     const externals = own.flatMap(({ external }) => external ?? []);
-    return [each.name, { workload, objects, urls, externals, projectPaths: own.flatMap(projectPathOf) }];
+    const dataChanges = findDataChanges(each, workload, own);
+    return [each.name, { workload, objects, urls, dataChanges, externals, projectPaths: own.flatMap(projectPathOf) }];
   });
   const conversion = {
     project,

@@ -1,9 +1,8 @@
 /** Decides which node a service must run on, and explains why. Pure. */
-import { relative } from "node:path";
 import type { YamlPath } from "../model.ts";
 import type { ServiceContext } from "./context.ts";
-import type { ConvertedMount } from "./storage.ts";
 import type { Placement } from "./workload.ts";
+import type { ConvertedMount } from "./mounts.ts";
 
 /** A key of the Compose file that ties a service to a node. */
 interface Pin {
@@ -43,19 +42,16 @@ export function placementOf(
   };
 }
 
-function pinsOf(
-  { name: service, extension, at, directory }: ServiceContext,
-  own: readonly ConvertedMount[],
-): readonly Pin[] {
+function pinsOf({ name: service, extension, at }: ServiceContext, own: readonly ConvertedMount[]): readonly Pin[] {
   if (extension.node !== undefined) {
     const { node } = extension;
     return [
       { service, node, at: at("x-kubun", "node"), cause: `is assigned to ${node}`, remedy: "Remove x-kubun.node" },
     ];
   }
-  return own.flatMap(({ node, pinnedAt, source, isDevice, isOfProject }) => {
+  return own.flatMap(({ node, pinnedAt, source, isDevice, checkout }) => {
     if (node === undefined) return [];
-    const path = isOfProject ? `./${relative(directory, source.hostPath!.path!)}` : source.hostPath!.path;
+    const path = checkout ? `./${checkout.path}` : source.hostPath!.path;
     const remedy = isDevice
       ? "Remove the device"
       : "Move the files to a named volume, or mount each small file read-only from the project directory";
@@ -69,6 +65,7 @@ function explain({ name, notes, target, extension }: ServiceContext, pin: Pin): 
   const subject = service === name ? `service "${name}"` : `service "${name}" shares a volume with "${service}", which`;
   if ((target.nodes?.length ?? 0) > 1 && extension.node === undefined)
     notes.warn(at, `${subject} ${cause}, so it cannot move if ${node} is drained or fails. ${remedy}`);
-  const location = notes.locate(at);
+  // The way to a file outside the project differs between checkouts.
+  const location = notes.locate(at)?.replace(/^\.\.\/(.*\/)?/, "");
   return `${subject} ${cause}${location ? ` (${location})` : ""}. ${remedy}, and run "agent compose up".`;
 }

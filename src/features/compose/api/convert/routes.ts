@@ -14,8 +14,8 @@ import {
   type UnsupportedRoute,
 } from "./proxy-labels.ts";
 import { type IngressPath, routeTableOf } from "./route-table.ts";
-import { toBase64 } from "./storage.ts";
 import { traefikRoutes } from "./traefik-labels.ts";
+import { toBase64 } from "./uploads.ts";
 
 export interface ServiceRouting {
   readonly objects: readonly KubeObject[];

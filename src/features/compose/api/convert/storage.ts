@@ -1,49 +1,14 @@
 /** Converts a service's volumes, bind mounts, devices, secrets and configs into pod volumes. */
-import { isAbsolute, relative } from "node:path";
-import type { KubeObject } from "#api/index.ts";
-import type { ConfigMap, PersistentVolumeClaim, Secret, Volume, VolumeMount } from "#api/types/core.v1.ts";
-import { getKey, isWithin, lookupTable } from "#lib/base/index.ts";
+import { getKey, isWithin } from "#lib/base/index.ts";
 import { parseBytes } from "../load/short-forms.ts";
-import type { FileReference, FileStat, YamlPath, Project, ServiceVolume } from "../model.ts";
-import { composeAnnotations, toDnsLabel, pathOnNode, shortHash } from "../names.ts";
+import type { FileReference, Project, ServiceVolume, YamlPath } from "../model.ts";
+import { composeAnnotations, toDnsLabel } from "../names.ts";
 import { anonymousClaimName, anonymousClaimNameAt, isAnonymousClaim } from "./anonymous-volumes.ts";
-import { copiedFileVolumeName } from "./copied-files.ts";
-import {
-  omitEmptyFields,
-  localNodeOf,
-  serviceImageInfo,
-  projectMetadata,
-  readExtension,
-  type ServiceContext,
-  serviceMetadata,
-} from "./context.ts";
+import { omitEmptyFields, readExtension, type ServiceContext, serviceImageInfo } from "./context.ts";
 import { hasSchedule } from "./schedule.ts";
-
-/** One container mount, with everything that it needs. */
-export interface ConvertedMount {
-  readonly mount: Omit<VolumeMount, "name">;
-  readonly source: Omit<Volume, "name">;
-  /** The claim, Secret or ConfigMap to create for the mount. */
-  readonly object?: KubeObject | undefined;
-  /** An object that the user must have created. */
-  readonly external?:
-    { readonly kind: "PersistentVolumeClaim" | "Secret" | "ConfigMap"; readonly name: string } | undefined;
-  /** The pod must run on this node. */
-  readonly node?: string | undefined;
-  /** The key of the Compose file that pins the pod to `node`. */
-  readonly pinnedAt?: YamlPath;
-  /** For a copy of a file, the name of its pod volume. */
-  readonly copyName?: string;
-  /** True if the host path is inside the project directory. Such paths are included in backups. */
-  readonly isOfProject?: boolean;
-  readonly isFilled?: boolean;
-  readonly isDevice?: boolean;
-}
-
-/** Used unless `x-kubun.size` is set. Most file systems do not enforce it. */
-export const defaultClaimSize = "10Gi";
-/** A Secret is limited to 1 MiB. */
-const fileBytesMax = 1_000_000;
+import { bindOf, hostPathOf, isWrittenPath } from "./bind-mounts.ts";
+import { claimOf, type ConvertedMount, type VolumeExtension } from "./mounts.ts";
+import { copyOf, copyOfFile, mountedKey, uploadBytesMax } from "./uploads.ts";
 
 export function convertMounts(context: ServiceContext): readonly ConvertedMount[] {
   const { service, at, notes } = context;
@@ -123,10 +88,11 @@ function volumeOf(context: ServiceContext, volume: ServiceVolume, path: YamlPath
 
 function anonymousVolumeOf(
   context: ServiceContext,
-  use: Pick<ConvertedMount, "mount" | "isFilled">,
+  given: Pick<ConvertedMount, "mount" | "isFilled">,
   at: YamlPath,
 ): ConvertedMount {
   const { name: service, target, notes } = context;
+  const use = { ...given, isAnonymous: true };
   const path = use.mount.mountPath;
   const temporary = { ...use, source: { emptyDir: {} } };
   if (target.oneOff === service || hasSchedule(context.service)) return temporary;
@@ -163,11 +129,6 @@ export function claimNamesOf({ name: project, volumes = {}, services }: Project)
 
 export const replicasOf = ({ service }: Pick<ServiceContext, "service">): number =>
   service.scale ?? service.deploy?.replicas ?? 1;
-
-interface VolumeExtension {
-  readonly size?: string;
-  readonly storageClass?: string;
-}
 
 function namedVolumeOf(
   context: ServiceContext,
@@ -235,110 +196,6 @@ function namedVolumeOf(
 const claimNameOf = (project: string, key: string, name: string): string =>
   toDnsLabel(name === `${project}_${key}` ? key : name);
 
-function claimOf(context: ServiceContext, name: string, { size = defaultClaimSize, storageClass }: VolumeExtension) {
-  const object: PersistentVolumeClaim = {
-    apiVersion: "v1",
-    kind: "PersistentVolumeClaim",
-    metadata: projectMetadata(context, name),
-    spec: omitEmptyFields({
-      accessModes: ["ReadWriteOnce"],
-      resources: { requests: { storage: size } },
-      storageClassName: storageClass,
-    }),
-  };
-  return { object, source: { persistentVolumeClaim: { claimName: name } } };
-}
-
-const propagations = lookupTable<VolumeMount["mountPropagation"]>({
-  slave: "HostToContainer",
-  rslave: "HostToContainer",
-  shared: "Bidirectional",
-  rshared: "Bidirectional",
-});
-
-function bindOf(
-  context: ServiceContext,
-  { source = "", bind }: ServiceVolume,
-  given: ConvertedMount["mount"],
-  path: YamlPath,
-): ConvertedMount | undefined {
-  const { target, files, notes, directory, extension, service } = context;
-  if (/(^|\/)(docker|podman)\.sock$/.test(source)) {
-    return notes.reject(
-      path,
-      `${source} is the Docker socket, which the cluster does not have; use the Kubernetes API instead`,
-    );
-  }
-  const mountPropagation = propagations[bind?.propagation ?? ""];
-  if (mountPropagation === "Bidirectional" && !service.privileged)
-    return notes.reject(path, "a shared mount needs privileged: true");
-  const mount = omitEmptyFields({ ...given, mountPropagation });
-  const local = target.nodeWithPath?.(source);
-  const isOfProject = isWithinDirectory(source, directory);
-  const isOutOfReach = target.nodes !== undefined && isOfProject && local === undefined && extension.node === undefined;
-  const stat = isOfProject && extension.node === undefined ? files.stat(source) : undefined;
-  if (stat?.isFile && stat.sizeBytes <= fileBytesMax) {
-    const mode = modeOfCopy(stat);
-    const isEquivalent = mount.readOnly && mode !== undefined && !isWritten(context.project, source);
-    if (isOutOfReach && !mount.readOnly)
-      notes.warn(path, "no cluster node can access this file, so the container gets a read-only copy");
-    if (isEquivalent || isOutOfReach)
-      return copyOfFile(context, "secrets", source, { mountPath: mount.mountPath, mode: mode ?? 0o555 });
-  }
-  if (isOutOfReach) {
-    const remedy = localNodeOf(target)
-      ? `use a named volume, or create the cluster again with "agent local create --share ." in ${directory}`
-      : "use a named volume, run this command on a node, or set x-kubun.node to a node that has the path";
-    return notes.reject(path, `no cluster node can access ${source}; ${remedy}`);
-  }
-  if (bind?.create_host_path === false && local !== undefined && !files.stat(source))
-    return notes.reject(path, `${source} does not exist`);
-  return onNode(context, source, { mount, isOfProject }, path);
-}
-
-/** A copy belongs to root. Returns undefined if the file's owner or group could not read such a copy. */
-function modeOfCopy({ permissions }: FileStat): number | undefined {
-  if (permissions === undefined) return 0o555;
-  const { mode, uid, gid } = permissions;
-  if (uid === 0 && gid === 0) return mode;
-  return mode & 0o004 ? mode | (mode & 0o100 ? 0o011 : 0) : undefined;
-}
-
-/** Returns true if a service can write to the file, as certbot does to certificates. A copy would become stale. */
-const isWritten = ({ services }: Project, file: string): boolean =>
-  Object.values(services).some(({ volumes = [] }) =>
-    volumes.some(
-      ({ type, source = "", read_only: isReadOnly }) =>
-        type === "bind" && !isReadOnly && isWithinDirectory(file, source),
-    ),
-  );
-
-/** A directory counts as below itself. Across Windows drives, `relative` returns an absolute path. */
-export function isWithinDirectory(path: string, directory: string): boolean {
-  const relativePath = relative(directory, path);
-  return !relativePath.startsWith("..") && !isAbsolute(relativePath);
-}
-
-/** A host path pins the pod to one node. */
-function onNode(
-  context: ServiceContext,
-  source: string,
-  use: Pick<ConvertedMount, "mount" | "isDevice" | "isOfProject">,
-  path: YamlPath,
-): ConvertedMount | undefined {
-  const { target, extension, notes } = context;
-  const attachment = { ...use, source: { hostPath: { path: pathOnNode(source) } } };
-  const [first, ...others] = target.nodes ?? [];
-  const node = extension.node ?? target.nodeWithPath?.(source) ?? (others.length === 0 ? first?.name : undefined);
-  // These files exist on every node.
-  const isCommon = /^\/etc\/(localtime|timezone)$/.test(source);
-  if (isCommon) return attachment;
-  if (node !== undefined) return { ...attachment, node, pinnedAt: path };
-  if (target.nodes !== undefined) return notes.reject(path, `set x-kubun.node to the node that has ${source}`);
-  notes.warn(path, `${source} is a path on whichever node runs the pod; set x-kubun.node to choose the node`);
-  return attachment;
-}
-
 function deviceOf(
   context: ServiceContext,
   device: NonNullable<ServiceContext["service"]["devices"]>[number],
@@ -348,7 +205,7 @@ function deviceOf(
   if (!source.startsWith("/"))
     return context.notes.reject(path, "kubun assigns CDI devices through a ResourceClaim (docs/guides/devices.md)");
   const mount = omitEmptyFields({ mountPath: target, readOnly: permissions.includes("w") ? undefined : true });
-  return onNode(context, source, { mount, isDevice: true }, path);
+  return hostPathOf(context, source, { mount, isDevice: true }, path);
 }
 
 /** An entry is a path with optional settings, such as `:size=64m,mode=1777`. */
@@ -399,58 +256,8 @@ function fileOf(
   if (stat === undefined) return notes.reject([section, key], `${file} does not exist`);
   // A container could replace the file with a symlink, which only the kubelet confines. That protects nothing if the
   // container can change the Compose file too.
-  const isReplaceable = isWritten(project, file) && !isWritten(project, context.directory);
-  if (stat.isFile && stat.sizeBytes <= fileBytesMax && !isReplaceable)
+  const isReplaceable = isWrittenPath(context, file) && !isWrittenPath(context, context.directory);
+  if (stat.isFile && stat.sizeBytes <= uploadBytesMax && !isReplaceable)
     return copyOfFile(context, section, file, { mountPath, mode });
   return bindOf(context, { type: "bind", source: file, target: mountPath }, { mountPath, readOnly: true }, path);
 }
-
-interface FileMount {
-  readonly mountPath: string;
-  readonly mode: number;
-}
-
-function copyOfFile(
-  context: ServiceContext,
-  section: "secrets" | "configs",
-  file: string,
-  location: FileMount,
-): ConvertedMount {
-  const copyName = copiedFileVolumeName([section, relative(context.directory, file), location.mountPath]);
-  return { ...copyOf(context, section, context.files.read(file)!, location), copyName };
-}
-
-/**
- * The name includes a content hash, so that changing the content replaces the pods, while the old pods keep the old
- * content.
- */
-function copyOf(
-  context: ServiceContext,
-  section: "secrets" | "configs",
-  content: Uint8Array,
-  location: FileMount,
-): ConvertedMount {
-  const data = { content: toBase64(content) };
-  const metadata = serviceMetadata(context, `-file-${shortHash(data)}`);
-  const object: Secret | ConfigMap =
-    section === "secrets"
-      ? { apiVersion: "v1", kind: "Secret", metadata, immutable: true, data }
-      : { apiVersion: "v1", kind: "ConfigMap", metadata, immutable: true, binaryData: data };
-  return { ...mountedKey(section, metadata.name!, "content", location), object };
-}
-
-function mountedKey(
-  section: "secrets" | "configs",
-  name: string,
-  key: string,
-  { mountPath, mode }: FileMount,
-): ConvertedMount {
-  const items = [{ key, path: "content", mode }];
-  return {
-    mount: { mountPath, subPath: "content", readOnly: true },
-    source: section === "secrets" ? { secret: { secretName: name, items } } : { configMap: { name, items } },
-  };
-}
-
-export const toBase64 = (bytes: Uint8Array): string =>
-  btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));

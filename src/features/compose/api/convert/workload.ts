@@ -7,6 +7,7 @@ import {
   type ContainerOptions,
   containerOptionsOf,
   containerOptionsPrefix,
+  nodeAliasesAnnotation,
   pinnedByAnnotation,
 } from "#api/index.ts";
 import type { DaemonSet, Deployment, DeploymentStrategy } from "#api/types/apps.v1.ts";
@@ -26,8 +27,10 @@ import {
 } from "./context.ts";
 import { dnsAnnotationsOf, type PortExposure, networkLabelsOf } from "./network.ts";
 import { isProxyLabel } from "./proxy-labels.ts";
-import { type ConvertedMount, replicasOf } from "./storage.ts";
+import { replicasOf } from "./storage.ts";
 import { cronJobSpecOf, hasSchedule } from "./schedule.ts";
+import type { ConvertedMount } from "./mounts.ts";
+import { hostCheckoutAnnotationOf } from "./bind-mounts.ts";
 
 export type Workload = Deployment | Job | DaemonSet | CronJob;
 
@@ -67,6 +70,7 @@ export function workloadOf(context: ServiceContext, parts: WorkloadParts): Workl
     [composeAnnotations.awaits]: awaited.map(([other, { condition }]) => `${other}=${condition}`).join(),
     [composeAnnotations.replicas]: String(replicas),
     [composeAnnotations.image]: imageInfo ? JSON.stringify(imageInfo) : "",
+    [composeAnnotations.hostCheckout]: hostCheckoutAnnotationOf(parts.attachments),
     [pinnedByAnnotation]: parts.placement.reason ?? "",
     [composeAnnotations.dependsOn]: dependencies.map(([other]) => other).join(),
     [composeAnnotations.restartsWith]: dependencies.flatMap(([other, each]) => (each.restart ? other : [])).join(),
@@ -178,9 +182,11 @@ function templateOf(
     ports: [...exposure.hostPorts],
     volumeMounts: attachments.map((each, index) => ({ name: volumeNameOf(each, index), ...each.mount })),
   });
+  const hostAliases = hostAliasesOf(context);
   const annotations = omitEmptyFields({
     ...annotationsOf(context),
     ...dnsAnnotationsOf(context),
+    [nodeAliasesAnnotation]: hostAliases.find(({ ip }) => !isIp(ip))?.hostnames!.join(),
     [composeLabels.service]: context.name,
     [containerOptionsPrefix + container.name]: JSON.stringify(options),
     [imageIdAnnotation]: id,
@@ -190,7 +196,7 @@ function templateOf(
     volumes: Array.from(volumes, ([name, source]) => ({ name, ...source })),
     ...namespacesOf(context),
     ...hostnameOf(context, isExclusive && replicasOf(context) === 1),
-    hostAliases: hostAliasesOf(context, placement),
+    hostAliases: hostAliases.filter(({ ip }) => isIp(ip)),
     dnsConfig: omitEmptyFields({
       searches: service.dns_search?.filter((domain) => domain !== "."),
       options: service.dns_opt?.map((option) =>
@@ -270,16 +276,13 @@ function hostnameOf({ service, name, notes, at }: ServiceContext, isSingle: bool
   return {};
 }
 
-function hostAliasesOf({ service, target, directory, notes, at }: ServiceContext, { node }: Placement): HostAlias[] {
-  const machine = node ?? target.nodeWithPath?.(directory);
-  const gateway = (target.nodes?.find(({ name }) => name === machine) ?? target.nodes?.[0])?.address;
+/** The `ip` of an entry may be `host-gateway`, which the pod's node resolves. */
+function hostAliasesOf({ service, notes, at }: ServiceContext): HostAlias[] {
   const entries = (service.extra_hosts ?? []).flatMap((entry, index) => {
-    const [hostname = "", given = ""] = entry.split("=");
-    const ip = given === "host-gateway" ? gateway : given;
-    if (ip !== undefined && isIp(ip) && checkDns1123Subdomain(hostname.toLowerCase()).length === 0)
+    const [hostname = "", ip = ""] = entry.split("=");
+    if ((isIp(ip) || ip === "host-gateway") && checkDns1123Subdomain(hostname.toLowerCase()).length === 0)
       return [{ ip, hostname: hostname.toLowerCase() }];
-    if (ip === undefined) notes.warn(at("extra_hosts", index), "has no effect, because no node address is known");
-    else notes.reject(at("extra_hosts", index), "use a host name and an IP address, as in db.example.com=192.0.2.7");
+    notes.reject(at("extra_hosts", index), "use a host name and an IP address, as in db.example.com=192.0.2.7");
     return [];
   });
   return Array.from(

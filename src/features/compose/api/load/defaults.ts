@@ -1,9 +1,17 @@
 /** Fills in a project's implicit values: the `default` network, names, dependencies, and variables from env files. */
 import { type JsonObject, mapValues } from "#lib/base/index.ts";
-import type { ComposeService, ServiceDependency, ProjectFileSystem, YamlPath, Project } from "../model.ts";
+import type {
+  ComposeService,
+  Project,
+  ProjectFileSystem,
+  ServiceDependency,
+  StringMapping,
+  YamlPath,
+} from "../model.ts";
 import type { Diagnostics } from "../diagnostics.ts";
 import { parseDotenv, parseRawEnv } from "./dotenv.ts";
 import type { Variables } from "./interpolate.ts";
+import { selectsProject } from "./variable-origins.ts";
 
 export function withDefaults(merged: JsonObject, { name, directory }: { name: string; directory: string }): Project {
   const { version: _, ...file } = merged as unknown as Project & { readonly version?: string };
@@ -59,6 +67,8 @@ interface Surroundings {
   readonly files: ProjectFileSystem;
   readonly variables: Variables;
   readonly notes: Diagnostics;
+  /** The project's `.env`, and the stored variables that stand in for it. */
+  readonly dotenv: { readonly path: string; readonly stored: StringMapping };
 }
 
 interface EnvFile {
@@ -109,21 +119,25 @@ function readFiles(
   list: readonly EnvFile[],
   path: YamlPath,
   own: Readonly<Record<string, string | null>>,
-  { files, variables, notes }: Surroundings,
+  { files, variables, notes, dotenv }: Surroundings,
 ): Record<string, string> {
   const values = new Map<string, string>();
   const ownValues = new Map(Object.entries(own));
   const outer: Variables = { ...variables, get: (key) => variables.get(key) ?? ownValues.get(key) ?? values.get(key) };
   for (const { path: file, required = true, format } of list) {
-    const text = variables.budget.read(files, file);
+    const stored = file === dotenv.path ? Object.entries(dotenv.stored) : [];
+    const text = variables.budget.read(files, file) ?? (stored.length > 0 ? "" : undefined);
     if (text === undefined) {
-      if (required) notes.reject(path, `${file} does not exist`);
+      const remedy = file === dotenv.path ? '; create it, or store its variables with "agent compose env set"' : "";
+      if (required) notes.reject(path, `${file} does not exist${remedy}`);
       continue;
     }
     const parsed = notes.attempt(path, () =>
       format === "raw" ? parseRawEnv(text, outer) : parseDotenv(file, text, outer),
     );
-    for (const [key, value] of parsed ?? []) values.set(key, value);
+    // What cannot be stored is left out, so that the result is the same with and without the file.
+    const own = [...(parsed ?? [])].filter(([key]) => stored.length === 0 || !selectsProject(key));
+    for (const [key, value] of [...own, ...stored]) values.set(key, value);
   }
   return Object.fromEntries(values);
 }

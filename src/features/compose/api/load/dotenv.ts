@@ -1,7 +1,9 @@
 /** Parses `.env` and `env_file` as Docker Compose does. Its rules differ from the dotenv packages. */
-import { lookupTable } from "#lib/base/index.ts";
+import { getKey, lookupTable } from "#lib/base/index.ts";
 import { ComposeError, TooLargeError } from "../diagnostics.ts";
 import { interpolate, type Variables } from "./interpolate.ts";
+import type { Environment, ProjectFileSystem } from "../model.ts";
+import { LoadBudget } from "./budget.ts";
 
 const skipped = /(?:\s|#.*)*/y;
 const assignment = /(?:export[ \t]+)?([\p{L}\p{N}_.\-[\]]+)[ \t]*(?:([=:])[ \t]*|(?=\r?\n|$))/uy;
@@ -69,4 +71,15 @@ export function parseRawEnv(text: string, outer: Variables): ReadonlyMap<string,
     .map((line) => /^([^=]*)(?:=(.*))?$/s.exec(line)!)
     .map(([, name = "", value = outer.get(name)]) => [name, value] as const);
   return new Map(pairs.filter((pair): pair is [string, string] => pair[1] !== undefined));
+}
+
+/** Returns the variables of one file. `shell` only fills references. Throws ComposeError, also if one is unset. */
+export function readEnvFile(files: ProjectFileSystem, path: string, shell: Environment): ReadonlyMap<string, string> {
+  const budget = new LoadBudget();
+  const text = budget.read(files, path);
+  if (text === undefined) throw new ComposeError(`the env file ${path} does not exist`);
+  const onUnset = () => {
+    throw new ComposeError("the value refers to a variable that is not set; for a literal $, use single quotes");
+  };
+  return parseDotenv(path, text, { get: (name) => getKey(shell, name), onUnset, budget });
 }

@@ -4,7 +4,7 @@
  *     each file:  YAML ─► variables ─► schema ─► long forms ─► include ─► extends
  *     all files:  merge ─► defaults ─► profiles ─► env_file ─► checks
  */
-import { basename, dirname, join, relative } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { equalJson, getKey, isJsonObject, type JsonObject, setKey } from "#lib/base/index.ts";
 import type { Environment, ProjectFileSystem, YamlPath, Project } from "../model.ts";
 import { ComposeError, type SourceLocator, Diagnostics } from "../diagnostics.ts";
@@ -18,6 +18,8 @@ import { mergeComposeFiles } from "./merge.ts";
 import { selectServices, withoutUnusedResources } from "./selection.ts";
 import { validateComposeFile } from "./validate.ts";
 import { parseYamlFile, type YamlDocument } from "./yaml-file.ts";
+import { checkLocalPath, type LocalPath, portablePath, writablePathsOf } from "./local-paths.ts";
+import { describeLocalDifferences, isPersonalVariable, type VariableOrigins } from "./variable-origins.ts";
 
 export interface LoadRequest {
   readonly files: ProjectFileSystem;
@@ -27,6 +29,8 @@ export interface LoadRequest {
   readonly directory: string;
   /** Includes the variables from `.env`; see `readEnvironment`. */
   readonly environment: Environment;
+  /** See `readVariables`. By default, `environment` is taken to come from env files. */
+  readonly origins?: VariableOrigins;
   /** Defaults to `COMPOSE_PROJECT_NAME`, then the `name` key, then the directory name. */
   readonly name?: string | undefined;
   readonly profiles?: readonly string[];
@@ -38,11 +42,26 @@ export interface LoadedProject {
   readonly project: Project;
   readonly directory: string;
   readonly environment: Environment;
+  /** Omits the stored variables, so it is safe to start a process with it. */
+  readonly localEnvironment: Environment;
+  readonly paths: ProjectPaths;
   /** Services that are defined but not enabled by any profile. */
   readonly disabled: readonly string[];
   readonly warnings: readonly string[];
   readonly locate: SourceLocator;
 }
+
+/** Absolute paths on the user's machine. */
+export interface ProjectPaths {
+  readonly composeFile: string;
+  /** The paths that the files give relative to the checkout. */
+  readonly relative: ReadonlySet<string>;
+  /** The paths that any service writes to, whatever its profile. */
+  readonly writable: readonly string[];
+}
+
+/** Needs none of the project's variables, except those in its name. Throws ComposeError. */
+export const loadProjectName = (request: LoadRequest): string => new Loader(request).projectName();
 
 /** Throws a ComposeError whose message includes files and line numbers. */
 export function loadProject(request: LoadRequest): LoadedProject {
@@ -55,16 +74,33 @@ export function loadProject(request: LoadRequest): LoadedProject {
   const whole = withDefaults(merged, { name, directory });
   const profiles = request.profiles?.length ? request.profiles : (environment["COMPOSE_PROFILES"]?.split(",") ?? []);
   const { project: selected, disabled } = selectServices(whole, profiles, request.services ?? []);
-  const project = withEnvironment(selected, { files, notes, variables: loader.variablesOf(environment) });
+  const { origins } = loader;
+  for (const warning of describeLocalDifferences(origins)) notes.warn([], warning);
+  const dotenv = { path: join(directory, ".env"), stored: origins.stored };
+  const project = withEnvironment(selected, { files, notes, dotenv, variables: loader.variablesOf(environment) });
   checkProject(project, disabled, notes);
   notes.check();
   return {
     project: withoutUnusedResources(project),
     directory,
     environment,
+    localEnvironment: { ...origins.local, COMPOSE_PROJECT_NAME: name },
+    paths: { composeFile: paths[0]!, relative: loader.relativePaths, writable: writablePathsOf(whole) },
     disabled,
     warnings: notes.warnings,
     locate: loader.locate,
+  };
+}
+
+/** Combines the shell, the stored variables and the env files. Throws ComposeError. */
+export function readVariables(
+  files: ProjectFileSystem,
+  { shell, stored }: Omit<VariableOrigins, "local">,
+  envFiles: Parameters<typeof readEnvironment>[2],
+): Required<Pick<LoadRequest, "environment" | "origins">> {
+  return {
+    environment: readEnvironment(files, { ...stored, ...shell }, envFiles),
+    origins: { shell, stored, local: readEnvironment(files, shell, envFiles) },
   };
 }
 
@@ -105,12 +141,15 @@ const sections = ["services", "networks", "volumes", "secrets", "configs"] as co
 
 class Loader {
   readonly warnings = new Set<string>();
+  readonly relativePaths = new Set<string>();
+  readonly origins: VariableOrigins;
   readonly #request: LoadRequest;
   readonly #budget = new LoadBudget();
   readonly #documents = new Map<string, readonly YamlDocument[]>();
 
   constructor(request: LoadRequest) {
     this.#request = request;
+    this.origins = request.origins ?? { shell: {}, stored: {}, local: request.environment };
   }
 
   /** Picks the file that contains the longest prefix of the path. On a tie, the file read last wins. */
@@ -171,16 +210,39 @@ class Loader {
   }
 
   #shortName(path: string): string {
-    return relative(this.#request.directory, path);
+    return portablePath(this.#request.directory, path);
   }
 
   #prepare(path: string, document: YamlDocument, { directory, environment }: Scope): JsonObject {
     this.#budget.spend(JSON.stringify(document.value).length, path);
     const notes = new Diagnostics((steps) => `${this.#shortName(path)}:${document.find(steps).line}`, this.warnings);
-    const value = withVariables(document.value, [], this.variablesOf(environment), notes) as JsonObject;
+    const { origins } = this;
+    const { home } = this.#request.files;
+    const variables = this.variablesOf(environment);
+    const usedAt = new Map<string, string[]>();
+    const variablesAt = (at: YamlPath): Variables => ({
+      ...variables,
+      get(name) {
+        usedAt.set(at.join("\n"), [...new Set(usedAt.get(at.join("\n"))).add(name)]);
+        if (isPersonalVariable(name) && Object.hasOwn(origins.shell, name) && !at.includes("volumes"))
+          notes.warn(at, `${name} comes from your shell, so another user or sudo deploys another value`);
+        return variables.get(name);
+      },
+    });
+    const value = withVariables(document.value, [], variablesAt, notes) as JsonObject;
     notes.check();
     validateComposeFile(value, notes);
-    return toLongForms(value, { directory, home: this.#request.files.home, notes });
+    const scope = { ...this.#request, home, origins, notes };
+    const onPath = (local: LocalPath) => {
+      // A short form has its variables at a parent of the long form's key, and `NAME=PATH` entries at a list index.
+      const keys = local.at.map((_, index) => local.at.slice(0, index + 1).join("\n"));
+      const listed = local.at.includes("additional_contexts")
+        ? [...usedAt.keys()].filter((key) => key.startsWith(keys.at(-2)!))
+        : [];
+      const names = [...keys, ...listed].flatMap((key) => usedAt.get(key) ?? []);
+      if (checkLocalPath(local, names, scope).isRelative) this.relativePaths.add(local.resolved);
+    };
+    return toLongForms(value, { directory, home, notes, onPath });
   }
 
   /**
@@ -280,11 +342,17 @@ const normalName = (text: string): string =>
     .replace(/^[_-]+/, "");
 
 /** Interpolates values, but not keys. */
-function withVariables(value: unknown, path: YamlPath, variables: Variables, notes: Diagnostics): unknown {
-  if (typeof value === "string") return notes.attempt(path, () => interpolate(value, variables));
-  if (Array.isArray(value)) return value.map((each, index) => withVariables(each, [...path, index], variables, notes));
+function withVariables(
+  value: unknown,
+  path: YamlPath,
+  variablesAt: (path: YamlPath) => Variables,
+  notes: Diagnostics,
+): unknown {
+  if (typeof value === "string") return notes.attempt(path, () => interpolate(value, variablesAt(path)));
+  if (Array.isArray(value))
+    return value.map((each, index) => withVariables(each, [...path, index], variablesAt, notes));
   if (!isJsonObject(value)) return value;
   return Object.fromEntries(
-    Object.entries(value).map(([key, each]) => [key, withVariables(each, [...path, key], variables, notes)]),
+    Object.entries(value).map(([key, each]) => [key, withVariables(each, [...path, key], variablesAt, notes)]),
   );
 }

@@ -16,12 +16,14 @@ import {
   parsePorts,
   parseVolume,
 } from "./short-forms.ts";
+import type { LocalPath } from "./local-paths.ts";
 
 export interface LongFormContext {
   /** Base directory for relative paths. */
   readonly directory: string;
   readonly home: string;
   readonly notes: Diagnostics;
+  readonly onPath: (path: LocalPath) => void;
 }
 
 /** A rule may throw ComposeError, which is reported at the value's path. */
@@ -79,10 +81,12 @@ const command = short(parseCommand);
 const mode: Rule = (value) =>
   `0${(typeof value === "number" ? value : Number.parseInt(String(value).replace("0o", ""), 8)).toString(8)}`;
 
-const localPath: Rule = (value, _path, { directory, home }) => {
-  const path = String(value);
-  if (path.startsWith("~")) return join(home, path.slice(1));
-  return isAbsolute(path) || path.startsWith("/") ? path : resolve(directory, path);
+const localPath: Rule = (value, at, { directory, home, onPath }) => {
+  const given = String(value);
+  const expanded = given.startsWith("~") ? join(home, given.slice(1)) : given;
+  const resolved = isAbsolute(expanded) || expanded.startsWith("/") ? expanded : resolve(directory, expanded);
+  onPath({ at, given, resolved });
+  return resolved;
 };
 const context: Rule = (value, path, ruleContext) =>
   /^([\w+-]+:\/\/|git@|github\.com\/|service:)/.test(String(value)) ? value : localPath(value, path, ruleContext);

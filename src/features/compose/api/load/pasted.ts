@@ -1,6 +1,6 @@
 /** Loads a project from a single string, as pasted in the dashboard. */
-import type { ProjectFileSystem } from "../model.ts";
-import { type LoadedProject, loadProject, readEnvironment } from "./load-project.ts";
+import type { ProjectFileSystem, StringMapping } from "../model.ts";
+import { type LoadedProject, loadProject, loadProjectName, type LoadRequest, readVariables } from "./load-project.ts";
 
 export interface PastedProject {
   readonly file: string;
@@ -14,18 +14,47 @@ export interface PastedProject {
 const directory = "/(…)";
 
 /** Throws ComposeError. */
-export function loadPastedProject({ file, variables, name }: PastedProject): {
+export function loadPastedProject(
+  pasted: PastedProject,
+  stored: StringMapping = {},
+): {
   readonly loaded: LoadedProject;
   readonly files: ProjectFileSystem;
 } {
+  const request = { ...requestOf(pasted, stored), name: pastedProjectNameOf(pasted) };
+  return { files: request.files, loaded: loadProject(request) };
+}
+
+/** Throws ComposeError. */
+export const pastedProjectNameOf = (pasted: PastedProject): string => loadProjectName(requestOf(pasted, {}));
+
+function requestOf({ file, variables, name }: PastedProject, stored: StringMapping): LoadRequest {
   const path = `${directory}/compose.yaml`;
   const files = inMemoryFiles({ [path]: file, [`${directory}/.env`]: variables }, `${directory}/~`);
-  const environment = readEnvironment(files, {}, { paths: [], directory });
-  return { files, loaded: loadProject({ files, paths: [path], directory, environment, name }) };
+  return {
+    files,
+    paths: [path],
+    directory,
+    name,
+    ...readVariables(files, { shell: {}, stored }, { paths: [], directory }),
+  };
 }
 
 /** Returns an in-memory file system with these contents, keyed by absolute path. */
 export function inMemoryFiles(texts: Readonly<Record<string, string>>, home: string): ProjectFileSystem {
   const read = (path: string) => (Object.hasOwn(texts, path) ? new TextEncoder().encode(texts[path]) : undefined);
-  return { home, read, stat: (path) => read(path) && { isFile: true, sizeBytes: read(path)!.length } };
+  const list = (path: string) => [
+    ...new Set(
+      Object.keys(texts).flatMap((each) =>
+        each.startsWith(`${path}/`) ? each.slice(path.length + 1).split("/")[0]! : [],
+      ),
+    ),
+  ];
+  const stat = (path: string) => {
+    const content = read(path);
+    return content || list(path).length > 0
+      ? { isFile: content !== undefined, sizeBytes: content?.length ?? 0 }
+      : undefined;
+  };
+  return { home, read, list, stat };
 }

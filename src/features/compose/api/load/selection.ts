@@ -4,14 +4,14 @@
  */
 import { getKey } from "#lib/base/index.ts";
 import type { ComposeService, Project } from "../model.ts";
-import { ComposeError } from "../diagnostics.ts";
+import { UnknownServiceError } from "../diagnostics.ts";
 
-/** A service in `named` activates its own profiles. Throws ComposeError if a named service does not exist. */
+/** A service in `named` activates its own profiles. Throws UnknownServiceError if a named service does not exist. */
 export function selectServices(project: Project, profiles: readonly string[], named: readonly string[]) {
   const all = Object.keys(project.services);
   const unknown = named.find((name) => !all.includes(name));
   if (unknown !== undefined)
-    throw new ComposeError(`the project has no service ${unknown}; its services are ${all.join(", ")}`);
+    throw new UnknownServiceError(`the project has no service ${unknown}; its services are ${all.join(", ")}`);
   const active = new Set([...profiles, ...named.flatMap((name) => project.services[name]!.profiles ?? [])]);
   const isEnabled = ({ profiles: own = [] }: ComposeService) =>
     own.length === 0 || active.has("*") || own.some((profile) => profile === "" || active.has(profile));

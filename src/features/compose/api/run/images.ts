@@ -33,6 +33,7 @@ import {
 } from "./observer.ts";
 import type { ComposeOperation } from "./workloads.ts";
 import { serviceTemplateOf } from "../convert/pod-template.ts";
+import { withRemovedWorkloads } from "./releases.ts";
 
 /** Returns the fully qualified image name, or undefined if the name is invalid. */
 export type ImageNameResolver = (image: string) => string | undefined;
@@ -75,7 +76,10 @@ export async function readClusterInventory(
       sharedDirectories: node.metadata.annotations?.[sharedDirectoriesAnnotation]?.split("\n") ?? [],
       localPorts: node.metadata.annotations?.[localPortsAnnotation]?.split(",").map(Number),
     })),
-    deployed: { claims: claims.items, workloads: workloads.flatMap(({ items }): readonly Workload[] => items) },
+    deployed: await withRemovedWorkloads(handle, {
+      claims: claims.items,
+      workloads: workloads.flatMap(({ items }): readonly Workload[] => items),
+    }),
     resolveImage: (image) =>
       idOf(image) || !pinned.has(image) ? { image, id: idOf(image) } : { image: `${image}@${pinned.get(image)}` },
     isLoaded: (image) => idOf(image) !== undefined,

@@ -2,10 +2,18 @@
 import type { KubeObject } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Job } from "#api/types/batch.v1.ts";
-import { type ReleaseContext, releaseManifestsOf, workloadTemplateOf } from "#features/releases/api/index.ts";
-import { composeLabels, projectLabel, shortHash, toDnsLabel } from "../names.ts";
+import {
+  readAllReleaseManifests,
+  type ReleaseContext,
+  releaseManifestsOf,
+  workloadTemplateOf,
+} from "#features/releases/api/index.ts";
+import { composeLabels, composeServiceOf, projectLabel, shortHash, toDnsLabel } from "../names.ts";
 import type { ProjectHandle } from "./observer.ts";
 import { replicasToRun } from "./workloads.ts";
+import { isWorkload } from "./objects.ts";
+import type { Workload } from "../convert/workload.ts";
+import type { DeployedObjects } from "../convert/anonymous-volumes.ts";
 
 export function releaseContextOf(handle: ProjectHandle): ReleaseContext {
   const label = projectLabel(handle.project);
@@ -23,4 +31,12 @@ export function projectManifestsOf(objects: readonly KubeObject[]): readonly Kub
     delete workloadTemplateOf(manifest)?.spec!.nodeSelector?.[composeLabels.stopped];
   }
   return manifests;
+}
+
+/** Adds the last recorded workloads of the services that were removed, because their data is still there. */
+export async function withRemovedWorkloads(handle: ProjectHandle, deployed: DeployedObjects): Promise<DeployedObjects> {
+  const recorded = (await readAllReleaseManifests(releaseContextOf(handle))).filter(isWorkload) as readonly Workload[];
+  const byService = Map.groupBy(recorded, composeServiceOf);
+  for (const workload of deployed.workloads) byService.delete(composeServiceOf(workload));
+  return { ...deployed, removed: Array.from(byService.values(), ([newest]) => newest!) };
 }

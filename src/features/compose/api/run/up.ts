@@ -22,7 +22,6 @@ import {
 import { errorMessage } from "#lib/base/index.ts";
 import { anonymousClaimsOf } from "../convert/anonymous-volumes.ts";
 import { type ConvertedProject, objectsInApplyOrder } from "../convert/convert.ts";
-import { defaultClaimSize } from "../convert/storage.ts";
 import type { Workload } from "../convert/workload.ts";
 import { composeAnnotations, composeServiceOf } from "../names.ts";
 import { ComposeError } from "../diagnostics.ts";
@@ -45,6 +44,8 @@ import { planRollback } from "./rollback.ts";
 import { waitForService } from "./wait.ts";
 import { type ComposeOperation, dependsOn, inDependencyOrder, isServiceDown, workloadsOf } from "./workloads.ts";
 import { serviceTemplateOf } from "../convert/pod-template.ts";
+import { defaultClaimSize } from "../convert/mounts.ts";
+import { dataChangesOf } from "../convert/data-changes.ts";
 
 export interface UpOptions extends Pick<ComposeOperation, "timeoutSeconds"> {
   /** The services to start. Dependencies that are not listed are not waited for. */
@@ -62,6 +63,8 @@ export interface UpOptions extends Pick<ComposeOperation, "timeoutSeconds"> {
   /** What to do with the project's services that the files do not define. Defaults to `warn`. */
   readonly orphans?: "warn" | "remove" | "ignore";
   readonly source?: ReleaseSource;
+  /** The results of `dataChangesOf` that the user has accepted. `up` refuses any other. */
+  readonly confirmedDataChanges?: readonly string[] | "all";
 }
 
 /**
@@ -81,6 +84,7 @@ export async function up(
   const conversion = await complete(operation, given, options);
   for (const warning of conversion.warnings) if (!given.warnings.includes(warning)) handle.warn(warning);
   const { changeSet, names, draft, lastSuccess } = await planUp(operation, conversion, options);
+  requireConfirmation(dataChangesOf(conversion, names), options);
   const starter = new Starter({ ...operation, conversion, options });
   const outcome = await recordRelease(releaseContextOf(handle), draft, async () => {
     await applyResources(operation, changeSet);
@@ -105,6 +109,14 @@ export async function up(
   throw new ComposeError(`${outcome.message}\n${result}`);
 }
 
+function requireConfirmation(changes: readonly string[], { confirmedDataChanges: confirmed = [] }: UpOptions): void {
+  const others = confirmed === "all" ? [] : changes.filter((each) => !confirmed.includes(each));
+  if (others.length === 0) return;
+  throw new ComposeError(
+    [...others, 'No service was changed. To switch to the other data, run "agent compose up --yes".'].join("\n"),
+  );
+}
+
 const rollsBackOnFailure = ({ project }: ConvertedProject, name: string): boolean =>
   project.services[name]!.deploy?.update_config?.failure_action === "rollback";
 
@@ -114,6 +126,8 @@ export interface UpPreview {
   readonly restarts: readonly string[];
   /** The services that are new, stopped or exited. */
   readonly starts: readonly string[];
+  /** What the user would have to confirm. */
+  readonly dataChanges: readonly string[];
 }
 
 /** Returns what `up` would do. It writes nothing, so it does not know the digests and volumes of images to be pulled. */
@@ -123,7 +137,8 @@ export async function previewUp(
   options: UpOptions,
 ): Promise<UpPreview> {
   const before = await takeProjectSnapshot(handle);
-  const { changes } = (await planUp({ handle, before }, conversion, options)).draft;
+  const { draft, names } = await planUp({ handle, before }, conversion, options);
+  const { changes } = draft;
   const running = before.workloads.filter((each) => !isServiceDown(before, each));
   const starts = options.services.filter((name) => !running.some((each) => composeServiceOf(each) === name));
   const restarts: string[] = [];
@@ -133,7 +148,7 @@ export async function previewUp(
     if (isChanged || options.recreated?.includes(service) || restartsWithDependency(workload, [...starts, ...restarts]))
       restarts.push(service);
   });
-  return { changes, restarts, starts };
+  return { changes, restarts, starts, dataChanges: dataChangesOf(conversion, names) };
 }
 
 /** Checks the project against the cluster, and describes the release. Changes nothing. */

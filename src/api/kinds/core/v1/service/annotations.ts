@@ -57,6 +57,11 @@ function namesIn({ metadata }: Service | Pod, annotation: string): readonly stri
 
 export const serviceAliasesOf = (object: Service | Pod): readonly string[] => namesIn(object, aliasesAnnotation);
 
+/** On a pod, comma-separated names that its `/etc/hosts` maps to its node, like Docker's `host-gateway`. */
+export const nodeAliasesAnnotation = "kubun.dev/node-aliases";
+
+export const nodeAliasesOf = (pod: Pod): readonly string[] => namesIn(pod, nodeAliasesAnnotation);
+
 export const joinedNetworksOf = (service: Service): readonly string[] => namesIn(service, networksAnnotation);
 
 export const networkNamesOf = (service: Service): readonly { readonly network: string; readonly name: string }[] =>

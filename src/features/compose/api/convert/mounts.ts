@@ -1,0 +1,55 @@
+/** What every kind of mount is converted into. */
+import type { KubeObject } from "#api/index.ts";
+import type { PersistentVolumeClaim, Volume, VolumeMount } from "#api/types/core.v1.ts";
+import type { YamlPath } from "../model.ts";
+import { omitEmptyFields, projectMetadata, type ServiceContext } from "./context.ts";
+
+/** One container mount, with everything that it needs. */
+export interface ConvertedMount {
+  readonly mount: Omit<VolumeMount, "name">;
+  readonly source: Omit<Volume, "name">;
+  /** The claim, Secret or ConfigMap to create for the mount. */
+  readonly object?: KubeObject | undefined;
+  /** An object that the user must have created. */
+  readonly external?:
+    { readonly kind: "PersistentVolumeClaim" | "Secret" | "ConfigMap"; readonly name: string } | undefined;
+  /** The pod must run on this node. */
+  readonly node?: string | undefined;
+  /** The key of the Compose file that pins the pod to `node`. */
+  readonly pinnedAt?: YamlPath;
+  /** For a copy of a file or directory, the name of its pod volume. */
+  readonly copyName?: string;
+  /** True if the host path is inside the project directory. Such paths are included in backups. */
+  readonly isOfProject?: boolean;
+  /** Set if the host path is relative to a checkout on the node. */
+  readonly checkout?: { readonly directory: string; readonly path: string; readonly contentHash?: string | undefined };
+  readonly isAnonymous?: boolean;
+  readonly isFilled?: boolean;
+  readonly isDevice?: boolean;
+}
+
+/** Used unless `x-kubun.size` is set. Most file systems do not enforce it. */
+export const defaultClaimSize = "10Gi";
+
+export interface VolumeExtension {
+  readonly size?: string;
+  readonly storageClass?: string;
+}
+
+export function claimOf(
+  context: ServiceContext,
+  name: string,
+  { size = defaultClaimSize, storageClass }: VolumeExtension,
+) {
+  const object: PersistentVolumeClaim = {
+    apiVersion: "v1",
+    kind: "PersistentVolumeClaim",
+    metadata: projectMetadata(context, name),
+    spec: omitEmptyFields({
+      accessModes: ["ReadWriteOnce"],
+      resources: { requests: { storage: size } },
+      storageClassName: storageClass,
+    }),
+  };
+  return { object, source: { persistentVolumeClaim: { claimName: name } } };
+}
