@@ -83,6 +83,7 @@ const layers: Record<string, readonly string[]> = {
   "node/kubelet": [
     "node/egress",
     "node/offline-mode",
+    "lib/tar",
     "lib/spdy",
     "lib/pack",
     "node/runtime",
@@ -335,6 +336,7 @@ const filesWithIo: readonly string[] = [
   "lib/pki/**",
   "features/backup/restic/{entry,node-proxy,passwords,rest-server,runner,stall}.ts",
   "lib/rpc/io.ts",
+  "lib/tar/directory.ts",
   "lib/web-assets/io.ts",
   "lib/socket/{byte-stream-of,is-issued-by,socket-writer}.ts",
   "node/announcer/neighbor-device.ts",
@@ -385,6 +387,8 @@ const filesWithRawWrites: Readonly<Record<string, readonly string[]>> = {
     "node/kubelet/linux/storage/{host-directories,local-disk,tree/target-tree}.ts",
     "node/runtime/images/{blobs,populate-volume,store,untar}.ts",
     "store/member/log/file-disk.ts",
+    "lib/tar/directory.ts",
+    "features/volumes/cli/transfer/export.ts",
   ],
   "they write settings of the kernel": [
     "lib/linux/out-of-memory.ts",
@@ -483,6 +487,7 @@ describe("repository conventions", () => {
   test("directories are deleted with mount-safe removeTree, unless the code has just created them", () => {
     const withOwnTrees = [
       "cli/commands/{changes/diff,changes/edit,cluster/upgrade,other/bench/harness,other/chaos/harness}.ts",
+      "features/volumes/cli/transfer/export.ts",
       "lab/{chaos/component-faults,library/platforms/https-listener}.ts",
       "lib/{base/io,web-assets/io}.ts",
       "node/kubelet/linux/atomic-volume.ts",

@@ -20,7 +20,7 @@ import { ingressCertsCommands } from "#features/ingress/cli/index.ts";
 import { localCommands } from "#features/local/cli/index.ts";
 import { registryImageCommands } from "#features/registry/cli/index.ts";
 import { rotationCommands } from "#features/rotation/cli/index.ts";
-import { volumeListCommands, volumeRecoveryCommands } from "#features/volumes/cli/index.ts";
+import { volumeListCommands, volumeRecoveryCommands, volumeTransferCommands } from "#features/volumes/cli/index.ts";
 import { loadControlPlane, loadProblemCatalog, loadSimulation, nodeComposition } from "./composition.ts";
 
 /** Loads the commands that the command line `words` needs, or all commands if it is absent. */
@@ -103,6 +103,7 @@ const clusterCommands: readonly CommandEntry[] = [
     ...volumeListCommands,
     ...volumeBackupCommands,
     { name: "move", load: async () => (await import("#cli/commands/cluster/volume/move.ts")).volumeMoveCommand },
+    ...volumeTransferCommands,
     ...volumeRecoveryCommands,
   ]),
   ...backupCommands(nodeComposition),

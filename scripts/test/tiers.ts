@@ -87,7 +87,7 @@ export const tierRules: readonly Row[] = [
   ["test/compose/sequences", "full", "binary", "docker", "docker-compose"],
   ["test/compose/{commands,nodes}", "full", "binary"],
   ["test/compose/*", "full", "binary", "applications"],
-  ["test/e2e/local", "full", "binary", "docker"],
+  ["test/e2e/{local,volume-transfer}", "full", "binary", "docker"],
   ["test/e2e/push", "full", "binary", "docker", "skopeo"],
   ["test/e2e/**/*", "full", "binary"],
 

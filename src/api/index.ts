@@ -54,7 +54,7 @@ export {
   extendedClaimAnnotation,
 } from "./kinds/core/v1/pod/device-resources.ts";
 export { isMirrorPod, mirrorAnnotation } from "./kinds/core/v1/pod/annotations.ts";
-export { runAsCommand, signalCommand } from "./kinds/core/v1/pod/exec-commands.ts";
+export { runAsCommand, signalCommand, volumeCommand } from "./kinds/core/v1/pod/exec-commands.ts";
 export { gracePeriodAnnotation, gracePeriodOverrideOf } from "./kinds/core/v1/pod/grace-period.ts";
 export { type PvcAffinityLookup, isPinnedToNode, pinnedByAnnotation } from "./kinds/core/v1/pod/pinned.ts";
 export { withEffectiveResources } from "./kinds/core/v1/pod/effective-resources.ts";

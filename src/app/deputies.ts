@@ -82,6 +82,13 @@ const handlers: readonly Deputy[] = [
       "redirects are not followed, and a node's metrics count only for its own pods.",
   },
   {
+    trigger: "A user runs kubun.dev/volume through pods/exec.",
+    action: "The kubelet reads or replaces a volume's files as root, and deletes the pod.",
+    check:
+      "Only a local volume that this mountOnly pod may write to. No symlink is followed, and no device or extended " +
+      "attribute is created. The claim's size and the node's free space limit an import.",
+  },
+  {
     trigger: "A user requests pods/proxy or services/proxy.",
     action: "Connects from the server's network.",
     check:

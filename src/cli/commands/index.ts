@@ -7,3 +7,4 @@ export { localVolumeOf } from "./cluster/volume/local-volume.ts";
 export { logQueryOf } from "./inspection/logs.ts";
 export { adminTargetOf, unwrapImageResult, suggestDeploy, withLocalFile } from "./node/image/local-images.ts";
 export { rolloutProgressOf, revisionAnnotation } from "./objects/rollout/deployments.ts";
+export { connectToUserDocker } from "../system/docker.ts";

@@ -265,6 +265,15 @@ export function changeRoot(path: string): void {
   arena.release();
 }
 
+/** Swaps two paths atomically (`RENAME_EXCHANGE` in rename(2)). */
+export function exchangePaths(first: string, second: string): void {
+  const RENAME_EXCHANGE = 2;
+  const arena = new Arena();
+  const paths = [AT_FDCWD, arena.string(first), AT_FDCWD, arena.string(second)] as const;
+  systemCall("renameat2", `exchange ${first} and ${second}`, ...paths, RENAME_EXCHANGE);
+  arena.release();
+}
+
 export function makeDeviceNode(path: string, mode: number, device = 0): void {
   const arena = new Arena();
   systemCall("mknodat", `mknod ${path}`, AT_FDCWD, arena.string(path), mode, device);

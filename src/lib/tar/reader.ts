@@ -21,8 +21,15 @@ export interface TarEntryWithContent {
 
 const extensionBytesMax = 1024 * 1024;
 
-/** Yields the entries, reading `source` to its end. Throws RangeError for a corrupt archive. */
-export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncIterable<TarEntryWithContent> {
+/**
+ * Yields the entries, reading `source` to its end. Throws RangeError for a corrupt archive. Image layers may lack the
+ * end-of-archive marker, so an archive that was cut between two entries is rejected only with `requiresEndMarker`.
+ */
+export async function* readTar(
+  source: AsyncIterable<Uint8Array>,
+  { requiresEndMarker = false } = {},
+): AsyncIterable<TarEntryWithContent> {
+  let isAtEndMarker = false;
   const reader = new ByteReader(source);
   let pax = new Map<string, Uint8Array>();
   let paxGlobal: ReadonlyMap<string, Uint8Array> = new Map();
@@ -30,8 +37,10 @@ export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncIterable
   let gnuLink: string | undefined;
   for (;;) {
     const block = await reader.take(blockBytes);
+    if (!block && requiresEndMarker && !isAtEndMarker) throw new RangeError("tar: unexpected end");
     if (!block) break;
     const header = parseHeader(block);
+    isAtEndMarker = header === undefined;
     if (!header) continue;
     if (isExtension(header.type)) {
       if (header.size > extensionBytesMax) throw new RangeError("tar: extension record too large");

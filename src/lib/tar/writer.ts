@@ -7,7 +7,7 @@ import { blockBytes, paddedSize } from "./header.ts";
 export type NewTarEntry = { readonly name: string; readonly mode: number } & Origin &
   (
     | { readonly type: "directory" }
-    | { readonly type: "symlink"; readonly target: string }
+    | { readonly type: "symlink" | "hardlink"; readonly target: string }
     | { readonly type: "file"; readonly size: number; readonly read: () => AsyncIterable<Uint8Array> | Uint8Array[] }
   );
 
@@ -26,8 +26,10 @@ export const fileEntry = (name: string, mode: number, content: Uint8Array): NewT
   read: () => [content],
 });
 
-export async function* writeTar(entries: Iterable<NewTarEntry>): AsyncIterable<Uint8Array> {
-  for (const entry of entries) {
+export async function* writeTar(
+  entries: Iterable<NewTarEntry> | AsyncIterable<NewTarEntry>,
+): AsyncIterable<Uint8Array> {
+  for await (const entry of entries) {
     yield* headersOf(entry);
     if (entry.type !== "file") continue;
     yield* entry.read();
@@ -36,7 +38,7 @@ export async function* writeTar(entries: Iterable<NewTarEntry>): AsyncIterable<U
   yield new Uint8Array(2 * blockBytes);
 }
 
-const typeFlags = { file: "0", symlink: "2", directory: "5" } as const;
+const typeFlags = { file: "0", hardlink: "1", symlink: "2", directory: "5" } as const;
 
 /** The size field has eleven octal digits. */
 const sizeMax = 8 ** 11 - 1;
@@ -47,7 +49,7 @@ const encode = (text: string) => new TextEncoder().encode(text);
 function* headersOf(entry: NewTarEntry): Iterable<Uint8Array> {
   const { name, mode, uid = 0, gid = 0, mtime = 0 } = entry;
   const size = entry.type === "file" ? entry.size : 0;
-  const target = entry.type === "symlink" ? entry.target : "";
+  const target = "target" in entry ? entry.target : "";
   const records = encode(
     (encode(name).length > 100 ? paxRecord("path", name) : "") +
       (encode(target).length > 100 ? paxRecord("linkpath", target) : "") +

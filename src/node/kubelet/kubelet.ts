@@ -203,6 +203,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       pods: pods.list,
       runtimePod,
       localVolumes: volumes.localVolumes,
+      volumeArchives: volumes.volumeArchives,
       acceptPath: (path) => volumes.paths.acceptByUser(path),
       moreRoutes: (needs) => extensions.flatMap((each) => each.routes?.(forExtensions, needs) ?? []),
       imageBlob: (digest) => options.sharedImages?.blob(digest),

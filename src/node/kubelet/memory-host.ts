@@ -137,6 +137,9 @@ export function createInMemoryKubeletHost(
       async receiveLocal({ to, isLast }) {
         if (isLast) directories.add(to);
       },
+      startArchiver() {
+        throw new Error("the volumes of a simulated node have no files");
+      },
       sendLocal: () => new Blob([]).stream(),
       removeLocal: (path) => host.removeTree(path),
       async removeLeftovers(paths) {

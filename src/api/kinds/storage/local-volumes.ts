@@ -7,12 +7,14 @@
  */
 import { isConditionTrue } from "../../meta/conditions.ts";
 import type {
+  ObjectReference,
   PersistentVolume,
   PersistentVolumeClaim,
   PersistentVolumeSpec,
   Pod,
   VolumeNodeAffinity,
 } from "../../types/core.v1.ts";
+import { isMountOnlyPod } from "../core/v1/pod/container-options.ts";
 
 /** Name of the driver and provisioner for volumes on node disks. */
 export const localVolumeDriver = "local.kubun.dev";
@@ -31,6 +33,8 @@ export const localVolumeAnnotations = {
   freezeTimeout: "local.kubun.dev/freeze-timeout",
   /** On a claim: how long its node may be lost, such as `5m`, before its newest backup is restored on another node. */
   failoverAfter: "local.kubun.dev/failover-after",
+  /** On a claim that `agent volume import` has created: `true`. The first application that needs the claim adopts it. */
+  imported: "local.kubun.dev/imported",
 } as const;
 
 /** The first path segment of the kubelet's routes. */
@@ -159,6 +163,13 @@ export function usesVolume({ metadata, spec, status }: Pod, volume: PersistentVo
     (each) => (each.ephemeral ? `${metadata.name}-${each.name}` : each.persistentVolumeClaim?.claimName) === name,
   );
 }
+
+/** Returns the pods that use a claim, or will when they start. */
+export const claimUsersOf = (
+  pods: readonly Pod[],
+  claimRef: Pick<ObjectReference, "namespace" | "name">,
+): readonly Pod[] =>
+  pods.filter((pod) => usesVolume(pod, { metadata: {}, spec: { claimRef } }) && !isMountOnlyPod(pod));
 
 /** Volumes and pods that must be on the same node. */
 export interface VolumeGroup {

@@ -4,23 +4,16 @@ import { Writable } from "node:stream";
 import type Docker from "dockerode";
 import { UsageError } from "#cli/index.ts";
 import { untilAborted } from "#lib/base/index.ts";
-import { runProgram } from "#lib/base/io.ts";
 import {
+  agentRootfsTar,
   awaitProgress,
-  connectDocker,
+  dockerErrorMessage,
   ignoreStatusCodes,
   importImage,
-  dockerErrorMessage,
   openStream,
-  agentRootfsTar,
 } from "#node/runtime/docker/io.ts";
-import {
-  clusterLabel,
-  nodeContainerOptions,
-  prefixedClusterName,
-  type LocalCluster,
-  dockerSocketPath,
-} from "./plan.ts";
+import { connectToUserDocker } from "#cli/commands/index.ts";
+import { clusterLabel, type LocalCluster, nodeContainerOptions, prefixedClusterName } from "./plan.ts";
 
 export class DockerHost {
   readonly #api: Docker;
@@ -31,12 +24,7 @@ export class DockerHost {
 
   /** Throws UsageError if no daemon responds. */
   static async connect(): Promise<DockerHost> {
-    const api = await connectDocker(process.env.DOCKER_HOST ? undefined : await socketOfContext());
-    await api.ping().catch((error: unknown) => {
-      const remedy = "start it, join the docker group, or set DOCKER_HOST to its socket";
-      throw new UsageError(`Docker does not answer: ${dockerErrorMessage(error)}; ${remedy}`);
-    });
-    return new DockerHost(api);
+    return new DockerHost(await connectToUserDocker());
   }
 
   /** Lists the nodes of one cluster, or of all clusters if `name` is omitted. */
@@ -171,15 +159,3 @@ export class DockerHost {
 const filtersOf = (name: string | undefined) => ({
   label: [name === undefined ? clusterLabel : `${clusterLabel}=${name}`],
 });
-
-/** Docker Desktop, Colima and others each use their own socket, which the Docker context identifies. */
-async function socketOfContext(): Promise<string | undefined> {
-  if (!Bun.which("docker")) return undefined;
-  const command = ["docker", "context", "inspect", "--format", "{{.Endpoints.docker.Host}}"];
-  const result = await runProgram(command, { timeoutMs: 10_000 }).catch(() => undefined);
-  if (result === undefined) return undefined;
-  const host = result.stdout.trim();
-  const socket = dockerSocketPath(host);
-  if (socket !== undefined) return socket;
-  throw new UsageError(`the Docker context points to ${host}; choose a local one with "docker context use"`);
-}

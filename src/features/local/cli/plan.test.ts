@@ -1,12 +1,6 @@
+import { dockerSocketPath } from "#cli/system/docker.ts";
 import { expect, test } from "bun:test";
-import {
-  localNodeAddress,
-  nodeContainerOptions,
-  parseKubeconfig,
-  dockerSocketPath,
-  withCluster,
-  withoutCluster,
-} from "./plan.ts";
+import { localNodeAddress, nodeContainerOptions, parseKubeconfig, withCluster, withoutCluster } from "./plan.ts";
 
 const parse = (text: string) => parseKubeconfig("config", text);
 const own = parse(

@@ -140,8 +140,3 @@ const withoutEntries = (config: Kubeconfig, entry: string): Kubeconfig => ({
     sections.map((section) => [section, (config[section] ?? []).filter((each) => each["name"] !== entry)]),
   ),
 });
-
-/** Returns the socket path of a `docker context inspect` host, or undefined for a remote daemon. */
-export function dockerSocketPath(host: string): string | undefined {
-  return /^(?:unix|npipe):\/\/(.+)$/.exec(host)?.[1];
-}

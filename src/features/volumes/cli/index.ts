@@ -5,6 +5,11 @@ export const volumeListCommands: readonly CommandEntry[] = [
   { name: "list", load: async () => (await import("./list.ts")).volumeListCommand },
 ];
 
+export const volumeTransferCommands: readonly CommandEntry[] = [
+  { name: "import", load: async () => (await import("./transfer/import.ts")).volumeImportCommand },
+  { name: "export", load: async () => (await import("./transfer/export.ts")).volumeExportCommand },
+];
+
 /** Commands that restore or accept files, and that delete the files that a restore set aside. */
 export const volumeRecoveryCommands: readonly CommandEntry[] = [
   { name: "restore", load: async () => (await import("./restore.ts")).volumeRestoreCommand },

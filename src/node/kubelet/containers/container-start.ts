@@ -3,7 +3,7 @@
  *
  * @see k8s.io/kubernetes/pkg/kubelet/kuberuntime
  */
-import { containerOptionsOf, imageInspectedReason } from "#api/index.ts";
+import { containerOptionsOf, imageInspectedReason, volumesMountedReason } from "#api/index.ts";
 import type { Container, EphemeralContainer, Pod, Service } from "#api/types/core.v1.ts";
 import { errorMessage, untilAborted, type World } from "#lib/base/index.ts";
 import {
@@ -88,6 +88,10 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
 
   async function start(request: StartRequest): Promise<StartFailure | undefined> {
     const { pod, container, signal } = request;
+    if (containerOptionsOf(pod, container.name)?.mountOnly) {
+      const message = "The pod holds a volume for an import or export";
+      return { step: "create", reason: volumesMountedReason, message, retryAtMs: world.clock.now() + retryMs };
+    }
     await references.synced(pod.metadata.uid!);
     const tag = await images.tagOf(container.image!);
     const image = await ensureImages({ ...request, container: { ...container, image: tag } });

@@ -1,8 +1,9 @@
 /** Exec and attach sessions: parses the request's options, and connects the client to the process. */
 import { signalCommand } from "#api/index.ts";
-import type { World } from "#lib/base/index.ts";
+import { errorMessage, type World } from "#lib/base/index.ts";
 import { createWebSocket } from "#lib/websocket/index.ts";
 import { type Runtime, RuntimeError } from "#node/runtime/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import { RequestError } from "./request-error.ts";
 import {
   exitStatus,
@@ -14,6 +15,7 @@ import {
 import type { StreamSessionOptions, StreamTransport } from "./session.ts";
 import { acceptSpdyClient, spdyCommandProtocols } from "./spdy-client.ts";
 import { channelProtocols, createWebSocketClient } from "./websocket-client.ts";
+import type { VolumeArchives } from "../storage/volume-archives.ts";
 
 export interface RemoteCommand {
   /** Undefined for attach. */
@@ -63,22 +65,59 @@ export function remoteCommandSession({
   readonly stdinOnce: boolean;
 }): StreamSessionOptions {
   const { stdin, tty } = streams;
+  return sessionOf({ world, transport, streams }, async (client) => {
+    if (command?.[0] === signalCommand) return sendSignal(client, runtime, { containerId, signal: command[1] ?? "" });
+    const started = command
+      ? runtime.exec(containerId, { command, tty, stdin, ...(user !== undefined && { user }) })
+      : runtime.attach(containerId, { stdin, tty });
+    const process = await started.catch((error: unknown) => reportFailure(client, error));
+    const mode = { reportsExit: command !== undefined, keepsInput: command === undefined && !stdinOnce };
+    if (process) await serveRemoteCommand(world, client, { process, streams, ...mode });
+  });
+}
+
+interface SessionRequest extends Pick<RemoteCommand, "streams"> {
+  readonly world: World;
+  readonly transport: StreamTransport;
+}
+
+function sessionOf(
+  { world, transport, streams }: SessionRequest,
+  serve: (client: RemoteCommandClient) => Promise<void>,
+): StreamSessionOptions {
   return {
     protocols: { websocket: channelProtocols, spdy: spdyCommandProtocols },
-    async serve(stream, protocol) {
-      const client =
+    serve: async (stream, protocol) =>
+      serve(
         transport === "spdy"
           ? await acceptSpdyClient(world, stream, streams)
-          : createWebSocketClient(createWebSocket(stream), { protocol, streams });
-      if (command?.[0] === signalCommand) return sendSignal(client, runtime, { containerId, signal: command[1] ?? "" });
-      const started = command
-        ? runtime.exec(containerId, { command, tty, stdin, ...(user !== undefined && { user }) })
-        : runtime.attach(containerId, { stdin, tty });
-      const process = await started.catch((error: unknown) => reportFailure(client, error));
-      const mode = { reportsExit: command !== undefined, keepsInput: command === undefined && !stdinOnce };
-      if (process) await serveRemoteCommand(world, client, { process, streams, ...mode });
-    },
+          : createWebSocketClient(createWebSocket(stream), { protocol, streams }),
+      ),
   };
+}
+
+/** Serves `volumeCommand`, which reports failures as a program would: on stderr, with exit code 1. */
+export function volumeCommandSession(
+  request: SessionRequest & RemoteCommand,
+  archives: VolumeArchives,
+  pod: Pod,
+): StreamSessionOptions {
+  const { world, streams, command } = request;
+  const action = (["is-empty", "export", "import", "replace"] as const).find((each) => each === command?.[1]);
+  if (action === undefined) throw new RequestError(400, "the action must be is-empty, export, import or replace");
+  return sessionOf(request, async (client) => {
+    const exit = async (stream: "stdout" | "stderr", line: string) => {
+      ignoreInput(client);
+      if (streams[stream]) await client.write(stream, new TextEncoder().encode(`${line}\n`));
+      await client.finish(exitStatus(stream === "stdout" ? 0 : 1));
+    };
+    const [started] = await Promise.allSettled([
+      action === "is-empty" ? archives.isEmpty(pod) : archives.start(pod, action),
+    ]);
+    if (started.status === "rejected") return exit("stderr", errorMessage(started.reason));
+    if (typeof started.value === "boolean") return exit("stdout", String(started.value));
+    return serveRemoteCommand(world, client, { process: started.value, streams, reportsExit: true, keepsInput: false });
+  });
 }
 
 async function sendSignal(

@@ -8,6 +8,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import type { OpenExchange } from "#lib/http/index.ts";
 import { prometheusContentType } from "#lib/metrics/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
+import { volumeCommand } from "#api/index.ts";
 import type { RequireAccess } from "../extension.ts";
 import type { KubeletHost } from "../host.ts";
 import type { RuntimePod } from "../pod/runtime-cache.ts";
@@ -27,7 +28,7 @@ import { localVolumeRoutes, type PeerRouteEnv } from "./local-volume-routes.ts";
 import { logQueryOf, logStream } from "./logs.ts";
 import { nodeLog, redirect } from "./node-logs.ts";
 import { portForwardSession } from "./port-forward.ts";
-import { remoteCommandOf, remoteCommandSession } from "./remote-command-session.ts";
+import { remoteCommandOf, remoteCommandSession, volumeCommandSession } from "./remote-command-session.ts";
 import { RequestError } from "./request-error.ts";
 import { runCommand } from "./run-command.ts";
 import {
@@ -37,6 +38,7 @@ import {
   type StreamTransport,
   streamTransportOf,
 } from "./session.ts";
+import type { VolumeArchives } from "../storage/volume-archives.ts";
 
 export interface KubeletApi {
   /** Entries have the form `GET /healthz/:name`. `ALL` matches every method. */
@@ -54,6 +56,7 @@ export interface KubeletApiOptions extends DelegatedAuthOptions {
   readonly pods: () => Iterable<Pod>;
   readonly runtimePod: (podUid: string) => Promise<RuntimePod>;
   readonly localVolumes: LocalVolumes;
+  readonly volumeArchives: VolumeArchives;
   /** Implements `agent volume accept`, and returns the lines to print. */
   readonly acceptPath: (path: string) => Promise<readonly string[]>;
   /** Returns the routes of extensions. */
@@ -167,14 +170,21 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
     return new Response(body, { headers: { "Content-Type": "text/plain" } });
   });
 
+  const podOf = (c: Context<Env>) => {
+    const { namespace = "", pod = "", uid = c.req.query("uid") } = c.req.param();
+    return findPod(options.pods(), { namespace, pod, uid });
+  };
   const runningContainer = async (c: Context<Env>) => {
-    const { namespace = "", pod: name = "", uid = c.req.query("uid"), container = "" } = c.req.param();
-    const pod = findPod(options.pods(), { namespace, pod: name, uid });
+    const pod = podOf(c);
     const { containers } = await options.runtimePod(pod.metadata.uid!);
-    return findRunningContainer(pod, containers, container);
+    return findRunningContainer(pod, containers, c.req.param("container") ?? "");
   };
   const remoteCommand = (isExec: boolean) => (c: Context<Env>) =>
     upgraded(c, async (transport) => {
+      if (isExec && c.req.query("command") === volumeCommand) {
+        const command = remoteCommandOf(new URL(c.req.url).searchParams, isExec);
+        return volumeCommandSession({ world, transport, ...command }, options.volumeArchives, podOf(c));
+      }
       const container = await runningContainer(c);
       const command = remoteCommandOf(new URL(c.req.url).searchParams, isExec);
       return remoteCommandSession({ world, runtime, transport, ...container, ...command });
@@ -190,8 +200,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
 
   const portForward = (c: Context<Env>) =>
     upgraded(c, async (transport) => {
-      const { namespace = "", pod: name = "", uid = c.req.query("uid") } = c.req.param();
-      const pod = findPod(options.pods(), { namespace, pod: name, uid });
+      const pod = podOf(c);
       const { sandboxes } = await options.runtimePod(pod.metadata.uid!);
       const sandbox = sandboxes.find(({ state }) => state === "ready");
       if (!sandbox) throw new RequestError(400, "unable to forward port because pod is not running");

@@ -13,6 +13,7 @@ import { MountMonitor } from "./mount-monitor.ts";
 import { createNfsVolumes } from "./nfs.ts";
 import type { PodMountsOptions } from "./pod-mounts.ts";
 import { PodStorage, type PodStorageOptions } from "./pod-storage.ts";
+import { VolumeArchives } from "./volume-archives.ts";
 
 export type StorageOptions = Omit<PodStorageOptions, "plugins" | "monitor"> &
   Omit<CsiVolumesOptions, "drivers" | "monitor"> &
@@ -40,5 +41,6 @@ export function createStorage(options: StorageOptions) {
   // Local volumes are represented as CSI volumes, so their plugin must come first.
   const plugins = [local, csi, createNfsVolumes(options, monitor), createHostPathPlugin(options, paths)];
   const pods = new PodStorage({ ...options, plugins, monitor });
-  return { drivers, csi, local, inventory, freezes, monitor, paths, pods };
+  const archives = new VolumeArchives({ ...options, storage: pods, local, inventory });
+  return { archives, drivers, csi, local, inventory, freezes, monitor, paths, pods };
 }

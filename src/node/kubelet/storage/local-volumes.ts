@@ -5,14 +5,15 @@
 import {
   isLocalVolume,
   isLocalVolumeUsed,
-  localVolumeAnnotations,
-  type VolumeCopyRequest,
+  isMountOnlyPod,
   localDirectoryOf,
   type LocalStorageKind,
+  localVolumeAnnotations,
   localVolumeNodeOf,
-  type VolumeTransferRequest,
   mountRestrictionsOf,
   storageBytes,
+  type VolumeCopyRequest,
+  type VolumeTransferRequest,
 } from "#api/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import { parseDuration, Semaphore, type World } from "#lib/base/index.ts";
@@ -32,7 +33,7 @@ import {
   siblingPath,
 } from "./local-directories.ts";
 import type { VolumeConsumer } from "./pod-storage.ts";
-import type { LocalCopyPaths, LocalVolumeRestore, ResolvePeer } from "./storage-host.ts";
+import type { LocalCopyPaths, LocalVolumeRestore, ResolvePeer, VolumeArchiveRequest } from "./storage-host.ts";
 import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
 
 export interface LocalVolumesOptions {
@@ -74,6 +75,8 @@ export class LocalVolumes implements VolumePlugin {
   readonly #countingTurn = new Semaphore(1);
   /** The one node that may fetch each volume, by directory name. */
   readonly #readers = new Map<string, { readonly nodeName: string; readonly untilMs: number }>();
+  /** The paths of the volumes that are being imported or exported. */
+  readonly #locks = new Map<string, VolumeArchiveRequest["direction"]>();
   #recovered: Promise<void> = Promise.resolve();
 
   constructor(options: LocalVolumesOptions) {
@@ -164,12 +167,26 @@ export class LocalVolumes implements VolumePlugin {
     await inventory.publish();
   }
 
+  /** Keeps pods from starting on a volume, and during an import also keeps copies from reading it. */
+  lock({ path, direction }: VolumeArchiveRequest): Disposable {
+    this.#throwIfLocked(path);
+    if (direction === "import" && this.#copies.isRead(path))
+      throw new Error("a backup, snapshot or clone of the volume is being made; try again later");
+    this.#locks.set(path, direction);
+    return { [Symbol.dispose]: () => void this.#locks.delete(path) };
+  }
+
+  #throwIfLocked(path: string): void {
+    if (this.#locks.has(path)) throw new Error(`an ${this.#locks.get(path)} of the volume is in progress`);
+  }
+
   /**
    * Lets another node fetch the volume for the next minute. The result reports whether a local pod still uses the
    * volume.
    */
   allowReader(name: string, nodeName: string): { readonly isInUse: boolean } {
-    const isInUse = this.#options.usersOf(this.pathOf("localVolumes", name)).length > 0;
+    const path = this.pathOf("localVolumes", name);
+    const isInUse = this.#options.usersOf(path).length > 0 || this.#locks.has(path);
     const nowMs = this.#options.world.clock.monotonicMs();
     for (const [directory, { untilMs }] of this.#readers) if (untilMs < nowMs) this.#readers.delete(directory);
     this.#readers.set(name, { nodeName, untilMs: nowMs + readerMs });
@@ -202,6 +219,7 @@ export class LocalVolumes implements VolumePlugin {
     if (user !== undefined)
       throw new Error(`the pod ${user.pod.metadata.namespace}/${user.pod.metadata.name} still uses ${name}`);
     if (this.#copies.isRead(path)) throw new Error(`a snapshot or clone of ${name} is still being made`);
+    this.#throwIfLocked(path);
     await this.#copies.cancel(path);
     await host.storage.removeLocal(path);
     await inventory.publish();
@@ -237,7 +255,7 @@ export class LocalVolumes implements VolumePlugin {
     const mounting = resolved.flatMap(({ from }) => usersOf(from));
     const others = writers.filter(({ metadata }) => !mounting.some(({ pod }) => pod.metadata.uid === metadata.uid));
     const users = [
-      ...mounting.filter(({ readOnly }) => !readOnly),
+      ...mounting.filter(({ pod, readOnly }) => !readOnly && !isMountOnlyPod(pod)),
       ...others.map((pod): VolumeConsumer => ({ pod, claim: undefined, readOnly: false })),
     ];
     const podUids = [...new Set(users.map(({ pod }) => pod.metadata.uid!))];
@@ -267,6 +285,7 @@ export class LocalVolumes implements VolumePlugin {
     const { paths } = this.#options;
     const resolved: T[] = [];
     for (const directory of directories) {
+      if (this.#locks.get(directory.from) === "import") this.#throwIfLocked(directory.from);
       await paths.check(directory.from);
       const { path: from, isResolved } = await paths.resolve(directory.from);
       await paths.distrust(from);
@@ -286,6 +305,7 @@ export class LocalVolumes implements VolumePlugin {
     const owner = localVolumeNodeOf(volume);
     if (owner !== "" && owner !== nodeName) throw new Error(`volume ${name} is on node ${owner}`);
     const path = this.pathOf("localVolumes", localDirectoryOf(volume));
+    if (!isMountOnlyPod(pod)) this.#throwIfLocked(path);
     await this.#options.paths.admit(pod, path);
     let sizeBytes = 0;
     const prepare = async (latest: PersistentVolume) => {

@@ -3,6 +3,7 @@
  * them in child processes.
  */
 import type { HostPathTarget, VolumeTransferRequest, PathInspection } from "#api/index.ts";
+import type { ProcessSession } from "#node/runtime/index.ts";
 import type { FileSystemUsage } from "../stats/machine-usage.ts";
 
 export interface StorageHost {
@@ -87,6 +88,11 @@ export interface StorageHost {
   receiveLocal(receipt: VolumeReceiveRequest, signal: AbortSignal): Promise<void>;
   /** Returns the response to a request from another node's `receiveLocal`. */
   sendLocal(path: string, request: Uint8Array, signal: AbortSignal): ReadableStream<Uint8Array>;
+  /**
+   * Starts a process that writes a volume to stdout as an archive, or atomically replaces it with the archive on stdin.
+   * It explains a failure on stderr. No pod may use the volume.
+   */
+  startArchiver(request: VolumeArchiveRequest): ProcessSession;
   /**
    * Stages a volume that another process will populate. Returns a directory that contains the empty volume under the
    * name `inner`, or undefined if the volume exists. Rejects if the disk has too little free space for `sizeBytes`.
@@ -245,6 +251,12 @@ export interface IdleVolumeMounts {
   readonly directories: readonly Pick<LocalCopyPaths, "from" | "isResolved" | "to">[];
   /** Wall-clock time before which each volume must have last changed. */
   readonly changedBeforeMs: number;
+}
+
+export interface VolumeArchiveRequest {
+  readonly direction: "import" | "export";
+  readonly path: string;
+  readonly capacityBytes: number;
 }
 
 export interface LocalVolumeRestore {

@@ -24,6 +24,7 @@ import { CertificateSources } from "./certificate-sources.ts";
 import { createConfigMapSecretCache, type ConfigMapSecretCache } from "./configmaps-and-secrets.ts";
 import { createVolumeManager, type VolumeManager } from "./volume-manager.ts";
 import { VolumeViews } from "./volume-views.ts";
+import type { VolumeArchives } from "../storage/volume-archives.ts";
 
 export interface VolumeSubsystem extends Disposable {
   readonly volumes: VolumeManager;
@@ -32,6 +33,7 @@ export interface VolumeSubsystem extends Disposable {
   /** The ConfigMaps and Secrets that pods refer to. */
   readonly references: ConfigMapSecretCache;
   readonly localVolumes: LocalVolumes;
+  readonly volumeArchives: VolumeArchives;
   readonly paths: VolumePathGuard;
   /** Returns the path of one of the pod's claims or NFS shares, or undefined if it is not set up. */
   readonly mountPathOf: (pod: Pod, volumeName: string) => string | undefined;
@@ -163,6 +165,7 @@ export function createVolumeSubsystem(
     devicePlugins,
     references,
     localVolumes: storage.local,
+    volumeArchives: storage.archives,
     paths: storage.paths,
     mountPathOf: (pod, volumeName) => storage.pods.get(pod, volumeName)?.path,
     hasBrokenMount: (podUid) => storage.monitor.hasBrokenMount(podUid),

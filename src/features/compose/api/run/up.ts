@@ -46,6 +46,7 @@ import { type ComposeOperation, dependsOn, inDependencyOrder, isServiceDown, wor
 import { serviceTemplateOf } from "../convert/pod-template.ts";
 import { defaultClaimSize } from "../convert/mounts.ts";
 import { dataChangesOf } from "../convert/data-changes.ts";
+import { adoptImportedClaims } from "./imported-claims.ts";
 
 export interface UpOptions extends Pick<ComposeOperation, "timeoutSeconds"> {
   /** The services to start. Dependencies that are not listed are not waited for. */
@@ -163,11 +164,11 @@ async function planUp(
   const isApplied = (object: KubeObject) =>
     isClaim(object) || outlastsPods(object) || updated.includes(composeServiceOf(object)!);
   const orphans = options.orphans === "remove" ? orphansOf(conversion, present) : [];
-  const changeSet: ChangeSet = {
+  const changeSet = await adoptImportedClaims(handle, {
     present,
     applied: objectsInApplyOrder(conversion, names).filter((each) => isApplied(each) && !isKeptClaim(each, present)),
     stale: staleObjects(conversion, present, [...updated, ...orphans]),
-  };
+  });
   const problems = await findMissingExternals(handle, conversion, names);
   const manifests = projectManifestsOf(await previewChanges(handle, changeSet, problems));
   const changes = diffManifests(projectManifestsOf(present), manifests);

@@ -11,6 +11,7 @@ import {
   pinnedByAnnotation,
   preventsRestart,
   usesVolume,
+  volumesMountedReason,
 } from "#api/index.ts";
 import { shutdownReason } from "#api/kubun/index.ts";
 import {
@@ -149,7 +150,10 @@ function causeOf(pod: Pod, context: RuleContext): Cause | undefined {
       next: `plan pod/${metadata.name}`,
     };
   }
-  if (status?.containerStatuses?.[0]?.state?.waiting?.reason === imageInspectedReason) return undefined;
+  if (
+    [imageInspectedReason, volumesMountedReason].includes(status?.containerStatuses?.[0]?.state?.waiting?.reason ?? "")
+  )
+    return undefined;
   if (isKeptDown(pod))
     return status!.containerStatuses!.some(({ state }) => state?.terminated?.exitCode) ? failureOf(pod) : undefined;
   for (const container of [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]) {

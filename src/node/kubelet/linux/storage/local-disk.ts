@@ -5,6 +5,7 @@
  */
 import {
   chmodSync,
+  chownSync,
   closeSync,
   constants,
   existsSync,
@@ -23,8 +24,14 @@ import { dirname } from "node:path/posix";
 import * as btrfs from "./btrfs.ts";
 import * as projects from "./project-quotas.ts";
 import { type DiskReserve, joinHostPort, streamFromChunks } from "#lib/base/index.ts";
-import { findDiskShortage, makeDirectorySync, removeDurablySync, renameDurablySync } from "#lib/base/io.ts";
-import { mountPointsBelowSync, throwIfMounted, removeTreeSync, syncFileSystem } from "#lib/linux/io.ts";
+import {
+  findDiskShortage,
+  makeDirectorySync,
+  removeDurablySync,
+  renameDurablySync,
+  syncDirectorySync,
+} from "#lib/base/io.ts";
+import { exchangePaths, mountPointsBelowSync, removeTreeSync, syncFileSystem, throwIfMounted } from "#lib/linux/io.ts";
 import { savedFileName } from "../../storage/host-path-layout.ts";
 import { siblingPath } from "../../storage/local-directories.ts";
 import type {
@@ -172,6 +179,29 @@ export function commitVolumeRestore({ path, inner, capacityBytes }: LocalVolumeR
   renameDurablySync(filled, path);
   discardPartial(path);
   limit(path, capacityBytes);
+}
+
+/**
+ * Replaces a volume with a directory that `write` fills. The volume's path has either all of the old files or all of
+ * the new ones, even after a power failure. The caller removes the `partial` sibling, which has the other files.
+ */
+export async function replaceLocalVolume(
+  path: string,
+  capacityBytes: number,
+  write: (directory: string) => Promise<void>,
+): Promise<void> {
+  const partial = siblingPath(path, "partial");
+  const { uid, gid, mode } = lstatSync(path);
+  throwIfMounted(mountPointsBelowSync(path));
+  discardPartial(path);
+  makeEmpty(partial, capacityBytes);
+  chownSync(partial, uid, gid);
+  chmodSync(partial, mode & 0o7777);
+  await write(partial);
+  limit(partial, capacityBytes);
+  withDirectoryFd(partial, syncFileSystem);
+  exchangePaths(partial, path);
+  syncDirectorySync(dirname(path));
 }
 
 /** Minimum interval between disk checks, because a copy calls its guard for every file. */

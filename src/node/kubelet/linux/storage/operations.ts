@@ -69,13 +69,14 @@ export function callStorageOperation(
   return name === "copyLocal" ? operation(...parameters, onFreeze) : operation(...parameters);
 }
 
-export async function runStorageOperation([name = "", path = ""]: readonly string[]): Promise<void> {
+export async function runStorageOperation([name = "", argument = ""]: readonly string[]): Promise<void> {
   // Exit when the kubelet exits. The next kubelet repeats the operation, and must not race with this process.
   processControl(PR.SET_PDEATHSIG, signals.SIGKILL);
-  // These operations decode another node's messages, which can expand in memory. If this process kept the agent's OOM
+  // These operations decode untrusted input, which can expand in memory. If this process kept the agent's OOM
   // score, the kernel would kill pods instead of this process.
-  if (name === "receiveLocal" || name === "sendLocal") setOomScoreAdj(1000);
-  if (name === "sendLocal") return sendLocal(path);
+  if (["receiveLocal", "sendLocal", "archive"].includes(name)) setOomScoreAdj(1000);
+  if (name === "sendLocal") return sendLocal(argument);
+  if (name === "archive") return (await import("./archiver.ts")).runArchiver(argument);
   const report = (line: StorageOperationReport): void => void writeSync(1, `${JSON.stringify(line)}\n`);
   try {
     const parameters = (await Bun.stdin.json()) as unknown[];

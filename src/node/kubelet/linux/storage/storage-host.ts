@@ -134,6 +134,24 @@ export function createStorageHost(
       const command = [...agentCommand, "storage-operation", "sendLocal", path];
       return Bun.spawn(command, { stdin: request, stderr: "ignore", env: {}, signal, killSignal: "SIGKILL" }).stdout;
     },
+    startArchiver(request) {
+      if (agentCommand === undefined) throw new Error("this node cannot import or export volumes");
+      const command = [...agentCommand, "storage-operation", "archive", JSON.stringify([request, diskReserves()])];
+      const child = Bun.spawn(command, { stdin: "pipe", stdout: "pipe", stderr: "pipe", env: {} });
+      return {
+        stdout: child.stdout,
+        stderr: child.stderr,
+        exited: child.exited,
+        async writeStdin(bytes) {
+          await child.stdin.write(bytes);
+          await child.stdin.flush();
+        },
+        // If the pipe is broken, the exit code reports the failure.
+        closeStdin: () => void Promise.try(() => child.stdin.end()).catch(() => undefined),
+        resize: () => undefined,
+        close: () => child.kill("SIGKILL"),
+      };
+    },
     beginFill: (fill) => run("beginFill", [fill, diskReserves()]),
     endFill: (fill) => run("endFill", [fill]),
     inspectHostPaths: (query, signal) => run("inspectHostPaths", [query], { signal }),

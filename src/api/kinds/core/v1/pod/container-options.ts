@@ -4,6 +4,7 @@
  */
 import { shutdownReason } from "#api/kubun/node-shutdown.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 
 export const containerOptionsPrefix = "container.kubun.dev/";
 
@@ -33,7 +34,14 @@ export interface ContainerOptions {
    * is JSON: `{"volumes": ["/data"], "hasHealthcheck": false}`.
    */
   readonly inspectImage?: boolean;
+  /**
+   * Sets up the pod's volumes for `volumeCommand`, but neither pulls the image nor creates the container. It waits with
+   * the reason `volumesMountedReason` instead.
+   */
+  readonly mountOnly?: boolean;
 }
+
+export const volumesMountedReason = "VolumesMounted";
 
 export const imageInspectedReason = "ImageInspected";
 
@@ -100,6 +108,7 @@ const tests: Readonly<Record<keyof ContainerOptions, Test>> = {
   restart: oneOf("no", "on-failure"),
   maxRestarts: isCount,
   inspectImage: oneOf(true, false),
+  mountOnly: oneOf(true, false),
   healthcheck: fieldsOf({
     fromImage: oneOf(true, false),
     startPeriodSeconds: isCount,
@@ -142,4 +151,14 @@ export function preventsRestart(
   if (options?.restart === undefined || ["Unknown", "Fenced", shutdownReason].includes(ended.reason ?? ""))
     return false;
   return options.restart === "no" || ended.exitCode === 0 || ended.restarts >= (options.maxRestarts ?? Infinity);
+}
+
+/** Reports whether the pod only holds its volumes, and has never had a container that could write to them. */
+export function isMountOnlyPod(pod: Pod): boolean {
+  const { containers = [], initContainers = [], ephemeralContainers = [] } = pod.spec ?? {};
+  return (
+    containers.length + initContainers.length + ephemeralContainers.length === 1 &&
+    containerOptionsOf(pod, containers[0]!.name)?.mountOnly === true &&
+    !pod.status?.containerStatuses?.[0]?.containerID
+  );
 }

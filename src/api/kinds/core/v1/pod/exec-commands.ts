@@ -8,3 +8,14 @@ export const runAsCommand = "kubun.dev/run-as";
 
 /** `kubun.dev/signal SIGNAL` sends a signal, such as `SIGHUP`, to the container's main process. */
 export const signalCommand = "kubun.dev/signal";
+
+/**
+ * `kubun.dev/volume ACTION` works on the first volume of a pod whose container has the option `mountOnly`
+ * (decision 0217). Archives are in the tar format.
+ *
+ * - `is-empty` prints `true` or `false`.
+ * - `export` prints an archive.
+ * - `import` fills an empty volume from the archive on stdin, which may be compressed with gzip.
+ * - `replace` does the same for any volume.
+ */
+export const volumeCommand = "kubun.dev/volume";

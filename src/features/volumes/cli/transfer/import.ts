@@ -1,0 +1,142 @@
+import { createReadStream, realpathSync, statSync } from "node:fs";
+import { ignoreAlreadyExists, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
+import {
+  checkDns1123Subdomain,
+  claimUsersOf,
+  isConditionTrue,
+  localVolumeAnnotations,
+  storageBytes,
+  tryParseQuantity,
+} from "#api/index.ts";
+import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
+import { openSession, type Session } from "#cli/connection/index.ts";
+import { defineCommand, type Io, isConfirmed, type OptionsOf, UsageError } from "#cli/index.ts";
+import { oneLine } from "#cli/output/index.ts";
+import { errorMessage, formatBytes, sleep } from "#lib/base/index.ts";
+import { writeTar } from "#lib/tar/index.ts";
+import { readDirectoryEntries } from "#lib/tar/io.ts";
+import { dockerVolumeNameOf, readDockerVolume } from "./docker-volume.ts";
+import { mountVolume } from "./mounted-volume.ts";
+
+const syntax = defineCommand(
+  "import <claim> <source>",
+  "copy a directory, archive or Docker volume to a claim",
+  "Replace the files of a claim, which is created if it is missing. SOURCE is a directory, a tar archive with or " +
+    "without gzip, - for an archive on standard input, or docker:VOLUME. Owners, modes, links and times are kept. " +
+    "No pod may use the claim, and a failed import leaves its old files.",
+)
+  .option("--size <size>", "size of a new claim (default: 10Gi), or a larger size for an existing one")
+  .option("--node <node>", "node for a new volume (default: the node of the namespace's other volumes)")
+  .option("-y, --yes", "do not ask before replacing files")
+  .connected()
+  .examples(
+    "agent volume import -n shop pgdata docker:shop_pgdata",
+    "agent volume import uploads ./uploads",
+    "agent volume import uploads uploads.tar.gz --size 50Gi",
+  );
+
+type Options = OptionsOf<typeof syntax>;
+
+export const volumeImportCommand = syntax.runs(importVolume);
+
+const { persistentVolumeClaims, namespaces, pods } = resourceReferences;
+
+async function importVolume(io: Io, name: string, source: string, options: Options): Promise<number> {
+  if (checkDns1123Subdomain(name).length > 0)
+    throw new UsageError(
+      `${JSON.stringify(name)} is not a claim name; for the Compose volume db_data in the project shop, write "-n shop db-data"`,
+    );
+  if (options.size !== undefined && !tryParseQuantity(options.size))
+    throw new UsageError(`--size takes a size such as 50Gi, not ${JSON.stringify(options.size)}`);
+  const session = await openSession(io, options);
+  const { client, namespace } = session;
+  const [user] = claimUsersOf((await client.list(pods, { namespace })).items, { namespace, name });
+  if (user)
+    throw new UsageError(
+      `cannot import into ${name}: it is in use by the pod ${user.metadata.name}. Stop it first, with "agent compose stop" or "agent scale"`,
+    );
+  await using cleanup = new AsyncDisposableStack();
+  const input = await openSource(io, source, cleanup);
+
+  const { items } = await client.list(persistentVolumeClaims, { namespace });
+  const found = items.find(({ metadata }) => metadata.name === name);
+  if (found?.metadata.deletionTimestamp) throw new UsageError(`${name} is being deleted; try again when it is gone`);
+  const isBound = Boolean(found?.spec!.volumeName);
+  if (isBound && options.node !== undefined && options.node !== nodeOf(found!))
+    throw new UsageError(`${name} is already on another node; omit --node, or run "agent volume move" first`);
+  const claim = found ?? (await createClaim(session, name, options.size));
+  if (found && options.size !== undefined) await expandClaim(io, session, found, options.size);
+  // A pod can mount only volumes that are on the same node.
+  const nodeName = isBound ? undefined : (options.node ?? items.map(nodeOf).find(Boolean));
+  const volume = cleanup.use(await mountVolume(io, options, session, { claim, nodeName }));
+  try {
+    let isEmpty = false;
+    await volume.run("is-empty", {
+      output: (bytes) => {
+        isEmpty ||= new TextDecoder().decode(bytes) === "true\n";
+      },
+    });
+    const question = `The claim ${namespace}/${name} has files. They will be replaced, and cannot be recovered. Continue?`;
+    if (!isEmpty && !options.yes && !(await isConfirmed(io, question))) return 1;
+    const bytes = await volume.run(isEmpty ? "import" : "replace", { input });
+    io.out(
+      `persistentvolumeclaim/${name} imported (${formatBytes(bytes)}, namespace ${namespace}, node ${volume.nodeName})\n`,
+    );
+    return 0;
+  } catch (error) {
+    io.signal.throwIfAborted();
+    throw new UsageError(
+      `cannot import ${source} into ${name}: ${errorMessage(error)}\nAn incomplete import does not change the volume's files.`,
+      { cause: error },
+    );
+  }
+}
+
+const nodeOf = ({ metadata }: PersistentVolumeClaim) => metadata.annotations?.["volume.kubernetes.io/selected-node"];
+
+async function openSource(io: Io, source: string, cleanup: AsyncDisposableStack): Promise<AsyncIterable<Uint8Array>> {
+  if (source === "-") return io.streamStdin();
+  const dockerVolume = dockerVolumeNameOf(source);
+  if (dockerVolume !== undefined) return readDockerVolume(dockerVolume, cleanup);
+  const stats = statSync(source, { throwIfNoEntry: false });
+  if (!stats) throw new UsageError(`${source} does not exist; for a Docker volume, write docker:${source}`);
+  if (!stats.isDirectory()) return { [Symbol.asyncIterator]: () => createReadStream(source)[Symbol.asyncIterator]() };
+  const onSkip = (name: string) => io.error(`Warning: skipped the device, socket or named pipe ${oneLine(name)}\n`);
+  return writeTar(readDirectoryEntries(realpathSync(source), onSkip));
+}
+
+/** Creates the namespace too, as the project's first `up` would. */
+async function createClaim({ client, namespace }: Session, name: string, storage = "10Gi") {
+  const create = () =>
+    client.create(persistentVolumeClaims, {
+      metadata: { namespace, name, annotations: { [localVolumeAnnotations.imported]: "true" } },
+      spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage } } },
+    });
+  const claim = await undefinedIfNotFound(create());
+  if (claim) return claim;
+  await ignoreAlreadyExists(client.create(namespaces, { metadata: { name: namespace } }));
+  return create();
+}
+
+/** Waits until the PersistentVolume has the new size, which limits the import. */
+async function expandClaim(io: Io, { client, namespace }: Session, claim: PersistentVolumeClaim, storage: string) {
+  if (storageBytes({ storage }) <= storageBytes(claim.spec!.resources?.requests)) return;
+  const name = { namespace, name: claim.metadata.name! };
+  await client.patch(
+    persistentVolumeClaims,
+    name,
+    { spec: { resources: { requests: { storage } } } },
+    { type: "merge" },
+  );
+  for (const endMs = io.clock.monotonicMs() + 30_000; io.clock.monotonicMs() < endMs; await sleep(io.clock, 200)) {
+    const { status } = await client.get(persistentVolumeClaims, name);
+    if (
+      storageBytes(status?.capacity) >= storageBytes({ storage }) ||
+      isConditionTrue(status?.conditions, "FileSystemResizePending")
+    )
+      return;
+  }
+  throw new UsageError(
+    `${name.name} has not grown to ${storage}; "agent describe -n ${namespace} pvc ${name.name}" shows why`,
+  );
+}

@@ -1,0 +1,37 @@
+import { expect, test } from "bun:test";
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { streamFromChunks } from "#lib/base/index.ts";
+import { temporaryDirectory } from "#lib/base/io.ts";
+import { extractDirectory, readUntrustedEntries } from "./directory.ts";
+import { fileEntry, type NewTarEntry, writeTar } from "./writer.ts";
+
+const file = (name: string) => fileEntry(name, 0o644, Buffer.from("planted"));
+const link = (type: "symlink" | "hardlink", name: string, target: string): NewTarEntry => ({
+  type,
+  name,
+  target,
+  mode: 0o777,
+});
+const up = link("symlink", "up", "..");
+const directory: NewTarEntry = { type: "directory", name: "up", mode: 0o777 };
+
+test.each<[string, NewTarEntry[], string, number?]>([
+  ["a name with ..", [file("a/../../planted")], "refused name"],
+  ["a file below a symlink", [up, file("up/planted")], "is not a directory"],
+  ["a directory in place of a symlink", [up, directory], "is not a directory"],
+  ["a symlink in place of a directory", [directory, up, file("up/planted")], "EEXIST"],
+  ["a file in place of a symlink", [link("symlink", "a", "../planted"), file("a")], "EEXIST"],
+  ["a symlink as its root", [link("symlink", "./", "..")], "the root is not a directory"],
+  ["a hard link through a symlink", [up, link("hardlink", "a", "up/secret")], "does not lead to a file"],
+  ["no entries", [], "no entries"],
+  ["a cut between two entries", [file("a"), file("b")], "unexpected end", 1024],
+])("rejects an archive with %s", async (...[, entries, message, length]) => {
+  using parent = temporaryDirectory("tar-");
+  const root = `${parent.path}/root`;
+  mkdirSync(root);
+  writeFileSync(`${parent.path}/secret`, "");
+  const archive = Buffer.concat(await Array.fromAsync(writeTar(entries))).subarray(0, length);
+  const read = readUntrustedEntries(streamFromChunks([archive]), () => {});
+  await expect(extractDirectory(read, root, { reserve() {} })).rejects.toThrow(message);
+  expect(readdirSync(parent.path).sort()).toEqual(["root", "secret"]);
+});

@@ -1,0 +1,169 @@
+/** Converts between a directory and tar entries, with owners, modes, links and modification times. */
+import * as fs from "node:fs";
+import { dirname, join, posix, sep } from "node:path";
+import { syncDirectorySync } from "#lib/base/io.ts";
+import { readTar } from "./reader.ts";
+import { type SparseMap, withFileOffsets } from "./sparse.ts";
+import type { NewTarEntry } from "./writer.ts";
+
+/** Names and hard link targets are normalized and relative. The root is `.`. */
+type DirectoryEntry = Required<NewTarEntry> & { readonly sparse?: SparseMap | undefined };
+
+/** Called for each device, socket and named pipe. */
+type OnSkip = (name: string) => void;
+
+/** Does not follow symlinks. Reading an entry rejects if its file has changed. */
+export function readDirectoryEntries(root: string, onSkip: OnSkip): Iterable<DirectoryEntry> {
+  const namesByInode = new Map<string, string>();
+  function* visit(name: string): Iterable<DirectoryEntry> {
+    const path = join(root, requireUtf8(name));
+    const stats = fs.lstatSync(path, { bigint: true });
+    const owner = { uid: Number(stats.uid), gid: Number(stats.gid) };
+    const common = { name, ...owner, mode: Number(stats.mode) & 0o7777, mtime: Number(stats.mtimeMs / 1000n) };
+    if (stats.isSymbolicLink()) return yield { ...common, type: "symlink", target: requireUtf8(fs.readlinkSync(path)) };
+    if (stats.isFile()) {
+      const target = stats.nlink > 1 ? namesByInode.getOrInsert(`${stats.dev} ${stats.ino}`, name) : name;
+      if (target !== name) return yield { ...common, type: "hardlink", target };
+      return yield { ...common, type: "file", size: Number(stats.size), read: () => readUnchanged(path, stats) };
+    }
+    if (!stats.isDirectory()) return onSkip(name);
+    yield { ...common, type: "directory" };
+    for (const child of fs.readdirSync(path).sort()) yield* visit(posix.join(name, child));
+  }
+  return visit(".");
+}
+
+async function* readUnchanged(path: string, expected: fs.BigIntStats): AsyncIterable<Uint8Array> {
+  const fd = fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW | fs.constants.O_NONBLOCK);
+  try {
+    for (let left = Number(expected.size); left > 0;) {
+      const chunk = new Uint8Array(Math.min(left, 256 * 1024));
+      const length = fs.readSync(fd, chunk);
+      const { ino, size, mtimeNs } = fs.fstatSync(fd, { bigint: true });
+      if (length === 0 || ino !== expected.ino || size !== expected.size || mtimeNs !== expected.mtimeNs)
+        throw new Error(`${path} changed while it was being read; stop the program that writes to it`);
+      left -= length;
+      yield chunk.subarray(0, length);
+    }
+  } finally {
+    fs.closeSync(fd);
+  }
+}
+
+/** @throws RangeError if the archive is damaged, truncated or empty, or if a name leads out of it */
+export async function* readUntrustedEntries(
+  archive: AsyncIterable<Uint8Array>,
+  onSkip: OnSkip,
+): AsyncIterable<DirectoryEntry> {
+  let isEmpty = true;
+  for await (const { entry, content, sparse } of readTar(archive, { requiresEndMarker: true })) {
+    const { type, mode, uid, gid, mtime, size, linkName } = entry;
+    const common = { name: relativeNameOf(entry.name), mode, uid, gid, mtime };
+    if (common.name === "." && type !== "directory") throw new RangeError("tar: the root is not a directory");
+    isEmpty = false;
+    if (type === "directory") yield { ...common, type };
+    else if (type === "symlink") yield { ...common, type, target: requireUtf8(linkName) };
+    else if (type === "hardlink") yield { ...common, type, target: relativeNameOf(linkName) };
+    else if (type === "file") yield { ...common, type, size, sparse, read: () => content };
+    else onSkip(common.name);
+  }
+  // This is what `tar -c` writes when it cannot open its directory.
+  if (isEmpty) throw new RangeError("tar: the archive has no entries");
+}
+
+function relativeNameOf(name: string): string {
+  const parts = requireUtf8(name)
+    .split("/")
+    .filter((part) => part !== "" && part !== ".");
+  if (name.length > 4096 || parts.some((part) => part === ".." || part.includes(sep)))
+    throw new RangeError(`tar: refused name ${JSON.stringify(name.slice(0, 200))}`);
+  return parts.join("/") || ".";
+}
+
+/** Decoding has replaced the invalid bytes, so the file would be renamed. */
+function requireUtf8(name: string): string {
+  if (name.includes("\uFFFD")) throw new RangeError(`the name ${JSON.stringify(name)} is not UTF-8; rename the file`);
+  return name;
+}
+
+export interface ExtractDirectoryOptions {
+  /** Called before disk space is used. It throws to enforce a limit. */
+  readonly reserve: (bytes: number) => void;
+  /** Flushes each file. It is faster to flush the whole file system afterwards, where that is possible. */
+  readonly syncs?: boolean;
+}
+
+const entryBytes = 256;
+const diskBlockBytes = 4096;
+/** Directories are kept in memory. */
+const directoriesMax = 1_000_000;
+
+/**
+ * Extracts into `root`, which no other process may write to. Never follows a symlink and never replaces a directory,
+ * so nothing is written outside of `root`. Owners are restored only if the process runs as root.
+ */
+export async function extractDirectory(
+  entries: AsyncIterable<DirectoryEntry>,
+  root: string,
+  { reserve, syncs = false }: ExtractDirectoryOptions,
+): Promise<void> {
+  /** Parents come first. Attributes are applied last, because a new entry changes its directory's time. */
+  const directories = new Map<string, DirectoryEntry | undefined>([[join(root, "."), undefined]]);
+  const makeDirectory = (path: string): void => {
+    if (directories.has(path)) return;
+    makeDirectory(dirname(path));
+    if (directories.size >= directoriesMax) throw new RangeError(`tar: more than ${directoriesMax} directories`);
+    if (fs.lstatSync(path, { throwIfNoEntry: false }))
+      throw new RangeError(`tar: ${JSON.stringify(path.slice(root.length + 1))} is not a directory`);
+    reserve(diskBlockBytes);
+    fs.mkdirSync(path);
+    fs.chmodSync(path, 0o755);
+    directories.set(path, undefined);
+  };
+  for await (const entry of entries) {
+    const path = join(root, entry.name);
+    reserve(entryBytes);
+    makeDirectory(entry.type === "directory" ? path : dirname(path));
+    if (entry.type === "directory") directories.set(path, entry);
+    else if (entry.type === "hardlink") {
+      const target = join(root, entry.target);
+      if (!directories.has(dirname(target)) || !fs.lstatSync(target, { throwIfNoEntry: false })?.isFile())
+        throw new RangeError(`tar: the hard link ${JSON.stringify(entry.name)} does not lead to a file in the archive`);
+      if (target !== path) fs.linkSync(target, path);
+    } else {
+      if (entry.type === "file") await writeFile(path, entry, { reserve, syncs });
+      else fs.symlinkSync(entry.target, path);
+      setAttributes(path, entry);
+    }
+  }
+  for (const [path, entry] of [...directories].reverse()) {
+    if (syncs) syncDirectorySync(path);
+    if (entry) setAttributes(path, entry);
+  }
+}
+
+async function writeFile(
+  path: string,
+  { read, sparse }: DirectoryEntry & { readonly type: "file" },
+  { reserve, syncs }: ExtractDirectoryOptions,
+): Promise<void> {
+  const fd = fs.openSync(path, "wx", 0o600);
+  try {
+    for await (const [position, chunk] of withFileOffsets(read() as AsyncIterable<Uint8Array>, sparse)) {
+      // Each region of a sparse file takes at least one block.
+      reserve(Math.max(chunk.length, sparse ? diskBlockBytes : 0));
+      for (let done = 0; done < chunk.length;)
+        done += fs.writeSync(fd, chunk, done, chunk.length - done, position + done);
+    }
+    if (sparse) fs.ftruncateSync(fd, sparse.size);
+    if (syncs) fs.fsyncSync(fd);
+  } finally {
+    fs.closeSync(fd);
+  }
+}
+
+function setAttributes(path: string, { type, uid, gid, mode, mtime }: DirectoryEntry): void {
+  if (process.getuid?.() === 0) fs.lchownSync(path, uid, gid);
+  fs.lutimesSync(path, mtime, mtime);
+  if (type !== "symlink") fs.chmodSync(path, mode);
+}

@@ -1,0 +1,1 @@
+export { extractDirectory, readDirectoryEntries, readUntrustedEntries } from "./directory.ts";
