@@ -66,9 +66,8 @@ const nodeCommands: readonly CommandEntry[] = [
   { name: "leave", load: async () => (await import("#cli/commands/node/leave.ts")).leaveCommand(nodeComposition) },
   { name: "kubeconfig", load: async () => (await import("#cli/commands/node/kubeconfig.ts")).kubeconfigCommand },
   defineCommand("image", "manage the embedded runtime's images").subcommands([
-    { name: "list", load: async () => (await import("#cli/commands/node/image/list.ts")).imageListCommand },
-    { name: "pull", load: async () => (await import("#cli/commands/node/image/pull.ts")).imagePullCommand },
     ...registryImageCommands,
+    { name: "pull", load: async () => (await import("#cli/commands/node/image/pull.ts")).imagePullCommand },
     { name: "import", load: async () => (await import("#cli/commands/node/image/import.ts")).imageImportCommand },
     {
       name: "build-self",

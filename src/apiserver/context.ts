@@ -205,5 +205,7 @@ export interface MountedApi {
   attributesOf(method: string, path: string): readonly Attributes[];
   /** Wraps authentication, authorization and `serve`, to format errors the way that the API's clients expect. */
   wrap(context: RequestContext, next: Handler): Promise<Response>;
-  serve(request: Request, sendAsCaller: SendAsCaller): Promise<Response>;
+  /** `sendAsDelegate` adds this group to the caller, so admission and the audit log still see the caller's name. */
+  readonly delegateGroup: string;
+  serve(request: Request, sendAsCaller: SendAsCaller, sendAsDelegate: SendAsCaller): Promise<Response>;
 }

@@ -36,3 +36,4 @@ export { kubeletKeysStoreKey, registryPrefix, resourceName } from "./registry/ke
 export { retainTaints } from "./registry/lifecycle/retained-taints.ts";
 export { httpTransport, type Transport as OutboundTransport } from "./outbound/http-transport.ts";
 export type { ApiServerExtensions } from "./extensions.ts";
+export { imageDelegateGroup } from "./handlers/loaded-images.ts";

@@ -36,6 +36,7 @@ import { startPeriodicTasks } from "./periodic-tasks.ts";
 import { collectFlowControlMetrics, collectWatchCacheMetrics } from "./state-metrics.ts";
 import { createRequestTimeout } from "./request-timeout.ts";
 import type { ApiServer } from "./types.ts";
+import { loadedImagesApi } from "./handlers/loaded-images.ts";
 
 interface ServerState {
   /** False once the server is closing. */
@@ -155,8 +156,15 @@ function createHandlers(
     const { info, url } = context;
     const remote = aggregator.find(url.pathname);
     if (remote !== undefined) return aggregator.serve(remote, context);
-    if (context.mountedApi)
-      return context.mountedApi.serve(context.request, (request) => handle(request, context.user));
+    if (context.mountedApi) {
+      const { mountedApi, user } = context;
+      const delegate = { ...user, groups: [...user.groups, mountedApi.delegateGroup] };
+      return mountedApi.serve(
+        context.request,
+        (request) => handle(request, user),
+        (request) => handle(request, delegate),
+      );
+    }
     if (info.type === "path") return respondToPath(context);
     const handled = handleResource(parts, context, info);
     const { audit: record } = context;
@@ -180,7 +188,7 @@ function createHandlers(
     flowControl,
     credentials,
     webAssets: options.webAssets ?? new Map(),
-    mountedApis: options.mountedApis ?? [],
+    mountedApis: [loadedImagesApi, ...(options.mountedApis ?? [])],
     isAccepted: parts.isAccepted,
     userCertificates: parts.userCertificates,
     streams: parts.streams,

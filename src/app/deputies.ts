@@ -75,6 +75,13 @@ const handlers: readonly Deputy[] = [
     check: "Permission on all ClusterImages, which nodes lack. The ClusterImages are written as the caller.",
   },
   {
+    trigger: "A user pushes to /v2/ns/NAMESPACE/, or lists or deletes images at /kubun/v1/images/NAMESPACE.",
+    action: "Reads and writes ClusterImages as the caller, with the group kubun:image-delegates added.",
+    check:
+      "RBAC on images in the namespace, or on pods for a list. Only the namespace's own names are written and its own " +
+      "blobs are read, within its quota.",
+  },
+  {
     trigger: "A user requests logs, exec, attach, port-forward, nodes/proxy or metrics.k8s.io.",
     action: "Calls a kubelet with the API server's certificate, which has full access there.",
     check:

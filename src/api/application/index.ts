@@ -1,9 +1,3 @@
-export {
-  type Application,
-  imageIdAnnotation,
-  escapeEnvReferences,
-  managedByDeployLabel,
-  applicationManifestsOf,
-} from "./manifests.ts";
+export { type Application, escapeEnvReferences, managedByDeployLabel, applicationManifestsOf } from "./manifests.ts";
 export { evictOneAtATimeAnnotation, withResilientReplicas } from "./replicas.ts";
 export { releaseOfLabel, retainedImagesAnnotation } from "./releases.ts";

@@ -25,17 +25,12 @@ export interface Application {
 /** `agent deploy` changes only objects with this label. */
 export const managedByDeployLabel = { label: "app.kubernetes.io/managed-by", value: "agent-deploy" } as const;
 
-export const imageIdAnnotation = "kubun.dev/image-id";
-
-/**
- * Returns the objects in apply order. `imageId` identifies a loaded image. It is added to the pod template so that
- * loading a different image under the same name triggers a rollout.
- */
-export function applicationManifestsOf(application: Application, imageId?: string): readonly KubeObject[] {
+/** Returns the objects in apply order. */
+export function applicationManifestsOf(application: Application): readonly KubeObject[] {
   const { port, hosts, volumes } = application;
   return [
     ...volumes.map((volume) => claimOf(application, volume)),
-    deploymentOf(application, imageId),
+    deploymentOf(application),
     ...(port === undefined ? [] : [serviceOf(application, port)]),
     ...(port === undefined || hosts.length === 0 ? [] : [ingressOf(application, port)]),
   ];
@@ -64,7 +59,7 @@ function claimOf({ name }: Application, { path, size }: Application["volumes"][n
   };
 }
 
-function deploymentOf(application: Application, imageId: string | undefined): Deployment {
+function deploymentOf(application: Application): Deployment {
   const { name, port, replicas } = application;
   const volumes = application.volumes
     .map(({ path }) => volumeName(path))
@@ -86,7 +81,7 @@ function deploymentOf(application: Application, imageId: string | undefined): De
       ...(port === undefined ? { minReadySeconds: 3 } : {}),
       template: withResilientReplicas(
         {
-          metadata: { labels: { app: name }, ...(imageId ? { annotations: { [imageIdAnnotation]: imageId } } : {}) },
+          metadata: { labels: { app: name } },
           spec: {
             // A Service `redis` would set REDIS_PORT=tcp://…, which many images read as their own setting.
             enableServiceLinks: false,

@@ -6,6 +6,7 @@ import { localVolumeInventoryDefinition } from "./local-volume-inventory.ts";
 import { serviceTrafficDefinition } from "./service-traffic.ts";
 import { volumeMoveDefinition } from "./volume-move.ts";
 
+export * from "./image-names.ts";
 export * from "./image-report.ts";
 export {
   conditionsProperty,

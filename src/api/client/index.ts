@@ -33,3 +33,4 @@ export {
   type WorkQueueStats,
 } from "./work-queue.ts";
 export { QueueMetrics, RequestMetrics } from "./metrics.ts";
+export * from "./loaded-images.ts";

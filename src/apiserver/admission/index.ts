@@ -80,7 +80,7 @@ export function allAdmissionPlugins(
     deviceRequests(context),
     claimStatusRestriction(context),
     trafficReportRestriction,
-    clusterImageDigests,
+    clusterImageDigests(context),
     dnsConfigValidation(context.clusterDns),
     dnsPolicyPeers(context.clusterDns),
     mutatingPolicies(context),

@@ -147,6 +147,7 @@ const otherRules: Readonly<Record<GatheredRole, readonly PolicyRule[]>> = {
     rule("create", core, "pods/eviction serviceaccounts/token"),
     rule("impersonate", core, "serviceaccounts"),
     rule(write, "apps", "deployments/rollback"),
+    rule("create delete get update", "kubun.dev", "images"),
     rule(write, gatewayGroup, gatewayKinds),
     rule(write, snapshotGroup, "volumesnapshots"),
     rule(write, "extensions", `${legacyWorkloads} deployments/rollback`),
@@ -184,7 +185,15 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
   ],
   // No subject is bound to this role by default, because it lets its holder decide which image every node runs for any
   // image name.
-  "kubun:image-pusher": [rule("create get list update", "kubun.dev", "clusterimages")],
+  "kubun:image-pusher": [
+    rule("create get list update", "kubun.dev", "clusterimages"),
+    rule("create get update", "kubun.dev", "images"),
+  ],
+  "kubun:image-delegate": [
+    rule("create delete get list update", "kubun.dev", "clusterimages"),
+    rule("get", core, "namespaces"),
+    rule("list", core, "nodes"),
+  ],
   "kubun:network-policies": [
     rule("list watch", core, "namespaces pods"),
     rule("list watch", "networking.k8s.io", "networkpolicies"),
@@ -355,6 +364,7 @@ const clusterBindings: readonly (readonly [string, readonly Subject[], string?])
   ["kubun:alerts", [user("system:alerts")]],
   ["kubun:batch", [group("system:authenticated")]],
   ["kubun:dns", [user("system:dns")]],
+  ["kubun:image-delegate", [group("kubun:image-delegates")]],
   ["kubun:ingress", [user("system:kube-proxy")]],
   ["kubun:join", [group("system:authenticated"), group("system:unauthenticated")]],
   ["kubun:user-requester", [group("system:authenticated")]],

@@ -5,6 +5,12 @@ export { restoredAccessWarning } from "./cluster/exposure-warnings.ts";
 export { promptForMissingNodes, describeNodes, formatNodes, missingNodeFlags } from "./cluster/other-nodes.ts";
 export { localVolumeOf } from "./cluster/volume/local-volume.ts";
 export { logQueryOf } from "./inspection/logs.ts";
-export { adminTargetOf, unwrapImageResult, suggestDeploy, withLocalFile } from "./node/image/local-images.ts";
+export {
+  adminTargetOf,
+  shortImageId,
+  unwrapImageResult,
+  suggestDeploy,
+  withLocalFile,
+} from "./node/image/local-images.ts";
 export { rolloutProgressOf, revisionAnnotation } from "./objects/rollout/deployments.ts";
 export { connectToUserDocker } from "../system/docker.ts";

@@ -4,14 +4,15 @@ import {
   type ClusterImage,
   controllerOf,
   imageCopyBlockerOf,
-  nodeHasImage,
   isLocalVolume,
   isNodeReady,
   isPinnedToNode,
   keyOf,
-  localVolumeNodeOf,
   localNodeOfSnapshot,
+  localVolumeNodeOf,
+  nodeHasImage,
   type VolumeSnapshotContent,
+  withoutTaggedDigests,
 } from "#api/index.ts";
 import { serverNetworkPathsOf } from "#api/kubun/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
@@ -91,7 +92,7 @@ function* pinnedPods(input: LeaveInput): Iterable<LeaveBlocker> {
 function* lastImageCopies(input: LeaveInput): Iterable<LeaveBlocker> {
   const node = ownNode(input);
   const others = otherNodes(input);
-  for (const image of input.images) {
+  for (const image of withoutTaggedDigests(input.images)) {
     // The node that loaded the image may not have reported its copy yet.
     const isHere = image.spec.nodeName === input.nodeName || (node !== undefined && nodeHasImage(node, image));
     if (!isHere || others.some((other) => isNodeReady(other) && nodeHasImage(other, image))) continue;

@@ -20,6 +20,7 @@ export { endpointSliceMirroringController } from "./endpointslicemirroring/contr
 export { flowSchemaController } from "./flowschema/controller.ts";
 export { garbageCollector } from "./garbage-collector/controller.ts";
 export { horizontalPodAutoscalerController } from "./horizontalpodautoscaler/controller.ts";
+export { imageCollector } from "./image-collector/controller.ts";
 export { jobController, jobOrphansController } from "./job/controller.ts";
 export { jobTtlController } from "./job/ttl-controller.ts";
 export { loadBalancerController } from "./load-balancer/controller.ts";

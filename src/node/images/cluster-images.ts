@@ -9,37 +9,39 @@ import {
 } from "#api/client/index.ts";
 import {
   type ClusterImage,
+  clusterImageNameOf,
   clusterImages,
-  formatTime,
-  nodeHasImage,
+  digestReferenceOf,
+  imageNamespaceOf,
+  imageRepositoryOf,
+  isDigestReference,
   isReason,
   loadedAtAnnotation,
+  nodeHasImage,
+  pinnedDigestOf,
   unclaimedImagePrefix,
 } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { errorMessage, KeyedLock, raceTimeout, type World } from "#lib/base/index.ts";
 import {
   type BlobSource,
-  normalizeImageName,
   type ImageToSave,
   type LoadOptions,
-  type OnImageSkipped,
   type LocalImage,
   type LocalImageService,
-  parseReference,
+  normalizeImageName,
+  type OnImageSkipped,
   type PushedImage,
-  referenceName,
 } from "#node/runtime/images/index.ts";
 import { type ImageService, type ImageStatus, RuntimeError } from "#node/runtime/index.ts";
 import {
-  peerAddressesOf,
-  imageReplicaCount,
-  preferredReplicaNodes,
-  type LocalImageState,
-  clusterImageNameOf,
   type ImagePeer,
   imagePeersOf,
+  imageReplicaCount,
+  type LocalImageState,
   localImageStateOf,
+  peerAddressesOf,
+  preferredReplicaNodes,
 } from "./plan.ts";
 import { ImageReplicator } from "./replicator.ts";
 import { upsertClusterImage } from "./upsert-cluster-image.ts";
@@ -100,8 +102,10 @@ export class ClusterImages {
         // the object's resource version is older than the list's.
         const isDeleted = type === "deleted" && metadata.resourceVersion === this.#entries.resourceVersion;
         this.#follow(spec.reference, isDeleted || metadata.deletionTimestamp !== undefined);
+        if (isDeleted && isDigestReference(spec.reference)) this.#dropUnpublishedTags(spec);
       });
-      for (const [reference, { isCopy }] of images.tags()) if (isCopy) this.#follow(reference, false);
+      for (const [reference, { isCopy }] of images.tags())
+        if (isCopy || endsWithEntry(reference)) this.#follow(reference, false);
     });
     void Promise.all([this.#entries.current, nodes.synced]).then(() => this.#startReplicator());
   }
@@ -147,10 +151,7 @@ export class ClusterImages {
     return reference === undefined ? "other" : this.#stateOf(reference);
   }
 
-  /**
-   * Returns the tag that currently has the digest in `image`, or else `image` itself. Tools such as Skaffold refer to
-   * pushed images by digest.
-   */
+  /** Returns the name under which nodes store the digest in `image`, or else `image` itself. */
   async tagOf(image: string): Promise<string> {
     return (await this.#entryByDigest(image))?.spec.reference ?? image;
   }
@@ -171,14 +172,16 @@ export class ClusterImages {
   async #entryByDigest(image: string): Promise<ClusterImage | undefined> {
     if (!image.includes("@") || normalizeImageName(image) === undefined) return undefined;
     await this.#known;
-    const wanted = parseReference(image);
-    const entries = this.#ownEntries().filter(({ spec }) => spec.reference.startsWith(`${referenceName(wanted)}:`));
-    const hasDigest = ({ spec }: ClusterImage) => spec.digest === wanted.digest;
-    const isOfServer = ({ spec }: ClusterImage) => spec.nodeRole === "server";
-    const ofServers = entries.filter(isOfServer);
-    return (
-      ofServers.find(({ spec }) => spec.pushedDigest === wanted.digest) ?? [...ofServers, ...entries].find(hasDigest)
+    const [repository, digest] = normalizeImageName(image)!.split("@");
+    const entries = this.#ownEntries().filter(
+      ({ spec }) =>
+        imageRepositoryOf(spec.reference) === repository &&
+        (spec.digest === digest || (spec.nodeRole === "server" && pinnedDigestOf(spec) === digest)),
     );
+    // Prefer a server's entry, and then a name that cannot move.
+    const rankOf = ({ spec }: ClusterImage) =>
+      (spec.nodeRole === "server" ? 0 : 2) + (isDigestReference(spec.reference) ? 0 : 1);
+    return entries.sort((a, b) => rankOf(a) - rankOf(b))[0];
   }
 
   /** Lists the cluster's pushed images for this CPU architecture. Rejects until the informer has synced. */
@@ -238,14 +241,20 @@ export class ClusterImages {
       const { sizeBytes } = named[0]!.spec;
       return { id, repoTags, repoDigests: [], sizeBytes, pinned: false, user: "", nodes: otherHoldersOf(id).sort() };
     });
-    return [...here, ...there];
+    return [...here, ...there].map((image) => ({
+      ...image,
+      repoTags: image.repoTags.filter((name) => !isDigestReference(name)),
+      repoDigests: [...new Set([...image.repoDigests, ...image.repoTags.filter(isDigestReference)])],
+    }));
   }
 
   /** Lists the names whose original blobs are on this node. Works without the API. */
   loaded(): readonly LoadedImage[] {
-    return [...this.#options.images.tags()].flatMap(([reference, { id, isCopy, isLoaded, digest }]) =>
+    const all = [...this.#options.images.tags()].flatMap(([reference, { id, isCopy, isLoaded, digest }]) =>
       isLoaded && digest !== undefined ? [{ reference, id, isCopy }] : [],
     );
+    const tagged = new Set(all.filter(({ reference }) => !isDigestReference(reference)).map(({ id }) => id));
+    return all.filter(({ reference, id }) => !isDigestReference(reference) || !tagged.has(id));
   }
 
   /**
@@ -294,7 +303,7 @@ export class ClusterImages {
       if (entry !== undefined) return [ofCluster(entry)];
       throw new Error(`no image ${JSON.stringify(image)}; "agent image list" shows the names`);
     }
-    const names = status.repoTags.includes(reference) ? [reference] : status.repoTags;
+    const names = status.repoTags.includes(reference) ? [reference] : preferTags(status.repoTags);
     if (names.length > 0 && images.tags().get(names[0]!)?.digest) return names.map((name) => this.#localToSave(name));
     throw new Error(`${image} was not loaded, so no node has its original files; save it from its registry`);
   }
@@ -327,23 +336,41 @@ export class ClusterImages {
   }
 
   /** Runs `load`, which calls one of the loading methods of `LocalImageService`, and publishes each loaded image. */
-  async publishing<Result>(load: (options: LoadOptions) => Promise<Result>): Promise<ImageLoadResult<Result>> {
+  async publishing<Result>(
+    load: (options: LoadOptions) => Promise<Result>,
+    { isRestore = false } = {},
+  ): Promise<ImageLoadResult<Result>> {
     const warnings: string[] = [];
     let hasFailed: true | undefined;
     const onLoaded = (image: LocalImage) =>
       this.#names.run(image.reference, async () => {
-        await this.#publish(image).catch((error: unknown) => {
+        const entry = await this.#publish(image, isRestore).catch((error: unknown) => {
           const reasons = this.#explain(image, error);
           const isLocalByDesign = isReason(error, "Forbidden") && this.#stateOf(image.reference) !== "missing";
           if (reasons.length > 0 && !isLocalByDesign) hasFailed = true;
           warnings.push(...reasons);
         });
+        if (entry && !isDigestReference(image.reference)) {
+          await this.#retainDigest(entry).catch((error: unknown) => {
+            if (!isReason(error, "Forbidden")) hasFailed = true;
+            warnings.push(
+              `${image.reference} cannot be kept for rollbacks: ${errorMessage(error)}. Load it again on a server`,
+            );
+          });
+        }
         // A concurrent copy of the previous version may have reclaimed the name.
         if (this.#entryOf(image.reference)?.spec.id === image.id) await this.#copyIfMissing(image.reference);
       });
     const result = await load({ onLoaded });
     this.#replicator?.check();
     return { result, warnings, hasFailed };
+  }
+
+  /** Gives a newly published image a second name, by digest, which keeps the image after its tag has moved. */
+  #retainDigest({ metadata: { annotations = {} }, spec }: ClusterImage): Promise<void> {
+    const reference = digestReferenceOf(spec);
+    const write = () => upsertClusterImage(this.#options.client, { annotations, spec: { ...spec, reference } });
+    return this.#names.run(reference, async () => this.#copy(await this.#writeAndObserve(write)));
   }
 
   /**
@@ -386,7 +413,10 @@ export class ClusterImages {
     this.#replicator?.check();
   }
 
-  /** Removes an image by name or ID. Names that were loaded on this node are removed from the whole cluster. */
+  /**
+   * Removes an image by name or ID. Names that were loaded on this node are removed from the whole cluster. Removing a
+   * tagged image keeps its digest, which releases may need.
+   */
   async remove(image: string): Promise<void> {
     const { client, images, nodeName } = this.#options;
     await this.#known;
@@ -397,7 +427,7 @@ export class ClusterImages {
       throw new Error(entry ? `${image} is not on this node. ${howToEnd(entry)}` : `no image ${JSON.stringify(image)}`);
     }
     const isName = [...status.repoTags, ...status.repoDigests].includes(reference);
-    const repoTags = status.repoTags.filter((tag) => !isName || tag === reference);
+    const repoTags = isName ? status.repoTags.filter((tag) => tag === reference) : preferTags(status.repoTags);
     const entries = repoTags.flatMap((tag) => this.#entryOf(tag) ?? []);
     const foreign = entries.find(({ spec }) => spec.nodeName !== nodeName);
     if (await this.isNeeded({ ...status, repoTags })) {
@@ -411,7 +441,9 @@ export class ClusterImages {
       // While the informer still has the entry, this node would fetch the image again.
       await this.#untilEntries(() => this.#entryOf(spec.reference)?.metadata.uid !== metadata.uid);
     }
-    await this.#names.run(reference, () => images.remove(image));
+    const digests = status.repoTags.filter((name) => isDigestReference(name) && !repoTags.includes(name));
+    for (const name of isName || digests.length === 0 ? [image] : repoTags)
+      await this.#names.run(normalizeImageName(name) ?? name, () => images.remove(name));
     this.#replicator?.check();
   }
 
@@ -434,8 +466,8 @@ export class ClusterImages {
 
   #entryOf(reference: string): ClusterImage | undefined {
     const entry = this.#entries.get(clusterImageNameOf(reference, this.#options.images.architecture));
-    // Only servers verify a digest in a name, so such an entry from a worker is ignored.
-    if (entry?.spec.nodeRole === "worker" && reference.includes("@")) return undefined;
+    // A copy verifies only the manifest digest, so a worker's entry with any other digest in its name is ignored.
+    if (entry?.spec.nodeRole === "worker" && pinnedDigestOf(entry.spec) !== entry.spec.digest) return undefined;
     return entry?.spec.reference === reference && !entry.metadata.deletionTimestamp ? entry : undefined;
   }
 
@@ -453,8 +485,12 @@ export class ClusterImages {
     const work = async () => {
       const local = images.tags().get(reference);
       if (local === undefined) return;
-      if (!local.isCopy || this.#entryOf(reference) !== undefined) return this.#copyIfMissing(reference);
+      const isKept = !local.isCopy && !endsWithEntry(reference);
+      if (isKept || this.#entryOf(reference) !== undefined) return this.#copyIfMissing(reference);
       if (isDeleted) return images.remove(reference);
+      // A tag keeps the image, or becomes its unclaimed name.
+      if (isDigestReference(reference) && !this.loaded().some((each) => each.reference === reference))
+        return images.remove(reference);
       if (reference.startsWith(unclaimedImagePrefix)) return;
       // The store may have been restored from an older backup, and this copy may be the last one.
       const name =
@@ -468,6 +504,23 @@ export class ClusterImages {
         world.log.warn("failed to update an image, will retry when a pod needs it", { reference, error });
       })
       .then(() => this.#replicator?.check());
+  }
+
+  /** The node that loaded an image keeps a tag whose ClusterImage was deleted, but only until the image is collected. */
+  #dropUnpublishedTags({ reference, id, nodeName, nodeRole }: ClusterImage["spec"]): void {
+    const { images, world } = this.#options;
+    // A worker must not be able to remove another node's images.
+    if (nodeRole === "worker" && nodeName !== this.#options.nodeName) return;
+    for (const tag of images.tags().keys()) {
+      if (imageRepositoryOf(tag) !== imageRepositoryOf(reference)) continue;
+      const drop = async () => {
+        const local = images.tags().get(tag);
+        if (local?.id === id && local.isLoaded && !this.has(tag)) await images.remove(tag);
+      };
+      void this.#names
+        .run(tag, drop)
+        .catch((error: unknown) => world.log.warn("failed to remove an image", { tag, error }));
+    }
   }
 
   async #copyIfMissing(reference: string): Promise<void> {
@@ -513,6 +566,10 @@ export class ClusterImages {
     const wasLoadedHere = local?.id === entry.spec.id && local.isLoaded && !local.isCopy;
     const isOwn = wasLoadedHere || entry.spec.nodeName === nodeName;
     await images.copy(entry.spec, { sources: this.#sourcesOf(entry), isOwn, ...options });
+    if (local === undefined || imageNamespaceOf(entry.spec.reference) === undefined) return;
+    // Without a name, the previous version would have no owner, and any pod could run it by ID.
+    const previous = await images.status(local.id);
+    if (previous?.repoTags.length === 0 && previous.repoDigests.length === 0) await images.remove(local.id);
   }
 
   #sourcesOf(entry: ClusterImage): BlobSource[] {
@@ -528,19 +585,35 @@ export class ClusterImages {
    * Waits until the informer has seen the write. Until then, the name would revert to the previous version of the
    * image.
    */
-  async #publish(image: LocalImage): Promise<void> {
+  async #writeAndObserve(write: () => Promise<ClusterImage>): Promise<ClusterImage> {
     const { world } = this.#options;
     const result = this.#entries.synced
-      .then(() => this.#write(image))
-      .then(({ metadata }) => this.#untilSeen(metadata.resourceVersion!));
-    const isDone = await raceTimeout(world.clock, apiWaitMs, { result, late: false });
-    if (!isDone) throw new Error("the API server does not answer");
+      .then(write)
+      .then(async (entry) => ((await this.#untilSeen(entry.metadata.resourceVersion!)) ? entry : undefined));
+    const entry = await raceTimeout(world.clock, apiWaitMs, { result, late: undefined });
+    if (entry === undefined) throw new Error("the API server does not answer");
+    return entry;
   }
 
-  #write(image: LocalImage): Promise<ClusterImage> {
+  #publish(image: LocalImage, isRestore: boolean): Promise<ClusterImage> {
     const { world, client, images, nodeName, nodeRole } = this.#options;
     const spec = { ...image, architecture: images.architecture, nodeName, nodeRole };
-    return upsertClusterImage(client, { spec, annotations: { [loadedAtAnnotation]: formatTime(world.clock.now()) } });
+    const name = clusterImageNameOf(spec.reference, spec.architecture);
+    const annotations = { [loadedAtAnnotation]: new Date(world.clock.now()).toISOString() };
+    return this.#writeAndObserve(async () => {
+      const old = isRestore ? await undefinedIfNotFound(client.get(clusterImages, { name })) : undefined;
+      if (old?.spec.digest !== spec.digest) return upsertClusterImage(client, { spec, annotations });
+      // A restore is not a new load, so the image keeps its time and the digest under which it was pushed.
+      return upsertClusterImage(client, {
+        spec: { ...old.spec, ...spec },
+        annotations: old.metadata.annotations ?? {},
+      });
+    });
+  }
+
+  /** Reports whether the cluster has an image of this fully qualified name. */
+  has(reference: string): boolean {
+    return this.#entryOf(reference) !== undefined;
   }
 
   #explain({ reference, id }: LocalImage, error: unknown): readonly string[] {
@@ -551,6 +624,13 @@ export class ClusterImages {
     return [`${reference} still refers to the image from node ${entry!.spec.nodeName}, on this node too: ${why}`];
   }
 }
+
+/** Reports whether even the node that loaded an image drops this name when its ClusterImage is deleted. */
+const endsWithEntry = (reference: string): boolean =>
+  isDigestReference(reference) || imageNamespaceOf(reference) !== undefined;
+
+const preferTags = (names: readonly string[]): readonly string[] =>
+  names.every(isDigestReference) ? names : names.filter((name) => !isDigestReference(name));
 
 const howToEnd = ({ metadata }: ClusterImage): string =>
   `To remove the image from all nodes, run "agent delete clusterimage ${metadata.name}"`;

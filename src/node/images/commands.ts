@@ -8,6 +8,7 @@ import {
 } from "#node/runtime/images/index.ts";
 import type { EmbeddedImages } from "#node/runtime/io.ts";
 import type { ClusterImages } from "./cluster-images.ts";
+import { type ImageSelection, restoredNameOf } from "./plan.ts";
 
 /** Writes all of `bytes` to the Unix socket at `path`. */
 type Send = (path: string, bytes: AsyncIterable<Uint8Array>) => Promise<void>;
@@ -34,11 +35,17 @@ export const imageCommands = (images: EmbeddedImages, shared: ClusterImages, sen
     );
     return skipped;
   },
-  /** Like `load`, but skips images that fail. */
-  async loadUsable(path: string) {
+  /** Like `load`, but for the archive of a backup. Skips images that fail. */
+  async loadUsable(path: string, selection?: ImageSelection) {
     const skipped: SkippedImage[] = [];
-    const loaded = await shared.publishing((hooks) =>
-      images.load(path, { ...hooks, onSkipped: (image) => skipped.push(image) }),
+    const rename = (name: string) => {
+      if (!selection) return name;
+      const restored = restoredNameOf(name, selection);
+      return restored === undefined || shared.has(restored) ? undefined : restored;
+    };
+    const loaded = await shared.publishing(
+      (hooks) => images.load(path, { ...hooks, rename, onSkipped: (image) => skipped.push(image) }),
+      { isRestore: true },
     );
     return { ...loaded, skipped };
   },
@@ -50,7 +57,7 @@ export const imageCommands = (images: EmbeddedImages, shared: ClusterImages, sen
   finishPush: (entries: readonly ClusterImage[]) => shared.finishPush(entries),
   removeEnded: (reference: string) => shared.removeEnded(reference),
   pushed: () => shared.pushed(),
-  blobPath: async (digest: string) => images.blobPath(digest),
+  blobPath: async (digest: string, prefix?: string) => images.blobPath(digest, prefix),
   buildSelf: () => shared.publishing((hooks) => images.buildSelf(hooks)),
 });
 

@@ -1,4 +1,4 @@
 export { ClusterImages } from "./cluster-images.ts";
 export { imageCommands, type ImageCommands } from "./commands.ts";
-export { clusterImageNameOf } from "./plan.ts";
 export { upsertClusterImage } from "./upsert-cluster-image.ts";
+export type { ImageSelection } from "./plan.ts";

@@ -5,27 +5,19 @@
 import {
   type ClusterImage,
   findCondition,
-  nodeHasImage,
+  imageCopyBlockerOf,
   imageKey,
+  imageNamespaceOf,
   imageReportOf,
   isNodeReady,
   kubeletEndpointOf,
-  imageCopyBlockerOf,
+  namespaceImagePrefix,
+  nodeHasImage,
   parseTime,
 } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { crc32 } from "#lib/base/index.ts";
 import type { TaggedImage } from "#node/runtime/images/index.ts";
-
-/**
- * Returns the ClusterImage name for a reference: `docker.io/library/web:1` → `docker-io-library-web-1-amd64-1a2b3c4d`.
- * The checksum distinguishes `a/b` from `a-b`.
- */
-export function clusterImageNameOf(reference: string, architecture: string): string {
-  const words = reference.toLowerCase().replace(/[^a-z0-9]+/g, "-");
-  const checksum = crc32(new TextEncoder().encode(reference)).toString(16).padStart(8, "0");
-  return `${words.slice(0, 200).replace(/^-|-$/g, "")}-${architecture}-${checksum}`;
-}
 
 /**
  * - `present`: this node has the cluster's image.
@@ -127,4 +119,20 @@ export function imagePeersOf(image: ClusterImage, shuffled: readonly Node[], own
 export function peerAddressesOf(node: Node): readonly ImagePeer[] {
   const kubelet = kubeletEndpointOf(node);
   return kubelet ? [kubelet] : [];
+}
+
+/** The images to restore with one namespace. */
+export interface ImageSelection {
+  /** The namespace in the backup, and its new name. */
+  readonly source: string;
+  readonly target: string;
+  /** The digests that its objects refer to. */
+  readonly digests: readonly string[];
+}
+
+/** Returns the name under which to restore an image, or undefined if the namespace does not need it. */
+export function restoredNameOf(name: string, { source, target, digests }: ImageSelection): string | undefined {
+  const owner = imageNamespaceOf(name);
+  if (owner === source) return name.replace(namespaceImagePrefix(source), namespaceImagePrefix(target));
+  return owner === undefined && digests.includes(name.split("@")[1]!) ? name : undefined;
 }

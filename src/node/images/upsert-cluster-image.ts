@@ -1,7 +1,6 @@
 /** Writes the ClusterImage that publishes an image under its name. */
-import { type ClusterImage, clusterImages, isReason } from "#api/index.ts";
+import { type ClusterImage, clusterImageNameOf, clusterImages, isReason } from "#api/index.ts";
 import { type Client, undefinedIfNotFound, type WriteOptions } from "#api/client/index.ts";
-import { clusterImageNameOf } from "./plan.ts";
 
 const conflictsMax = 5;
 

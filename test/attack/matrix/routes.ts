@@ -6,7 +6,7 @@ import { batchResource } from "#apiserver/handlers/write/batch.ts";
 import type { CertificateUser } from "#apiserver/index.ts";
 import { createNonResourcePaths, type NonResourcePathsOptions } from "#apiserver/non-resource-paths.ts";
 import { clusterRoutes } from "#cluster/api/routes.ts";
-import { registryRoutes } from "#features/registry/server/registry.ts";
+import { registryRoutes } from "#features/registry/server/repositories.ts";
 import { type AttackedServer, attackerNamespace } from "../api-server.ts";
 import { createKubelet, matrixCrds, objectName } from "./cluster.ts";
 
@@ -28,11 +28,17 @@ export async function allRoutes(api: AttackedServer): Promise<readonly Route[]> 
     );
   const paths = createNonResourcePaths({ checks: [] } as unknown as NonResourcePathsOptions).routes;
   const registry = registryRoutes.map((route) => route.replace(/ (.*)/, " /v2/:repository/$1/:id"));
+  const ofNamespace = registry.map((route) => route.replace("/v2/", "/v2/ns/:namespace/"));
+  const images = [
+    "GET /kubun/v1/images",
+    "GET /kubun/v1/images/:namespace",
+    "DELETE /kubun/v1/images/:namespace/:name",
+  ];
   return [
     ...(await Promise.all(servedResources().map((each) => resourceRoutes(api, each)))).flat(),
     ...paths.map(ofApi("paths")),
     ...clusterRoutes.map(ofApi("cluster API")),
-    ...["GET /v2/", ...registry].map(ofApi("registry")),
+    ...["GET /v2/", ...registry, ...ofNamespace, ...images].map(ofApi("registry")),
     ...kubelet.routes.flatMap(withEachMethod).map(ofKubelet),
   ];
 }
@@ -48,7 +54,7 @@ function pathRoute(
   handle: (request: Request, user: CertificateUser | undefined) => Promise<Response>,
 ): Route {
   const [method = "", name = ""] = route.split(" ");
-  const url = `https://matrix${name.replaceAll(/:[^/]+|\*/g, objectName)}`;
+  const url = `https://matrix${name.replace(/(?<=\/(ns|images)\/):namespace/, attackerNamespace).replaceAll(/:[^/]+|\*/g, objectName)}`;
   return { section, name, verb: method, send: (user) => handle(new Request(url, { method }), user) };
 }
 

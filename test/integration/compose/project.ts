@@ -89,7 +89,7 @@ export class Project {
       configs: { site: { content: "text" } },
       secrets: { key: { file: "key" } },
     };
-    const conversion = convertTestProject(JSON.stringify(file), await readClusterInventory(handle, (image) => image), {
+    const conversion = convertTestProject(JSON.stringify(file), await readClusterInventory(handle), {
       key: "sesame",
     });
     return [handle, conversion, { services: [...conversion.services.keys()], ...options }];

@@ -1,7 +1,6 @@
 /** Tests how each node resolves image names, and what nodes may do to each other. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { type ClusterImage, clusterImages } from "#api/index.ts";
-import { clusterImageNameOf } from "#node/images/plan.ts";
+import { type ClusterImage, clusterImageNameOf, clusterImages } from "#api/index.ts";
 import { until } from "../../support/eventually.ts";
 import { buildImage, expectImageError, fakeRegistry, serveImage, sha256, tarOf } from "../../support/registry.ts";
 import { cannotRun, noRoot } from "../../support/skip.ts";

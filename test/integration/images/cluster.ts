@@ -22,9 +22,7 @@ export type ImageCluster = Awaited<ReturnType<typeof startCluster>>;
 export async function startCluster(names: readonly string[]) {
   const world = createSystemWorld({ level: "error" });
   const api = await startServer({
-    mountedApis: [
-      registryApi((request, transport) => registry.handle(request, createClient({ transport, userAgent: "registry" }))),
-    ],
+    mountedApis: [registryApi((...call) => registry.handle(...call))],
   });
   const nodes = new Map<string, ReturnType<typeof createNode>>();
   /** Overrides what a node sends for a blob. */

@@ -3,9 +3,8 @@ import { describe, expect, test } from "bun:test";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { resourceReferences } from "#api/client/index.ts";
-import { clusterImages } from "#api/index.ts";
+import { clusterImageNameOf, clusterImages } from "#api/index.ts";
 import { imageCommands } from "#node/images/index.ts";
-import { clusterImageNameOf } from "#node/images/plan.ts";
 import { ImageGcManager, type ImageGcManagerOptions } from "#node/kubelet/eviction/image-gc-manager.ts";
 import { mustRun } from "#scripts/run.ts";
 import { until } from "../../support/eventually.ts";
@@ -118,7 +117,12 @@ describe.skipIf(cannotRun(noRoot))("replicas of a loaded image", () => {
     await expect(refusal).rejects.toThrow(/too few other nodes.*agent delete clusterimage docker-io-library-web-1/);
     const [entry] = (await cluster.administrator.list(clusterImages)).items;
     await cluster.administrator.delete(clusterImages, { name: entry!.metadata.name! });
-    await until(() => node("s2").images.tags().size === 0);
+    await until(() =>
+      node("s2")
+        .images.tags()
+        .keys()
+        .every((name) => name.includes("@")),
+    );
     expect(node("s1").textOf("web:1")).toBe("one");
   });
 

@@ -1,8 +1,7 @@
 /** A compromised worker and an image pusher against the names and digests of other owners. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { type ClusterImage, clusterImages } from "#api/index.ts";
+import { type ClusterImage, clusterImageNameOf, clusterImages } from "#api/index.ts";
 import type { UserInfo } from "#apiserver/index.ts";
-import { clusterImageNameOf } from "#node/images/plan.ts";
 import { until } from "../../support/eventually.ts";
 import { buildImage, type Bytes, manifestOf, sha256, tarOf } from "../../support/registry.ts";
 import { cannotRun, noRoot } from "../../support/skip.ts";
@@ -135,7 +134,7 @@ describe.skipIf(cannotRun(noRoot))("image ownership", () => {
     const index = JSON.stringify({ schemaVersion: 2, manifests });
     expect((await send(pusher, "PUT", "multi/manifests/1", index)).code).toBe(201);
     const image = `kubun.local/multi@${sha256(index)}`;
-    await until(async () => (await node("w2").shared.tagOf(image)) === "kubun.local/multi:1");
+    await until(async () => (await node("w2").shared.stateOf(image)) !== "other");
     const id = await node("w2").shared.pull("kubun.local/multi:1", {});
     expect(await node("w2").shared.hasDigestOf(image, id)).toBe(true);
   });

@@ -1,16 +1,17 @@
 /**
  * ClusterImageDigests: prevents a ClusterImage (an image that was loaded or pushed into the cluster itself) from
  * claiming another image's digest. Nodes verify `spec.digest` against the bytes that they copy. This plugin verifies
- * the two digests that nodes cannot check: `spec.pushedDigest` and any digest in `spec.reference`.
+ * the two digests that nodes cannot check: `spec.pushedDigest` and any digest in `spec.reference`. It also
+ * rejects an image for a missing namespace, which the next namespace of that name would inherit.
  */
-import { type ClusterImage, clusterImages, forbidden, pushedIndexesAnnotation } from "#api/index.ts";
+import { type ClusterImage, clusterImages, forbidden, imageNamespaceOf, pushedIndexesAnnotation } from "#api/index.ts";
 import { digestOf } from "#lib/base/index.ts";
 import { isServerKubelet } from "../../authz/node-authorizer.ts";
-import { type AdmissionPlugin, forResource } from "../plugin.ts";
+import { type AdmissionPlugin, forResource, type PluginContext } from "../plugin.ts";
 
 const resource = { group: clusterImages.group, resource: clusterImages.plural };
 
-export const clusterImageDigests: AdmissionPlugin = {
+export const clusterImageDigests = (context: PluginContext): AdmissionPlugin => ({
   name: "ClusterImageDigests",
   isRequired: true,
   operations: ["CREATE", "UPDATE"],
@@ -20,6 +21,10 @@ export const clusterImageDigests: AdmissionPlugin = {
     // Unchanged digests were verified when they were written, and other users may edit the remaining fields.
     if (old !== undefined && claimsOf(old as ClusterImage) === claimsOf(image)) return;
     const { reference, digest, pushedDigest = digest } = image.spec;
+    const owner = imageNamespaceOf(reference);
+    const namespace = owner === undefined ? undefined : await context.namespace(owner);
+    if (owner !== undefined && (!namespace || namespace.metadata.deletionTimestamp))
+      throw forbidden(resource, name, `the namespace ${owner} does not exist or is being deleted; create it first`);
     const [, namedDigest = pushedDigest] = reference.split("@");
     // Servers are trusted here, because they verify a reference's digest when they load the archive.
     if (namedDigest !== pushedDigest && !isServerKubelet(user)) {
@@ -29,7 +34,7 @@ export const clusterImageDigests: AdmissionPlugin = {
       throw forbidden(resource, name, `spec.pushedDigest is not the digest of this image; push the image again`);
     }
   },
-};
+});
 
 const claimsOf = ({ spec }: ClusterImage): string => [spec.reference, spec.digest, spec.pushedDigest].join(" ");
 

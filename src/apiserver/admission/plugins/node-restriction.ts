@@ -9,9 +9,12 @@ import {
   type ClusterImage,
   clusterImages,
   forbidden,
+  imageNamespaceOf,
+  imageRepositoryOf,
   type KubeObject,
   mirrorAnnotation,
   notFound,
+  pinnedDigestOf,
   readRequestedCertificate,
   semanticallyEqual,
   serverLabel,
@@ -262,16 +265,15 @@ const checkClusterImage: Check = ({ object, old, user }, node, { list }) => {
   const { reference } = next;
   if (!reference.startsWith(workerImagePrefix)) return `a worker can only share images below ${workerImagePrefix}`;
   if (reference.startsWith(unclaimedImagePrefix)) return `names below ${unclaimedImagePrefix} are reserved`;
-  if (reference.includes("@") || next.pushedDigest !== undefined) return "a worker can only share images by a tag";
+  if (imageNamespaceOf(reference) !== undefined) return "a worker cannot share the images of a namespace";
+  if (next.pushedDigest !== undefined || pinnedDigestOf(next) !== next.digest)
+    return "a worker can only share images by a tag or by their manifest digest";
   if (reference === before?.reference) return undefined;
   const all = list({ group: clusterImages.group, resource: clusterImages.plural }, "") as readonly ClusterImage[];
-  const repository = repositoryOf(reference);
-  const other = all.find(({ spec }) => !isOwn(spec) && repositoryOf(spec.reference) === repository);
+  const repository = imageRepositoryOf(reference);
+  const other = all.find(({ spec }) => !isOwn(spec) && imageRepositoryOf(spec.reference) === repository);
   return other && `the repository ${repository} belongs to node ${quoted(other.spec.nodeName)}`;
 };
-
-/** `kubun.local/web:1` → `kubun.local/web`. */
-const repositoryOf = (reference: string): string => reference.replace(/@.*$/, "").replace(/:[^:/]*$/, "");
 
 const expansionFields = ["allocatedResources", "allocatedResourceStatuses", "capacity", "conditions"];
 

@@ -3,13 +3,14 @@
  *
  * @see k8s.io/kubernetes/pkg/controller/namespace
  */
-import { isReason, semanticallyEqual } from "#api/index.ts";
+import { clusterImages, imageNamespaceOf, isReason, semanticallyEqual } from "#api/index.ts";
 import type { Namespace, Pod } from "#api/types/core.v1.ts";
 import {
-  collectionPath,
   type Client,
+  collectionPath,
   type DiscoveredResource,
   discoverResources,
+  listIfServed,
   resourceReferences,
 } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
@@ -135,6 +136,11 @@ async function ifServed<T>(request: Promise<T>): Promise<T | undefined> {
 const nameOf = ({ plural, group }: DiscoveredResource): string => `${plural}.${group}`;
 
 async function finalize(client: Client, namespace: Namespace): Promise<void> {
+  // The namespace's images are cluster-scoped objects, and a new namespace of this name must not inherit them.
+  for (const { metadata, spec } of await listIfServed(client, clusterImages)) {
+    if (imageNamespaceOf(spec.reference) === namespace.metadata.name)
+      await undefinedIfNotFound(client.delete(clusterImages, { name: metadata.name! }));
+  }
   const finalizers = (namespace.spec?.finalizers ?? []).filter((each) => each !== namespaceFinalizer);
   const next = { ...namespace, spec: { ...namespace.spec, finalizers } };
   await undefinedIfNotFound(client.update(namespaceResource, next, { subresource: "finalize" }));

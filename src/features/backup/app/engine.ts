@@ -94,11 +94,11 @@ export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
         architecture,
         archive: (references, signal, onSkipped) =>
           receiveFromSocket(async (socket) => (await images.saveUsable(references, socket)).forEach(onSkipped), signal),
-        async load(archive) {
+        async load(archive, selection) {
           using temporary = newDirectory();
           const path = join(temporary.path, snapshotContents.images);
           await writeFileDurably(path, whileImagesFit(archive));
-          const { result, warnings, skipped } = await images.loadUsable(path);
+          const { result, warnings, skipped } = await images.loadUsable(path, selection);
           if (warnings.length > 0) throw new Error(warnings.join("; "));
           return { names: result, skipped };
         },

@@ -1,6 +1,7 @@
 /** What the backup controllers need from the server that they run on. */
 import type { Client } from "#api/client/index.ts";
 import type { World } from "#lib/base/index.ts";
+import type { ImageSelection } from "#node/images/index.ts";
 import type { Backup } from "../api/kinds/backup.ts";
 import type { Restic } from "../restic/index.ts";
 
@@ -42,6 +43,7 @@ export interface BackupEngine {
     ): AsyncIterable<Uint8Array>;
     load(
       archive: AsyncIterable<Uint8Array>,
+      selection?: ImageSelection,
     ): Promise<{ readonly names: readonly string[]; readonly skipped: readonly SkippedImage[] }>;
   };
   /**

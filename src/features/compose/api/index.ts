@@ -35,7 +35,7 @@ export { restart, scale, start } from "./run/restart.ts";
 export { isServiceDown, isStopped, replicasToRun, workloadsOf } from "./run/workloads.ts";
 export { imageInfoOf } from "./convert/anonymous-volumes.ts";
 export { hasHealthcheck, type Workload } from "./convert/workload.ts";
-export { pullProjectImages, readClusterInventory } from "./run/images.ts";
+export { displayImageOf, pinProjectImages, pullProjectImages, readClusterInventory } from "./run/images.ts";
 export { deleteObject } from "./run/objects.ts";
 export {
   isOneOff,

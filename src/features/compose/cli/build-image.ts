@@ -4,8 +4,16 @@ import { join, resolve } from "node:path";
 import { type Io, UsageError } from "#cli/index.ts";
 import { uploadImageArchive } from "#features/registry/cli/send-archive.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
-import { normalizeImageName } from "#node/runtime/images/index.ts";
-import { type ServiceBuildConfig, serviceImageOf, type LoadedProject } from "../api/index.ts";
+import { localRegistry, normalizeImageName } from "#node/runtime/images/index.ts";
+import { builtImageNameOf } from "#features/releases/api/index.ts";
+import { isDigestReference } from "#api/index.ts";
+import {
+  type LoadedProject,
+  type Project,
+  releaseContextOf,
+  type ServiceBuildConfig,
+  serviceImageOf,
+} from "../api/index.ts";
 import type { ProjectConnection } from "./project.ts";
 
 export interface BuildFlags {
@@ -24,13 +32,45 @@ const builders = ["docker", "podman", "buildah"];
  */
 const builderDefaults = { BUILDAH_FORMAT: "docker", BUILDAH_LAYERS: "true" };
 
-export async function buildService(
+/** Returns the service that builds the image, if any. */
+export const buildingServiceOf = (project: Project, image: string): string | undefined =>
+  Object.entries(project.services).find(
+    ([name, service]) =>
+      service.build && normalizeImageName(serviceImageOf({ project, name, service })) === normalizeImageName(image),
+  )?.[0];
+
+/** Builds each distinct `build` section once. The namespace must exist. Returns the digests by image name. */
+export async function buildServices(
+  io: Io,
+  connection: ProjectConnection,
+  loaded: LoadedProject,
+  names: readonly string[],
+  flags: BuildFlags,
+): Promise<ReadonlyMap<string, string>> {
+  const { project } = loaded;
+  const digests = new Map<string, string>();
+  const keyOf = (name: string) => JSON.stringify([project.services[name]!.build, project.services[name]!.platform]);
+  for (const group of Map.groupBy(names, keyOf).values()) {
+    const images = [
+      ...new Set(group.map((name) => serviceImageOf({ project, name, service: project.services[name]! }))),
+    ];
+    const digest = await buildImage(io, connection, loaded, { name: group[0]!, images }, flags);
+    for (const image of images) {
+      digests.set(image, digest);
+      if (!flags.quiet) connection.handle.report(`image ${image}`, "Built");
+    }
+  }
+  return digests;
+}
+
+/** Builds the service `name`, gives the result all the names in `images`, and returns its digest. */
+async function buildImage(
   io: Io,
   { session, handle }: ProjectConnection,
   loaded: LoadedProject,
-  name: string,
+  { name, images }: { readonly name: string; readonly images: readonly string[] },
   flags: BuildFlags,
-): Promise<void> {
+): Promise<string> {
   const { project } = loaded;
   const service = project.services[name]!;
   const builder = process.env["KUBUN_BUILDER"] || builders.find((each) => Bun.which(each));
@@ -39,11 +79,13 @@ export async function buildService(
       `${name} has a build section, but no image builder was found; install one of ${builders.join(", ")}, or specify an image`,
     );
   }
-  const image = serviceImageOf({ project, name, service });
+  const invalid = images.find((image) => normalizeImageName(image) === undefined || isDigestReference(image));
+  if (invalid !== undefined)
+    throw new UsageError(`${JSON.stringify(invalid)}, the image of ${name}, is not a valid image name such as shop:1`);
+  // Another build on this machine can move the image's own tags before the export.
+  const reference = `${localRegistry}/build:${crypto.randomUUID()}`;
   // Podman and buildah would prefix a short name with `localhost/`.
-  const reference = normalizeImageName(image);
-  if (reference === undefined)
-    throw new UsageError(`${JSON.stringify(image)}, the image of ${name}, is not a valid image name such as shop:1`);
+  const tags = [reference, ...images.map((image) => normalizeImageName(image)!)].flatMap((tag) => ["--tag", tag]);
   using directory = temporaryDirectory("kubun-build-");
   const archive = join(directory.path, "image.tar");
   const env = { ...builderDefaults, ...builderEnvironmentOf(loaded) };
@@ -58,14 +100,18 @@ export async function buildService(
       throw new UsageError(`"${builder} ${args[0]}" failed for ${name}; see its output above`);
   };
   const args = buildArgs(loaded, service.build!, { ...flags, directory: directory.path, builder });
-  await run(["build", "--tag", reference, ...(service.platform ? ["--platform", service.platform] : []), ...args]);
+  await run(["build", ...tags, ...(service.platform ? ["--platform", service.platform] : []), ...args]);
   await run(
     builder.endsWith("buildah")
       ? ["push", reference, `docker-archive:${archive}:${reference}`]
       : ["save", "--output", archive, reference],
+  ).finally(
+    () =>
+      Bun.spawn([builder, "rmi", reference], { stdio: ["ignore", "ignore", "ignore"], env, timeout: 30_000 }).exited,
   );
-  await uploadImageArchive(io, session, archive);
-  if (!flags.quiet) handle.report(`image ${image}`, "Built");
+  const names = images.map((image) => builtImageNameOf(releaseContextOf(handle), image));
+  const { digests } = await uploadImageArchive(io, session, archive, () => names);
+  return digests.get(names[0]!)!;
 }
 
 /**

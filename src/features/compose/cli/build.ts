@@ -1,8 +1,9 @@
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
-import { type BuildFlags, buildService } from "./build-image.ts";
+import { type BuildFlags, buildServices } from "./build-image.ts";
 import { projectFlags } from "./flags.ts";
 import { connectToProject, readProject } from "./project.ts";
 import { unsupportedFlags } from "./unsupported.ts";
+import { ensureNamespace } from "../api/index.ts";
 
 const syntax = defineCommand("build [service...]", "build images with Docker or Podman, and load them")
   .inherits(projectFlags)
@@ -31,6 +32,7 @@ async function composeBuild(io: Io, args: readonly string[], options: Options): 
   const { services, name: project } = loaded.project;
   const connection = await connectToProject(io, options, project);
   const names = (args.length > 0 ? args : Object.keys(services)).filter((name) => services[name]!.build);
-  if (names.length === 0) connection.handle.warn("no service has a build section");
-  for (const name of names) await buildService(io, connection, loaded, name, options);
+  if (names.length === 0) return connection.handle.warn("no service has a build section");
+  await ensureNamespace(connection.handle);
+  await buildServices(io, connection, loaded, names, options);
 }

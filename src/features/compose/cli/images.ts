@@ -1,7 +1,15 @@
-import { imageIdAnnotation } from "#api/application/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
-import { composeServiceOf, servicePodsOf, serviceTemplateOf, takeProjectSnapshot, workloadsOf } from "../api/index.ts";
+import { listLoadedImages } from "#api/client/index.ts";
+import { pinnedDigestOf } from "#api/index.ts";
+import {
+  composeServiceOf,
+  displayImageOf,
+  servicePodsOf,
+  serviceTemplateOf,
+  takeProjectSnapshot,
+  workloadsOf,
+} from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { formatLines, formatListing, listingFlags } from "./listing.ts";
 import { connectToProject, projectNameOf } from "./project.ts";
@@ -19,14 +27,23 @@ export const composeImagesCommand = syntax.runs(composeImages);
 
 async function composeImages(io: Io, args: readonly string[], options: Options): Promise<void> {
   const { handle } = await connectToProject(io, options, projectNameOf(options, args));
-  const snapshot = await takeProjectSnapshot(handle);
+  const [snapshot, loaded] = await Promise.all([
+    takeProjectSnapshot(handle),
+    listLoadedImages(handle.client, handle.namespace),
+  ]);
   const rows = workloadsOf(snapshot, args).flatMap((workload) => {
     const service = composeServiceOf(workload)!;
     const pods = servicePodsOf(snapshot, service);
     const containers: readonly Partial<Pod>[] = pods.length > 0 ? pods : [serviceTemplateOf(workload)];
-    return containers.map(({ metadata, spec, status }, index) => {
-      const [, Repository, Tag = "latest"] = /^(.*?)(?::([^/:@]+))?(?:@.*)?$/.exec(spec!.containers[0]!.image!)!;
-      const id = metadata?.annotations?.[imageIdAnnotation] ?? status?.containerStatuses?.[0]?.imageID ?? "";
+    return containers.map(({ spec, status }, index) => {
+      const image = spec!.containers[0]!.image!;
+      const [, Repository, Tag = "latest"] = /^(.*?)(?::([^/:]+))?$/.exec(displayImageOf(image))!;
+      const [, digest] = image.split("@");
+      const id =
+        loaded.find((each) => pinnedDigestOf(each.spec) === digest)?.spec.id ??
+        digest ??
+        status?.containerStatuses?.[0]?.imageID ??
+        "";
       return { ContainerName: `${handle.project}-${service}-${index + 1}`, Repository, Tag, ID: id.split("@").at(-1)! };
     });
   });

@@ -1,7 +1,7 @@
 /** Turns a loaded project into objects: inspects the cluster, and builds and pulls images as needed. */
 import { findLocalNodeName } from "#cli/connection/index.ts";
 import { type Io, isConfirmed } from "#cli/index.ts";
-import { normalizeImageName } from "#node/runtime/images/index.ts";
+import { ImagePins } from "#features/releases/api/index.ts";
 import {
   ComposeError,
   type ConvertedProject,
@@ -13,10 +13,11 @@ import {
   type ProjectHandle,
   pullProjectImages,
   readClusterInventory,
+  releaseContextOf,
   serviceImageOf,
   type TargetCluster,
 } from "../api/index.ts";
-import { buildService } from "./build-image.ts";
+import { buildingServiceOf, buildServices } from "./build-image.ts";
 import { localFiles } from "./local-files.ts";
 import { type ProjectConnection, findProject, type ProjectOptions, quietIf, type ServiceSelection } from "./project.ts";
 
@@ -54,7 +55,7 @@ export async function lockProject(connection: ProjectConnection, loaded: LoadedP
   return connection.lock();
 }
 
-/** The connection should hold the lock, so that a colleague's build cannot replace an image before it is resolved. */
+/** The connection holds the deployment lock, unless this is a dry run. */
 export async function prepareProject(
   io: Io,
   connection: ProjectConnection,
@@ -64,36 +65,43 @@ export async function prepareProject(
 ): Promise<ConvertedProject> {
   const { handle } = connection;
   const { project } = loaded;
-  const convert = () => convertFor(handle, loaded, options.oneOff);
-  const { survey, conversion } = await convert();
+  const { survey, conversion } = await convertFor(handle, loaded, options.oneOff);
   for (const warning of conversion.warnings) handle.warn(warning);
   const services = names.map((name) => ({ project, name, service: project.services[name]! }));
-  const built = services.filter(
-    (each) =>
-      each.service.build &&
-      (options.build ?? (each.service.pull_policy === "build" || !survey.isLoaded(serviceImageOf(each)))),
+  const builders = services.flatMap((each) =>
+    each.service.build ? each.name : (buildingServiceOf(project, serviceImageOf(each)) ?? []),
   );
+  const built = [...new Set(builders)].filter((name) => {
+    const service = project.services[name]!;
+    return (
+      options.build ??
+      (service.pull_policy === "build" || !survey.images.isLoaded(serviceImageOf({ project, name, service })))
+    );
+  });
   const pulled = services
     .filter(
       ({ service }) =>
         !service.build && /^(always|daily|weekly|every_|refresh)/.test(options.pull ?? service.pull_policy ?? ""),
     )
     .map(serviceImageOf)
-    .filter((image) => !survey.isLoaded(image));
+    .filter((image) => survey.images.isPullable(image) && !buildingServiceOf(project, image));
   if (options.dryRun) {
-    for (const { name } of built) handle.warn(`the image of ${name} would be built, and a new image restarts ${name}`);
+    for (const name of built) handle.warn(`the image of ${name} would be built, and a new image restarts ${name}`);
     for (const image of pulled) handle.warn(`${image} would be pulled, and a new image restarts its services`);
     return conversion;
   }
-  for (const { name } of built) await buildService(io, connection, loaded, name, { quiet: options.quietBuild });
+  const digests = await buildServices(io, connection, loaded, built, { quiet: options.quietBuild });
   if (pulled.length > 0) {
     await connection.perform("pulling", (own) => pullProjectImages(quietIf(options.quietPull, own), pulled));
   }
-  return built.length + pulled.length === 0 ? conversion : (await convert()).conversion;
+  if (built.length + pulled.length === 0) return conversion;
+  const images = await ImagePins.read(releaseContextOf(handle));
+  for (const [image, digest] of digests) images.useBuild(image, digest);
+  return conversion.retarget({ images });
 }
 
 async function convertFor(handle: ProjectHandle, loaded: LoadedProject, oneOff?: string) {
-  const survey = await readClusterInventory(handle, normalizeImageName);
+  const survey = await readClusterInventory(handle);
   return {
     survey,
     conversion: convertProject(loaded, localFiles, { ...survey, oneOff, nodeWithPath: nodeFinder(survey) }),

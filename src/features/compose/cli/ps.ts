@@ -5,6 +5,7 @@ import type { CronJob } from "#api/types/batch.v1.ts";
 import {
   composeServiceOf,
   type ContainerState,
+  displayImageOf,
   hasHealthcheck,
   imageInfoOf,
   isOneOff,
@@ -93,7 +94,7 @@ async function composePs(io: Io, args: readonly string[], options: Options): Pro
 const stoppedRowOf = (project: string, workload: Workload) => ({
   ID: "",
   Name: `${project}-${composeServiceOf(workload)}-1`,
-  Image: serviceTemplateOf(workload).spec!.containers[0]!.image!,
+  Image: displayImageOf(serviceTemplateOf(workload).spec!.containers[0]!.image!),
   Project: project,
   Service: composeServiceOf(workload)!,
   Node: "",
@@ -135,7 +136,7 @@ function rowOf(project: string, snapshot: ProjectSnapshot, pod: Pod) {
   return {
     ID: pod.metadata.name!,
     Name: isOneOff(pod) ? pod.metadata.name! : `${project}-${containerNameOf(snapshot, pod)}`,
-    Image: container!.image!,
+    Image: displayImageOf(container!.image!),
     Project: project,
     Service: composeServiceOf(pod)!,
     Node: pod.spec!.nodeName ?? "",

@@ -1,9 +1,10 @@
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
-import { normalizeImageName } from "#node/runtime/images/index.ts";
-import { ensureNamespace, serviceImageOf, pullProjectImages, readClusterInventory } from "../api/index.ts";
+import { ImagePins } from "#features/releases/api/index.ts";
+import { ensureNamespace, pullProjectImages, releaseContextOf, serviceImageOf } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { connectToProject, readProject } from "./project.ts";
 import { unsupportedFlags } from "./unsupported.ts";
+import { buildingServiceOf } from "./build-image.ts";
 
 const syntax = defineCommand("pull [service...]", "pull newer images for the next up")
   .inherits(projectFlags)
@@ -25,21 +26,25 @@ export const composePullCommand = syntax.runs(composePull);
 
 async function composePull(io: Io, args: readonly string[], options: Options): Promise<void> {
   const { project } = await readProject(io, options, args);
-  const { handle, perform } = await connectToProject(
+  const connection = await connectToProject(
     io,
     options.quiet ? { ...options, progress: "quiet" } : options,
     project.name,
   );
-  const { isLoaded } = await readClusterInventory(handle, normalizeImageName);
+  await ensureNamespace(connection.handle);
+  await using locked = await connection.lock();
+  const { handle, perform } = locked;
+  const images = await ImagePins.read(releaseContextOf(handle));
   const services = (args.length > 0 ? args : Object.keys(project.services)).map((name) => ({
     project,
     name,
     service: project.services[name]!,
   }));
   const isOwn = (each: (typeof services)[number]) =>
-    each.service.build !== undefined || each.service.pull_policy === "never" || isLoaded(serviceImageOf(each));
+    buildingServiceOf(project, serviceImageOf(each)) !== undefined ||
+    each.service.pull_policy === "never" ||
+    !images.isPullable(serviceImageOf(each));
   for (const image of new Set(services.filter(isOwn).map(serviceImageOf))) handle.report(`image ${image}`, "Skipped");
-  await ensureNamespace(handle);
   await perform("pulling", (own) =>
     pullProjectImages(own, services.filter((each) => !isOwn(each)).map(serviceImageOf)),
   );

@@ -12,6 +12,7 @@ import {
   type ConvertedProject,
   deleteObject,
   parseCommand,
+  pinProjectImages,
   podContainerState,
   ProjectObserver,
   serviceTemplateOf,
@@ -74,7 +75,9 @@ async function composeRun(io: Io, name: string, args: readonly string[], options
   if (confirmedDataChanges === undefined) return 1;
   await using locked = await lockProject(connection, changed, name);
   const source = await readReleaseSource(loaded.directory);
-  const conversion = await prepareProject(io, locked, changed, needed, { ...options, oneOff: name });
+  const prepared = await prepareProject(io, locked, changed, needed, { ...options, oneOff: name });
+  const { images } = await locked.perform(`pulling ${name}`, (own) => pinProjectImages(own, prepared, [name]));
+  const conversion = prepared.retarget({ images });
   const dependencies = needed.filter((each) => each !== name);
   await locked.perform(`preparing ${name}`, (own) =>
     up(own, conversion, {

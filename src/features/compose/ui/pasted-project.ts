@@ -1,5 +1,4 @@
 /** Deploys a pasted Compose file in two steps, so that the user can review an update before anything changes. */
-import { normalizeImageName } from "#node/runtime/images/index.ts";
 import {
   ComposeError,
   convertProject,
@@ -73,10 +72,10 @@ export async function planDeployment(
   const reading = handleOf(projectRef);
   const { loaded, files } = loadPastedProject(pasted, await readStoredVariables(reading));
   const { project } = loaded;
-  const [survey, opened] = await Promise.all([readClusterInventory(reading, normalizeImageName), openProject(reading)]);
+  const [survey, opened] = await Promise.all([readClusterInventory(reading), openProject(reading)]);
   const conversion = convertProject(loaded, files, survey);
   for (const [name, service] of Object.entries(project.services)) {
-    if (service.build && !survey.isLoaded(serviceImageOf({ project, name, service })))
+    if (service.build && !survey.images.isLoaded(serviceImageOf({ project, name, service })))
       throw new ComposeError(`the image for ${name} must be built first; run "agent compose build"`);
   }
 

@@ -1,7 +1,7 @@
 /** `agent deploy`: takes an image to an HTTPS URL in one command. It writes ordinary objects, as `apply` does. */
 import { type Application, managedByDeployLabel, applicationManifestsOf } from "#api/application/index.ts";
 import { undefinedIfNotFound, type ObjectName, resourceReferences } from "#api/client/index.ts";
-import { clusterImages, dumpYaml, isReason, type KubeObject } from "#api/index.ts";
+import { dumpYaml, isReason, type KubeObject } from "#api/index.ts";
 import type { Problem, ProblemCatalog } from "#api/problems/index.ts";
 import { dataPaths, readNodeFile } from "#app/index.ts";
 import {
@@ -25,7 +25,8 @@ import { readClusterState } from "#features/health/cli/cluster-state.ts";
 import { formatProblem } from "#features/health/cli/format-problem.ts";
 import { probeHttpsHost, type HttpsTarget, readIngressCa } from "#features/ingress/cli/https.ts";
 import { errorMessage, isLoopbackIp, joinHostPort, shellQuoteIfNeeded } from "#lib/base/index.ts";
-import { normalizeImageName } from "#node/runtime/images/index.ts";
+import { pinImage, workloadTemplateOf } from "#features/releases/api/index.ts";
+import { systemClock } from "#lib/base/io.ts";
 import { type ApplicationFlags, parseApplication } from "./application.ts";
 import { awaitRollout, type RolloutOutcome } from "./await-rollout.ts";
 
@@ -37,6 +38,7 @@ const syntax = defineCommand(
 )
   .usage("NAME --image IMAGE [flags] [-- ARGUMENT...]")
   .option("--image <name>", "image from a registry, or from `agent image load`")
+  .option("--pull", "pull the image again, instead of keeping the digest that was deployed")
   .option("-p, --port <number>", "port that the application listens on (default: none)")
   .repeatable("--host <name>", "hostname for HTTP and HTTPS; repeatable (default: NAME.localhost)")
   .option("--internal", "expose the port only to other pods, as for a database")
@@ -126,7 +128,7 @@ async function applyAll(run: Run): Promise<void> {
   const { dryRun = "none", acmeEmail } = options;
   const catalogue = await session.catalogue();
   const resourceOf = ({ apiVersion = "", kind = "" }: KubeObject) => catalogue.forKind(apiVersion, kind);
-  const manifests = applicationManifestsOf(application, await loadedImageId(run));
+  const manifests = applicationManifestsOf({ ...application, image: await pinnedImageOf(run) });
   const isOurs = ({ metadata }: KubeObject) =>
     metadata.labels?.[managedByDeployLabel.label] === managedByDeployLabel.value;
   for (const manifest of manifests) {
@@ -157,13 +159,23 @@ async function applyAll(run: Run): Promise<void> {
   io.out("ingressclass.networking.k8s.io/kubun annotated: all hosts get certificates from Let's Encrypt\n");
 }
 
-async function loadedImageId({ session, application }: Run): Promise<string | undefined> {
-  const { items } = await session.client.list(clusterImages).catch((error: unknown) => {
-    if (isReason(error, "NotFound", "Forbidden")) return { items: [] };
-    throw error;
-  });
-  const loaded = items.filter(({ spec }) => spec.reference === normalizeImageName(application.image));
-  return loaded.map(({ spec }) => spec.id).join(",") || undefined;
+function pinnedImageOf({ io, session: { client, namespace }, application, options }: Run): Promise<string> {
+  const warn = (text: string) => io.error(`Warning: ${text}\n`);
+  const context = {
+    client,
+    namespace,
+    clock: systemClock,
+    signal: io.signal,
+    warn,
+    application: `deploy-${application.name}`,
+  };
+  return withProgress(io, `pulling ${application.image}`, () =>
+    pinImage(context, application.image, {
+      podSpec: applicationManifestsOf(application).map(workloadTemplateOf).find(Boolean)?.spec,
+      policy: options.pull ? "Always" : undefined,
+      dryRun: (options.dryRun ?? "none") !== "none",
+    }),
+  );
 }
 
 /**

@@ -1,10 +1,10 @@
 /** The registry on the API port, which receives images from `docker push` and `agent image load`. */
 import { existsSync } from "node:fs";
-import { createClient, type Transport } from "#api/client/index.ts";
 import { kubeletProcess, remoteImageCommands, subprocesses } from "#app/common/index.ts";
 import { defineHostComponent, startedComponent, whileRunning } from "#app/components/index.ts";
 import { architecture } from "#app/config/index.ts";
 import { diskReservesOf } from "#app/config/io.ts";
+import type { MountedApi } from "#apiserver/index.ts";
 import { registryApi } from "../apiserver/index.ts";
 import type { Registry } from "../server/entry.ts";
 
@@ -24,10 +24,7 @@ export const imageRegistry = defineHostComponent({
     };
     // An earlier process may have left uploads behind.
     if (existsSync(paths.registry)) await open();
-    const handle = async (request: Request, sendAsCaller: Transport): Promise<Response> => {
-      const caller = createClient({ transport: sendAsCaller, userAgent: "registry" });
-      return (await open())?.handle(request, caller) ?? withoutImages();
-    };
+    const handle: MountedApi["serve"] = async (...call) => (await open())?.handle(...call) ?? withoutImages();
     return startedComponent(registryApi(handle), () => registry?.stop());
   },
 });

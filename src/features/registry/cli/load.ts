@@ -1,18 +1,17 @@
-import { existsSync } from "node:fs";
-import { callAdminSocket, dataPaths } from "#app/index.ts";
+import { callAdminSocket } from "#app/index.ts";
 import { adminTargetOf, unwrapImageResult, suggestDeploy, withLocalFile } from "#cli/commands/index.ts";
-import {
-  findDataDirectory,
-  findKubeconfig,
-  kubeconfigFromEnv,
-  openSession,
-  kubeconfigDataDirectory,
-} from "#cli/connection/index.ts";
+import { openSession } from "#cli/connection/index.ts";
 import { dataDirFlag, defineCommand, type Io, kubeconfigFlags, type OptionsOf, withProgress } from "#cli/index.ts";
 import { formatBytes } from "#lib/base/index.ts";
+import { imageNamespaceOf, namespaceImagePrefix, imagePathOf } from "#api/index.ts";
 import { uploadImageArchive } from "./send-archive.ts";
+import { isForLocalNode } from "./local-node.ts";
 
-const syntax = defineCommand("load <archive>", "load a docker save archive or an OCI layout")
+const syntax = defineCommand(
+  "load <archive>",
+  "load a docker save archive or an OCI layout",
+  "Load a docker save archive or an OCI layout. With -n, the namespace owns the images, as kubun.local/ns/NAMESPACE/NAME.",
+)
   .with(dataDirFlag)
   .with(kubeconfigFlags)
   .examples("agent image load web.tar", "docker save web:1 | agent image load - --kubeconfig prod.yaml");
@@ -24,7 +23,14 @@ export const imageLoadCommand = syntax.runs(loadImage);
 async function loadImage(io: Io, archive: string, options: Options): Promise<void> {
   if (!isForLocalNode(options)) {
     const session = await openSession(io, options);
-    const { names, sentBytes } = await withLocalFile(archive, (path) => uploadImageArchive(io, session, path));
+    const { namespace } = options;
+    const nameOf = (name: string) =>
+      namespace === undefined || imageNamespaceOf(name) === namespace
+        ? name
+        : namespaceImagePrefix(namespace) + imagePathOf(name);
+    const { names, sentBytes } = await withLocalFile(archive, (path) =>
+      uploadImageArchive(io, session, path, (own) => own.map(nameOf)),
+    );
     io.out(names.map((name) => `loaded ${name}\n`).join(""));
     return io.error(`${formatBytes(sentBytes)} were sent; the cluster already had the rest.\n`);
   }
@@ -34,15 +40,4 @@ async function loadImage(io: Io, archive: string, options: Options): Promise<voi
   const names = unwrapImageResult(io, loaded);
   io.out(names.map((name) => `loaded ${name}\n`).join(""));
   await suggestDeploy(io, names[0], options);
-}
-
-/**
- * Returns true to load directly into the local node: a worker has no kubeconfig, and on a server no upload is needed.
- */
-function isForLocalNode(options: Options): boolean {
-  if (options.dataDir !== undefined) return true;
-  if (options.context !== undefined) return false;
-  const isChosen = options.kubeconfig !== undefined || kubeconfigFromEnv() !== undefined;
-  if (isChosen) return kubeconfigDataDirectory(findKubeconfig(options.kubeconfig)) !== undefined;
-  return existsSync(dataPaths(findDataDirectory(options)).node);
 }

@@ -6,6 +6,7 @@ import { openSession, type Session } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { replaceFileSync, runProgram } from "#lib/base/io.ts";
 import { localRegistry } from "#node/runtime/images/index.ts";
+import { clusterImages, isReason } from "#api/index.ts";
 import { publishLocalRegistryHosting } from "./announce-registry.ts";
 
 const syntax = defineCommand("login", "set up docker push and podman push for the cluster")
@@ -24,6 +25,11 @@ async function login(io: Io, options: Options): Promise<void> {
   const { ca, cert, key } = session.credentials;
   const { host } = new URL(session.server);
   await session.client.raw("/v2/");
+  const isClusterWide = await session.client.list(clusterImages, { limit: 1 }).then(
+    () => true,
+    (error: unknown) => (isReason(error, "Forbidden") ? false : Promise.reject(error)),
+  );
+  const image = isClusterWide && options.namespace === undefined ? "shop:1" : `ns/${session.namespace}/shop:1`;
   const isRoot = process.getuid?.() === 0;
   const ofUser = [join(homedir(), ".config/containers/certs.d"), join(homedir(), ".docker/certs.d")];
   const directories = options.certsDir === undefined ? (isRoot ? ["/etc/docker/certs.d"] : ofUser) : [options.certsDir];
@@ -40,10 +46,16 @@ async function login(io: Io, options: Options): Promise<void> {
   }
   if (!cert)
     io.out(`Your kubeconfig uses a token. Enter it as the password for: docker login --username token ${host}\n`);
-  if (cert && /^(127\.|localhost:|\[::1])/.test(host) && Bun.which("docker")) await loginDocker(io, session, host);
+  if (cert && /^(127\.|localhost:|\[::1])/.test(host) && Bun.which("docker")) {
+    if (isClusterWide) await loginDocker(io, session, host);
+    else
+      io.out(
+        `Docker sends no certificate to ${host}; use another address of the server, or "agent image load -n ${session.namespace}".\n`,
+      );
+  }
   await publishLocalRegistryHosting(session, host);
   io.out(
-    `\nNext:\n  docker tag shop:1 ${host}/shop:1\n  docker push ${host}/shop:1    # pods can then use ${localRegistry}/shop:1\n`,
+    `\nNext:\n  docker tag shop:1 ${host}/${image}\n  docker push ${host}/${image}    # pods can then use ${localRegistry}/${image}\n`,
   );
 }
 

@@ -1,5 +1,5 @@
 /** Uploads the images in an archive to a server's registry, skipping layers that the registry already has. */
-import { ApiError } from "#api/index.ts";
+import { ApiError, imageNamespaceOf } from "#api/index.ts";
 import type { Session } from "#cli/connection/index.ts";
 import { type Io, UsageError, withProgress } from "#cli/index.ts";
 import { formatBytes, streamFromChunks } from "#lib/base/index.ts";
@@ -9,24 +9,38 @@ import { ImageArchive } from "#node/runtime/images/io.ts";
 
 export interface ArchiveUploadResult {
   readonly names: readonly string[];
+  /** The digest that each name now has. */
+  readonly digests: ReadonlyMap<string, string>;
   readonly sentBytes: number;
 }
 
-/** Image names are sent in a header, so the repository name does not matter. */
-const repository = "/v2/loads";
 const [indexType, manifestType] = manifestMediaTypes;
 
-export async function uploadImageArchive(io: Io, { client }: Session, path: string): Promise<ArchiveUploadResult> {
+/** @param rename maps the names of an image in the archive to its names in the cluster */
+export async function uploadImageArchive(
+  io: Io,
+  { client }: Pick<Session, "client">,
+  path: string,
+  rename = (names: readonly string[]) => names,
+): Promise<ArchiveUploadResult> {
   using directory = temporaryDirectory("kubun-image-");
   using archive = await ImageArchive.open(path, directory.path);
-  const images = await archive.images();
+  const images = (await archive.images()).map((image) => ({ ...image, names: rename(image.names) }));
   if (images.some(({ names }) => names.length === 0)) {
     throw new UsageError("an image in the archive has no name; save it by name and tag, not by ID");
   }
   return await withProgress(io, "sending", async ({ update }) => {
-    const sender = new Sender(client, archive, (bytes) => update(`sending: ${formatBytes(bytes)}`));
-    for (const { names, manifest } of images) await sender.sendManifest(manifest, { [imageNameHeader]: names.join() });
-    return { names: images.flatMap(({ names }) => names), sentBytes: sender.sentBytes };
+    const digests = new Map<string, string>();
+    let sentBytes = 0;
+    const onSent = (bytes: number) => update(`sending: ${formatBytes((sentBytes += bytes))}`);
+    for (const image of images) {
+      for (const [namespace, names] of Map.groupBy(image.names, imageNamespaceOf)) {
+        const sender = new Sender(client, archive, namespace, onSent);
+        const { digest } = await sender.sendManifest(image.manifest, { [imageNameHeader]: names.join() });
+        for (const name of names) digests.set(name, digest);
+      }
+    }
+    return { names: [...digests.keys()], digests, sentBytes };
   });
 }
 
@@ -36,15 +50,22 @@ interface Descriptor {
 }
 
 class Sender {
-  sentBytes = 0;
+  readonly #repository: string;
   readonly #client: Session["client"];
   readonly #archive: ImageArchive;
-  readonly #onProgress: (sentBytes: number) => void;
+  readonly #onSent: (bytes: number) => void;
 
-  constructor(client: Session["client"], archive: ImageArchive, onProgress: (sentBytes: number) => void) {
+  constructor(
+    client: Session["client"],
+    archive: ImageArchive,
+    namespace: string | undefined,
+    onSent: (bytes: number) => void,
+  ) {
+    // Image names are sent in a header, so only the repository's namespace matters.
+    this.#repository = namespace === undefined ? "/v2/loads" : `/v2/ns/${namespace}/loads`;
     this.#client = client;
     this.#archive = archive;
-    this.#onProgress = onProgress;
+    this.#onSent = onSent;
   }
 
   /**
@@ -58,7 +79,7 @@ class Sender {
     const mediaType = parsed.type === "index" ? indexType : manifestType;
     const body = JSON.stringify({ schemaVersion: 2, mediaType, ...(await this.#sendParts(parsed)) });
     const digest = `sha256:${Bun.SHA256.hash(body, "hex")}`;
-    await this.#client.raw(`${repository}/manifests/${digest}`, {
+    await this.#client.raw(`${this.#repository}/manifests/${digest}`, {
       method: "PUT",
       body,
       headers: { ...headers, "content-type": mediaType },
@@ -103,7 +124,7 @@ class Sender {
     const digest = `sha256:${hasher.digest("hex")}`;
     if (digest !== named && (await this.#find(digest))) return { digest, size };
     const headers = { "content-type": "application/octet-stream" };
-    await this.#client.raw(`${repository}/blobs/uploads/?digest=${digest}`, {
+    await this.#client.raw(`${this.#repository}/blobs/uploads/?digest=${digest}`, {
       method: "POST",
       headers,
       body: streamFromChunks(this.#counted(named)),
@@ -113,7 +134,7 @@ class Sender {
 
   async *#counted(digest: string): AsyncIterable<Uint8Array> {
     for await (const chunk of this.#archive.blob(digest)) {
-      this.#onProgress((this.sentBytes += chunk.length));
+      this.#onSent(chunk.length);
       yield chunk;
     }
   }
@@ -121,7 +142,7 @@ class Sender {
   /** A HEAD response has no error message, so other errors are left for the following upload to report. */
   async #find(digest: string): Promise<Descriptor | undefined> {
     try {
-      const { headers } = await this.#client.raw(`${repository}/blobs/${digest}`, { method: "HEAD" });
+      const { headers } = await this.#client.raw(`${this.#repository}/blobs/${digest}`, { method: "HEAD" });
       return { digest, size: Number(headers.get("content-length")) };
     } catch (error) {
       if (error instanceof ApiError) return undefined;

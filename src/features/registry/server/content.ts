@@ -4,12 +4,14 @@
  * ```
  * uploads/<id>             see uploads.ts; emptied at start
  * blobs/<hex of digest>    blobs that the runtime does not hold: pushes in progress, indexes, other architectures, artifacts
+ * namespaces/<name>.<uid>/ the same layout for each namespace's repositories
  * tags.json                the manifest of each tag
  * ```
  */
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import * as v from "valibot";
+import { QuotaExceededError } from "./quota.ts";
 import type { Clock } from "#lib/base/index.ts";
 import { makeDirectorySync, replaceFile, replaceFileSync } from "#lib/base/io.ts";
 import { decodeJson, dictionary, type Infer } from "#lib/base/schema/index.ts";
@@ -28,6 +30,8 @@ export type Tag = Infer<typeof imageTagRecordSchema>;
 
 /** How long an untagged blob is kept after its last use, because its manifest may still arrive. */
 export const untaggedBlobTtlMs = 3_600_000;
+
+const namespaceBlobsMax = 2000;
 
 export class RegistryContentStore {
   readonly uploadDir: string;
@@ -104,6 +108,19 @@ export class RegistryContentStore {
     if (!existsSync(this.pathOf(digest))) return false;
     this.collect([digest]);
     return !existsSync(this.pathOf(digest));
+  }
+
+  /** Returns the size of the blobs in this directory, for the quota of a namespace. Throws if they are too many. */
+  sizeBytes(): number {
+    const names = readdirSync(this.blobDir);
+    if (names.length > namespaceBlobsMax)
+      throw new QuotaExceededError("DENIED", `more than ${namespaceBlobsMax} blobs belong to no image; push again`);
+    return names.reduce((sum, hex) => sum + statSync(join(this.blobDir, hex)).size, 0);
+  }
+
+  /** Removes all blobs that no tag needs, without waiting for their manifest. */
+  removeAllLoose(): void {
+    this.collect(readdirSync(this.blobDir).map((hex) => `sha256:${hex}`));
   }
 
   /** Removes untagged blobs that have expired or that the runtime has `adopted`. */

@@ -2,13 +2,14 @@
 import { type Client, undefinedIfNotFound } from "#api/client/index.ts";
 import {
   type ClusterImage,
+  clusterImageNameOf,
   clusterImages,
-  formatTime,
+  digestReferenceOf,
   loadedAtAnnotation,
   pushedIndexesAnnotation,
 } from "#api/index.ts";
-import { type Clock, errorMessage, Semaphore } from "#lib/base/index.ts";
-import { type ImageCommands, clusterImageNameOf, upsertClusterImage } from "#node/images/index.ts";
+import { type Clock, errorMessage, type Semaphore } from "#lib/base/index.ts";
+import { type ImageCommands, upsertClusterImage } from "#node/images/index.ts";
 import {
   choosePlatform,
   type ImageManifest,
@@ -18,11 +19,14 @@ import {
 } from "#node/runtime/images/index.ts";
 import type { RegistryContentStore, Tag } from "./content.ts";
 import { RegistryError } from "./errors.ts";
+import { blobSizesAnnotation, type ImageQuota } from "./quota.ts";
 
 export const manifestBytesMax = 4 * 1024 * 1024;
 const tagsMax = 10_000;
 /** Maximum number of manifests in an index, including nested indexes. */
 const childrenMax = 256;
+/** What an image unpacks to beyond this multiple of its size counts toward the quota too. */
+const compressionRatioMax = 10;
 const imageConfigTypes = ["application/vnd.oci.image.config.v1+json", "application/vnd.docker.container.image.v1+json"];
 
 export interface ManifestServiceOptions {
@@ -32,6 +36,8 @@ export interface ManifestServiceOptions {
   readonly images: ImageCommands;
   /** This server's architecture, as a GOARCH value. */
   readonly architecture: string;
+  /** Serializes tag changes in all namespaces, because the node stages one image at a time. */
+  readonly turn: Semaphore;
 }
 
 export interface ManifestPush {
@@ -42,6 +48,8 @@ export interface ManifestPush {
   readonly key: string | undefined;
   /** Names under which pods can use the image. */
   readonly references: readonly string[];
+  /** Set for a push to a namespace. */
+  readonly readQuota?: (() => Promise<ImageQuota>) | undefined;
 }
 
 /** The image in a push that matches this server's architecture. */
@@ -56,8 +64,6 @@ export const digestOf = (bytes: Uint8Array): string => `sha256:${Bun.SHA256.hash
 
 export class ManifestService {
   readonly #of: ManifestServiceOptions;
-  /** Serializes tag changes. */
-  readonly #turn = new Semaphore(1);
 
   constructor(of: ManifestServiceOptions) {
     this.#of = of;
@@ -65,7 +71,7 @@ export class ManifestService {
 
   /** Returns warnings once the nodes can run the image. Rejects with RegistryError or the API server's error. */
   put(push: ManifestPush): Promise<readonly string[]> {
-    return this.#turn.run(() => this.#put(push));
+    return this.#of.turn.run(() => this.#put(push));
   }
 
   async #put(push: ManifestPush): Promise<readonly string[]> {
@@ -81,14 +87,19 @@ export class ManifestService {
     }
     if (key === undefined && references.length > 0 && image === undefined)
       throw new RegistryError("MANIFEST_INVALID", "this is not a container image");
-    if ((await content.find(digest)) === undefined) await content.addManifest(digest, bytes);
+    const quota = await push.readQuota?.();
+    if ((await content.find(digest)) === undefined) {
+      quota?.checkStaged(content.sizeBytes() + bytes.length);
+      await content.addManifest(digest, bytes);
+    }
     if (image === undefined) {
       if (key === undefined) return [];
+      if (quota) throw new RegistryError("MANIFEST_INVALID", "a namespace's repositories accept only container images");
       await this.#removeImage(caller, content.tags.get(key));
-      await content.setTag(key, { digest, blobs });
+      await content.setTag(key, { digest, blobs: [...new Set(blobs)] });
       return ["this is not a container image, so no pod can run it, and only this server stores it"];
     }
-    await this.#publish(push, image);
+    await this.#publish(push, image, quota);
     const adopted = [image.digest, image.manifest.config.digest, ...image.manifest.layers.map((layer) => layer.digest)];
     const others = [...new Set(blobs)].filter((each) => !adopted.includes(each));
     if (key !== undefined)
@@ -104,10 +115,11 @@ export class ManifestService {
   async #publish(
     { caller, bytes, references }: ManifestPush,
     { digest, manifest, indexes }: ChosenImage,
+    quota: ImageQuota | undefined,
   ): Promise<void> {
     const { clock, content, images, nodeName, architecture } = this.#of;
-    const annotations = {
-      [loadedAtAnnotation]: formatTime(clock.now()),
+    const annotations: Record<string, string> = {
+      [loadedAtAnnotation]: new Date(clock.now()).toISOString(),
       ...(indexes.length > 0 && { [pushedIndexesAnnotation]: JSON.stringify(indexes) }),
     };
     const spec = {
@@ -119,7 +131,18 @@ export class ManifestService {
       nodeName,
       nodeRole: "server",
     } as const;
-    const entries = references.map((reference) => ({ annotations, spec: { ...spec, reference } }));
+    // Tags come first, so that a concurrent prune never sees the new digest without its tag.
+    const names = new Set([...references, ...references.map((reference) => digestReferenceOf({ ...spec, reference }))]);
+    const entries = Array.from(names, (reference) => ({ annotations, spec: { ...spec, reference } }));
+    const sizes = Object.fromEntries([manifest.config, ...manifest.layers].map((blob) => [blob.digest, blob.size]));
+    const manifestBytes = (await this.#text(digest)).length;
+    const checkQuota = (unpackedBytes: number) => {
+      if (quota === undefined) return;
+      sizes[digest] = manifestBytes + Math.max(0, unpackedBytes - compressionRatioMax * spec.sizeBytes);
+      annotations[blobSizesAnnotation] = JSON.stringify(sizes);
+      quota.checkAdded(entries.map((entry) => ({ metadata: { annotations }, spec: entry.spec })));
+    };
+    checkQuota(0);
     // Dry-run first, so that if one name is rejected, no other name changes and nothing is unpacked.
     for (const entry of entries) await upsertClusterImage(caller, entry, { dryRun: true });
     await images.stage({ directory: content.blobDir, digest }).catch((error: unknown) => {
@@ -127,6 +150,7 @@ export class ManifestService {
     });
     const written: ClusterImage[] = [];
     try {
+      if (quota) checkQuota((await images.list()).find(({ id }) => id === spec.id)!.sizeBytes);
       for (const entry of entries) written.push(await upsertClusterImage(caller, entry));
     } finally {
       await images.finishPush(written);
@@ -208,7 +232,7 @@ export class ManifestService {
   /** Removes the matching tags that were pushed to this server, and their images. Returns false if none matches. */
   remove(caller: Client, matches: (key: string, tag: Tag) => boolean): Promise<boolean> {
     const { content } = this.#of;
-    return this.#turn.run(async () => {
+    return this.#of.turn.run(async () => {
       const found = [...content.tags].filter(([key, tag]) => matches(key, tag));
       for (const [key, tag] of found) {
         await this.#removeImage(caller, tag);
@@ -222,7 +246,7 @@ export class ManifestService {
   /** Removes a manifest that was pushed by digest. Returns false if a tag or a loaded image needs it. */
   removeUntagged(digest: string): Promise<boolean> {
     const { content, images } = this.#of;
-    return this.#turn.run(async () => (await images.blobPath(digest)) === undefined && content.removeLoose(digest));
+    return this.#of.turn.run(async () => (await images.blobPath(digest)) === undefined && content.removeLoose(digest));
   }
 
   async #removeImage(caller: Client, tag: Tag | undefined): Promise<void> {
@@ -237,7 +261,7 @@ export class ManifestService {
   /** Drops tags whose images were removed or replaced, and then unreferenced blobs. */
   collect(): Promise<void> {
     const { content, images } = this.#of;
-    return this.#turn.run(async () => {
+    return this.#of.turn.run(async () => {
       const pushed = new Set((await images.pushed()).map(({ reference, digest }) => `${reference} ${digest}`));
       for (const [key, { image }] of [...content.tags]) {
         if (image && !pushed.has(`${localRegistry}/${key} ${image.digest}`)) await content.setTag(key, undefined);

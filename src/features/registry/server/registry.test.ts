@@ -1,5 +1,4 @@
 import { expect, test } from "bun:test";
-import { createClient } from "#api/client/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import type { ImageCommands } from "#node/images/commands.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
@@ -11,12 +10,13 @@ function openRegistry() {
   const images: Partial<ImageCommands> = { blobPath: async () => undefined, pushed: async () => [] };
   const options = { world: createSystemWorld({ level: "error" }), directory: testDirectory(), architecture: "amd64" };
   const registry = new Registry({ ...options, nodeName: "s1", images: images as ImageCommands });
-  const caller = createClient({ transport: () => Promise.reject(new Error("no API server")), userAgent: "test" });
+  const send = () => Promise.reject(new Error("no API server"));
   const statusOf = async (method: string, path: string, body?: string) =>
     (
       await registry.handle(
         new Request(`https://server:6443/v2/charts/${path}`, { method, body: body ?? null }),
-        caller,
+        send,
+        send,
       )
     ).status;
   return { statusOf, [Symbol.dispose]: () => registry.stop() };

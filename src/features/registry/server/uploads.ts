@@ -27,6 +27,7 @@ export class BlobUploads {
   readonly #directory: string;
   readonly #diskReserves: () => readonly DiskReserve[];
   readonly #uploads = new Map<string, Upload>();
+  #finishedBytes = 0;
 
   /** `directory` must exist and be empty. */
   constructor(world: World, directory: string, diskReserves: () => readonly DiskReserve[] = () => []) {
@@ -50,8 +51,29 @@ export class BlobUploads {
     return this.#get(id).sizeBytes;
   }
 
-  /** `offset` is the position that the client claims for these bytes. */
-  async append(id: string, body: ReadableStream<Uint8Array> | null, offset: number | undefined): Promise<void> {
+  /** The bytes that all uploads have ever received, less those of the uploads that were discarded. */
+  get receivedBytes(): number {
+    return this.#finishedBytes + this.pendingBytes;
+  }
+
+  get count(): number {
+    return this.#uploads.size;
+  }
+
+  get pendingBytes(): number {
+    return this.#uploads.values().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  }
+
+  /**
+   * @param offset the position that the client claims for these bytes
+   * @param checkQuota called for each chunk, after it is counted and before it is written
+   */
+  async append(
+    id: string,
+    body: ReadableStream<Uint8Array> | null,
+    offset: number | undefined,
+    checkQuota?: () => void,
+  ): Promise<void> {
     const upload = this.#get(id);
     if (upload.cancelExpiry === undefined || (offset ?? upload.sizeBytes) !== upload.sizeBytes) {
       throw new RegistryError(
@@ -63,7 +85,7 @@ export class BlobUploads {
     upload.cancelExpiry();
     upload.cancelExpiry = undefined;
     try {
-      await this.#write(upload, body);
+      await this.#write(upload, body, checkQuota);
       upload.cancelExpiry = this.#expire(id);
     } catch (error) {
       this.#uploads.delete(id);
@@ -74,7 +96,7 @@ export class BlobUploads {
     }
   }
 
-  async #write(upload: Upload, body: ReadableStream<Uint8Array> | null): Promise<void> {
+  async #write(upload: Upload, body: ReadableStream<Uint8Array> | null, checkQuota?: () => void): Promise<void> {
     await using file = await open(upload.path, "a", 0o600);
     const reader = body?.getReader();
     for (let checkAt = 0; reader !== undefined;) {
@@ -90,6 +112,7 @@ export class BlobUploads {
       }
       upload.hasher.update(next.value);
       upload.sizeBytes += next.value.length;
+      checkQuota?.();
       await file.writeFile(next.value);
     }
     await file.datasync();
@@ -109,6 +132,7 @@ export class BlobUploads {
       if (actual !== digest)
         throw new RegistryError("DIGEST_INVALID", `the content has the digest ${actual}, not ${digest}`);
       renameDurablySync(upload.path, path);
+      this.#finishedBytes += upload.sizeBytes;
     } finally {
       this.cancel(id);
     }

@@ -27,3 +27,6 @@ export {
   type ReleaseSource,
 } from "./release.ts";
 export { type RollbackRisk, rollbackRisksOf } from "./rollback-risks.ts";
+export { builtImageNameOf, deleteImagePins, ImagePins, pinImage } from "./image-pins.ts";
+export { deletePullPods } from "./pull-pod.ts";
+export { requireImages } from "./require-images.ts";

@@ -16,8 +16,13 @@ export const isImmutableConfig = (object: KubeObject): boolean => (object as Sec
 export const workloadTemplateOf = (object: KubeObject): PodTemplateSpec | undefined =>
   (object.kind === "CronJob" ? (object as CronJob).spec!.jobTemplate : (object as Deployment)).spec?.template;
 
-export const workloadImagesOf = (object: KubeObject): readonly string[] =>
-  workloadTemplateOf(object)?.spec!.containers.map(({ image }) => image!) ?? [];
+export function workloadImagesOf(object: KubeObject): readonly string[] {
+  const { containers = [], initContainers = [], volumes = [] } = workloadTemplateOf(object)?.spec ?? {};
+  return [
+    ...[...containers, ...initContainers].map(({ image }) => image!),
+    ...volumes.flatMap(({ image }) => image?.reference ?? []),
+  ];
+}
 
 /** Labels and annotations that the API server, controllers and kubectl add. */
 const generatedKey = /^(deployment|batch|kubectl)\.kubernetes\.io\/|^deprecated\.|^(controller-uid|job-name)$/;

@@ -84,7 +84,10 @@ export class SimulatedContainers {
   #imageOf(reference: string): Image | undefined {
     const { images = {}, defaultImage = this.#standIn } = this.#options;
     const name = reference.replace(/(:[^/@]*)?(@.*)?$/, "");
-    const found = (getKey(images, reference) ?? getKey(images, name) ?? defaultImage) as Image | "missing";
+    const found = (getKey(images, reference) ??
+      getKey(images, reference.split("@")[0]!) ??
+      getKey(images, name) ??
+      defaultImage) as Image | "missing";
     return found === "missing" ? undefined : found;
   }
 

@@ -2,10 +2,11 @@
  * Applies kubun's container options, for which the Pod spec has no fields, to the runtime configuration (decision
  * 0113).
  */
-import { serviceAliasesOf, type ContainerOptions, ulimitNames } from "#api/index.ts";
+import { type ContainerOptions, imageRepositoryOf, serviceAliasesOf, ulimitNames } from "#api/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import { ipFamilyOf } from "#lib/base/index.ts";
 import type { ContainerConfig, ImageStatus, Mount, RuntimeVersion } from "#node/runtime/index.ts";
+import { normalizeImageName } from "#node/runtime/images/index.ts";
 import { specOf } from "../pod/pod-spec.ts";
 import { healthcheckAnnotations } from "../probes/healthcheck.ts";
 import { ContainerConfigError } from "./container-config-error.ts";
@@ -110,7 +111,18 @@ function differencesOfImage(
 }
 
 /** Returns the message for the option `inspectImage`. Its size is limited, because the image is untrusted. */
-export function describeImage({ volumes = [], healthcheck }: ImageStatus): string {
+export function describeImage(
+  { volumes = [], healthcheck, repoDigests }: ImageStatus,
+  name: string,
+  features: ContainerOptionsInput["features"],
+): string {
   const paths = volumes.filter((path) => path.length <= 255).slice(0, 50);
-  return JSON.stringify({ volumes: paths, hasHealthcheck: healthcheck !== undefined });
+  const repositoryOf = (reference: string) => imageRepositoryOf(normalizeImageName(reference) ?? reference);
+  return JSON.stringify({
+    volumes: paths,
+    hasHealthcheck: healthcheck !== undefined,
+    digest: repoDigests.findLast((each) => repositoryOf(each) === repositoryOf(name))?.split("@")[1],
+    // Docker and CRI runtimes can report a digest for a local build, which no registry has.
+    mayBeLocal: !features.imageOverrides,
+  });
 }

@@ -3,7 +3,7 @@
  *
  * @see k8s.io/kubernetes/pkg/kubelet/kuberuntime
  */
-import { containerOptionsOf, imageInspectedReason, volumesMountedReason } from "#api/index.ts";
+import { containerOptionsOf, imageInspectedReason, isDigestReference, volumesMountedReason } from "#api/index.ts";
 import type { Container, EphemeralContainer, Pod, Service } from "#api/types/core.v1.ts";
 import { errorMessage, untilAborted, type World } from "#lib/base/index.ts";
 import {
@@ -102,12 +102,13 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     if (mismatch !== undefined) return mismatch;
     if (containerOptionsOf(pod, container.name)?.inspectImage) {
       const retryAtMs = world.clock.now() + retryMs;
-      return { step: "create", reason: imageInspectedReason, message: describeImage(image), retryAtMs };
+      const message = describeImage(image, tag, options.features);
+      return { step: "create", reason: imageInspectedReason, message, retryAtMs };
     }
 
     // Create by ID, because the tag may move to another image in the meantime.
     const hasTagMoved = request.attempt > 0 && (await runtime.images.status(tag))?.id !== image.id;
-    const name = isByDigest || hasTagMoved ? image.id : tag;
+    const name = (isByDigest && !isDigestReference(tag)) || hasTagMoved ? image.id : tag;
     const created = await create(request, image, name).catch((error: unknown) => creationFailed(request, error));
     if (typeof created !== "string") return created;
     events.container(pod, container, "Normal", "Created", "Container created");

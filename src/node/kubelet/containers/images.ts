@@ -3,7 +3,7 @@
  *
  * @see k8s.io/kubernetes/pkg/kubelet/images
  */
-import { mayUseLoopback } from "#api/index.ts";
+import { imageNamespaceOf, mayUseLoopback, namespaceImagePrefix } from "#api/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import { errorMessage, formatDuration, untilAborted, type World } from "#lib/base/index.ts";
 import { type ImageService, type ImageStatus, type Runtime, RuntimeError } from "#node/runtime/index.ts";
@@ -138,6 +138,11 @@ export function createImageManager(options: {
     const state = (await shared?.stateOf(image)) ?? "other";
     const isOffline = options.isOffline?.() ?? false;
     const found = state === "missing" && !isOffline ? undefined : await runtime.images.status(image);
+    const refusal = namespaceRefusalOf(pod, image, found, state !== "other" || isOffline);
+    if (refusal !== undefined) {
+      warn("Failed", refusal);
+      return failure("ErrImagePull", refusal, world.clock.now() + (isOwnImage(pod, image) ? errorShownMs : recheckMs));
+    }
     const isAllowed = found && (state === "present" || (await privateImages.mayUse(found.id, secretUidsOf(request))));
     const present = isAllowed ? found : undefined;
     const policy = container.imagePullPolicy ?? defaultPolicy(image);
@@ -241,6 +246,30 @@ export function createImageManager(options: {
       for (const key of backoffs.keys()) if (key.startsWith(`${podUid}/`)) backoffs.delete(key);
     },
   };
+}
+
+const isOwnImage = ({ metadata }: Pod, name: string): boolean => imageNamespaceOf(name) === metadata.namespace;
+
+/**
+ * Returns why the pod may not run an image that a namespace owns.
+ *
+ * @param isPublished false if the name has no ClusterImage, as when it belonged to a deleted namespace
+ */
+export function namespaceRefusalOf(
+  pod: Pod,
+  image: string,
+  found: Pick<ImageStatus, "repoTags" | "repoDigests"> | undefined,
+  isPublished: boolean,
+): string | undefined {
+  const owner = imageNamespaceOf(image);
+  if (owner !== undefined) {
+    if (!isOwnImage(pod, image))
+      return `only pods in the namespace ${owner} can run ${image}; push it under ${namespaceImagePrefix(pod.metadata.namespace!)}`;
+    return isPublished ? undefined : `the cluster does not have the image ${image}; build, push or load it again`;
+  }
+  const names = [...(found?.repoTags ?? []), ...(found?.repoDigests ?? [])];
+  const isPrivate = names.length > 0 && names.every((name) => imageNamespaceOf(name) !== undefined);
+  return isPrivate ? `the image ${image} belongs to a namespace; refer to it by name, not by ID` : undefined;
 }
 
 const isOutage = (error: unknown): boolean => error instanceof RuntimeError && error.type === "RegistryUnavailable";

@@ -11,6 +11,8 @@ export interface ImageToWrite {
   readonly references: readonly string[];
   readonly config: ArchiveBlob;
   readonly layers: readonly ArchiveBlob[];
+  /** The manifest as it was loaded or pushed, so that a restored image has the same digest. */
+  readonly originalManifest?: ArchiveBlob | undefined;
   /** Required only for an image in an index. */
   readonly platform?: { readonly os: string; readonly architecture: string };
 }
@@ -41,7 +43,11 @@ export async function* writeArchive(
     const layers: object[] = [];
     for (const layer of image.layers) layers.push(describe(layer, `layer.v1.tar${await compressionOf(layer)}`));
     const config = describe(image.config, "config.v1+json");
-    described.push({ ...describeJson({ config, layers }, "manifest.v1+json"), ...(platform && { platform }) });
+    const type = "manifest.v1+json";
+    const manifest = image.originalManifest
+      ? describe(image.originalManifest, type)
+      : describeJson({ config, layers }, type);
+    described.push({ ...manifest, ...(platform && { platform }) });
   }
   const manifests =
     indexName === undefined
@@ -49,7 +55,7 @@ export async function* writeArchive(
       : [named(describeJson({ manifests: described }, "index.v1+json"), indexName)];
   const forDocker = images.map(({ references, config, layers }) => ({
     Config: pathOf(config),
-    RepoTags: references,
+    RepoTags: references.filter((name) => !name.includes("@")),
     Layers: layers.map(pathOf),
   }));
   yield* writeTar([

@@ -18,6 +18,8 @@ export interface ImageInstallRequest {
   readonly mustProveLayers?: boolean;
   /** Whether to verify the checksum of a stored layer before reusing it. A damaged layer is replaced. */
   readonly mustVerify?: boolean | undefined;
+  /** Reports whether the source must supply a layer that the node already has, because knowing its digest is not enough. */
+  readonly isPrivate?: (diffId: string) => boolean;
   /** Verified diff IDs, by blob digest. */
   readonly proven?: ReadonlyMap<string, string>;
   readonly signal?: AbortSignal | undefined;
@@ -58,6 +60,7 @@ export class LayerInstaller {
     const settled = await Promise.allSettled(
       manifest.layers.map(async (layer, index) => {
         const source = { diffId: diffIds[index]!, digest: layer.digest, origin, open: () => image.open(layer) };
+        if (image.isPrivate?.(source.diffId)) return this.extract(source, signal);
         const isUnproven =
           image.mustProveLayers === true &&
           source.digest !== source.diffId &&

@@ -50,8 +50,8 @@ export interface LocalImageService {
   removeLeftovers(): void;
   /** Returns the blob with this digest, or undefined if the node does not have it. */
   blob(digest: string): Blob | undefined;
-  /** Returns the path of the file that `blob` returns. */
-  blobPath(digest: string): string | undefined;
+  /** Returns the path of the file that `blob` returns. With `prefix`, only for images with such a name. */
+  blobPath(digest: string, prefix?: string): string | undefined;
   /** Returns every fully qualified `name:tag` on this node. */
   tags(): ReadonlyMap<string, TaggedImage>;
 }
@@ -105,8 +105,10 @@ export interface SkippedImage {
 export type OnImageSkipped = (image: SkippedImage) => void;
 
 export interface LoadOptions {
-  /** If set, the archive must be an OCI layout. */
+  /** If set, the archive must come from a backup, whose names are trusted. */
   readonly onSkipped?: OnImageSkipped;
+  /** Returns the name to use instead, or undefined to omit the name. Images without any name are then omitted. */
+  readonly rename?: (name: string) => string | undefined;
   /** Called for each name once it points to the new image. */
   readonly onLoaded?: (image: LocalImage) => Promise<void>;
 }

@@ -10,6 +10,7 @@ import {
   type World,
 } from "#lib/base/index.ts";
 import { findDiskShortage, lookupAddresses } from "#lib/base/io.ts";
+import { imageNamespaceOf } from "#api/index.ts";
 import type { ImageProcessConfig } from "../embedded/process-spec.ts";
 import type { DirectoryAttributes } from "../embedded/records.ts";
 import {
@@ -50,7 +51,14 @@ import type {
   PushedImage,
   TaggedImage,
 } from "./local-images.ts";
-import { formatReference, localRegistry, parseReference, type ImageReference, referenceName } from "./reference.ts";
+import {
+  formatReference,
+  type ImageReference,
+  localRegistry,
+  normalizeImageName,
+  parseReference,
+  referenceName,
+} from "./reference.ts";
 import {
   registryEndpointsOf,
   isConfiguredRegistry,
@@ -315,14 +323,31 @@ export class EmbeddedImageService implements EmbeddedImages {
       },
       open: (layer) => client.blob(layer),
       origin: reference.registry,
+      isPrivate: (diffId) => this.#isPrivateLayer(diffId),
       ...options,
     });
+  }
+
+  /** Reports whether only images that namespaces own contain the layer. */
+  #isPrivateLayer(diffId: string): boolean {
+    const layer = this.#store.findLayer(diffId);
+    const users = this.#store.list().filter(({ layers }) => layer && layers.includes(layer.number));
+    const names = users.flatMap(({ repoTags, repoDigests }) => [...repoTags, ...repoDigests]);
+    return names.length > 0 && names.every((name) => imageNamespaceOf(name) !== undefined);
   }
 
   async load(path: string, options: LoadOptions = {}): Promise<readonly string[]> {
     using archive = await ImageArchive.open(path, this.#store.temporary());
     const names: string[] = [];
-    for (const image of await archive.images({ isLayout: options.onSkipped !== undefined })) {
+    const isBackup = options.onSkipped !== undefined;
+    const images = await archive.images({ isLayout: isBackup });
+    // A layout lists an image once for each name. A malformed name must not fail the image's other names.
+    const isMerged = (image: ArchivedImage) => isBackup && image.names.every(normalizeImageName);
+    for (const group of Map.groupBy(images, (each) => (isMerged(each) ? each.manifest.text : each)).values()) {
+      const { rename } = options;
+      const own = group.flatMap((each) => each.names).flatMap((name) => (rename ? (rename(name) ?? []) : name));
+      if (rename && own.length === 0) continue;
+      const image = { ...group[0]!, names: own };
       try {
         names.push(...(await this.#loadImage(archive, image, options)));
       } catch (error) {
@@ -340,13 +365,17 @@ export class EmbeddedImageService implements EmbeddedImages {
       image.manifest.type === "manifest"
         ? image.manifest.manifest
         : await selectManifest(image.manifest.text, async ({ digest }) => verified(await archive.text(digest), digest));
-    const repoTags = image.names.map((name) => verifiedName(name, image.manifest.text));
+    const original = options.onSkipped && image.manifest.type === "manifest" ? image.manifest.text : undefined;
+    // A backup has the digest of a multi-platform image, but not its index.
+    const repoTags = image.names.map((name) =>
+      original ? formatReference(parseReference(name)) : verifiedName(name, image.manifest.text),
+    );
     const config = await lease.add(archive.blob(manifest.config.digest), manifest.config.digest);
     // Docker archives do not list layer digests. The content is verified when it is unpacked.
     const layers: BlobDescriptor[] = [];
-    for (const { digest } of manifest.layers) layers.push(await lease.add(archive.blob(digest)));
+    for (const { digest } of manifest.layers) layers.push(await lease.add(archive.blob(digest), original && digest));
     const own = { config, layers, repoTags, mustProveLayers: true, mustVerify: true };
-    const id = await this.#installOwn(lease, own, options);
+    const id = await this.#installOwn(lease, own, options, original);
     return repoTags.length > 0 ? repoTags : [id];
   }
 
@@ -404,8 +433,9 @@ export class EmbeddedImageService implements EmbeddedImages {
     lease: BlobLease,
     image: { readonly config: BlobDescriptor; readonly layers: BlobDescriptor[] } & Omit<Naming, "isCopy">,
     { onLoaded }: LoadOptions,
+    manifest = formatManifest(image),
   ): Promise<string> {
-    const { digest } = await lease.add([Buffer.from(formatManifest(image))]);
+    const { digest } = await lease.add([Buffer.from(manifest)]);
     const id = await this.#installBlobs(digest, { ...image, isCopy: false });
     const sizeBytes = image.layers.reduce((sum, { size }) => sum + size, 0);
     await Promise.all(image.repoTags.map(async (reference) => onLoaded?.({ reference, id, sizeBytes, digest })));
@@ -464,7 +494,8 @@ export class EmbeddedImageService implements EmbeddedImages {
       const sources = new Map(named.flatMap((image) => image.sources).map((source) => [source.name, source]));
       try {
         const { config, layers } = await this.#fetchBlobs(lease, digest, [...sources.values()]);
-        toWrite.push({ references, config: blobOf(config), layers: layers.map(blobOf) });
+        const originalManifest = onSkipped && blobOf({ digest, size: 0 });
+        toWrite.push({ references, originalManifest, config: blobOf(config), layers: layers.map(blobOf) });
       } catch (cause) {
         const reason = `the files of ${references[0]} cannot be fetched: ${errorMessage(cause)}`;
         if (onSkipped === undefined) throw new Error(reason, { cause });
@@ -528,7 +559,10 @@ export class EmbeddedImageService implements EmbeddedImages {
     return this.#blobs.get(digest);
   }
 
-  blobPath(digest: string): string | undefined {
+  blobPath(digest: string, prefix?: string): string | undefined {
+    const hasBlob = ({ repoTags, blobs }: ImageRecord) =>
+      blobs?.includes(digest) && repoTags.some((tag) => tag.startsWith(prefix!));
+    if (prefix && !this.#store.list().some(hasBlob)) return undefined;
     return this.#blobs.get(digest)?.name;
   }
 

@@ -16,7 +16,9 @@ export class SimulatedImages implements ImageService {
   }
 
   get(reference: string): ImageStatus | undefined {
-    return this.#images.get(reference);
+    const [name, digest] = reference.split("@");
+    const tagged = this.#images.get(name!);
+    return this.#images.get(reference) ?? (tagged?.id === digest ? tagged : undefined);
   }
 
   async pull(reference: string, { auth }: Parameters<ImageService["pull"]>[1]): Promise<string> {
@@ -43,7 +45,7 @@ export class SimulatedImages implements ImageService {
   }
 
   #add(reference: string, { user = "", sizeBytes = 1_000_000 }: PullScript): ImageStatus {
-    const id = `sha256:${digestOf(reference)}`;
+    const id = reference.split("@")[1] ?? `sha256:${digestOf(reference)}`;
     const repoDigests = [`${reference.replace(/[:@][^/]*$/, "")}@${id}`];
     const image = { id, repoTags: [reference], repoDigests, sizeBytes, pinned: false, user };
     this.#images.set(reference, image);

@@ -9,7 +9,7 @@
  * store is also saved early, so that neither a tenant's hook nor a worker can delay it (decision 0138).
  */
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
-import { clusterImages, formatTime, hostPathId, isReason, storageBytes } from "#api/index.ts";
+import { clusterImages, formatTime, hostPathId, isReason, storageBytes, withoutTaggedDigests } from "#api/index.ts";
 import { errorMessage, repeat, Semaphore, raceTimeout } from "#lib/base/index.ts";
 import { type BackupSource, claimOfVolume } from "../../api/backup-sources.ts";
 import {
@@ -157,7 +157,7 @@ export class BackupRun {
     const readObjects = () =>
       exportObjects(engine.administrator, { signal, onError: (text) => this.#errors.add(text) });
     const onSkipped = ({ reference, reason }: SkippedImage): void => {
-      const image = images.saved.find(({ spec }) => spec.reference === reference);
+      const image = withoutTaggedDigests(images.saved).find(({ spec }) => spec.reference === reference);
       if (image !== undefined) this.#errors.add(describeImageBackupFailure(image, reason));
     };
     const references = images.saved.map(({ spec }) => spec.reference);

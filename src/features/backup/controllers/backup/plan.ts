@@ -2,12 +2,13 @@
 import {
   type ClusterImage,
   fnv1a32,
-  nodeHasImage,
   isLocalVolumeUsed,
   isNodeReady,
-  localVolumeAnnotations,
   localDirectoryOf,
+  localVolumeAnnotations,
+  nodeHasImage,
   serverLabel,
+  withoutTaggedDigests,
 } from "#api/index.ts";
 import { nodePoolLabel } from "#api/kubun/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
@@ -265,13 +266,14 @@ export function planImageBackup(
 ): { readonly saved: readonly ClusterImage[]; readonly errors: readonly string[] } {
   const saved: ClusterImage[] = [];
   const errors: string[] = [];
+  const reported = new Set(withoutTaggedDigests(images));
   for (const image of images) {
     const reason =
       image.spec.architecture !== architecture
         ? `the leader cannot handle ${image.spec.architecture} images; export it with "agent image save"`
         : !nodes.some((node) => isNodeReady(node) && nodeHasImage(node, image)) && "no ready node has it";
-    if (reason) errors.push(describeImageBackupFailure(image, reason));
-    else saved.push(image);
+    if (!reason) saved.push(image);
+    else if (reported.has(image)) errors.push(describeImageBackupFailure(image, reason));
   }
   return { saved, errors };
 }

@@ -3,12 +3,12 @@ import { undefinedIfNotFound } from "#api/client/index.ts";
 import { formatTime, parseTime } from "#api/index.ts";
 import { defineController, deleteObject, writeStatus } from "#control/controllers/public.ts";
 import { errorMessage, pollDelayMs } from "#lib/base/index.ts";
-import { isBackupFinished, isRestoreFinished, hasUnacknowledgedWarnings, snapshotContents } from "../../api/backups.ts";
-import { type Backup, backups } from "../../api/kinds/backup.ts";
+import { hasUnacknowledgedWarnings, isBackupFinished, isRestoreFinished } from "../../api/backups.ts";
+import { backups } from "../../api/kinds/backup.ts";
 import { type Restore, restores, type RestoreStatus } from "../../api/kinds/restore.ts";
 import { backupControllerIdentity, LongRunningReconciles, backupPermissions, restorePendingMs } from "../descriptor.ts";
-import type { BackupContext, BackupOptions } from "../engine.ts";
-import { readFromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
+import type { BackupOptions } from "../engine.ts";
+import { PermanentRestoreError } from "./restore-copies.ts";
 
 const pollMs = 1_000;
 const retryMs = { first: 2_000, max: 60_000 };
@@ -53,7 +53,7 @@ export const restoreController = defineController<Restore, BackupOptions>({
       if (status?.phase !== "Restoring") return { phase: "Restoring" };
       const { message, warnings } = spec.namespace
         ? await (await import("./restore-namespace.ts")).restoreNamespace(context, restore, backup)
-        : await restoreImages(context, backup);
+        : await (await import("./restore-images.ts")).restoreImages(context, backup);
       return {
         phase: "Succeeded",
         message,
@@ -127,15 +127,3 @@ export const restoreController = defineController<Restore, BackupOptions>({
     };
   },
 });
-
-async function restoreImages(context: BackupContext, backup: Backup) {
-  const { images } = context.engine;
-  if (images === undefined)
-    throw new Error("the leader cannot load images because it does not use the embedded runtime");
-  using repositories = await (await import("../repositories.ts")).BackupRepositories.of(context, backup);
-  const { names, skipped } = await readFromAnyCopy("loaded images", backup.status!.images, async (name, snapshotId) =>
-    images.load((await repositories.onLeader(name, "read")).dump(snapshotId, snapshotContents.images)),
-  );
-  const warnings = skipped.map(({ reference, reason }) => `the image ${reference} was not loaded: ${reason}`);
-  return { message: `${names.length} ${names.length === 1 ? "image was" : "images were"} loaded`, warnings };
-}

@@ -3,13 +3,15 @@ import {
   apiVersionOf,
   type DiscoveredResource,
   discoverResources,
-  undefinedIfNotFound,
+  imageReferencesOf,
   resourceReferences,
+  undefinedIfNotFound,
 } from "#api/client/index.ts";
-import { isReason, type KubeObject } from "#api/index.ts";
-import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
+import { imageNamespaceOf, isDigestReference, isReason, type KubeObject, namespaceImagePrefix } from "#api/index.ts";
+import type { PersistentVolumeClaim, Secret } from "#api/types/core.v1.ts";
 import { createIfAbsent } from "#control/controllers/public.ts";
 import { errorMessage, linesOf, parseJson } from "#lib/base/index.ts";
+import { releaseOfLabel } from "#api/application/index.ts";
 import { notRestoredWarning, snapshotContents } from "../../api/backups.ts";
 import type { Backup } from "../../api/kinds/backup.ts";
 import { type Restore, restores } from "../../api/kinds/restore.ts";
@@ -17,6 +19,7 @@ import type { BackupContext } from "../engine.ts";
 import { BackupRepositories } from "../repositories.ts";
 import { type PlannedObject, planNamespaceRestore } from "./namespace-plan.ts";
 import { readFromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
+import { restoreImages } from "./restore-images.ts";
 
 /** The API server accepts no larger object. */
 const lineLengthMax = 8 * 2 ** 20;
@@ -36,7 +39,7 @@ export async function restoreNamespace(
   const { engine, signal } = context;
   const { administrator } = engine;
   const { source, name } = restore.spec.namespace!;
-  const objects = await readObjects(context, backup, source);
+  const objects = (await readObjects(context, backup, source)).map((each) => withImagesOf(name, each));
   if (objects.length === 0) throw new PermanentRestoreError(`the backup has no namespace ${source}`);
   const present = await undefinedIfNotFound(administrator.get(resourceReferences.namespaces, { name }));
   if (present?.metadata.deletionTimestamp) throw new Error(`the namespace ${name} is still being deleted`);
@@ -92,10 +95,26 @@ export async function restoreNamespace(
     );
   }
   await restoreClaims(context, restore, claims, uids);
+  const images = objects.flatMap(imageReferencesOf).filter((each) => isDigestReference(each) || imageNamespaceOf(each));
+  if (images.length > 0 && backup.status!.images?.length) {
+    const digests = [...new Set(images.flatMap((each) => each.split("@")[1] ?? []))];
+    warnings.unshift(...(await restoreImages(context, backup, { source, target: name, digests })).warnings);
+  }
   return {
     message: `${created.length} objects were created, and ${uids.size - created.length} already existed`,
     warnings,
   };
+}
+
+/** Pods cannot run the images of another namespace, so a copy of a namespace refers to its own copies of them. */
+function withImagesOf(target: string, object: KubeObject): KubeObject {
+  const { namespace = target, labels } = object.metadata;
+  if (namespace === target) return object;
+  const rename = (text: string) => text.replaceAll(namespaceImagePrefix(namespace), namespaceImagePrefix(target));
+  const renamed = parseJson(rename(JSON.stringify(object))) as Secret;
+  if (object.kind === "Secret" && labels?.[releaseOfLabel] && renamed.data)
+    for (const [key, value] of Object.entries(renamed.data)) renamed.data[key] = btoa(rename(atob(value)));
+  return renamed;
 }
 
 const volumeNameOf = (claim: KubeObject): string => (claim as PersistentVolumeClaim).spec!.volumeName ?? "";

@@ -20,9 +20,8 @@ export interface DeployedObjects {
 
 /** What a node has read from an image's configuration. */
 export interface ImageInfo {
-  /** The name and ID of the image that the facts describe. */
+  /** The image that the facts describe. */
   readonly image: string;
-  readonly id?: string | undefined;
   /** The `VOLUME` paths. */
   readonly volumes: readonly string[];
   readonly hasHealthcheck: boolean;
@@ -77,13 +76,12 @@ const imageVolumesMax = 20;
 /** Returns undefined unless `text` is valid. Normalizes the paths, and omits those that cannot be volumes. */
 export function parseImageInfo(text: string | undefined): ImageInfo | undefined {
   try {
-    const { image, id, volumes, hasHealthcheck } = JSON.parse(text ?? "") as ImageInfo;
+    const { image, volumes, hasHealthcheck } = JSON.parse(text ?? "") as ImageInfo;
     const paths = volumes
       .map((path) => `/${path.split("/").filter(Boolean).join("/")}`)
       .filter((path) => !/^\/((proc|sys|dev)(\/|$)|$)|\/\.\.?(\/|$)/.test(path));
     return {
       image,
-      id,
       volumes: [...new Set(paths)].slice(0, imageVolumesMax),
       hasHealthcheck: hasHealthcheck === true,
     };

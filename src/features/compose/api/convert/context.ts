@@ -1,6 +1,7 @@
 /** Types and helpers shared by all steps of the conversion. */
 import type { KubeObject } from "#api/index.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
+import type { ImagePins } from "#features/releases/api/index.ts";
 import type { ComposeService, Environment, ProjectFileSystem, YamlPath, Project } from "../model.ts";
 import { composeLabels, toDnsLabel, projectLabel, composeServiceOf } from "../names.ts";
 import type { Diagnostics } from "../diagnostics.ts";
@@ -14,8 +15,8 @@ export interface TargetCluster {
   readonly nodes?: readonly TargetNode[] | undefined;
   /** Returns the node that can see this path from the user's machine at the same location. */
   readonly nodeWithPath?: (path: string) => string | undefined;
-  /** Resolves an image name to its current content, so that pods are replaced when the image behind a name changes. */
-  readonly resolveImage?: (image: string) => { readonly image: string; readonly id?: string | undefined };
+  /** Resolves image names to digests. Without it, pods have the names from the file. */
+  readonly images?: ImagePins;
   /** Defaults to an empty namespace. */
   readonly deployed?: DeployedObjects;
   /** By service. Defaults to the facts that are recorded on the deployed workloads. */

@@ -35,6 +35,7 @@ export interface ConvertedProject {
   readonly warnings: readonly string[];
   /** Converts the project again, once more is known about the target. */
   readonly retarget: (changes: Partial<TargetCluster>) => ConvertedProject;
+  readonly images?: TargetCluster["images"];
 }
 
 export interface ConvertedService {
@@ -102,7 +103,7 @@ export function convertProject(
   rejectClashes(conversion, notes);
   notes.check();
   const retarget = (changes: Partial<TargetCluster>) => convertProject(loaded, files, { ...target, ...changes });
-  return { ...conversion, warnings: notes.warnings, retarget };
+  return { ...conversion, warnings: notes.warnings, images: target.images, retarget };
 }
 
 /** The `x-kubun` key at the top of a file. */

@@ -79,7 +79,8 @@ function volumeOf(context: ServiceContext, volume: ServiceVolume, path: YamlPath
   });
   if (type === "bind") return bindOf(context, volume, mount, path);
   if (type === "tmpfs") return { ...inMemory(target, volume.tmpfs?.size), mount };
-  if (type === "image") return { mount, source: { image: { reference: source } } };
+  if (type === "image")
+    return { mount, source: { image: { reference: context.target.images?.resolve(source) ?? source } } };
   if (type !== "volume") return context.notes.reject(path, `a volume of type ${type} needs Docker`);
   const isFilled = volume.volume?.nocopy !== true;
   if (source !== "") return namedVolumeOf(context, source, { mount, isFilled }, path);

@@ -1,5 +1,5 @@
 /** Builds a service's pod template and its Deployment, Job, CronJob or DaemonSet. */
-import { imageIdAnnotation, withResilientReplicas } from "#api/application/index.ts";
+import { withResilientReplicas } from "#api/application/index.ts";
 import {
   checkDns1123Label,
   checkDns1123Subdomain,
@@ -175,7 +175,7 @@ function templateOf(
   const volumeNameOf = ({ source, copyName }: ConvertedMount, index: number) =>
     copyName ?? (source.persistentVolumeClaim ? `claim-${shortHash(source)}` : `volume-${index}`);
   const volumes = new Map(attachments.map((each, index) => [volumeNameOf(each, index), each.source]));
-  const { image, id } = target.resolveImage?.(process.container.image!) ?? { image: process.container.image! };
+  const image = target.images?.resolve(process.container.image!) ?? process.container.image!;
   const container = omitEmptyFields({
     ...process.container,
     image,
@@ -189,7 +189,6 @@ function templateOf(
     [nodeAliasesAnnotation]: hostAliases.find(({ ip }) => !isIp(ip))?.hostnames!.join(),
     [composeLabels.service]: context.name,
     [containerOptionsPrefix + container.name]: JSON.stringify(options),
-    [imageIdAnnotation]: id,
   }) as Record<string, string>;
   const spec: PodSpec = omitEmptyFields({
     containers: [container],

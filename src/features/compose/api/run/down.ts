@@ -1,6 +1,13 @@
 /** Stops and removes a project's services. It does not need the Compose files. */
 import type { KubeObject } from "#api/index.ts";
-import { deleteReleases, findUnusedConfigs, isConfig, listReleases } from "#features/releases/api/index.ts";
+import {
+  deleteImagePins,
+  deletePullPods,
+  deleteReleases,
+  findUnusedConfigs,
+  isConfig,
+  listReleases,
+} from "#features/releases/api/index.ts";
 import { anonymousClaimsOf } from "../convert/anonymous-volumes.ts";
 import type { Workload } from "../convert/workload.ts";
 import { composeAnnotations, composeLabels, composeServiceOf, projectLabel } from "../names.ts";
@@ -57,8 +64,11 @@ export async function down(handle: ProjectHandle, options: DownOptions): Promise
   const rest = objects.filter((object) => !isWorkload(object) && !isClaim(object) && !isNeeded(object));
   await Promise.all(rest.filter((each) => !isConfig(each)).map((each) => deleteObject(handle, each)));
   const context = releaseContextOf(handle);
-  if (options.deletesHistory && remainingServices.size === 0)
+  if (options.deletesHistory && remainingServices.size === 0) {
     await deleteReleases(context, await listReleases(context));
+    await deleteImagePins(context);
+  }
+  await deletePullPods(context);
   const isRemoved = (consumer: KubeObject) =>
     consumer.metadata.labels?.[composeLabels.project] === projectLabel(handle.project) &&
     ["Pod", "ReplicaSet", "ControllerRevision"].includes(consumer.kind!) &&

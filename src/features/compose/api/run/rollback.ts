@@ -14,9 +14,9 @@ import {
   recordRelease,
   type Release,
   type ReleaseChange,
+  requireImages,
   type RollbackRisk,
   rollbackRisksOf,
-  workloadImagesOf,
   workloadTemplateOf,
 } from "#features/releases/api/index.ts";
 import type { Workload } from "../convert/workload.ts";
@@ -24,7 +24,6 @@ import { ComposeError } from "../diagnostics.ts";
 import { composeLabels, composeServiceOf, projectLabel } from "../names.ts";
 import { applyResources, applyWorkload, type ChangeSet, previewChanges, removeUnused } from "./apply.ts";
 import { evaluateWaitCondition, revisionOf } from "./conditions.ts";
-import { inspectImages } from "./images.ts";
 import {
   applyObject,
   isClaim,
@@ -98,7 +97,7 @@ export async function planRollback(
     async apply() {
       const operation = { handle, observer: new ProjectObserver(handle), before };
       await requireImages(
-        operation,
+        context,
         workloads.filter((each) => !tasks.includes(each)),
       );
       const { commit, source } = target;
@@ -178,15 +177,6 @@ function runsToCompletion(workload: Workload, recorded: readonly KubeObject[], l
   );
   const isRunning = live.some((each) => composeServiceOf(each) === name && (each as Job).status?.active);
   return isAwaited || !(isRunning || recorded.some((each) => composeServiceOf(each) === name && isPublic(each)));
-}
-
-/** Has a node obtain each image that is not running now. */
-async function requireImages(operation: ComposeOperation, workloads: readonly Workload[]): Promise<void> {
-  const running = operation.before.pods.flatMap(({ spec, status }) =>
-    status?.phase === "Running" ? spec!.containers[0]!.image : [],
-  );
-  const needed = workloads.filter((each) => !workloadImagesOf(each).every((image) => running.includes(image)));
-  await inspectImages(operation, needed, { rechecks: true });
 }
 
 /** Replaces a Job without running it, so that neither a retry nor `start` runs the code that was rolled back. */

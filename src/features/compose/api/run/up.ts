@@ -29,7 +29,7 @@ import { applyResources, applyWorkload, type ChangeSet, outlastsPods, previewCha
 import { includeInBackups } from "./backup-rules.ts";
 import { type WaitCondition, evaluateWaitCondition } from "./conditions.ts";
 import { closedPortOf } from "./container-state.ts";
-import { inspectImages } from "./images.ts";
+import { pinProjectImages } from "./images.ts";
 import { isClaim, isInUse, isPublic, listObjects, resourceOf } from "./objects.ts";
 import {
   ProjectObserver,
@@ -211,18 +211,14 @@ async function cleanUp({ handle, before }: ComposeOperation, changeSet: ChangeSe
   for (const warning of newWarnings(before, after)) handle.warn(warning);
 }
 
-/** Converts the project again with its images' volumes, and with new anonymous volumes if they were requested. */
+/** Converts the project again with its images' digests and volumes, and with new anonymous volumes if they were requested. */
 async function complete(
   operation: ComposeOperation,
   given: ConvertedProject,
   options: UpOptions,
 ): Promise<ConvertedProject> {
   const { services, recreated = [], renewsVolumes } = options;
-  const imageInfo = await inspectImages(
-    operation,
-    services.map((name) => given.services.get(name)!.workload),
-  );
-  const inspected = imageInfo.size === 0 ? given : given.retarget({ imageInfo });
+  const inspected = given.retarget(await pinProjectImages(operation.handle, given, services, operation.before));
   if (!renewsVolumes) return inspected;
   const hashOf = (workload?: Workload) =>
     workload && serviceTemplateOf(workload).metadata?.annotations?.[composeAnnotations.templateHash];

@@ -2,10 +2,11 @@
 import {
   type ClusterImage,
   imageCopyBlockerOf,
-  nodeHasImage,
   imageKey,
   imageReportOf,
   loadedAtAnnotation,
+  nodeHasImage,
+  withoutTaggedDigests,
 } from "#api/bundled/index.ts";
 import { findCondition, isConditionTrue } from "#api/index.ts";
 import { withDescribeCommand, problemObjectOf, type RuleContext } from "#api/problems/index.ts";
@@ -33,7 +34,7 @@ export function* imageProblems(state: BackupState, context: RuleContext): Iterab
   if (nodes === undefined) return;
   const newest = (times: readonly (string | undefined)[]) =>
     times.filter((time) => time !== undefined).sort((a, b) => context.ageMs(a) - context.ageMs(b))[0];
-  for (const image of clusterImages) {
+  for (const image of withoutTaggedDigests(clusterImages)) {
     const { metadata, spec } = image;
     const holders = nodes.filter((node) => nodeHasImage(node, image));
     const reachable = holders.filter(({ status }) => isConditionTrue(status?.conditions, "Ready"));

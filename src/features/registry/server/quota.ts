@@ -1,0 +1,85 @@
+/** Limits the disk space that a namespace's images take (decision 0214). Pure. */
+import * as v from "valibot";
+import { type ClusterImage, storageBytes } from "#api/index.ts";
+import type { Namespace } from "#api/types/core.v1.ts";
+import { formatBytes } from "#lib/base/index.ts";
+import { dictionary, tryDecodeJson } from "#lib/base/schema/index.ts";
+import { RegistryError } from "./errors.ts";
+
+/** On a Namespace, which its own users cannot change: a quantity such as `20Gi`. */
+export const imageQuotaAnnotation = "kubun.dev/image-quota";
+/** On a ClusterImage: bytes by digest, as JSON, so that a layer that several images share counts once. */
+export const blobSizesAnnotation = "kubun.dev/blob-sizes";
+
+const defaultQuota = "10Gi";
+/** ClusterImages also take space in the store, and in the memory of every node. */
+const namesMax = 1000;
+const annotationsLengthMax = 24 * 1024;
+
+export class QuotaExceededError extends RegistryError {}
+
+export class ImageQuota {
+  readonly #namespace: Namespace;
+  readonly #images: readonly ClusterImage[];
+  readonly #storedBytes: number;
+
+  /** @param images the namespace's images, with or without a tag */
+  constructor(namespace: Namespace, images: readonly ClusterImage[]) {
+    this.#namespace = namespace;
+    this.#images = images;
+    this.#storedBytes = totalBytesOf(images);
+  }
+
+  /** Throws unless uploads of this size fit beside the images. */
+  checkStaged(bytes: number): void {
+    this.#check(this.#storedBytes + bytes);
+  }
+
+  /** Throws unless these entries fit beside the images. */
+  checkAdded(added: readonly ClusterImage[]): void {
+    const all = [...this.#images, ...added];
+    if (added.some(({ metadata }) => JSON.stringify(metadata.annotations).length > annotationsLengthMax))
+      throw new RegistryError("MANIFEST_INVALID", "the image has too many layers or platforms");
+    if (new Set(all.map(({ spec }) => spec.reference)).size > namesMax)
+      throw this.#exceeded(`${namesMax} tags and digests`);
+    const bytes = totalBytesOf(all);
+    if (bytes > this.#storedBytes) this.#check(bytes);
+  }
+
+  #check(bytes: number): void {
+    const bytesMax = quotaBytesOf(this.#namespace);
+    if (bytes <= bytesMax) return;
+    const advice = `, or ask an administrator to raise the namespace's annotation ${imageQuotaAnnotation}`;
+    throw this.#exceeded(`${formatBytes(bytesMax)} (${formatBytes(this.#storedBytes)} used)`, advice);
+  }
+
+  #exceeded(limit: string, advice = ""): RegistryError {
+    const { name } = this.#namespace.metadata;
+    return new QuotaExceededError(
+      "DENIED",
+      `the namespace ${name} would exceed its image quota of ${limit}; run "agent image prune --all -n ${name}"${advice}`,
+    );
+  }
+}
+
+function quotaBytesOf({ metadata: { name, annotations } }: Namespace): number {
+  try {
+    return storageBytes({ storage: annotations?.[imageQuotaAnnotation] ?? defaultQuota });
+  } catch {
+    throw new RegistryError(
+      "DENIED",
+      `the annotation ${imageQuotaAnnotation} of the namespace ${name} must be a size such as 20Gi`,
+    );
+  }
+}
+
+const blobSizesSchema = dictionary(v.number());
+
+function totalBytesOf(images: readonly ClusterImage[]): number {
+  const blobs = images.flatMap(({ metadata, spec }) =>
+    Object.entries(
+      tryDecodeJson(blobSizesSchema, metadata.annotations?.[blobSizesAnnotation]) ?? { [spec.digest]: spec.sizeBytes },
+    ),
+  );
+  return new Map(blobs).values().reduce((sum, bytes) => sum + bytes, 0);
+}

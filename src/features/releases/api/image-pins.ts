@@ -1,0 +1,224 @@
+/**
+ * Resolves an application's image names to digests (decision 0213). A name refers to the newer of the application's own
+ * build and the cluster's loaded image, or else to its recorded digest.
+ */
+import * as v from "valibot";
+import { listLoadedImages, type LoadedImage, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
+import {
+  digestReferenceOf,
+  imagePathOf,
+  isDigestReference,
+  loadedAtAnnotation,
+  namespaceImagePrefix,
+  parseTime,
+  pinnedDigestOf,
+} from "#api/index.ts";
+import { dictionary, type Infer, tryDecodeJson } from "#lib/base/schema/index.ts";
+import { normalizeImageName } from "#node/runtime/images/index.ts";
+import { type ReleaseContext, ReleaseError } from "./context.ts";
+import { deletePullPods, pullOnNode, type PullOptions, type PullOutcome } from "./pull-pod.ts";
+
+const { configMaps } = resourceReferences;
+
+const pinSchema = v.object({
+  /** `NAME[:TAG]@DIGEST`. */
+  reference: v.string(),
+  /** Whether the digest came from a registry. */
+  isPulled: v.optional(v.boolean()),
+  /** The time of the application's build that this pull has replaced. */
+  replacedBuildMs: v.optional(v.number()),
+});
+type Pin = Infer<typeof pinSchema>;
+
+/** The least recently changed names are forgotten first. */
+const pinsMax = 500;
+
+type Application = Pick<ReleaseContext, "namespace" | "application">;
+
+const pinsNameOf = ({ namespace, application }: Application) => ({ namespace, name: `${application}.images` });
+const fullNameOf = (name: string): string => normalizeImageName(name) ?? name;
+
+/** Returns the name under which the cluster stores an application's build of the image `name`. */
+export const builtImageNameOf = ({ namespace, application }: Application, name: string): string =>
+  `${namespaceImagePrefix(namespace)}${application}/${imagePathOf(fullNameOf(name))}`;
+
+/** Returns the entries of a reference by digest, one or more for each architecture. */
+export const entriesByDigest = (images: readonly LoadedImage[], reference: string): readonly LoadedImage[] =>
+  images.filter(({ spec }) => digestReferenceOf(spec) === fullNameOf(reference));
+
+const loadedMsOf = (entries: readonly LoadedImage[]): number =>
+  Math.max(0, ...entries.map(({ metadata }) => parseTime(metadata.annotations?.[loadedAtAnnotation]) ?? 0));
+
+const idsOf = (entries: readonly LoadedImage[]): string =>
+  [...new Set(entries.map(({ spec }) => spec.id))].sort().join();
+
+export class ImagePins {
+  readonly #application: Application;
+  readonly #images: readonly LoadedImage[];
+  /** Both are keyed by fully qualified name. */
+  readonly #pins: Map<string, Pin>;
+  readonly #builds = new Map<string, string>();
+  #isChanged = false;
+
+  constructor(application: Application, images: readonly LoadedImage[], pins: Readonly<Record<string, Pin>>) {
+    this.#application = application;
+    this.#images = images;
+    this.#pins = new Map(Object.entries(pins));
+  }
+
+  /** Needs only permissions in the namespace, and gives every user the same result. */
+  static async read(context: ReleaseContext): Promise<ImagePins> {
+    const { client, namespace } = context;
+    const target = pinsNameOf(context);
+    const [images, stored] = await Promise.all([
+      listLoadedImages(client, namespace),
+      undefinedIfNotFound(client.get(configMaps, target)),
+    ]);
+    const pins = stored ? tryDecodeJson(dictionary(pinSchema), stored.data?.["pins"]) : {};
+    if (pins) return new ImagePins(context, images, pins);
+    throw new ReleaseError(
+      `the recorded image digests are damaged; to discard them, run "agent delete configmap -n ${namespace} ${target.name}"`,
+    );
+  }
+
+  /** Resolves `name` to the caller's own build, even if a concurrent build or load has moved the tag since. */
+  useBuild(name: string, digest: string): void {
+    this.#builds.set(fullNameOf(name), `${builtImageNameOf(this.#application, name)}@${digest}`);
+  }
+
+  /** Returns `NAME[:TAG]@DIGEST`, or `name` itself if its digest is not known. */
+  resolve(name: string): string {
+    if (isDigestReference(name)) return name;
+    const pin = this.#pins.get(fullNameOf(name));
+    const pinned = pin ? entriesByDigest(this.#images, pin.reference) : [];
+    const newest = this.#newestOf(name);
+    if (newest === undefined) return pin && (pin.isPulled || pinned.length > 0) ? pin.reference : name;
+    // Different tools give the same image different manifests.
+    const isSame =
+      pinned.length > 0 &&
+      pinned.every(({ status }) => status.isAvailable) &&
+      idsOf(pinned) === idsOf(entriesByDigest(this.#images, newest));
+    return isSame ? pin!.reference : newest;
+  }
+
+  /** Reports whether the cluster itself stores the image, as a build or a loaded image. */
+  isLoaded(name: string): boolean {
+    return this.#newestOf(name) !== undefined || entriesByDigest(this.#images, this.resolve(name)).length > 0;
+  }
+
+  /** Returns false if an image was loaded under exactly this name, which nodes then never pull. */
+  isPullable(name: string): boolean {
+    return this.#entriesOf(name).length === 0;
+  }
+
+  #entriesOf(name: string): readonly LoadedImage[] {
+    const reference = fullNameOf(name);
+    return this.#images.filter(({ spec }) => spec.reference === reference);
+  }
+
+  /** The result has no digest if each architecture has its own. */
+  #newestOf(name: string): string | undefined {
+    const key = fullNameOf(name);
+    if (this.#builds.has(key)) return this.#builds.get(key);
+    const builtName = builtImageNameOf(this.#application, name);
+    const [built, loaded] = [this.#entriesOf(builtName), this.#entriesOf(name)];
+    // A compromised worker must not be able to replace a build.
+    const rivalMs = loadedMsOf(loaded.filter(({ spec }) => spec.nodeRole === "server"));
+    const isBuilt = loadedMsOf(built) > Math.max(rivalMs, this.#pins.get(key)?.replacedBuildMs ?? 0);
+    const [tag, entries] = isBuilt ? [builtName, built] : [name, loaded];
+    const [digest, ...others] = new Set(entries.map(({ spec }) => pinnedDigestOf(spec)));
+    return digest && (others.length === 0 ? `${tag}@${digest}` : tag);
+  }
+
+  /**
+   * Has a node obtain the image, and pins a registry image that has no digest yet, or warns. With the policy `Always`,
+   * the registry's current digest replaces the recorded one.
+   */
+  async pull(context: ReleaseContext, name: string, options: PullOptions = {}): Promise<PullOutcome> {
+    const isUpdate = options.policy === "Always" && this.isPullable(name);
+    const image = isUpdate ? name : this.resolve(name);
+    const outcome = await pullOnNode(context, image, options);
+    if (outcome.type === "failed" || isDigestReference(image) || (isUpdate && outcome.type === "unchecked"))
+      return outcome;
+    const problem =
+      !isUpdate && this.isLoaded(name)
+        ? "it was loaded separately for each architecture; push one multi-platform image instead"
+        : await findDigestProblem(context, name, outcome, options);
+    if (problem === undefined && outcome.type === "pulled") {
+      const replacedBuildMs = loadedMsOf(this.#entriesOf(builtImageNameOf(this.#application, name))) || undefined;
+      this.#set(name, { reference: `${name}@${outcome.digest}`, isPulled: true, replacedBuildMs });
+    } else
+      context.warn(
+        `rollback is unavailable for ${name}, and a restart can change its code, because it cannot be pinned to a digest: ${problem}`,
+      );
+    return outcome;
+  }
+
+  #set(name: string, pin: Pin): void {
+    const key = fullNameOf(name);
+    if (JSON.stringify(this.#pins.get(key)) === JSON.stringify(pin)) return;
+    this.#pins.delete(key);
+    this.#pins.set(key, pin);
+    this.#isChanged = true;
+  }
+
+  /** Records the pulled digests, and those that `names` resolve to. The caller holds the deployment lock. */
+  async save(context: ReleaseContext, names: readonly string[] = []): Promise<void> {
+    for (const name of names) {
+      const reference = this.resolve(name);
+      if (reference !== name && this.isLoaded(name)) this.#set(name, { reference });
+    }
+    if (!this.#isChanged) return;
+    const metadata = pinsNameOf(context);
+    const data = { pins: JSON.stringify(Object.fromEntries([...this.#pins].slice(-pinsMax))) };
+    const options = { type: "apply", force: true, fieldManager: "agent" } as const;
+    await context.client.patch(configMaps, metadata, { apiVersion: "v1", kind: "ConfigMap", metadata, data }, options);
+    this.#isChanged = false;
+  }
+}
+
+/** Returns why other nodes could not obtain the image by the digest that one node has reported. */
+async function findDigestProblem(
+  context: ReleaseContext,
+  name: string,
+  outcome: PullOutcome,
+  options: PullOptions,
+): Promise<string | undefined> {
+  if (outcome.type !== "pulled") return outcome.message;
+  const local = "it exists only in a node's container runtime; push it to a registry";
+  if (outcome.digest === undefined) return local;
+  if (!outcome.mayBeLocal || options.policy === "Always") return undefined;
+  if (options.podSpec?.containers[0]?.imagePullPolicy === "Never") return local;
+  const check = await pullOnNode(context, `${name}@${outcome.digest}`, { ...options, policy: "Always" });
+  return check.type === "pulled" ? undefined : `its registry did not confirm the digest: ${check.message}`;
+}
+
+/**
+ * Returns the reference by digest for an application with a single image. The caller holds the deployment lock, unless
+ * this is a dry run, which neither pulls nor records anything.
+ *
+ * @throws ReleaseError if the image cannot be pulled
+ */
+export async function pinImage(
+  context: ReleaseContext,
+  name: string,
+  options: PullOptions & { readonly dryRun?: boolean } = {},
+): Promise<string> {
+  const pins = await ImagePins.read(context);
+  if (options.dryRun) return pins.resolve(name);
+  await deletePullPods(context);
+  const isUpdate = options.policy === "Always";
+  if (isUpdate || !isDigestReference(pins.resolve(name))) {
+    const outcome = await pins.pull(context, name, options);
+    if (outcome.type === "failed" || (isUpdate && outcome.type === "unchecked"))
+      throw new ReleaseError(
+        `cannot pull ${name}: ${outcome.message}\nNothing was changed. Check the name, or load the image with "agent image load".`,
+      );
+  }
+  await pins.save(context, [name]);
+  return pins.resolve(name);
+}
+
+export async function deleteImagePins(context: ReleaseContext): Promise<void> {
+  await undefinedIfNotFound(context.client.delete(configMaps, pinsNameOf(context)));
+}

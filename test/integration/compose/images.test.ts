@@ -1,0 +1,112 @@
+/** Images by digest: what a name resolves to, what a rollback requires, and what the cluster collects. */
+import { expect, test } from "bun:test";
+import { resourceReferences } from "#api/client/index.ts";
+import { clusterImageNameOf, clusterImages, digestReferenceOf, loadedAtAnnotation } from "#api/index.ts";
+import { planRollback, releaseContextOf } from "#features/compose/api/index.ts";
+import { builtImageNameOf, ImagePins } from "#features/releases/api/index.ts";
+import { upsertClusterImage } from "#node/images/index.ts";
+import type { ControllerContext } from "#control/controllers/controller.ts";
+import { imageCollector } from "#control/controllers/image-collector/controller.ts";
+import { cluster, deploy, Project, useCluster } from "./project.ts";
+
+useCluster();
+
+const digestOf = (digit: string) => `sha256:${digit.repeat(64)}`;
+let loadCount = 0;
+
+/** Publishes an image as a node that no longer exists. */
+async function load(tag: string, digit: string): Promise<void> {
+  const spec = {
+    reference: tag,
+    digest: digestOf(digit),
+    id: digestOf(digit),
+    architecture: "amd64",
+    sizeBytes: 1,
+    nodeName: "gone",
+    nodeRole: "server",
+  } as const;
+  const annotations = { [loadedAtAnnotation]: new Date(++loadCount).toISOString() };
+  for (const reference of [tag, digestReferenceOf(spec)])
+    await upsertClusterImage(cluster.client, { annotations, spec: { ...spec, reference } });
+}
+
+async function deployedImageOf({ namespace }: Project): Promise<string | undefined> {
+  const { items } = await cluster.client.list(resourceReferences.deployments, { namespace });
+  return items[0]!.spec!.template.spec!.containers[0]!.image;
+}
+
+const resolve = async (project: Project, name: string) =>
+  (await ImagePins.read(releaseContextOf(project.begin()))).resolve(name);
+
+test("a registry image is pinned on first use, and keeps its digest after down", async () => {
+  const project = await deploy({ web: {} });
+  const image = await deployedImageOf(project);
+  expect(image).toMatch(/^app@sha256:/);
+  await project.down();
+  expect(await resolve(project, "app")).toBe(image!);
+});
+
+test("a build belongs to its project, and the later of a build and a load wins", async () => {
+  const project = await deploy({ web: {} });
+  const context = releaseContextOf(project.begin());
+  const built = builtImageNameOf(context, "mine");
+  await load(built, "1");
+  await load(builtImageNameOf({ ...context, application: "compose-staging" }, "mine"), "2");
+  expect(await resolve(project, "mine")).toBe(`${built}@${digestOf("1")}`);
+  await load("docker.io/library/mine:latest", "3");
+  expect(await resolve(project, "mine")).toBe(`mine@${digestOf("3")}`);
+  await load(built, "1");
+  expect(await resolve(project, "mine")).toBe(`${built}@${digestOf("1")}`);
+
+  await cluster.client.delete(resourceReferences.namespaces, { name: project.namespace });
+  await cluster.clock.advance("60s");
+  expect(JSON.stringify(await cluster.client.list(clusterImages))).not.toContain(`/${project.namespace}/`);
+  await expect(load(built, "1")).rejects.toThrow("does not exist");
+});
+
+test("a failed image lookup is an error, and an image that cannot be pinned is a warning", async () => {
+  const project = await deploy({ web: {} });
+  const forbidden = () =>
+    Response.json({ kind: "Status", code: 403, reason: "Forbidden", message: "denied" }, { status: 403 });
+  project.intercept = (line) => line.startsWith("GET images/") && forbidden();
+  await expect(project.up({ web: {} })).rejects.toThrow("denied");
+  project.intercept = (line) => /^POST .*pods$/.test(line) && forbidden();
+  await project.up({ web: { image: "app:2" } });
+  expect(project.warnings.join()).toContain("rollback is unavailable for app:2");
+  await expect((await planRollback(project.begin())).apply()).rejects.toThrow("could not be checked");
+});
+
+test("a rollback changes nothing if its image is only on a dead node, or is gone", async () => {
+  const services = { web: { image: "kubun.local/old" } };
+  await load("kubun.local/old:latest", "4");
+  const project = await deploy(services);
+  await load("kubun.local/old:latest", "5");
+  await project.up(services);
+  const rollBack = async () => (await planRollback(project.begin())).apply();
+  await expect(rollBack()).rejects.toThrow("no ready node has the image");
+  await cluster.client.delete(clusterImages, { name: clusterImageNameOf(`kubun.local/old@${digestOf("4")}`, "amd64") });
+  await expect(rollBack()).rejects.toThrow("no longer in the cluster");
+  expect(project.writes).toEqual([]);
+});
+
+test("an image is collected an hour after it has lost its tag, unless a release needs it", async () => {
+  await load("kubun.local/kept:latest", "6");
+  await (await deploy({ web: { image: "kubun.local/kept" } })).down();
+  for (const digit of "78") await load("kubun.local/kept:latest", digit);
+  const digits = async () =>
+    (await cluster.client.list(clusterImages)).items.flatMap(
+      ({ spec }) => /kept@sha256:(.)/.exec(spec.reference)?.[1] ?? [],
+    );
+  let nowMs = 0;
+  const project = new Project();
+  const world = { clock: { monotonicMs: () => nowMs }, log: { info() {} } };
+  const collector = imageCollector.setUp({ client: project.begin().client, world } as unknown as ControllerContext);
+  for (nowMs of [0, 59 * 60_000]) await collector.reconcile("images");
+  nowMs += 60_000;
+  project.intercept = (line) => line.endsWith("/cronjobs") && new Response("", { status: 403 });
+  await expect(collector.reconcile("images")).rejects.toThrow();
+  expect(await digits()).toEqual(["6", "7", "8"]);
+  project.intercept = () => false;
+  await collector.reconcile("images");
+  expect(await digits()).toEqual(["6", "8"]);
+});
