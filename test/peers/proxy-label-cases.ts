@@ -143,6 +143,19 @@ export const traefikCases: readonly LabelCase[] = [
     withheld: ["a.test", "b.test", "c.test", "d.test", "x.corp.test"],
   },
   {
+    name: "a host with a headers middleware is served, and keeps its other protection",
+    services: {
+      app: {
+        ...middlewares,
+        "traefik.http.middlewares.safe.headers.stsSeconds": "600",
+        "traefik.http.middlewares.safe.headers.customResponseHeaders.Server": "",
+        ...router("all", "Host(`a.test`)", { middlewares: "safe" }),
+        ...router("admin", "Host(`a.test`) && PathPrefix(`/admin`)", { middlewares: "safe,lan" }),
+      },
+    },
+    answers: { "https://a.test/": "app", "https://a.test/admin": "denied" },
+  },
+  {
     name: "a router without a host protects every host",
     services: {
       app: router("a", "Host(`a.test`)"),

@@ -80,6 +80,8 @@ test.each<Readonly<Record<string, string>>>([
   { "backend-protocol": "FCGI" },
   { "proxy-ssl-verify": "on" },
   { "custom-headers": "missing" },
+  { "kubun.dev/auth-style": "traefik" },
+  { "kubun.dev/request-headers": "Content-Length: 0" },
   { "rewrite-target": "/$unknown" },
   { "kubun.dev/allow-source-range": "10.0.0.0/8" },
   { "ingress.kubernetes.io/auth-type": "basic" },
@@ -215,6 +217,29 @@ describe("forward authentication", () => {
     await front.ask({ headers: { "x-user": "root", "x-original-url": "http://a.test/public" } });
     expect(front.backend.seen.map(({ headers }) => headers["x-user"])).toEqual(["ada", undefined]);
     expect(auth.seen[1]!.headers["x-original-url"]).toBe("http://a.test/admin");
+  });
+
+  test("in Traefik's style, the auth service sees the real request, and may redirect the client", async () => {
+    const login = { status: 302, headers: { location: "https://login.test/" } };
+    using auth = await startBackend(({ headers }) => (headers["cookie"] ? { status: 200 } : login));
+    await using front = await start({
+      "auth-url": authUrl,
+      "kubun.dev/auth-style": "traefik",
+      "kubun.dev/request-headers": "X-Role:\nX-Site: a",
+      "kubun.dev/response-headers": "X-Frame-Options: DENY",
+    });
+    front.service("auth", [auth.port]);
+    expect(await front.ask({ method: "DELETE", headers: { "x-forwarded-uri": "/public" } })).toMatchObject(login);
+    expect(auth.seen[0]!.headers).toMatchObject({
+      "x-forwarded-method": "DELETE",
+      "x-forwarded-proto": "http",
+      "x-forwarded-host": "a.test",
+      "x-forwarded-uri": "/admin",
+    });
+    expect(await front.ask({ headers: { cookie: "s=1", "x-role": "root" } })).toMatchObject({
+      headers: { "x-frame-options": "DENY" },
+    });
+    expect(front.backend.seen.map(({ headers }) => [headers["x-role"], headers["x-site"]])).toEqual([[undefined, "a"]]);
   });
 
   test.each(["[::ffff:127.0.0.1]", "[::ffff:7f00:1]", "0x7f.1", "10.42.0.1", "[::ffff:10.42.0.1]"])(

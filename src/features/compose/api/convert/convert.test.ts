@@ -225,7 +225,48 @@ describe("routes", () => {
     expect(metadata.annotations).toMatchObject({ "nginx.ingress.kubernetes.io/allowlist-source-range": "10.0.0.0/8" });
   });
 
+  const withMiddlewares = (options: Readonly<Record<string, string>>) => ({
+    ...router,
+    "traefik.http.routers.a.middlewares": [...new Set(Object.keys(options).map((key) => key.split(".")[0]))].join(),
+    ...Object.fromEntries(Object.entries(options).map(([key, value]) => [`traefik.http.middlewares.${key}`, value])),
+  });
+
+  test("forward authentication and headers become annotations", () => {
+    const labels = withMiddlewares({
+      "sso.forwardAuth.address": "http://login:9091/verify?a=b",
+      "sso.forwardAuth.authResponseHeaders": "Remote-User, Remote-Groups",
+      "safe.headers.stsSeconds": "600",
+      "safe.headers.stsPreload": "true",
+      "safe.headers.frameDeny": "true",
+      "safe.headers.customResponseHeaders.Server": "",
+      "safe.headers.customRequestHeaders.X-Site": "a",
+    });
+    const { keys, get } = convertTestProject(
+      fileOf(`labels: ${JSON.stringify(labels)}`, "  sso: {image: a, container_name: login}"),
+    );
+    expect(get<Service>("Service/sso-http").spec!.ports).toMatchObject([{ port: 9091 }]);
+    expect(get(keys.find((key) => key.startsWith("Ingress/"))!).metadata.annotations).toMatchObject({
+      "nginx.ingress.kubernetes.io/auth-url": "http://sso-http.shop.svc:9091/verify?a=b",
+      "nginx.ingress.kubernetes.io/auth-response-headers": "remote-user,remote-groups",
+      "kubun.dev/auth-style": "traefik",
+      "kubun.dev/hsts": "max-age=600; preload",
+      "kubun.dev/request-headers": "x-site: a",
+      "kubun.dev/response-headers": "x-frame-options: DENY\nserver: ",
+    });
+  });
+
   test.each([
+    ["an unknown auth service", withMiddlewares({ "m.forwardauth.address": "http://other/" })],
+    ["a verified auth service", withMiddlewares({ "m.forwardauth.address": "https://sso.example/" })],
+    [
+      "an unknown auth option",
+      withMiddlewares({ "m.forwardauth.address": "http://web/", "m.forwardauth.authResponseHeadersRegex": "^X" }),
+    ],
+    [
+      "headers for the auth service",
+      withMiddlewares({ "h.headers.customRequestHeaders.X-Role": "admin", "m.forwardauth.address": "http://web/" }),
+    ],
+    ["an unknown headers option", withMiddlewares({ "m.headers.allowedHosts": "b.example" })],
     ["a middleware of a file", { ...router, "traefik.http.routers.a.middlewares": "auth@file" }],
     ["a private entry point", { ...router, "traefik.http.routers.a.entrypoints": "vpn" }],
     ["a client IP rule", { "traefik.http.routers.a.rule": "Host(`a.example`) && ClientIP(`10.0.0.1`)" }],

@@ -167,7 +167,7 @@ function nameServicesOf(context: ServiceContext): readonly Service[] {
   );
   const annotations = omitEmptyFields({
     [preferReadyAnnotation]: "true",
-    [aliasesAnnotation]: listOf(allNamesOf(context).filter((each) => each !== toDnsLabel(name))),
+    [aliasesAnnotation]: listOf(serviceHostNamesOf(context).filter((each) => each !== toDnsLabel(name))),
     [virtualIpAnnotation]: hasVirtualIp(context) ? toDnsLabel(name) + virtualIpSuffix : undefined,
     [networksAnnotation]: listOf(shared.map(([, network]) => toDnsLabel(network.name))),
     [networkNamesAnnotation]: listOf(networkNames),
@@ -201,7 +201,7 @@ function namesOf({ project, service, name }: ServiceContext, networks: readonly 
 }
 
 /** Includes the names that other services give this service in `links`. */
-function allNamesOf(context: ServiceContext): readonly string[] {
+export function serviceHostNamesOf(context: ServiceContext): readonly string[] {
   const { project, service, name } = context;
   const links = Object.values(project.services)
     .flatMap((other) => other.links ?? [])

@@ -25,6 +25,23 @@ export interface LabelRoute extends RouteOrigin {
   readonly allowedRanges?: string | undefined;
   /** Lines in htpasswd format. */
   readonly users?: string | undefined;
+  readonly forwardAuth?: LabelForwardAuth | undefined;
+  readonly headers?: LabelHeaders | undefined;
+}
+
+export interface LabelForwardAuth {
+  readonly url: string;
+  /** Set if the URL's host is a service of the project. */
+  readonly backend?: LabelRouteBackend | undefined;
+  /** Lowercase names of the headers to copy from the auth response to the request. */
+  readonly responseHeaders: readonly string[];
+}
+
+/** Names are lowercase. An empty value removes the header. */
+export interface LabelHeaders {
+  readonly request: StringMapping;
+  readonly response: StringMapping;
+  readonly hsts?: string | undefined;
 }
 
 export interface LabelRouteBackend {
@@ -91,6 +108,8 @@ export class ProxyLabels {
 /** A Compose service, as a proxy sees it. */
 export interface LabeledService {
   readonly name: string;
+  /** All names by which other containers reach it, in lowercase. */
+  readonly hostNames: readonly string[];
   readonly labels: ProxyLabels;
   /** The container's declared TCP ports, in the order of the file. */
   readonly ports: readonly number[];

@@ -75,15 +75,20 @@ function pathsOf(
       winnersByScheme.map((each) => each.filter(forwards)).find(({ length }) => length > 0) ?? [];
     const [allowedRanges, ...otherRanges] = new Set(winners.flatMap((each) => each.allowedRanges ?? []));
     const [users, ...otherUsers] = new Set(winners.flatMap((each) => each.users ?? []));
+    const [forwardAuth, ...otherAuths] = distinctOf(winners.flatMap((each) => each.forwardAuth ?? []));
+    const [headers, ...otherHeaders] = distinctOf(winners.filter(forwards).flatMap((each) => each.headers ?? []));
     const isAmbiguous =
       tied.some(({ backend }) => !isSameBackend(backend, chosen!.backend)) ||
-      otherRanges.length + otherUsers.length > 0;
+      otherRanges.length + otherUsers.length + otherAuths.length + otherHeaders.length > 0;
     if (chosen === undefined || isAmbiguous)
       return [{ proxy, service, label, hosts: [host], reason: `several different routes match ${host}${path}` }];
     const needsTls = isRedirected || matching.some(({ redirects, scheme }) => redirects || scheme === "https");
-    return [{ ...chosen, path, isExact, allowedRanges, users, needsTls }];
+    return [{ ...chosen, path, isExact, allowedRanges, users, forwardAuth, headers, needsTls }];
   });
 }
+
+const distinctOf = <T>(values: readonly T[]): Iterable<T> =>
+  new Map(values.map((each) => [JSON.stringify(each), each])).values();
 
 const isSameBackend = (a: LabelRouteBackend, b: LabelRouteBackend): boolean =>
   a.service === b.service && a.port === b.port && !a.isTls === !b.isTls;

@@ -2,20 +2,23 @@
 import { checkDns1123Subdomain, type KubeObject } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
-import { shortHash } from "../names.ts";
+import { shortHash, toDnsLabel } from "../names.ts";
 import { caddyRoutes } from "./caddy-labels.ts";
 import { omitEmptyFields, type ServiceContext, serviceMetadata } from "./context.ts";
-import { newServiceObject } from "./network.ts";
+import { newServiceObject, serviceHostNamesOf } from "./network.ts";
 import {
   type LabeledService,
+  type LabelForwardAuth,
+  type LabelRoute,
+  type LabelRouteBackend,
   ProxyLabels,
   type RouteOrigin,
-  type LabelRoute,
   type UnsupportedRoute,
 } from "./proxy-labels.ts";
 import { type IngressPath, routeTableOf } from "./route-table.ts";
 import { traefikRoutes } from "./traefik-labels.ts";
 import { toBase64 } from "./uploads.ts";
+import type { StringMapping } from "../model.ts";
 
 export interface ServiceRouting {
   readonly objects: readonly KubeObject[];
@@ -48,15 +51,24 @@ export function routingByService(contexts: readonly ServiceContext[]): ReadonlyM
     warn(route, `${route.host} is not served, because ${why}`);
   }
   const byService = Map.groupBy(paths, ({ backend }) => backend.service);
-  return new Map(contexts.map((context) => [context.name, routingOf(context, byService.get(context.name) ?? [])]));
+  const authBackends = paths.flatMap(({ forwardAuth }) => forwardAuth?.backend ?? []);
+  return new Map(
+    contexts.map((context) => [context.name, routingOf(context, byService.get(context.name) ?? [], authBackends)]),
+  );
 }
 
-function labeledServiceOf({ name, service }: ServiceContext): LabeledService {
+function labeledServiceOf(context: ServiceContext): LabeledService {
+  const { name, service } = context;
   const ports = [
     ...(service.ports ?? []).filter(({ protocol }) => protocol === "tcp").map(({ target }) => target),
     ...(service.expose ?? []).filter((each) => !/\/(udp|sctp)$/.test(each)).map((each) => parseInt(each, 10)),
   ];
-  return { name, ports, labels: new ProxyLabels({ ...service.deploy?.labels, ...service.labels }) };
+  return {
+    name,
+    ports,
+    hostNames: serviceHostNamesOf(context),
+    labels: new ProxyLabels({ ...service.deploy?.labels, ...service.labels }),
+  };
 }
 
 /** They have the lowest priority, so that they never bypass the protection in a label. */
@@ -86,14 +98,28 @@ function checked(route: LabelRoute): LabelRoute | UnsupportedRoute {
   return isPort ? route : refuse(`${backend.port} is not a valid port`);
 }
 
-function routingOf(context: ServiceContext, paths: readonly IngressPath[]): ServiceRouting {
-  const ports = [...new Set(paths.map(({ backend }) => Number(backend.port)))];
+const httpSuffix = "-http";
+
+function routingOf(
+  context: ServiceContext,
+  paths: readonly IngressPath[],
+  authBackends: readonly LabelRouteBackend[],
+): ServiceRouting {
+  const backends = [
+    ...paths.map(({ backend }) => backend),
+    ...authBackends.filter((each) => each.service === context.name),
+  ];
+  const ports = [...new Set(backends.map(({ port }) => Number(port)))];
   if (ports.length === 0) return { objects: [], urls: [], port: undefined };
-  const service = newServiceObject(context, "-http", { ports: ports.map((port) => ({ name: `http-${port}`, port })) });
+  const service = newServiceObject(context, httpSuffix, {
+    ports: ports.map((port) => ({ name: `http-${port}`, port })),
+  });
   // A path with settings has its own Ingress, whose name does not depend on them. Changing the settings is then a single
   // update, with no moment in which a less protected path receives the requests.
-  const groups = Map.groupBy(paths, ({ host, path, isExact = false, allowedRanges, users, backend }) =>
-    allowedRanges || users || backend.isTls ? `-${shortHash([host, path, isExact])}` : "",
+  const groups = Map.groupBy(
+    paths,
+    ({ host, path, isExact = false, allowedRanges, users, forwardAuth, headers, backend }) =>
+      allowedRanges || users || forwardAuth || headers || backend.isTls ? `-${shortHash([host, path, isExact])}` : "",
   );
   return {
     objects: [
@@ -107,10 +133,10 @@ function routingOf(context: ServiceContext, paths: readonly IngressPath[]): Serv
 
 const nginxPrefix = "nginx.ingress.kubernetes.io/";
 
-/** Returns true for an Ingress with an allow list or a password. */
+/** Returns true for an Ingress with an allow list or authentication. */
 export const isProtectedRoute = ({ kind, metadata }: KubeObject): boolean =>
   kind === "Ingress" &&
-  ["allowlist-source-range", "auth-type"].some((key) => metadata.annotations?.[nginxPrefix + key]);
+  ["allowlist-source-range", "auth-type", "auth-url"].some((key) => metadata.annotations?.[nginxPrefix + key]);
 
 /** `Prefix` matches whole segments. With an annotation of ingress-nginx, `ImplementationSpecific` matches the text. */
 const pathTypeOf = ({ path, isExact }: IngressPath) =>
@@ -123,7 +149,7 @@ function ingressOf(
   entries: readonly IngressPath[],
   name: string,
 ): readonly KubeObject[] {
-  const { allowedRanges, users, backend } = entries[0]!;
+  const { allowedRanges, users, forwardAuth, headers, backend } = entries[0]!;
   const secret: Secret | undefined =
     users === undefined
       ? undefined
@@ -137,10 +163,18 @@ function ingressOf(
     "allowlist-source-range": allowedRanges,
     "auth-type": secret && "basic",
     "auth-secret": secret?.metadata.name,
+    "auth-url": forwardAuth && authUrlOf(context, forwardAuth),
+    "auth-response-headers": forwardAuth?.responseHeaders.join() || undefined,
     "backend-protocol": backend.isTls ? "HTTPS" : undefined,
     "use-regex": entries.some((each) => pathTypeOf(each) === "ImplementationSpecific") ? "false" : undefined,
   });
-  const annotations = Object.fromEntries(Object.entries(settings).map(([key, value]) => [nginxPrefix + key, value!]));
+  const annotations = omitEmptyFields({
+    ...Object.fromEntries(Object.entries(settings).map(([key, value]) => [nginxPrefix + key, value])),
+    "kubun.dev/auth-style": forwardAuth && "traefik",
+    "kubun.dev/hsts": headers?.hsts,
+    "kubun.dev/request-headers": headerLinesOf(headers?.request),
+    "kubun.dev/response-headers": headerLinesOf(headers?.response),
+  }) as StringMapping;
   const rules = Array.from(
     Map.groupBy(entries, ({ host }) => host),
     ([host, own]) => ({
@@ -163,3 +197,14 @@ function ingressOf(
   };
   return secret ? [secret, ingress] : [ingress];
 }
+
+function authUrlOf({ target }: ServiceContext, { url, backend }: LabelForwardAuth): string {
+  const result = new URL(url);
+  if (backend) result.hostname = `${toDnsLabel(backend.service)}${httpSuffix}.${target.namespace}.svc`;
+  return result.href;
+}
+
+const headerLinesOf = (headers: StringMapping = {}): string | undefined =>
+  Object.entries(headers)
+    .map(([name, value]) => `${name}: ${value}`)
+    .join("\n") || undefined;

@@ -5,18 +5,25 @@
  */
 import type { LabelRouteBackend, LabeledService, ProxyLabels, LabelRoute, UnsupportedRoute } from "./proxy-labels.ts";
 import { parseTraefikRule } from "./traefik-rule.ts";
+import {
+  combineMiddlewares,
+  isTrueLabel,
+  parseMiddleware,
+  splitLabel,
+  type TraefikMiddleware,
+} from "./traefik-middlewares.ts";
 
 /** Routers, middlewares and Traefik services share one namespace, so a router may refer to another container's definitions. */
 export function traefikRoutes(
   project: string,
   all: readonly LabeledService[],
 ): readonly (LabelRoute | UnsupportedRoute)[] {
-  const services = all.filter(({ labels }) => isTrue(labels.get("traefik.enable") ?? "true"));
+  const services = all.filter(({ labels }) => isTrueLabel(labels.get("traefik.enable") ?? "true"));
   const isOptIn = services.some(({ labels }) => labels.get("traefik.enable") !== undefined);
   return services.flatMap((own) => [
     ...own.labels
       .namesBelow("traefik.http.routers")
-      .flatMap((name) => httpRoutes(`traefik.http.routers.${name}`, { project, own, services, isOptIn })),
+      .flatMap((name) => httpRoutes(`traefik.http.routers.${name}`, { project, own, services, all, isOptIn })),
     ...["tcp", "udp"].flatMap((kind) =>
       own.labels
         .namesBelow(`traefik.${kind}.routers`)
@@ -30,19 +37,19 @@ interface Scope {
   /** The service that has the router. */
   readonly own: LabeledService;
   readonly services: readonly LabeledService[];
+  /** Includes the services that Traefik ignores. */
+  readonly all: readonly LabeledService[];
   /** Some service sets `traefik.enable`, so Traefik probably ignores the services that do not. */
   readonly isOptIn: boolean;
 }
 
-const isTrue = (text: string): boolean => /^(1|t|true)$/i.test(text);
-const listOf = (text = ""): readonly string[] => text.split(",").flatMap((each) => each.trim() || []);
 const isUsualEntryPoint = (name: string): boolean => /^(web|https?|web-?secure)$/i.test(name);
 const knownRouterKeys =
   /^(rule|rulesyntax|priority|entrypoints|middlewares|service|tls|tls\.(certresolver|domains.*)|observability\..*)$/;
 
 /** A TCP router takes a host's TLS connections before any HTTP router sees them. */
 function streamRoute(label: string, { name: service, labels }: LabeledService): UnsupportedRoute {
-  const entryPoints = listOf(labels.get(`${label}.entrypoints`));
+  const entryPoints = splitLabel(labels.get(`${label}.entrypoints`));
   const isOnWebPorts = entryPoints.length === 0 || entryPoints.some(isUsualEntryPoint);
   const hosts = isOnWebPorts
     ? parseTraefikRule(labels.get(`${label}.rule`) ?? "").flatMap(({ host }) => host ?? [])
@@ -57,13 +64,12 @@ function httpRoutes(label: string, scope: Scope): readonly (LabelRoute | Unsuppo
   const rule = router.get("rule") ?? "";
   const given = Number(router.get("priority") ?? 0);
   const priority = given || rule.length;
-  const entryPoints = listOf(router.get("entrypoints"));
+  const entryPoints = splitLabel(router.get("entrypoints"));
   const scheme = schemeOf(router, entryPoints);
-  const middlewares = listOf(router.get("middlewares")).map((name) => middlewareOf(name, scope));
-  const redirects = middlewares.some((each) => each.redirects);
-  const onlyRedirects = redirects && scheme === "http";
-  const ranges = middlewares.flatMap((each) => each.allowedRanges ?? []);
-  const users = middlewares.flatMap((each) => each.users ?? []);
+  const { problem, ...settings } = combineMiddlewares(
+    splitLabel(router.get("middlewares")).map((name) => middlewareOf(name, scope)),
+  );
+  const onlyRedirects = settings.redirects === true && scheme === "http";
   const backend = onlyRedirects ? { service: own.name, port: "80" } : backendOf(router.get("service"), scope);
   const strange = entryPoints.find((each) => !isUsualEntryPoint(each));
   const other = router.keys().find((key) => !knownRouterKeys.test(key));
@@ -74,10 +80,9 @@ function httpRoutes(label: string, scope: Scope): readonly (LabelRoute | Unsuppo
     !Number.isInteger(given) && "its priority is not a whole number",
     definitionsOf(label, scope).length > 1 && "several services define this router differently",
     isOptIn && !own.labels.get("traefik.enable") && "only other services have the label traefik.enable=true",
-    (ranges.length > 1 || users.length > 1) && "kubun supports only one allow list and one user list per route",
-    ...middlewares.map((each) => each.problem),
+    problem,
   ].find(Boolean);
-  const common = { ...origin, priority, scheme, redirects, allowedRanges: ranges[0], users: users[0] };
+  const common = { ...origin, priority, scheme, ...settings };
   return parseTraefikRule(rule).map(({ host, words, path = { path: "/" }, isPartial }) => {
     if (host !== undefined && !isPartial && !ofRouter)
       return { ...common, ...path, host, backend: backend as LabelRouteBackend };
@@ -88,7 +93,7 @@ function httpRoutes(label: string, scope: Scope): readonly (LabelRoute | Unsuppo
 }
 
 function schemeOf(router: ProxyLabels, entryPoints: readonly string[]): LabelRoute["scheme"] {
-  if (isTrue(router.get("tls") ?? "") || router.namesBelow("tls").length > 0) return "https";
+  if (isTrueLabel(router.get("tls") ?? "") || router.namesBelow("tls").length > 0) return "https";
   const secure = entryPoints.filter((name) => /s(ecure)?$/i.test(name));
   if (entryPoints.length === 0) return "any";
   return secure.length === 0 ? "http" : secure.length === entryPoints.length ? "https" : "any";
@@ -124,20 +129,9 @@ function backendOf(given: string | undefined, { project, own, services }: Scope)
   };
 }
 
-function middlewareOf(
-  name: string,
-  scope: Scope,
-): Pick<LabelRoute, "redirects" | "allowedRanges" | "users"> & { readonly problem?: string } {
+function middlewareOf(name: string, scope: Scope): TraefikMiddleware {
   const [middleware, other] = definitionsOf(`traefik.http.middlewares.${withoutProvider(name)}`, scope);
   if (middleware === undefined) return { problem: `the middleware ${name} is not in the file` };
   if (other !== undefined) return { problem: `several services define the middleware ${name} differently` };
-  const keys = middleware.keys();
-  const hasOnly = (pattern: RegExp) => keys.every((key) => pattern.test(key));
-  if (hasOnly(/^redirectscheme\./) && middleware.get("redirectscheme.scheme") === "https") return { redirects: true };
-  if (hasOnly(/^compress(\.|$)/)) return {};
-  const allowedRanges = listOf(middleware.get(keys[0]!)).join();
-  if (allowedRanges && hasOnly(/^ip(allow|white)list\.sourcerange$/) && keys.length === 1) return { allowedRanges };
-  const users = listOf(middleware.get("basicauth.users")).join("\n");
-  if (users && hasOnly(/^basicauth\.(users|realm)$/)) return { users };
-  return { problem: `kubun has no equivalent of the middleware ${name}` };
+  return parseMiddleware(name, middleware, scope.all);
 }

@@ -191,6 +191,8 @@ export interface AccessPolicy {
  * Delegates authentication to another service through a subrequest: 2xx allows the request, and 401 or 403 denies it.
  */
 export interface ForwardAuth {
+  /** As Traefik does, sends X-Forwarded-Method and X-Forwarded-Uri, and passes redirects on to the client. */
+  readonly isTraefikStyle: boolean;
   readonly url: NginxTemplate;
   readonly method: string;
   /** The client is redirected to this URL after a 401. */

@@ -92,6 +92,8 @@ export class AccessControl {
     const named = (...names: readonly string[]) => answer.headers.filter(([name]) => names.includes(name));
     const cookies = named("set-cookie");
     if (answer.status >= 200 && answer.status < 300) return { headers: named(...auth.responseHeaders), cookies };
+    if (auth.isTraefikStyle && answer.status < 400 && named("location").length > 0)
+      return { status: answer.status, headers: named("location", "set-cookie", "cache-control"), body: "" };
     if (answer.status === 401 && auth.signIn)
       return withHeaders(
         redirectTo(302, expandRequestTemplate(auth.signIn, request)),

@@ -70,7 +70,8 @@ export class ForwardAuthClient {
     try {
       const head = await answer.head;
       if (head.status >= 502) throw new Error(`it returned status ${head.status}`);
-      const isUnderstood = head.status < 300 || head.status === 401 || head.status === 403;
+      const isUnderstood =
+        head.status < (auth.isTraefikStyle ? 400 : 300) || head.status === 401 || head.status === 403;
       if (isUnderstood) failures.end(subject);
       else if (head.status !== 400)
         failures.note(request.route.owner, subject, {
@@ -131,6 +132,11 @@ export class ForwardAuthClient {
       "x-original-method": head.method,
       "x-auth-request-redirect": expandRequestTemplate(auth.returnTo, request),
       "x-sent-from": "nginx-ingress-controller",
+      ...(auth.isTraefikStyle && {
+        "x-forwarded-method": head.method,
+        "x-forwarded-host": head.authority,
+        "x-forwarded-uri": head.target,
+      }),
     });
     const own = withoutHeaders(
       head.headers,

@@ -37,6 +37,7 @@ function readForwardAuth(given: AnnotationReader): ForwardAuth | undefined {
   const parameter = signIn && given.nginx("auth-signin-redirect-param", values.matching(/^[\w.-]+$/, "a name"));
   return {
     url,
+    isTraefikStyle: given.own("auth-style", values.oneOf({ nginx: false, traefik: true })) ?? false,
     method:
       given.nginx("auth-method", values.matching(/^(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)$/, "a method")) ?? "GET",
     signIn: signIn && withReturnParameter(signIn, parameter ?? "rd"),

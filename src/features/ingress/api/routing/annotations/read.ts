@@ -47,6 +47,7 @@ export const annotationsOfIngress = (ingress: Ingress): IngressAnnotations =>
     const common = readCommonFilters(given);
     const changes = traffic.readPathChanges(given);
     const prefix = changes.rewrite?.path && given.nginx("x-forwarded-prefix", values.path);
+    const requestHeaders = given.own("request-headers", values.headerLines);
     const filters: RouteFilters = {
       ...common,
       ...changes,
@@ -55,7 +56,10 @@ export const annotationsOfIngress = (ingress: Ingress): IngressAnnotations =>
       hasNginxHeaders: isForNginx,
       clientCertificates: readClientCertificates(given),
       cors: readCors(given),
-      requestHeaders: prefix ? { set: [{ name: "x-forwarded-prefix", value: prefix }] } : undefined,
+      requestHeaders: prefix
+        ? { ...requestHeaders, set: [...(requestHeaders?.set ?? []), { name: "x-forwarded-prefix", value: prefix }] }
+        : requestHeaders,
+      responseHeaders: given.own("response-headers", values.headerLines),
       affinity: traffic.readAffinity(given),
       hashKey: traffic.readHashKey(given),
       timeouts: traffic.readTimeouts(given),
@@ -101,7 +105,7 @@ export const needsHttpInspection = ({ access, clientCertificates, bodyBytesMax, 
 
 function readPassthrough(given: AnnotationReader, filters: RouteFilters): boolean {
   const isOn = given.nginx("ssl-passthrough", values.flag) ?? false;
-  if (isOn && needsHttpInspection(filters)) {
+  if (isOn && (needsHttpInspection(filters) || given.has("kubun.dev/request-headers") || filters.responseHeaders)) {
     const why =
       "the proxy does not see the requests, so it cannot redirect them or check passwords, certificates or sizes";
     given.reject(`${nginxPrefix}ssl-passthrough`, why);

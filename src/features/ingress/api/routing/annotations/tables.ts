@@ -159,7 +159,7 @@ const forAllRoutes = [honored("hsts compression")];
 export const routeAnnotations: AnnotationTables = {
   [nginxPrefix]: nginx,
   [kubunAnnotationPrefix]: [
-    protecting("max-body-size ssl-redirect rewrite-prefix"),
+    protecting("max-body-size ssl-redirect rewrite-prefix auth-style request-headers response-headers"),
     honored("timeout"),
     ...forAllRoutes,
   ],

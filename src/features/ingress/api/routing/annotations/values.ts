@@ -2,6 +2,7 @@
 import { quantityValue, tryParseQuantity } from "#api/index.ts";
 import { type Cidr, hostCidr, isIp, maskedCidr, parseCidr, parseDuration } from "#lib/base/index.ts";
 import { parseTemplate, type NginxTemplate } from "../template.ts";
+import type { HeaderChange } from "../route.ts";
 
 export interface ValueType<T> {
   /** Completes the sentence "its value must be …". */
@@ -110,5 +111,23 @@ export const hsts: ValueType<string> = {
   parse(given) {
     if (/^max-age=\d+(; ?includeSubDomains)?(; ?preload)?$/i.test(given)) return given;
     return oneOf({ true: "max-age=31536000", false: "" }).parse(given);
+  },
+};
+
+/** An empty value removes the header. */
+export const headerLines: ValueType<HeaderChange> = {
+  expected: 'lines such as "X-Frame-Options: DENY", for headers other than Host and those of the connection',
+  parse(lines) {
+    const headers = lines.split("\n").map((line) => {
+      const [, name = "", value = ""] = /^([\w-]+):([\t -~]*)$/.exec(line) ?? [];
+      return { name: name.toLowerCase(), value: value.trim() };
+    });
+    const reserved =
+      /^(|host|connection|content-length|keep-alive|proxy-connection|te|trailer|transfer-encoding|upgrade)$/;
+    if (headers.some(({ name }) => reserved.test(name))) return undefined;
+    return {
+      set: headers.filter(({ value }) => value),
+      remove: headers.flatMap(({ name, value }) => (value ? [] : name)),
+    };
   },
 };
