@@ -187,6 +187,24 @@ describe("the network", () => {
     );
   });
 
+  test("a port with mode host is a host port, which preserves the client's address", () => {
+    const { container, keys } = web(fileOf("ports: [{target: 80, published: 4000, mode: host}]"));
+    expect(container.ports).toMatchObject([{ hostPort: 4000 }]);
+    expect(keys.filter((key) => key.endsWith("-ports"))).toEqual(["NetworkPolicy/web-ports"]);
+  });
+
+  test.each(["network_mode: host", "extra_hosts: ['h:host-gateway']"])(
+    "%s warns if a host port may be on another node",
+    (key) => {
+      const warningsOf = (more: string, all = nodes) =>
+        convertTestProject(fileOf(`${key}, ${more}`, `  db: {image: a, ports: ['543:5432'], ${more}}`), { nodes: all })
+          .warnings;
+      expect(warningsOf("")).toEqual([expect.stringContaining("web reaches db through the host")]);
+      expect(warningsOf("", [])).toEqual(warningsOf(""));
+      expect([...warningsOf("x-kubun: {node: m2}"), ...warningsOf("", nodes.slice(1))]).toEqual([]);
+    },
+  );
+
   test("an internal network has no egress", () => {
     const { spec } = convertTestProject(
       fileOf("networks: [back]", "networks: {back: {internal: true}}"),

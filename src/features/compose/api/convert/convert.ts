@@ -21,6 +21,7 @@ import { convertMounts } from "./storage.ts";
 import { needsRecreateStrategy, type Workload, workloadOf } from "./workload.ts";
 import type { ConvertedMount } from "./mounts.ts";
 import { findDataChanges } from "./data-changes.ts";
+import { warnOfHostAccess } from "./host-access.ts";
 
 export interface ConvertedProject {
   readonly project: Project;
@@ -101,6 +102,7 @@ export function convertProject(
     services: new Map(services),
   };
   rejectClashes(conversion, notes);
+  for (const each of contexts) warnOfHostAccess(each, conversion.services);
   notes.check();
   const retarget = (changes: Partial<TargetCluster>) => convertProject(loaded, files, { ...target, ...changes });
   return { ...conversion, warnings: notes.warnings, images: target.images, retarget };

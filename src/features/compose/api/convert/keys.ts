@@ -85,7 +85,7 @@ export const serviceKeySupport: Table = {
       ...withoutEffect("interface_name driver_opts priority gw_priority", "a pod has a single network interface"),
     },
   },
-  // Docker Compose also ignores mode, name and app_protocol.
+  // Docker Compose also ignores name and app_protocol.
   ports: supported("target published host_ip protocol mode name app_protocol"),
   volumes: {
     // Docker on Linux also ignores consistency.

@@ -39,6 +39,8 @@ interface Published {
   /** 0 if the cluster chooses the port. */
   readonly port: number;
   readonly address: string | undefined;
+  /** With `mode: host`, only the pod's node answers, so the container sees the client's address. */
+  readonly isHostMode: boolean;
 }
 
 export const portsSuffix = "-ports";
@@ -66,7 +68,11 @@ export function portExposureOf(context: ServiceContext): PortExposure {
     ...nameServicesOf(context),
     balanced.length > 0 && newServiceObject(context, portsSuffix, loadBalancer, { [onLoopbackAnnotation]: "true" }),
     anywhere.length > 0 &&
-      newServiceObject(context, "-node-ports", { type: "NodePort", ports: servicePorts(anywhere) }),
+      newServiceObject(context, "-node-ports", {
+        type: "NodePort",
+        ports: servicePorts(anywhere),
+        ...(anywhere.some(({ isHostMode }) => isHostMode) && { externalTrafficPolicy: "Local" }),
+      }),
     fromOutside.length > 0 &&
       policyOf(serviceMetadata(context, portsSuffix), {
         podSelector: { matchLabels: serviceSelectorOf(context) },
@@ -83,8 +89,8 @@ export function portExposureOf(context: ServiceContext): PortExposure {
 }
 
 /** A LoadBalancer Service binds all node addresses, and cannot use privileged loopback ports or the NodePort range. */
-const needsHostPort = ({ port, address }: Published): boolean =>
-  port > 0 && (address !== undefined || port < 1024 || (port >= 30_000 && port <= 32_767));
+const needsHostPort = ({ port, address, isHostMode }: Published): boolean =>
+  port > 0 && (isHostMode || address !== undefined || port < 1024 || (port >= 30_000 && port <= 32_767));
 
 /** The nodes of `agent local` are containers, and Docker publishes only the ports that were given to `create`. */
 function warnIfUnreachable({ target, extension, notes, at }: ServiceContext, published: Published): void {
@@ -114,7 +120,7 @@ function publishedOf({ service, notes, at }: ServiceContext): readonly Published
     return [];
   }
   const all = (service.ports ?? []).flatMap(
-    ({ target, published = "0", host_ip: given, protocol }, index): Published[] => {
+    ({ target, published = "0", host_ip: given, protocol, mode }, index): Published[] => {
       const address = given === "0.0.0.0" || given === "::" || given === "" ? undefined : given;
       const port = expandPortRange(published || "0")?.[0];
       if (port === undefined) notes.reject(at("ports", index), `${published} is not a valid port`);
@@ -123,7 +129,8 @@ function publishedOf({ service, notes, at }: ServiceContext): readonly Published
           at("ports", index),
           `specify the port on ${address}; the cluster chooses a port only when it binds all addresses`,
         );
-      else return [{ target, port, address, protocol: protocol.toUpperCase() as Protocol }];
+      else
+        return [{ target, port, address, isHostMode: mode === "host", protocol: protocol.toUpperCase() as Protocol }];
       return [];
     },
   );
