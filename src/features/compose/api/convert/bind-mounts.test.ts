@@ -99,14 +99,16 @@ test("the same commit gives the same objects for every caller", () => {
 });
 
 test("from another machine, a read-only directory is uploaded, and a writable one is in the project's claim", () => {
-  const { volumes, containers } = podOf(convert({ volumes: ["./init:/i:ro", "./data/db:/i/db"] }));
+  const { volumes, containers } = podOf(
+    convert({ volumes: ["./init:/i:ro", "./init/db:/i/db"] }, { texts: { "init/db/local": "x" } }),
+  );
   const items = [
     { path: "content/1.sql", mode: 0o644 },
     { path: "content/sub/run.sh", mode: 0o755 },
     { path: "content/db/.keep" },
   ];
   expect(volumes).toMatchObject([{ secret: { items } }, { persistentVolumeClaim: { claimName: "shop--directory" } }]);
-  expect(containers[0]!.volumeMounts![1]!.subPath).toBe("data/db");
+  expect(containers[0]!.volumeMounts![1]!.subPath).toBe("init/db");
 });
 
 test("a directory that a service of another profile writes to is not uploaded", () => {

@@ -76,14 +76,12 @@ function relativeBindOf(
   bind: Bind,
   localNode: string | undefined,
 ): ConvertedMount | undefined {
-  const { files, directory, paths, target, notes } = context;
+  const { files, directory, target, notes } = context;
   const { source, mount, at } = bind;
   const path = portablePath(directory, source);
   const isOfProject = isWithinDirectory(source, directory);
   const isFile = files.stat(source)?.isFile === true;
-  // `.:/app:ro` is source code, although it contains `./data`.
-  const isData =
-    isWrittenPath(context, source) || (path !== "" && paths.writable.some((each) => isWithinDirectory(each, source)));
+  const isData = isWrittenPath(context, source) || (path !== "" && showsDataOfOthers(context, source));
   const upload = isData ? undefined : uploadOf(context, source, mount.mountPath);
   const copy = typeof upload === "object" ? upload : undefined;
   const contentHash = copy && shortHash(copy.source);
@@ -116,6 +114,12 @@ const shareHintOf = ({ target }: ServiceContext): string =>
 /** Returns true if a service can write to the path, as certbot does to certificates. A copy would become stale. */
 export const isWrittenPath = ({ paths }: ServiceContext, path: string): boolean =>
   paths.writable.some((each) => isWithinDirectory(path, each));
+
+/** True for a backup job's `./data:ro` beside `./data/db`, but not for a site that mounts its own `./site/uploads`. */
+const showsDataOfOthers = ({ paths, service }: ServiceContext, directory: string): boolean =>
+  paths.writable.some(
+    (each) => isWithinDirectory(each, directory) && !service.volumes?.some(({ source }) => source === each),
+  );
 
 /** A key may need its owner and mode. If the Compose file is just as private, that is only the checkout's umask. */
 function isPrivateFile({ files, paths }: ServiceContext, path: string): boolean {

@@ -59,7 +59,9 @@ function readTree({ files, directory, paths }: ServiceContext, root: string): re
       (!isWithinDirectory(path, directory) || files.escapes(path, directory));
     if (isOutside || paths.writable.some((each) => files.escapes?.(path, each)))
       throw new Error(`${path} is a symlink that leaves its directory`);
-    const names = files.list(path).filter((name) => !skippedNames.has(name));
+    const names = files
+      .list(path)
+      .filter((name) => !skippedNames.has(name) && !paths.writable.includes(join(path, name)));
     if (stat.isFile) stats.set(path, stat);
     bytes += stat.isFile ? stat.sizeBytes : 0;
     if (bytes > uploadBytesMax || queue.length + names.length - 1 > uploadEntriesMax)

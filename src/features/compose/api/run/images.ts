@@ -15,7 +15,7 @@ import type { ConvertedProject } from "../convert/convert.ts";
 
 export type ClusterInventory = Required<Pick<TargetCluster, "namespace" | "nodes" | "images" | "deployed">>;
 
-/** If the user may not list nodes, that list is treated as empty. */
+/** If the user may not list nodes, `nodes` is empty, which the conversion takes as unknown. */
 export async function readClusterInventory(handle: ProjectHandle): Promise<ClusterInventory> {
   const { client, namespace } = handle;
   const { deployments, jobs, cronJobs, daemonSets, persistentVolumeClaims } = resourceReferences;
