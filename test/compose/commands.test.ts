@@ -39,6 +39,65 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
     return { cwd, attempt, must, write, names };
   }
 
+  test("two users with only edit deploy the same data, files and variables from different checkouts", async () => {
+    const [first, second] = [project("first"), project("second")];
+    await cluster.must(["create", "namespace", "team"]);
+    const userWith = async (role: string) => {
+      await cluster.must(["create", "serviceaccount", role, "-n", "team"]);
+      await cluster.must([
+        "create",
+        "rolebinding",
+        role,
+        "-n",
+        "team",
+        "--clusterrole",
+        role,
+        "--serviceaccount",
+        `team:${role}`,
+      ]);
+      const token = (await cluster.must(["create", "token", role, "-n", "team"])).trim();
+      const config = JSON.parse(await cluster.must(["config", "view", "--flatten", "--minify", "-o", "json"]));
+      config.users[0].user = { token };
+      const path = join(first.cwd, `${role}.kubeconfig`);
+      writeFileSync(path, JSON.stringify(config));
+      return path;
+    };
+    const [editor, viewer] = [await userWith("edit"), await userWith("view")];
+    const edit = async ({ attempt }: typeof first, line: string) => {
+      const result = await attempt(line, editor);
+      expect(result).toMatchObject({ code: 0 });
+      return result.stdout + result.stderr;
+    };
+    const web = {
+      ...server,
+      env_file: ".env",
+      environment: { B: "${KEY:?}" },
+      volumes: ["./data:/d", "./init:/i:ro"],
+      extra_hosts: ["gateway:host-gateway"],
+    };
+    const report = { ...web, command: "cat /d/row", "x-kubun": { schedule: "0 3 29 2 *" } };
+    for (const { cwd, write } of [first, second]) {
+      write({ web, report }, { name: "team" });
+      mkdirSync(join(cwd, "init/sub"), { recursive: true });
+      writeFileSync(join(cwd, "init/sub/a.sql"), "select\n");
+    }
+    writeFileSync(join(first.cwd, ".env"), "A=one\n");
+    await edit(first, "env set --from-env-file .env KEY < init/sub/a.sql");
+    expect(await edit(second, "-p team env list")).toMatch(/A +\(hidden\)\nKEY/);
+    expect(await edit(second, "-p staging -n team env list -o json")).toBe("[]\n");
+    await edit(first, "up --wait");
+    await edit(first, "exec -T web sh -c 'echo $A $B $(find /i -type f) $(grep gateway /etc/hosts) > /d/row'");
+    expect(await edit(second, "up --wait")).not.toMatch(/Release|Updated/);
+    expect(await edit(second, "config")).toContain("B: select");
+    expect((await second.attempt("ps report", viewer)).stdout).toContain("Scheduled (0 3 29 2 *)");
+    expect(await second.attempt("history", viewer)).toMatchObject({ code: 0 });
+    // The administrator is known to be on the node, where ./data is the checkout's own directory.
+    expect(await second.attempt("up -d")).toMatchObject({ code: 1, stderr: expect.stringContaining("add --yes") });
+    await edit(second, "-p team down -v");
+    expect(await edit(second, "run --rm -T report < /dev/null")).toMatch(/one select \/i\/sub\/a.sql [\d.]+ gateway/);
+    await edit(second, "down");
+  });
+
   test("ls, top, port, images, cp and kill -s work", async () => {
     const { cwd, write, must, attempt } = project("daily");
     write({ web: { ...server, ports: ["8091:80"] } });
