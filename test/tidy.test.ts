@@ -267,7 +267,7 @@ const featureDirectories: Record<string, FeatureDirectory> = {
   },
   node: { host: "node/kubelet", imports: ["api", "restic"] },
   proxy: { host: "node/proxy", layers: ["node/egress", "lib/cache"], imports: ["api", "acme"] },
-  server: { host: "node/images", imports: [] },
+  server: { host: "node/images", imports: ["api"] },
   app: {
     host: "app",
     imports: ["restic", "acme", "api", "problems", "apiserver", "controllers", "node", "proxy", "server"],
@@ -343,7 +343,7 @@ const filesWithIo: readonly string[] = [
   "node/offline-mode/cache-directory.ts",
   "node/dns/{tcp-listener,udp-listener,upstream}.ts",
   "node/images/io.ts",
-  "features/registry/server/{content,manifests,registry,uploads}.ts",
+  "features/registry/server/{content,manifests,registry,repositories,uploads}.ts",
   "node/egress/io.ts",
   "lib/base/net/lookup.ts",
   "features/ingress/proxy/{io,listener/listener,filters/password-hashes}.ts",

@@ -120,6 +120,43 @@ describe.skipIf(cannotRun(skipReason, missing && `${missing} is not installed`))
     }
   });
 
+  test("a namespace's editor builds, rolls back, pushes and prunes", async () => {
+    await cluster.must(["create", "namespace", "team"]);
+    await cluster.must([
+      "create",
+      "rolebinding",
+      "dev",
+      "-n",
+      "team",
+      "--clusterrole=edit",
+      "--serviceaccount=default:dev",
+    ]);
+    const token = await tokenOf("dev");
+    const project = testDirectory();
+    const kubeconfig = Bun.YAML.parse(readFileSync(laptop, "utf8")) as { users: { user: object }[] };
+    for (const each of kubeconfig.users) each.user = { token };
+    writeFileSync(join(project, "config"), JSON.stringify(kubeconfig));
+    writeFileSync(join(project, "Dockerfile"), 'FROM base:1\nCOPY version /\nCMD ["sleep", "3600"]\n');
+    writeFileSync(join(project, "compose.yaml"), "name: team\nservices: { app: { build: ., init: true } }");
+    const agent = (line: string) => shell(`cd ${project}; KUBECONFIG=config ${agentPath} ${line}`);
+    const commands = { first: "up -d", unused: "build", second: "up -d --build" };
+    for (const [version, command] of Object.entries(commands)) {
+      writeFileSync(join(project, "version"), version);
+      await agent(`compose ${command}`);
+    }
+    expect(await agent("image prune -n team --dry-run")).toEndWith("would remove 1 image\n");
+    expect(await agent("image prune -n team")).toEndWith("removed 1 image\n");
+    await agent("compose rollback");
+    expect(await agent("compose exec -T app cat /version")).toBe("first");
+    expect(await agent("compose images")).toMatch(/team-app-1 +team-app +latest +sha256:/);
+
+    expect(await copy(token, "docker-archive:saved.tar", "ns/team/tool:1")).toMatchObject({ code: 0 });
+    await expect(agent(`image load ${directory}/saved.tar`)).rejects.toThrow("kubun:image-pusher");
+    expect(await agent(`image load ${directory}/saved.tar -n team`)).toBe("loaded kubun.local/ns/team/base:1\n");
+    expect(await agent("image list -n team")).toContain("kubun.local/ns/team/tool:1");
+    expect(await agent("image prune --all -n team")).toEndWith("removed 2 images\n");
+  });
+
   test("an interrupted upload or a digest mismatch leaves no data behind", async () => {
     const headers = { authorization: `Bearer ${(await cluster.must(["create", "token", "ci"])).trim()}` };
     const url = `https://${host}/v2/a/blobs/uploads/?digest=sha256:${"0".repeat(64)}`;

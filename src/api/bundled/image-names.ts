@@ -24,6 +24,15 @@ export const imagePathOf = (reference: string): string =>
 /** `kubun.local/web:1` → `kubun.local/web`. */
 export const imageRepositoryOf = (reference: string): string => reference.replace(/@.*$/, "").replace(/:[^:/]*$/, "");
 
+/** `web` → `docker.io/library/web:latest`, as in `spec.reference`. A digest replaces the tag. Does not validate. */
+export function qualifyImageName(name: string): string {
+  const repository = imageRepositoryOf(name);
+  const suffix = /@.*/.exec(name)?.[0] ?? (name.slice(repository.length) || ":latest");
+  const hasHost = /^([^/]*[.:][^/]*|localhost)\//.test(repository);
+  const full = hasHost ? repository.replace(/^index\.docker\.io\//, "docker.io/") : `docker.io/${repository}`;
+  return full.replace(/^docker\.io\/(?=[^/]*$)/, "$&library/") + suffix;
+}
+
 export const isDigestReference = (reference: string): boolean => reference.includes("@");
 
 type ImageDigests = Pick<ClusterImage["spec"], "reference" | "digest" | "pushedDigest">;
@@ -52,4 +61,13 @@ export function clusterImageNameOf(reference: string, architecture: string): str
   const words = (namespace === undefined ? "" : `${namespace}.`) + path.toLowerCase().replace(/[^a-z0-9]+/g, "-");
   const checksum = crc32(new TextEncoder().encode(reference)).toString(16).padStart(8, "0");
   return `${words.slice(0, 200).replace(/^-|-$/g, "")}-${architecture}-${checksum}`;
+}
+
+/** The images to restore with one namespace. */
+export interface ImageSelection {
+  /** The namespace in the backup, and its new name. */
+  readonly source: string;
+  readonly target: string;
+  /** The digests that its objects refer to. */
+  readonly digests: readonly string[];
 }

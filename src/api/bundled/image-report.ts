@@ -72,3 +72,15 @@ export function imageCopyBlockerOf(node: Node, { spec }: ClusterImage): string |
   if (imageReportOf(node) === undefined) return "does not use the embedded runtime";
   return isTrue("DiskPressure") ? "is short of disk space" : undefined;
 }
+
+/** Serves `LoadedImage` lists, also to users with only namespaced permissions. */
+export const loadedImagesPath = "/kubun/v1/images";
+
+export interface LoadedImage extends ClusterImage {
+  readonly status: {
+    /** The ready nodes that report a copy. */
+    readonly nodes: readonly string[];
+    /** Also true while the node that has just loaded the image is yet to report it. */
+    readonly isAvailable: boolean;
+  };
+}

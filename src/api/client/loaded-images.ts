@@ -1,26 +1,17 @@
 /** Lists and deletes loaded images with namespaced permissions, and finds the images that nothing uses. */
-import { releaseOfLabel, retainedImagesAnnotation } from "../application/releases.ts";
+import { releaseOfLabel, retainedImagesAnnotation } from "#api/application/index.ts";
 import {
   type ClusterImage,
   imageNamespaceOf,
   isDigestReference,
+  type KubeObject,
+  type LoadedImage,
+  loadedImagesPath,
   pinnedDigestOf,
   withoutTaggedDigests,
-} from "../bundled/index.ts";
-import type { KubeObject } from "../meta/object.ts";
+} from "#api/index.ts";
 import type { Client, ResourceReference } from "./types.ts";
 import { resourceReferences } from "./resources.ts";
-
-export const loadedImagesPath = "/kubun/v1/images";
-
-export interface LoadedImage extends ClusterImage {
-  readonly status: {
-    /** The ready nodes that report a copy. */
-    readonly nodes: readonly string[];
-    /** Also true while the node that has just loaded the image is yet to report it. */
-    readonly isAvailable: boolean;
-  };
-}
 
 /** Returns the images that pods in `namespace` can run, or all images if it is undefined. */
 export async function listLoadedImages(client: Client, namespace?: string): Promise<readonly LoadedImage[]> {

@@ -6,31 +6,30 @@
  *     DELETE /kubun/v1/images/NAMESPACE/NAME   an image that the namespace owns
  */
 import {
-  type Client,
-  createClient,
-  listIfServed,
-  type LoadedImage,
-  loadedImagesPath,
-  resourceReferences,
-} from "#api/client/index.ts";
-import {
   badRequest,
+  type ClusterImage,
   clusterImageNameOf,
   clusterImages,
   imageKey,
   imageNamespaceOf,
   imageReportOf,
+  internalError,
   isNodeReady,
   loadedAtAnnotation,
+  type LoadedImage,
+  loadedImagesPath,
   nodeHasImage,
   notFound,
 } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
 import type { MountedApi } from "../context.ts";
+import type { SendAsCaller } from "../types.ts";
 
 /** May write all ClusterImages. Handlers add this group to a caller whose namespaced permission has been checked. */
 export const imageDelegateGroup = "kubun:image-delegates";
 
-const { group, plural } = clusterImages;
+const { group, version, plural } = clusterImages;
+const collectionUrl = `https://kubernetes/apis/${group}/${version}/${plural}`;
 
 function parsePath(path: string) {
   const match = /^(?:\/([a-z0-9-]+)(?:\/([a-z0-9.-]+))?)?$/.exec(path.slice(loadedImagesPath.length));
@@ -53,25 +52,35 @@ export const loadedImagesApi: MountedApi = {
   async serve({ method, url }, _, sendAsDelegate) {
     const { pathname, searchParams } = new URL(url);
     const { namespace, name } = parsePath(pathname);
-    const client = createClient({ transport: sendAsDelegate, userAgent: "loaded-images" });
-    if (method === "GET" && name === "") return Response.json({ items: await listImages(client, namespace) });
+    if (method === "GET" && name === "") return Response.json({ items: await listImages(sendAsDelegate, namespace) });
     if (method !== "DELETE" || name === "") throw badRequest("images can only be listed, or deleted by name");
     if (!name.startsWith(`${namespace}.`)) throw notFound({ group, resource: plural }, name);
     const resourceVersion = searchParams.get("resourceVersion") ?? undefined;
-    await client.delete(clusterImages, { name }, { preconditions: { resourceVersion } });
-    return Response.json({});
+    const body = JSON.stringify({ apiVersion: "v1", kind: "DeleteOptions", preconditions: { resourceVersion } });
+    return sendAsDelegate(
+      new Request(`${collectionUrl}/${name}`, { method, body, headers: { "content-type": "application/json" } }),
+    );
   },
 };
 
-async function listImages(client: Client, namespace: string): Promise<readonly LoadedImage[]> {
-  const images = (await listIfServed(client, clusterImages)).filter(
+/** A new cluster does not serve ClusterImages yet, and has none. */
+async function list<T>(send: SendAsCaller, url: string): Promise<readonly T[]> {
+  const response = await send(new Request(url));
+  if (response.status === 404) return [];
+  if (!response.ok) throw internalError(new Error(`failed to list the images: ${await response.text()}`));
+  return ((await response.json()) as { readonly items: readonly T[] }).items;
+}
+
+async function listImages(send: SendAsCaller, namespace: string): Promise<readonly LoadedImage[]> {
+  const images = (await list<ClusterImage>(send, collectionUrl)).filter(
     ({ metadata, spec }) =>
       // Nodes ignore an entry under any other name, which a worker could use to impersonate an image.
       metadata.name === clusterImageNameOf(spec.reference, spec.architecture) &&
       !metadata.deletionTimestamp &&
       (namespace === "" || (imageNamespaceOf(spec.reference) ?? namespace) === namespace),
   );
-  const ready = images.length === 0 ? [] : (await client.list(resourceReferences.nodes)).items.filter(isNodeReady);
+  const ready =
+    images.length === 0 ? [] : (await list<Node>(send, "https://kubernetes/api/v1/nodes")).filter(isNodeReady);
   return images.map((image) => {
     const { name, resourceVersion, annotations, creationTimestamp } = image.metadata;
     const loadedAt = annotations?.[loadedAtAnnotation] ?? creationTimestamp!;

@@ -100,7 +100,7 @@ function* lastImageCopies(input: LeaveInput): Iterable<LeaveBlocker> {
     yield {
       type: "image",
       what: `No other ready node has a copy of the loaded image ${reference}.`,
-      remedy: `Start another ${architecture} node with free disk space, or remove the image with "agent image rm".`,
+      remedy: `Start another ${architecture} node with free disk space, or remove the image with "agent image rm" and "agent image prune".`,
       isTransient: others.some((other) => imageCopyBlockerOf(other, image) === undefined),
     };
   }

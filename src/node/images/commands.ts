@@ -1,5 +1,5 @@
 /** Implements the `agent image` commands on the node. Images added to this node are published to the cluster. */
-import type { ClusterImage } from "#api/index.ts";
+import type { ClusterImage, ImageSelection } from "#api/index.ts";
 import {
   normalizeImageName,
   type ImportOptions,
@@ -8,7 +8,7 @@ import {
 } from "#node/runtime/images/index.ts";
 import type { EmbeddedImages } from "#node/runtime/io.ts";
 import type { ClusterImages } from "./cluster-images.ts";
-import { type ImageSelection, restoredNameOf } from "./plan.ts";
+import { restoredNameOf } from "./plan.ts";
 
 /** Writes all of `bytes` to the Unix socket at `path`. */
 type Send = (path: string, bytes: AsyncIterable<Uint8Array>) => Promise<void>;

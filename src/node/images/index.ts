@@ -1,4 +1,3 @@
 export { ClusterImages } from "./cluster-images.ts";
 export { imageCommands, type ImageCommands } from "./commands.ts";
 export { upsertClusterImage } from "./upsert-cluster-image.ts";
-export type { ImageSelection } from "./plan.ts";

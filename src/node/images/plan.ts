@@ -9,6 +9,7 @@ import {
   imageKey,
   imageNamespaceOf,
   imageReportOf,
+  type ImageSelection,
   isNodeReady,
   kubeletEndpointOf,
   namespaceImagePrefix,
@@ -119,15 +120,6 @@ export function imagePeersOf(image: ClusterImage, shuffled: readonly Node[], own
 export function peerAddressesOf(node: Node): readonly ImagePeer[] {
   const kubelet = kubeletEndpointOf(node);
   return kubelet ? [kubelet] : [];
-}
-
-/** The images to restore with one namespace. */
-export interface ImageSelection {
-  /** The namespace in the backup, and its new name. */
-  readonly source: string;
-  readonly target: string;
-  /** The digests that its objects refer to. */
-  readonly digests: readonly string[];
 }
 
 /** Returns the name under which to restore an image, or undefined if the namespace does not need it. */

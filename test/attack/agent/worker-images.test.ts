@@ -105,6 +105,6 @@ describe.skipIf(cannotRun(skipReason))("a compromised worker", () => {
     const current = await outputOf("current-digest", image);
     await push("second");
     const former = await outputOf("former-digest", image);
-    expect({ code, current, former }).toEqual({ code: 403, current: "first", former: "no image" });
+    expect({ code, current, former }).toEqual({ code: 403, current: "first", former: "first" });
   });
 });

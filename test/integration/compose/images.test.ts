@@ -1,12 +1,19 @@
 /** Images by digest: what a name resolves to, what a rollback requires, and what the cluster collects. */
 import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { clusterImageNameOf, clusterImages, digestReferenceOf, loadedAtAnnotation } from "#api/index.ts";
+import {
+  clusterImageNameOf,
+  clusterImages,
+  digestReferenceOf,
+  loadedAtAnnotation,
+  qualifyImageName,
+} from "#api/index.ts";
 import { planRollback, releaseContextOf } from "#features/compose/api/index.ts";
 import { builtImageNameOf, ImagePins } from "#features/releases/api/index.ts";
 import { upsertClusterImage } from "#node/images/index.ts";
 import type { ControllerContext } from "#control/controllers/controller.ts";
 import { imageCollector } from "#control/controllers/image-collector/controller.ts";
+import { normalizeImageName } from "#node/runtime/images/index.ts";
 import { cluster, deploy, Project, useCluster } from "./project.ts";
 
 useCluster();
@@ -109,4 +116,9 @@ test("an image is collected an hour after it has lost its tag, unless a release 
   project.intercept = () => false;
   await collector.reconcile("images");
   expect(await digits()).toEqual(["6", "8"]);
+});
+
+test("clients and nodes expand image names alike", () => {
+  const names = ["a", "a.b:1", "a/b", "index.docker.io/a", "localhost/a", "h:5000/a", `h.io/a:1@${digestOf("1")}`];
+  expect(names.map(normalizeImageName)).toEqual(names.map(qualifyImageName));
 });

@@ -1,7 +1,7 @@
 /** What the backup controllers need from the server that they run on. */
 import type { Client } from "#api/client/index.ts";
 import type { World } from "#lib/base/index.ts";
-import type { ImageSelection } from "#node/images/index.ts";
+import type { ImageSelection } from "#api/index.ts";
 import type { Backup } from "../api/kinds/backup.ts";
 import type { Restic } from "../restic/index.ts";
 

@@ -214,7 +214,7 @@ export const healthProblemDefinitions = {
     dependsOn: nodeDownCodes,
     what: "No ready node has the loaded image {image}, so new pods cannot start with it.",
     remedy:
-      'Start a node that has it, or load it again with "agent image load". If it is no longer needed, run "agent delete clusterimage {name}".',
+      'Start a node that has it, or load it again with "agent image load". If it is no longer needed, run "agent delete clusterimage {name}" and "agent image prune".',
   },
   WebhookUnavailable: {
     severity: "critical",

@@ -153,7 +153,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   ImageUnavailable: {
     what: "불러온 이미지 {image}을(를) 가진 준비된 노드가 없어 새 파드를 시작할 수 없습니다.",
     remedy:
-      '이미지를 가진 노드를 시작하거나 "agent image load"로 다시 불러오세요. 더 필요하지 않으면 "agent delete clusterimage {name}"을(를) 실행하세요.',
+      '이미지를 가진 노드를 시작하거나 "agent image load"로 다시 불러오세요. 더 필요하지 않으면 "agent delete clusterimage {name}" 다음에 "agent image prune"을 실행하세요.',
   },
   WebhookUnavailable: {
     what: "어드미션 웹훅 {webhook}의 서비스 {service} 뒤에 준비된 파드가 없어, 이 웹훅이 검사해야 하는 모든 요청을 API가 거부합니다.",

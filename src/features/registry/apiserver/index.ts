@@ -1,4 +1,5 @@
 /** Mounts the OCI distribution API in the API server. Its clients, such as `docker push`, know nothing of Kubernetes. */
+import { repositoryNamespaceOf } from "../api/index.ts";
 import { ApiError, clusterImages } from "#api/index.ts";
 import {
   anonymousUser,
@@ -16,9 +17,6 @@ export const registryApi = (serve: MountedApi["serve"]): MountedApi => ({
   wrap: challengeRegistryClients,
   serve,
 });
-
-/** Returns the namespace that owns the repository in a request path, if any. */
-export const repositoryNamespaceOf = (path: string): string | undefined => /^\/v2\/ns\/([^/]+)\//.exec(path)?.[1];
 
 /**
  * Maps a registry request to RBAC attributes. A push decides which image all nodes run under a name, so pushing needs

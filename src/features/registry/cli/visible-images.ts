@@ -1,5 +1,5 @@
-import { listLoadedImages, type LoadedImage } from "#api/client/index.ts";
-import { isReason } from "#api/index.ts";
+import { listLoadedImages } from "#api/client/index.ts";
+import { isReason, type LoadedImage } from "#api/index.ts";
 import type { Session } from "#cli/connection/index.ts";
 import type { Io } from "#cli/index.ts";
 

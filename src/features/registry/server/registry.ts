@@ -5,7 +5,7 @@ import { createClient, resourceReferences, type Transport } from "#api/client/in
 import { ApiError, clusterImages, imageNamespaceOf } from "#api/index.ts";
 import { repeat, Semaphore } from "#lib/base/index.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
-import { repositoryNamespaceOf } from "../apiserver/index.ts";
+import { repositoryNamespaceOf } from "../api/index.ts";
 import { RegistryError } from "./errors.ts";
 import { ImageQuota } from "./quota.ts";
 import { type RegistryOptions, Repositories } from "./repositories.ts";

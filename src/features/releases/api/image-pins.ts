@@ -3,18 +3,19 @@
  * build and the cluster's loaded image, or else to its recorded digest.
  */
 import * as v from "valibot";
-import { listLoadedImages, type LoadedImage, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
+import { listLoadedImages, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
 import {
   digestReferenceOf,
   imagePathOf,
   isDigestReference,
   loadedAtAnnotation,
+  type LoadedImage,
   namespaceImagePrefix,
   parseTime,
   pinnedDigestOf,
+  qualifyImageName,
 } from "#api/index.ts";
 import { dictionary, type Infer, tryDecodeJson } from "#lib/base/schema/index.ts";
-import { normalizeImageName } from "#node/runtime/images/index.ts";
 import { type ReleaseContext, ReleaseError } from "./context.ts";
 import { deletePullPods, pullOnNode, type PullOptions, type PullOutcome } from "./pull-pod.ts";
 
@@ -36,15 +37,14 @@ const pinsMax = 500;
 type Application = Pick<ReleaseContext, "namespace" | "application">;
 
 const pinsNameOf = ({ namespace, application }: Application) => ({ namespace, name: `${application}.images` });
-const fullNameOf = (name: string): string => normalizeImageName(name) ?? name;
 
 /** Returns the name under which the cluster stores an application's build of the image `name`. */
 export const builtImageNameOf = ({ namespace, application }: Application, name: string): string =>
-  `${namespaceImagePrefix(namespace)}${application}/${imagePathOf(fullNameOf(name))}`;
+  `${namespaceImagePrefix(namespace)}${application}/${imagePathOf(qualifyImageName(name))}`;
 
 /** Returns the entries of a reference by digest, one or more for each architecture. */
 export const entriesByDigest = (images: readonly LoadedImage[], reference: string): readonly LoadedImage[] =>
-  images.filter(({ spec }) => digestReferenceOf(spec) === fullNameOf(reference));
+  images.filter(({ spec }) => digestReferenceOf(spec) === qualifyImageName(reference));
 
 const loadedMsOf = (entries: readonly LoadedImage[]): number =>
   Math.max(0, ...entries.map(({ metadata }) => parseTime(metadata.annotations?.[loadedAtAnnotation]) ?? 0));
@@ -83,13 +83,13 @@ export class ImagePins {
 
   /** Resolves `name` to the caller's own build, even if a concurrent build or load has moved the tag since. */
   useBuild(name: string, digest: string): void {
-    this.#builds.set(fullNameOf(name), `${builtImageNameOf(this.#application, name)}@${digest}`);
+    this.#builds.set(qualifyImageName(name), `${builtImageNameOf(this.#application, name)}@${digest}`);
   }
 
   /** Returns `NAME[:TAG]@DIGEST`, or `name` itself if its digest is not known. */
   resolve(name: string): string {
     if (isDigestReference(name)) return name;
-    const pin = this.#pins.get(fullNameOf(name));
+    const pin = this.#pins.get(qualifyImageName(name));
     const pinned = pin ? entriesByDigest(this.#images, pin.reference) : [];
     const newest = this.#newestOf(name);
     if (newest === undefined) return pin && (pin.isPulled || pinned.length > 0) ? pin.reference : name;
@@ -112,16 +112,17 @@ export class ImagePins {
   }
 
   #entriesOf(name: string): readonly LoadedImage[] {
-    const reference = fullNameOf(name);
+    const reference = qualifyImageName(name);
     return this.#images.filter(({ spec }) => spec.reference === reference);
   }
 
   /** The result has no digest if each architecture has its own. */
   #newestOf(name: string): string | undefined {
-    const key = fullNameOf(name);
+    const key = qualifyImageName(name);
     if (this.#builds.has(key)) return this.#builds.get(key);
     const builtName = builtImageNameOf(this.#application, name);
-    const [built, loaded] = [this.#entriesOf(builtName), this.#entriesOf(name)];
+    const built = this.#entriesOf(builtName);
+    const loaded = this.#entriesOf(name);
     // A compromised worker must not be able to replace a build.
     const rivalMs = loadedMsOf(loaded.filter(({ spec }) => spec.nodeRole === "server"));
     const isBuilt = loadedMsOf(built) > Math.max(rivalMs, this.#pins.get(key)?.replacedBuildMs ?? 0);
@@ -137,7 +138,7 @@ export class ImagePins {
   async pull(context: ReleaseContext, name: string, options: PullOptions = {}): Promise<PullOutcome> {
     const isUpdate = options.policy === "Always" && this.isPullable(name);
     const image = isUpdate ? name : this.resolve(name);
-    const outcome = await pullOnNode(context, image, options);
+    const outcome = await pullOnNode(context, image, { ...options, isLoaded: this.isLoaded(name) });
     if (outcome.type === "failed" || isDigestReference(image) || (isUpdate && outcome.type === "unchecked"))
       return outcome;
     const problem =
@@ -155,7 +156,7 @@ export class ImagePins {
   }
 
   #set(name: string, pin: Pin): void {
-    const key = fullNameOf(name);
+    const key = qualifyImageName(name);
     if (JSON.stringify(this.#pins.get(key)) === JSON.stringify(pin)) return;
     this.#pins.delete(key);
     this.#pins.set(key, pin);

@@ -12,7 +12,7 @@ const { pods, events } = resourceReferences;
 /** Labels a pull pod with its application. */
 const pullForLabel = "kubun.dev/pull-for";
 /** A new node or a terminating pod can block the scheduler briefly. */
-const schedulingMsMax = 3_000;
+const settleMs = 3_000;
 const silenceMsMax = 15_000;
 const pullMsMax = 60 * 60_000;
 
@@ -20,6 +20,7 @@ export interface PullOptions {
   /** The pods that will run the image. The pull uses their placement, limits and pull policy. */
   readonly podSpec?: PodSpec | undefined;
   readonly policy?: PullPolicy | undefined;
+  readonly isLoaded?: boolean;
   readonly preferredNode?: string | undefined;
 }
 
@@ -49,8 +50,10 @@ export async function pullOnNode(context: ReleaseContext, image: string, options
       pod = await undefinedIfNotFound(client.get(pods, name));
       if (!pod || pod.metadata.deletionTimestamp) return { type: "unchecked", message: "its pod was deleted" };
       const outcome = outcomeOf(pod);
+      // The node may learn of a new loaded image just after this pod.
+      if (outcome?.type === "failed" && options.isLoaded && ageMs < settleMs) continue;
       if (outcome) return outcome;
-      const message = ageMs > schedulingMsMax && blockerOf(pod, (await client.list(events, selection)).items, ageMs);
+      const message = ageMs > settleMs && blockerOf(pod, (await client.list(events, selection)).items, ageMs);
       if (message) return { type: "unchecked", message };
     }
   } finally {

@@ -3,7 +3,7 @@
  *
  * @see k8s.io/kubernetes/pkg/kubelet/images
  */
-import { imageNamespaceOf, mayUseLoopback, namespaceImagePrefix } from "#api/index.ts";
+import { imageNamespaceOf, mayUseLoopback, namespaceImagePrefix, parseTime } from "#api/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import { errorMessage, formatDuration, untilAborted, type World } from "#lib/base/index.ts";
 import { type ImageService, type ImageStatus, type Runtime, RuntimeError } from "#node/runtime/index.ts";
@@ -141,7 +141,9 @@ export function createImageManager(options: {
     const refusal = namespaceRefusalOf(pod, image, found, state !== "other" || isOffline);
     if (refusal !== undefined) {
       warn("Failed", refusal);
-      return failure("ErrImagePull", refusal, world.clock.now() + (isOwnImage(pod, image) ? errorShownMs : recheckMs));
+      // This node may learn of a new image just after its first pod.
+      const isNew = world.clock.now() - (parseTime(pod.metadata.creationTimestamp) ?? 0) < recheckMs;
+      return failure("ErrImagePull", refusal, world.clock.now() + (isNew ? errorShownMs : recheckMs));
     }
     const isAllowed = found && (state === "present" || (await privateImages.mayUse(found.id, secretUidsOf(request))));
     const present = isAllowed ? found : undefined;
@@ -248,8 +250,6 @@ export function createImageManager(options: {
   };
 }
 
-const isOwnImage = ({ metadata }: Pod, name: string): boolean => imageNamespaceOf(name) === metadata.namespace;
-
 /**
  * Returns why the pod may not run an image that a namespace owns.
  *
@@ -263,7 +263,7 @@ export function namespaceRefusalOf(
 ): string | undefined {
   const owner = imageNamespaceOf(image);
   if (owner !== undefined) {
-    if (!isOwnImage(pod, image))
+    if (owner !== pod.metadata.namespace)
       return `only pods in the namespace ${owner} can run ${image}; push it under ${namespaceImagePrefix(pod.metadata.namespace!)}`;
     return isPublished ? undefined : `the cluster does not have the image ${image}; build, push or load it again`;
   }

@@ -10,7 +10,6 @@ import {
   type World,
 } from "#lib/base/index.ts";
 import { findDiskShortage, lookupAddresses } from "#lib/base/io.ts";
-import { imageNamespaceOf } from "#api/index.ts";
 import type { ImageProcessConfig } from "../embedded/process-spec.ts";
 import type { DirectoryAttributes } from "../embedded/records.ts";
 import {
@@ -97,6 +96,8 @@ export interface ResolvedImage {
   readonly directories?: readonly DirectoryAttributes[];
 }
 
+/** Matches the names for which the API's `imageNamespaceOf` returns a namespace. */
+const namespaceImagePattern = /^kubun\.local\/(unclaimed\/kubun-local\/)?ns\//;
 const selfReference = `${localRegistry}/agent:latest`;
 /** A hostile registry must not be able to redirect even an administrator's pull to loopback. */
 const administratorsGuard: PullGuard = { check: checkNotNodeLocal, trustsRegistry: true };
@@ -333,7 +334,7 @@ export class EmbeddedImageService implements EmbeddedImages {
     const layer = this.#store.findLayer(diffId);
     const users = this.#store.list().filter(({ layers }) => layer && layers.includes(layer.number));
     const names = users.flatMap(({ repoTags, repoDigests }) => [...repoTags, ...repoDigests]);
-    return names.length > 0 && names.every((name) => imageNamespaceOf(name) !== undefined);
+    return names.length > 0 && names.every((name) => namespaceImagePattern.test(name));
   }
 
   async load(path: string, options: LoadOptions = {}): Promise<readonly string[]> {

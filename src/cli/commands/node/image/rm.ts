@@ -17,4 +17,6 @@ async function removeImage(io: Io, reference: string, options: Options): Promise
     callAdminSocket(adminTargetOf(options), "removeImage", { reference }),
   );
   io.out(`removed ${reference}\n`);
+  if (io.interactive)
+    io.error('A loaded image keeps its files for rollbacks; "agent image prune" frees unused ones.\n');
 }

@@ -1,5 +1,4 @@
-import { isDigestReference } from "#api/index.ts";
-import type { ImageSelection } from "#node/images/index.ts";
+import { type ImageSelection, isDigestReference } from "#api/index.ts";
 import { snapshotContents } from "../../api/backups.ts";
 import type { Backup } from "../../api/kinds/backup.ts";
 import type { BackupContext } from "../engine.ts";
