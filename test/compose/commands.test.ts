@@ -40,7 +40,8 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
   }
 
   test("two users with only edit deploy the same data, files and variables from different checkouts", async () => {
-    const [first, second] = [project("first"), project("second")];
+    const first = project("first");
+    const second = project("second");
     await cluster.must(["create", "namespace", "team"]);
     const userWith = async (role: string) => {
       await cluster.must(["create", "serviceaccount", role, "-n", "team"]);
@@ -62,7 +63,8 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
       writeFileSync(path, JSON.stringify(config));
       return path;
     };
-    const [editor, viewer] = [await userWith("edit"), await userWith("view")];
+    const editor = await userWith("edit");
+    const viewer = await userWith("view");
     const edit = async ({ attempt }: typeof first, line: string) => {
       const result = await attempt(line, editor);
       expect(result).toMatchObject({ code: 0 });
