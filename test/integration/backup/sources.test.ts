@@ -7,7 +7,7 @@ import { type BackupRule, backupRules, newBackupRule, restores } from "#features
 import { newDeployment } from "../controllers/cluster.ts";
 import { BackupCluster } from "./harness.ts";
 
-const { deployments, nodes, persistentVolumes, pods } = resourceReferences;
+const { cronJobs, deployments, nodes, persistentVolumes, pods } = resourceReferences;
 const bucket = "s3:https://s3.example/backups";
 let cluster: BackupCluster;
 
@@ -120,6 +120,12 @@ test("a lost node's host paths are restored on the leader with their pods, excep
     const template = { metadata: { labels: { app: name } }, spec: { ...specWith(onHost(path)), affinity } };
     await cluster.client.create(deployments, newDeployment(name, 1, { template }));
   }
+  const dump = { namespace: "default", name: "dump" };
+  const spec: PodSpec = { ...specWith(onHost("/srv/shop/pgdata")), affinity, restartPolicy: "Never" };
+  await cluster.client.create(cronJobs, {
+    metadata: dump,
+    spec: { schedule: "@yearly", suspend: true, jobTemplate: { spec: { template: { spec } } } },
+  });
   await cluster.client.delete(nodes, { name: "m2" });
   cluster.files.set("m1:/mnt/disk", "other files");
   const restore = async (source: string, path: string) =>
@@ -130,6 +136,7 @@ test("a lost node's host paths are restored on the leader with their pods, excep
   const { items } = await cluster.client.list(deployments, {});
   const pinOf = (name: string) => JSON.stringify(items.find(({ metadata }) => metadata.name === name)!.spec);
   expect([pinOf("db").includes('["m1"]'), pinOf("other").includes('["m2"]')]).toEqual([true, true]);
+  expect(JSON.stringify((await cluster.client.get(cronJobs, dump)).spec)).toContain('["m1"]');
   const rules = (await cluster.client.list(backupRules, {})).items.map(({ spec }) => spec.source);
   expect(rules.filter((source) => source.endsWith("pgdata"))).toEqual(["m1:/srv/shop/pgdata"]);
 

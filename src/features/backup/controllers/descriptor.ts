@@ -11,6 +11,7 @@ export const backupPermissions: readonly PolicyRule[] = [
   { apiGroups: ["kubun.dev"], resources: ["backupschedules/status", "restores/status"], verbs: ["update"] },
   { apiGroups: ["kubun.dev"], resources: ["backuprules"], verbs: ["create", "delete", "list", "patch"] },
   { apiGroups: ["apps"], resources: ["daemonsets", "deployments", "statefulsets"], verbs: ["list", "update"] },
+  { apiGroups: ["batch"], resources: ["cronjobs"], verbs: ["list", "update"] },
   { apiGroups: ["kubun.dev"], resources: ["clusterimages"], verbs: ["list"] },
   { apiGroups: [""], resources: ["nodes"], verbs: ["get", "list"] },
   { apiGroups: [""], resources: ["nodes/proxy"], verbs: ["create", "delete"] },

@@ -22,6 +22,7 @@ import type { Deployment } from "#api/types/apps.v1.ts";
 import type { PersistentVolume, PodSpec } from "#api/types/core.v1.ts";
 import { createIfAbsent, deleteObject } from "#control/controllers/public.ts";
 import { errorMessage, isWithin, shellQuoteIfNeeded } from "#lib/base/index.ts";
+import type { CronJob } from "#api/types/batch.v1.ts";
 import { hasChangedNamespace, newBackupRule } from "../../api/backup-sources.ts";
 import type { HostPathRestoreJob, HostPathRestoreOutcome } from "../../api/backups.ts";
 import { hostPathRestoreOutcomeSchema } from "../../api/job-reports.ts";
@@ -34,8 +35,12 @@ import { BackupRepositories, runKubeletJob } from "../repositories.ts";
 import { repinPodSpec } from "./repin.ts";
 import { readFromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
 
-const { daemonSets, deployments, nodes, persistentVolumes, pods, statefulSets } = resourceReferences;
-const workloadResources = [deployments, statefulSets, daemonSets] as readonly ResourceReference<Deployment>[];
+const { cronJobs, daemonSets, deployments, nodes, persistentVolumes, pods, statefulSets } = resourceReferences;
+const workloadResources = [deployments, statefulSets, daemonSets, cronJobs] as readonly ResourceReference<Workload>[];
+
+type Workload = Deployment | CronJob;
+
+const templateOf = ({ spec }: Workload) => ("jobTemplate" in spec! ? spec.jobTemplate.spec! : spec!).template;
 
 export class HostPathRestore {
   readonly #context: BackupContext;
@@ -150,7 +155,7 @@ export class HostPathRestore {
     const { client } = this.#context;
     const specs = (await client.list(pods, {})).items.map(({ spec }) => spec);
     for (const resource of workloadResources)
-      for (const { spec } of (await client.list(resource, {})).items) specs.push(spec!.template.spec);
+      for (const workload of (await client.list(resource, {})).items) specs.push(templateOf(workload).spec);
     const paths = new Set([
       ...[...(await this.#rulesOfPath()), ...specs.flatMap(hostMountsOf)].map(({ path }) => path),
       ...(await client.list(persistentVolumes, {})).items.flatMap((volume) => hostPathOfVolume(volume) ?? []),
@@ -183,16 +188,17 @@ export class HostPathRestore {
     }
     const projects = new Set(rules.map(({ rule }) => rule.spec.project));
     // Compose also pins services that share a claim with a service that has a bind mount.
-    const isCompanion = ({ metadata }: Deployment, spec: PodSpec) =>
+    const isCompanion = ({ metadata }: Workload, spec: PodSpec) =>
       projects.has(metadata.namespace) && hostMountsOf(spec).length === 0;
     const errors: string[] = [];
     for (const resource of workloadResources) {
       for (const workload of (await client.list(resource, {})).items) {
-        const { template } = workload.spec!;
-        const spec = repinPodSpec(template.spec!, { from: this.#saved.node, to });
+        const spec = repinPodSpec(templateOf(workload).spec!, { from: this.#saved.node, to });
         if (spec === undefined || !(this.#mountsPath(spec) || isCompanion(workload, spec))) continue;
+        const moved = structuredClone(workload);
+        templateOf(moved).spec = spec;
         await client
-          .update(resource, { ...workload, spec: { ...workload.spec!, template: { ...template, spec } } })
+          .update(resource, moved)
           .catch((error: unknown) => errors.push(`failed to move ${keyOf(workload)} to ${to}: ${errorMessage(error)}`));
       }
     }
