@@ -239,7 +239,7 @@ const featureImports: Record<string, readonly string[]> = {
   compose: ["backup", "registry", "releases"],
   health: ["backup", "volumes", "ingress"],
   rotation: ["backup", "ingress"],
-  deploy: ["health", "ingress"],
+  deploy: ["health", "ingress", "releases"],
   local: ["compose", "registry"],
   applications: ["backup", "compose"],
 };

@@ -267,7 +267,7 @@ const checkClusterImage: Check = ({ object, old, user }, node, { list }) => {
   if (reference.startsWith(unclaimedImagePrefix)) return `names below ${unclaimedImagePrefix} are reserved`;
   if (imageNamespaceOf(reference) !== undefined) return "a worker cannot share the images of a namespace";
   if (next.pushedDigest !== undefined || pinnedDigestOf(next) !== next.digest)
-    return "a worker can only share images by a tag or by their manifest digest";
+    return "a worker can only share images by their manifest digest or by a tag";
   if (reference === before?.reference) return undefined;
   const all = list({ group: clusterImages.group, resource: clusterImages.plural }, "") as readonly ClusterImage[];
   const repository = imageRepositoryOf(reference);
