@@ -72,7 +72,7 @@ export async function adoptRestoredBackup(
       await client.patch(
         backups,
         name,
-        { status: { ...withPlaces(status!, locationOf), message: null } },
+        { status: { ...withLocations(status!, locationOf), message: null } },
         { ...merge, subresource: "status" },
       );
     }
@@ -120,7 +120,7 @@ async function moveReaders(client: Client, to: string): Promise<void> {
   }
 }
 
-function withPlaces(status: BackupStatus, locationOf: (location: string) => string): BackupStatus {
+function withLocations(status: BackupStatus, locationOf: (location: string) => string): BackupStatus {
   const moved = <T extends { readonly location: string }>(all: readonly T[] = []) =>
     all.map((each) => ({ ...each, location: locationOf(each.location) }));
   return {

@@ -360,7 +360,7 @@ export class BackupRun {
     save: (repository: OpenRepository, options: ResticBackupOptions) => Promise<ResticBackupSummary>,
   ): Promise<readonly SnapshotCopy[]> {
     const saveTo = async (name: RepositoryName) => {
-      const tags = [...this.#tags(), `part=${part}`, `place=${name.location}`];
+      const tags = [...this.#tags(), `part=${part}`, `location=${name.location}`];
       await this.#prepare(repositories, name);
       const repository = await this.#retry(name, () => repositories.onLeader(name, "append"));
       return save(repository, { host: "kubun", tags });
