@@ -249,7 +249,7 @@ interface FeatureDirectory {
   readonly host: string;
   /** Additional core layers. */
   readonly layers?: readonly string[];
-  /** The other places whose code it may import. */
+  /** The other subdirectories whose code it may import. */
   readonly imports: readonly string[];
 }
 
@@ -818,7 +818,7 @@ function isOfFeatures(path: string): boolean {
   return path.startsWith("src/features/");
 }
 
-/** `src/features/backup/cli/list.ts` → `{ name: "backup", place: "cli" }`. */
+/** `src/features/backup/cli/list.ts` → `{ name: "backup", subdirectory: "cli" }`. */
 function featureOf(path: string): { readonly name: string; readonly subdirectory: string } | undefined {
   const [, , name = "", subdirectory = ""] = path.split("/");
   return isOfFeatures(path) ? { name, subdirectory } : undefined;

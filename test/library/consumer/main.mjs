@@ -17,6 +17,6 @@ const kubectl = (line) =>
 await kubectl("run echo --image=echo");
 await kubectl("wait pod/echo --for=condition=Ready");
 const { stdout: exec } = await kubectl("exec echo -- hello");
-const { stderr: stranger } = await kubectl("--token=guessed get pods").catch((error) => error);
+const { stderr: outsider } = await kubectl("--token=guessed get pods").catch((error) => error);
 await cluster.stop();
-console.log(JSON.stringify({ ...(await run(library)), exec, stranger, isFileLeft: existsSync(kubeconfigPath) }));
+console.log(JSON.stringify({ ...(await run(library)), exec, outsider, isFileLeft: existsSync(kubeconfigPath) }));
