@@ -168,7 +168,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
       [["get", "pods", "--kubeconfig", "/no/such/file"], "the kubeconfig /no/such/file does not exist"],
       [["image", "list", "--data-dir", "/no/such"], "no agent is running on /no/such"],
       [["image", "load", "/no/such"], 'the path "/no/such" does not exist'],
-      [["rollout", "status", "svc/web"], "rollout works on deployments, not on services"],
+      [["rollout", "status", "svc/web"], "rollout works on deployments, daemonsets and statefulsets, not on services"],
     ];
     for (const [args, words] of mistakes) {
       test(`explains why it rejects agent ${args.join(" ")}`, async () => expect(await refused(args)).toContain(words));

@@ -3,3 +3,6 @@ export const releaseOfLabel = "kubun.dev/release-of";
 
 /** On a ConfigMap with `releaseOfLabel`: the comma-separated images that the cluster must keep for a rollback. */
 export const retainedImagesAnnotation = "kubun.dev/retained-images";
+
+/** On a workload and its revisions: the text that `rollout history` shows. */
+export const changeCauseAnnotation = "kubernetes.io/change-cause";

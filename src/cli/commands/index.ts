@@ -12,5 +12,5 @@ export {
   suggestDeploy,
   withLocalFile,
 } from "./node/image/local-images.ts";
-export { rolloutProgressOf, revisionAnnotation } from "./objects/rollout/deployments.ts";
+export { rolloutProgressOf } from "./objects/rollout/workloads.ts";
 export { connectToUserDocker } from "../system/docker.ts";

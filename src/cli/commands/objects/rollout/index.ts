@@ -6,7 +6,7 @@ import { rolloutResumeCommand } from "./resume.ts";
 import { rolloutStatusCommand } from "./status.ts";
 import { rolloutUndoCommand } from "./undo.ts";
 
-export const rolloutCommand = defineCommand("rollout", "watch and manage Deployment rollouts").subcommands([
+export const rolloutCommand = defineCommand("rollout", "watch and manage rollouts").subcommands([
   rolloutStatusCommand,
   rolloutHistoryCommand,
   rolloutUndoCommand,

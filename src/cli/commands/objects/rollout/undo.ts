@@ -1,21 +1,14 @@
-import { resourceReferences } from "#api/client/index.ts";
 import { findDeletedPodDependencies, type PodDependency } from "#api/index.ts";
 import { parseIntegerFlag } from "#cli/arguments/whole-number.ts";
 import { UsageError } from "#cli/errors.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { cloneJson } from "#lib/base/index.ts";
-import {
-  deploymentFlags,
-  findRevision,
-  forEachDeployment,
-  listRevisions,
-  pausedMessage,
-  revisionAnnotation,
-} from "./deployments.ts";
+import { changeCauseAnnotation } from "#api/application/index.ts";
+import { findRevision, forEachWorkload, listRevisions, throwIfPaused, workloadFlags } from "./workloads.ts";
 
-const syntax = defineCommand("undo <deployment...>", "roll back to the previous revision")
-  .with(deploymentFlags)
+const syntax = defineCommand("undo <workload...>", "roll back to the previous revision")
+  .with(workloadFlags)
   .option("--to-revision <number>", "roll back to this revision instead")
   .examples("agent rollout undo deploy/web", "agent rollout undo deploy/web --to-revision 1");
 
@@ -23,23 +16,19 @@ type Options = OptionsOf<typeof syntax>;
 
 export const rolloutUndoCommand = syntax.runs(rolloutUndo);
 
-const { deployments } = resourceReferences;
-
 async function rolloutUndo(io: Io, words: readonly string[], options: Options): Promise<void> {
   const wanted = options.toRevision === undefined ? 0 : parseIntegerFlag("--to-revision", options.toRevision);
-  await forEachDeployment(io, words, options, async (session, name) => {
-    const deployment = await session.client.get(deployments, name);
-    if (deployment.spec?.paused) {
-      throw new UsageError(pausedMessage(name));
-    }
-    const revisions = await listRevisions(session.client, deployment);
-    const present = Number(deployment.metadata.annotations?.[revisionAnnotation] ?? 0);
-    const target = findRevision(revisions, present, wanted, name.name);
+  await forEachWorkload(io, words, options, async (session, { resource, name, kind }) => {
+    const workload = await session.client.get(resource, name);
+    throwIfPaused(workload);
+    const revisions = await listRevisions(session.client, workload);
+    const present = revisions.at(-1)?.revision;
+    const target = findRevision(revisions, wanted, { kind, name });
     if (target.revision === present) {
-      io.out(`deployment.apps/${name.name} skipped rollback (current template already matches revision ${present})\n`);
+      io.out(`${kind}.apps/${name.name} skipped rollback (current template already matches revision ${present})\n`);
       return;
     }
-    const template = cloneJson(target.replicaSet.spec?.template ?? {});
+    const template = cloneJson(target.template);
     delete template.metadata?.labels?.["pod-template-hash"];
     const catalogue = await session.catalogue();
     const get = (source: PodDependency) =>
@@ -51,8 +40,13 @@ async function rolloutUndo(io: Io, words: readonly string[], options: Options): 
           `${deleted.join(", ")}. Deploy the earlier configuration instead.`,
       );
     }
-    const patch = [{ op: "replace", path: "/spec/template", value: template }];
-    await session.client.patch(deployments, name, patch, { type: "json" });
-    io.out(`deployment.apps/${name.name} rolled back\n`);
+    // Otherwise the controller would copy the undone revision's cause to the restored one.
+    const annotations = { ...workload.metadata.annotations, [changeCauseAnnotation]: target.cause };
+    const patch = [
+      { op: "replace", path: "/spec/template", value: template },
+      { op: "add", path: "/metadata/annotations", value: annotations },
+    ];
+    await session.client.patch(resource, name, patch, { type: "json" });
+    io.out(`${kind}.apps/${name.name} rolled back\n`);
   });
 }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { findRevision, rolloutProgressOf } from "./deployments.ts";
+import { findRevision, rolloutProgressOf } from "./workloads.ts";
 
 describe("rollout progress, with kubectl's messages", () => {
   const deployment = (status: object, replicas = 3) =>
@@ -25,11 +25,22 @@ describe("rollout progress, with kubectl's messages", () => {
     expect(() => rolloutProgressOf(deployment({ ...all, conditions }))).toThrow("exceeded its progress deadline");
   });
 
+  test.each([
+    ["DaemonSet", { desiredNumberScheduled: 3, updatedNumberScheduled: 2, numberAvailable: 3 }, "2 out of 3 new pods"],
+    ["DaemonSet", { desiredNumberScheduled: 3, updatedNumberScheduled: 3 }, "0 of 3 updated pods"],
+    ["StatefulSet", { updatedReplicas: 1, readyReplicas: 3 }, "1 out of 2 new pods"],
+    ["StatefulSet", { updatedReplicas: 2, readyReplicas: 3 }, "successfully rolled out"],
+  ])("reports the progress of a %s with %j", (kind, status, words) => {
+    const spec = { replicas: 3, updateStrategy: { rollingUpdate: { partition: 1 } } };
+    expect(rolloutProgressOf({ kind, metadata: {}, spec, status } as never).message).toContain(words);
+  });
+
   test("undo rolls back to the previous or specified revision", () => {
-    const revisions = [1, 2, 4].map((revision) => ({ revision, replicaSet: {} as never }));
-    expect(findRevision(revisions, 4, 0, "web").revision).toBe(2);
-    expect(findRevision(revisions, 4, 1, "web").revision).toBe(1);
-    expect(() => findRevision(revisions, 4, 3, "web")).toThrow("unable to find specified revision 3");
-    expect(() => findRevision(revisions.slice(0, 1), 1, 0, "web")).toThrow("no rollout history found");
+    const revisions = [1, 2, 4].map((revision) => ({ revision, template: {}, cause: undefined }));
+    const web = { kind: "deployment", name: { name: "web" } };
+    expect(findRevision(revisions, 0, web).revision).toBe(2);
+    expect(findRevision(revisions, 1, web).revision).toBe(1);
+    expect(() => findRevision(revisions, 3, web)).toThrow("unable to find specified revision 3");
+    expect(() => findRevision(revisions.slice(0, 1), 0, web)).toThrow("no rollout history found");
   });
 });
