@@ -78,7 +78,10 @@ export async function mountVolume(
           fieldSelector: `involvedObject.uid=${uid},type=Warning`,
         });
         const cause = items.at(-1)?.message ?? pod.status?.message ?? "its node does not respond";
-        throw new UsageError(`cannot mount ${claimName}: ${oneLine(cause)}; run "agent status" for next steps`);
+        const remedy = request.nodeName
+          ? `choose another node than ${request.nodeName} with --node`
+          : 'run "agent status" for next steps';
+        throw new UsageError(`cannot mount ${claimName}: ${oneLine(cause)}; ${remedy}`);
       }
       await sleep(io.clock, 200);
       pod = await client.get(pods, { namespace, name });
