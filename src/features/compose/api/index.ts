@@ -16,7 +16,7 @@ export { selectsProject } from "./load/variable-origins.ts";
 export { loadPastedProject, pastedProjectNameOf } from "./load/pasted.ts";
 export { withDependencies } from "./load/selection.ts";
 export { parseCommand } from "./load/short-forms.ts";
-export { composeLabels, toDnsLabel, pathOnNode, composeServiceOf } from "./names.ts";
+export { composeAnnotations, composeLabels, toDnsLabel, pathOnNode, composeServiceOf } from "./names.ts";
 export {
   type ServiceBuildConfig,
   type ComposeService,
@@ -47,7 +47,7 @@ export {
   takeProjectSnapshot,
 } from "./run/observer.ts";
 export { releaseContextOf } from "./run/releases.ts";
-export { planRollback, type RollbackPlan } from "./run/rollback.ts";
+export { planRollback } from "./run/rollback.ts";
 export { ensureNamespace, orphansOf, previewUp, up, type UpPreview, warnOfOrphans } from "./run/up.ts";
 export { changeStoredVariables, readStoredVariables } from "./run/stored-variables.ts";
 export { ComposeError, UnknownServiceError } from "./diagnostics.ts";

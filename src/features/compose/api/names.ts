@@ -31,6 +31,8 @@ export const composeAnnotations = {
   anonymousVolumeOf: "compose.kubun.dev/anonymous-volume-of",
   /** On a workload that mounts paths from a checkout on its node, a description of that checkout, as JSON. */
   hostCheckout: "compose.kubun.dev/host-checkout",
+  /** On a suspended Job: a rollback has restored it without running it, and no user has stopped it. */
+  skipped: "compose.kubun.dev/skipped",
   /** Comma-separated services whose replacement also restarts this workload. */
   restartsWith: "compose.kubun.dev/restarts-with",
 } as const;

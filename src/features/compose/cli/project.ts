@@ -4,7 +4,7 @@ import { delimiter, dirname, join, resolve } from "node:path";
 import { type ConnectionOptions, openSession, type Session, withOptionalTimeout } from "#cli/connection/index.ts";
 import { type Io, type OptionsOf, type Progress, UsageError, withProgress, writeStyled } from "#cli/index.ts";
 import { oneLine } from "#cli/output/index.ts";
-import { lockSession } from "#features/releases/cli/index.ts";
+import { describeReleaseTarget, lockSession } from "#features/releases/cli/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import {
@@ -196,9 +196,8 @@ function connectionOf(
   };
 }
 
-/** Names the project and its cluster, so that the user notices a wrong kubeconfig. */
 export const describeTarget = ({ session, handle }: ProjectConnection): string =>
-  `${handle.project} (namespace ${handle.namespace} on ${session.upstream?.current ?? session.server})`;
+  describeReleaseTarget(handle.project, session);
 
 /** A quiet handle still prints warnings. */
 export const quietIf = (isQuiet: boolean | undefined, handle: ProjectHandle): ProjectHandle =>

@@ -1,10 +1,11 @@
 /** Waits until a Deployment's newest pods are ready, or have a problem that waiting will not fix. */
+import { listNewestPods } from "../api/index.ts";
 import { type ObjectName, resourceReferences } from "#api/client/index.ts";
-import { isControlledBy, podSummary } from "#api/index.ts";
+import { podSummary } from "#api/index.ts";
 import type { Problem, ProblemCatalog } from "#api/problems/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { rolloutProgressOf, revisionAnnotation } from "#cli/commands/index.ts";
+import { rolloutProgressOf } from "#cli/commands/index.ts";
 import type { Session } from "#cli/connection/index.ts";
 import { type Io, withProgress } from "#cli/index.ts";
 import { readClusterState } from "#features/health/cli/cluster-state.ts";
@@ -44,7 +45,7 @@ export function awaitRollout(rollout: Rollout, timeoutMs: number): Promise<Rollo
       const deployment = await session.client.get(resourceReferences.deployments, name);
       const readyPods = deployment.status?.readyReplicas ?? 0;
       if (rolloutProgressOf(deployment).done) return { isDone: true, readyPods, problems: [] };
-      const pods = await newestPods(session, deployment);
+      const pods = await listNewestPods(session, deployment);
       const problems = pods ? await problemsOf(rollout, deployment, pods) : [];
       if (performance.now() >= endMs || problems.some(({ code }) => !curedByWaiting.has(code))) {
         const { replicas = 0, updatedReplicas = 0 } = deployment.status ?? {};
@@ -59,25 +60,6 @@ export function awaitRollout(rollout: Rollout, timeoutMs: number): Promise<Rollo
       update(`starting ${name.name}: ${describePods(pods ?? [])}`);
     }
   });
-}
-
-/**
- * Returns the current revision's pods, because the pods of an earlier, broken revision are irrelevant. Returns
- * undefined until the controller has seen the current revision.
- */
-async function newestPods({ client }: Session, deployment: Deployment): Promise<readonly Pod[] | undefined> {
-  const { name, namespace = "", generation = 0, annotations } = deployment.metadata;
-  if ((deployment.status?.observedGeneration ?? 0) < generation) return undefined;
-  const selection = { namespace, labelSelector: `app=${name}` };
-  const [replicaSets, pods] = await Promise.all([
-    client.list(resourceReferences.replicaSets, selection),
-    client.list(resourceReferences.pods, selection),
-  ]);
-  const revisionOf = ({ metadata }: Pick<Pod, "metadata">) => metadata.annotations?.[revisionAnnotation];
-  const newest = replicaSets.items.find(
-    (each) => isControlledBy(each, deployment) && revisionOf(each) === annotations?.[revisionAnnotation],
-  );
-  return newest && pods.items.filter((pod) => isControlledBy(pod, newest));
 }
 
 async function problemsOf({ io, catalog, session: { client } }: Rollout, deployment: Deployment, pods: readonly Pod[]) {

@@ -1,16 +1,10 @@
 /** `agent deploy`: takes an image to an HTTPS URL in one command. It writes ordinary objects, as `apply` does. */
-import { type Application, managedByDeployLabel, applicationManifestsOf } from "#api/application/index.ts";
-import { undefinedIfNotFound, type ObjectName, resourceReferences } from "#api/client/index.ts";
-import { dumpYaml, isReason, type KubeObject } from "#api/index.ts";
+import { type Application, applicationManifestsOf } from "#api/application/index.ts";
+import { type ObjectName, resourceReferences } from "#api/client/index.ts";
+import { dumpYaml, isReason } from "#api/index.ts";
 import type { Problem, ProblemCatalog } from "#api/problems/index.ts";
 import { dataPaths, readNodeFile } from "#app/index.ts";
-import {
-  applyManifestObject,
-  withOptionalTimeout,
-  openSession,
-  type Session,
-  kubeconfigDataDirectory,
-} from "#cli/connection/index.ts";
+import { kubeconfigDataDirectory, openSession, type Session, withOptionalTimeout } from "#cli/connection/index.ts";
 import {
   type CommandDefinition,
   defineCommand,
@@ -20,15 +14,21 @@ import {
   UsageError,
   withProgress,
 } from "#cli/index.ts";
-import { formatUserCommand, dryRunNote, formatList, kindAndNameOf, oneLine } from "#cli/output/index.ts";
+import { dryRunNote, formatList, formatUserCommand, oneLine } from "#cli/output/index.ts";
 import { readClusterState } from "#features/health/cli/cluster-state.ts";
 import { formatProblem } from "#features/health/cli/format-problem.ts";
 import { probeHttpsHost, type HttpsTarget, readIngressCa } from "#features/ingress/cli/https.ts";
 import { errorMessage, isLoopbackIp, joinHostPort, shellQuoteIfNeeded } from "#lib/base/index.ts";
-import { pinImage, workloadTemplateOf } from "#features/releases/api/index.ts";
-import { systemClock } from "#lib/base/io.ts";
+import {
+  describeReleaseTarget,
+  formatReleaseChanges,
+  lockSession,
+  readReleaseSource,
+} from "#features/releases/cli/index.ts";
 import { type ApplicationFlags, parseApplication } from "./application.ts";
 import { awaitRollout, type RolloutOutcome } from "./await-rollout.ts";
+import { deployReleaseContextOf, planDeploy } from "../api/index.ts";
+import { deployHandleOf, rollBackApplication, showDeployHistory } from "./releases.ts";
 
 const syntax = defineCommand(
   "deploy [name] [argument...]",
@@ -50,6 +50,9 @@ const syntax = defineCommand(
   .option("-m, --memory <size>", "memory for each pod, such as 512Mi")
   .option("--timeout <duration>", "how long to wait before giving up (default: 5m)")
   .option("--no-wait", "do not wait for the pods to run")
+  .option("--history", "list the application's releases")
+  .option("--rollback [release]", "restore a release (default: the previous one that succeeded)")
+  .option("-y, --yes", "with --rollback, do not ask before reverting a variable, or an image with a volume")
   .choice(
     "--dry-run [mode]",
     "none, client or server: change nothing; with -o, print the objects",
@@ -63,6 +66,7 @@ const syntax = defineCommand(
     "agent deploy shop --image shop:2 --port 8080 --host shop.example.com --acme-email me@example.com",
     "agent deploy db --image postgres:18 --port 5432 --internal -v /var/lib/postgresql:5Gi --env-file db.env",
     "agent deploy shop --image shop:1 --port 8080 --dry-run -o yaml > shop.yaml",
+    "agent deploy shop --rollback",
   );
 
 type Options = OptionsOf<typeof syntax, keyof ApplicationFlags>;
@@ -86,9 +90,31 @@ async function deploy(
   args: readonly string[],
   options: Options,
 ): Promise<number> {
-  const application = parseApplication(name === undefined ? [] : [name, ...args], options);
   const timeoutMs = parseDuration(options.timeout ?? "5m");
-  const { dryRun = "none", output } = options;
+  const { dryRun = "none", output, history, rollback } = options;
+  if (history || rollback !== undefined) {
+    const { image, port, host, env, envFile, volume, replicas, memory, internal, acmeEmail, pull, wait } = options;
+    const others = [
+      args,
+      image,
+      port,
+      host,
+      env,
+      envFile,
+      volume,
+      replicas,
+      memory,
+      internal,
+      acmeEmail,
+      pull,
+      wait === false,
+    ];
+    if (name === undefined || (history && rollback) || others.flat().some(Boolean))
+      throw new UsageError("--history and --rollback take only the application's name: agent deploy shop --rollback");
+    if (history) return showDeployHistory(io, name, options);
+    return rollBackApplication(io, name, { ...options, timeoutMs, dryRun: dryRun !== "none" });
+  }
+  const application = parseApplication(name === undefined ? [] : [name, ...args], options);
   if (options.acmeEmail !== undefined && options.host.length === 0) {
     throw new UsageError("--acme-email needs --host with a public DNS name that points to this cluster");
   }
@@ -107,75 +133,65 @@ async function deploy(
     options,
     name: { namespace: session.namespace, name: application.name },
   };
-  await applyAll(run);
-  if (dryRun !== "none") return 0;
-  if (options.wait === false) {
-    io.out(`\nNext:\n  ${commandOf(run, `rollout status deploy/${application.name}`)}\n`);
+  io.error(`Deploying ${describeReleaseTarget(application.name, session)}\n`);
+  if (dryRun !== "none") {
+    const plan = await planRun(run);
+    plan.reportDryRun();
+    io.out(`\n${formatReleaseChanges(plan.changes)}`);
     return 0;
   }
-  const outcome = await awaitRollout(run, timeoutMs);
-  const problems = outcome.isDone ? await ingressProblems(run) : outcome.problems;
-  if (!outcome.isDone || problems.length > 0) {
-    io.error(await explainFailure(run, { ...outcome, problems }));
+  const outcome = await deployRelease(run, timeoutMs);
+  if (outcome && hasFailed(outcome)) {
+    io.error(await explainFailure(run, outcome));
     return 1;
   }
-  io.out(await describeSuccess(run, outcome));
+  io.out(
+    outcome
+      ? await describeSuccess(run, outcome)
+      : `\nNext:\n  ${commandOf(run, `rollout status deploy/${application.name}`)}\n`,
+  );
   return 0;
 }
 
-async function applyAll(run: Run): Promise<void> {
-  const { io, session, application, options } = run;
-  const { dryRun = "none", acmeEmail } = options;
-  const catalogue = await session.catalogue();
-  const resourceOf = ({ apiVersion = "", kind = "" }: KubeObject) => catalogue.forKind(apiVersion, kind);
-  const manifests = applicationManifestsOf({ ...application, image: await pinnedImageOf(run) });
-  const isOurs = ({ metadata }: KubeObject) =>
-    metadata.labels?.[managedByDeployLabel.label] === managedByDeployLabel.value;
-  for (const manifest of manifests) {
-    const found = await undefinedIfNotFound(
-      session.client.get(resourceOf(manifest), { ...run.name, name: manifest.metadata.name! }),
-    );
-    if (found === undefined || isOurs(found)) continue;
-    throw new UsageError(
-      `${kindAndNameOf(manifest)} exists, and was not created by "agent deploy"; choose another name`,
-    );
-  }
-  for (const manifest of manifests) {
-    const { outcome } = await applyManifestObject(session, resourceOf(manifest), manifest, { dryRun });
-    io.out(`${kindAndNameOf(manifest)} ${outcome}${dryRunNote(dryRun)}\n`);
-  }
-  // An earlier run may have published a port that is now private. PersistentVolumeClaims are kept, because they hold
-  // data.
-  for (const resource of [resourceReferences.ingresses, resourceReferences.services]) {
-    if (manifests.some(({ kind }) => kind === resource.kind)) continue;
-    const found = await undefinedIfNotFound(session.client.get<KubeObject>(resource, run.name));
-    if (found === undefined || !isOurs(found)) continue;
-    if (dryRun === "none") await session.client.delete<KubeObject>(resource, run.name);
-    io.out(`${kindAndNameOf(found)} deleted${dryRunNote(dryRun)}\n`);
-  }
-  if (acmeEmail === undefined || dryRun !== "none") return;
+const hasFailed = ({ isDone, problems }: RolloutOutcome): boolean => !isDone || problems.length > 0;
+
+function planRun({ io, session, application, options: { dryRun = "none", pull } }: Run) {
+  const report = (subject: string, text: string) => io.out(`${subject} ${text}${dryRunNote(dryRun)}\n`);
+  return withProgress(io, `pulling ${application.image}`, ({ error }) =>
+    planDeploy({ ...deployHandleOf({ ...io, error }, session, application.name), report }, application, {
+      dryRun: dryRun !== "none",
+      pull,
+    }),
+  );
+}
+
+/** Holds the deployment lock until the rollout has an outcome. Returns undefined with `--no-wait`. */
+async function deployRelease(unlocked: Run, timeoutMs: number): Promise<RolloutOutcome | undefined> {
+  const { io, application, options } = unlocked;
+  const context = deployReleaseContextOf(deployHandleOf(io, unlocked.session, application.name));
+  await using session = await lockSession(io, options, unlocked.session, context);
+  const run = { ...unlocked, session };
+  const [plan, source] = await Promise.all([planRun(run), readReleaseSource(process.cwd())]);
+  let outcome: RolloutOutcome | undefined;
+  const wait = async () => {
+    await registerAcmeEmail(run);
+    if (options.wait === false) return;
+    outcome = await awaitRollout(run, timeoutMs);
+    if (outcome.isDone) outcome = { ...outcome, problems: await ingressProblems(run) };
+    if (hasFailed(outcome)) throw new UsageError(outcome.problems[0]?.code ?? "it did not become ready in time");
+  };
+  const release = await plan.apply(wait, source).catch((error: unknown) => {
+    if (!outcome || !hasFailed(outcome)) throw error;
+  });
+  if (release) io.error(`Release ${release.number} is deployed.\n`);
+  return outcome;
+}
+
+async function registerAcmeEmail({ io, session, options: { acmeEmail } }: Run): Promise<void> {
+  if (acmeEmail === undefined) return;
   const patch = { metadata: { annotations: { "kubun.dev/acme-email": acmeEmail } } };
   await session.client.patch(resourceReferences.ingressClasses, { name: "kubun" }, patch, { type: "merge" });
   io.out("ingressclass.networking.k8s.io/kubun annotated: all hosts get certificates from Let's Encrypt\n");
-}
-
-function pinnedImageOf({ io, session: { client, namespace }, application, options }: Run): Promise<string> {
-  const warn = (text: string) => io.error(`Warning: ${text}\n`);
-  const context = {
-    client,
-    namespace,
-    clock: systemClock,
-    signal: io.signal,
-    warn,
-    application: `deploy-${application.name}`,
-  };
-  return withProgress(io, `pulling ${application.image}`, () =>
-    pinImage(context, application.image, {
-      podSpec: applicationManifestsOf(application).map(workloadTemplateOf).find(Boolean)?.spec,
-      policy: options.pull ? "Always" : undefined,
-      dryRun: (options.dryRun ?? "none") !== "none",
-    }),
-  );
 }
 
 /**

@@ -14,6 +14,7 @@ import { diffManifests } from "./diff.ts";
 import { isLockAbandoned } from "./lock.ts";
 import { isImmutableConfig, workloadImagesOf } from "./manifests.ts";
 import {
+  changeCauseOf,
   contentIdOf,
   defaultHistoryLimit,
   expiredReleases,
@@ -38,12 +39,13 @@ export interface ReleaseDraft extends ReleaseSource, Pick<Release, "changes" | "
  * Runs `deploy`, and records it with its outcome. A deployment without changes is recorded only if it completes a
  * failed one, or if the history does not describe what runs.
  *
+ * @param deploy receives the `changeCauseAnnotation` for the workloads whose pods it changes
  * @returns the release, or undefined if none was recorded
  */
 export async function recordRelease(
   context: ReleaseContext,
   draft: ReleaseDraft,
-  deploy: () => Promise<void>,
+  deploy: (changeCause?: string) => Promise<void>,
 ): Promise<Release | undefined> {
   const stored = await listReleases(context);
   const history = await Promise.all(
@@ -77,7 +79,7 @@ export async function recordRelease(
   };
   await create(context, release, manifests);
   try {
-    await deploy();
+    await deploy(changeCauseOf(release));
   } catch (error) {
     const message = errorMessage(error).split("\n")[0]!.slice(0, 500);
     // Without the lock or the API server, the release is left to the next deployment, which marks it as interrupted.

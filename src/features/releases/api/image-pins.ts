@@ -36,7 +36,7 @@ const pinsMax = 500;
 
 type Application = Pick<ReleaseContext, "namespace" | "application">;
 
-const pinsNameOf = ({ namespace, application }: Application) => ({ namespace, name: `${application}.images` });
+export const pinsNameOf = ({ namespace, application }: Application) => ({ namespace, name: `${application}.images` });
 
 /** Returns the name under which the cluster stores an application's build of the image `name`. */
 export const builtImageNameOf = ({ namespace, application }: Application, name: string): string =>

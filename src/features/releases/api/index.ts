@@ -8,7 +8,7 @@ export {
   readReleaseManifests,
   recordRelease,
 } from "./history.ts";
-export { acquireDeploymentLock } from "./lock.ts";
+export { acquireDeploymentLock, withDeploymentLock } from "./lock.ts";
 export {
   isConfig,
   isImmutableConfig,
@@ -25,8 +25,10 @@ export {
   type Release,
   type ReleaseChange,
   type ReleaseSource,
+  shortCommit,
 } from "./release.ts";
 export { type RollbackRisk, rollbackRisksOf } from "./rollback-risks.ts";
-export { builtImageNameOf, deleteImagePins, ImagePins, pinImage } from "./image-pins.ts";
+export { builtImageNameOf, deleteImagePins, ImagePins, pinImage, pinsNameOf } from "./image-pins.ts";
 export { deletePullPods } from "./pull-pod.ts";
 export { requireImages } from "./require-images.ts";
+export { applyConfirmedRollback, type RollbackPlan } from "./rollback-plan.ts";

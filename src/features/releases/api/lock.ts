@@ -64,6 +64,16 @@ export async function acquireDeploymentLock(context: ReleaseContext, machine: st
   }
 }
 
+/** Runs `work` with a client that holds the lock, on behalf of the dashboard. */
+export async function withDeploymentLock<T>(context: ReleaseContext, work: (client: Client) => Promise<T>): Promise<T> {
+  const lock = await acquireDeploymentLock(context, "the dashboard");
+  try {
+    return await work(lock.client);
+  } finally {
+    await lock.release();
+  }
+}
+
 /** Each holder creates its own Lease, so the UID tells two deployments by the same user apart. */
 function hold(context: ReleaseContext, { metadata: { uid } }: Lease): DeploymentLock {
   const { client, clock } = context;

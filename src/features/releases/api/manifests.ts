@@ -25,7 +25,8 @@ export function workloadImagesOf(object: KubeObject): readonly string[] {
 }
 
 /** Labels and annotations that the API server, controllers and kubectl add. */
-const generatedKey = /^(deployment|batch|kubectl)\.kubernetes\.io\/|^deprecated\.|^(controller-uid|job-name)$/;
+const generatedKey =
+  /^(deployment|batch|kubectl)\.kubernetes\.io\/|^deprecated\.|^(controller-uid|job-name|kubernetes\.io\/change-cause)$/;
 
 function withoutGeneratedKeys(map: Readonly<Record<string, string>> = {}): Record<string, string> | undefined {
   const entries = Object.entries(map).filter(([key]) => !generatedKey.test(key));

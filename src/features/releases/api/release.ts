@@ -66,3 +66,14 @@ export function expiredReleases(history: readonly Release[], limit: number): rea
   const needed = [history.findLast(hasSucceeded), defaultRollbackTarget(history)];
   return history.slice(0, -limit).filter((each) => !needed.includes(each));
 }
+
+export const shortCommit = (commit: string): string => commit.replace(/^(\w{7})\w*/, "$1");
+
+export const changeCauseOf = ({ number, user, time, commit, rollbackTo }: Release): string =>
+  [
+    `release ${number} by ${user} at ${time}`,
+    commit && `commit ${shortCommit(commit)}`,
+    rollbackTo && `rollback to ${rollbackTo}`,
+  ]
+    .filter(Boolean)
+    .join(", ");

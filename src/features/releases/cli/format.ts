@@ -1,11 +1,12 @@
 /** Formats releases and their changes for a terminal. Their texts are untrusted. */
 import { formatTable, oneLine } from "#cli/output/index.ts";
-import { hiddenValue, type Release, type ReleaseChange, type RollbackRisk } from "../api/index.ts";
+import type { Session } from "#cli/connection/index.ts";
+import { hiddenValue, type Release, type ReleaseChange, type RollbackRisk, shortCommit } from "../api/index.ts";
 
 export function formatReleaseHistory(history: readonly Release[]): string {
   const rows = history.map((release) => {
     const { number, time, user, commit = "-", status } = release;
-    return [String(number), time, user, commit.replace(/^(\w{7})\w*/, "$1"), status, summaryOf(release)].map(oneLine);
+    return [String(number), time, user, shortCommit(commit), status, summaryOf(release)].map(oneLine);
   });
   return formatTable(["RELEASE", "TIME", "USER", "COMMIT", "STATUS", "DESCRIPTION"], rows);
 }
@@ -43,3 +44,7 @@ export function describeRollbackRisk({ type, name, items }: RollbackRisk): strin
   if (type === "image") return `${name} opens its data in ${list} with another image, which may not be able to read it`;
   return `${name} no longer mounts its current data at ${list}; that data is kept`;
 }
+
+/** Names the application and its cluster, so that the user notices a wrong kubeconfig. */
+export const describeReleaseTarget = (name: string, session: Session): string =>
+  `${name} (namespace ${session.namespace} on ${session.upstream?.current ?? session.server})`;

@@ -1,3 +1,4 @@
-export { describeRollbackRisk, formatReleaseChanges, formatReleaseHistory } from "./format.ts";
+export { describeReleaseTarget, formatReleaseChanges, formatReleaseHistory } from "./format.ts";
 export { lockSession } from "./lock.ts";
 export { readReleaseSource } from "./source.ts";
+export { runRollback } from "./rollback.ts";

@@ -27,7 +27,7 @@ type WorkloadOptions = OptionsOf<typeof workloadFlags, "selector">;
 
 type Action = (session: Session, target: WorkloadTarget) => Promise<void>;
 
-export const revisionAnnotation = "deployment.kubernetes.io/revision";
+const revisionAnnotation = "deployment.kubernetes.io/revision";
 
 /** Runs `action` for every named or selected workload, continuing past failures. */
 export async function forEachWorkload(

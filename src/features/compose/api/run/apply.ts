@@ -3,6 +3,7 @@ import { undefinedIfNotFound } from "#api/client/index.ts";
 import { isReason, type KubeObject } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import { findUnusedConfigs, isConfig, kindNameKey } from "#features/releases/api/index.ts";
+import { changeCauseAnnotation } from "#api/application/index.ts";
 import { isProtectedRoute } from "../convert/routes.ts";
 import type { Workload } from "../convert/workload.ts";
 import { ComposeError } from "../diagnostics.ts";
@@ -81,7 +82,7 @@ async function dryRun(handle: ProjectHandle, object: KubeObject, old: KubeObject
       metadata,
     };
   if (old && isWorkload(old) && isNewRevision(old as Workload, object as Workload))
-    return { ...(await replaceSpec(handle, object as Workload, true)), metadata };
+    return { ...(await replaceSpec(handle, object as Workload, { dryRun: true })), metadata };
   return applyObject(handle, object, true);
 }
 
@@ -90,8 +91,17 @@ const isNewRevision = (old: Workload, next: Workload): boolean =>
   (old as Deployment).spec!.strategy?.type !== (next as Deployment).spec!.strategy?.type;
 
 /** Server-side apply would keep the fields that another manager has set, such as those from `rollout undo`. */
-function replaceSpec({ client, namespace }: ProjectHandle, workload: Workload, dryRun = false): Promise<KubeObject> {
-  const patch = [{ op: "replace", path: "/spec", value: workload.spec }];
+function replaceSpec(
+  { client, namespace }: ProjectHandle,
+  workload: Workload,
+  { dryRun = false, changeCause }: { readonly dryRun?: boolean } & Pick<ComposeOperation, "changeCause">,
+): Promise<KubeObject> {
+  const cause = {
+    op: "add",
+    path: `/metadata/annotations/${changeCauseAnnotation.replace("/", "~1")}`,
+    value: changeCause,
+  };
+  const patch = [{ op: "replace", path: "/spec", value: workload.spec }, ...(changeCause ? [cause] : [])];
   const options = { type: "json", fieldManager: "agent-compose", fieldValidation: "Strict", dryRun } as const;
   return client.patch(resourceOf(workload), { namespace, name: workload.metadata.name! }, patch, options);
 }
@@ -133,12 +143,15 @@ export async function applyWorkload(
   const old = before.workloads.find((each) => kindNameKey(each) === kindNameKey(workload));
   if (workload.kind === "CronJob") {
     // A run in progress finishes with the release that started it.
-    if (old && (isStopped(old) || isNewRevision(old, workload))) await replaceSpec(handle, workload);
+    if (old && (isStopped(old) || isNewRevision(old, workload))) await replaceSpec(handle, workload, operation);
     await applyObject(handle, workload);
     return "Scheduled";
   }
   if (old === undefined) {
     await applyObject(handle, workload);
+    // As a part of the applied object, the annotation would be removed by the next unchanged `up`.
+    const annotations = { [changeCauseAnnotation]: operation.changeCause };
+    if (workload.kind !== "Job") await mergePatch(handle, workload, { metadata: { annotations } });
     return "Started";
   }
   const isChanged = revisionOf(serviceTemplateOf(old)) !== revisionOf(serviceTemplateOf(workload));
@@ -153,7 +166,7 @@ export async function applyWorkload(
   } else {
     const isRolled = isReplaced && isServing(before, old);
     if (isReplaced) await (isRolled ? applyStopTimeout(operation, old) : stopWorkload(operation, old));
-    if (isNewRevision(old, workload)) await replaceSpec(handle, workload);
+    if (isNewRevision(old, workload)) await replaceSpec(handle, workload, operation);
     await applyObject(handle, workload);
     if (workload.kind === "DaemonSet")
       await mergePatch(handle, old, { spec: { template: { spec: resumeDaemonSetPatch } } });

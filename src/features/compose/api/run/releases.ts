@@ -8,7 +8,7 @@ import {
   releaseManifestsOf,
   workloadTemplateOf,
 } from "#features/releases/api/index.ts";
-import { composeLabels, composeServiceOf, projectLabel, shortHash, toDnsLabel } from "../names.ts";
+import { composeAnnotations, composeLabels, composeServiceOf, projectLabel, shortHash, toDnsLabel } from "../names.ts";
 import type { ProjectHandle } from "./observer.ts";
 import { replicasToRun } from "./workloads.ts";
 import { isWorkload } from "./objects.ts";
@@ -27,6 +27,7 @@ export function projectManifestsOf(objects: readonly KubeObject[]): readonly Kub
   const manifests = releaseManifestsOf(objects.filter(({ metadata }) => !metadata.ownerReferences?.length));
   for (const manifest of manifests) {
     if (manifest.kind === "Deployment") (manifest as Deployment).spec!.replicas = replicasToRun(manifest as Deployment);
+    delete manifest.metadata.annotations?.[composeAnnotations.skipped];
     delete (manifest as Job).spec?.suspend;
     delete workloadTemplateOf(manifest)?.spec!.nodeSelector?.[composeLabels.stopped];
   }

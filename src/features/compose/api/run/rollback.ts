@@ -15,13 +15,13 @@ import {
   type Release,
   type ReleaseChange,
   requireImages,
-  type RollbackRisk,
+  type RollbackPlan,
   rollbackRisksOf,
   workloadTemplateOf,
 } from "#features/releases/api/index.ts";
 import type { Workload } from "../convert/workload.ts";
 import { ComposeError } from "../diagnostics.ts";
-import { composeLabels, composeServiceOf, projectLabel } from "../names.ts";
+import { composeAnnotations, composeLabels, composeServiceOf, projectLabel } from "../names.ts";
 import { applyResources, applyWorkload, type ChangeSet, previewChanges, removeUnused } from "./apply.ts";
 import { evaluateWaitCondition, revisionOf } from "./conditions.ts";
 import {
@@ -46,19 +46,6 @@ export interface RollbackOptions {
   readonly number?: number | undefined;
   /** Defaults to the whole project. */
   readonly services?: readonly string[];
-}
-
-export interface RollbackPlan {
-  readonly target: Release;
-  readonly changes: readonly ReleaseChange[];
-  readonly risks: readonly RollbackRisk[];
-  /** The services that run to completion, such as migrations. Their definitions are restored, but they do not run. */
-  readonly notRerun: readonly string[];
-  /**
-   * Checks the images, restores the release, and waits until its services are healthy. The plan's handle must hold
-   * the deployment lock. Resolves to the new release, or to undefined if there was nothing to restore.
-   */
-  apply(): Promise<Release | undefined>;
 }
 
 /** Changes nothing. Rejects with a ComposeError or a ReleaseError if the release cannot be restored. */
@@ -104,11 +91,11 @@ export async function planRollback(
       // The limit is in the files, so a rollback keeps as many releases as it finds.
       const historyLimit = Math.max(defaultHistoryLimit, history.length);
       const draft = { manifests, changes, commit, source, rollbackTo: target.number, historyLimit };
-      const release = await recordRelease(context, draft, async () => {
+      const release = await recordRelease(context, draft, async (changeCause) => {
         await applyResources(operation, changeSet);
         await Promise.all(tasks.map((task) => restoreSuspended(operation, task as Job)));
         await restoreWorkloads(
-          operation,
+          { ...operation, changeCause },
           workloads.filter((each) => !tasks.includes(each)),
         );
       });
@@ -185,7 +172,11 @@ async function restoreSuspended(operation: ComposeOperation, job: Job): Promise<
   if (old && revisionOf(serviceTemplateOf(old)) === revisionOf(serviceTemplateOf(job)) && !(old as Job).status?.failed)
     return;
   if (old) await removeWorkload(operation, old);
-  await applyObject(operation.handle, { ...job, spec: { ...job.spec!, suspend: true } } as Job);
+  const metadata = {
+    ...job.metadata,
+    annotations: { ...job.metadata.annotations, [composeAnnotations.skipped]: "true" },
+  };
+  await applyObject(operation.handle, { ...job, metadata, spec: { ...job.spec!, suspend: true } } as Job);
 }
 
 /** A service that fails does not hold up the others, because a rollback is usually urgent. */

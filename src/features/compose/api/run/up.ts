@@ -87,10 +87,10 @@ export async function up(
   const { changeSet, names, draft, lastSuccess } = await planUp(operation, conversion, options);
   requireConfirmation(dataChangesOf(conversion, names), options);
   const starter = new Starter({ ...operation, conversion, options });
-  const outcome = await recordRelease(releaseContextOf(handle), draft, async () => {
+  const outcome = await recordRelease(releaseContextOf(handle), draft, async (changeCause) => {
     await applyResources(operation, changeSet);
     await includeInBackups(handle, [...new Set(names.flatMap((name) => conversion.services.get(name)!.projectPaths))]);
-    await starter.startAll();
+    await starter.startAll(changeCause);
   }).catch((error: unknown) => {
     if (error instanceof ComposeError) return error;
     throw error;
@@ -334,7 +334,7 @@ class Starter {
   readonly failed: string[] = [];
   /** Services whose pods were created or replaced. */
   readonly #renewed: string[] = [];
-  readonly #of: StarterOptions;
+  #of: StarterOptions;
   /** Resolves to true if the service got new pods. */
   readonly #starts = new Map<string, Promise<boolean>>();
   readonly #conditions = new Map<string, Promise<void>>();
@@ -345,7 +345,8 @@ class Starter {
   }
 
   /** Rejects with a ComposeError that names each failed service. */
-  async startAll(): Promise<void> {
+  async startAll(changeCause: string | undefined): Promise<void> {
+    this.#of = { ...this.#of, changeCause };
     const { handle, before, conversion, timeoutSeconds } = this.#of;
     const { services, prepared = [] } = this.#of.options;
     const outcomes = await Promise.allSettled([...services, ...prepared].map((name) => this.#finish(name)));

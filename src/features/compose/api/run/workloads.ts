@@ -27,6 +27,8 @@ export interface ComposeOperation {
   readonly before: ProjectSnapshot;
   /** Overrides `stop_grace_period`. 0 kills the containers. */
   readonly timeoutSeconds?: number | undefined;
+  /** What `rollout history` shows for the revisions that this operation creates. */
+  readonly changeCause?: string | undefined;
 }
 
 export const isBatchWorkload = ({ kind }: Workload): boolean => kind === "Job" || kind === "CronJob";
@@ -137,11 +139,12 @@ function copyOfJob(
   volumes?: readonly Volume[],
 ): Job {
   const { selector: _, suspend: __, template, ...rest } = spec!;
+  const { [composeAnnotations.skipped]: ___, ...kept } = annotations ?? {};
   const own = Object.entries(template.metadata!.labels!).filter(
     ([key]) => !/(^|\/)(controller-uid|job-name)$/.test(key),
   );
   return {
-    metadata: { name, namespace, labels, annotations },
+    metadata: { name, namespace, labels, annotations: kept },
     spec: {
       ...rest,
       template: {

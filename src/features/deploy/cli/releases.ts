@@ -1,0 +1,59 @@
+/** `agent deploy --history` and `--rollback`. */
+import { type ConnectionOptions, openSession, type Session } from "#cli/connection/index.ts";
+import { type Io, parseIntegerFlag, withProgress } from "#cli/index.ts";
+import { formatData, isDataFormat, oneLine } from "#cli/output/index.ts";
+import { applyConfirmedRollback, readReleaseHistory } from "#features/releases/api/index.ts";
+import { describeReleaseTarget, formatReleaseHistory, lockSession, runRollback } from "#features/releases/cli/index.ts";
+import { type DeployHandle, deployReleaseContextOf, planDeployRollback } from "../api/index.ts";
+
+export const deployHandleOf = (io: Io, { client, namespace }: Session, name: string): DeployHandle => ({
+  client,
+  namespace,
+  name,
+  clock: io.clock,
+  signal: io.signal,
+  warn: (text) => io.error(`Warning: ${oneLine(text)}\n`),
+  report: () => undefined,
+});
+
+interface Options extends ConnectionOptions {
+  readonly output?: string;
+}
+
+export async function showDeployHistory(io: Io, name: string, options: Options): Promise<number> {
+  const handle = deployHandleOf(io, await openSession(io, options), name);
+  const history = await readReleaseHistory(deployReleaseContextOf(handle));
+  if (isDataFormat(options.output)) io.out(formatData(history, options.output));
+  else if (history.length > 0) io.out(formatReleaseHistory(history));
+  else io.error(`${name} has no releases in the namespace ${handle.namespace}.\n`);
+  return 0;
+}
+
+interface RollbackOptions extends Options {
+  readonly rollback?: string | true;
+  readonly yes?: boolean;
+  readonly dryRun: boolean;
+  readonly timeoutMs: number;
+}
+
+export async function rollBackApplication(io: Io, name: string, options: RollbackOptions): Promise<number> {
+  const { rollback, timeoutMs } = options;
+  const number = typeof rollback === "string" ? parseIntegerFlag("--rollback", rollback) : undefined;
+  const session = await openSession(io, options);
+  const handle = deployHandleOf(io, session, name);
+  const plan = await planDeployRollback(handle, { number });
+  return runRollback(
+    io,
+    { plan, subject: describeReleaseTarget(name, session), warn: handle.warn, options },
+    async () => {
+      await using locked = await lockSession(io, options, session, deployReleaseContextOf(handle));
+      return await withProgress(io, `rolling back ${name}`, async ({ error }) => {
+        const current = await planDeployRollback(deployHandleOf({ ...io, error }, locked, name), {
+          number: plan.target.number,
+          timeoutMs,
+        });
+        return applyConfirmedRollback(current, options.yes ? current : plan);
+      });
+    },
+  );
+}

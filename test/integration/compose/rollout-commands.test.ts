@@ -1,0 +1,87 @@
+/** `agent deploy` with its releases, and `agent rollout` on deployed applications and Compose services. */
+import { describe, expect, test } from "bun:test";
+import { resourceReferences } from "#api/client/index.ts";
+import { runProgram } from "#cli/program/root.ts";
+import { bufferIo } from "#cli/terminal/test-io.ts";
+import { createProgram } from "#cmd/agent/commands.ts";
+import { cluster, deploy, useCluster } from "./project.ts";
+
+const { configMaps, daemonSets, deployments, ingresses, secrets } = resourceReferences;
+useCluster();
+
+/** Runs a command while the cluster's clock advances, and returns all of its output. */
+async function agent(line: string, exitCode = 0): Promise<string> {
+  const connection = {
+    server: "https://api",
+    kubeconfig: "",
+    credentials: {},
+    namespace: undefined,
+    userAgent: "test",
+  };
+  const openSocket = () => Promise.reject(new Error("unused"));
+  const connect = async () => ({ ...connection, openSocket, transport: (request: Request) => cluster.fetch(request) });
+  const { io, text, errors } = bufferIo({ connect });
+  const words = line.split(" ");
+  const exit = runProgram(io, await createProgram(io, words), words);
+  while (Bun.peek.status(exit) === "pending") await Promise.all([cluster.clock.advance("1s"), Bun.sleep(20)]);
+  expect(await exit, errors()).toBe(exitCode);
+  await cluster.clock.advance("1s");
+  return text() + errors();
+}
+
+const named = (name: string) => ({ namespace: "default", name });
+const templateOf = async (name: string) => (await cluster.client.get(deployments, named(name))).spec!.template;
+
+describe("agent deploy", () => {
+  test("a rollback restores the image, variables and route, and asks before it reverts a variable", async () => {
+    const first = "deploy shop --image app:1 --port 80 -e KEY=one --no-wait";
+    expect(await agent(first)).toContain("shop (namespace default on https://api)");
+    const template = await templateOf("shop");
+    expect((await agent(first)).match(/ unchanged\n|Release/g)?.join("")).toBe(" unchanged\n".repeat(3));
+    await agent("deploy shop --image app:2 -e KEY=hunter2 -v /data --no-wait");
+    expect(await agent("deploy shop --rollback", 1)).toContain("shop reverts KEY");
+    expect(await agent("deploy shop --rollback --yes")).toContain("Release 3 restored release 1");
+    expect(await templateOf("shop")).toEqual(template);
+    await cluster.client.get(ingresses, named("shop"));
+    expect(await agent("deploy shop --history -o json")).not.toContain("hunter2");
+    await agent("delete pvc -l app=shop");
+    expect(await agent("deploy shop --rollback 2 --yes", 1)).toContain("which was deleted");
+  });
+
+  test("records a failure, and deletes the records with the Deployment", async () => {
+    await agent("deploy broken --image failing", 1);
+    expect(await agent("deploy broken --history")).toMatch(/\n1 .* Failed /);
+    await agent("delete deploy broken");
+    await cluster.clock.advance("5s");
+    const lists = await Promise.all([cluster.client.list(configMaps), cluster.client.list(secrets)]);
+    expect(JSON.stringify(lists)).not.toContain("deploy-broken");
+  });
+
+  test("removes a variable that rollout undo has restored, and keeps the fields that have no flag", async () => {
+    await agent("deploy cart --image app -e OLD=1 --no-wait");
+    await agent("deploy cart --image app --no-wait");
+    await agent("rollout undo deploy/cart");
+    expect(await agent("rollout history deploy/cart")).toMatch(/\n2 +release 2 by .*\n3 +release 1 by /);
+    await agent('patch deploy cart -p {"spec":{"template":{"spec":{"hostname":"kept"}}}}');
+    await agent("deploy cart --image app --no-wait");
+    const { hostname, containers } = (await templateOf("cart")).spec!;
+    expect([hostname, containers[0]!.env]).toEqual(["kept", undefined]);
+  });
+});
+
+test.each([
+  ["replicated", deployments],
+  ["global", daemonSets],
+])("rollout undo restores the environment and files of a %s Compose service", async (mode, resource) => {
+  const project = await deploy({ web: { deploy: { mode }, environment: { KEY: "one" }, configs: ["site"] } });
+  const { namespace } = project;
+  const read = async () =>
+    (await cluster.client.get(resource as typeof deployments, { namespace, name: "web" })).spec!.template;
+  const template = await read();
+  await project.up({ web: { deploy: { mode }, environment: { KEY: "two" } } });
+  const target = `${resource.plural}/web -n ${namespace}`;
+  expect(await agent(`rollout history ${target}`)).toMatch(/\n2 +release 2 by /);
+  await agent(`rollout undo ${target}`);
+  expect(await agent(`rollout status ${target}`)).toContain("successfully rolled out");
+  expect(await read()).toEqual(template);
+});
