@@ -23,7 +23,7 @@ const contentSecurityPolicy = [
 export async function buildDashboard(): Promise<WebAssets> {
   // Bundle the worker separately. As a chunk of the page, it would add many src/api modules to the initial download.
   const worker = await bundle("dashboard/browser/object/placement-worker.ts");
-  const compose = await bundle("features/compose/ui/engine.ts");
+  const compose = await bundle("features/applications/ui/engine.ts");
   const define = {
     PLACEMENT_WORKER: JSON.stringify(assets + worker.entry),
     COMPOSE_ENGINE: JSON.stringify(assets + compose.entry),

@@ -241,7 +241,7 @@ const featureImports: Record<string, readonly string[]> = {
   rotation: ["backup", "ingress"],
   deploy: ["health", "ingress", "releases"],
   local: ["compose", "registry"],
-  applications: ["backup", "compose"],
+  applications: ["backup", "compose", "deploy", "releases"],
 };
 
 interface FeatureDirectory {

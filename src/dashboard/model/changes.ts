@@ -4,6 +4,7 @@ import { controllerOf, isControlledBy, isMirrorPod, type KubeObject } from "#api
 import type { ControllerRevision, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { CronJob, Job } from "#api/types/batch.v1.ts";
 import type { Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
+import { changeCauseAnnotation } from "#api/application/index.ts";
 import { sortedBy } from "./filter.ts";
 import { isPodCompleted } from "./summaries.ts";
 
@@ -45,9 +46,9 @@ export function revisionsOf(owner: KubeObject, candidates: readonly (ReplicaSet 
   const revisions = candidates
     .filter((each) => isControlledBy(each, owner))
     .map((object): Revision => ({
-      ...("revision" in object ? ofControllerRevision(object) : ofReplicaSet(object)),
+      ...("revision" in object ? ofControllerRevision(object) : ofReplicaSet(object, owner)),
       object,
-      cause: object.metadata.annotations?.["kubernetes.io/change-cause"],
+      cause: object.metadata.annotations?.[changeCauseAnnotation],
     }));
   return sortedBy(revisions, ({ number }) => number, true);
 }
@@ -61,10 +62,18 @@ export function previousVersionOf(revisions: readonly Revision[]): Revision | un
   return revisions.find((each) => contentOf(each) !== contentOf(revisions[0]!));
 }
 
-function ofReplicaSet({ metadata, spec }: ReplicaSet) {
+function ofReplicaSet({ metadata, spec }: ReplicaSet, owner: KubeObject) {
   const { "pod-template-hash": _, ...labels } = spec?.template?.metadata?.labels ?? {};
   const template = { ...spec?.template, metadata: { ...spec?.template?.metadata, labels } };
-  const rollback: Patch = { type: "json", body: [{ op: "replace", path: "/spec/template", value: template }] };
+  const cause = metadata.annotations?.[changeCauseAnnotation];
+  const body: object[] = [{ op: "replace", path: "/spec/template", value: template }];
+  if (cause !== owner.metadata.annotations?.[changeCauseAnnotation])
+    body.push({
+      op: "add",
+      path: "/metadata/annotations",
+      value: { ...owner.metadata.annotations, [changeCauseAnnotation]: cause },
+    });
+  const rollback: Patch = { type: "json", body };
   return { number: Number(metadata.annotations?.["deployment.kubernetes.io/revision"] ?? 0), template, rollback };
 }
 

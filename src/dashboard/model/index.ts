@@ -7,6 +7,7 @@ export { wellKnownResources, type Resource } from "./resources.ts";
 export { type FeaturePageRef, isNamespace, type TabName } from "./routes.ts";
 export {
   isPodCompleted,
+  abbreviateDigests,
   imagesOf,
   nodeState,
   podState,

@@ -112,8 +112,11 @@ export function workloadPodTemplate(workload: Workload): PodTemplateSpec | undef
   return (workload as CronJob).spec?.jobTemplate?.spec?.template ?? (workload as Deployment).spec?.template;
 }
 
+export const abbreviateDigests = (text: string): string => text.replaceAll(/(sha256:\w{12})\w+/g, "$1");
+
+/** For display only. */
 export const imagesOf = (template: PodTemplateSpec | undefined): readonly string[] =>
-  template?.spec?.containers.map(({ image }) => image ?? "") ?? [];
+  template?.spec?.containers.map(({ image = "" }) => abbreviateDigests(image)) ?? [];
 
 /**
  * Returns a pod's workload, or the pod itself. The Deployment name is derived by removing the hash from the ReplicaSet

@@ -125,7 +125,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
   const deployment = (namespace: string, name: string) =>
     cluster.client.get(resources.deployments, { namespace, name });
   const imageOf = async (namespace: string, name: string) =>
-    (await deployment(namespace, name)).spec!.template.spec!.containers[0]!.image;
+    (await deployment(namespace, name)).spec!.template.spec!.containers[0]!.image!.split("@")[0];
 
   describe.each([
     ["en", "light"],
@@ -221,14 +221,10 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
 
       await follow(t.tabs.summary);
       await row("worker").waitFor({ state: "detached" });
-      await press(`${t.rollBack}: db`);
-      await confirm(t.rollBack);
-      await page
-        .getByRole("dialog")
-        .getByText(/Secret db-env-/)
-        .waitFor();
-      await confirm(t.cancel);
       await press(`${t.rollBack}: web`);
+      await page.getByRole("dialog").getByText("release 1 by").waitFor();
+      await page.locator("dialog .cm-deletedChunk").first().waitFor();
+      await inspect(page, `${locale}-undo`);
       await confirm(t.rollBack);
       await eventually("the earlier image", async () => (await imageOf(project, "web")) === "web:1");
       await follow(t.composeFile);
@@ -236,6 +232,42 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
       await press(t.composePrevious);
       expect(await file().inputValue()).toBe(composeFile(project));
       await inspect(page, `${locale}-file`);
+    });
+
+    test("a release shows its changes, and is restored only after its risks are confirmed", async () => {
+      await goTo(page, `applications/${project}/compose/${project}`);
+      await follow(t.releases);
+      await row(t.release(2))
+        .getByText(/web:1.* → web:2/)
+        .waitFor();
+      await row(t.release(2)).getByText(`env.DB_PASSWORD: ${t.changeActions.update}`).waitFor();
+      await press(`${t.rollBack} #1`);
+      await sees(t.rollbackLimits(""));
+      await inspect(page, `${locale}-rollback`);
+      await confirm(t.rollBack);
+      await page.getByLabel(t.rollbackRisks.secret("db", "DB_PASSWORD")).check();
+      await confirm(t.rollBack);
+      await sees(t.operationDone.rollback(project));
+      await row(t.release(3)).getByText(t.releaseStatuses.Succeeded).waitFor();
+      expect(await imageOf(project, "worker")).toStartWith("worker:1");
+      await inspect(page, `${locale}-releases`);
+    });
+
+    test("the deploy form records a release, which restores a deleted Ingress", async () => {
+      const name = { namespace: "default", name: `form-${locale}` };
+      await goTo(page, "deploy");
+      for (const [field, value] of Object.entries({ ...name, image: "web:1", port: "80" }))
+        await page.locator(`main input[name=${field}]`).fill(value);
+      await press(t.deploy);
+      await sees(t.deployed(name.name));
+      await goTo(page, `applications/default/deploy/${name.name}`);
+      await follow(t.releases);
+      await row(t.release(1)).getByText(t.releaseStatuses.Succeeded).waitFor();
+      await cluster.client.delete(resources.ingresses, name);
+      await press(`${t.rollBack} #1`);
+      await confirm(t.rollBack);
+      await sees(t.operationDone.rollback(name.name));
+      await cluster.client.get(resources.ingresses, name);
     });
 
     test("an application from agent deploy is listed, restarts with its replicas, and hides credentials", async () => {
@@ -294,6 +326,9 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
     await page.goto(`${server.url}applications/default/helm/wiki`);
     await page.getByRole("listitem", { name: "Volumes: pages-wiki-0" }).getByText("Unknown").waitFor();
     expect(await page.locator(".facts", { hasText: "Chart" }).textContent()).toBe("ChartUnknownRevisionUnknown");
+    await goTo(page, "applications/default/deploy/form-en?tab=history");
+    await page.getByRole("listitem", { name: "Release 2" }).getByText("Rollback to 1").waitFor();
+    expect(await page.getByRole("button", { name: "Roll back" }).count()).toBe(0);
     await cluster.apply(deployed("cart"));
     await goTo(page, "applications/default/deploy/cart");
     await page.getByRole("button", { name: "Stop", exact: true }).click();

@@ -9,7 +9,7 @@ import { Icon, statusToneIcons } from "./icon.tsx";
 
 interface ModalProps extends ChildrenProps {
   readonly label: string;
-  readonly look?: "palette";
+  readonly look?: "palette" | "wide" | undefined;
   readonly onClose: () => void;
 }
 
@@ -33,6 +33,8 @@ export function Modal({ label, look, onClose, children }: ModalProps) {
 export interface Confirmation {
   readonly title: string;
   readonly text?: ComponentChildren;
+  /** Content to review, such as a diff. It makes the dialog wider. */
+  readonly details?: ComponentChildren;
   readonly fields?: readonly { readonly name: string; readonly label: string; readonly value: string | number }[];
   /** Label of the confirm button. */
   readonly verb: string;
@@ -51,7 +53,7 @@ export function ConfirmationHost() {
   return confirmation.value ? <ConfirmationDialog {...confirmation.value} /> : null;
 }
 
-function ConfirmationDialog({ title, text, fields = [], verb, isDangerous, act }: Confirmation) {
+function ConfirmationDialog({ title, text, details, fields = [], verb, isDangerous, act }: Confirmation) {
   const close = () => (confirmation.value = undefined);
   const { submit, isBusy, error } = useSubmit(async (values) => {
     const message = await act(values);
@@ -59,10 +61,11 @@ function ConfirmationDialog({ title, text, fields = [], verb, isDangerous, act }
     close();
   });
   return (
-    <Modal label={title} onClose={close}>
+    <Modal label={title} look={details ? "wide" : undefined} onClose={close}>
       <form class="form" onSubmit={submit}>
         <h2>{title}</h2>
         {text && <div class="muted">{text}</div>}
+        {details}
         {fields.map(({ name, label, value }) => (
           <FormField key={name} label={label}>
             {(ids) =>

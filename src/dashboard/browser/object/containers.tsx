@@ -10,6 +10,7 @@ import { resourceForKind } from "../state/discovery.ts";
 import { useAsyncResult } from "../state/lists.ts";
 import { selectedTime } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
+import { abbreviateDigests } from "../../model/summaries.ts";
 
 interface ContainersProps {
   readonly spec: PodSpec;
@@ -66,7 +67,7 @@ function ContainerCard({ container, spec, namespace }: ContainersProps & { reado
     <Card title={t.containerNamed(name)} aside={reveal}>
       <DescriptionList
         items={[
-          [t.image, image],
+          [t.image, <span title={image}>{abbreviateDigests(image ?? "")}</span>],
           [t.ports, chips(portTexts)],
           [t.mounts, mounts],
           [t.environment, environment],

@@ -1,5 +1,5 @@
 import type { Container, ContainerStatus, Pod } from "#api/types/core.v1.ts";
-import { podState, type StatusTone, workloadOfPod } from "../../model/summaries.ts";
+import { abbreviateDigests, podState, type StatusTone, workloadOfPod } from "../../model/summaries.ts";
 import { requestsOf } from "../../model/usage.ts";
 import { Age, Card, chips, DescriptionList, ObjectLink, StatusBadge } from "../components/basics.tsx";
 import { UsageCharts } from "../components/usage.tsx";
@@ -85,7 +85,7 @@ function ContainerCard({
     <Card title={t.containerNamed(name)} aside={state && <StatusBadge tone={tone}>{state}</StatusBadge>}>
       <DescriptionList
         items={[
-          [t.image, image],
+          [t.image, <span title={image}>{abbreviateDigests(image ?? "")}</span>],
           [t.command, command.length + args.length > 0 && <code>{[...command, ...args].join(" ")}</code>],
           [t.message, status?.state?.waiting?.message],
           [t.started, status?.state?.running && <Age time={status.state.running.startedAt} as={t.ago} />],

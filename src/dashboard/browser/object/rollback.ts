@@ -1,4 +1,5 @@
 /** Rolls a workload back to an earlier revision. */
+import { h } from "preact";
 import { objectPath } from "#api/client/index.ts";
 import { findDeletedPodDependencies, formatLabelSelector, type KubeList, type PodDependency } from "#api/index.ts";
 import type { ControllerRevision, Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
@@ -12,6 +13,9 @@ import { resourceForKind } from "../state/discovery.ts";
 import { resourceListPath } from "../state/lists.ts";
 import { t } from "../state/preferences.ts";
 import type { KindViewProps } from "./view.ts";
+import { lazy } from "../components/basics.tsx";
+
+const RevisionDiff = lazy(async () => (await import("../editor/revision-diff.tsx")).RevisionDiff);
 
 /** For each kind with rollouts, the resource that stores its revisions. */
 export const revisionResources = lookupTable<Resource<ReplicaSet | ControllerRevision>>({
@@ -35,7 +39,8 @@ export async function confirmRolloutUndo(props: KindViewProps<Deployment>): Prom
   confirmRollback(props, previous);
 }
 
-export function confirmRollback({ resource, object }: KindViewProps, { number, template, rollback }: Revision): void {
+export function confirmRollback({ resource, object }: KindViewProps, revision: Revision): void {
+  const { number, template, rollback } = revision;
   const { name = "", namespace } = object.metadata;
   const accept = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
   const get = (source: PodDependency) =>
@@ -49,6 +54,7 @@ export function confirmRollback({ resource, object }: KindViewProps, { number, t
   showConfirmation({
     title: t.rollbackPrompt(name, number),
     text: imagesOf(template).join(", "),
+    details: h(RevisionDiff, { current: (object as Deployment).spec!.template, revision }),
     verb: t.rollBack,
     act,
   });

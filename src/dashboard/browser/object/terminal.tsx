@@ -2,13 +2,12 @@
 import { FitAddon } from "@xterm/addon-fit";
 import { Terminal as Xterm } from "@xterm/xterm";
 import { useRef, useState } from "preact/hooks";
-import type { SelfSubjectAccessReview } from "#api/types/authorization.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { Status } from "#api/types/meta.v1.ts";
 import { logSources } from "../../model/log-lines.ts";
 import { wellKnownResources } from "../../model/resources.ts";
 import { Button, EmptyState, ErrorNotice, Loading, Notice, Select } from "../components/basics.tsx";
-import { create, runSocket } from "../state/api.ts";
+import { isAllowed, runSocket } from "../state/api.ts";
 import { type ListSelector, useObjects, useAbortableEffect } from "../state/lists.ts";
 import { styleToken, t } from "../state/preferences.ts";
 import { objectApiPath } from "./shared.tsx";
@@ -132,9 +131,5 @@ async function connect(
 /** Browsers hide the WebSocket handshake response, so check the most likely cause with an access review. */
 async function whyRefused({ metadata: { namespace, name } }: Pod): Promise<string> {
   const resourceAttributes = { namespace, name, verb: "create", resource: "pods", subresource: "exec" };
-  const path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
-  const review = await create<SelfSubjectAccessReview>(path, { metadata: {}, spec: { resourceAttributes } }).catch(
-    () => undefined,
-  );
-  return review?.status?.allowed === false ? t.mayNotExec : t.execRefused;
+  return (await isAllowed(resourceAttributes).catch(() => true)) ? t.execRefused : t.mayNotExec;
 }

@@ -1,17 +1,14 @@
 /** The form that deploys an image under a host name. It creates the same objects as `agent deploy`. */
 import { useState } from "preact/hooks";
-import { applicationManifestsOf } from "#api/application/index.ts";
-import { collectionPath } from "#api/client/index.ts";
 import { applicationFromForm, appNameFromImage } from "../../model/deploy-form.ts";
 import { wellKnownResources } from "../../model/resources.ts";
 import { formatRoute } from "../../model/routes.ts";
 import { Button, ErrorNotice, FormField, Page } from "../components/basics.tsx";
 import { useSubmit } from "../components/dialogs.tsx";
-import { create } from "../state/api.ts";
-import { resourceForKind } from "../state/discovery.ts";
 import { showToast } from "../state/messages.ts";
 import { navigateTo, namespace, pageRefOf, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
+import { composition } from "../state/composition.ts";
 
 export function DeployPage() {
   const [[image, typedName], setTyped] = useState(["", ""]);
@@ -85,12 +82,7 @@ async function deploy(fields: Readonly<Record<string, string>>): Promise<void> {
   const application = applicationFromForm(fields);
   if ("error" in application) throw new Error(t.formErrors[application.error]);
   const own = fields["namespace"]!.trim();
-  const manifests = applicationManifestsOf(application);
-  // Dry-run first, so that nothing is created unless the server accepts everything.
-  for (const isDryRun of [true, false]) {
-    for (const manifest of manifests)
-      await create(collectionPath(resourceForKind(manifest)!, own), manifest, { isDryRun });
-  }
+  await composition.deployApplication(application, own);
   showToast(t.deployed(application.name));
   navigateTo(
     formatRoute({

@@ -3,6 +3,7 @@ import { signal } from "@preact/signals";
 import { ApiError, type KubeList, type KubeObject, parseWarningHeader } from "#api/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
 import { readJson } from "#lib/base/index.ts";
+import type { ResourceAttributes, SelfSubjectAccessReview } from "#api/types/authorization.v1.ts";
 import type { Patch } from "../../model/changes.ts";
 import { syncServerTime } from "./clock.ts";
 import { dashboardHost, type SocketOptions } from "./host.ts";
@@ -95,3 +96,8 @@ export async function runSocket(path: string, options: Optional<SocketOptions, "
 }
 
 type Optional<T, Key extends keyof T> = Omit<T, Key> & Partial<Pick<T, Key>>;
+
+export async function isAllowed(resourceAttributes: ResourceAttributes): Promise<boolean> {
+  const path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
+  return (await create<SelfSubjectAccessReview>(path, { metadata: {}, spec: { resourceAttributes } })).status!.allowed;
+}

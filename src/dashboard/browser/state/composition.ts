@@ -1,4 +1,5 @@
 import type { ProblemCatalog } from "#api/problems/index.ts";
+import type { Application } from "#api/application/index.ts";
 import type { FeaturePage } from "../shell/feature-page.ts";
 
 /** What features add to the dashboard. Their texts are passed to `initLanguage`. */
@@ -8,6 +9,8 @@ export interface DashboardComposition {
   /** The `View` of each resource, by its name, such as `ingresses.networking.k8s.io`. */
   readonly views: ReadonlyMap<string, unknown>;
   readonly problemCatalog: ProblemCatalog;
+  /** Submits the deploy form. */
+  readonly deployApplication: (application: Application, namespace: string) => Promise<void>;
 }
 
 /** The bundle's entry point must call `setComposition` before it renders the shell. */

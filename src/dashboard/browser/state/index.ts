@@ -1,5 +1,5 @@
 /** Requests, live lists, navigation and texts, for the pages of features. */
-export { request, requestJson, withQuery } from "./api.ts";
+export { isAllowed, request, requestJson, withQuery } from "./api.ts";
 export { clock } from "./clock.ts";
 export { type AsyncResult, resourceListPath, useList, useAsyncResult, useObjects } from "./lists.ts";
 export { usageScopeOf, useUsageSamples } from "./measurements.ts";

@@ -4,8 +4,9 @@ import type { Deployment } from "#api/types/apps.v1.ts";
 import { showConfirmation, runWithToast, Button, Notice } from "#dashboard/browser/components/index.ts";
 import { type ObjectAction, confirmRolloutUndo } from "#dashboard/browser/object/index.ts";
 import { navigateTo, hrefOf, isViewingHistory, t } from "#dashboard/browser/state/index.ts";
-import { type Application, applicationKey, type ApplicationService } from "./model/applications.ts";
+import { type Application, type ApplicationId, applicationKey, type ApplicationService } from "./model/applications.ts";
 import { type ApplicationOperations, applicationOperationsOf } from "./operations.ts";
+import { loadReleaseOperations } from "./load-engine.ts";
 
 interface Shown {
   readonly application: Application;
@@ -14,7 +15,7 @@ interface Shown {
 /** An operation can take minutes, and continues while the user visits other pages. */
 const running = signal<readonly { readonly key: string; readonly text: string }[]>([]);
 
-export function OperationProgress({ application }: Shown) {
+export function OperationProgress({ application }: { readonly application: ApplicationId }) {
   const own = running.value.filter(({ key }) => key === applicationKey(application));
   return (
     <>
@@ -26,7 +27,12 @@ export function OperationProgress({ application }: Shown) {
 }
 
 /** Shows progress while `work` runs, and then a toast with its outcome. */
-function track(application: Application, verb: keyof typeof t.operationProgress, name: string, work: Promise<unknown>) {
+export function trackOperation(
+  application: ApplicationId,
+  verb: keyof typeof t.operationProgress,
+  name: string,
+  work: Promise<unknown>,
+) {
   const entry = { key: applicationKey(application), text: t.operationProgress[verb](name) };
   running.value = [...running.value, entry];
   const finish = () => (running.value = running.value.filter((each) => each !== entry));
@@ -38,7 +44,7 @@ export function ApplicationActions({ application }: Shown) {
   if (operations === undefined || isViewingHistory.value) return null;
   const { name, parts } = application;
   const act = async () => {
-    await operations.remove();
+    await (await loadReleaseOperations(application)).remove();
     navigateTo(hrefOf({ page: "feature", name: "applications" }));
     return t.removed(name);
   };
@@ -84,7 +90,8 @@ function lifecycleActions(
   name: string,
   parts: readonly ApplicationService[],
 ): readonly ObjectAction[] {
-  const run = async (verb: "restart" | "stop" | "start") => track(application, verb, name, operations[verb](parts));
+  const run = async (verb: "restart" | "stop" | "start") =>
+    trackOperation(application, verb, name, operations[verb](parts));
   const start: ObjectAction = { icon: "resume", label: t.start, run: () => run("start") };
   const restart: ObjectAction = {
     icon: "restart",
@@ -109,7 +116,7 @@ function lifecycleActions(
         act: () => run("stop"),
       }),
   };
-  const isDown = ({ state }: ApplicationService) => state === "stopped" || state === "exited" || state === "complete";
+  const isDown = ({ state }: ApplicationService) => ["stopped", "exited", "complete", "skipped"].includes(state);
   if (parts.every(isDown)) return [start];
   return [...(parts.some(({ state }) => state === "stopped") ? [start] : []), restart, stop];
 }
@@ -122,7 +129,7 @@ function deploymentActions(
   const object = part.workload as Deployment;
   const fields = [{ name: "replicas", label: t.replicas, value: object.spec?.replicas ?? 1 }];
   const act = async ({ replicas }: Readonly<Record<string, string>>) =>
-    track(application, "scale", part.name, operations.scale(part, Number(replicas)));
+    trackOperation(application, "scale", part.name, operations.scale(part, Number(replicas)));
   return [
     {
       icon: "scale",

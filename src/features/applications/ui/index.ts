@@ -1,5 +1,6 @@
 import { type FeaturePage, lazy } from "#dashboard/browser/components/index.ts";
 import { t } from "#dashboard/browser/state/index.ts";
+import type { Application } from "#api/application/index.ts";
 
 export const applicationPages: readonly FeaturePage[] = [
   {
@@ -18,3 +19,6 @@ export const applicationPages: readonly FeaturePage[] = [
     Content: lazy(async () => (await import("./paste.tsx")).PasteComposePage),
   },
 ];
+
+export const deployApplication = async (application: Application, namespace: string): Promise<void> =>
+  (await import("./load-engine.ts")).deployNewApplication(application, namespace);

@@ -1,26 +1,22 @@
-/** Restarts, stops, starts, scales and removes applications, each in the way of the tool that created it. */
-import { objectPath } from "#api/client/index.ts";
-import { isReason, type KubeObject } from "#api/index.ts";
+/** Restarts, stops, starts and scales applications, each in the way of the tool that created it. */
 import type { Deployment } from "#api/types/apps.v1.ts";
 import { patchViewedObject } from "#dashboard/browser/object/index.ts";
-import { clock, request, requestJson, showToast } from "#dashboard/browser/state/index.ts";
-import { wellKnownResources, type Patch, restartPatch, specPatch } from "#dashboard/model/index.ts";
+import { clock, showToast } from "#dashboard/browser/state/index.ts";
+import { type Patch, restartPatch, specPatch } from "#dashboard/model/index.ts";
 import { loadCompose } from "#features/compose/ui/load-engine.ts";
-import { type Application, belongsToApplication, type ApplicationService } from "./model/applications.ts";
+import type { Application, ApplicationService } from "./model/applications.ts";
 
 export interface ApplicationOperations {
   restart(parts: readonly ApplicationService[]): Promise<unknown>;
   stop(parts: readonly ApplicationService[]): Promise<unknown>;
   start(parts: readonly ApplicationService[]): Promise<unknown>;
   scale(part: ApplicationService, replicas: number): Promise<unknown>;
-  /** Keeps the volumes. */
-  remove(): Promise<unknown>;
 }
 
 /** Returns undefined for a Helm release, because Helm would not know about the change. */
 export function applicationOperationsOf(application: Application): ApplicationOperations | undefined {
   if (application.origin === "helm") return undefined;
-  return application.origin === "compose" ? composeOperations(application) : deployOperations(application);
+  return application.origin === "compose" ? composeOperations(application) : deployOperations();
 }
 
 /** Runs the code of `agent compose`, which follows `depends_on` and waits for the result. */
@@ -39,14 +35,13 @@ function composeOperations({ name: project, namespace }: Application): Applicati
     stop: forServices("stop"),
     start: forServices("start"),
     scale: ({ name }, replicas) => connect().then(({ engine, handle }) => engine.scale(handle, name, replicas)),
-    remove: () => connect().then(({ engine, handle }) => engine.down(handle, { isDeleted: () => false })),
   };
 }
 
 /** On a stopped Deployment, the number of replicas that "Start" restores. */
 const replicasAnnotation = "kubun.dev/replicas-before-stop";
 
-function deployOperations(application: Application): ApplicationOperations {
+function deployOperations(): ApplicationOperations {
   const changeAll = (parts: readonly ApplicationService[], patchOf: (deployment: Deployment) => Patch) =>
     Promise.all(
       parts.map(({ resource, workload: object }) =>
@@ -65,21 +60,5 @@ function deployOperations(application: Application): ApplicationOperations {
     start: (parts) => changeAll(parts, (each) => withReplicas(replicasToRun(each), null)),
     scale: ({ resource, workload }, replicas) =>
       patchViewedObject({ resource, object: workload }, specPatch({ replicas }), "scale"),
-    async remove() {
-      // The Deployment is last, so that the application keeps its page if a step fails.
-      for (const resource of [
-        wellKnownResources.ingresses,
-        wellKnownResources.services,
-        wellKnownResources.deployments,
-      ]) {
-        const path = objectPath(resource, application);
-        const found = await requestJson<KubeObject>(path).catch((error: unknown) => {
-          if (!isReason(error, "NotFound")) throw error;
-        });
-        if (!found || !belongsToApplication(found, application)) continue;
-        const body = { preconditions: { uid: found.metadata.uid }, propagationPolicy: "Background" };
-        await request(path, { method: "DELETE", body });
-      }
-    },
   };
 }

@@ -9,8 +9,15 @@ import { type ApplicationId, applicationKey, applicationOrigins, statusSummaryOf
 import { MissingDataNotice, applicationHref, applicationOriginLabels, StatusSummaryBadge } from "./shared.tsx";
 import { useApplications } from "./state.ts";
 import { ApplicationSummary } from "./summary.tsx";
+import { Releases } from "./releases.tsx";
 
 const StoredProject = lazy(async () => (await import("#features/compose/ui/editor.tsx")).StoredProject);
+
+const tabsByOrigin = {
+  compose: ["summary", "logs", "history", "yaml"],
+  deploy: ["summary", "logs", "history"],
+  helm: ["summary", "logs"],
+} as const;
 
 export function ApplicationPage({ pageRef: { path = [], tab = "summary" } }: { readonly pageRef: FeaturePageRef }) {
   const [namespace = "", originName, name] = path;
@@ -31,11 +38,7 @@ function Named({ id, wanted }: { readonly id: ApplicationId; readonly wanted: Ta
     () => ({ ...found.pods, items: application?.parts.flatMap((part) => part.pods) ?? [] }),
     [application, found.pods],
   );
-  const tabs: readonly TabName[] = isViewingHistory.value
-    ? ["summary"]
-    : id.origin === "compose"
-      ? ["summary", "logs", "yaml"]
-      : ["summary", "logs"];
+  const tabs: readonly TabName[] = isViewingHistory.value ? ["summary"] : tabsByOrigin[id.origin];
   const tab = tabs.includes(wanted) ? wanted : "summary";
   const above = [
     <a href={hrefOf({ page: "feature", name: "applications" })}>{t.applications}</a>,
@@ -58,15 +61,17 @@ function Named({ id, wanted }: { readonly id: ApplicationId; readonly wanted: Ta
       <nav class="tabs" aria-label={id.name}>
         {tabs.map((each) => (
           <a href={applicationHref(id, each)} aria-current={each === tab ? "page" : undefined}>
-            {each === "yaml" ? t.composeFile : t.tabs[each]}
+            {{ ...t.tabs, yaml: t.composeFile, history: t.releases }[each]}
           </a>
         ))}
       </nav>
       <MissingDataNotice refused={refused} error={error} />
-      {application && <OperationProgress application={application} />}
+      <OperationProgress application={id} />
       {/* The editor stays mounted while an update replaces the project's only workload. */}
       {tab === "yaml" ? (
         <StoredProject project={id.name} namespace={id.namespace} />
+      ) : tab === "history" ? (
+        <Releases id={id} />
       ) : !application ? (
         absence
       ) : tab === "logs" ? (

@@ -1,14 +1,17 @@
 /** Deploys a pasted Compose file in two steps, so that the user can review an update before anything changes. */
+import { withDeploymentLock } from "#features/releases/api/index.ts";
 import {
   ComposeError,
   convertProject,
   dataChangesOf,
+  ensureNamespace,
   loadPastedProject,
   orphansOf,
   pastedProjectNameOf,
   type ProjectHandle,
   readClusterInventory,
   readStoredVariables,
+  releaseContextOf,
   serviceImageOf,
   takeProjectSnapshot,
   toDnsLabel,
@@ -80,14 +83,15 @@ export async function planDeployment(
   }
 
   const dataChanges = dataChangesOf(conversion, Object.keys(project.services));
-  const deploy: ComposeDeployPlan["deploy"] = async ({ removesOrphans }) => {
-    const handle = handleOf(projectRef);
+  const deploy = async (handle: ProjectHandle, removesOrphans: boolean) => {
     const before = await openProject(handle);
     if (before.stored?.resourceVersion !== opened.stored?.resourceVersion)
       throw new ComposeError("the stored file has changed since the review; review your changes again");
     const services = Object.keys(project.services);
+    // Another deployment may have run since the review.
+    const current = conversion.retarget(await readClusterInventory(handle));
     const [outcome] = await Promise.allSettled([
-      up(handle, conversion, {
+      up(handle, current, {
         services,
         waits: true,
         confirmedDataChanges: dataChanges,
@@ -106,6 +110,10 @@ export async function planDeployment(
     orphans: orphansOf(conversion, opened.workloads),
     dataChanges,
     warnings: conversion.warnings,
-    deploy,
+    async deploy({ removesOrphans }) {
+      const handle = handleOf(projectRef);
+      await ensureNamespace(handle);
+      await withDeploymentLock(releaseContextOf(handle), (client) => deploy({ ...handle, client }, removesOrphans));
+    },
   };
 }

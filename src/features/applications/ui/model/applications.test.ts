@@ -88,6 +88,15 @@ test("workloads are grouped by managing tool, namespace and name", () => {
   ]);
 });
 
+test("a migration that a rollback did not rerun leaves the application ready, unlike a stopped Job", () => {
+  const stateWith = (annotations: object) => {
+    const job = object("migrate", { ...compose, annotations }, { spec: { suspend: true } });
+    return statusSummaryOf(find({ ...web(), workloads: [...web().workloads, [wellKnownResources.jobs, job]] })[0]!)
+      .state;
+  };
+  expect([stateWith({ "compose.kubun.dev/skipped": "true" }), stateWith({})]).toEqual(["ready", "degraded"]);
+});
+
 describe("a service on a dead node is not healthy", () => {
   const dead = [node("m1", { ready: "Unknown" }), node("m2")];
   test("even if its pod and its workload still report ready", () => {

@@ -14,7 +14,7 @@ import {
   type WorkloadState,
   workloadSummary,
 } from "#dashboard/model/index.ts";
-import { composeLabels, composeServiceOf } from "#features/compose/api/index.ts";
+import { composeAnnotations, composeLabels, composeServiceOf } from "#features/compose/api/index.ts";
 import { containerStateOf } from "#features/compose/api/run/container-state.ts";
 
 export const applicationOrigins = ["compose", "deploy", "helm"] as const;
@@ -53,7 +53,7 @@ export interface ApplicationRoute {
 }
 
 export interface StatusSummary {
-  readonly state: WorkloadState | "exited" | "nodeLost" | "unknown";
+  readonly state: WorkloadState | "exited" | "skipped" | "nodeLost" | "unknown";
   readonly tone: StatusTone;
   /** Ready and desired pods. */
   readonly counts?: readonly [have: number, want: number] | undefined;
@@ -155,7 +155,8 @@ function summaryOfPart(part: Pick<ApplicationService, "resource" | "workload" | 
   const { state, tone, pods: counts } = workloadSummary(resource.kind, workload);
   const isStoppable =
     resource.kind === "Job" || (resource.kind === "CronJob" && composeServiceOf(workload) !== undefined);
-  if (isStoppable && state === "paused") return { state: "stopped", tone };
+  if (isStoppable && state === "paused")
+    return { state: workload.metadata.annotations?.[composeAnnotations.skipped] ? "skipped" : "stopped", tone };
   if (tone === "idle" || counts === undefined) return { state, tone, counts };
   const states = part.pods
     .filter((pod) => !pod.metadata.deletionTimestamp && !stranded.includes(pod))
@@ -173,7 +174,7 @@ function summaryOfPart(part: Pick<ApplicationService, "resource" | "workload" | 
 
 /** Returns the state of the service in the worst condition. Services that have finished their work do not count. */
 export function statusSummaryOf({ parts }: Application): StatusSummary {
-  const active = parts.filter(({ state }) => state !== "complete" && state !== "exited");
+  const active = parts.filter(({ state }) => !["complete", "exited", "skipped"].includes(state));
   const worst = active.find(({ tone }) => tone === "bad") ?? active.find(({ tone }) => tone === "busy");
   if (worst) return { state: worst.state, tone: worst.tone };
   const good = active.filter(({ tone }) => tone === "good");
