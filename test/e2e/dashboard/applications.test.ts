@@ -156,7 +156,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
 
     test("a pasted file runs, and its page shows addresses, services, volumes, objects and logs", async () => {
       await page.setViewportSize({ width: 360, height: 500 });
-      await file().fill(composeFile(project).replace("data:/var", "./data:/var"));
+      await file().fill(composeFile(project).replace("data:/var", "/run/docker.sock:/var"));
       await page.getByLabel(t.variables).fill("PASSWORD=correct-horse");
       await press(t.deploy);
       const error = page.getByRole("alert").filter({ hasText: /compose.yaml:\d+/ });
