@@ -112,7 +112,7 @@ export function workloadPodTemplate(workload: Workload): PodTemplateSpec | undef
   return (workload as CronJob).spec?.jobTemplate?.spec?.template ?? (workload as Deployment).spec?.template;
 }
 
-export const abbreviateDigests = (text: string): string => text.replaceAll(/(sha256:\w{12})\w+/g, "$1");
+export const abbreviateDigests = (text: string): string => text.replaceAll(/@sha256:(\w{7})\w+/g, "@$1");
 
 /** For display only. */
 export const imagesOf = (template: PodTemplateSpec | undefined): readonly string[] =>

@@ -85,3 +85,12 @@ test.each([
   expect(await agent(`rollout status ${target}`)).toContain("successfully rolled out");
   expect(await read()).toEqual(template);
 });
+
+test("status reports no problem for a migration that a rollback did not rerun", async () => {
+  const web = { depends_on: { migrate: { condition: "service_completed_successfully" } } };
+  const project = await deploy({ web, migrate: { command: "one" } });
+  await project.up({ web, migrate: { command: "two" } });
+  expect(await agent(`compose -p shop rollback -n ${project.namespace}`)).toContain("nor undone (migrate)");
+  await cluster.clock.advance("1m");
+  expect(await agent(`status -n ${project.namespace}`)).not.toContain("migrate");
+});

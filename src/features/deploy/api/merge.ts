@@ -44,7 +44,10 @@ export const mergeFlags: Merge = (live, manifest) => {
   );
   const container = {
     ...current,
-    ...{ args: undefined, ports: undefined, readinessProbe: undefined, lifecycle: undefined },
+    args: undefined,
+    ports: undefined,
+    readinessProbe: undefined,
+    lifecycle: undefined,
     ...wanted,
     env: [...(wanted.env ?? []), ...(references ?? [])],
     volumeMounts: [...(wanted.volumeMounts ?? []), ...foreignMounts],
