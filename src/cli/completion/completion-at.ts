@@ -151,7 +151,8 @@ const argumentValues = lookupTable<CompletionSource>({
 function operandOf({ registeredArguments }: Command, operands: readonly string[]): CompletionSource {
   const argument = registeredArguments[operands.length] ?? registeredArguments.find(({ variadic }) => variadic);
   const name = argument?.name() ?? "";
-  if (name !== "resource" && name !== "deployment") return argumentValues[name] ?? { type: "nothing" };
+  if (name !== "resource" && name !== "deployment" && name !== "workload")
+    return argumentValues[name] ?? { type: "nothing" };
   const [first] = operands;
   return first === undefined || first.includes("/") ? { type: "resources" } : { type: "names", resource: first };
 }
