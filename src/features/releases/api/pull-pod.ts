@@ -104,6 +104,8 @@ function pullPodOf(
     spec: {
       affinity: { nodeAffinity: podSpec?.affinity?.nodeAffinity ?? preferred },
       nodeSelector: podSpec?.nodeSelector,
+      imagePullSecrets: podSpec?.imagePullSecrets,
+      serviceAccountName: podSpec?.serviceAccountName,
       restartPolicy: "Never",
       activeDeadlineSeconds: pullMsMax / 1000,
       // The pod has nothing to shut down, so it can disappear as soon as it is deleted.
