@@ -84,6 +84,7 @@ export const tierRules: readonly Row[] = [
   ["test/e2e/etcd", "full", "binary", "etcd", "etcdctl"],
   ["test/e2e/etcd-robustness", "full", "binary", "etcd-robustness"],
   ["test/e2e/registry", "full", "binary", "registry"],
+  ["test/releases/sequences", "full", "binary", "docker", "restic"],
   ["test/compose/sequences", "full", "binary", "docker", "docker-compose"],
   ["test/compose/{commands,nodes}", "full", "binary"],
   ["test/compose/*", "full", "binary", "applications"],

@@ -1,0 +1,96 @@
+/** Three servers with real containers. m1 and m2 can lose power, and all three can be replaced from a backup. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { NetworkSegment } from "#lab/chaos/segment.ts";
+import { Cluster } from "../support/cluster.ts";
+import { testDirectory } from "../support/test-directory.ts";
+
+/** In its own PID namespace, a node's processes and containers all die with the agent. */
+const pidNamespace = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-c", '"$@"; exit', "sh"];
+
+export class Servers implements AsyncDisposable {
+  readonly #segment = new NetworkSegment(3);
+  readonly #directory = testDirectory();
+  #nodes: readonly Cluster[] = [];
+  #lost: number | undefined;
+
+  /** The name of the node that has no power. */
+  get lostNode(): string | undefined {
+    return this.#lost === undefined ? undefined : this.#segment.machines[this.#lost]!.name;
+  }
+
+  async start(startFirst = (first: Cluster) => first.start()): Promise<void> {
+    const { machines } = this.#segment;
+    this.#nodes = machines.map(({ name, inside }) => {
+      const wrap = (command: readonly string[]) =>
+        inside(command.includes("--bind") ? [...pidNamespace, ...command] : command);
+      return new Cluster(["--node-name", name, "--log-level", "warn", "--node-lease-duration-seconds", "15"], {
+        bind: "0.0.0.0",
+        wrap,
+      });
+    });
+    const [first, ...others] = this.#nodes;
+    await startFirst(first!);
+    const { stdout: token } = await first!.cli(["token", "create", "--uses", "2"]);
+    for (const node of others) await node.join(machines[0]!.address, token.trim());
+    await this.#waitForNodes();
+  }
+
+  /** Runs a command as the administrator on m3, and returns its output. Throws if it fails. */
+  async admin(...words: readonly string[]): Promise<string> {
+    const { code, stdout, stderr } = await this.#nodes[2]!.cli(words);
+    if (code !== 0) throw new Error(`agent ${words.join(" ")}: ${stderr}${stdout}`);
+    return stdout;
+  }
+
+  /** The node stays off until the next loss or restore, so that the steps in between run without it. */
+  async lose(index: 0 | 1): Promise<void> {
+    await this.recover();
+    await this.#powerOff(index);
+    this.#lost = index;
+  }
+
+  async recover(): Promise<void> {
+    if (this.#lost === undefined) return;
+    const node = this.#nodes[this.#lost]!;
+    this.#segment.machines[this.#lost]!.setConnected(true);
+    await (this.#lost === 0 ? node.start() : node.join());
+    this.#lost = undefined;
+    await this.#waitForNodes();
+  }
+
+  async backUpAndRestore(): Promise<void> {
+    await this.recover();
+    const target = join(this.#directory, "backups");
+    const password = join(this.#directory, "password");
+    writeFileSync(password, "correct horse battery staple");
+    await this.admin("backup", "create", "--to", target, "--password-file", password);
+    await this.#destroy();
+    await this.start((first) =>
+      first.restore(["--from", target, "--password-file", password, "--missing-nodes", "keep"]),
+    );
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#destroy();
+    this.#segment[Symbol.dispose]();
+  }
+
+  async #waitForNodes(): Promise<void> {
+    await this.admin("wait", "--for=condition=Ready", "--timeout=170s", "node", "m1", "m2", "m3");
+  }
+
+  async #destroy(): Promise<void> {
+    await Promise.all(this.#nodes.map((_, index) => this.#powerOff(index)));
+    await Promise.all(this.#nodes.map((node) => node[Symbol.asyncDispose]()));
+    for (const machine of this.#segment.machines) machine.setConnected(true);
+  }
+
+  async #powerOff(index: number): Promise<void> {
+    const { agent } = this.#nodes[index]!;
+    if (agent?.exitCode === null && agent.signalCode === null)
+      process.kill(Number(readFileSync(`/proc/${agent.pid}/task/${agent.pid}/children`, "utf8")), "SIGKILL");
+    await agent?.exited;
+    this.#segment.machines[index]!.reset();
+  }
+}
