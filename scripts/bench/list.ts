@@ -211,6 +211,18 @@ export const benchmarks: readonly Benchmark[] = [
     goals: [{ title: "smallest speedup over Docker Compose", metric: ["leastLead"], atLeast: 1 }],
   },
   {
+    name: "rollback",
+    title: "Rollback under load",
+    about:
+      "Times `agent compose rollback` for a service with two replicas and a health check, while a client sends requests to its published port. The time includes the application's own start and stop.",
+    measurements: { "rollback, p50, ms": "rollbackP50Ms", "requests sent": "requests" },
+    goals: [
+      { title: "slowest rollback, ms", metric: ["rollbackMaxMs"], atMost: 2000 },
+      { title: "failed requests", metric: ["failedRequests"], atMost: 0 },
+      { title: "pods replaced by an unchanged `up`", metric: ["podsReplacedByUnchangedUp"], atMost: 0 },
+    ],
+  },
+  {
     name: "push",
     title: "Image push after a small change",
     about:
