@@ -63,19 +63,19 @@ export class ProjectUnderTest {
       State === "restarting" || Health === "starting" || (Service === "migrate" && State === "running");
     if (rows.some(isChanging) || new Set(rows.map(({ Service }) => Service)).size < rows.length) return undefined;
     const running = rows.filter(({ State }) => State === "running").map(({ Service }) => Service);
-    const imageInfo: Record<string, string> = {};
+    const observed: Record<string, string> = {};
     for (const { Service, State, Health, ExitCode } of rows) {
-      imageInfo[`${Service} state`] = State === "running" ? `running ${Health}`.trim() : State;
-      if (State === "exited") imageInfo[`${Service} exit code`] = String(ExitCode);
+      observed[`${Service} state`] = State === "running" ? `running ${Health}`.trim() : State;
+      if (State === "exited") observed[`${Service} exit code`] = String(ExitCode);
     }
     for (const service of running) {
       const { code, stdout } = await this.#shell(service, inspection, ...running);
       if (code !== 0 || stdout.startsWith("instance=\n")) return undefined;
-      for (const [, key, value] of stdout.matchAll(/^(.*?)=(.*)$/gm)) imageInfo[`${service} ${key}`] = value!;
+      for (const [, key, value] of stdout.matchAll(/^(.*?)=(.*)$/gm)) observed[`${service} ${key}`] = value!;
     }
     const url = `http://127.0.0.1:${this.#engine.env["PORT"]}/`;
-    imageInfo["web published"] = (await run(["curl", "-fs", "-m", "1", "--noproxy", "*", url])).stdout.trim();
-    return imageInfo;
+    observed["web published"] = (await run(["curl", "-fs", "-m", "1", "--noproxy", "*", url])).stdout.trim();
+    return observed;
   }
 
   /** Writes a file into each directory of the running services, so that later steps show what survives. */
