@@ -46,7 +46,7 @@ export interface ClusterContext {
   readonly readSnapshotSchedule: () => Promise<object>;
   /** Undefined if upgrades are disabled on this server. */
   readonly binaries: BinaryStore | undefined;
-  /** Acts as an administrator. Every write through it needs an entry in `app/deputies.ts`; prefer `callerClient`. */
+  /** Acts as an administrator. Every write through it needs an entry in `cmd/agent/deputies.ts`; prefer `callerClient`. */
   readonly client: Client;
 }
 

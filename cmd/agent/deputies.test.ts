@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { controllerSet } from "#cmd/agent/controllers.ts";
+import { controllerSet } from "./controllers.ts";
 import { deputies } from "./deputies.ts";
 
 test("every controller is in the confused-deputy review list", () => {
@@ -10,7 +10,7 @@ test("every controller is in the confused-deputy review list", () => {
 });
 
 test("every file that acts as the administrator is in the confused-deputy review list", () => {
-  const sources = join(import.meta.dir, "..");
+  const sources = join(import.meta.dir, "../../src");
   const files = [...new Bun.Glob("{app,features}/**/*.ts").scanSync(sources)].filter(
     (file) =>
       !file.endsWith(".test.ts") &&
