@@ -135,6 +135,16 @@ describe("rollback", () => {
     expect(project.warnings.join()).toContain("back to release 1");
   });
 
+  test("keeps a pinned service on the node to which its data was restored", async () => {
+    const [node] = (await cluster.client.list(resourceReferences.nodes)).items;
+    const project = await deploy({ db: { volumes: ["data:/data"], "x-kubun": { node: node!.metadata.name } } });
+    const terms =
+      "/spec/template/spec/affinity/nodeAffinity/requiredDuringSchedulingIgnoredDuringExecution/nodeSelectorTerms";
+    const patch = [{ op: "replace", path: `${terms}/0/matchFields/0/values`, value: ["new"] }];
+    await cluster.client.patch(deployments, { namespace: project.namespace, name: "db" }, patch, { type: "json" });
+    expect((await planRollback(project.begin(), { number: 1 })).changes).toEqual([]);
+  });
+
   test("reruns no migration, even after down", async () => {
     const project = await deploy({ migrate: version("one"), web: { ...afterMigration, ...version("one") } });
     await project.down();

@@ -63,6 +63,7 @@ export async function planRollback(
   const isOfProject = (object: KubeObject) =>
     isProjectKind(object) && object.metadata.labels?.[composeLabels.project] === projectLabel(handle.project);
   const recorded = await readReleaseManifests(context, target, present, isOfProject);
+  for (const manifest of recorded.filter(isWorkload)) keepPinnedNode(manifest, before.workloads);
   const changeSet = changeSetOf(present, recorded, services);
   const missing = await findMissingSources(handle, changeSet.applied, recorded);
   const manifests = projectManifestsOf(await previewChanges(handle, changeSet, missing));
@@ -114,6 +115,16 @@ function findTarget({ project, namespace }: ProjectHandle, history: readonly Rel
   if (target) return target;
   const wanted = number === undefined ? "earlier release that succeeded" : `release ${number}`;
   throw new ComposeError(`the project ${project} has no ${wanted}; "agent compose history" lists its releases`);
+}
+
+/** A restore or a volume move may have taken a service's data to another node since the release. Changes `manifest`. */
+function keepPinnedNode(manifest: KubeObject, live: readonly Workload[]): void {
+  const [recorded, current] = [manifest, live.find((each) => kindNameKey(each) === kindNameKey(manifest))].map(
+    (each) => each && workloadTemplateOf(each)?.spec,
+  );
+  const hasData = current?.volumes?.some(({ hostPath, persistentVolumeClaim }) => hostPath ?? persistentVolumeClaim);
+  if (hasData && recorded?.affinity?.nodeAffinity && current?.affinity?.nodeAffinity)
+    recorded.affinity.nodeAffinity = current.affinity.nodeAffinity;
 }
 
 function changeSetOf(
