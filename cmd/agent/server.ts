@@ -31,7 +31,7 @@ import { loopLag } from "#app/server/api/loop-lag.host.ts";
 import { apiSocket } from "#app/server/api/api-socket.host.ts";
 import { auditLog } from "#app/server/api/audit.host.ts";
 import { certificateRenewal } from "#app/server/certificates/certificate-renewal.host.ts";
-import { certificates, firstAddresses } from "#app/server/certificates/certificates.host.ts";
+import { certificates, initialServerAddresses } from "#app/server/certificates/certificates.host.ts";
 import { credentialRotation } from "#app/server/certificates/credential-rotation.host.ts";
 import type { ServerComposition } from "#app/server/composition.ts";
 import { nodeRecords } from "#app/server/membership/node-records.host.ts";
@@ -72,7 +72,7 @@ export const serverComponents: ComponentList = [
   subprocesses,
   shutdownUnit,
   [earlyPodNetwork, certificates],
-  firstAddresses,
+  initialServerAddresses,
   nodeConnections,
   store,
   disk,

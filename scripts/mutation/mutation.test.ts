@@ -54,7 +54,7 @@ test.each([
   expect(await testMutant(sandbox, mutants[0]!, tests)).toEqual({ status, tests: tests.map(({ file }) => file) });
 });
 
-test("a file that also fails without the mutant does not kill it", async () => {
+test("an already failing test file does not kill a mutant", async () => {
   const sandbox = { run: async () => ({ code: 1, stdout: "", stderr: "" }) };
   expect((await testMutant(sandbox, mutants[0]!, [testFile("broken", ["0"])])).status).toBe("survived");
 });

@@ -30,7 +30,7 @@ export { hostExtensions, type ServerComposition, serverComposition } from "./ser
 export { apiListeners } from "./server/api/api-listeners.host.ts";
 export { apiServer } from "./server/api/api-server.ts";
 export { apiServerHostOptions } from "./server/api/api-server.host.ts";
-export { certificates, firstAddresses } from "./server/certificates/certificates.host.ts";
+export { certificates, initialServerAddresses } from "./server/certificates/certificates.host.ts";
 export { encryption } from "./server/store/encryption.host.ts";
 export { type LocalCaller, localClient } from "./server/api/local-client.host.ts";
 export { publicNodeKey } from "./server/membership/node-records.host.ts";

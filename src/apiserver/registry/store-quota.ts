@@ -13,7 +13,7 @@ export interface StoreQuotaOptions {
   readonly usage: () => Iterable<readonly [resource: string, bytes: number]>;
 }
 
-export interface StoreGrowth {
+export interface StoreQuotaRequest {
   readonly definition: ResourceDefinition;
   readonly namespace: string;
   readonly name: string;
@@ -46,7 +46,7 @@ export class StoreQuota {
   }
 
   /** Throws Forbidden if the store has no room for the write. */
-  check(growth: StoreGrowth): void {
+  check(growth: StoreQuotaRequest): void {
     const { bytesMax } = this.#options;
     const added = growth.bytes - (growth.formerBytes ?? 0);
     if (added <= 0) return;
@@ -75,13 +75,13 @@ export class StoreQuota {
     return sum;
   }
 
-  #refusal({ definition, name }: StoreGrowth): ApiError {
+  #refusal({ definition, name }: StoreQuotaRequest): ApiError {
     const reason = `the store is full at ${mebibytes(this.#options.bytesMax)} MiB; "agent status" says what to do`;
     return forbidden(resourceName(definition), name, reason);
   }
 }
 
-function mayUseReserve({ definition, namespace, formerBytes }: StoreGrowth, added: number): boolean {
+function mayUseReserve({ definition, namespace, formerBytes }: StoreQuotaRequest, added: number): boolean {
   if (formerBytes !== undefined) return added <= littleBytes;
   return systemNamespaces.has(namespace) || (definition.group === "" && definition.plural === "nodes");
 }

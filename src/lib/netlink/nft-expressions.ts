@@ -274,7 +274,7 @@ export const hasForeignSource = (scratch: number): Expression[] => [
 ];
 
 /** Ends the rule unless a local socket matches the packet. Works only for incoming packets. */
-export const requireSocket = (scratch: number): Expression =>
+export const matchLocalSocket = (scratch: number): Expression =>
   expression("socket", (writer) => {
     // Any value of NFT_SOCKET_WILDCARD will do.
     writer.attributeU32be(1, 2);

@@ -57,7 +57,7 @@ describe("voteResult", () => {
     );
   });
 
-  test("two candidates never win with disjoint voters", () => {
+  test("any two quorums intersect", () => {
     fc.assert(
       fc.property(voters, votes, (lists, voteOf) => {
         fc.pre(lists.some((list) => list.length > 0));

@@ -189,7 +189,7 @@ describe("a signer", () => {
     expect(await admissionResultOf(plugin, write)).toBe(admitted);
   });
 
-  test("must issue pod certificates that start within five minutes of now", async () => {
+  test("must issue pod certificates whose notBefore is within five minutes of now", async () => {
     const starting = (notBefore: string) =>
       admissionResultOf("PodCertificateChecks", { ...podStatus({ notBefore }), stored: may("sign", "a.io/b") });
     expect(await starting("2026-01-01T00:04:59Z")).toBe(admitted);

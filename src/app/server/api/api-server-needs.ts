@@ -2,7 +2,7 @@
 import { nodeConnections } from "../../common/node-connections.host.ts";
 import { nodeIdentity } from "../../common/node.ts";
 import { ownRunner } from "../../components/runner.ts";
-import { certificates, firstAddresses } from "../certificates/certificates.host.ts";
+import { certificates, initialServerAddresses } from "../certificates/certificates.host.ts";
 import { componentMetrics } from "../metrics/component-metrics.ts";
 import { snapshotWatch } from "../snapshots/snapshot-watch.host.ts";
 import { encryption } from "../store/encryption.host.ts";
@@ -18,7 +18,7 @@ export const apiServerNeeds = {
   identity: nodeIdentity,
   runner: ownRunner,
   certificates,
-  addresses: firstAddresses,
+  addresses: initialServerAddresses,
   store,
   history,
   snapshots: snapshotWatch,

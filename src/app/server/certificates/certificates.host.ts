@@ -32,7 +32,7 @@ export const certificates = defineHostComponent({
  * Provides the addresses that the server starts with. A machine without its own address uses its pod network address,
  * which requires reissuing some certificates.
  */
-export const firstAddresses = defineHostComponent({
+export const initialServerAddresses = defineHostComponent({
   name: "addresses",
   runsIn: "agent",
   needs: { identity: nodeIdentity, early: earlyPodNetwork, certificates },

@@ -46,7 +46,7 @@ export function componentStubsOf(
     stubComponent(app.offlineMode, () => startedComponent({ use: nothing, canStart: pendingForever })),
     stubComponent(app.subprocesses, () => startedComponent({ metricsSources: new Map() })),
     stubComponent(app.certificates, () => startedComponent({ follow: () => nothing })),
-    stubComponent(app.firstAddresses, () => startedComponent(addressesOf(machine))),
+    stubComponent(app.initialServerAddresses, () => startedComponent(addressesOf(machine))),
     stubComponent(app.nodeConnections, () => startedComponent({ probe: (target: ProbeTarget) => probe(boot, target) })),
     stubComponent(app.snapshotWatch, () => startedComponent({ status: async () => ({ schedules: [], warnings: [] }) })),
     stubComponent(

@@ -70,7 +70,7 @@ export function supportsNftSocket(family: IpFamily): boolean {
     const batch = new NftBatch(family)
       .addTable(table)
       .addChain(table, "nat", { type: "nat", hook: "prerouting", priority: -105 });
-    batch.addRule(table, "nat", [nft.requireSocket(8), nft.verdict({ type: "accept" })]);
+    batch.addRule(table, "nat", [nft.matchLocalSocket(8), nft.verdict({ type: "accept" })]);
     socket.commit(batch.deleteTable(table));
     return true;
   } catch {

@@ -258,7 +258,7 @@ function yieldToHostListeners(batch: NftBatch, { table, family, seesSockets }: N
   batch.addRule(table, chain, [
     ...loadServiceKey(family),
     nft.lookup({ set: setNames.yielding, key: 8 }),
-    nft.requireSocket(8),
+    nft.matchLocalSocket(8),
     nft.verdict({ type: "accept" }),
   ]);
 }

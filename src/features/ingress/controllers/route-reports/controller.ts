@@ -24,7 +24,7 @@ import {
   requiredDataReferences,
   newWarnings,
   planRouteReports,
-  reportNameOf,
+  routeReportNameOf,
   routeReportOf,
   type RouteReportSubject,
 } from "./plan.ts";
@@ -96,7 +96,7 @@ export const routeReportController: ControllerDescriptor<RoutingOptions> = {
           nowMs,
         });
         const wanted = new Map(
-          subjects.map((each) => [`${each.object.metadata.namespace}/${reportNameOf(each.spec)}`, each]),
+          subjects.map((each) => [`${each.object.metadata.namespace}/${routeReportNameOf(each.spec)}`, each]),
         );
         await writeAll(
           [...reports.list()].filter((each) => !wanted.has(keyOf(each))),

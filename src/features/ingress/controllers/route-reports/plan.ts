@@ -202,7 +202,7 @@ const problemsOfPorts = (ports: readonly number[], takers: ReadonlyMap<number, s
         };
   });
 
-export function reportNameOf({ kind, name }: RouteReport["spec"]): string {
+export function routeReportNameOf({ kind, name }: RouteReport["spec"]): string {
   const full = `${kind.toLowerCase()}-${name}`;
   return full.length <= 253 ? full : `${full.slice(0, 240).replace(/[-.]+$/, "")}-${fnv1a32(full).toString(16)}`;
 }
@@ -221,7 +221,7 @@ export function routeReportOf(
     metadata: {
       ...before?.metadata,
       namespace,
-      name: reportNameOf(spec),
+      name: routeReportNameOf(spec),
       ownerReferences: [{ apiVersion, kind: spec.kind, name, uid }],
     },
     spec: { ...spec, problems: (spec.problems ?? []).map((each) => ({ ...each, startTime: sinceOf(each) ?? now })) },
