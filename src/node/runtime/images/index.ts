@@ -15,14 +15,7 @@ export type {
   SkippedImage,
   TaggedImage,
 } from "./local-images.ts";
-export {
-  digestPattern,
-  normalizeImageName,
-  imageNameHeader,
-  localRegistry,
-  parseReference,
-  referenceName,
-} from "./reference.ts";
+export { digestPattern, normalizeImageName, imageNameHeader, localRegistry } from "./reference.ts";
 export {
   choosePlatform,
   type ImageManifest,
