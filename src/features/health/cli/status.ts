@@ -162,7 +162,14 @@ export async function collectStatus(
   const kubeconfigs = { chosen: options.kubeconfig, implied: connection.kubeconfig };
   if (file?.cluster.role === "worker" && !hasKubeconfig(kubeconfigs)) return workerStatus(catalog, dataDirectory, file);
   const localStatus = nodeStatus(dataDirectory, file, damage);
-  const [node, { cluster, problem, state, unread, lacksKubeconfig }] = await Promise.all([localStatus, askCluster()]);
+  const [node, { cluster, problem, state, unread, lacksKubeconfig, tenantNamespace }] = await Promise.all([
+    localStatus,
+    askCluster(),
+  ]);
+  if (tenantNamespace !== undefined) {
+    io.error(`Warning: you may not read all namespaces, so only ${tenantNamespace} is checked; -n selects another\n`);
+    return collectStatus(io, catalog, { ...options, namespace: tenantNamespace });
+  }
   // Fall back to the local replica's member list if the API is unavailable.
   const members = state?.members ?? node?.replica?.members ?? [];
   const isLeaderless = node?.replica?.leader === "";
@@ -189,6 +196,8 @@ export async function collectStatus(
       session = await openSession(io, { ...connection, failsOver: local?.replica?.leader !== "" });
       return await clusterStatus(io, catalog, session, connection);
     } catch (error) {
+      if (session && options.namespace === undefined && isReason(error, "Forbidden"))
+        return { tenantNamespace: session.namespace };
       const timedOut = (error as Error).name === "TimeoutError";
       const why = timedOut ? "it did not answer in time" : describeError(error).replace(/^error: /, "");
       return { problem: why, lacksKubeconfig: session === undefined };
@@ -200,6 +209,8 @@ interface ClusterAnswer extends Pick<StatusReport, "cluster" | "problem"> {
   readonly state?: CoreClusterState;
   readonly unread?: readonly { readonly source: string; readonly cause: string }[];
   readonly lacksKubeconfig?: boolean;
+  /** The kubeconfig's namespace, if the user may not read the whole cluster. */
+  readonly tenantNamespace?: string;
 }
 
 function explainAll(catalog: ProblemCatalog, problems: readonly Problem[]): readonly ExplainedProblem[] {
