@@ -32,6 +32,7 @@ import {
   normalizeImageName,
   type OnImageSkipped,
   type PushedImage,
+  type StagedImage,
 } from "#node/runtime/images/index.ts";
 import { type ImageService, type ImageStatus, RuntimeError } from "#node/runtime/index.ts";
 import {
@@ -88,7 +89,7 @@ export class ClusterImages {
   readonly #names = new KeyedLock();
   readonly #known: Promise<void>;
   #replicator: ImageReplicator | undefined;
-  #staged: Disposable | undefined;
+  #staged: StagedImage | undefined;
   #isStopped = false;
 
   constructor(options: ClusterImagesOptions) {
@@ -375,11 +376,12 @@ export class ClusterImages {
 
   /**
    * Stages a push, for which the registry then writes ClusterImages as the pushing user. Only one push is staged at a
-   * time.
+   * time. Returns the unpacked size of each layer.
    */
-  async stage(image: PushedImage): Promise<void> {
+  async stage(image: PushedImage): Promise<readonly number[]> {
     this.#unstage();
     this.#staged = await this.#options.images.stage(image);
+    return this.#staged.unpackedBytes;
   }
 
   /** Tags the staged image with the names in `entries`, which is empty if the API server rejected the push. */
@@ -392,10 +394,28 @@ export class ClusterImages {
           if (entry?.spec.digest === spec.digest) await this.#copy(entry);
         });
       }
+      if (this.#staged) await this.#dropUnusedBlobs(this.#staged.id);
     } finally {
       this.#unstage();
       this.#replicator?.check();
     }
+  }
+
+  /**
+   * One image ID can be pushed with any number of differently compressed layers. Those of a removed or rejected push
+   * no longer count toward the namespace's quota, so they must not stay on disk.
+   */
+  async #dropUnusedBlobs(id: string): Promise<void> {
+    const { images, world } = this.#options;
+    const names = [...images.tags()].flatMap(([name, tag]) => (tag.id === id && tag.isLoaded ? name : []));
+    const specs = names.map((name) => this.#entryOf(name)?.spec);
+    if (!specs.every((spec) => spec?.id === id && spec.nodeRole === "server")) return;
+    await images
+      .keepOnlyManifests(
+        id,
+        specs.map((spec) => spec!.digest),
+      )
+      .catch((error: unknown) => world.log.warn("failed to remove the unused files of an image", { id, error }));
   }
 
   #unstage(): void {
@@ -498,8 +518,10 @@ export class ClusterImages {
       images.renameCopy(reference, name);
       world.log.warn("renamed the copy of a loaded image that the cluster no longer knows", { reference, name });
     };
+    const id = imageNamespaceOf(reference) && images.tags().get(reference)?.id;
     void this.#names
       .run(reference, work)
+      .then(() => (id ? this.#dropUnusedBlobs(id) : undefined))
       .catch((error: unknown) => {
         world.log.warn("failed to update an image, will retry when a pod needs it", { reference, error });
       })
@@ -567,6 +589,7 @@ export class ClusterImages {
     const isOwn = wasLoadedHere || entry.spec.nodeName === nodeName;
     await images.copy(entry.spec, { sources: this.#sourcesOf(entry), isOwn, ...options });
     if (local === undefined || imageNamespaceOf(entry.spec.reference) === undefined) return;
+    await this.#dropUnusedBlobs(local.id);
     // Without a name, the previous version would have no owner, and any pod could run it by ID.
     const previous = await images.status(local.id);
     if (previous?.repoTags.length === 0 && previous.repoDigests.length === 0) await images.remove(local.id);

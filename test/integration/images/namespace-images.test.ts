@@ -36,8 +36,8 @@ describe.skipIf(cannotRun(noRoot))("namespace images", () => {
 
   beforeAll(async () => {
     cluster = await startCluster(["s1", "s2", "w1"]);
-    for (const name of ["red", "blue", "small", "copy"]) {
-      const annotations = { "kubun.dev/image-quota": name === "small" ? "100k" : "1G" };
+    for (const name of ["red", "blue", "small", "small2", "copy"]) {
+      const annotations = { "kubun.dev/image-quota": name.startsWith("small") ? "100k" : "1G" };
       await cluster.administrator.create(resourceReferences.namespaces, { metadata: { name, annotations } });
       for (const role of ["edit", "view"]) {
         await cluster.api.call("POST", `/apis/rbac.authorization.k8s.io/v1/namespaces/${name}/rolebindings`, {
@@ -60,9 +60,9 @@ describe.skipIf(cannotRun(noRoot))("namespace images", () => {
   const upload = (user: string, blob: string | Bytes) =>
     send(user, "POST", `ns/${user}/x/blobs/uploads/?digest=${sha256(blob)}`, blob);
 
-  /** Pushes a multi-platform image as `NAME:1`, with the output of `command` as its only file. */
-  async function push(user: string, name: string, command: string) {
-    const image = buildImage([tarOf(`${command} > file`)]);
+  /** Pushes a multi-platform image as `NAME:1`, with one layer for the output of each command. */
+  async function push(user: string, name: string, ...commands: string[]) {
+    const image = buildImage(commands.map((command) => tarOf(`${command} > file`)));
     const manifest = manifestOf(image, "application/vnd.oci.image.layer.v1.tar+gzip");
     const platform = { os: "linux", architecture: node("s1").images.architecture };
     const index = JSON.stringify({
@@ -71,7 +71,7 @@ describe.skipIf(cannotRun(noRoot))("namespace images", () => {
     });
     const answers = [
       await upload(user, image.config),
-      await upload(user, image.layers[0]!.compressed),
+      ...(await Array.fromAsync(image.layers, ({ compressed }) => upload(user, compressed))),
       await send(user, "PUT", `ns/${user}/${name}/manifests/${sha256(manifest)}`, manifest),
       await send(user, "PUT", `ns/${user}/${name}/manifests/1`, index),
     ];
@@ -167,6 +167,29 @@ describe.skipIf(cannotRun(noRoot))("namespace images", () => {
       false,
       false,
     ]);
+  });
+
+  test("one layer does not cover the extreme compression of another", async () => {
+    await expect(push("small2", "web", "head -c 60000 /dev/urandom", "head -c 400000 /dev/zero")).rejects.toThrow(
+      "image quota",
+    );
+  });
+
+  test("nodes drop the files of a removed digest, although another digest has the same image ID", async () => {
+    const { image, manifest, reference } = await push("blue", "twin", "printf twin");
+    const twin = `${manifest} `;
+    expect(await send("blue", "PUT", "ns/blue/twin/manifests/1", twin)).toBe("201");
+    const isStored = (text: string) => node("s1").images.blob(sha256(text)) !== undefined;
+    expect([manifest, twin].map(isStored)).toEqual([true, true]);
+    const images = await listLoadedImages(clientOf("blue"), "blue");
+    await deleteNamespaceImage(
+      clientOf("blue"),
+      images.find(({ spec }) => spec.reference === reference.replace(":1@", "@"))!,
+    );
+    await until(() => !isStored(manifest));
+    expect([twin, image.config].map(isStored)).toEqual([true, true]);
+    await node("w1").shared.pull("kubun.local/ns/blue/twin:1", {});
+    expect(node("w1").textOf("kubun.local/ns/blue/twin:1")).toBe("twin");
   });
 
   test("staged uploads, retained digests and extreme compression count toward the quota", async () => {

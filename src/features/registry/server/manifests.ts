@@ -25,7 +25,7 @@ export const manifestBytesMax = 4 * 1024 * 1024;
 const tagsMax = 10_000;
 /** Maximum number of manifests in an index, including nested indexes. */
 const childrenMax = 256;
-/** What an image unpacks to beyond this multiple of its size counts toward the quota too. */
+/** What a layer unpacks to beyond this multiple of its size counts toward the quota too. */
 const compressionRatioMax = 10;
 const imageConfigTypes = ["application/vnd.oci.image.config.v1+json", "application/vnd.docker.container.image.v1+json"];
 
@@ -134,23 +134,24 @@ export class ManifestService {
     // Tags come first, so that a concurrent prune never sees the new digest without its tag.
     const names = new Set([...references, ...references.map((reference) => digestReferenceOf({ ...spec, reference }))]);
     const entries = Array.from(names, (reference) => ({ annotations, spec: { ...spec, reference } }));
-    const sizes = Object.fromEntries([manifest.config, ...manifest.layers].map((blob) => [blob.digest, blob.size]));
-    const manifestBytes = (await this.#text(digest)).length;
-    const checkQuota = (unpackedBytes: number) => {
+    const sizes = { [digest]: (await this.#text(digest)).length, [spec.id]: manifest.config.size };
+    const checkQuota = (unpackedBytes: readonly number[] = []) => {
       if (quota === undefined) return;
-      sizes[digest] = manifestBytes + Math.max(0, unpackedBytes - compressionRatioMax * spec.sizeBytes);
+      // Per layer, because a shared layer is counted once, and must not lend its allowance to each image.
+      for (const [index, layer] of manifest.layers.entries())
+        sizes[layer.digest] = layer.size + Math.max(0, (unpackedBytes[index] ?? 0) - compressionRatioMax * layer.size);
       annotations[blobSizesAnnotation] = JSON.stringify(sizes);
       quota.checkAdded(entries.map((entry) => ({ metadata: { annotations }, spec: entry.spec })));
     };
-    checkQuota(0);
+    checkQuota();
     // Dry-run first, so that if one name is rejected, no other name changes and nothing is unpacked.
     for (const entry of entries) await upsertClusterImage(caller, entry, { dryRun: true });
-    await images.stage({ directory: content.blobDir, digest }).catch((error: unknown) => {
+    const unpacked = await images.stage({ directory: content.blobDir, digest }).catch((error: unknown) => {
       throw new RegistryError("MANIFEST_INVALID", errorMessage(error));
     });
     const written: ClusterImage[] = [];
     try {
-      if (quota) checkQuota((await images.list()).find(({ id }) => id === spec.id)!.sizeBytes);
+      checkQuota(unpacked);
       for (const entry of entries) written.push(await upsertClusterImage(caller, entry));
     } finally {
       await images.finishPush(written);

@@ -13,6 +13,7 @@ export type {
   LocalImageService,
   PushedImage,
   SkippedImage,
+  StagedImage,
   TaggedImage,
 } from "./local-images.ts";
 export { digestPattern, normalizeImageName, imageNameHeader, localRegistry } from "./reference.ts";

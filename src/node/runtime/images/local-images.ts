@@ -13,7 +13,9 @@ export interface LocalImageService {
    * Verifies and unpacks a pushed image without tagging it. The image's blobs are kept until the result is disposed, so
    * `copy` can tag the image without a source. An image that is still untagged by then is removed.
    */
-  stage(image: PushedImage): Promise<Disposable>;
+  stage(image: PushedImage): Promise<StagedImage>;
+  /** Removes the image's blobs that none of these manifests needs. Does nothing unless it has all of the manifests. */
+  keepOnlyManifests(id: string, digests: readonly string[]): Promise<void>;
   /** Imports a tar file of a root file system. Returns the image ID. */
   import(path: string, options: ImportOptions & LoadOptions): Promise<string>;
   /** Builds `kubun.local/agent:latest` from the running or given binary and its libraries. Returns the image ID. */
@@ -126,4 +128,10 @@ export interface BlobSource {
   readonly name: string;
   /** Opens a blob of at most `bytesMax` bytes. Both the call and the stream fail with `RuntimeError`. */
   open(digest: string, bytesMax: number): Promise<ReadableStream<Uint8Array>>;
+}
+
+export interface StagedImage extends Disposable {
+  readonly id: string;
+  /** The size of each layer, in the manifest's order. */
+  readonly unpackedBytes: readonly number[];
 }

@@ -45,9 +45,10 @@ import type {
   ImageVerification,
   ImportOptions,
   LoadOptions,
-  OnImageSkipped,
   LocalImageService,
+  OnImageSkipped,
   PushedImage,
+  StagedImage,
   TaggedImage,
 } from "./local-images.ts";
 import {
@@ -380,7 +381,7 @@ export class EmbeddedImageService implements EmbeddedImages {
     return repoTags.length > 0 ? repoTags : [id];
   }
 
-  async stage({ directory, digest }: PushedImage): Promise<Disposable> {
+  async stage({ directory, digest }: PushedImage): Promise<StagedImage> {
     using stack = new DisposableStack();
     const lease = stack.use(this.#blobs.lease());
     const link = (blob: string) => lease.link(blob, join(directory, blob.slice("sha256:".length)));
@@ -403,7 +404,20 @@ export class EmbeddedImageService implements EmbeddedImages {
       const { repoTags = [], repoDigests = [] } = this.#store.get(id) ?? {};
       if (isNew && repoTags.length + repoDigests.length === 0) this.#store.remove(id);
     });
-    return stack.move();
+    const unpackedBytes = this.#store.get(id)!.layers.map((number) => this.#store.layer(number)!.bytes);
+    return Object.assign(stack.move(), { id, unpackedBytes });
+  }
+
+  async keepOnlyManifests(id: string, digests: readonly string[]): Promise<void> {
+    const record = this.#store.get(id);
+    if (digests.length === 0 || !digests.every((each) => record?.blobs?.includes(each) && this.blob(each))) return;
+    const blobs = new Set(digests);
+    for (const { config, layers } of await Promise.all([...blobs].map((digest) => this.#manifestOf(digest))))
+      for (const { digest } of [config, ...layers]) blobs.add(digest);
+    // A name that was added meanwhile may need another manifest.
+    if (this.#store.get(id) !== record || blobs.size === record!.blobs!.length) return;
+    this.#store.setBlobs(record!, [...blobs]);
+    this.#blobs.collect();
   }
 
   import(path: string, options: ImportOptions & LoadOptions): Promise<string> {

@@ -212,6 +212,11 @@ export class ImageStore {
     this.#removeTagsFromOthers(image);
   }
 
+  /** The first blob must be a manifest. */
+  setBlobs(image: ImageRecord, blobs: readonly string[]): void {
+    this.#write({ ...image, blobs });
+  }
+
   #removeTagsFromOthers({ id, repoTags }: Pick<ImageRecord, "id" | "repoTags">): void {
     for (const other of this.list()) {
       const kept = other.repoTags.filter((tag) => !repoTags.includes(tag));
