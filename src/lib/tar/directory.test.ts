@@ -23,6 +23,7 @@ test.each<[string, NewTarEntry[], string, number?]>([
   ["a file in place of a symlink", [link("symlink", "a", "../planted"), file("a")], "EEXIST"],
   ["a symlink as its root", [link("symlink", "./", "..")], "the root is not a directory"],
   ["a hard link through a symlink", [up, link("hardlink", "a", "up/secret")], "does not lead to a file"],
+  ["more paths than fit in memory", [file(`${"a".repeat(99)}/`.repeat(8) + "b")], "paths are too long"],
   ["no entries", [], "no entries"],
   ["a cut between two entries", [file("a"), file("b")], "unexpected end", 1024],
 ])("rejects an archive with %s", async (...[, entries, message, length]) => {
@@ -32,6 +33,6 @@ test.each<[string, NewTarEntry[], string, number?]>([
   writeFileSync(`${parent.path}/secret`, "");
   const archive = Buffer.concat(await Array.fromAsync(writeTar(entries))).subarray(0, length);
   const read = readUntrustedEntries(streamFromChunks([archive]), () => {});
-  await expect(extractDirectory(read, root, { reserve() {} })).rejects.toThrow(message);
+  await expect(extractDirectory(read, root, { reserve() {}, memoryBytesMax: 8192 })).rejects.toThrow(message);
   expect(readdirSync(parent.path).sort()).toEqual(["root", "secret"]);
 });

@@ -12,9 +12,21 @@ type DirectoryEntry = Required<NewTarEntry> & { readonly sparse?: SparseMap | un
 /** Called for each device, socket and named pipe. */
 type OnSkip = (name: string) => void;
 
+/** Enough for a million paths of ordinary length. */
+const defaultMemoryBytesMax = 512 * 1024 * 1024;
+
+/** Returns a function that accounts for a path that stays in memory. A tiny gzip file can list gigabytes of paths. */
+function createPathBudget(subject: string, leftBytes: number): (path: string) => void {
+  return (path) => {
+    leftBytes -= 128 + 4 * path.length;
+    if (leftBytes < 0) throw new RangeError(`tar: there are too many ${subject}, or their paths are too long`);
+  };
+}
+
 /** Does not follow symlinks. Reading an entry rejects if its file has changed. */
 export function readDirectoryEntries(root: string, onSkip: OnSkip): Iterable<DirectoryEntry> {
   const namesByInode = new Map<string, string>();
+  const countPath = createPathBudget("hard links", defaultMemoryBytesMax);
   function* visit(name: string): Iterable<DirectoryEntry> {
     const path = join(root, requireUtf8(name));
     const stats = fs.lstatSync(path, { bigint: true });
@@ -24,6 +36,7 @@ export function readDirectoryEntries(root: string, onSkip: OnSkip): Iterable<Dir
     if (stats.isFile()) {
       const target = stats.nlink > 1 ? namesByInode.getOrInsert(`${stats.dev} ${stats.ino}`, name) : name;
       if (target !== name) return yield { ...common, type: "hardlink", target };
+      if (stats.nlink > 1) countPath(name);
       return yield { ...common, type: "file", size: Number(stats.size), read: () => readUnchanged(path, stats) };
     }
     if (!stats.isDirectory()) return onSkip(name);
@@ -91,12 +104,12 @@ export interface ExtractDirectoryOptions {
   readonly reserve: (bytes: number) => void;
   /** Flushes each file. It is faster to flush the whole file system afterwards, where that is possible. */
   readonly syncs?: boolean;
+  /** Limits the list of directories, which is kept in memory. */
+  readonly memoryBytesMax?: number;
 }
 
 const entryBytes = 256;
 const diskBlockBytes = 4096;
-/** Directories are kept in memory. */
-const directoriesMax = 1_000_000;
 
 /**
  * Extracts into `root`, which no other process may write to. Never follows a symlink and never replaces a directory,
@@ -105,14 +118,15 @@ const directoriesMax = 1_000_000;
 export async function extractDirectory(
   entries: AsyncIterable<DirectoryEntry>,
   root: string,
-  { reserve, syncs = false }: ExtractDirectoryOptions,
+  { reserve, syncs = false, memoryBytesMax = defaultMemoryBytesMax }: ExtractDirectoryOptions,
 ): Promise<void> {
   /** Parents come first. Attributes are applied last, because a new entry changes its directory's time. */
   const directories = new Map<string, DirectoryEntry | undefined>([[join(root, "."), undefined]]);
+  const countPath = createPathBudget("directories", memoryBytesMax);
   const makeDirectory = (path: string): void => {
     if (directories.has(path)) return;
     makeDirectory(dirname(path));
-    if (directories.size >= directoriesMax) throw new RangeError(`tar: more than ${directoriesMax} directories`);
+    countPath(path);
     if (fs.lstatSync(path, { throwIfNoEntry: false }))
       throw new RangeError(`tar: ${JSON.stringify(path.slice(root.length + 1))} is not a directory`);
     reserve(diskBlockBytes);

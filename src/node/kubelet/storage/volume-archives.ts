@@ -22,12 +22,15 @@ export interface VolumeArchivesOptions {
 
 /** Each transfer is a process. */
 const transfersMax = 8;
+/** A slow client can hold its transfer open, so one namespace must not get them all. */
+const namespaceTransfersMax = 4;
 /** A client that has vanished must not keep pods from starting. */
 const idleMsMax = 5 * 60_000;
 
 export class VolumeArchives {
   readonly #options: VolumeArchivesOptions;
-  #transfers = 0;
+  /** The namespace of each running transfer. */
+  readonly #transfers: string[] = [];
 
   constructor(options: VolumeArchivesOptions) {
     this.#options = options;
@@ -47,9 +50,15 @@ export class VolumeArchives {
     await using cleanup = new AsyncDisposableStack();
     const { path, capacityBytes, claimRef } = this.#volumeOf(pod);
     cleanup.defer(() => this.#deletePod(pod));
-    if (this.#transfers >= transfersMax)
+    const { namespace = "" } = pod.metadata;
+    if (this.#transfers.filter((each) => each === namespace).length >= namespaceTransfersMax)
+      throw new Error(
+        `the node is already copying ${namespaceTransfersMax} volumes of this namespace; try again later`,
+      );
+    if (this.#transfers.length >= transfersMax)
       throw new Error(`the node is already copying ${transfersMax} volumes; try again later`);
-    cleanup.adopt(this.#transfers++, () => void this.#transfers--);
+    this.#transfers.push(namespace);
+    cleanup.defer(() => void this.#transfers.splice(this.#transfers.indexOf(namespace), 1));
     const request = { direction: action === "export" ? action : "import", path, capacityBytes } as const;
     // A pod that is starting is only in the first list, and a pod that was deleted by force only in the second.
     const [user] = claimUsersOf([...pods(), ...storage.usersOf(path).map((each) => each.pod)], claimRef);
