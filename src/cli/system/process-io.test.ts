@@ -21,3 +21,18 @@ test("output sanitizing preserves JSON values and leaves streams such as logs ra
   const [json, raw] = outputOf('io.out(JSON.stringify(hostile)); await io.write(Buffer.from(hostile), "stderr")');
   expect([JSON.parse(json!), /\p{Cc}/u.test(json!), raw]).toEqual([hostile, false, hostile]);
 });
+
+test("a terminal does not echo secret answers", async () => {
+  const script = `const io = require(${JSON.stringify(`${import.meta.dir}/process-io.ts`)}).processIo();
+    const ask = () => io.ask("?", { isSecret: true });
+    process.exit((await ask()) + (await ask()) === "hunter2hunter2" ? 0 : 1)`;
+  let shown = "";
+  await using terminal = new Bun.Terminal({
+    data(own, bytes) {
+      shown += new TextDecoder().decode(bytes);
+      if (shown.endsWith("?")) own.write("hunter2\r");
+    },
+  });
+  expect(await Bun.spawn([process.execPath, "-e", script], { terminal }).exited).toBe(0);
+  expect(shown).not.toContain("hunter2");
+});

@@ -14,6 +14,7 @@ export const systemIoDefaults: Pick<Io, "clock" | "files" | "connect"> = {
 
 /** The exit code that shells report for a process killed by SIGPIPE. */
 const exitCodeBrokenPipe = 141;
+const exitCodeInterrupted = 130;
 
 export function processIo(): Io {
   const abort = new AbortController();
@@ -77,10 +78,25 @@ function writeFully(stream: NodeJS.WriteStream, bytes: Uint8Array): Promise<void
   return drained;
 }
 
-async function ask(question: string): Promise<string> {
+async function ask(question: string, { isSecret = false } = {}): Promise<string> {
+  if (isSecret) return askSecret(question);
   process.stderr.write(escapeControls(question));
   for await (const line of console) return line;
   return "";
+}
+
+/** Without an output stream, readline edits the line but does not echo it. */
+async function askSecret(question: string): Promise<string> {
+  const lines = (await import("node:readline")).createInterface({ input: process.stdin, terminal: true });
+  process.stderr.write(escapeControls(question));
+  const answer = await new Promise<string | undefined>((resolve) => {
+    lines.once("line", resolve);
+    lines.once("close", () => resolve(""));
+    lines.once("SIGINT", () => resolve(undefined));
+  });
+  lines.close();
+  process.stderr.write("\n");
+  return answer ?? process.exit(exitCodeInterrupted);
 }
 
 function useRawTerminal(onSize: (size: ScreenSize) => void): () => void {

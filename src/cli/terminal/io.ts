@@ -17,8 +17,8 @@ export interface Io {
   readonly screen?: () => ScreenSize;
   /** Whether standard input and standard error are terminals, so that the user can be prompted. */
   readonly canAsk: boolean;
-  /** Prompts for one line of input, and returns it without the newline. */
-  readonly ask: (question: string) => Promise<string>;
+  /** Prompts for one line of input, and returns it without the newline. A secret is not echoed. */
+  readonly ask: (question: string, options?: { readonly isSecret?: boolean }) => Promise<string>;
   readonly readStdin: () => Promise<string>;
   readonly streamStdin: () => AsyncIterable<Uint8Array>;
   /**

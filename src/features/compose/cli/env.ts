@@ -65,7 +65,9 @@ async function composeEnvSet(io: Io, args: readonly string[], options: OptionsOf
 }
 
 async function readValue(io: Io, name: string): Promise<string> {
-  const value = io.canAsk ? await io.ask(`${name}=`) : (await io.readStdin()).replace(/\r?\n$/, "");
+  const value = io.canAsk
+    ? await io.ask(`Value of ${name} (hidden): `, { isSecret: true })
+    : (await io.readStdin()).replace(/\r?\n$/, "");
   if (value === "")
     throw new UsageError(`standard input has no value for ${name}; to store an empty value, write ${name}=`);
   return value;
