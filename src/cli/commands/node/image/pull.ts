@@ -4,7 +4,11 @@ import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
 import { adminTargetOf, shortImageId } from "./local-images.ts";
 
-const syntax = defineCommand("pull <reference>", "pull an image, repairing any corrupt layers")
+const syntax = defineCommand(
+  "pull <reference>",
+  "pull an image, repairing any corrupt layers",
+  'Pull an image to this node, repairing any corrupt layers. Deployed applications keep their recorded digest; to update it, run "agent compose pull" or "agent deploy --pull".',
+)
   .with(dataDirFlag)
   .examples("agent image pull docker.io/library/nginx:1.29");
 
@@ -17,4 +21,6 @@ async function pullImage(io: Io, reference: string, options: Options): Promise<v
     callAdminSocket(adminTargetOf(options), "pullImage", { reference }),
   );
   io.out(`pulled ${reference} (${shortImageId(id)})\n`);
+  if (io.interactive)
+    io.error('Applications keep their recorded digest until "agent compose pull" or "agent deploy --pull".\n');
 }
