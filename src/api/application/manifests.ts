@@ -5,6 +5,7 @@ import type { Deployment } from "../types/apps.v1.ts";
 import type { Container, PersistentVolumeClaim, Service } from "../types/core.v1.ts";
 import type { Ingress } from "../types/networking.v1.ts";
 import { withResilientReplicas } from "./replicas.ts";
+import { imageIdsAnnotation } from "./releases.ts";
 
 export interface Application {
   readonly name: string;
@@ -26,11 +27,11 @@ export interface Application {
 export const managedByDeployLabel = { label: "app.kubernetes.io/managed-by", value: "agent-deploy" } as const;
 
 /** Returns the objects in apply order. */
-export function applicationManifestsOf(application: Application): readonly KubeObject[] {
+export function applicationManifestsOf(application: Application, imageIds?: string): readonly KubeObject[] {
   const { port, hosts, volumes } = application;
   return [
     ...volumes.map((volume) => claimOf(application, volume)),
-    deploymentOf(application),
+    deploymentOf(application, imageIds),
     ...(port === undefined ? [] : [serviceOf(application, port)]),
     ...(port === undefined || hosts.length === 0 ? [] : [ingressOf(application, port)]),
   ];
@@ -59,7 +60,7 @@ function claimOf({ name }: Application, { path, size }: Application["volumes"][n
   };
 }
 
-function deploymentOf(application: Application): Deployment {
+function deploymentOf(application: Application, imageIds: string | undefined): Deployment {
   const { name, port, replicas } = application;
   const volumes = application.volumes
     .map(({ path }) => volumeName(path))
@@ -81,7 +82,7 @@ function deploymentOf(application: Application): Deployment {
       ...(port === undefined ? { minReadySeconds: 3 } : {}),
       template: withResilientReplicas(
         {
-          metadata: { labels: { app: name } },
+          metadata: { labels: { app: name }, ...(imageIds && { annotations: { [imageIdsAnnotation]: imageIds } }) },
           spec: {
             // A Service `redis` would set REDIS_PORT=tcp://…, which many images read as their own setting.
             enableServiceLinks: false,

@@ -6,3 +6,6 @@ export const retainedImagesAnnotation = "kubun.dev/retained-images";
 
 /** On a workload and its revisions: the text that `rollout history` shows. */
 export const changeCauseAnnotation = "kubernetes.io/change-cause";
+
+/** On a pod template whose loaded image has no single digest: its IDs, so that deploying a new load replaces the pods. */
+export const imageIdsAnnotation = "kubun.dev/image-ids";

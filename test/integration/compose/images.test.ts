@@ -22,12 +22,12 @@ const digestOf = (digit: string) => `sha256:${digit.repeat(64)}`;
 let loadCount = 0;
 
 /** Publishes an image as a node that no longer exists. */
-async function load(tag: string, digit: string): Promise<void> {
+async function load(tag: string, digit: string, architecture = "amd64"): Promise<void> {
   const spec = {
     reference: tag,
     digest: digestOf(digit),
     id: digestOf(digit),
-    architecture: "amd64",
+    architecture,
     sizeBytes: 1,
     nodeName: "gone",
     nodeRole: "server",
@@ -121,4 +121,14 @@ test("an image is collected an hour after it has lost its tag, unless a release 
 test("clients and nodes expand image names alike", () => {
   const names = ["a", "a.b:1", "a/b", "index.docker.io/a", "localhost/a", "h:5000/a", `h.io/a:1@${digestOf("1")}`];
   expect(names.map(normalizeImageName)).toEqual(names.map(qualifyImageName));
+});
+
+test("up deploys a new load of an image that has one digest for each architecture", async () => {
+  const file = { web: { image: "app:split" } };
+  await load("docker.io/library/app:split", "a");
+  await load("docker.io/library/app:split", "b", "arm64");
+  const project = await deploy(file);
+  expect(await project.up(file)).toBeUndefined();
+  await load("docker.io/library/app:split", "c", "arm64");
+  expect(await project.up(file)).toMatchObject({ changes: [{ name: "web", restarts: true }] });
 });

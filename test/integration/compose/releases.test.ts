@@ -62,6 +62,18 @@ describe("release history", () => {
     expect(await rollBack(project)).toMatchObject({ number: 5, rollbackTo: 1 });
   });
 
+  test("a diff omits the Services of virtual IPs", async () => {
+    const { changes } = await previewUp(...(await new Project().prepare({ web: {} })));
+    expect(changes.filter(({ kind }) => kind === "Service")).toMatchObject([{ name: "web" }]);
+  });
+
+  test("a release whose manifests cannot be stored leaves no record", async () => {
+    const project = await deploy({ web: {} });
+    project.intercept = (line) => /^POST .*secrets$/.test(line) && apiErrorResponse(403, "Forbidden");
+    await expect(project.up({ web: version("two") })).rejects.toMatchObject({ reason: "Forbidden" });
+    expect(await historyOf(project)).toEqual(["1 Succeeded"]);
+  });
+
   test("the next up completes an interrupted deployment", async () => {
     const project = await deploy({ web: version("one") });
     project.intercept = () =>

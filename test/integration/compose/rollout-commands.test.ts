@@ -48,6 +48,13 @@ describe("agent deploy", () => {
     expect(await agent("deploy shop --rollback 2 --yes", 1)).toContain("which was deleted");
   });
 
+  test("a release with --no-wait has succeeded only once a deployment has observed it", async () => {
+    await agent("deploy quick --image app --no-wait");
+    expect(await agent("deploy quick --history")).toMatch(/\n1 .* Applied /);
+    await agent("deploy quick --image app");
+    expect(await agent("deploy quick --history")).toMatch(/\n1 .* Succeeded /);
+  });
+
   test("records a failure, and deletes the records with the Deployment", async () => {
     await agent("deploy broken --image failing", 1);
     expect(await agent("deploy broken --history")).toMatch(/\n1 .* Failed /);

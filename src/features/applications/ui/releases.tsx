@@ -16,6 +16,7 @@ import { isAllowed, t, useAsyncResult } from "#dashboard/browser/state/index.ts"
 import { abbreviateDigests } from "#dashboard/model/index.ts";
 import {
   hiddenValue,
+  isCompletedRelease,
   type Release,
   type ReleaseChange,
   type RollbackPlan,
@@ -25,7 +26,7 @@ import { trackOperation } from "./actions.tsx";
 import { loadReleaseOperations } from "./load-engine.ts";
 import { type ApplicationId, applicationKey } from "./model/applications.ts";
 
-const tones = { Deploying: "busy", Succeeded: "good", Failed: "bad", Interrupted: "bad" } as const;
+const tones = { Deploying: "busy", Applied: "idle", Succeeded: "good", Failed: "bad", Interrupted: "bad" } as const;
 
 export function Releases({ id }: { readonly id: ApplicationId }) {
   const { namespace } = id;
@@ -125,7 +126,7 @@ function RollbackReview({ target, changes, risks, notRerun }: RollbackPlan) {
   return (
     <>
       <ReleaseHeading {...target} />
-      {target.status !== "Succeeded" && <Notice tone="busy">{t.releaseUnproven}</Notice>}
+      {!isCompletedRelease(target) && <Notice tone="busy">{t.releaseUnproven}</Notice>}
       <Changes changes={changes} />
       <Notice tone="idle">{t.rollbackLimits(notRerun.length > 0 ? ` (${notRerun.join(", ")})` : "")}</Notice>
       {risks.map(({ type, name, items }) => (

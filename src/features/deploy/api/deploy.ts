@@ -1,10 +1,11 @@
 /** Deploys and removes an application. The caller of a function that writes holds the deployment lock. */
 import { type Application, applicationManifestsOf, releaseOfLabel } from "#api/application/index.ts";
 import { resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
-import { fnv1a32 } from "#api/index.ts";
+import { fnv1a32, isDigestReference } from "#api/index.ts";
 import {
   deleteImagePins,
   deleteReleases,
+  ImagePins,
   listReleases,
   pinImage,
   pinsNameOf,
@@ -33,7 +34,7 @@ export function deployReleaseContextOf(handle: DeployHandle): ReleaseContext {
 export async function planDeploy(
   handle: DeployHandle,
   application: Application,
-  { dryRun = false, pull = false } = {},
+  { dryRun = false, pull = false, waits = true } = {},
 ) {
   const context = deployReleaseContextOf(handle);
   const unpinned = await planObjects(handle, applicationManifestsOf(application), mergeFlags);
@@ -41,17 +42,21 @@ export async function planDeploy(
   if (!dryRun && !unpinned.live.some(workloadTemplateOf)) await deleteRecords(context);
   const podSpec = unpinned.manifests.map(workloadTemplateOf).find(Boolean)!.spec;
   const image = await pinImage(context, application.image, { podSpec, dryRun, policy: pull ? "Always" : undefined });
-  const plan = await planObjects(handle, applicationManifestsOf({ ...application, image }), mergeFlags);
+  const imageIds = isDigestReference(image) ? undefined : (await ImagePins.read(context)).unpinnedIdsOf(image);
+  const plan = await planObjects(handle, applicationManifestsOf({ ...application, image }, imageIds), mergeFlags);
   return {
     ...plan,
-    apply: (wait: () => Promise<void>, source?: ReleaseSource) => applyRelease(handle, { ...plan, ...source }, wait),
+    apply: (wait: () => Promise<void>, source?: ReleaseSource) =>
+      applyRelease(handle, { ...plan, ...source, waits }, wait),
   };
 }
 
 /** Writes the objects, and records them as a release, which has succeeded if `wait` resolves. */
 export function applyRelease(
   handle: DeployHandle,
-  plan: Awaited<ReturnType<typeof planObjects>> & ReleaseSource & Pick<Release, "rollbackTo">,
+  plan: Awaited<ReturnType<typeof planObjects>> &
+    ReleaseSource &
+    Pick<Release, "rollbackTo"> & { readonly waits?: boolean },
   wait: () => Promise<void>,
 ): Promise<Release | undefined> {
   return recordRelease(deployReleaseContextOf(handle), plan, async (changeCause) => {

@@ -1,5 +1,5 @@
 /** Combines an application's manifests with its live objects. Pure. */
-import { evictOneAtATimeAnnotation } from "#api/application/index.ts";
+import { evictOneAtATimeAnnotation, imageIdsAnnotation } from "#api/application/index.ts";
 import { type KubeObject, localVolumeAnnotations, storageBytes } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { PersistentVolumeClaim, PodTemplateSpec } from "#api/types/core.v1.ts";
@@ -29,7 +29,11 @@ export const mergeFlags: Merge = (live, manifest) => {
   if (live.kind !== "Deployment") return overlay(live, manifest);
   const old = (live as Deployment).spec!.template;
   const next = (manifest as Deployment).spec!.template;
-  const { [evictOneAtATimeAnnotation]: _, ...annotations } = old.metadata?.annotations ?? {};
+  const {
+    [evictOneAtATimeAnnotation]: _,
+    [imageIdsAnnotation]: _ids,
+    ...annotations
+  } = old.metadata?.annotations ?? {};
   const wanted = next.spec!.containers[0]!;
   const { own: [current] = [], sidecars = [] } = Object.groupBy(old.spec!.containers, ({ name }) =>
     name === wanted.name ? "own" : "sidecars",

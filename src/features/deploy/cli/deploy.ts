@@ -49,7 +49,7 @@ const syntax = defineCommand(
   .option("--replicas <number>", "number of pods (default: 1)")
   .option("-m, --memory <size>", "memory for each pod, such as 512Mi")
   .option("--timeout <duration>", "how long to wait before giving up (default: 5m)")
-  .option("--no-wait", "do not wait for the pods to run")
+  .option("--no-wait", "do not wait for the pods to run; the release shows as Applied")
   .option("--history", "list the application's releases")
   .option("--rollback [release]", "restore a release (default: the previous one that succeeded)")
   .option("-y, --yes", "with --rollback, do not ask before reverting a variable, or an image with a volume")
@@ -155,12 +155,13 @@ async function deploy(
 
 const hasFailed = ({ isDone, problems }: RolloutOutcome): boolean => !isDone || problems.length > 0;
 
-function planRun({ io, session, application, options: { dryRun = "none", pull } }: Run) {
+function planRun({ io, session, application, options: { dryRun = "none", pull, wait } }: Run) {
   const report = (subject: string, text: string) => io.out(`${subject} ${text}${dryRunNote(dryRun)}\n`);
   return withProgress(io, `pulling ${application.image}`, ({ error }) =>
     planDeploy({ ...deployHandleOf({ ...io, error }, session, application.name), report }, application, {
       dryRun: dryRun !== "none",
       pull,
+      waits: wait !== false,
     }),
   );
 }
@@ -183,7 +184,7 @@ async function deployRelease(unlocked: Run, timeoutMs: number): Promise<RolloutO
   const release = await plan.apply(wait, source).catch((error: unknown) => {
     if (!outcome || !hasFailed(outcome)) throw error;
   });
-  if (release) io.error(`Release ${release.number} is deployed.\n`);
+  if (release) io.error(`Release ${release.number} is ${outcome ? "deployed" : "applied"}.\n`);
   return outcome;
 }
 

@@ -1,5 +1,5 @@
 /** Compares two sets of manifests, without revealing secret values. Pure. */
-import type { KubeObject } from "#api/index.ts";
+import { type KubeObject, virtualIpAnnotation } from "#api/index.ts";
 import type { ConfigMap, PodTemplateSpec } from "#api/types/core.v1.ts";
 import { isConfig, isImmutableConfig, kindNameKey, referencedBy, workloadTemplateOf } from "./manifests.ts";
 import type { ReleaseChange } from "./release.ts";
@@ -60,8 +60,13 @@ function fieldsByObject(manifests: readonly KubeObject[]): ReadonlyMap<string, {
       pod: new Map(flatten(template && inlineConfigs(template, configs))),
     };
   };
+  // A virtual IP's Service comes and goes with the Service that names it.
+  const virtualIps = manifests.map(({ metadata }) => metadata.annotations?.[virtualIpAnnotation]);
+  const isVirtualIp = ({ kind, metadata }: KubeObject) => kind === "Service" && virtualIps.includes(metadata.name);
   return new Map(
-    manifests.filter((each) => !isImmutableConfig(each)).map((each) => [kindNameKey(each), fieldsOf(each)]),
+    manifests
+      .filter((each) => !isImmutableConfig(each) && !isVirtualIp(each))
+      .map((each) => [kindNameKey(each), fieldsOf(each)]),
   );
 }
 

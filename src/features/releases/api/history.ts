@@ -18,7 +18,7 @@ import {
   contentIdOf,
   defaultHistoryLimit,
   expiredReleases,
-  hasSucceeded,
+  isCompletedRelease,
   type Release,
   releaseSchema,
   type ReleaseSource,
@@ -31,6 +31,8 @@ export interface ReleaseDraft extends ReleaseSource, Pick<Release, "changes" | "
   readonly manifests: readonly KubeObject[];
   /** Whether the deployment leaves some of the application's workloads alone, and so proves nothing about them. */
   readonly isPartial?: boolean | undefined;
+  /** False if the deployment does not observe its pods. */
+  readonly waits?: boolean | undefined;
   /** Defaults to 10. */
   readonly historyLimit?: number | undefined;
 }
@@ -55,8 +57,10 @@ export async function recordRelease(
   );
   const twin = await findTwin(context, history, draft);
   const isRecorded = twin !== undefined && twin === history.at(-1);
+  const status = draft.waits === false ? "Applied" : "Succeeded";
   if (draft.changes.length === 0 && (isRecorded || draft.isPartial)) {
     await deploy();
+    if (isRecorded && twin.status === "Applied" && status === "Succeeded") await update(context, { ...twin, status });
     return undefined;
   }
   const { commit, source, changes, rollbackTo, manifests, historyLimit = defaultHistoryLimit } = draft;
@@ -86,13 +90,13 @@ export async function recordRelease(
     await finish({ status: "Failed", message }).catch(() => undefined);
     throw error;
   }
-  return finish({ status: "Succeeded" });
+  return finish({ status });
 }
 
 /** Returns the last successful release, or else the one that is being restored, if it has the draft's manifests. */
 async function findTwin(context: ReleaseContext, history: readonly Release[], { manifests, rollbackTo }: ReleaseDraft) {
   const configs = manifests.filter(isImmutableConfig);
-  for (const release of [history.findLast(hasSucceeded), history.find(({ number }) => number === rollbackTo)]) {
+  for (const release of [history.findLast(isCompletedRelease), history.find(({ number }) => number === rollbackTo)]) {
     const stored = release && (await readManifests(context, release));
     if (stored && diffManifests([...stored, ...configs], manifests).length === 0) return release;
   }
@@ -113,11 +117,17 @@ async function create(context: ReleaseContext, release: Release, manifests: read
     data: { release: JSON.stringify(release) },
   });
   const ownerReferences = [{ apiVersion: "v1", kind: "ConfigMap", name: metadata.name, uid: record.metadata.uid! }];
-  await client.create(secrets, {
-    metadata: { ...metadata, ownerReferences },
-    immutable: true,
-    stringData: { manifests: JSON.stringify(manifests.filter((each) => !isImmutableConfig(each))) },
-  });
+  await client
+    .create(secrets, {
+      metadata: { ...metadata, ownerReferences },
+      immutable: true,
+      stringData: { manifests: JSON.stringify(manifests.filter((each) => !isImmutableConfig(each))) },
+    })
+    .catch(async (error: unknown) => {
+      // Nothing was deployed. With a full quota, each attempt would otherwise displace a release that can be restored.
+      await deleteReleases(context, [release]).catch(() => undefined);
+      throw error;
+    });
 }
 
 async function update(context: ReleaseContext, release: Release): Promise<Release> {

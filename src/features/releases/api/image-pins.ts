@@ -101,6 +101,11 @@ export class ImagePins {
     return isSame ? pin!.reference : newest;
   }
 
+  /** Returns the value of `imageIdsAnnotation` for a result of `resolve`, if it needs one. */
+  unpinnedIdsOf(reference: string): string | undefined {
+    return isDigestReference(reference) ? undefined : idsOf(this.#entriesOf(reference)) || undefined;
+  }
+
   /** Reports whether the cluster itself stores the image, as a build or a loaded image. */
   isLoaded(name: string): boolean {
     return this.#newestOf(name) !== undefined || entriesByDigest(this.#images, this.resolve(name)).length > 0;

@@ -14,7 +14,7 @@ export { findUnusedConfigs } from "./references.ts";
 export {
   defaultHistoryLimit,
   defaultRollbackTarget,
-  hasSucceeded,
+  isCompletedRelease,
   type Release,
   type ReleaseChange,
   type ReleaseSource,

@@ -24,7 +24,8 @@ export const releaseSchema = v.object({
   commit: v.optional(v.string()),
   /** The Git remote and the path in it, or else the machine and the directory. */
   source: v.optional(v.string()),
-  status: v.picklist(["Deploying", "Succeeded", "Failed", "Interrupted"]),
+  /** `Applied` means that the objects were written, but that the client did not wait for the pods. */
+  status: v.picklist(["Deploying", "Applied", "Succeeded", "Failed", "Interrupted"]),
   /** The first line of the error. */
   message: v.optional(v.string()),
   /** For a rollback, the release that it restored. */
@@ -43,27 +44,31 @@ export type ReleaseSource = Pick<Release, "commit" | "source">;
 
 export const defaultHistoryLimit = 10;
 
-export const hasSucceeded = ({ status }: Release): boolean => status === "Succeeded";
+export const isCompletedRelease = ({ status }: Release): boolean => status === "Succeeded" || status === "Applied";
 
 /** Releases with the same objects have the same result. */
 export const contentIdOf = ({ sameAs, number }: Release): number => sameAs ?? number;
 
 /**
- * Returns the release that a rollback without a number restores: the last one that succeeded and is not what runs now.
+ * Returns the release that a rollback without a number restores: the last one that completed and is not what runs now.
  *
  * @param history oldest first
  */
 export function defaultRollbackTarget(history: readonly Release[]): Release | undefined {
   const latest = history.at(-1);
-  if (latest?.rollbackTo !== undefined && !hasSucceeded(latest))
+  if (latest?.rollbackTo !== undefined && !isCompletedRelease(latest))
     return history.find(({ number }) => number === latest.rollbackTo);
-  const running = latest && hasSucceeded(latest) ? contentIdOf(latest) : undefined;
-  return history.findLast((each) => hasSucceeded(each) && contentIdOf(each) !== running);
+  const running = latest && isCompletedRelease(latest) ? contentIdOf(latest) : undefined;
+  return history.findLast((each) => isCompletedRelease(each) && contentIdOf(each) !== running);
 }
 
 /** Returns the releases beyond `limit`. A series of failures never displaces the release that a rollback needs. */
 export function expiredReleases(history: readonly Release[], limit: number): readonly Release[] {
-  const needed = [history.findLast(hasSucceeded), defaultRollbackTarget(history)];
+  const needed = [
+    history.findLast(({ status }) => status === "Succeeded"),
+    history.findLast(isCompletedRelease),
+    defaultRollbackTarget(history),
+  ];
   return history.slice(0, -limit).filter((each) => !needed.includes(each));
 }
 

@@ -27,7 +27,9 @@ export async function runRollback(
   );
   const names = notRerun.length > 0 ? ` (${oneLine(notRerun.join(", "))})` : "";
   io.error(`Volumes are not changed. Migrations are neither rerun nor undone${names}.\n`);
-  if (target.status !== "Succeeded") warn(`release ${target.number} did not succeed when it was deployed`);
+  if (target.status === "Applied")
+    warn(`release ${target.number} was deployed with --no-wait, so it may never have worked`);
+  else if (target.status !== "Succeeded") warn(`release ${target.number} did not succeed when it was deployed`);
   for (const risk of risks) warn(describeRollbackRisk(risk));
   if (options.dryRun) return 0;
   if (risks.length > 0 && !options.yes && !(await isConfirmed(io, "Roll back?"))) return 1;

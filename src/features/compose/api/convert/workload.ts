@@ -1,5 +1,5 @@
 /** Builds a service's pod template and its Deployment, Job, CronJob or DaemonSet. */
-import { withResilientReplicas } from "#api/application/index.ts";
+import { imageIdsAnnotation, withResilientReplicas } from "#api/application/index.ts";
 import {
   checkDns1123Label,
   checkDns1123Subdomain,
@@ -186,6 +186,7 @@ function templateOf(
   const annotations = omitEmptyFields({
     ...annotationsOf(context),
     ...dnsAnnotationsOf(context),
+    [imageIdsAnnotation]: target.images?.unpinnedIdsOf(image),
     [nodeAliasesAnnotation]: hostAliases.find(({ ip }) => !isIp(ip))?.hostnames!.join(),
     [composeLabels.service]: context.name,
     [containerOptionsPrefix + container.name]: JSON.stringify(options),

@@ -10,7 +10,7 @@ import type { Deployment } from "#api/types/apps.v1.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import {
   diffManifests,
-  hasSucceeded,
+  isCompletedRelease,
   isConfig,
   kindNameKey,
   listReleases,
@@ -176,7 +176,7 @@ async function planUp(
   if (changes.length > 0) warnOfReplacedRelease(handle, history.at(-1), options.source);
   const isPartial = updated.length < conversion.services.size;
   const draft = { ...options.source, manifests, changes, isPartial, historyLimit: conversion.historyLimit };
-  return { changeSet, names, draft, lastSuccess: history.findLast(hasSucceeded) };
+  return { changeSet, names, draft, lastSuccess: history.findLast(isCompletedRelease) };
 }
 
 function warnOfReplacedRelease(
