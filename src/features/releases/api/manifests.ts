@@ -3,6 +3,7 @@ import type { KubeObject } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { CronJob, Job } from "#api/types/batch.v1.ts";
 import type { PodTemplateSpec, Secret, Service } from "#api/types/core.v1.ts";
+import type { Ingress } from "#api/types/networking.v1.ts";
 import { cloneJson } from "#lib/base/index.ts";
 
 export const kindNameKey = ({ kind, metadata }: KubeObject): string => `${kind}/${metadata.name}`;
@@ -43,6 +44,8 @@ function releaseManifestOf(object: KubeObject): KubeObject {
     metadata.annotations = withoutGeneratedKeys(metadata.annotations);
   }
   if (manifest.kind === "Job") delete (manifest as Job).spec!.selector;
+  // Admission sets the class only on creation. If a rollback applied it, the next deployment would remove it.
+  if (manifest.kind === "Ingress") delete (manifest as Ingress).spec!.ingressClassName;
   if (manifest.kind === "Service") {
     const spec = (manifest as Service).spec!;
     if (spec.clusterIP !== "None") delete spec.clusterIP;
