@@ -72,7 +72,7 @@ function requireFiles(options: ProjectOptions, stored?: StringMapping): LoadRequ
   const found = findFiles(options, stored);
   if (found) return found;
   throw new UsageError(
-    "no compose.yaml found in this directory or its parents; specify a file with -f, before the subcommand",
+    "no compose.yaml found in this directory or its parents; before the subcommand, name a file with -f, or a deployed project with -p",
   );
 }
 

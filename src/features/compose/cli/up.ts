@@ -106,6 +106,8 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
   const conversion = await prepareProject(io, locked ?? connection, loaded, services, options);
   if (locked === undefined) {
     const preview = await previewUp(connection.handle, conversion, settings);
+    if (options.build || options.pull === "always")
+      notify("A dry run builds and pulls nothing. With the current images:");
     io.out(isDataFormat(options.output) ? formatData(preview, options.output) : formatPreview(preview));
     return 0;
   }
