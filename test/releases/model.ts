@@ -14,7 +14,7 @@ export interface Version {
 }
 
 export interface ProjectModel {
-  /** The last build, and the configuration in the repository. */
+  /** What an `up` without a build would deploy. */
   readonly source: Version;
   readonly running: Version;
   /** Release N is at index N - 1. */
@@ -101,5 +101,7 @@ function predict(model: ProjectModel, action: Action): readonly [ProjectModel, e
   const target = action.release
     ? releases[action.release - 1]
     : releases.findLast((each) => !isBroken(each) && isNew(each));
-  return target ? [deployed(target), 0] : [model, 1];
+  if (target === undefined) return [model, 1];
+  const hasNewBuild = !releases.some(({ code }) => code === model.source.code);
+  return [{ ...deployed(target), source: hasNewBuild ? model.source : { ...model.source, code: target.code } }, 0];
 }

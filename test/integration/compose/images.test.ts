@@ -96,6 +96,24 @@ test("a rollback changes nothing if its image is only on a dead node, or is gone
   expect(project.writes).toEqual([]);
 });
 
+test("after a rollback, a name resolves to the restored image until another one is loaded or built", async () => {
+  const name = "kubun.local/undone";
+  const project = new Project();
+  for (const digit of "ab") {
+    await load(`${name}:latest`, digit);
+    await project.up({ web: { image: name } });
+  }
+  const context = releaseContextOf(project.begin());
+  await (await ImagePins.read(context)).rollBack(context, [`${name}@${digestOf("a")}`]);
+  await project.up({ web: { image: name } });
+  const pins = await ImagePins.read(context);
+  expect(pins.resolve(name)).toEndWith(digestOf("a"));
+  pins.useBuild(name, digestOf("b"));
+  expect(pins.resolve(name)).toEndWith(digestOf("b"));
+  await load(`${name}:latest`, "c");
+  expect((await ImagePins.read(context)).resolve(name)).toEndWith(digestOf("c"));
+});
+
 test("an image is collected an hour after it has lost its tag, unless a release needs it", async () => {
   await load("kubun.local/kept:latest", "6");
   await (await deploy({ web: { image: "kubun.local/kept" } })).down();

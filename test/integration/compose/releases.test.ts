@@ -74,6 +74,15 @@ describe("release history", () => {
     expect(await historyOf(project)).toEqual(["1 Succeeded"]);
   });
 
+  test("a failed up schedules no new code, and names the services that it has updated", async () => {
+    const report = { "x-kubun": { schedule: "@yearly" } };
+    const project = await deploy({ report, worker: {}, web: {} });
+    const file = { report: { ...report, command: "new" }, worker: { command: "new" }, web: { image: "failing" } };
+    await expect(project.up(file)).rejects.toThrow("web: it exited");
+    expect(project.writes).not.toContain("PATCH cronjobs/report");
+    expect(project.warnings.join()).toContain("partly applied, to worker");
+  });
+
   test("the next up completes an interrupted deployment", async () => {
     const project = await deploy({ web: version("one") });
     project.intercept = () =>
@@ -155,6 +164,26 @@ describe("rollback", () => {
     const patch = [{ op: "replace", path: `${terms}/0/matchFields/0/values`, value: ["new"] }];
     await cluster.client.patch(deployments, { namespace: project.namespace, name: "db" }, patch, { type: "json" });
     expect((await planRollback(project.begin(), { number: 1 })).changes).toEqual([]);
+  });
+
+  test("an up after a rollback keeps the fields that admission has defaulted", async () => {
+    const routed = { expose: [80], "x-kubun": { host: "class.localhost" } };
+    const project = await deploy({ web: routed });
+    await project.up({ web: { ...routed, ...version("two") } });
+    await rollBack(project);
+    expect(await project.up({ web: routed })).toBeUndefined();
+    const ingress = await cluster.client.get(resourceReferences.ingresses, {
+      namespace: project.namespace,
+      name: "web",
+    });
+    expect(ingress.spec!.ingressClassName).toBe("kubun");
+  });
+
+  test("asks about a reverted secret after down too", async () => {
+    const project = await deploy({ web: version("one") });
+    await project.up({ web: version("two") });
+    await project.down();
+    expect((await planRollback(project.begin())).risks).toEqual([{ type: "secret", name: "web", items: ["PASSWORD"] }]);
   });
 
   test("reruns no migration, even after down", async () => {

@@ -5,6 +5,7 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { podStreamPath, runRemoteCommand } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, parseEnvVariable, UsageError, withProgress } from "#cli/index.ts";
 import { raceTimeout } from "#lib/base/index.ts";
+import { listReleases } from "#features/releases/api/index.ts";
 import { readReleaseSource } from "#features/releases/cli/index.ts";
 import {
   composeLabels,
@@ -15,6 +16,7 @@ import {
   pinProjectImages,
   podContainerState,
   ProjectObserver,
+  releaseContextOf,
   serviceTemplateOf,
   up,
   withDependencies,
@@ -79,9 +81,12 @@ async function composeRun(io: Io, name: string, args: readonly string[], options
   const { images } = await locked.perform(`pulling ${name}`, (own) => pinProjectImages(own, prepared, [name]));
   const conversion = prepared.retarget({ images });
   const dependencies = needed.filter((each) => each !== name);
+  // Docker would update the dependencies, but a one-off command must not undo a rollback.
+  const isRolledBack = (await listReleases(releaseContextOf(locked.handle))).at(-1)?.rollbackTo !== undefined;
   await locked.perform(`preparing ${name}`, (own) =>
     up(own, conversion, {
       services: dependencies,
+      unchanged: isRolledBack ? dependencies : [],
       prepared: [name],
       source,
       confirmedDataChanges,

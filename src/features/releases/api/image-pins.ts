@@ -28,6 +28,8 @@ const pinSchema = v.object({
   isPulled: v.optional(v.boolean()),
   /** The time of the application's build that this pull has replaced. */
   replacedBuildMs: v.optional(v.number()),
+  /** The digest that a rollback has replaced. The name's tag still points to it, but it is no longer new. */
+  rolledBackDigest: v.optional(v.string()),
 });
 type Pin = Infer<typeof pinSchema>;
 
@@ -48,6 +50,8 @@ export const entriesByDigest = (images: readonly LoadedImage[], reference: strin
 
 const loadedMsOf = (entries: readonly LoadedImage[]): number =>
   Math.max(0, ...entries.map(({ metadata }) => parseTime(metadata.annotations?.[loadedAtAnnotation]) ?? 0));
+
+const digestIn = (reference: string | undefined): string | undefined => reference?.split("@")[1];
 
 const idsOf = (entries: readonly LoadedImage[]): string =>
   [...new Set(entries.map(({ spec }) => spec.id))].sort().join();
@@ -93,6 +97,8 @@ export class ImagePins {
     const pinned = pin ? entriesByDigest(this.#images, pin.reference) : [];
     const newest = this.#newestOf(name);
     if (newest === undefined) return pin && (pin.isPulled || pinned.length > 0) ? pin.reference : name;
+    const isRolledBack = pin?.rolledBackDigest !== undefined && newest.endsWith(pin.rolledBackDigest);
+    if (isRolledBack && !this.#builds.has(qualifyImageName(name))) return pin.reference;
     // Different tools give the same image different manifests.
     const isSame =
       pinned.length > 0 &&
@@ -168,11 +174,29 @@ export class ImagePins {
     this.#isChanged = true;
   }
 
+  /**
+   * Records the images of a restored release, so that the next deployment keeps them. A build or load that has never
+   * been deployed still counts as new. The caller holds the deployment lock.
+   */
+  async rollBack(context: ReleaseContext, references: readonly string[]): Promise<void> {
+    for (const [name, pin] of new Map(this.#pins)) {
+      const tags = [name, builtImageNameOf(this.#application, name)];
+      const reference = references.find(
+        (each) => isDigestReference(each) && tags.includes(qualifyImageName(each.split("@")[0]!)),
+      );
+      if (reference === undefined || digestIn(this.resolve(name)) !== digestIn(pin.reference)) continue;
+      const isPulled = entriesByDigest(this.#images, reference).length === 0;
+      this.#set(name, { ...pin, reference, isPulled, rolledBackDigest: digestIn(this.#newestOf(name)) });
+    }
+    await this.save(context);
+  }
+
   /** Records the pulled digests, and those that `names` resolve to. The caller holds the deployment lock. */
   async save(context: ReleaseContext, names: readonly string[] = []): Promise<void> {
     for (const name of names) {
       const reference = this.resolve(name);
-      if (reference !== name && this.isLoaded(name)) this.#set(name, { reference });
+      const isRecorded = reference === this.#pins.get(qualifyImageName(name))?.reference;
+      if (!isRecorded && reference !== name && this.isLoaded(name)) this.#set(name, { reference });
     }
     if (!this.#isChanged) return;
     const metadata = pinsNameOf(context);

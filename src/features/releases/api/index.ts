@@ -9,7 +9,14 @@ export {
   recordRelease,
 } from "./history.ts";
 export { acquireDeploymentLock, withDeploymentLock } from "./lock.ts";
-export { isConfig, isImmutableConfig, kindNameKey, releaseManifestsOf, workloadTemplateOf } from "./manifests.ts";
+export {
+  isConfig,
+  isImmutableConfig,
+  kindNameKey,
+  releaseManifestsOf,
+  workloadImagesOf,
+  workloadTemplateOf,
+} from "./manifests.ts";
 export { findUnusedConfigs } from "./references.ts";
 export {
   defaultHistoryLimit,

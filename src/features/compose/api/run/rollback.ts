@@ -6,6 +6,8 @@ import {
   defaultHistoryLimit,
   defaultRollbackTarget,
   diffManifests,
+  ImagePins,
+  isCompletedRelease,
   isConfig,
   isImmutableConfig,
   kindNameKey,
@@ -17,6 +19,7 @@ import {
   requireImages,
   type RollbackPlan,
   rollbackRisksOf,
+  workloadImagesOf,
   workloadTemplateOf,
 } from "#features/releases/api/index.ts";
 import type { Workload } from "../convert/workload.ts";
@@ -68,6 +71,9 @@ export async function planRollback(
   const missing = await findMissingSources(handle, changeSet.applied, recorded);
   const manifests = projectManifestsOf(await previewChanges(handle, changeSet, missing));
   const live = projectManifestsOf(present);
+  // After `down`, the secrets and the data are still those of the last release.
+  const last = before.workloads.length === 0 ? history.findLast(isCompletedRelease) : undefined;
+  const lastRun = last ? await readReleaseManifests(context, last, present, isOfProject) : live;
 
   const workloads = changeSet.applied.filter(isWorkload) as readonly Workload[];
   const tasks = workloads.filter((each) => runsToCompletion(each, recorded, before.workloads));
@@ -77,8 +83,8 @@ export async function planRollback(
     target,
     changes,
     risks: rollbackRisksOf(
-      changes.filter((each) => !isOfTask(each)),
-      live,
+      diffManifests(lastRun, manifests).filter((each) => !isOfTask(each)),
+      lastRun,
       manifests,
     ),
     notRerun: tasks.map((each) => composeServiceOf(each)!),
@@ -93,6 +99,8 @@ export async function planRollback(
       const historyLimit = Math.max(defaultHistoryLimit, history.length);
       const draft = { manifests, changes, commit, source, rollbackTo: target.number, historyLimit };
       const release = await recordRelease(context, draft, async (changeCause) => {
+        // After `failure_action`, another `up` must retry the new image instead of succeeding with the old one.
+        if (!services) await (await ImagePins.read(context)).rollBack(context, workloads.flatMap(workloadImagesOf));
         await applyResources(operation, changeSet);
         await Promise.all(tasks.map((task) => restoreSuspended(operation, task as Job)));
         await restoreWorkloads(

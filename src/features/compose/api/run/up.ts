@@ -186,7 +186,7 @@ function warnOfReplacedRelease(
 ): void {
   if (latest?.rollbackTo !== undefined)
     warn(
-      `${latest.user} rolled ${project} back to release ${latest.rollbackTo}; this deploys the current files and the newest images again`,
+      `${latest.user} rolled ${project} back to release ${latest.rollbackTo}; this replaces it with the current files`,
     );
   if (source && latest?.source && source !== latest.source)
     warn(
@@ -334,6 +334,8 @@ class Starter {
   readonly failed: string[] = [];
   /** Services whose pods were created or replaced. */
   readonly #renewed: string[] = [];
+  /** Services that existed, and now have another configuration. */
+  readonly #updated: string[] = [];
   #of: StarterOptions;
   /** Resolves to true if the service got new pods. */
   readonly #starts = new Map<string, Promise<boolean>>();
@@ -349,7 +351,10 @@ class Starter {
     this.#of = { ...this.#of, changeCause };
     const { handle, before, conversion, timeoutSeconds } = this.#of;
     const { services, prepared = [] } = this.#of.options;
-    const outcomes = await Promise.allSettled([...services, ...prepared].map((name) => this.#finish(name)));
+    // Nothing proves that a scheduled service works, so it gets the new code only once the others have accepted it.
+    const scheduled = services.filter((name) => conversion.services.get(name)!.workload.kind === "CronJob");
+    const others = [...services, ...prepared].filter((name) => !scheduled.includes(name));
+    const outcomes = await Promise.allSettled(others.map((name) => this.#finish(name)));
     const errors = new Set(outcomes.flatMap((each) => (each.status === "rejected" ? [each.reason as Error] : [])));
     const unexpected = [...errors].find((error) => !(error instanceof ComposeError));
     if (unexpected) throw unexpected;
@@ -358,7 +363,14 @@ class Starter {
       .map((each) => composeServiceOf(each)!)
       .filter((name) => conversion.services.has(name) && !services.includes(name));
     if (followers.length > 0) await restart(handle, followers, { timeoutSeconds });
-    if (errors.size > 0) throw new ComposeError(Array.from(errors, ({ message }) => message).join("\n"));
+    if (errors.size === 0) {
+      await Promise.all(scheduled.map((name) => this.#start(name)));
+      return;
+    }
+    const updated = this.#updated.filter((name) => !this.failed.includes(name));
+    if (updated.length > 0)
+      handle.warn(`the release was partly applied, to ${updated.join(", ")}; to undo it, run "agent compose rollback"`);
+    throw new ComposeError(Array.from(errors, ({ message }) => message).join("\n"));
   }
 
   async #finish(name: string): Promise<void> {
@@ -368,7 +380,6 @@ class Starter {
       return;
     }
     await this.#start(name);
-    if (this.#of.conversion.services.get(name)!.workload.kind === "CronJob") return;
     if (waits || rollsBackOnFailure(this.#of.conversion, name)) await this.#await(name, "settled");
   }
 
@@ -389,6 +400,7 @@ class Starter {
     if (outcome === "Updated" && isUnchecked && objects.some(isPublic))
       handle.warn(`${name} has no healthcheck, so its new container got requests without proof that it works; add one`);
     const isRenewed = outcome === "Started" || outcome === "Updated";
+    if (outcome === "Updated") this.#updated.push(name);
     if (isRenewed) this.#renewed.push(name);
     return isRenewed;
   }
