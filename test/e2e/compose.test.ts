@@ -179,7 +179,8 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
     });
     expect((await names("pods")).filter((name) => name.includes("/db-"))).toEqual(pods);
     database(busyboxImage, "renamed");
-    expect((await must("up", "-d")).stderr).toContain("no service uses the volume db any more");
+    expect(await attempt("up", "-d")).toMatchObject({ code: 1, stderr: expect.stringContaining("would change from") });
+    expect((await must("up", "-d", "--yes")).stderr).toContain("no service uses the volume db any more");
     write({ services: { other: idle } });
     expect((await must("up", "-d", "--remove-orphans")).stderr).toMatch(/db +Removed/);
   });
