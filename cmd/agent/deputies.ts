@@ -265,6 +265,12 @@ const otherComponents: readonly Deputy[] = [
     check: "Only administrators write AlertReceivers, which choose the address.",
   },
   {
+    trigger: "A user or a worker writes a tag, or drops the last reference to a digest.",
+    action: "Adds the ClusterImage for the tag's digest, and deletes untagged digests that nothing refers to.",
+    check: "The new entry keeps the tag's repository, node and role. A reference can only delay a deletion.",
+    controllers: ["image-collector"],
+  },
+  {
     trigger: "A worker writes a ClusterImage.",
     action: "Other nodes copy the image, and run it for pods that name it.",
     check: "NodeRestriction limits it to tags in its own repositories below kubun.local. Digests are verified.",
