@@ -126,7 +126,7 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
     ["watch", 'does not support "compose watch"; run'],
     ["up --no-start", "does not support --no-start; use"],
     ["run -p 80:80 web", "does not support --publish; use"],
-    ["--dry-run up", "does not support --dry-run; use"],
+    ["--dry-run up", "does not support --dry-run; put it after"],
   ])("%s is rejected with an error that names it", async (line, text) => {
     expect(await project("none").attempt(line)).toMatchObject({ code: 1, stderr: expect.stringContaining(text) });
   });
