@@ -71,12 +71,13 @@ export async function planRollback(
   const missing = await findMissingSources(handle, changeSet.applied, recorded);
   const manifests = projectManifestsOf(await previewChanges(handle, changeSet, missing));
   const live = projectManifestsOf(present);
-  // After `down`, the secrets and the data are still those of the last release.
+  // After `down`, the last release still determines which secrets are valid, and where the data is.
   const last = before.workloads.length === 0 ? history.findLast(isCompletedRelease) : undefined;
   const lastRun = last ? await readReleaseManifests(context, last, present, isOfProject) : live;
 
   const workloads = changeSet.applied.filter(isWorkload) as readonly Workload[];
   const tasks = workloads.filter((each) => runsToCompletion(each, recorded, before.workloads));
+  const started = workloads.filter((each) => !tasks.includes(each));
   const isOfTask = ({ kind, name }: ReleaseChange) => tasks.some((each) => kindNameKey(each) === `${kind}/${name}`);
   const changes = diffManifests(live, manifests).map((each) => (isOfTask(each) ? { ...each, restarts: false } : each));
   return {
@@ -90,10 +91,7 @@ export async function planRollback(
     notRerun: tasks.map((each) => composeServiceOf(each)!),
     async apply() {
       const operation = { handle, observer: new ProjectObserver(handle), before };
-      await requireImages(
-        context,
-        workloads.filter((each) => !tasks.includes(each)),
-      );
+      await requireImages(context, started);
       const { commit, source } = target;
       // The limit is in the files, so a rollback keeps as many releases as it finds.
       const historyLimit = Math.max(defaultHistoryLimit, history.length);
@@ -103,10 +101,7 @@ export async function planRollback(
         if (!services) await (await ImagePins.read(context)).rollBack(context, workloads.flatMap(workloadImagesOf));
         await applyResources(operation, changeSet);
         await Promise.all(tasks.map((task) => restoreSuspended(operation, task as Job)));
-        await restoreWorkloads(
-          { ...operation, changeCause },
-          workloads.filter((each) => !tasks.includes(each)),
-        );
+        await restoreWorkloads({ ...operation, changeCause }, started);
       });
       await removeUnused(handle, changeSet, await takeProjectSnapshot(handle, before.silentNodes));
       return release;
@@ -127,9 +122,9 @@ function findTarget({ project, namespace }: ProjectHandle, history: readonly Rel
 
 /** A restore or a volume move may have taken a service's data to another node since the release. Changes `manifest`. */
 function keepPinnedNode(manifest: KubeObject, live: readonly Workload[]): void {
-  const [recorded, current] = [manifest, live.find((each) => kindNameKey(each) === kindNameKey(manifest))].map(
-    (each) => each && workloadTemplateOf(each)?.spec,
-  );
+  const workload = live.find((each) => kindNameKey(each) === kindNameKey(manifest));
+  const current = workload && workloadTemplateOf(workload)?.spec;
+  const recorded = workloadTemplateOf(manifest)?.spec;
   const hasData = current?.volumes?.some(({ hostPath, persistentVolumeClaim }) => hostPath ?? persistentVolumeClaim);
   if (hasData && recorded?.affinity?.nodeAffinity && current?.affinity?.nodeAffinity)
     recorded.affinity.nodeAffinity = current.affinity.nodeAffinity;
