@@ -4,6 +4,7 @@
  */
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
+import { decodeSecretText } from "#features/releases/api/index.ts";
 import { getKey } from "#lib/base/index.ts";
 import type { Workload } from "../api/convert/workload.ts";
 import { composeLabels, toDnsLabel, projectLabel, composeServiceOf } from "../api/names.ts";
@@ -48,8 +49,7 @@ export async function readStoredFile(handle: ProjectHandle): Promise<StoredCompo
   const { metadata, data = {} } = secret;
   if (metadata.labels?.[composeLabels.project] !== projectLabel(project))
     throw new ComposeError(`the namespace ${namespace} has a Secret/${name} that is not part of this project`);
-  const textOf = (key: string) =>
-    new TextDecoder().decode(Uint8Array.from(atob(getKey(data, key) ?? ""), (character) => character.charCodeAt(0)));
+  const textOf = (key: string) => decodeSecretText(getKey(data, key));
   const sourceAt = (prefix: string) => ({ file: textOf(`${prefix}compose.yaml`), variables: textOf(`${prefix}env`) });
   return {
     ...sourceAt(""),

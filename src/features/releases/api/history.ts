@@ -12,7 +12,7 @@ import { opaqueObject, tryDecodeJson } from "#lib/base/schema/index.ts";
 import { readUserName, type ReleaseContext, ReleaseError } from "./context.ts";
 import { diffManifests } from "./diff.ts";
 import { isLockAbandoned } from "./lock.ts";
-import { isImmutableConfig, workloadImagesOf } from "./manifests.ts";
+import { decodeSecretText, isImmutableConfig, workloadImagesOf } from "./manifests.ts";
 import {
   changeCauseOf,
   contentIdOf,
@@ -177,8 +177,8 @@ const manifestsSchema = v.array(v.object({ kind: v.string(), metadata: opaqueObj
 
 async function readManifests(context: ReleaseContext, release: Release): Promise<readonly KubeObject[] | undefined> {
   const secret = await undefinedIfNotFound(context.client.get(secrets, objectNameOf(context, release)));
-  const bytes = Uint8Array.from(atob(secret?.data?.["manifests"] ?? ""), (character) => character.charCodeAt(0));
-  return tryDecodeJson(manifestsSchema, bytes) as readonly KubeObject[] | undefined;
+  return tryDecodeJson(manifestsSchema, decodeSecretText(secret?.data?.["manifests"])) as
+    readonly KubeObject[] | undefined;
 }
 
 /** Returns the manifests of all retained releases, newest first. Skips releases whose Secret is missing or damaged. */

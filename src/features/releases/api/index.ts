@@ -10,6 +10,7 @@ export {
 } from "./history.ts";
 export { acquireDeploymentLock, withDeploymentLock } from "./lock.ts";
 export {
+  decodeSecretText,
   isConfig,
   isImmutableConfig,
   kindNameKey,

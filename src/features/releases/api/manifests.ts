@@ -10,6 +10,10 @@ export const kindNameKey = ({ kind, metadata }: KubeObject): string => `${kind}/
 
 export const isConfig = ({ kind }: KubeObject): boolean => kind === "Secret" || kind === "ConfigMap";
 
+/** Decodes a Secret's value as UTF-8, also in browsers without `Uint8Array.fromBase64`. */
+export const decodeSecretText = (base64 = ""): string =>
+  new TextDecoder().decode(Uint8Array.from(atob(base64), (character) => character.charCodeAt(0)));
+
 /** Such an object is named after its content, so releases share it instead of copying it. */
 export const isImmutableConfig = (object: KubeObject): boolean => (object as Secret).immutable === true;
 

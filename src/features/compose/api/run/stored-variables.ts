@@ -1,6 +1,7 @@
 /** Keeps a project's variables in a Secret, so that its users need no `.env` (decision 0216). */
 import { ignoreAlreadyExists, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
+import { decodeSecretText } from "#features/releases/api/index.ts";
 import { mapValues } from "#lib/base/index.ts";
 import { toBase64 } from "../convert/uploads.ts";
 import { ComposeError } from "../diagnostics.ts";
@@ -15,9 +16,7 @@ const { secrets } = resourceReferences;
 
 /** Rejects if the user may not read Secrets, because the variables are then unknown. */
 export async function readStoredVariables(handle: ProjectHandle): Promise<StringMapping> {
-  return mapValues((await readSecret(handle))?.data, (value) =>
-    new TextDecoder().decode(Uint8Array.from(atob(value), (character) => character.charCodeAt(0))),
-  );
+  return mapValues((await readSecret(handle))?.data, (value) => decodeSecretText(value));
 }
 
 /**
