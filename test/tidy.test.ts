@@ -234,6 +234,7 @@ const features = readdirSync("src/features").filter((name) => name !== "README.m
 
 /** The features that import other features. A row may not name itself, or a row below it. */
 const featureImports: Record<string, readonly string[]> = {
+  monitoring: ["ingress", "releases"],
   volumes: ["backup"],
   autoscaler: ["backup"],
   compose: ["backup", "registry", "releases"],

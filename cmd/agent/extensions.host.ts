@@ -11,6 +11,7 @@ import { createBackupEngine } from "#features/backup/app/engine.ts";
 import { backupMetrics } from "#features/backup/app/metrics.ts";
 import { problemMetrics } from "#features/health/app/metrics.ts";
 import { certificateOptions } from "#features/ingress/app/controller-options.ts";
+import { monitoringApi } from "#features/monitoring/apiserver/index.ts";
 import { imageRegistry } from "#features/registry/app/registry.host.ts";
 import type { FeatureControllerOptions } from "./controllers.ts";
 import { problemCatalog } from "./problems.ts";
@@ -31,7 +32,7 @@ export const featureExtensions = defineHostComponent({
   start: ({ world, config, paths, identity, subprocesses, kubelet, certificates, nodes, store, imageRegistry }) =>
     startedComponent<HostExtensions>({
       problemCatalog,
-      mountedApis: [imageRegistry],
+      mountedApis: [imageRegistry, monitoringApi],
       // Imported lazily, because nodes rarely leave.
       findLeaveBlockers: async (client, input) =>
         (await import("#features/backup/app/leave-blockers.ts")).findLeaveBlockers(client, input),

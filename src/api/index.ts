@@ -19,6 +19,7 @@ export * from "./meta/taints.ts";
 export * from "./meta/time.ts";
 export * from "./meta/validate-meta.ts";
 export * from "./meta/websocket-token.ts";
+export * from "./meta/workloads.ts";
 export { compareVersions } from "./meta/version-order.ts";
 export { validateWebhookClient } from "./meta/validate-webhook.ts";
 export type {

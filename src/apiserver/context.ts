@@ -4,6 +4,7 @@ import type { LeaderKey } from "#store/mvcc/index.ts";
 import { ApiError, badRequest, requestEntityTooLarge } from "#api/index.ts";
 import type { AuditRecord } from "./audit/record.ts";
 import type { Attributes } from "./authz/attributes.ts";
+import type { CachedObjects } from "./cache/cached-objects.ts";
 import type { Offloader } from "./offload/offloader.ts";
 import type { ApiServerLimits } from "./limits.ts";
 import type { RequestInfo } from "./request-info.ts";
@@ -206,6 +207,18 @@ export interface MountedApi {
   /** Wraps authentication, authorization and `serve`, to format errors the way that the API's clients expect. */
   wrap(context: RequestContext, next: Handler): Promise<Response>;
   /** `sendAsDelegate` adds this group to the caller, so admission and the audit log still see the caller's name. */
-  readonly delegateGroup: string;
-  serve(request: Request, sendAsCaller: SendAsCaller, sendAsDelegate: SendAsCaller): Promise<Response>;
+  readonly delegateGroup?: string;
+  serve(request: Request, context: MountedApiContext): Promise<Response>;
+}
+
+/** `objects` and `requestKubelet` bypass authorization, so `attributesOf` must cover whatever they reveal. */
+export interface MountedApiContext {
+  readonly world: World;
+  readonly sendAsCaller: SendAsCaller;
+  readonly sendAsDelegate: SendAsCaller;
+  /** Returns whether the caller has a further permission. */
+  readonly isAllowed: (attributes: Attributes) => Promise<boolean>;
+  readonly objects: Pick<CachedObjects, "get" | "list">;
+  /** Sends a GET request. Rejects if the kubelet cannot be reached. */
+  readonly requestKubelet: (nodeName: string, path: string, signal: AbortSignal) => Promise<Response>;
 }

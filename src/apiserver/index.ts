@@ -2,8 +2,15 @@ export { type AdmissionPlugin, type AdmissionRequest, forResource, type PluginCo
 export { type AuditSettings, openAuditLog } from "./audit/open.ts";
 export { auditPolicyConfigKind as auditPolicyKind } from "./audit/policy.ts";
 export type { NodeReferences } from "./authz/node-references.ts";
-export { anonymousUser, type Handler, type MountedApi, type RequestContext } from "./context.ts";
+export {
+  anonymousUser,
+  type Handler,
+  type MountedApi,
+  type MountedApiContext,
+  type RequestContext,
+} from "./context.ts";
 export { createKubeletConnector, type KubeletConnectorOptions } from "./outbound/kubelet-connector.ts";
+export { readText } from "./outbound/send-buffered.ts";
 export { createWorkerThread } from "./offload/worker-thread.ts";
 export { listen, type Listener, type ListenOptions } from "./listener/listen.ts";
 export type { ApiServerLimits } from "./limits.ts";

@@ -37,6 +37,7 @@ import { collectFlowControlMetrics, collectWatchCacheMetrics } from "./state-met
 import { createRequestTimeout } from "./request-timeout.ts";
 import type { ApiServer } from "./types.ts";
 import { loadedImagesApi } from "./handlers/loaded-images.ts";
+import { kubeletTargetOf } from "./handlers/pods/kubelet-target.ts";
 
 interface ServerState {
   /** False once the server is closing. */
@@ -158,12 +159,16 @@ function createHandlers(
     if (remote !== undefined) return aggregator.serve(remote, context);
     if (context.mountedApi) {
       const { mountedApi, user } = context;
-      const delegate = { ...user, groups: [...user.groups, mountedApi.delegateGroup] };
-      return mountedApi.serve(
-        context.request,
-        (request) => handle(request, user),
-        (request) => handle(request, delegate),
-      );
+      const delegate = { ...user, groups: user.groups.concat(mountedApi.delegateGroup ?? []) };
+      return mountedApi.serve(context.request, {
+        world: parts.world,
+        sendAsCaller: (request) => handle(request, user),
+        sendAsDelegate: (request) => handle(request, delegate),
+        isAllowed: async (attributes) => (await parts.authorizer.authorize(user, attributes)).allowed,
+        objects: parts.objects,
+        requestKubelet: async (nodeName, path, signal) =>
+          parts.kubelet.request(await kubeletTargetOf(parts, nodeName), path, { signal }),
+      });
     }
     if (info.type === "path") return respondToPath(context);
     const handled = handleResource(parts, context, info);

@@ -49,7 +49,7 @@ export const loadedImagesApi: MountedApi = {
       { ...target, verb: "list", ...(target.namespace ? { group: "", resource: "pods" } : { resource: plural }) },
     ];
   },
-  async serve({ method, url }, _, sendAsDelegate) {
+  async serve({ method, url }, { sendAsDelegate }) {
     const { pathname, searchParams } = new URL(url);
     const { namespace, name } = parsePath(pathname);
     if (method === "GET" && name === "") return Response.json({ items: await listImages(sendAsDelegate, namespace) });

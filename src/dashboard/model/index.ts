@@ -14,7 +14,6 @@ export {
   workloadPodTemplate,
   type StatusTone,
   type Workload,
-  workloadOfPod,
   type WorkloadState,
   workloadSummary,
 } from "./summaries.ts";

@@ -1,5 +1,5 @@
 /** Status summaries of objects, for rows and headings. */
-import { controllerOf, isConditionTrue, type KubeObject, labelPairs, parseTime, podSummary } from "#api/index.ts";
+import { isConditionTrue, type KubeObject, labelPairs, parseTime, podSummary } from "#api/index.ts";
 import type { DaemonSet, Deployment, StatefulSet } from "#api/types/apps.v1.ts";
 import type { CronJob, Job } from "#api/types/batch.v1.ts";
 import type { Event, Node, Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
@@ -117,21 +117,6 @@ export const abbreviateDigests = (text: string): string => text.replaceAll(/@sha
 /** For display only. */
 export const imagesOf = (template: PodTemplateSpec | undefined): readonly string[] =>
   template?.spec?.containers.map(({ image = "" }) => abbreviateDigests(image)) ?? [];
-
-/**
- * Returns a pod's workload, or the pod itself. The Deployment name is derived by removing the hash from the ReplicaSet
- * name.
- */
-export function workloadOfPod(pod: Pod): { readonly kind: string; readonly name: string } {
-  const owner = controllerOf(pod);
-  const suffix = `-${pod.metadata.labels?.["pod-template-hash"]}`;
-  if (owner?.kind === "ReplicaSet" && owner.name.endsWith(suffix)) {
-    return { kind: "Deployment", name: owner.name.slice(0, -suffix.length) };
-  }
-  return owner && owner.kind !== "Node"
-    ? { kind: owner.kind, name: owner.name }
-    : { kind: "Pod", name: pod.metadata.name! };
-}
 
 export const isPodCompleted = ({ status }: Pod): boolean => status?.phase === "Succeeded" || status?.phase === "Failed";
 

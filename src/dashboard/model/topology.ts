@@ -1,9 +1,9 @@
 /** Builds the network diagram: Ingress hosts route to Services, and Services to workload pods. */
-import { keyOf, labelPairs, selectorFromLabels, selectorMatches } from "#api/index.ts";
+import { keyOf, labelPairs, selectorFromLabels, selectorMatches, workloadOfPod } from "#api/index.ts";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import { sortedBy } from "./filter.ts";
-import { isPodCompleted, podState, type StatusTone, workloadOfPod } from "./summaries.ts";
+import { isPodCompleted, podState, type StatusTone } from "./summaries.ts";
 
 export interface PodGroup {
   readonly id: string;

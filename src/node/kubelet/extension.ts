@@ -1,8 +1,9 @@
 /**
- * Hooks through which a feature extends the kubelet: extra routes, extra metrics, and a check before a pod mounts host
+ * Hooks through which a feature extends the kubelet: background work, extra routes, extra metrics, and a check before a pod mounts host
  * paths.
  */
 import type { Hono, MiddlewareHandler } from "hono";
+import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { KubeletDependencies } from "./base.ts";
 import type { RuntimePod } from "./pod/runtime-cache.ts";
@@ -12,6 +13,11 @@ import type { VolumePathGuard } from "./storage/identity/path-guard.ts";
 import type { LocalVolumes } from "./storage/local-volumes.ts";
 
 export interface KubeletExtension {
+  /** Starts background work. Called once, before `routes` and before any pod is synced. */
+  start?(kubelet: KubeletExtensionContext): void;
+  /** Called after the kubelet's own parts have stopped. Must not reject. */
+  stop?(): Promise<void>;
+  problems?(): readonly ComponentProblem[];
   /** Returns extra routes for port 10250. Called once. Each route must authorize its caller, usually with `needs`. */
   routes?(kubelet: KubeletExtensionContext, needs: RequireAccess): Hono<PeerRouteEnv>;
   /** Returns extra metrics for `/metrics`, in the Prometheus text format. */

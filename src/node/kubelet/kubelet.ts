@@ -148,6 +148,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
     mountPathOf: volumes.mountPathOf,
     started: started.promise,
   };
+  for (const each of extensions) each.start?.(forExtensions);
 
   /** Set by whichever start path runs first: with the API, or offline. */
   let begun: Promise<void> | undefined;
@@ -188,6 +189,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
     async stop() {
       parts.dispose();
       const written = pods.statuses.stop();
+      for (const each of extensions) await each.stop?.();
       // A shutdown has already waited for the API as long as it may.
       if (!node.state.isShuttingDown()) await written;
       recorder.stop();
@@ -229,6 +231,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       ...pods.workers.problems,
       ...pods.statuses.problems(),
       ...volumes.problems(),
+      ...extensions.flatMap((each) => each.problems?.() ?? []),
     ],
     refreshTokens: volumes.refreshTokens,
     localPods: () => pods.offline?.list() ?? [],

@@ -22,7 +22,11 @@ export type ImageCluster = Awaited<ReturnType<typeof startCluster>>;
 export async function startCluster(names: readonly string[]) {
   const world = createSystemWorld({ level: "error" });
   const api = await startServer({
-    mountedApis: [registryApi((...call) => registry.handle(...call))],
+    mountedApis: [
+      registryApi((request, { sendAsCaller, sendAsDelegate }) =>
+        registry.handle(request, sendAsCaller, sendAsDelegate),
+      ),
+    ],
   });
   const nodes = new Map<string, ReturnType<typeof createNode>>();
   /** Overrides what a node sends for a blob. */

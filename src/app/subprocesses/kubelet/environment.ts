@@ -1,4 +1,5 @@
-import type { Node } from "#api/types/core.v1.ts";
+import type { Informer } from "#api/client/index.ts";
+import type { Namespace, Node } from "#api/types/core.v1.ts";
 import type { KubeletExtension } from "#node/kubelet/index.ts";
 import { type ComponentList, defineComponentSlot, type ComponentEnvironment } from "../../components/component.ts";
 import type { ComponentRunner } from "../../components/runner.ts";
@@ -8,6 +9,8 @@ import type { kubeletAddressResolver } from "./reach-kubelet.ts";
 export interface KubeletEnvironment extends Pick<ComponentEnvironment, "config" | "paths"> {
   /** The kubelet process's runner, which also runs the features' components. */
   readonly runner: ComponentRunner;
+  /** Holds only metadata. */
+  readonly namespaces: Informer<Namespace>;
   readonly nodes: () => Iterable<Node>;
   /** Returns the current CAs of the other nodes' kubelets, in PEM. */
   readonly nodeAuthorities: () => string;

@@ -30,7 +30,7 @@ import { offlineCache } from "../offline-cache.ts";
 import type { NodeTls } from "../protocol.ts";
 import { sharedImages } from "./images.ts";
 import { metricsComponentsOf, readCertificateMetrics, fetchAgentMetrics } from "./metrics.ts";
-import { allNodes, networkPolicies } from "./network.ts";
+import { allNamespaces, allNodes, networkPolicies } from "./network.ts";
 import { kubeletAddressResolver } from "./reach-kubelet.ts";
 import { containerRuntime } from "./runtime.ts";
 import { kubeletSetup } from "./setup.ts";
@@ -48,13 +48,29 @@ export const kubelet = defineComponent({
     agent: agentIpcChannel,
     runtime: containerRuntime,
     nodes: allNodes,
+    namespaces: allNamespaces,
     images: sharedImages,
     policies: whileRunning(networkPolicies),
     runner: ownRunner,
     composition: kubeletComposition,
   },
   async start(
-    { world, config, paths, print, cache, setup, agent, runtime, nodes, images, policies, runner, composition },
+    {
+      world,
+      config,
+      paths,
+      print,
+      cache,
+      setup,
+      agent,
+      runtime,
+      nodes,
+      namespaces,
+      images,
+      policies,
+      runner,
+      composition,
+    },
     { signal, isBlockedBy },
   ) {
     const { role, addresses, api } = setup;
@@ -118,6 +134,7 @@ export const kubelet = defineComponent({
           config,
           paths,
           runner,
+          namespaces,
           nodes: () => nodes?.list() ?? [],
           nodeAuthorities: () => tls.apiServerCa,
           reachNode,

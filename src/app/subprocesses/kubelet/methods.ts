@@ -8,7 +8,7 @@ import { hostRepair } from "./host-repair.ts";
 import { sharedImages } from "./images.ts";
 import { kubelet, nodeAgents } from "./kubelet.ts";
 import { localView } from "./local-view.ts";
-import { allNodes, networkPolicies, peerRoutes } from "./network.ts";
+import { allNamespaces, allNodes, networkPolicies, peerRoutes } from "./network.ts";
 import { containerRuntime } from "./runtime.ts";
 import { kubeletSetup, ownPodCidr } from "./setup.ts";
 import { kubeletComposition, type KubeletComposition } from "./environment.ts";
@@ -19,6 +19,7 @@ export const runtimeComponents: ComponentList = [containerRuntime];
 export const kubeletComponents: ComponentList = [
   offlineCacheComponentFor("kubelet"),
   allNodes,
+  allNamespaces,
   peerRoutes,
   networkPolicies,
   sharedImages,

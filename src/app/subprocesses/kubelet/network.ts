@@ -1,5 +1,11 @@
 /** The components that connect this node's pods to pods on other nodes. The simulated runtime needs none of them. */
-import { createEventRecorder, createInformerSet, type Informer, resourceReferences } from "#api/client/index.ts";
+import {
+  createEventRecorder,
+  createInformer,
+  createInformerSet,
+  type Informer,
+  resourceReferences,
+} from "#api/client/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { cidrsOf } from "#lib/base/index.ts";
 import { Mesh } from "#node/network/io.ts";
@@ -32,6 +38,19 @@ export const allNodes = defineComponent({
       world,
     });
     return startedComponent(informers.informer(resourceReferences.nodes), () => informers.stop());
+  },
+});
+
+/** Holds only the metadata of namespaces. */
+export const allNamespaces = defineComponent({
+  name: "namespace-informer",
+  runsIn: "kubelet",
+  needs: { cache: offlineCache, setup: kubeletSetup },
+  start({ world, cache, setup }) {
+    const client = withCache(connectToApi(setup.api.proxy, "kubelet"), cache);
+    const namespaces = createInformer({ world, client, resource: resourceReferences.namespaces, metadataOnly: true });
+    namespaces.start();
+    return startedComponent(namespaces, () => namespaces.stop());
   },
 });
 

@@ -1,5 +1,6 @@
+import { workloadOfPod } from "#api/index.ts";
 import type { Container, ContainerStatus, Pod } from "#api/types/core.v1.ts";
-import { abbreviateDigests, podState, type StatusTone, workloadOfPod } from "../../model/summaries.ts";
+import { abbreviateDigests, podState, type StatusTone } from "../../model/summaries.ts";
 import { requestsOf } from "../../model/usage.ts";
 import { Age, Card, chips, DescriptionList, ObjectLink, StatusBadge } from "../components/basics.tsx";
 import { UsageCharts } from "../components/usage.tsx";

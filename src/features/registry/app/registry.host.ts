@@ -24,7 +24,8 @@ export const imageRegistry = defineHostComponent({
     };
     // An earlier process may have left uploads behind.
     if (existsSync(paths.registry)) await open();
-    const handle: MountedApi["serve"] = async (...call) => (await open())?.handle(...call) ?? withoutImages();
+    const handle: MountedApi["serve"] = async (request, { sendAsCaller, sendAsDelegate }) =>
+      (await open())?.handle(request, sendAsCaller, sendAsDelegate) ?? withoutImages();
     return startedComponent(registryApi(handle), () => registry?.stop());
   },
 });

@@ -1,6 +1,13 @@
 /** Groups workloads into applications by the labels of the tool that created them, and summarizes their state. */
 import { managedByDeployLabel } from "#api/application/index.ts";
-import { controllerOf, findCondition, type KubeObject, selectorFromLabels, selectorMatches } from "#api/index.ts";
+import {
+  controllerOf,
+  findCondition,
+  type KubeObject,
+  selectorFromLabels,
+  selectorMatches,
+  workloadOfPod,
+} from "#api/index.ts";
 import type { Node, Pod, Service } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import {
@@ -10,7 +17,6 @@ import {
   workloadPodTemplate,
   type StatusTone,
   type Workload,
-  workloadOfPod,
   type WorkloadState,
   workloadSummary,
 } from "#dashboard/model/index.ts";

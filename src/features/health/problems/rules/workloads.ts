@@ -1,5 +1,5 @@
 /** Rules for workload problems that are not visible in their pods. */
-import { controllerOf, findCondition } from "#api/index.ts";
+import { workloadOfPod, controllerOf, findCondition } from "#api/index.ts";
 import {
   agentCommandFor,
   type CoreClusterState,
@@ -112,14 +112,7 @@ function cronJobOf(job: Job): string | undefined {
   return owner?.kind === "CronJob" ? owner.name : undefined;
 }
 
-/** Derives the Deployment from the owner's name and the pod-template-hash label, so no ReplicaSets are needed. */
-export function workloadOf(pod: Pod): ProblemObject {
-  const { metadata } = pod;
-  const { kind, name = "" } = controllerOf(pod) ?? {};
-  // The owner of a static pod is its node.
-  if (kind === undefined || kind === "Node") return problemObjectOf("Pod", metadata);
-  const suffix = `-${metadata.labels?.["pod-template-hash"]}`;
-  return kind === "ReplicaSet" && name.endsWith(suffix)
-    ? { ...problemObjectOf("Deployment", metadata), name: name.slice(0, -suffix.length) }
-    : { ...problemObjectOf(kind, metadata), name };
-}
+export const workloadOf = (pod: Pod): ProblemObject => ({
+  ...problemObjectOf("Pod", pod.metadata),
+  ...workloadOfPod(pod),
+});

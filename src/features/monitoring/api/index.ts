@@ -1,0 +1,4 @@
+export * from "./logs.ts";
+export * from "./metrics.ts";
+export * from "./query.ts";
+export * from "./timeline.ts";

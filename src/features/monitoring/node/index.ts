@@ -1,0 +1,1 @@
+export { NamespaceUids } from "./namespaces.ts";

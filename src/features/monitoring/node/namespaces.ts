@@ -1,0 +1,27 @@
+import type { Informer } from "#api/client/index.ts";
+import type { KubeObject } from "#api/index.ts";
+
+/** Tells a node which namespace owns a piece of history. A name is not enough, because namespaces can be recreated. */
+export class NamespaceUids {
+  readonly #namespaces: Informer<KubeObject>;
+
+  constructor(namespaces: Informer<KubeObject>) {
+    this.#namespaces = namespaces;
+  }
+
+  ofName(name: string): string | undefined {
+    return this.#namespaces.get(name)?.metadata.uid;
+  }
+
+  /** Returns undefined if the namespace is not known yet, or if the pod belongs to an earlier one of the same name. */
+  ofPod({ metadata }: KubeObject): string | undefined {
+    const { uid, creationTimestamp = "" } = this.#namespaces.get(metadata.namespace!)?.metadata ?? {};
+    return (metadata.creationTimestamp ?? creationTimestamp) >= creationTimestamp ? uid : undefined;
+  }
+
+  /** Returns undefined until the namespaces have been listed. The history of any other UID must be deleted. */
+  existing(): ReadonlySet<string> | undefined {
+    if (!this.#namespaces.hasSynced) return undefined;
+    return new Set(Array.from(this.#namespaces.list(), ({ metadata }) => metadata.uid!));
+  }
+}
