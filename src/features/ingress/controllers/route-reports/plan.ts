@@ -162,9 +162,7 @@ function problemsOfClass(ingress: Ingress, { classes, nowMs }: RouteReportInput)
   if (ingress.status?.loadBalancer?.ingress?.length) return [];
   const subject = ingressClassNameOf(ingress);
   if (subject === undefined)
-    return [
-      { reason: "ClassMissing", message: "it specifies no class, and there was no default class when it was created" },
-    ];
+    return [{ reason: "ClassMissing", message: "it specifies no class, and a default class applies only on creation" }];
   const controller = classes.get(subject)?.spec?.controller;
   if (controller === undefined)
     return [{ reason: "ClassUnserved", subject, message: `there is no IngressClass ${subject}` }];
