@@ -1,5 +1,5 @@
-import { type Client, resourceReferences } from "#api/client/index.ts";
-import { parseWarningHeader } from "#api/index.ts";
+import { type Client, ignoreAlreadyExists, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
+import { isReason, parseWarningHeader } from "#api/index.ts";
 import { formatRole, type UserRole, userRoles } from "#api/kubun/index.ts";
 import { openSession } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
@@ -13,7 +13,8 @@ const syntax = defineCommand(
   "add <name>",
   "grant a role to a user, and print a kubeconfig",
   "Bind a role to a user, and print a kubeconfig with a new client certificate. The role applies to the namespace " +
-    "given with -n, or else to the whole cluster. Run it again to add a role or to renew the kubeconfig.",
+    "given with -n, or else to the whole cluster. A missing namespace is created, with baseline Pod Security. " +
+    "Run it again to add a role or to renew the kubeconfig.",
 )
   .choice("--role <role>", "view, edit, admin or cluster-admin (required)", userRoles)
   .option("--ttl <time>", "lifetime of the kubeconfig, such as 12h or 90d (default: 365d)")
@@ -30,6 +31,7 @@ async function addUser(io: Io, name: string, options: Options): Promise<void> {
   if (role === undefined) throw new UsageError(`--role is required; choose one of ${userRoles.join(", ")}`);
   const ttlMs = ttl === undefined ? undefined : parseDays(ttl);
   const session = await openSession(io, options);
+  if (namespace !== undefined) await createMissingNamespace(io, session.client, namespace);
   const issued = await requestKubeconfig(session, { name, role, namespace, ttlMs });
   io.out(isDataFormat(output) ? formatData(issued, output) : issued.kubeconfig);
   io.error(
@@ -42,6 +44,23 @@ async function addUser(io: Io, name: string, options: Options): Promise<void> {
 }
 
 const enforceLabel = "pod-security.kubernetes.io/enforce";
+
+/** A new namespace has no workloads that Pod Security could break, so it is enforced without a question. */
+async function createMissingNamespace(io: Io, client: Client, name: string): Promise<void> {
+  const { namespaces } = resourceReferences;
+  try {
+    if (await undefinedIfNotFound(client.get(namespaces, { name }))) return;
+  } catch (error) {
+    // Binding a role needs no permission to read the namespace, and fails if it is missing.
+    if (isReason(error, "Forbidden")) return;
+    throw error;
+  }
+  const metadata = { name, labels: { [enforceLabel]: "baseline" } };
+  if (await ignoreAlreadyExists(client.create(namespaces, { metadata })))
+    io.error(
+      `Created namespace ${name} with ${enforceLabel}=baseline, which forbids privileged pods, host paths and host ports.\n`,
+    );
+}
 
 /** Warns if the role lets its holder run privileged pods, and offers to prevent that. */
 async function warnAboutRoot(
