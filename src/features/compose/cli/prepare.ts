@@ -86,6 +86,7 @@ export async function prepareProject(
     .map(serviceImageOf)
     .filter((image) => survey.images.isPullable(image) && !buildingServiceOf(project, image));
   if (options.dryRun) {
+    if (built.length > 0) for (const error of loaded.buildRestrictions.errors) handle.warn(error);
     for (const name of built) handle.warn(`the image of ${name} would be built, and a new image restarts ${name}`);
     for (const image of pulled) handle.warn(`${image} would be pulled, and a new image restarts its services`);
     return conversion;

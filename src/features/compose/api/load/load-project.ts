@@ -20,6 +20,7 @@ import { validateComposeFile } from "./validate.ts";
 import { parseYamlFile, type YamlDocument } from "./yaml-file.ts";
 import { checkLocalPath, type LocalPath, portablePath, writablePathsOf } from "./local-paths.ts";
 import { describeLocalDifferences, isPersonalVariable, type VariableOrigins } from "./variable-origins.ts";
+import { type BuildRestrictions, buildRestrictionsOf, namesVariable, type StoredUse } from "./stored-uses.ts";
 
 export interface LoadRequest {
   readonly files: ProjectFileSystem;
@@ -44,6 +45,7 @@ export interface LoadedProject {
   readonly environment: Environment;
   /** Omits the stored variables, so it is safe to start a process with it. */
   readonly localEnvironment: Environment;
+  readonly buildRestrictions: BuildRestrictions;
   readonly paths: ProjectPaths;
   /** Services that are defined but not enabled by any profile. */
   readonly disabled: readonly string[];
@@ -69,7 +71,9 @@ export function loadProject(request: LoadRequest): LoadedProject {
   const loader = new Loader(request);
   const name = loader.projectName();
   const environment: Environment = { ...request.environment, COMPOSE_PROJECT_NAME: name };
-  const merged = loader.loadAll(paths, { directory, environment, parents: [] });
+  const localEnvironment = { ...loader.origins.local, COMPOSE_PROJECT_NAME: name };
+  const scope = { directory, environment, localEnvironment, parents: [] };
+  const merged = loader.loadAll(paths, scope);
   const notes = new Diagnostics(loader.locate, loader.warnings);
   const whole = withDefaults(merged, { name, directory });
   const profiles = request.profiles?.length ? request.profiles : (environment["COMPOSE_PROFILES"]?.split(",") ?? []);
@@ -84,7 +88,11 @@ export function loadProject(request: LoadRequest): LoadedProject {
     project: withoutUnusedResources(project),
     directory,
     environment,
-    localEnvironment: { ...origins.local, COMPOSE_PROJECT_NAME: name },
+    localEnvironment,
+    buildRestrictions: buildRestrictionsOf(selected, loader.storedUses, {
+      isStored: (variable) => isStoredIn(scope, variable),
+      locate: loader.locate,
+    }),
     paths: { composeFile: paths[0]!, relative: loader.relativePaths, writable: writablePathsOf(whole) },
     disabled,
     warnings: notes.warnings,
@@ -131,9 +139,14 @@ const valueIn = (environment: Environment, name: string) =>
 interface Scope {
   readonly directory: string;
   readonly environment: Environment;
+  /** What `environment` would be without the stored variables. */
+  readonly localEnvironment: Environment;
   /** The chain of files that include this file, and of services that extend this service. */
   readonly parents: readonly string[];
 }
+
+const isStoredIn = ({ environment, localEnvironment }: Scope, name: string): boolean =>
+  valueIn(environment, name) !== valueIn(localEnvironment, name);
 
 /** Maximum depth of `include` and `extends`. */
 const depthMax = 32;
@@ -142,6 +155,7 @@ const sections = ["services", "networks", "volumes", "secrets", "configs"] as co
 class Loader {
   readonly warnings = new Set<string>();
   readonly relativePaths = new Set<string>();
+  readonly storedUses: StoredUse[] = [];
   readonly origins: VariableOrigins;
   readonly #request: LoadRequest;
   readonly #budget = new LoadBudget();
@@ -213,7 +227,8 @@ class Loader {
     return portablePath(this.#request.directory, path);
   }
 
-  #prepare(path: string, document: YamlDocument, { directory, environment }: Scope): JsonObject {
+  #prepare(path: string, document: YamlDocument, scope: Scope): JsonObject {
+    const { directory, environment, localEnvironment } = scope;
     this.#budget.spend(JSON.stringify(document.value).length, path);
     const notes = new Diagnostics((steps) => `${this.#shortName(path)}:${document.find(steps).line}`, this.warnings);
     const { origins } = this;
@@ -222,7 +237,15 @@ class Loader {
     const usedAt = new Map<string, string[]>();
     const variablesAt = (at: YamlPath): Variables => ({
       ...variables,
-      get(name) {
+      get: (name) => {
+        if (isStoredIn(scope, name)) {
+          this.storedUses.push({ at, name });
+          if (namesVariable(document.value, at))
+            notes.reject(
+              at,
+              `the stored variable ${name} selects a variable of your shell; if you want that, set ${name} in your shell`,
+            );
+        }
         usedAt.set(at.join("\n"), [...new Set(usedAt.get(at.join("\n"))).add(name)]);
         if (isPersonalVariable(name) && Object.hasOwn(origins.shell, name) && !at.includes("volumes"))
           notes.warn(at, `${name} comes from your shell, so another user or sudo deploys another value`);
@@ -232,7 +255,7 @@ class Loader {
     const value = withVariables(document.value, [], variablesAt, notes) as JsonObject;
     notes.check();
     validateComposeFile(value, notes);
-    const scope = { ...this.#request, home, origins, notes };
+    const pathScope = { ...this.#request, environment, home, origins: { ...origins, local: localEnvironment }, notes };
     const onPath = (local: LocalPath) => {
       // A short form has its variables at a parent of the long form's key, and `NAME=PATH` entries at a list index.
       const keys = local.at.map((_, index) => local.at.slice(0, index + 1).join("\n"));
@@ -240,7 +263,7 @@ class Loader {
         ? [...usedAt.keys()].filter((key) => key.startsWith(keys.at(-2)!))
         : [];
       const names = [...keys, ...listed].flatMap((key) => usedAt.get(key) ?? []);
-      if (checkLocalPath(local, names, scope).isRelative) this.relativePaths.add(local.resolved);
+      if (checkLocalPath(local, names, pathScope).isRelative) this.relativePaths.add(local.resolved);
     };
     return toLongForms(value, { directory, home, notes, onPath });
   }
@@ -253,13 +276,12 @@ class Loader {
     for (const { path: paths, env_file: envFiles = [], project_directory: given } of includes) {
       const [first = ""] = (paths ?? []) as readonly string[];
       const directory = (given as string | undefined) ?? dirname(first);
-      const environment = readEnvironment(
-        this.#request.files,
-        scope.environment,
-        { paths: envFiles as string[], directory },
-        this.#budget,
-      );
-      const included = this.loadAll(paths as readonly string[], { ...scope, directory, environment });
+      const extend = (outer: Environment) =>
+        readEnvironment(this.#request.files, outer, { paths: envFiles as string[], directory }, this.#budget);
+      const environment = extend(scope.environment);
+      const localEnvironment =
+        Object.keys(this.origins.stored).length > 0 ? extend(scope.localEnvironment) : environment;
+      const included = this.loadAll(paths as readonly string[], { ...scope, directory, environment, localEnvironment });
       const completed = withOwnScope(included, { directory, environment });
       for (const section of sections) {
         const theirs = (completed[section] ?? {}) as JsonObject;
@@ -316,7 +338,10 @@ const servicesOf = (file: JsonObject) => (file["services"] ?? {}) as JsonObject;
 /**
  * Fills in what an included service inherits from its own project: the build context, and variables without a value.
  */
-function withOwnScope(file: JsonObject, { directory, environment }: Omit<Scope, "parents">): JsonObject {
+function withOwnScope(
+  file: JsonObject,
+  { directory, environment }: Pick<Scope, "directory" | "environment">,
+): JsonObject {
   const services = Object.entries(servicesOf(file) as Record<string, JsonObject>).map(([name, service]) => {
     const { build, environment: own } = service;
     const variables = Object.entries(own ?? {}).map(([key, value]) => [
