@@ -9,3 +9,6 @@ export const changeCauseAnnotation = "kubernetes.io/change-cause";
 
 /** On a pod template whose loaded image has no single digest: its IDs, so that deploying a new load replaces the pods. */
 export const imageIdsAnnotation = "kubun.dev/image-ids";
+
+/** Names the Compose project that an object belongs to. */
+export const composeProjectLabel = "compose.kubun.dev/project";

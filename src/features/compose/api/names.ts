@@ -1,8 +1,9 @@
 /** The names and labels that identify a project's objects. */
 import { fnv1a32, type KubeObject } from "#api/index.ts";
+import { composeProjectLabel } from "#api/application/index.ts";
 
 export const composeLabels = {
-  project: "compose.kubun.dev/project",
+  project: composeProjectLabel,
   /** The label holds the result of `toDnsLabel`. The annotation with the same key holds the name from the file. */
   service: "compose.kubun.dev/service",
   /** Pods from `agent compose run` have this label instead of `service`, so that they receive no traffic. */

@@ -1,6 +1,9 @@
 /** `agent backup restore -n`: restores one namespace into the running cluster. */
 import { openSession } from "#cli/connection/index.ts";
 import { type Io, UsageError } from "#cli/index.ts";
+import { composeProjectLabel } from "#api/application/index.ts";
+import { type Client, resourceReferences, type ResourceReference } from "#api/client/index.ts";
+import type { KubeObject } from "#api/index.ts";
 import { isBackupCopyLost } from "../../api/backups.ts";
 import { type Restore, restores } from "../../api/kinds/restore.ts";
 import {
@@ -29,10 +32,25 @@ export async function restoreNamespace(
   const all = [restore];
   for (const each of (await client.list(restores, {})).items.filter(isOwned))
     all.push(await followRestore(io, client, each));
+  // A restore must not appear to have failed because of a hint.
+  const hint = name === source ? "" : await describeComposeProjects(client, name).catch(() => "");
   return reportRestores(
     io,
     all,
     options,
-    `namespace/${name} was restored from ${describeBackup(backup)}: ${restore.status!.message}\n`,
+    `namespace/${name} was restored from ${describeBackup(backup)}: ${restore.status!.message}\n${hint}`,
   );
+}
+
+/** Says how to address the Compose projects in a namespace, which keep their names when it is restored under another. */
+export async function describeComposeProjects(client: Client, namespace: string): Promise<string> {
+  const { services, cronJobs, persistentVolumeClaims } = resourceReferences;
+  const list = (resource: ResourceReference<KubeObject>) =>
+    client.list(resource, { namespace, labelSelector: composeProjectLabel });
+  const lists = await Promise.all([services, cronJobs, persistentVolumeClaims].map(list));
+  const projects = lists.flatMap(({ items }) => items.map(({ metadata }) => metadata.labels![composeProjectLabel]));
+  return Array.from(
+    new Set(projects),
+    (name) => `To manage this copy of the project ${name}, use "agent compose -p ${name} -n ${namespace}".\n`,
+  ).join("");
 }

@@ -7,7 +7,7 @@ import { changeCauseAnnotation } from "#api/application/index.ts";
 import { isProtectedRoute } from "../convert/routes.ts";
 import type { Workload } from "../convert/workload.ts";
 import { ComposeError } from "../diagnostics.ts";
-import { composeServiceOf } from "../names.ts";
+import { composeLabels, composeServiceOf } from "../names.ts";
 import { desiredPodCount, isUpToDate, revisionOf } from "./conditions.ts";
 import { applyObject, deleteObject, isInUse, isWorkload, resourceOf } from "./objects.ts";
 import { type ProjectHandle, type ProjectSnapshot, servicePodsOf } from "./observer.ts";
@@ -54,11 +54,14 @@ export async function previewChanges(
     const key = kindNameKey(object);
     const old = result.get(key);
     if (old?.metadata.deletionTimestamp) return `the ${key} is still being deleted; try again when it is gone`;
-    if (
-      old === undefined &&
-      (await undefinedIfNotFound(client.get(resourceOf(object), { namespace, name: object.metadata.name! })))
-    )
-      return `the namespace ${namespace} has a ${key} that is not part of this project; choose another name with -p`;
+    const foreign = old
+      ? undefined
+      : await undefinedIfNotFound(client.get(resourceOf(object), { namespace, name: object.metadata.name! }));
+    if (foreign) {
+      const owner = foreign.metadata.labels?.[composeLabels.project];
+      const alternative = owner ? `, or update its project with -p ${owner} -n ${namespace}` : "";
+      return `the namespace ${namespace} has a ${key} that is not part of this project; choose another name with -p${alternative}`;
+    }
     try {
       // With `up --dry-run`, the namespace may not exist yet.
       result.set(key, (await undefinedIfNotFound(dryRun(handle, object, old))) ?? object);
