@@ -47,3 +47,22 @@ test.each([
 ])("an unusable schedule is rejected: %s", async (message, services) => {
   await expect(new Project().up(services)).rejects.toThrow(message);
 });
+
+test("a run on a dead node does not block later runs", async () => {
+  const setCordon = (unschedulable: boolean) =>
+    cluster.client.patch(
+      resourceReferences.nodes,
+      { name: cluster.nodes[0]!.name },
+      { spec: { unschedulable } },
+      { type: "merge" },
+    );
+  const worker = await cluster.addNode();
+  await setCordon(true);
+  const project = await deploy(report("* * * * *"));
+  await cluster.clock.advance("65s");
+  const [lost] = await project.pods();
+  await setCordon(false);
+  worker.kill();
+  await cluster.clock.advance("4m");
+  expect(await project.pods()).toEqual([expect.not.stringContaining(lost!)]);
+});

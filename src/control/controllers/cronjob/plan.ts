@@ -1,4 +1,5 @@
 /** Decides whether a CronJob creates a Job now, which old Jobs to delete, and when to requeue. Pure. */
+import { interimConditionOf } from "../job/outcome.ts";
 import {
   findCondition,
   formatLocalTime,
@@ -12,12 +13,15 @@ import type { Schedule } from "#api/index.ts";
 import type { CronJob, CronJobStatus, Job } from "#api/types/batch.v1.ts";
 import type { ObjectReference } from "#api/types/core.v1.ts";
 import { isFutureTimestamp } from "#lib/base/index.ts";
+import { ignoreLostPodsAnnotation } from "#api/application/index.ts";
 
 const timestampAnnotation = "batch.kubernetes.io/cronjob-scheduled-timestamp";
 /** A Job is considered stuck after `minMs`, and after `factor` times the duration of its longest successful run. */
 const stuckAfter = { minMs: 3_600_000, factor: 3 };
 /** How often a blocked CronJob repeats its warning. Events expire after an hour. */
 const blockedRequeueMs = 600_000;
+/** A pod that is still terminating this long after its grace period is considered lost. */
+const lostAfterMs = 60_000;
 /** Skipping more runs than this causes a warning. */
 const missedRunsMax = 100;
 
@@ -73,11 +77,13 @@ export function planCronJob(input: CronJobInput): CronJobPlan {
   // An `@every` interval counts from the previous run.
   const nextMs = nextScheduleTimeMs(schedule, spec.timeZone, schedule.type === "every" ? (dueMs ?? sinceMs) : nowMs);
   if (nextMs === undefined) warn("InvalidSchedule", `invalid schedule: ${spec.schedule} : it is never due`);
-  const isBlocked = dueMs !== undefined && spec.concurrencyPolicy === "Forbid" && running.length > 0;
-  const delayMs = Math.min((nextMs ?? Infinity) - nowMs, isBlocked ? blockedRequeueMs : Infinity);
+  const blocking = running.filter((job) => blocksUntilMs(job) > nowMs);
+  const isBlocked = dueMs !== undefined && spec.concurrencyPolicy === "Forbid" && blocking.length > 0;
+  const recheckMs = Math.min(blockedRequeueMs, ...blocking.map((job) => blocksUntilMs(job) - nowMs));
+  const delayMs = Math.min((nextMs ?? Infinity) - nowMs, isBlocked ? recheckMs : Infinity);
   const requeue = delayMs === Infinity ? {} : { requeueAfterMs: delayMs };
   if (dueMs === undefined) return plan(requeue);
-  if (isBlocked) events.push(...stuckEvents(input, running));
+  if (isBlocked) events.push(...stuckEvents(input, blocking));
   const deadlineMs = Number(spec.startingDeadlineSeconds ?? Number.POSITIVE_INFINITY) * 1_000;
   if (dueMs + deadlineMs < nowMs) {
     warn("MissSchedule", `Missed scheduled time to start a job: ${formatTime(dueMs)}`);
@@ -112,6 +118,16 @@ function isScheduled(cronJob: CronJob, { metadata }: Job): boolean {
   if (cronJob.status?.active?.some(({ uid }) => uid === metadata.uid)) return true;
   const dueMs = parseTime(metadata.annotations?.[timestampAnnotation]);
   return dueMs !== undefined && metadata.name === jobName(cronJob, dueMs);
+}
+
+/** Returns when an unfinished Job stops counting for the `Forbid` policy. Without the annotation, it never does. */
+function blocksUntilMs({ metadata, spec, status }: Job): number {
+  if (metadata.annotations?.[ignoreLostPodsAnnotation] !== "true" || status?.active) return Infinity;
+  const outcome = Object.values(interimConditionOf)
+    .map((type) => findCondition(status?.conditions, type))
+    .find((condition) => condition?.status === "True");
+  const graceMs = Number(spec?.template.spec?.terminationGracePeriodSeconds ?? 30) * 1000;
+  return (parseTime(outcome?.lastTransitionTime) ?? Infinity) + graceMs + lostAfterMs;
 }
 
 /** The name is derived from the scheduled time, which prevents duplicate Jobs. */

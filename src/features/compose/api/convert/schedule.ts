@@ -2,6 +2,7 @@
 import { parseSchedule } from "#api/index.ts";
 import type { CronJobSpec, JobSpec } from "#api/types/batch.v1.ts";
 import { getKey } from "#lib/base/index.ts";
+import { ignoreLostPodsAnnotation } from "#api/application/index.ts";
 import type { ComposeService } from "../model.ts";
 import { composeLabels, toDnsLabel } from "../names.ts";
 import type { ServiceContext, ServiceExtension } from "./context.ts";
@@ -18,7 +19,13 @@ export function cronJobSpecOf(context: ServiceContext, job: JobSpec): CronJobSpe
     concurrencyPolicy: "Forbid",
     startingDeadlineSeconds,
     // A Job without labels would get its pods' labels, and be taken for one of the project's workloads.
-    jobTemplate: { metadata: { labels: { [composeLabels.scheduledRun]: toDnsLabel(context.name) } }, spec: job },
+    jobTemplate: {
+      metadata: {
+        labels: { [composeLabels.scheduledRun]: toDnsLabel(context.name) },
+        annotations: { [ignoreLostPodsAnnotation]: "true" },
+      },
+      spec: job,
+    },
   };
 }
 
