@@ -186,6 +186,16 @@ describe("rollback", () => {
     expect((await planRollback(project.begin())).risks).toEqual([{ type: "secret", name: "web", items: ["PASSWORD"] }]);
   });
 
+  test("after down, a damaged last release makes it ask about every secret and volume", async () => {
+    const project = await deploy({ db: { ...version("one"), volumes: ["data:/data"] } });
+    await project.up({ db: { ...version("two"), volumes: ["data:/data"] } });
+    await project.down();
+    await cluster.client.delete(secrets, { namespace: project.namespace, name: "compose-shop.release-2" });
+    const plan = await planRollback(project.begin());
+    expect(plan).toMatchObject({ damagedRelease: 2, risks: [{ items: ["PASSWORD"] }, { items: ["/data"] }] });
+    expect(await plan.apply()).toMatchObject({ rollbackTo: 1 });
+  });
+
   test("reruns no migration, even after down", async () => {
     const project = await deploy({ migrate: version("one"), web: { ...afterMigration, ...version("one") } });
     await project.down();
@@ -217,7 +227,7 @@ describe("rollback", () => {
       expect(project.writes).toEqual([]);
     };
     await project.down({ isDeleted: () => true });
-    await expectRefusal("db needs the PersistentVolumeClaim/data, which was deleted");
+    await expectRefusal("db needs the PersistentVolumeClaim data, which was deleted");
     const name = (await project.objects(/^Secret/))[0]!.split("/")[1]!;
     await cluster.client.delete(secrets, { namespace, name });
     await expectRefusal(`its configuration ${name} was deleted`);

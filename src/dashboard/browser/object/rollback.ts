@@ -1,14 +1,20 @@
 /** Rolls a workload back to an earlier revision. */
 import { h } from "preact";
 import { objectPath } from "#api/client/index.ts";
-import { findDeletedPodDependencies, formatLabelSelector, type KubeList, type PodDependency } from "#api/index.ts";
+import {
+  findDeletedPodDependencies,
+  formatLabelSelector,
+  type KubeList,
+  type KubeObject,
+  type PodDependency,
+} from "#api/index.ts";
 import type { ControllerRevision, Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import { lookupTable } from "#lib/base/index.ts";
 import { previousVersionOf, type Revision, revisionsOf } from "../../model/changes.ts";
 import { wellKnownResources, type Resource } from "../../model/resources.ts";
 import { imagesOf } from "../../model/summaries.ts";
 import { showConfirmation } from "../components/dialogs.tsx";
-import { patch, request, requestJson } from "../state/api.ts";
+import { patch, requestJson } from "../state/api.ts";
 import { resourceForKind } from "../state/discovery.ts";
 import { resourceListPath } from "../state/lists.ts";
 import { t } from "../state/preferences.ts";
@@ -44,9 +50,12 @@ export function confirmRollback({ resource, object }: KindViewProps, revision: R
   const { name = "", namespace } = object.metadata;
   const accept = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
   const get = (source: PodDependency) =>
-    request(objectPath(resourceForKind({ kind: source.kind })!, { name: source.name, namespace }), { accept });
+    requestJson<KubeObject>(objectPath(resourceForKind({ kind: source.kind })!, { name: source.name, namespace }), {
+      accept,
+    });
   const act = async () => {
-    const missing = template?.spec ? await findDeletedPodDependencies(template.spec, get) : [];
+    // As with kubectl, a rollback needs no permission to read Secrets.
+    const missing = template?.spec ? await findDeletedPodDependencies(template.spec, get, () => undefined) : [];
     if (missing.length > 0) throw new Error(t.revisionLacks(missing.join(", ")));
     await patch(objectPath(resource, { name, namespace }), rollback);
     return t.rolloutStarted(name);

@@ -28,8 +28,9 @@ export {
   type ReleaseSource,
   shortCommit,
 } from "./release.ts";
-export { type RollbackRisk, rollbackRisksOf } from "./rollback-risks.ts";
+export { type RollbackRisk, rollbackRisksOf, worstCaseBaselineOf } from "./rollback-risks.ts";
 export { builtImageNameOf, deleteImagePins, ImagePins, pinImage, pinsNameOf } from "./image-pins.ts";
 export { deletePullPods } from "./pull-pod.ts";
 export { requireImages } from "./require-images.ts";
 export { applyConfirmedRollback, type RollbackPlan } from "./rollback-plan.ts";
+export { assignedNodeOf, persistentMountsOf } from "./persistent-mounts.ts";

@@ -6,6 +6,8 @@ export interface RollbackPlan {
   readonly target: Release;
   readonly changes: readonly ReleaseChange[];
   readonly risks: readonly RollbackRisk[];
+  /** The release that ran last, if it cannot be read. `risks` then assumes that every image and secret changes. */
+  readonly damagedRelease?: number | undefined;
   /** The services that run to completion, such as migrations. Their definitions are restored, but they do not run. */
   readonly notRerun: readonly string[];
   /**

@@ -1,7 +1,9 @@
 /** Finds the effects of a rollback that the user must confirm. Pure. */
 import type { KubeObject } from "#api/index.ts";
+import { cloneJson } from "#lib/base/index.ts";
 import { workloadTemplateOf } from "./manifests.ts";
 import type { ReleaseChange } from "./release.ts";
+import { persistentMountsOf } from "./persistent-mounts.ts";
 
 export interface RollbackRisk {
   /**
@@ -25,7 +27,13 @@ export function rollbackRisksOf(
   return changes.flatMap(({ kind, name, action, fields }) => {
     if (action === "delete" && kind !== "Secret") return [];
     const mountsIn = (manifests: readonly KubeObject[]) =>
-      writableMountsOf(manifests.find((each) => each.kind === kind && each.metadata.name === name));
+      new Map(
+        manifests
+          .filter((each) => each.kind === kind && each.metadata.name === name)
+          .flatMap(persistentMountsOf)
+          .filter(({ readOnly }) => !readOnly)
+          .map(({ mountPath, location }) => [mountPath, location]),
+      );
     const mounts = mountsIn(target);
     const secrets = fields.flatMap(({ path }) => /^(?:env|secretFiles|data)\.(.*)/s.exec(path)?.[1] ?? []);
     const risks: RollbackRisk[] = [
@@ -41,20 +49,10 @@ export function rollbackRisksOf(
   });
 }
 
-/** Maps the path of each writable, persistent mount to a description of where its data is. */
-function writableMountsOf(workload: KubeObject | undefined): ReadonlyMap<string, string> {
-  const { containers = [], volumes = [], affinity } = (workload && workloadTemplateOf(workload))?.spec ?? {};
-  const nodes = affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms;
-  const node = nodes?.[0]?.matchFields?.[0]?.values?.join();
-  const mounts = containers.flatMap(({ volumeMounts = [] }) => volumeMounts.filter(({ readOnly }) => !readOnly));
-  return new Map(
-    mounts.flatMap(({ name, mountPath, subPath = "" }) => {
-      const { persistentVolumeClaim, hostPath, nfs } = volumes.find((each) => each.name === name) ?? {};
-      const data =
-        persistentVolumeClaim?.claimName ??
-        (hostPath && `${node}:${hostPath.path}`) ??
-        (nfs && `${nfs.server}:${nfs.path}`);
-      return data === undefined ? [] : [[mountPath, `${data}/${subPath}`]];
-    }),
-  );
+/** Stands in for unknown live manifests. Every image, variable and file of `target` differs from the result. */
+export function worstCaseBaselineOf(target: readonly KubeObject[]): readonly KubeObject[] {
+  const baseline = cloneJson(target);
+  for (const template of baseline.flatMap((each) => workloadTemplateOf(each) ?? []))
+    template.spec = { containers: [{ name: "" }] };
+  return baseline;
 }

@@ -33,7 +33,9 @@ async function rolloutUndo(io: Io, words: readonly string[], options: Options): 
     const catalogue = await session.catalogue();
     const get = (source: PodDependency) =>
       session.client.get(catalogue.forKind("v1", source.kind), { name: source.name, namespace: name.namespace });
-    const deleted = template.spec ? await findDeletedPodDependencies(template.spec, get) : [];
+    const warn = (dependency: string) =>
+      io.error(`Warning: you may not check whether the ${dependency} still exists\n`);
+    const deleted = template.spec ? await findDeletedPodDependencies(template.spec, get, warn) : [];
     if (deleted.length > 0) {
       throw new UsageError(
         `cannot roll back to revision ${target.revision}, because it needs objects that were deleted: ` +

@@ -11,12 +11,13 @@ import * as v from "valibot";
 import type { VolumeMount } from "#api/types/core.v1.ts";
 import { getKey, lookupTable } from "#lib/base/index.ts";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
+import { assignedNodeOf } from "#features/releases/api/index.ts";
 import { isWithinDirectory, portablePath } from "../load/local-paths.ts";
 import type { ProjectFileSystem, ServiceVolume, YamlPath } from "../model.ts";
 import { composeAnnotations, composeServiceOf, pathOnNode, shortHash, toDnsLabel } from "../names.ts";
 import { localNodeOf, omitEmptyFields, type ServiceContext, type ServiceExtension } from "./context.ts";
 import { claimOf, type ConvertedMount } from "./mounts.ts";
-import { assignedNodeOf, serviceTemplateOf } from "./pod-template.ts";
+import { serviceTemplateOf } from "./pod-template.ts";
 import { uploadOf } from "./uploads.ts";
 
 interface Bind {

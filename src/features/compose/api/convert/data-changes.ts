@@ -1,9 +1,8 @@
 /** Finds the mounts that a deployment would point at other data. Pure. */
-import { normalizeHostPath } from "#api/index.ts";
+import { persistentMountsOf } from "#features/releases/api/index.ts";
 import { composeAnnotations, composeServiceOf } from "../names.ts";
 import type { ServiceContext } from "./context.ts";
 import type { ConvertedMount } from "./mounts.ts";
-import { assignedNodeOf, serviceTemplateOf } from "./pod-template.ts";
 import type { Workload } from "./workload.ts";
 import { isAnonymousClaim } from "./anonymous-volumes.ts";
 
@@ -40,21 +39,5 @@ export function findDataChanges(
       if (converted?.isAnonymous && (target.oneOff === name || target.renewed?.includes(name))) return [];
     }
     return `${name}: the data at ${mountPath} would change from ${location} to ${successor?.location ?? "storage that is not persistent"}`;
-  });
-}
-
-function persistentMountsOf(workload: Workload) {
-  const { containers, volumes = [] } = serviceTemplateOf(workload).spec!;
-  return (containers[0]!.volumeMounts ?? []).flatMap(({ name, mountPath, readOnly, subPath = "" }) => {
-    const { persistentVolumeClaim, hostPath, nfs } = volumes.find((each) => each.name === name) ?? {};
-    const claimName = persistentVolumeClaim?.claimName;
-    const pathIn = (root: string | undefined) => normalizeHostPath(`${root}/${subPath}`);
-    // Devices and time zones hold no data.
-    if (/^\/(dev\/|etc\/(localtime|timezone)$)/.test(hostPath?.path ?? "")) return [];
-    const location =
-      (claimName && `the volume ${claimName}${subPath && pathIn("")}`) ??
-      (hostPath && `${assignedNodeOf(workload)}:${pathIn(hostPath.path)}`) ??
-      (nfs && `nfs://${nfs.server}${pathIn(nfs.path)}`);
-    return location === undefined ? [] : { mountPath, readOnly, claimName, location };
   });
 }

@@ -1,6 +1,7 @@
 /** Warns about services that rely on sharing one host, as all containers do in Docker. Pure. */
+import { assignedNodeOf } from "#features/releases/api/index.ts";
 import type { ServiceContext } from "./context.ts";
-import { assignedNodeOf, serviceTemplateOf } from "./pod-template.ts";
+import { serviceTemplateOf } from "./pod-template.ts";
 import type { Workload } from "./workload.ts";
 
 /**

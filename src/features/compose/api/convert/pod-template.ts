@@ -5,10 +5,3 @@ import { workloadTemplateOf } from "#features/releases/api/index.ts";
 
 export const serviceTemplateOf = (workload: Deployment | Job | DaemonSet | CronJob): PodTemplateSpec =>
   workloadTemplateOf(workload)!;
-
-/** Returns the node that the workload is pinned to, if any. */
-export function assignedNodeOf(workload: Parameters<typeof serviceTemplateOf>[0]): string | undefined {
-  const required =
-    serviceTemplateOf(workload).spec!.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
-  return required?.nodeSelectorTerms[0]?.matchFields?.[0]?.values?.[0];
-}

@@ -80,7 +80,7 @@ export function isInUse(object: KubeObject, { pods, workloads }: Pick<ProjectSna
 }
 
 /** Returns the names of the objects of one kind that a pod mounts or reads. */
-export function referencesOf({ spec }: PodTemplateSpec, kind: string | undefined): readonly (string | undefined)[] {
+function referencesOf({ spec }: PodTemplateSpec, kind: string | undefined): readonly (string | undefined)[] {
   const { volumes = [], containers = [] } = spec ?? {};
   if (kind === "PersistentVolumeClaim") return volumes.map((each) => each.persistentVolumeClaim?.claimName);
   if (kind === "ConfigMap") return volumes.map((each) => each.configMap?.name);

@@ -1,6 +1,5 @@
 /** Restores a recorded release. It needs no Compose files, changes no volume, and reruns no migration. */
-import { undefinedIfNotFound } from "#api/client/index.ts";
-import type { KubeObject } from "#api/index.ts";
+import { findDeletedPodDependencies, type KubeObject, type PodDependency } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import {
   defaultHistoryLimit,
@@ -16,27 +15,20 @@ import {
   recordRelease,
   type Release,
   type ReleaseChange,
+  ReleaseError,
   requireImages,
   type RollbackPlan,
   rollbackRisksOf,
   workloadImagesOf,
   workloadTemplateOf,
+  worstCaseBaselineOf,
 } from "#features/releases/api/index.ts";
 import type { Workload } from "../convert/workload.ts";
 import { ComposeError } from "../diagnostics.ts";
 import { composeAnnotations, composeLabels, composeServiceOf, projectLabel } from "../names.ts";
 import { applyResources, applyWorkload, type ChangeSet, previewChanges, removeUnused } from "./apply.ts";
 import { evaluateWaitCondition, revisionOf } from "./conditions.ts";
-import {
-  applyObject,
-  isClaim,
-  isProjectKind,
-  isPublic,
-  isWorkload,
-  listObjects,
-  referencesOf,
-  resourceOf,
-} from "./objects.ts";
+import { applyObject, isClaim, isProjectKind, isPublic, isWorkload, listObjects, resourceOf } from "./objects.ts";
 import { type ProjectHandle, ProjectObserver, takeProjectSnapshot } from "./observer.ts";
 import { projectManifestsOf, releaseContextOf } from "./releases.ts";
 import { awaitedBy, restartsWithDependency } from "./restart.ts";
@@ -68,12 +60,15 @@ export async function planRollback(
   const recorded = await readReleaseManifests(context, target, present, isOfProject);
   for (const manifest of recorded.filter(isWorkload)) keepPinnedNode(manifest, before.workloads);
   const changeSet = changeSetOf(present, recorded, services);
-  const missing = await findMissingSources(handle, changeSet.applied, recorded);
+  const missing = await describeDeletedDependencies(handle, changeSet.applied, recorded);
   const manifests = projectManifestsOf(await previewChanges(handle, changeSet, missing));
   const live = projectManifestsOf(present);
   // After `down`, the last release still determines which secrets are valid, and where the data is.
   const last = before.workloads.length === 0 ? history.findLast(isCompletedRelease) : undefined;
-  const lastRun = last ? await readReleaseManifests(context, last, present, isOfProject) : live;
+  const lastRun = last
+    ? await readReleaseManifests(context, last, present, isOfProject).catch(undefinedIfDamaged)
+    : live;
+  const baseline = lastRun ?? worstCaseBaselineOf(manifests);
 
   const workloads = changeSet.applied.filter(isWorkload) as readonly Workload[];
   const tasks = workloads.filter((each) => runsToCompletion(each, recorded, before.workloads));
@@ -84,10 +79,11 @@ export async function planRollback(
     target,
     changes,
     risks: rollbackRisksOf(
-      diffManifests(lastRun, manifests).filter((each) => !isOfTask(each)),
-      lastRun,
+      diffManifests(baseline, manifests).filter((each) => !isOfTask(each)),
+      baseline,
       manifests,
     ),
+    damagedRelease: lastRun ? undefined : last?.number,
     notRerun: tasks.map((each) => composeServiceOf(each)!),
     async apply() {
       const operation = { handle, observer: new ProjectObserver(handle), before };
@@ -107,6 +103,11 @@ export async function planRollback(
       return release;
     },
   };
+}
+
+function undefinedIfDamaged(error: unknown): undefined {
+  if (error instanceof ReleaseError) return undefined;
+  throw error;
 }
 
 function findTarget({ project, namespace }: ProjectHandle, history: readonly Release[], number?: number): Release {
@@ -148,24 +149,21 @@ function changeSetOf(
 }
 
 /** Describes the volumes and the external Secrets and ConfigMaps that the workloads need, but that were deleted. */
-async function findMissingSources(
+async function describeDeletedDependencies(
   { client, namespace }: ProjectHandle,
   applied: readonly KubeObject[],
   recorded: readonly KubeObject[],
 ): Promise<readonly string[]> {
-  const known = new Set(recorded.map(kindNameKey));
-  const checks = applied.flatMap((object) =>
-    ["PersistentVolumeClaim", "Secret", "ConfigMap"].flatMap((kind) =>
-      referencesOf(workloadTemplateOf(object) ?? {}, kind).map(async (name) => {
-        if (name === undefined || known.has(`${kind}/${name}`)) return [];
-        const found = await undefinedIfNotFound(client.get(resourceOf({ kind }), { namespace, name }));
-        if (found && !found.metadata.deletionTimestamp) return [];
-        return [
-          `${composeServiceOf(object)} needs the ${kind}/${name}, which was deleted; restore it, or choose another release`,
-        ];
-      }),
-    ),
-  );
+  const get = async ({ kind, name }: PodDependency) =>
+    recorded.find((each) => kindNameKey(each) === `${kind}/${name}`) ??
+    client.get(resourceOf({ kind }), { namespace, name });
+  const checks = applied.filter(isWorkload).map(async (workload) => {
+    const deleted = await findDeletedPodDependencies(workloadTemplateOf(workload)!.spec!, get);
+    return deleted.map(
+      (each) =>
+        `${composeServiceOf(workload)} needs the ${each}, which was deleted; restore it, or choose another release`,
+    );
+  });
   return (await Promise.all(checks)).flat();
 }
 

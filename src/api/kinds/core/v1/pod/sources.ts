@@ -43,21 +43,28 @@ export function requiredPodDependencies({
 }
 
 /**
- * Returns the required objects that no longer exist, such as `Secret db-5f7c`. Compose and Kustomize name Secrets after
+ * Returns the required objects that are gone or terminating, such as `Secret db-5f7c`. Compose and Kustomize name Secrets after
  * their contents, so an old revision's Secrets may have been pruned.
  *
- * @param get rejects with NotFound for a missing object. After any other error, the object is assumed to exist.
+ * @param get rejects with NotFound for a missing object
+ * @param onForbidden lets a user who may not read an object continue. By default, any failed lookup is an error.
  */
 export async function findDeletedPodDependencies(
   spec: PodSpec,
-  get: (source: PodDependency) => Promise<unknown>,
+  get: (source: PodDependency) => Promise<{ readonly metadata: { readonly deletionTimestamp?: unknown } }>,
+  onForbidden?: (dependency: string) => void,
 ): Promise<readonly string[]> {
-  const checks = requiredPodDependencies(spec).map((source) =>
-    get(source).then(
-      () => [],
-      (error: unknown) => (isReason(error, "NotFound") ? [`${source.kind} ${source.name}`] : []),
-    ),
-  );
+  const checks = requiredPodDependencies(spec).map(async (source) => {
+    const dependency = `${source.kind} ${source.name}`;
+    try {
+      return (await get(source)).metadata.deletionTimestamp ? [dependency] : [];
+    } catch (error) {
+      if (isReason(error, "NotFound")) return [dependency];
+      if (!onForbidden || !isReason(error, "Forbidden")) throw error;
+      onForbidden(dependency);
+      return [];
+    }
+  });
   return (await Promise.all(checks)).flat();
 }
 

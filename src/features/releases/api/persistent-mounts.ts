@@ -1,0 +1,28 @@
+/** Finds where a workload keeps its data. Pure. */
+import { type KubeObject, normalizeHostPath } from "#api/index.ts";
+import { workloadTemplateOf } from "./manifests.ts";
+
+/** Returns the node that the workload is pinned to, if any. */
+export function assignedNodeOf(workload: KubeObject): string | undefined {
+  const required =
+    workloadTemplateOf(workload)?.spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
+  return required?.nodeSelectorTerms[0]?.matchFields?.[0]?.values?.[0];
+}
+
+/** Mounts with the same `location` lead to the same data. Objects other than workloads have no mounts. */
+export function persistentMountsOf(workload: KubeObject) {
+  const { containers = [], volumes = [] } = workloadTemplateOf(workload)?.spec ?? {};
+  const mounts = containers.flatMap(({ volumeMounts = [] }) => volumeMounts);
+  return mounts.flatMap(({ name, mountPath, readOnly, subPath = "" }) => {
+    const { persistentVolumeClaim, hostPath, nfs } = volumes.find((each) => each.name === name) ?? {};
+    const claimName = persistentVolumeClaim?.claimName;
+    const pathIn = (root: string | undefined) => normalizeHostPath(`${root}/${subPath}`);
+    // Devices and time zones hold no data.
+    if (/^\/(dev\/|etc\/(localtime|timezone)$)/.test(hostPath?.path ?? "")) return [];
+    const location =
+      (claimName && `the volume ${claimName}${subPath && pathIn("")}`) ??
+      (hostPath && `${assignedNodeOf(workload)}:${pathIn(hostPath.path)}`) ??
+      (nfs && `nfs://${nfs.server}${pathIn(nfs.path)}`);
+    return location === undefined ? [] : { mountPath, readOnly, claimName, location };
+  });
+}
