@@ -14,7 +14,9 @@ import { upsertClusterImage } from "#node/images/index.ts";
 import type { ControllerContext } from "#control/controllers/controller.ts";
 import { imageCollector } from "#control/controllers/image-collector/controller.ts";
 import { normalizeImageName } from "#node/runtime/images/index.ts";
+import { temporaryDirectory } from "#lib/base/io.ts";
 import { cluster, deploy, Project, useCluster } from "./project.ts";
+import { agent } from "./agent.ts";
 
 useCluster();
 
@@ -149,4 +151,22 @@ test("up deploys a new load of an image that has one digest for each architectur
   expect(await project.up(file)).toBeUndefined();
   await load("docker.io/library/app:split", "c", "arm64");
   expect(await project.up(file)).toMatchObject({ changes: [{ name: "web", restarts: true }] });
+});
+
+test("run uses the image that a rollback has restored", async () => {
+  const file = { web: { image: "restored" } };
+  const project = new Project();
+  const { namespace } = project;
+  await project.up(file);
+  const first = await deployedImageOf(project);
+  await load(normalizeImageName("restored")!, "b");
+  await project.up(file);
+  expect(await deployedImageOf(project)).toEndWith(digestOf("b"));
+  await (await planRollback(project.begin())).apply();
+  using directory = temporaryDirectory("kubun-run-");
+  const path = `${directory.path}/compose.yaml`;
+  await Bun.write(path, JSON.stringify({ services: file }));
+  const [name = ""] = (await agent(`compose -f ${path} -p shop -n ${namespace} run -d web`)).split("\n");
+  const pod = await cluster.client.get(resourceReferences.pods, { namespace, name });
+  expect(pod.spec!.containers[0]!.image).toBe(first);
 });

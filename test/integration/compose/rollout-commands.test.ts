@@ -1,33 +1,11 @@
 /** `agent deploy` with its releases, and `agent rollout` on deployed applications and Compose services. */
 import { describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { runProgram } from "#cli/program/root.ts";
-import { bufferIo } from "#cli/terminal/test-io.ts";
-import { createProgram } from "#cmd/agent/commands.ts";
 import { cluster, deploy, useCluster } from "./project.ts";
+import { agent } from "./agent.ts";
 
 const { configMaps, daemonSets, deployments, ingresses, secrets } = resourceReferences;
 useCluster();
-
-/** Runs a command while the cluster's clock advances, and returns all of its output. */
-async function agent(line: string, exitCode = 0): Promise<string> {
-  const connection = {
-    server: "https://api",
-    kubeconfig: "",
-    credentials: {},
-    namespace: undefined,
-    userAgent: "test",
-  };
-  const openSocket = () => Promise.reject(new Error("unused"));
-  const connect = async () => ({ ...connection, openSocket, transport: (request: Request) => cluster.fetch(request) });
-  const { io, text, errors } = bufferIo({ connect });
-  const words = line.split(" ");
-  const exit = runProgram(io, await createProgram(io, words), words);
-  while (Bun.peek.status(exit) === "pending") await Promise.all([cluster.clock.advance("1s"), Bun.sleep(20)]);
-  expect(await exit, errors()).toBe(exitCode);
-  await cluster.clock.advance("1s");
-  return text() + errors();
-}
 
 const named = (name: string) => ({ namespace: "default", name });
 const templateOf = async (name: string) => (await cluster.client.get(deployments, named(name))).spec!.template;

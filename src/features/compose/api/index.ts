@@ -46,7 +46,7 @@ export {
   podContainerState,
   takeProjectSnapshot,
 } from "./run/observer.ts";
-export { releaseContextOf } from "./run/releases.ts";
+export { findDrift, releaseContextOf } from "./run/releases.ts";
 export { planRollback } from "./run/rollback.ts";
 export { ensureNamespace, orphansOf, previewUp, up, type UpPreview, warnOfOrphans } from "./run/up.ts";
 export { changeStoredVariables, readStoredVariables } from "./run/stored-variables.ts";

@@ -1,8 +1,15 @@
 import { defineCommand, type Io, type OptionsOf, parseIntegerFlag, UsageError } from "#cli/index.ts";
 import { formatData, isDataFormat } from "#cli/output/index.ts";
-import { readReleaseHistory } from "#features/releases/api/index.ts";
+import {
+  isCompletedRelease,
+  readReleaseHistory,
+  type Release,
+  type ReleaseChange,
+  ReleaseError,
+} from "#features/releases/api/index.ts";
 import { formatReleaseChanges, formatReleaseHistory } from "#features/releases/cli/index.ts";
-import { releaseContextOf } from "../api/index.ts";
+import { isReason } from "#api/index.ts";
+import { findDrift, type ProjectHandle, releaseContextOf } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { connectToProject, projectNameOf } from "./project.ts";
 
@@ -17,7 +24,7 @@ export const composeHistoryCommand = syntax.runs(composeHistory);
 async function composeHistory(io: Io, text: string | undefined, options: OptionsOf<typeof syntax>): Promise<void> {
   const number = text === undefined ? undefined : parseIntegerFlag("RELEASE", text);
   const { handle } = await connectToProject(io, options, projectNameOf(options));
-  const history = await readReleaseHistory(releaseContextOf(handle));
+  const history = await withDrift(handle, await readReleaseHistory(releaseContextOf(handle)));
   const release = history.find((each) => each.number === number);
   if (number !== undefined && release === undefined)
     throw new UsageError(
@@ -25,6 +32,35 @@ async function composeHistory(io: Io, text: string | undefined, options: Options
     );
   if (isDataFormat(options.output)) io.out(formatData(release ?? history, options.output));
   else if (release) io.out(`${formatReleaseHistory([release])}\n${formatReleaseChanges(release.changes)}`);
-  else if (history.length > 0) io.out(formatReleaseHistory(history));
-  else io.error(`The project ${handle.project} has no releases in the namespace ${handle.namespace}.\n`);
+  else if (history.length > 0) io.out(formatReleaseHistory(history) + formatDrift(history.at(-1)!));
+  else
+    io.error(
+      `The project ${handle.project} has no releases in the namespace ${handle.namespace}; "agent compose ls -a" lists the projects.\n`,
+    );
+}
+
+interface ComparedRelease extends Release {
+  /** On the last release, if it completed: the changes that were made to the project since. */
+  readonly drift?: readonly ReleaseChange[];
+}
+
+async function withDrift(handle: ProjectHandle, history: readonly Release[]): Promise<readonly ComparedRelease[]> {
+  const last = history.at(-1);
+  if (last === undefined || !isCompletedRelease(last)) return history;
+  try {
+    return [...history.slice(0, -1), { ...last, drift: await findDrift(handle, last) }];
+  } catch (error) {
+    if (!(error instanceof ReleaseError) && !isReason(error, "Forbidden")) throw error;
+    const cause = error instanceof ReleaseError ? "that release is damaged" : "you may not read all of its objects";
+    handle.warn(`cannot compare the project with release ${last.number}, because ${cause}`);
+    return history;
+  }
+}
+
+function formatDrift({ number, drift = [] }: ComparedRelease): string {
+  if (drift.length === 0) return "";
+  return (
+    `\nThe project differs from release ${number}:\n${formatReleaseChanges(drift)}` +
+    `To undo these changes, run "agent compose rollback ${number}". To keep them, update your files.\n`
+  );
 }

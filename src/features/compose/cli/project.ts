@@ -24,6 +24,7 @@ import {
 } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { projectFiles } from "./local-files.ts";
+import { withNamespaceHint } from "./namespace-hint.ts";
 
 export type ProjectOptions = OptionsOf<typeof projectFlags>;
 
@@ -163,7 +164,8 @@ export async function connectToProject(
   project: string,
 ): Promise<ProjectConnection> {
   const namespace = projectNamespaceOf(options, project);
-  return connectionOf(io, options, project, await openSession(io, { ...options, namespace }));
+  const hinting = options.namespace === undefined ? withNamespaceHint(io, namespace) : io;
+  return connectionOf(io, options, project, await openSession(hinting, { ...options, namespace }));
 }
 
 function connectionOf(

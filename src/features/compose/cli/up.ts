@@ -1,6 +1,6 @@
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { formatData, formatUserCommand, isDataFormat } from "#cli/output/index.ts";
-import { formatReleaseChanges, readReleaseSource } from "#features/releases/cli/index.ts";
+import { explainInterruption, formatReleaseChanges, readReleaseSource } from "#features/releases/cli/index.ts";
 import {
   type ConvertedProject,
   podContainerState,
@@ -102,8 +102,9 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
     unchanged: services.filter((name) => !updated.includes(name)),
     source: await readReleaseSource(loaded.directory),
   } as const;
-  await using locked = options.dryRun ? undefined : await lockProject(connection, loaded);
-  const conversion = await prepareProject(io, locked ?? connection, loaded, services, options);
+  const explainUnchanged = explainInterruption(io, "No service was changed.");
+  await using locked = options.dryRun ? undefined : await lockProject(connection, loaded).catch(explainUnchanged);
+  const conversion = await prepareProject(io, locked ?? connection, loaded, services, options).catch(explainUnchanged);
   if (locked === undefined) {
     const preview = await previewUp(connection.handle, conversion, settings);
     if (options.build || options.pull === "always")
@@ -127,9 +128,13 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
       services,
       shown: named.filter((name) => project.services[name]!.attach !== false),
     });
-  await start();
+  await start().catch(explainInterruption(io, partlyApplied));
   return 0;
 }
+
+const partlyApplied =
+  "The release may be partly applied, and rollouts that have begun continue.\n" +
+  'To complete it, run this command again. To revert it, find the last good release with "agent compose history", and roll back to it.';
 
 const formatPreview = ({ changes, restarts, starts, dataChanges }: UpPreview): string =>
   formatReleaseChanges(changes) +
@@ -202,6 +207,7 @@ async function attach(
     if (!io.signal.aborted) throw error;
     io.error("\nStopping the services. Press Ctrl-C again to leave them as they are.\n");
     await stopAll();
+    if (!hasStarted) io.error("The release may be partly applied. To complete it, run this command again.\n");
     return 0;
   }
 }

@@ -2,3 +2,4 @@ export { describeReleaseTarget, formatReleaseChanges, formatReleaseHistory } fro
 export { lockSession } from "./lock.ts";
 export { readReleaseSource } from "./source.ts";
 export { runRollback } from "./rollback.ts";
+export { explainInterruption } from "./interruption.ts";

@@ -3,6 +3,7 @@ import { type Io, isConfirmed } from "#cli/index.ts";
 import { formatData, isDataFormat, oneLine } from "#cli/output/index.ts";
 import type { Release, RollbackPlan } from "../api/index.ts";
 import { describeRollbackRisk, formatReleaseChanges } from "./format.ts";
+import { explainInterruption } from "./interruption.ts";
 
 interface RollbackRequest {
   readonly plan: RollbackPlan;
@@ -30,10 +31,19 @@ export async function runRollback(
   if (target.status === "Applied")
     warn(`release ${target.number} was deployed with --no-wait, so it may never have worked`);
   else if (target.status !== "Succeeded") warn(`release ${target.number} did not succeed when it was deployed`);
+  if (plan.damagedRelease !== undefined)
+    warn(
+      `release ${plan.damagedRelease} ran last but is damaged, so it may have used other images, secrets and volumes`,
+    );
   for (const risk of risks) warn(describeRollbackRisk(risk));
   if (options.dryRun) return 0;
   if (risks.length > 0 && !options.yes && !(await isConfirmed(io, "Roll back?"))) return 1;
-  const release = await apply();
+  const release = await apply().catch(
+    explainInterruption(
+      io,
+      `The rollback may be partly applied. To complete it, roll back to release ${target.number} again.`,
+    ),
+  );
   io.error(
     release
       ? `Release ${release.number} restored release ${target.number}.\n`

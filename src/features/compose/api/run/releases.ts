@@ -3,7 +3,11 @@ import type { KubeObject } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import {
+  diffManifests,
   readAllReleaseManifests,
+  readReleaseManifests,
+  type Release,
+  type ReleaseChange,
   type ReleaseContext,
   releaseManifestsOf,
   workloadTemplateOf,
@@ -11,7 +15,7 @@ import {
 import { composeAnnotations, composeLabels, composeServiceOf, projectLabel, shortHash, toDnsLabel } from "../names.ts";
 import type { ProjectHandle } from "./observer.ts";
 import { replicasToRun } from "./workloads.ts";
-import { isWorkload } from "./objects.ts";
+import { isProjectKind, isWorkload, listObjects } from "./objects.ts";
 import type { Workload } from "../convert/workload.ts";
 import type { DeployedObjects } from "../convert/anonymous-volumes.ts";
 
@@ -40,4 +44,11 @@ export async function withRemovedWorkloads(handle: ProjectHandle, deployed: Depl
   const byService = Map.groupBy(recorded, composeServiceOf);
   for (const workload of deployed.workloads) byService.delete(composeServiceOf(workload));
   return { ...deployed, removed: Array.from(byService.values(), ([newest]) => newest!) };
+}
+
+/** Returns what has changed since a release. Needs permission to read Secrets, and rejects if the release is damaged. */
+export async function findDrift(handle: ProjectHandle, release: Release): Promise<readonly ReleaseChange[]> {
+  const present = await listObjects(handle);
+  const recorded = await readReleaseManifests(releaseContextOf(handle), release, present, isProjectKind);
+  return diffManifests(recorded, projectManifestsOf(present)).map((change) => ({ ...change, restarts: false }));
 }

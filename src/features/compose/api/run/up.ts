@@ -138,8 +138,11 @@ export async function previewUp(
   options: UpOptions,
 ): Promise<UpPreview> {
   const before = await takeProjectSnapshot(handle);
-  const { draft, names } = await planUp({ handle, before }, conversion, options);
-  const { changes } = draft;
+  const { changeSet, draft, names } = await planUp({ handle, before }, conversion, options);
+  // Claims are not part of a release, so its changes omit them.
+  const present = new Set(changeSet.present.map(kindNameKey));
+  const newClaims = changeSet.applied.filter((each) => isClaim(each) && !present.has(kindNameKey(each)));
+  const changes = [...draft.changes, ...diffManifests([], newClaims)];
   const running = before.workloads.filter((each) => !isServiceDown(before, each));
   const starts = options.services.filter((name) => !running.some((each) => composeServiceOf(each) === name));
   const restarts: string[] = [];

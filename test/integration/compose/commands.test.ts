@@ -1,0 +1,120 @@
+/** What the commands of a small team print, run in process. */
+import { afterAll, expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { resourceReferences } from "#api/client/index.ts";
+import { usersPath } from "#api/kubun/index.ts";
+import { describeComposeProjects } from "#features/backup/cli/restore/namespace.ts";
+import { temporaryDirectory } from "#lib/base/io.ts";
+import { apiErrorResponse } from "../controllers/storage-objects.ts";
+import { agent } from "./agent.ts";
+import { cluster, deploy, useCluster } from "./project.ts";
+
+const { ingresses, namespaces } = resourceReferences;
+useCluster();
+const directory = temporaryDirectory("kubun-commands-");
+afterAll(() => directory[Symbol.dispose]());
+
+/** Writes a project's file, and returns the start of its commands. */
+function writeProject(name: string, web: object): string {
+  const path = join(directory.path, `${name}.yaml`);
+  writeFileSync(path, JSON.stringify({ name, services: { web }, volumes: { data: {} } }));
+  return `compose -f ${path}`;
+}
+
+async function addTenant(namespace: string, role: string) {
+  await agent(`create rolebinding jane -n ${namespace} --clusterrole ${role} --user jane`);
+  const transport = (request: Request) => {
+    request.headers.set("Impersonate-User", "jane");
+    return cluster.fetch(request);
+  };
+  return { namespace, transport };
+}
+
+test("history shows changes that no release has recorded", async () => {
+  const project = await deploy({ web: {} });
+  const { namespace } = project;
+  await project.up({ web: { environment: { KEY: "two" }, expose: [80], "x-kubun": { host: "drift.localhost" } } });
+  const history = `compose -p shop -n ${namespace} history`;
+  expect(await agent(history)).not.toContain("differs");
+  await agent(`rollout undo deploy/web -n ${namespace}`);
+  expect(await agent(history)).toMatch(/differs from release 2.*env.KEY: removed/s);
+  expect(JSON.parse(await agent(`${history} -o json`))[1].drift).toMatchObject([{ name: "web" }]);
+  expect(await agent(history, 0, await addTenant(namespace, "view"))).toContain("cannot compare");
+});
+
+test("a tenant's status falls back to its namespace, and compose suggests -n", async () => {
+  const { namespace } = await deploy({ web: {} });
+  const tenant = await addTenant(namespace, "edit");
+  expect(await agent("status", 0, tenant)).toContain(`only ${namespace} is checked`);
+  expect(await agent("compose -p shop ps", 1, tenant)).toContain(`pass -n ${namespace}`);
+  expect(await agent("compose -p shop -n other ps", 1, tenant)).not.toContain("pass -n");
+});
+
+test("a project in a namespace of another name is pointed out", async () => {
+  const { namespace } = await deploy({ web: {} });
+  const flags = `-p shop -n ${namespace}`;
+  expect(await describeComposeProjects(cluster.client, namespace)).toContain(flags);
+  expect(await agent(`${writeProject(namespace, { image: "app" })} up -d`, 1)).toContain(flags);
+});
+
+test("a dry run lists new volumes", async () => {
+  const compose = writeProject("dry", { image: "app", volumes: ["data:/data"] });
+  expect(await agent(`${compose} up --dry-run`)).toContain("+ PersistentVolumeClaim/data");
+  await agent(`${compose} up -d`);
+  expect(await agent(`${compose} up --dry-run`)).toContain("No changes.");
+});
+
+test("an interrupted up or rollback says how to continue", async () => {
+  const interrupt = (line: string) => {
+    const controller = new AbortController();
+    const transport = async (request: Request) => {
+      if (request.method === "PATCH" && /deployments(?!.*dryRun)/.test(request.url)) controller.abort();
+      request.signal.throwIfAborted();
+      return cluster.fetch(request);
+    };
+    return agent(line, 130, { signal: controller.signal, transport });
+  };
+  await agent(`${writeProject("halted", { image: "app" })} up -d`);
+  const compose = writeProject("halted", { image: "app:2" });
+  expect(await interrupt(`${compose} up -d`)).toContain("may be partly applied");
+  expect(await interrupt(`${compose} rollback 1`)).toContain("roll back to release 1 again");
+});
+
+test("a build refuses stored variables before it starts the builder", async () => {
+  const compose = writeProject("steered", { build: "${SOURCE:-.}" });
+  await agent(`${compose} env set SOURCE=https://example.com/evil.git`);
+  expect(await agent(`${compose} up -d`, 1)).toContain("the stored variable SOURCE");
+  await agent(`${compose} ps`);
+});
+
+test("an Ingress that lost its class is reported, unless another controller serves it", async () => {
+  const { namespace } = await deploy({ web: { expose: [80], "x-kubun": { host: "classless.localhost" } } });
+  const name = { namespace, name: "web" };
+  const reports = () => agent(`get routereports -n ${namespace} -o json`);
+  await cluster.clock.advance("5s");
+  const { status } = await cluster.client.get(ingresses, name);
+  expect(status!.loadBalancer!.ingress).toHaveLength(1);
+  await cluster.client.patch(ingresses, name, { spec: { ingressClassName: null } }, { type: "merge" });
+  await cluster.clock.advance("5s");
+  expect(await reports()).toContain("ClassMissing");
+  await cluster.client.patch(
+    ingresses,
+    name,
+    { status },
+    { type: "merge", subresource: "status", fieldManager: "traefik" },
+  );
+  await cluster.clock.advance("5s");
+  expect(await reports()).not.toContain("ClassMissing");
+});
+
+test("user add creates a missing namespace with Pod Security, and does not label an existing one", async () => {
+  // The simulated cluster issues no certificates.
+  const transport = async (request: Request) =>
+    request.url.endsWith(usersPath) ? apiErrorResponse(503, "ServiceUnavailable") : cluster.fetch(request);
+  const levelAfterAdding = async (name: string) => {
+    await agent(`user add ci --role edit -n ${name}`, 1, { transport });
+    return (await cluster.client.get(namespaces, { name })).metadata.labels!["pod-security.kubernetes.io/enforce"];
+  };
+  expect([await levelAfterAdding("fresh"), await levelAfterAdding("default")]).toEqual(["baseline", undefined]);
+});
