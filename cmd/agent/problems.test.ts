@@ -532,6 +532,16 @@ describe("root causes", () => {
   });
 });
 
+test.each([[[{}]], [[holding, {}]]])("images that lack copies because of one node are one problem: %j", (reports) => {
+  const state = imageOn(reports);
+  const { metadata, spec } = state.clusterImages[0]!;
+  const clusterImages = Array.from("abcdef", (name) => ({
+    metadata: { ...metadata, name },
+    spec: { ...spec, reference: name },
+  }));
+  expect(find({ ...state, clusterImages })).toMatchObject([{ detail: expect.stringContaining("b, c, d and 2 more") }]);
+});
+
 test("an image that was lost on its original node is reported immediately", () => {
   const state = imageOn([{ failures: { "0123456789ab": "no other node is ready" } }], { loadedAt: ago(5) });
   expect(find(state)).toMatchObject([{ code: "ImageUnavailable", detail: expect.stringContaining("has lost them") }]);

@@ -18,6 +18,9 @@ import type { HealthFinding } from "../definitions.ts";
 /** Time allowed for a copy: one minute plus one second per megabyte. */
 const copyMsMax = ({ spec }: ClusterImage): number => 60_000 + spec.sizeBytes / 1_000;
 const causesMax = 3;
+const namesMax = 3;
+
+type ImageFinding = HealthFinding & { readonly parameters: { readonly image: string } };
 
 /**
  * Returns the running Restore that includes loaded images, if any. Such a Restore explains why images are missing and
@@ -32,6 +35,27 @@ export function* imageProblems(state: BackupState, context: RuleContext): Iterab
   if (restore)
     return yield { code: "ImagesRestoring", ...withDescribeCommand("Restore", restore.metadata, "kubun.dev") };
   if (nodes === undefined) return;
+  // A node can hold hundreds of images, which must not crowd out the other effects of its loss.
+  const groups = Map.groupBy(findMissingCopies(clusterImages, nodes, context), ({ code, node }) => `${code} ${node}`);
+  for (const [first, ...others] of groups.values()) yield withOtherImages(first!, others);
+}
+
+function withOtherImages(first: ImageFinding, others: readonly ImageFinding[]): HealthFinding {
+  if (others.length === 0) return first;
+  const names = others.slice(0, namesMax).map(({ parameters }) => parameters.image);
+  const more = others.length > namesMax ? ` and ${others.length - namesMax} more` : "";
+  return {
+    ...first,
+    detail: `${first.detail} Also affected: ${names.join(", ")}${more}.`,
+    command: "agent image list",
+  };
+}
+
+function* findMissingCopies(
+  clusterImages: readonly ClusterImage[],
+  nodes: readonly Node[],
+  context: RuleContext,
+): Iterable<ImageFinding> {
   const newest = (times: readonly (string | undefined)[]) =>
     times.filter((time) => time !== undefined).sort((a, b) => context.ageMs(a) - context.ageMs(b))[0];
   for (const image of withoutTaggedDigests(clusterImages)) {
