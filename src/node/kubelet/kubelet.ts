@@ -225,9 +225,8 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       devicePlugins: volumes.devicePlugins.methods,
     },
     problems: () => [
-      ...[node.problem, node.enforcer.problem, pods.watchdog.problem, eviction.problem()].filter(
-        (each) => each !== undefined,
-      ),
+      ...[node.problem, node.enforcer.problem, pods.watchdog.problem].filter((each) => each !== undefined),
+      ...eviction.problems(),
       ...pods.workers.problems,
       ...pods.statuses.problems(),
       ...volumes.problems(),

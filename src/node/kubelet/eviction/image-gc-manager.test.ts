@@ -129,6 +129,16 @@ test("failures are logged, and do not stop the removal of other images", async (
   await collectAt(0);
   expect(world.logs.filter(({ level }) => level === "warn")).toMatchObject([
     { message: "failed to remove an unused image", fields: { image: "busy:1" } },
+    { message: "failed to remove unused images" },
     { message: "failed to remove unused images", fields: { error: new Error("down") } },
   ]);
+});
+
+test("removals and lists that keep failing are a problem until a collection succeeds", async () => {
+  const { runtime, collector, collectAt } = await start(["busy"]);
+  const problemAt = (available: number) => collectAt(available).then(() => collector.problem?.detail);
+  expect([await problemAt(0), await problemAt(0)]).toEqual([undefined, "failed to remove unused images: busy:1: busy"]);
+  expect(await problemAt(50)).toBeUndefined();
+  runtime.images.list = () => Promise.reject(new Error("down"));
+  expect([await problemAt(50), await problemAt(50)]).toEqual([undefined, "failed to remove unused images: down"]);
 });

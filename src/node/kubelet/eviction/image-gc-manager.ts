@@ -3,9 +3,10 @@
  *
  * @see k8s.io/kubernetes/pkg/kubelet/images
  */
-import { type Cancel, repeat, type World } from "#lib/base/index.ts";
+import { type Cancel, errorMessage, repeat, type World } from "#lib/base/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { ImageStatus, Runtime } from "#node/runtime/index.ts";
+import { type ComponentProblem, FailureTracker } from "#api/problems/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import { containersOf } from "../pod/pod-spec.ts";
 import {
@@ -36,19 +37,29 @@ const periodMs = 60_000;
 export class ImageGcManager {
   readonly #options: ImageGcManagerOptions;
   readonly #startedAtMs: number;
+  readonly #failure: FailureTracker;
+  /** The last removal that has failed since the previous periodic collection. */
+  #removalError: Error | undefined;
   #records: ImageRecords | undefined;
   #cancel: Cancel = () => undefined;
 
   constructor(options: ImageGcManagerOptions) {
     this.#options = options;
     this.#startedAtMs = options.world.clock.monotonicMs();
+    this.#failure = new FailureTracker(options.world.clock, "remove unused images");
+  }
+
+  get problem(): ComponentProblem | undefined {
+    return this.#failure.problem;
   }
 
   async start(): Promise<void> {
     await this.#record();
     const { world } = this.#options;
     this.#cancel = repeat(world.clock, periodMs, () =>
-      this.#collect().catch((error: unknown) => world.log.warn("failed to remove unused images", { error })),
+      this.#failure
+        .track(this.#collectOrThrow())
+        .catch((error: unknown) => world.log.warn("failed to remove unused images", { error })),
     );
   }
 
@@ -59,6 +70,13 @@ export class ImageGcManager {
   /** Removes all unused images, regardless of their minimum age. */
   async removeUnused(): Promise<void> {
     await this.#free({ bytes: Number.POSITIVE_INFINITY, minimumAgeMs: 0 });
+  }
+
+  async #collectOrThrow(): Promise<void> {
+    await this.#collect();
+    const error = this.#removalError;
+    this.#removalError = undefined;
+    if (error) throw error;
   }
 
   async #collect(): Promise<void> {
@@ -100,6 +118,7 @@ export class ImageGcManager {
         freed += sizeBytes;
       } catch (error) {
         world.log.warn("failed to remove an unused image", { image: repoTags[0] ?? id, error });
+        this.#removalError = new Error(`${repoTags[0] ?? id}: ${errorMessage(error)}`);
       }
     }
     if (freed > 0) onRemoved();

@@ -19,7 +19,7 @@ export interface EvictionSubsystem extends Disposable {
   watchImages(): Promise<void>;
   /** Starts enforcing ephemeral storage limits. Idempotent. */
   watchStorage(): void;
-  problem(): ComponentProblem | undefined;
+  problems(): readonly ComponentProblem[];
 }
 
 export interface EvictionSubsystemOptions {
@@ -65,7 +65,7 @@ export function createEvictionSubsystem(
   let isStorageWatched = false;
   return {
     watchPressure: () => eviction.start(),
-    problem: () => eviction.problem,
+    problems: () => [eviction.problem, imageCollector.problem].filter((each) => each !== undefined),
     watchImages: () => imageCollector.start(),
     watchStorage() {
       if (!isStorageWatched) storageWatch.start();
