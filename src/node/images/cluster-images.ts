@@ -88,6 +88,8 @@ export class ClusterImages {
   readonly #entries: RunningInformer<ClusterImage>;
   readonly #names = new KeyedLock();
   readonly #known: Promise<void>;
+  /** Error messages by image name. */
+  readonly #failedRemovals = new Map<string, string>();
   #replicator: ImageReplicator | undefined;
   #staged: StagedImage | undefined;
   #isStopped = false;
@@ -507,10 +509,10 @@ export class ClusterImages {
       if (local === undefined) return;
       const isKept = !local.isCopy && !endsWithEntry(reference);
       if (isKept || this.#entryOf(reference) !== undefined) return this.#copyIfMissing(reference);
-      if (isDeleted) return images.remove(reference);
+      if (isDeleted) return this.#removeOrReport(reference);
       // A tag keeps the image, or becomes its unclaimed name.
       if (isDigestReference(reference) && !this.loaded().some((each) => each.reference === reference))
-        return images.remove(reference);
+        return this.#removeOrReport(reference);
       if (reference.startsWith(unclaimedImagePrefix)) return;
       // The store may have been restored from an older backup, and this copy may be the last one.
       const name =
@@ -537,12 +539,34 @@ export class ClusterImages {
       if (imageRepositoryOf(tag) !== imageRepositoryOf(reference)) continue;
       const drop = async () => {
         const local = images.tags().get(tag);
-        if (local?.id === id && local.isLoaded && !this.has(tag)) await images.remove(tag);
+        if (local?.id === id && local.isLoaded && !this.has(tag)) await this.#removeOrReport(tag);
       };
       void this.#names
         .run(tag, drop)
         .catch((error: unknown) => world.log.warn("failed to remove an image", { tag, error }));
     }
+  }
+
+  async #removeOrReport(name: string): Promise<void> {
+    try {
+      await this.#options.images.remove(name);
+    } catch (error) {
+      this.#failedRemovals.set(name, errorMessage(error));
+      throw error;
+    }
+  }
+
+  /** Describes the background removals that have failed, until the image is gone or is loaded again. */
+  removalFailures(): readonly string[] {
+    const { images } = this.#options;
+    for (const name of this.#failedRemovals.keys())
+      if (this.has(name) || !images.tags().has(name)) this.#failedRemovals.delete(name);
+    const failures = Array.from(
+      this.#failedRemovals,
+      ([name, reason]) =>
+        `failed to remove an image: ${reason}; fix the cause, and run "agent image rm --force ${name}"`,
+    );
+    return [...failures, ...images.removalFailures()];
   }
 
   async #copyIfMissing(reference: string): Promise<void> {

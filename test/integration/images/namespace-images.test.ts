@@ -1,5 +1,5 @@
 /** Retained digests, and the editors of two namespaces against each other's images. */
-import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, spyOn, test } from "bun:test";
 import { join } from "node:path";
 import {
   createClient,
@@ -10,7 +10,7 @@ import {
 } from "#api/client/index.ts";
 import { clusterImages } from "#api/index.ts";
 import { concatBytes } from "#lib/base/index.ts";
-import { imageCommands } from "#node/images/index.ts";
+import { imageCommands, upsertClusterImage } from "#node/images/index.ts";
 import { namespaceRefusalOf } from "#node/kubelet/containers/images.ts";
 import { until } from "../../support/eventually.ts";
 import {
@@ -36,7 +36,7 @@ describe.skipIf(cannotRun(noRoot))("namespace images", () => {
 
   beforeAll(async () => {
     cluster = await startCluster(["s1", "s2", "w1"]);
-    for (const name of ["red", "blue", "small", "small2", "copy"]) {
+    for (const name of ["red", "blue", "small", "small2", "small3", "copy"]) {
       const annotations = { "kubun.dev/image-quota": name.startsWith("small") ? "100k" : "1G" };
       await cluster.administrator.create(resourceReferences.namespaces, { metadata: { name, annotations } });
       for (const role of ["edit", "view"]) {
@@ -173,6 +173,50 @@ describe.skipIf(cannotRun(noRoot))("namespace images", () => {
     await expect(push("small2", "web", "head -c 60000 /dev/urandom", "head -c 400000 /dev/zero")).rejects.toThrow(
       "image quota",
     );
+  });
+
+  test("unpacking stops at the quota, which all layers share", async () => {
+    using stage = spyOn(node("s1").images, "stage");
+    await expect(push("small2", "web", "head -c 70000 /dev/zero", "head -c 70001 /dev/zero")).rejects.toThrow(
+      "image quota",
+    );
+    await expect(stage.mock.results[0]!.value).rejects.toThrow("size limit");
+  });
+
+  test("a push counts an image that another server has accepted in the meantime", async () => {
+    const { images } = node("s1");
+    const digest = sha256("rival");
+    const rival = { reference: "kubun.local/ns/small3/rival:1", id: digest, digest, sizeBytes: 60_000 };
+    const spec = { ...rival, architecture: "riscv64", nodeName: "s2", nodeRole: "server" } as const;
+    const stage = images.stage.bind(images);
+    using _ = spyOn(images, "stage").mockImplementation(async (image) => {
+      await upsertClusterImage(cluster.administrator, { annotations: {}, spec });
+      return stage(image);
+    });
+    await expect(push("small3", "web", "head -c 60000 /dev/urandom")).rejects.toThrow("image quota");
+    expect(await listLoadedImages(clientOf("small3"), "small3")).toMatchObject([{ spec }]);
+    await until(
+      () =>
+        !images
+          .tags()
+          .keys()
+          .some((name) => name.includes("/small3/")),
+    );
+  });
+
+  test("a node reports an image that it has failed to remove, until the image is gone", async () => {
+    const { images, shared } = node("s1");
+    const name = "kubun.local/ns/blue/stuck:1";
+    await push("blue", "stuck", "printf stuck");
+    using _ = spyOn(images, "remove").mockImplementationOnce(() => Promise.reject(new Error("read-only")));
+    const loaded = await listLoadedImages(clientOf("blue"), "blue");
+    await deleteNamespaceImage(
+      clientOf("blue"),
+      loaded.find(({ spec }) => spec.reference === name)!,
+    );
+    await until(() => shared.removalFailures().join().includes("read-only"));
+    await shared.remove(name);
+    expect(shared.removalFailures()).toEqual([]);
   });
 
   test("nodes drop the files of a removed digest, although another digest has the same image ID", async () => {

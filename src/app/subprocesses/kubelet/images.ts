@@ -1,4 +1,5 @@
 /** The embedded runtime's images, which the node shares with other nodes and `agent image` manages. */
+import type { ComponentProblem } from "#api/problems/index.ts";
 import { ClusterImages, type ImageCommands, imageCommands } from "#node/images/index.ts";
 import { connectToPeer, sendToSocket } from "#node/images/io.ts";
 import { withCache } from "#node/offline-mode/index.ts";
@@ -62,8 +63,10 @@ export const sharedImages = defineComponent({
   },
   health(images) {
     const names = images?.damaged() ?? [];
-    return names.length === 0
-      ? undefined
-      : { code: "ImageDamaged", detail: `damaged: ${names.slice(0, 5).join(", ")}` };
+    const [failure] = images?.shared.removalFailures() ?? [];
+    const problems: ComponentProblem[] = [];
+    if (names.length > 0) problems.push({ code: "ImageDamaged", detail: `damaged: ${names.slice(0, 5).join(", ")}` });
+    if (failure) problems.push({ code: "ComponentUnhealthy", detail: failure });
+    return problems;
   },
 });

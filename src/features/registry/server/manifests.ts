@@ -5,6 +5,8 @@ import {
   clusterImageNameOf,
   clusterImages,
   digestReferenceOf,
+  isDigestReference,
+  isReason,
   loadedAtAnnotation,
   pushedIndexesAnnotation,
 } from "#api/index.ts";
@@ -16,6 +18,7 @@ import {
   localRegistry,
   type ParsedManifest,
   parseManifest,
+  unpackLimitMessage,
 } from "#node/runtime/images/index.ts";
 import type { RegistryContentStore, Tag } from "./content.ts";
 import { RegistryError } from "./errors.ts";
@@ -113,7 +116,7 @@ export class ManifestService {
    * accepted the ClusterImages.
    */
   async #publish(
-    { caller, bytes, references }: ManifestPush,
+    { caller, bytes, references, readQuota }: ManifestPush,
     { digest, manifest, indexes }: ChosenImage,
     quota: ImageQuota | undefined,
   ): Promise<void> {
@@ -134,6 +137,7 @@ export class ManifestService {
     // Tags come first, so that a concurrent prune never sees the new digest without its tag.
     const names = new Set([...references, ...references.map((reference) => digestReferenceOf({ ...spec, reference }))]);
     const entries = Array.from(names, (reference) => ({ annotations, spec: { ...spec, reference } }));
+    const added = entries.map((entry) => ({ metadata: { annotations }, spec: entry.spec }));
     const sizes = { [digest]: (await this.#text(digest)).length, [spec.id]: manifest.config.size };
     const checkQuota = (unpackedBytes: readonly number[] = []) => {
       if (quota === undefined) return;
@@ -141,17 +145,21 @@ export class ManifestService {
       for (const [index, layer] of manifest.layers.entries())
         sizes[layer.digest] = layer.size + Math.max(0, (unpackedBytes[index] ?? 0) - compressionRatioMax * layer.size);
       annotations[blobSizesAnnotation] = JSON.stringify(sizes);
-      quota.checkAdded(entries.map((entry) => ({ metadata: { annotations }, spec: entry.spec })));
+      quota.checkAdded(added);
     };
     checkQuota();
     // Dry-run first, so that if one name is rejected, no other name changes and nothing is unpacked.
     for (const entry of entries) await upsertClusterImage(caller, entry, { dryRun: true });
-    const unpacked = await images.stage({ directory: content.blobDir, digest }).catch((error: unknown) => {
+    const unpackLimit = quota && { ratio: compressionRatioMax, extraBytes: quota.freeBytesAfter(added) };
+    const unpacked = await images.stage({ directory: content.blobDir, digest, unpackLimit }).catch((error: unknown) => {
+      if (quota && errorMessage(error).includes(unpackLimitMessage)) throw quota.sizeError();
       throw new RegistryError("MANIFEST_INVALID", errorMessage(error));
     });
     const written: ClusterImage[] = [];
     try {
       checkQuota(unpacked);
+      if (quota)
+        await reserveDigests(caller, added, async () => quota.checkAdded([...(await readQuota!()).images, ...added]));
       for (const entry of entries) written.push(await upsertClusterImage(caller, entry));
     } finally {
       await images.finishPush(written);
@@ -269,6 +277,37 @@ export class ManifestService {
       }
       content.collect();
     });
+  }
+}
+
+/**
+ * Creates the digest entries among `added`, and deletes them again unless `verify` resolves. Of two servers that each
+ * write before they read, at least one sees the other's image.
+ */
+async function reserveDigests(
+  client: Client,
+  added: readonly ClusterImage[],
+  verify: () => Promise<void>,
+): Promise<void> {
+  const created: ClusterImage[] = [];
+  try {
+    for (const { metadata, spec } of added.filter((each) => isDigestReference(each.spec.reference))) {
+      // The final write adds the time, so a prune that has seen this entry without its tag gets a conflict.
+      const { [loadedAtAnnotation]: _, ...annotations } = metadata.annotations!;
+      const name = clusterImageNameOf(spec.reference, spec.architecture);
+      try {
+        created.push(await client.create(clusterImages, { metadata: { name, annotations }, spec }));
+      } catch (error) {
+        if (!isReason(error, "AlreadyExists")) throw error;
+      }
+    }
+    await verify();
+  } catch (error) {
+    for (const { metadata } of created) {
+      const { name = "", resourceVersion } = metadata;
+      await undefinedIfNotFound(client.delete(clusterImages, { name }, { preconditions: { resourceVersion } }));
+    }
+    throw error;
   }
 }
 

@@ -20,13 +20,13 @@ export class QuotaExceededError extends RegistryError {}
 
 export class ImageQuota {
   readonly #namespace: Namespace;
-  readonly #images: readonly ClusterImage[];
+  readonly images: readonly ClusterImage[];
   readonly #storedBytes: number;
 
   /** @param images the namespace's images, with or without a tag */
   constructor(namespace: Namespace, images: readonly ClusterImage[]) {
     this.#namespace = namespace;
-    this.#images = images;
+    this.images = images;
     this.#storedBytes = totalBytesOf(images);
   }
 
@@ -37,8 +37,8 @@ export class ImageQuota {
 
   /** Throws unless these entries fit beside the images. */
   checkAdded(added: readonly ClusterImage[]): void {
-    const all = [...this.#images, ...added];
-    if (added.some(({ metadata }) => JSON.stringify(metadata.annotations).length > annotationsLengthMax))
+    const all = [...this.images, ...added];
+    if (added.some(({ metadata }) => JSON.stringify(metadata.annotations ?? {}).length > annotationsLengthMax))
       throw new RegistryError("MANIFEST_INVALID", "the image has too many layers or platforms");
     if (new Set(all.map(({ spec }) => spec.reference)).size > namesMax)
       throw this.#exceeded(`${namesMax} tags and digests`);
@@ -46,11 +46,19 @@ export class ImageQuota {
     if (bytes > this.#storedBytes) this.#check(bytes);
   }
 
+  /** Returns the bytes that remain once these entries are added. */
+  freeBytesAfter(added: readonly ClusterImage[]): number {
+    return Math.max(0, quotaBytesOf(this.#namespace) - totalBytesOf([...this.images, ...added]));
+  }
+
   #check(bytes: number): void {
+    if (bytes > quotaBytesOf(this.#namespace)) throw this.sizeError();
+  }
+
+  sizeError(): RegistryError {
     const bytesMax = quotaBytesOf(this.#namespace);
-    if (bytes <= bytesMax) return;
     const advice = `, or ask an administrator to raise the namespace's annotation ${imageQuotaAnnotation}`;
-    throw this.#exceeded(`${formatBytes(bytesMax)} (${formatBytes(this.#storedBytes)} used)`, advice);
+    return this.#exceeded(`${formatBytes(bytesMax)} (${formatBytes(this.#storedBytes)} used)`, advice);
   }
 
   #exceeded(limit: string, advice = ""): RegistryError {

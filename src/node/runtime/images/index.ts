@@ -24,3 +24,4 @@ export {
   type ParsedManifest,
   parseManifest,
 } from "./manifest.ts";
+export { unpackLimitMessage } from "./local-images.ts";

@@ -1,8 +1,10 @@
 /** Unpacks the layers of an image into the store, and writes its record. */
+import { Semaphore } from "#lib/base/index.ts";
 import { RuntimeError } from "../types.ts";
 import { type Descriptor, digestMismatch, type ImageManifest, parseImageConfig } from "./manifest.ts";
 import type { ImageRecord, ImageStore, StoredLayer } from "./store.ts";
 import type { TarSource, Unpacker } from "./unpacker.ts";
+import type { UnpackLimit } from "./local-images.ts";
 
 export interface ImageInstallRequest {
   readonly manifest: ImageManifest;
@@ -22,6 +24,7 @@ export interface ImageInstallRequest {
   readonly isPrivate?: (diffId: string) => boolean;
   /** Verified diff IDs, by blob digest. */
   readonly proven?: ReadonlyMap<string, string>;
+  readonly unpackLimit?: UnpackLimit | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -57,19 +60,19 @@ export class LayerInstaller {
     if (diffIds.length !== manifest.layers.length) {
       throw new RuntimeError("ImagePullFailed", "malformed image: layers and diff ids do not match");
     }
-    const settled = await Promise.allSettled(
-      manifest.layers.map(async (layer, index) => {
-        const source = { diffId: diffIds[index]!, digest: layer.digest, origin, open: () => image.open(layer) };
-        if (image.isPrivate?.(source.diffId)) return this.extract(source, signal);
-        const isUnproven =
-          image.mustProveLayers === true &&
-          source.digest !== source.diffId &&
-          image.proven?.get(source.digest) !== source.diffId;
-        const existing = image.mustVerify && !isUnproven ? this.#store.findLayer(source.diffId) : undefined;
-        const isSuspect = existing !== undefined && !(await this.isIntact(existing, signal));
-        return isUnproven || isSuspect ? this.extract(source, signal) : this.#findOrExtract(source, signal);
-      }),
-    );
+    const installLayer: InstallLayer = async (layer, index, bytesMax) => {
+      const source = { diffId: diffIds[index]!, digest: layer.digest, origin, bytesMax, open: () => image.open(layer) };
+      if (image.isPrivate?.(source.diffId)) return this.extract(source, signal);
+      const isUnproven =
+        image.mustProveLayers === true &&
+        source.digest !== source.diffId &&
+        image.proven?.get(source.digest) !== source.diffId;
+      const existing = image.mustVerify && !isUnproven ? this.#store.findLayer(source.diffId) : undefined;
+      const isSuspect = existing !== undefined && !(await this.isIntact(existing, signal));
+      return isUnproven || isSuspect ? this.extract(source, signal) : this.#findOrExtract(source, signal);
+    };
+    const install = image.unpackLimit ? withUnpackLimit(installLayer, image.unpackLimit) : installLayer;
+    const settled = await Promise.allSettled(manifest.layers.map((layer, index) => install(layer, index)));
     using pins = new DisposableStack();
     const layers = settled.flatMap((outcome) => (outcome.status === "fulfilled" ? [pins.use(outcome.value)] : []));
     const failed = settled.find((outcome) => outcome.status === "rejected");
@@ -132,4 +135,21 @@ export class LayerInstaller {
     const layer = this.#store.findLayer(diffId)!;
     return { ...layer, diffId, [Symbol.dispose]: this.#store.pin([layer.number]) };
   }
+}
+
+type InstallLayer = (layer: Descriptor, index: number, bytesMax?: number) => Promise<PinnedLayer>;
+
+/** Installs one layer at a time, because each gets the extra bytes that the earlier ones have left. */
+function withUnpackLimit(install: InstallLayer, { ratio, extraBytes }: UnpackLimit): InstallLayer {
+  const turn = new Semaphore(1);
+  let leftBytes = extraBytes;
+  return (layer, index) =>
+    turn.run(async () => {
+      const grantedBytes = leftBytes;
+      // A layer that fails returns nothing, because its files are deleted in the background.
+      leftBytes = 0;
+      const installed = await install(layer, index, ratio * layer.size + grantedBytes);
+      leftBytes = grantedBytes - Math.max(0, installed.bytes - ratio * layer.size);
+      return installed;
+    });
 }

@@ -40,6 +40,8 @@ export interface LocalImageService {
   verify(options: { readonly reference?: string; readonly timeMsMax?: number | undefined }): Promise<ImageVerification>;
   /** Returns the names of the images with a layer that has failed a verification since the runtime started. */
   damaged(): readonly string[];
+  /** Describes the layers that could not be deleted, and are still on disk. */
+  removalFailures(): readonly string[];
   /** Reports whether the image is present under this name with all its blobs, verified against `digest`. */
   holds(image: Omit<LocalImage, "sizeBytes">): Promise<boolean>;
   /**
@@ -82,7 +84,17 @@ export interface LocalImage {
 export interface PushedImage extends Pick<LocalImage, "digest"> {
   /** A directory of the verified blobs that this node lacks, each named by its hex digest. */
   readonly directory: string;
+  readonly unpackLimit?: UnpackLimit | undefined;
 }
+
+/** Each layer may unpack to `ratio` times its size, and all layers together to `extraBytes` more. */
+export interface UnpackLimit {
+  readonly ratio: number;
+  readonly extraBytes: number;
+}
+
+/** Identifies the failure across process boundaries, where only an error's message survives. */
+export const unpackLimitMessage = "the unpacked layer exceeds its size limit";
 
 export interface TaggedImage {
   readonly id: string;

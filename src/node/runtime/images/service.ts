@@ -104,7 +104,7 @@ const selfReference = `${localRegistry}/agent:latest`;
 const administratorsGuard: PullGuard = { check: checkNotNodeLocal, trustsRegistry: true };
 const documentBytesMax = 8 * 1024 * 1024;
 
-interface Naming {
+interface Naming extends Pick<PushedImage, "unpackLimit"> {
   readonly repoTags: readonly string[];
   readonly isCopy: boolean;
   /** Whether the layer blobs have yet to be verified by unpacking them. */
@@ -196,6 +196,10 @@ export class EmbeddedImageService implements EmbeddedImages {
   verify({ reference, timeMsMax }: Parameters<LocalImageService["verify"]>[0]): Promise<ImageVerification> {
     const images = this.#store.list().filter((image) => reference === undefined || image === this.#find(reference));
     return this.#verifier.verify(images, timeMsMax === undefined ? undefined : AbortSignal.timeout(timeMsMax));
+  }
+
+  removalFailures(): readonly string[] {
+    return this.#store.removalFailures();
   }
 
   damaged(): readonly string[] {
@@ -381,7 +385,7 @@ export class EmbeddedImageService implements EmbeddedImages {
     return repoTags.length > 0 ? repoTags : [id];
   }
 
-  async stage({ directory, digest }: PushedImage): Promise<StagedImage> {
+  async stage({ directory, digest, unpackLimit }: PushedImage): Promise<StagedImage> {
     using stack = new DisposableStack();
     const lease = stack.use(this.#blobs.lease());
     const link = (blob: string) => lease.link(blob, join(directory, blob.slice("sha256:".length)));
@@ -399,6 +403,7 @@ export class EmbeddedImageService implements EmbeddedImages {
       isCopy: false,
       mustProveLayers: true,
       mustVerify: true,
+      unpackLimit,
     });
     stack.defer(() => {
       const { repoTags = [], repoDigests = [] } = this.#store.get(id) ?? {};
@@ -528,7 +533,10 @@ export class EmbeddedImageService implements EmbeddedImages {
     this.#blobs.removeLeftovers();
   }
 
-  async #installBlobs(digest: string, { repoTags, isCopy, mustProveLayers, mustVerify }: Naming): Promise<string> {
+  async #installBlobs(
+    digest: string,
+    { repoTags, isCopy, mustProveLayers, mustVerify, unpackLimit }: Naming,
+  ): Promise<string> {
     const manifest = await this.#manifestOf(digest);
     const blobs = [digest, manifest.config.digest, ...manifest.layers.map((layer) => layer.digest)];
     return this.#layers.install({
@@ -539,6 +547,7 @@ export class EmbeddedImageService implements EmbeddedImages {
       origin: localRegistry,
       mustProveLayers,
       mustVerify,
+      unpackLimit,
       proven: await this.#provenLayers(manifest),
     });
   }

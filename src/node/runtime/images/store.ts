@@ -14,6 +14,7 @@
 import {
   closeSync,
   constants,
+  existsSync,
   fstatSync,
   mkdirSync,
   openSync,
@@ -24,7 +25,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import * as v from "valibot";
-import { formatVersions, type World } from "#lib/base/index.ts";
+import { errorMessage, formatVersions, type World } from "#lib/base/index.ts";
 import { type Infer, opaqueObject } from "#lib/base/schema/index.ts";
 import { removeTree } from "#lib/linux/io.ts";
 import { makeDirectorySync, removeDurablySync, renameDurablySync, replaceFileSync } from "#lib/base/io.ts";
@@ -79,6 +80,8 @@ export class ImageStore {
   readonly #pinned = new Map<number, number>();
   readonly #inUse: () => ReadonlySet<number>;
   readonly #deletions = new Set<Promise<void>>();
+  /** Error messages by path. */
+  readonly #failedDeletions = new Map<string, string>();
   #nextLayer = 1;
 
   /** `inUse` returns the layers of existing containers, which outlive their image. */
@@ -303,9 +306,18 @@ export class ImageStore {
     const deletion = removeTree(aside)
       .catch((error: unknown) => {
         this.#world.log.warn("failed to remove an image layer; will retry at the next start", { path: aside, error });
+        this.#failedDeletions.set(aside, errorMessage(error));
       })
       .finally(() => this.#deletions.delete(deletion));
     this.#deletions.add(deletion);
+  }
+
+  removalFailures(): readonly string[] {
+    for (const path of this.#failedDeletions.keys()) if (!existsSync(path)) this.#failedDeletions.delete(path);
+    return Array.from(
+      this.#failedDeletions,
+      ([path, reason]) => `failed to remove the image layer ${path}: ${reason}; fix the cause, and delete it`,
+    );
   }
 
   /** Waits until all background deletions have freed their space. */

@@ -1,6 +1,7 @@
 /**
  * `agent init unpack <directory>` extracts the layer on stdin, compressed or not, below the directory, and reports the
  * layer's digests as one line of JSON on stdout. With `--checksum`, it also reports the checksum of the directory.
+ * With `--max-bytes=N`, it fails before it writes more than that.
  * `agent init checksum <directory>` prints only that checksum.
  *
  * Unpacking runs in its own process for two reasons. Hashing, inflating and writing thousands of small files must not
@@ -17,7 +18,8 @@ import { checksumTree } from "./tree-checksum.ts";
 export async function runUnpack(argv: readonly string[]): Promise<void> {
   let result: UnpackResult;
   try {
-    result = await unpack(argv[0] ?? "", { hasChecksum: argv[1] === "--checksum" });
+    const bytesMax = Number(argv.find((word) => word.startsWith("--max-bytes="))?.split("=")[1] ?? Infinity);
+    result = await unpack(argv[0] ?? "", { hasChecksum: argv.includes("--checksum"), bytesMax });
   } catch (error) {
     result = { type: "error", message: error instanceof Error ? error.message : String(error) };
   }
@@ -38,13 +40,16 @@ function enter(directory: string): void {
   process.chdir("/");
 }
 
-async function unpack(directory: string, { hasChecksum }: { readonly hasChecksum: boolean }): Promise<UnpackResult> {
+async function unpack(
+  directory: string,
+  { hasChecksum, bytesMax }: { readonly hasChecksum: boolean; readonly bytesMax: number },
+): Promise<UnpackResult> {
   process.umask(0);
   const fd = openSync(directory, "r");
   enter(directory);
   const outer = new HashingSource(Bun.stdin.stream());
   const inner = new HashingSource(decompress(outer));
-  const content = await untar(inner, "");
+  const content = await untar(inner, "", bytesMax);
   // Both digests cover bytes that follow the end of the archive, too.
   for await (const _ of inner);
   for await (const _ of outer);

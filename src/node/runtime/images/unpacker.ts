@@ -15,6 +15,8 @@ export interface TarSource {
   readonly origin: string;
   /** Whether to compute the directory's checksum. No other process may write to the directory concurrently. */
   readonly hasChecksum?: boolean;
+  /** The most bytes to write. Unlimited by default. */
+  readonly bytesMax?: number | undefined;
 }
 
 const parallelMax = { ofOrigin: 3, ofAll: 12 };
@@ -31,7 +33,7 @@ export class Unpacker {
 
   /** Throws `ImagePullFailed`, or the source's error. */
   async unpack(
-    { open, origin, hasChecksum }: TarSource,
+    { open, origin, hasChecksum, bytesMax }: TarSource,
     directory: string,
     signal: AbortSignal | undefined,
   ): Promise<UnpackSuccess> {
@@ -40,7 +42,9 @@ export class Unpacker {
     own.users++;
     const work = async () => {
       signal?.throwIfAborted();
-      return this.#run(await open(), [resolve(directory), ...(hasChecksum ? ["--checksum"] : [])], signal);
+      const flags = hasChecksum ? ["--checksum"] : [];
+      if (bytesMax !== undefined) flags.push(`--max-bytes=${bytesMax}`);
+      return this.#run(await open(), [resolve(directory), ...flags], signal);
     };
     try {
       return await own.turns.run(() => this.#all.run(work));

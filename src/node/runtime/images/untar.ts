@@ -30,6 +30,7 @@ import { posix } from "node:path";
 import { deviceNumber, makeDeviceNode, setExtendedAttribute } from "#lib/linux/io.ts";
 import { S_IFBLK, S_IFCHR, S_IFIFO } from "#lib/linux/index.ts";
 import { withFileOffsets, type TarEntryWithContent, readTar, type TarEntry } from "#lib/tar/index.ts";
+import { unpackLimitMessage } from "./local-images.ts";
 
 export interface UntarResult {
   readonly entries: number;
@@ -42,17 +43,24 @@ export interface UntarResult {
 }
 
 const impliedDirectoriesMax = 200;
+/** Empty files and directories take disk space too. */
+const entryOverheadBytes = 4096;
 const whiteoutPrefix = ".wh.";
 const opaqueMarker = ".wh..wh..opq";
 
 /** `root` is an absolute path without a trailing slash. It is empty for `/`. */
-export async function untar(source: AsyncIterable<Uint8Array>, root: string): Promise<UntarResult> {
+export async function untar(
+  source: AsyncIterable<Uint8Array>,
+  root: string,
+  bytesMax = Infinity,
+): Promise<UntarResult> {
   const layer = new LayerWriter(root);
   let entries = 0;
   let bytes = 0;
   for await (const read of readTar(source)) {
     entries++;
     if (read.entry.type === "file") bytes += read.entry.size;
+    if (bytes + entries * entryOverheadBytes > bytesMax) throw new RangeError(unpackLimitMessage);
     await layer.add(read);
   }
   layer.finish();
