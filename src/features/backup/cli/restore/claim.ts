@@ -57,15 +57,19 @@ export async function restoreClaim(
     return done(await runRestore(io, client, { ...spec, volumes: [{ source: saved.name, ...destination }] }));
   }
 
-  const { wanted, question, isLost } = await planReplacement(client, { volume, saved, backup }, options);
+  const { wanted, others, question, isLost } = await planReplacement(client, { volume, saved, backup }, options);
+  const otherClaims = others.map((each) => each.spec!.claimRef!.name);
+  for (const other of otherClaims)
+    io.error(`Warning: this also restores the claim ${other}, because all volumes of a pod must be on one node\n`);
   if (!options.yes && !(await isConfirmed(io, question))) return 1;
   const kept = isLost
     ? `If ${localVolumeNodeOf(volume)} comes back, its files are kept but not mounted.`
     : "Its previous files are kept.";
   const restore = await runRestore(io, client, { ...spec, volumes: wanted });
   if (restore.status!.phase === "Succeeded")
-    await awaitStoppedPods(io, client, (pod) => usesVolume(pod, volume), namespace);
-  return done(restore, `${kept} "agent volume list" shows them.\n`);
+    await awaitStoppedPods(io, client, (pod) => [volume, ...others].some((each) => usesVolume(pod, each)), namespace);
+  const also = otherClaims.map((other) => `persistentvolumeclaim/${other} was restored with it\n`).join("");
+  return done(restore, `${also}${kept} "agent volume list" shows them.\n`);
 }
 
 /**
@@ -118,5 +122,6 @@ async function planReplacement(
     ? ` Make sure that ${oldNode} is powered off. Otherwise its pods keep running, and their writes are set aside too.`
     : "";
   const question = `The pods that use ${names} will restart with the files from ${describeBackup(backup)}. The current files will be set aside.${risk} Continue?`;
-  return { wanted, question, isLost };
+  const others = group.volumes.filter((each) => each !== volume);
+  return { wanted, others, question, isLost };
 }
