@@ -237,6 +237,7 @@ const featureImports: Record<string, readonly string[]> = {
   monitoring: ["ingress", "releases"],
   volumes: ["backup"],
   autoscaler: ["backup"],
+  registry: ["releases"],
   compose: ["backup", "registry", "releases"],
   health: ["backup", "volumes", "ingress"],
   rotation: ["backup", "ingress"],

@@ -67,13 +67,11 @@ const nodeCommands: readonly CommandEntry[] = [
   { name: "kubeconfig", load: async () => (await import("#cli/commands/node/kubeconfig.ts")).kubeconfigCommand },
   defineCommand("image", "manage the embedded runtime's images").subcommands([
     ...registryImageCommands,
-    { name: "pull", load: async () => (await import("#cli/commands/node/image/pull.ts")).imagePullCommand },
     { name: "import", load: async () => (await import("#cli/commands/node/image/import.ts")).imageImportCommand },
     {
       name: "build-self",
       load: async () => (await import("#cli/commands/node/image/build-self.ts")).imageBuildSelfCommand,
     },
-    { name: "rm", load: async () => (await import("#cli/commands/node/image/rm.ts")).imageRmCommand },
   ]),
   { name: "stop", load: async () => (await import("#cli/commands/node/stop.ts")).stopCommand },
   { name: "reset", load: async () => (await import("#cli/commands/node/reset.ts")).resetCommand(nodeComposition) },

@@ -6,9 +6,10 @@ import { cachedTool } from "#scripts/tools.ts";
 import { registryPassword, type Registry, startRegistry, registryUser } from "../support/docker-registry.ts";
 import { eventually } from "../support/eventually.ts";
 import { agentPath, Cluster, skipReason, run } from "./harness.ts";
-import { busyboxTar } from "./images.ts";
+import { busyboxImage, busyboxTar, importBusybox } from "./images.ts";
 import { testDirectory } from "../support/test-directory.ts";
 import { cannotRun } from "../support/skip.ts";
+import { tarOf } from "../support/registry.ts";
 
 const why = skipReason ?? (cachedTool("registry") ? undefined : "docker-registry could not be fetched");
 
@@ -136,5 +137,35 @@ configs: { "127.0.0.1:5002": { auth: { username: ${registryUser}, password: ${re
     const stdin = pod("let-in", image, { imagePullSecrets: [{ name: "pull" }] });
     await cluster.must(["create", "-f", "-"], { stdin });
     expect(await finished("let-in")).toBe("pulled and run\n");
+  });
+
+  const agent = (line: string) => cluster.cli([...line.split(" "), "--data-dir", cluster.dataDirectory]);
+  /** Returns the reference that was deployed. */
+  const deploy = async (name: string, image: string) => {
+    expect(await agent(`deploy ${name} --image ${image} --port 80 --internal --no-wait`)).toMatchObject({ code: 0 });
+    return cluster.must(["get", "deployment", name, "-o", "jsonpath={.spec.template.spec.containers[0].image}"]);
+  };
+
+  test("the deployment after an image pull uses the pulled image", async () => {
+    const image = "127.0.0.1:5000/moving:1";
+    await open.push("moving", "1", await busyboxTar());
+    const first = await deploy("moving", image);
+    await open.push("moving", "1", tarOf("touch next"));
+    expect(await deploy("moving", image)).toBe(first);
+    expect(await agent(`image pull ${image}`)).toMatchObject({
+      stdout: expect.stringContaining("default/deploy-moving"),
+    });
+    expect(await deploy("moving", image)).toBe(`${image}@${open.digest}`);
+  });
+
+  test("on a node, image rm removes the tag of a deployed image, but its digest only by force", async () => {
+    await importBusybox(cluster);
+    const pinned = await deploy("loaded", busyboxImage);
+    expect(await agent(`image rm ${busyboxImage}`)).toMatchObject({ code: 0 });
+    expect(await agent(`image rm ${pinned}`)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("the release default/"),
+    });
+    expect(await agent(`image rm ${pinned} --force`)).toMatchObject({ code: 0 });
   });
 });

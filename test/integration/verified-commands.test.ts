@@ -5,6 +5,7 @@ import { runProgram } from "#cli/program/root.ts";
 import { bufferIo } from "#cli/terminal/test-io.ts";
 import { createProgram } from "#cmd/agent/commands.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { retainedImagesAnnotation } from "#api/application/index.ts";
 import { statusResponse } from "../support/status-response.ts";
 
 /** Responses by method and last path segment. The last response repeats, and `null` is NotFound. */
@@ -15,7 +16,7 @@ async function run(line: string, script: Script) {
   const requests: string[] = [];
   const transport = async ({ method, url }: Request) => {
     const key = `${method} ${new URL(url).pathname.split("/").at(-1)}`;
-    const responses = script[key] ?? [{ items: [] }];
+    const responses = script[key] ?? [{ items: [], metadata: {} }];
     const response = responses[Math.min(requests.filter((each) => each === key).length, responses.length - 1)];
     requests.push(key);
     return response === null ? statusResponse(404, "NotFound") : Response.json(response);
@@ -96,6 +97,29 @@ describe("volumes", () => {
     },
   );
 
+  test("a restore to another node names the pod's other claim, which it restores too", async () => {
+    const names = ["data", "logs"];
+    const claimRef = { ...volume.spec!.claimRef, name: "logs" };
+    const other = { metadata: { name: "pv2" }, spec: { ...volume.spec, claimRef }, status: { phase: "Bound" } };
+    const volumes = names.map((name) => ({ name, persistentVolumeClaim: { claimName: name } }));
+    const pod = { metadata: { namespace: "default", name: "db" }, spec: { nodeName: "m1", volumes } };
+    const copies = [{ location: "/b", snapshotId: "1" }];
+    const saved = ["pv", "pv2"].map((name, index) => ({ name, claim: `default/${names[index]}`, copies }));
+    const status = { phase: "Completed", volumes: saved };
+    const restore = { metadata: { name: "r" }, status: { phase: "Succeeded", node: "m3" } };
+    const { output } = await run("volume restore data --force --yes", {
+      ...cluster,
+      "GET m1": [node("m1", "Unknown")],
+      "GET persistentvolumes": [{ items: [volume, other] }],
+      "GET pods": [{ items: [pod] }, { items: [] }],
+      "GET backups": [{ items: [{ metadata: { name: "b" }, spec: { target: { location: "/b" } }, status }] }],
+      "POST restores": [restore],
+      "GET r": [restore],
+    });
+    expect(output).toContain("this also restores the claim logs");
+    expect(output).toContain("persistentvolumeclaim/logs was restored");
+  });
+
   test("a rejected move leaves no VolumeMove behind", async () => {
     const refused = { metadata: { name: "pv" }, status: { phase: "Failed", message: "no space" } };
     expect(await run("volume move data", { ...cluster, "GET pv": [volume, null, refused] })).toEqual(
@@ -130,4 +154,43 @@ test("a repeated namespace restore waits for the restore in progress, and fails 
     "GET r": [{ ...restore, status: { phase: "Succeeded", warnings: ["Secret s was not restored: denied"] } }],
   };
   expect(await run("backup restore -n shop", script)).toEqual(outcome(1, "some objects were not restored"));
+});
+
+describe("removing images", () => {
+  const digest = `sha256:${"1".repeat(64)}`;
+  const id = `sha256:${"2".repeat(64)}`;
+  const tag = "kubun.local/ns/shop/web:1";
+  const pinned = `kubun.local/ns/shop/web@${digest}`;
+  const listOf = (...items: object[]) => [{ items, metadata: {} }];
+  const imageOf = (name: string, reference: string) => ({
+    metadata: { name },
+    spec: { reference, id, digest, sizeBytes: 1 },
+  });
+  const tagged = { "GET shop": listOf(imageOf("tag", tag), imageOf("digest", pinned)) };
+
+  test("prune keeps the images of a running deployment, but not of an abandoned one", async () => {
+    const prune = (ageMs: number) => {
+      const renewTime = new Date(createFakeWorld().clock.now() - ageMs).toISOString();
+      const lock = { metadata: { namespace: "shop", name: "compose-shop.lock" }, spec: { renewTime } };
+      return run("image prune --all -n shop", { ...tagged, "GET leases": [...listOf(lock), ...listOf()] });
+    };
+    expect(await prune(-600_000)).toEqual(outcome(0, "running deployment of shop/compose-shop"));
+    expect(await prune(600_000)).toEqual(outcome(0, "removed 1 image", "DELETE tag", "DELETE digest"));
+  });
+
+  test.each([pinned, id])("rm %s needs --force while a release refers to the image", async (image) => {
+    const metadata = { namespace: "shop", name: "v1", annotations: { [retainedImagesAnnotation]: `${tag}@${digest}` } };
+    const script = { "GET shop": listOf(imageOf("digest", pinned)), "GET configmaps": listOf({ metadata }) };
+    expect(await run(`image rm ${image} -n shop`, script)).toEqual(outcome(1, "the release shop/v1"));
+    expect(await run(`image rm ${image} -n shop --force`, script)).toEqual(outcome(0, "removed", "DELETE digest"));
+  });
+
+  test("rm removes a tag unless a pod depends on the tag itself", async () => {
+    const remove = (image: string) => {
+      const pod = { metadata: { namespace: "shop", name: "web" }, spec: { containers: [{ image }] } };
+      return run(`image rm ${tag} -n shop`, { ...tagged, "GET pods": listOf(pod) });
+    };
+    expect(await remove(tag)).toEqual(outcome(1, "the Pod shop/web"));
+    expect(await remove(`${tag}@${digest}`)).toEqual(outcome(0, "removed", "DELETE tag"));
+  });
 });

@@ -45,9 +45,9 @@ export function imageReferencesOf(object: KubeObject): readonly string[] {
   return [...Array.from(fields, ([, image]) => image!), ...retained];
 }
 
-/** Returns the image references in `namespace`, or in all namespaces. Rejects if any list fails. */
-export async function readImagesInUse(client: Client, namespace?: string): Promise<ReadonlySet<string>> {
-  const used = new Set<string>();
+/** Returns the image references in `namespace`, or in all namespaces, each with one user. Rejects if any list fails. */
+export async function readImagesInUse(client: Client, namespace?: string): Promise<ReadonlyMap<string, string>> {
+  const used = new Map<string, string>();
   const { configMaps } = resourceReferences;
   for (const resource of [configMaps, ...imageConsumers()]) {
     const selection = resource === configMaps ? { labelSelector: releaseOfLabel, metadataOnly: true } : {};
@@ -57,7 +57,8 @@ export async function readImagesInUse(client: Client, namespace?: string): Promi
       for (const object of page.items) {
         // Otherwise, one namespace could use up the quota of another.
         const mayRun = (image: string) => [undefined, object.metadata.namespace].includes(imageNamespaceOf(image));
-        for (const image of imageReferencesOf(object).filter(mayRun)) used.add(image);
+        const user = `${resource === configMaps ? "release" : resource.kind} ${object.metadata.namespace}/${object.metadata.name}`;
+        for (const image of imageReferencesOf(object).filter(mayRun)) if (!used.has(image)) used.set(image, user);
       }
       continueToken = page.metadata.continue;
     } while (continueToken);

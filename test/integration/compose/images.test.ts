@@ -9,7 +9,7 @@ import {
   qualifyImageName,
 } from "#api/index.ts";
 import { planRollback, releaseContextOf } from "#features/compose/api/index.ts";
-import { builtImageNameOf, ImagePins } from "#features/releases/api/index.ts";
+import { builtImageNameOf, ImagePins, pinImage, updatePulledPins } from "#features/releases/api/index.ts";
 import { upsertClusterImage } from "#node/images/index.ts";
 import type { ControllerContext } from "#control/controllers/controller.ts";
 import { imageCollector } from "#control/controllers/image-collector/controller.ts";
@@ -169,4 +169,24 @@ test("run uses the image that a rollback has restored", async () => {
   const [name = ""] = (await agent(`compose -f ${path} -p shop -n ${namespace} run -d web`)).split("\n");
   const pod = await cluster.client.get(resourceReferences.pods, { namespace, name });
   expect(pod.spec!.containers[0]!.image).toBe(first);
+});
+
+test("the next up deploys an image that was pulled on a server", async () => {
+  const file = { web: { image: "app:pulled" } };
+  const project = await deploy(file);
+  const repoDigests = [`docker.io/library/app@${digestOf("d")}`, `example.com/app@${digestOf("e")}`];
+  const record = () => updatePulledPins(project.begin(), "docker.io/app:pulled", repoDigests);
+  expect([await record(), await record()]).toEqual([[`${project.namespace}/compose-shop`], []]);
+  expect(await deployedImageOf(project)).not.toEndWith(digestOf("d"));
+  await project.up(file);
+  expect(await deployedImageOf(project)).toBe(`app:pulled@${digestOf("d")}`);
+});
+
+test("the short name of a namespace's image gets a hint with the full name", async () => {
+  const project = await deploy({ web: {} });
+  const prefix = `kubun.local/ns/${project.namespace}/`;
+  for (const name of ["typo:latest", "app:own"]) await load(prefix + name, "f");
+  await expect(pinImage(releaseContextOf(project.begin()), "typo")).rejects.toThrow(`${prefix}typo:latest`);
+  expect(await pinImage(releaseContextOf(project.begin()), "app:own")).toStartWith("app:own@");
+  expect(project.warnings.join()).toContain(`${prefix}app:own`);
 });

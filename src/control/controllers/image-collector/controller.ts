@@ -36,7 +36,7 @@ export const imageCollector: ControllerDescriptor = {
       async reconcile() {
         const images = await listIfServed(client, clusterImages);
         const hasUntagged = findDanglingImages(images, []).length > 0;
-        const dangling = hasUntagged ? findDanglingImages(images, await readImagesInUse(client)) : [];
+        const dangling = hasUntagged ? findDanglingImages(images, (await readImagesInUse(client)).keys()) : [];
         const nowMs = world.clock.monotonicMs();
         const versions = dangling.map(({ metadata }) => metadata.resourceVersion!);
         danglingSinceMs = new Map(versions.map((each) => [each, danglingSinceMs.get(each) ?? nowMs]));

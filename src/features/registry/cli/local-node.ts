@@ -5,7 +5,10 @@ import {
   findKubeconfig,
   kubeconfigDataDirectory,
   kubeconfigFromEnv,
+  openSession,
+  type Session,
 } from "#cli/connection/index.ts";
+import type { Io } from "#cli/index.ts";
 
 type Options = Partial<Record<"dataDir" | "context" | "kubeconfig" | "namespace", string | undefined>>;
 
@@ -17,4 +20,11 @@ export function isForLocalNode(options: Options): boolean {
   const isChosen = options.kubeconfig !== undefined || kubeconfigFromEnv() !== undefined;
   if (isChosen) return kubeconfigDataDirectory(findKubeconfig(options.kubeconfig)) !== undefined;
   return existsSync(dataPaths(findDataDirectory(options)).node);
+}
+
+/** Connects to the local node's own cluster, whichever cluster the user's kubeconfig selects. */
+export async function openLocalSession(io: Io, options: Options): Promise<Session> {
+  const { kubeconfig } = dataPaths(findDataDirectory(options));
+  if (!existsSync(kubeconfig)) throw new Error("this node is not a server");
+  return openSession(io, { kubeconfig });
 }

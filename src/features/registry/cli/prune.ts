@@ -1,10 +1,8 @@
-import { type Client, deleteNamespaceImage, findDanglingImages, readImagesInUse } from "#api/client/index.ts";
+import { findDanglingImages } from "#api/client/index.ts";
 import {
   type ClusterImage,
-  clusterImages,
   imageNamespaceOf,
   isDigestReference,
-  isReason,
   pinnedDigestOf,
   withoutTaggedDigests,
 } from "#api/index.ts";
@@ -15,6 +13,7 @@ import { formatData, formatTable, isDataFormat } from "#cli/output/index.ts";
 import { formatBytes } from "#lib/base/index.ts";
 import { normalizeImageName } from "#node/runtime/images/index.ts";
 import { listVisibleImages } from "./visible-images.ts";
+import { deleteIfUnchanged, readImageUsage } from "./image-removal.ts";
 
 const syntax = defineCommand(
   "prune",
@@ -37,11 +36,16 @@ async function pruneImages(io: Io, options: Options): Promise<void> {
   const { images, namespace } = await listVisibleImages(io, session, options.namespace);
   const owned = images.filter(({ spec }) => namespace === undefined || imageNamespaceOf(spec.reference) === namespace);
   const removed: ClusterImage[] = [];
+  const deployments = new Set<string>();
   await withProgress(io, "pruning images", async () => {
-    const used = await readImagesInUse(session.client, namespace);
+    const usage = await readImageUsage(io, session.client, namespace);
+    const used = new Set(usage.users.keys());
     const remove = async (unused: readonly ClusterImage[]) => {
-      for (const image of unused)
-        if (options.dryRun || (await deleteIfUnchanged(session.client, image))) removed.push(image);
+      for (const image of unused) {
+        const deployment = usage.deploymentOf(image);
+        if (deployment) deployments.add(deployment);
+        else if (options.dryRun || (await deleteIfUnchanged(session.client, image))) removed.push(image);
+      }
     };
     if (options.all) await remove(findUnusedTags(owned, used));
     await remove(
@@ -51,12 +55,15 @@ async function pruneImages(io: Io, options: Options): Promise<void> {
       ),
     );
   });
+  for (const each of deployments)
+    io.error(`Warning: kept the images that the ${each} may need; prune again when it has finished\n`);
   const rows = withoutTaggedDigests(removed).map(({ spec: { reference, id, sizeBytes } }) => ({
     reference,
     id,
     sizeBytes,
   }));
   if (isDataFormat(options.output)) return io.out(formatData(rows, options.output));
+  if (rows.length === 0 && deployments.size > 0) return;
   if (rows.length === 0)
     return io.error(`No unused images${options.all ? "" : " without a tag; --all includes tagged images"}.\n`);
   io.out(
@@ -75,16 +82,4 @@ function findUnusedTags(images: readonly ClusterImage[], used: ReadonlySet<strin
     [spec.reference, spec.id, spec.digest, pinnedDigestOf(spec)].some((name) => names.has(name));
   const usedIds = new Set(images.filter(isUsed).map(({ spec }) => spec.id));
   return images.filter(({ spec }) => !isDigestReference(spec.reference) && !usedIds.has(spec.id));
-}
-
-async function deleteIfUnchanged(client: Client, image: ClusterImage): Promise<boolean> {
-  const { name = "", resourceVersion } = image.metadata;
-  try {
-    if (imageNamespaceOf(image.spec.reference)) await deleteNamespaceImage(client, image);
-    else await client.delete(clusterImages, { name }, { preconditions: { resourceVersion } });
-    return true;
-  } catch (error) {
-    if (isReason(error, "Conflict", "NotFound")) return false;
-    throw error;
-  }
 }

@@ -7,6 +7,7 @@ import { listLoadedImages, resourceReferences, undefinedIfNotFound } from "#api/
 import {
   digestReferenceOf,
   imagePathOf,
+  imageRepositoryOf,
   isDigestReference,
   loadedAtAnnotation,
   type LoadedImage,
@@ -16,8 +17,10 @@ import {
   qualifyImageName,
 } from "#api/index.ts";
 import { dictionary, type Infer, tryDecodeJson } from "#lib/base/schema/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { type ReleaseContext, ReleaseError } from "./context.ts";
 import { deletePullPods, pullOnNode, type PullOptions, type PullOutcome } from "./pull-pod.ts";
+import { listLockedApplications } from "./lock.ts";
 
 const { configMaps } = resourceReferences;
 
@@ -35,10 +38,11 @@ type Pin = Infer<typeof pinSchema>;
 
 /** The least recently changed names are forgotten first. */
 const pinsMax = 500;
+const pinsSuffix = ".images";
 
 type Application = Pick<ReleaseContext, "namespace" | "application">;
 
-export const pinsNameOf = ({ namespace, application }: Application) => ({ namespace, name: `${application}.images` });
+export const pinsNameOf = ({ namespace, application }: Application) => ({ namespace, name: application + pinsSuffix });
 
 /** Returns the name under which the cluster stores an application's build of the image `name`. */
 export const builtImageNameOf = ({ namespace, application }: Application, name: string): string =>
@@ -150,6 +154,12 @@ export class ImagePins {
     const isUpdate = options.policy === "Always" && this.isPullable(name);
     const image = isUpdate ? name : this.resolve(name);
     const outcome = await pullOnNode(context, image, { ...options, isLoaded: this.isLoaded(name) });
+    const ownedName = namespaceImagePrefix(this.#application.namespace) + imagePathOf(qualifyImageName(name));
+    if (!this.isLoaded(name) && this.#entriesOf(ownedName).length > 0) {
+      const hint = `To run the namespace's own image, use its full name: ${ownedName}`;
+      if (outcome.type === "failed") return { ...outcome, message: `${outcome.message}\n${hint}` };
+      context.warn(`${name} refers to an image in a registry. ${hint}`);
+    }
     if (outcome.type === "failed" || isDigestReference(image) || (isUpdate && outcome.type === "unchecked"))
       return outcome;
     const problem =
@@ -247,6 +257,44 @@ export async function pinImage(
   }
   await pins.save(context, [name]);
   return pins.resolve(name);
+}
+
+/**
+ * Records a pull of `name` for every application that has pinned it from its registry, and returns those applications.
+ * It takes no deployment lock, which a tenant could hold indefinitely, and warns about a running deployment instead.
+ *
+ * @param repoDigests the pulled image's references by digest
+ */
+export async function updatePulledPins(
+  context: Pick<ReleaseContext, "client" | "clock" | "warn">,
+  name: string,
+  repoDigests: readonly string[],
+): Promise<readonly string[]> {
+  const { client, warn } = context;
+  const key = qualifyImageName(name);
+  const digests = repoDigests.filter((each) => imageRepositoryOf(each) === imageRepositoryOf(key)).map(digestIn);
+  if (digests.length === 0) return [];
+  const updated: string[] = [];
+  const { items } = await client.list(configMaps, { metadataOnly: true });
+  for (const { metadata } of items.filter((each) => each.metadata.name!.endsWith(pinsSuffix))) {
+    const stored = await undefinedIfNotFound(
+      client.get(configMaps, { namespace: metadata.namespace, name: metadata.name! }),
+    );
+    const pins = tryDecodeJson(dictionary(pinSchema), stored?.data?.["pins"]);
+    const pin = pins?.[key];
+    if (!stored || !pin?.isPulled || digests.includes(digestIn(pin.reference))) continue;
+    const application = `${metadata.namespace}/${metadata.name!.slice(0, -pinsSuffix.length)}`;
+    const reference = `${pin.reference.split("@")[0]}@${digests.at(-1)}`;
+    const data = { ...stored.data, pins: JSON.stringify({ ...pins, [key]: { ...pin, reference } }) };
+    await client.update(configMaps, { ...stored, data }).then(
+      () => updated.push(application),
+      (error: unknown) => warn(`${application} keeps its recorded digest: ${errorMessage(error)}`),
+    );
+  }
+  const locked = (await listLockedApplications(context)).map((each) => `${each.namespace}/${each.application}`);
+  for (const application of updated.filter((each) => locked.includes(each)))
+    warn(`${application} is being deployed, and may keep its recorded digest`);
+  return updated.filter((each) => !locked.includes(each));
 }
 
 export async function deleteImagePins(context: ReleaseContext): Promise<void> {

@@ -8,7 +8,7 @@ export {
   readReleaseManifests,
   recordRelease,
 } from "./history.ts";
-export { acquireDeploymentLock, withDeploymentLock } from "./lock.ts";
+export { acquireDeploymentLock, listLockedApplications, withDeploymentLock } from "./lock.ts";
 export {
   decodeSecretText,
   isConfig,
@@ -29,7 +29,7 @@ export {
   shortCommit,
 } from "./release.ts";
 export { type RollbackRisk, rollbackRisksOf, worstCaseBaselineOf } from "./rollback-risks.ts";
-export { builtImageNameOf, deleteImagePins, ImagePins, pinImage, pinsNameOf } from "./image-pins.ts";
+export { builtImageNameOf, deleteImagePins, ImagePins, pinImage, pinsNameOf, updatePulledPins } from "./image-pins.ts";
 export { deletePullPods } from "./pull-pod.ts";
 export { requireImages } from "./require-images.ts";
 export { applyConfirmedRollback, type RollbackPlan } from "./rollback-plan.ts";

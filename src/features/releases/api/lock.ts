@@ -16,6 +16,7 @@ export interface DeploymentLock {
 }
 
 const { leases } = resourceReferences;
+const lockSuffix = ".lock";
 const leaseDurationMs = 20_000;
 const renewIntervalMs = 4_000;
 const retryIntervalMs = 500;
@@ -23,7 +24,7 @@ const waitMsMax = 15 * 60_000;
 
 const lockNameOf = ({ application, namespace }: Pick<ReleaseContext, "application" | "namespace">) => ({
   namespace,
-  name: `${application}.lock`,
+  name: application + lockSuffix,
 });
 
 /**
@@ -131,9 +132,26 @@ function hold(context: ReleaseContext, { metadata: { uid } }: Lease): Deployment
 export async function isLockAbandoned(context: ReleaseContext): Promise<boolean> {
   try {
     const lease = await undefinedIfNotFound(context.client.get(leases, lockNameOf(context)));
-    return context.clock.now() - (parseTime(lease?.spec?.renewTime) ?? 0) > 3 * leaseDurationMs;
+    return isAbandoned(lease, context.clock.now());
   } catch (error) {
     if (isReason(error, "Forbidden")) return false;
     throw error;
   }
 }
+
+/** Lists the applications that are being deployed in `namespace`, or in all namespaces. */
+export async function listLockedApplications(
+  { client, clock }: Pick<ReleaseContext, "client" | "clock">,
+  namespace?: string,
+): Promise<readonly Pick<ReleaseContext, "application" | "namespace">[]> {
+  const { items } = await client.list(leases, { namespace });
+  return items
+    .filter((lease) => lease.metadata.name!.endsWith(lockSuffix) && !isAbandoned(lease, clock.now()))
+    .map(({ metadata }) => ({
+      namespace: metadata.namespace!,
+      application: metadata.name!.slice(0, -lockSuffix.length),
+    }));
+}
+
+const isAbandoned = (lease: Lease | undefined, nowMs: number): boolean =>
+  nowMs - (parseTime(lease?.spec?.renewTime) ?? 0) > 3 * leaseDurationMs;

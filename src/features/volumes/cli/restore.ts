@@ -31,7 +31,8 @@ const syntax = defineCommand(
   "restore <claim>",
   "replace the files of a claim or a host path",
   "Replace the files of a claim or a host path (NODE:/PATH), by default from its newest backup, and restart its " +
-    "pods. If its node is lost, they start elsewhere. The current files are set aside, never deleted.",
+    "pods. If its node is lost, they start elsewhere, and their other local volumes are restored too. " +
+    "The current files are set aside, never deleted.",
 )
   .option("--backup <name>", "backup to restore (default: the newest one that contains the claim)")
   .option(
