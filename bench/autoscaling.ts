@@ -9,7 +9,7 @@
  */
 import { createInformerSet, resourceReferences } from "#api/client/index.ts";
 import { isConditionTrue } from "#api/index.ts";
-import { sparkline } from "#cli/commands/inspection/top.ts";
+import { sparkline } from "#features/monitoring/cli/top.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { buildAgentImage } from "#test/e2e/images.ts";
 import { Cluster } from "#test/support/cluster.ts";

@@ -373,6 +373,7 @@ const filesWithIo: readonly string[] = [
   "store/cluster-snapshot/location.ts",
   "store/etcd/snapshot/sha256.ts",
   "store/history/archive/**",
+  "features/monitoring/node/metrics/database.ts",
   "store/member/log/file-disk.ts",
   "store/member/peers/{peer-connection,tls-peers}.ts",
   "store/member/thread/{consensus-thread,consensus-worker}.ts",

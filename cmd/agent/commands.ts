@@ -138,7 +138,7 @@ const inspectionCommands: readonly CommandEntry[] = [
   ...healthCommands(loadProblemCatalog),
   { name: "attach", load: async () => (await import("#cli/commands/inspection/attach.ts")).attachCommand },
   { name: "events", load: async () => (await import("#cli/commands/inspection/events.ts")).eventsCommand },
-  { name: "top", load: async () => (await import("#cli/commands/inspection/top.ts")).topCommand },
+  { name: "top", load: async () => (await import("#features/monitoring/cli/top.ts")).topCommand },
   {
     name: "debug",
     load: async () => (await import("#cli/commands/inspection/debug.ts")).debugCommand(explainStartFailure),

@@ -4,8 +4,9 @@ import { backupKubeletExtension } from "#features/backup/app/kubelet.ts";
 import { healthKubeletExtension } from "#features/health/app/kubelet.ts";
 import { podNetworkProbe } from "#features/health/app/pod-network/probe.ts";
 import { ingressKubeletExtension } from "#features/ingress/app/kubelet.ts";
+import { metricsHistoryKubeletExtension } from "#features/monitoring/app/metrics-history.ts";
 
 export const agentKubeletComposition: KubeletComposition = {
   components: [podNetworkProbe],
-  extensions: [backupKubeletExtension, healthKubeletExtension, ingressKubeletExtension],
+  extensions: [backupKubeletExtension, healthKubeletExtension, ingressKubeletExtension, metricsHistoryKubeletExtension],
 };

@@ -214,6 +214,9 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
     localNode: { name: "a", components: [], readyServers: ["b"] },
   },
   OnlyVoterDown: { members: [voter("a"), { name: "b", role: "learner" }] },
+  RouteErrorRateHigh: {
+    routeErrors: [{ kind: "Ingress", namespace: "default", name: "web", sinceMs: 0, percent: 100 }],
+  },
   AlertReceiverFailing: { alertReceivers: [pool(condition("Ready", "False", { message: "status 404" }))] },
   MemberDown: { members: [leader, voter("b"), voter("c", { isActive: false })] },
   MemberLostWrites: { members: [leader, voter("b", { lostEntries: 3 })] },

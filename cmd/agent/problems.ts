@@ -14,6 +14,7 @@ import * as autoscaler from "#features/autoscaler/problems/index.ts";
 import * as backup from "#features/backup/problems/index.ts";
 import * as health from "#features/health/problems/index.ts";
 import * as ingress from "#features/ingress/problems/index.ts";
+import * as monitoring from "#features/monitoring/problems/index.ts";
 import * as volumes from "#features/volumes/problems/index.ts";
 
 export const problemDefinitions = {
@@ -23,13 +24,18 @@ export const problemDefinitions = {
   ...backup.backupProblemDefinitions,
   ...health.healthProblemDefinitions,
   ...ingress.ingressProblemDefinitions,
+  ...monitoring.monitoringProblemDefinitions,
   ...volumes.volumeProblemDefinitions,
 };
 
 export type ProblemCode = keyof typeof problemDefinitions;
 
 /** The objects from which problems are derived. An absent list is unknown, not empty. */
-export type ClusterState = alerts.AlertState & autoscaler.AutoscalerState & backup.BackupState & ingress.IngressState;
+export type ClusterState = alerts.AlertState &
+  autoscaler.AutoscalerState &
+  backup.BackupState &
+  ingress.IngressState &
+  monitoring.MonitoringState;
 
 export const problemSources: Readonly<Record<keyof ClusterState, ProblemSource>> = {
   ...coreProblemSources,
@@ -37,6 +43,7 @@ export const problemSources: Readonly<Record<keyof ClusterState, ProblemSource>>
   ...autoscaler.autoscalerProblemSources,
   ...backup.backupProblemSources,
   ...ingress.ingressProblemSources,
+  ...monitoring.monitoringProblemSources,
 };
 
 /** Causes come before their effects. The result keeps this order within each severity. */
@@ -72,6 +79,7 @@ const rules: readonly ProblemRule<ClusterState, ProblemCode>[] = [
   ingress.ingressProblems,
   ingress.routeProblems,
   ingress.ingressCertificateProblems,
+  monitoring.routeErrorProblems,
   health.deletionProblems,
 ];
 

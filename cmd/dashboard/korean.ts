@@ -13,6 +13,7 @@ import { composeKorean } from "#features/compose/ui/ko.ts";
 import { healthProblemsKorean } from "#features/health/problems/ko.ts";
 import { ingressProblemsKorean } from "#features/ingress/problems/ko.ts";
 import { ingressKorean } from "#features/ingress/ui/ko.ts";
+import { monitoringProblemsKorean } from "#features/monitoring/problems/ko.ts";
 import { userKorean } from "#features/users/ui/ko.ts";
 import { volumeProblemsKorean } from "#features/volumes/problems/ko.ts";
 import { volumeKorean } from "#features/volumes/ui/ko.ts";
@@ -33,6 +34,7 @@ export const korean: Texts = {
     ...backupProblemsKorean,
     ...healthProblemsKorean,
     ...ingressProblemsKorean,
+    ...monitoringProblemsKorean,
     ...volumeProblemsKorean,
   } satisfies Record<ProblemCode, ProblemText>,
 };

@@ -114,6 +114,24 @@ export const componentProblemDefinitions = {
     remedy:
       'Delete files or unused images ("agent image list"), enlarge the disk, or move the data directory as described in docs/guides/maintenance.md.',
   },
+  DiskFillingUp: {
+    severity: "warning",
+    dependsOn: ["DiskNearlyFull"],
+    what: "A disk of node {name} will be full within days at its present growth.",
+    remedy:
+      'Find what grows with "agent top volumes -A --since 72h", then delete data or enlarge the disk. This problem clears within ten minutes of that.',
+  },
+  MetricsNotRecorded: {
+    severity: "warning",
+    dependsOn: ["DiskNotWritable", "StoreDiskFull", "DiskNearlyFull", "KubeletStalled"],
+    what: "Node {name} cannot record its metrics history. Its pods are not affected.",
+    remedy: "Fix the cause given in the message, such as a full disk. The node retries every minute.",
+  },
+  MetricsHistoryLost: {
+    severity: "warning",
+    what: "The metrics history of node {name} was unreadable, and has been started anew.",
+    remedy: 'Read the kernel log ("dmesg") for disk errors. This problem clears after an hour.',
+  },
   DiskSlow: {
     severity: "warning",
     what: "The disk on server {name} is too slow for the store. Writes may time out, and nodes may appear NotReady.",

@@ -239,6 +239,19 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     remedy:
       '파일이나 사용하지 않는 이미지("agent image list")를 삭제하거나, 디스크를 늘리거나, docs/guides/maintenance.md의 절차에 따라 데이터 디렉터리를 옮기세요.',
   },
+  DiskFillingUp: {
+    what: "현재 증가 속도라면 노드 {name}의 디스크가 며칠 안에 가득 찹니다.",
+    remedy:
+      '"agent top volumes -A --since 72h"로 무엇이 커지는지 확인한 뒤 데이터를 삭제하거나 디스크를 늘리세요. 그 후 10분 안에 이 문제가 사라집니다.',
+  },
+  MetricsNotRecorded: {
+    what: "노드 {name}에서 메트릭 기록을 저장할 수 없습니다. 파드에는 영향이 없습니다.",
+    remedy: "디스크 부족 등 메시지에 나온 원인을 해결하세요. 노드는 1분마다 다시 시도합니다.",
+  },
+  MetricsHistoryLost: {
+    what: "노드 {name}의 메트릭 기록을 읽을 수 없어 새로 시작했습니다.",
+    remedy: '커널 로그("dmesg")에서 디스크 오류를 확인하세요. 이 문제는 한 시간 뒤에 사라집니다.',
+  },
   DiskSlow: {
     what: "{name} 서버의 디스크가 저장소에 쓰기에 너무 느립니다. 변경이 시간 초과되거나 노드가 준비되지 않은 것으로 보일 수 있습니다.",
     remedy:

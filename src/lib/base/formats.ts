@@ -11,6 +11,7 @@ export const formatVersions = {
   dataDirectory: only(2),
   raftLog: only(1),
   history: only(1),
+  metricsHistory: only(1),
   containerRecord: only(1),
   imageRecord: only(1),
   addressRecord: only(1),

@@ -9,6 +9,7 @@ import type { KubeletDependencies } from "./base.ts";
 import type { RuntimePod } from "./pod/runtime-cache.ts";
 import type { NodeSubresource } from "./server/access/kubelet-auth.ts";
 import type { PeerRouteEnv } from "./server/local-volume-routes.ts";
+import type { StatsProvider, StatsProviderOptions } from "./stats/stats-provider.ts";
 import type { VolumePathGuard } from "./storage/identity/path-guard.ts";
 import type { LocalVolumes } from "./storage/local-volumes.ts";
 
@@ -36,6 +37,8 @@ export interface KubeletExtensionContext extends KubeletDependencies {
   readonly paths: Pick<VolumePathGuard, "check" | "accept" | "distrust">;
   /** Returns the path of a pod's PersistentVolumeClaim or NFS share, or undefined unless it is mounted. */
   readonly mountPathOf: (pod: Pod, volumeName: string) => string | undefined;
+  readonly sampleUsage: StatsProvider["sample"];
+  readonly measureClaims: StatsProviderOptions["claimsOf"];
   /** Resolves once the kubelet has received its pods from the API server. */
   readonly started: Promise<void>;
 }

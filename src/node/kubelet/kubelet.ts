@@ -146,6 +146,8 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
     localVolumes: volumes.localVolumes,
     paths: volumes.paths,
     mountPathOf: volumes.mountPathOf,
+    sampleUsage: reports.sample,
+    measureClaims: volumes.measureClaims,
     started: started.promise,
   };
   for (const each of extensions) each.start?.(forExtensions);

@@ -8,5 +8,6 @@ export { readText } from "./probes/handlers.ts";
 export { findRunningContainer } from "./server/find-container.ts";
 export type { PeerRouteEnv } from "./server/local-volume-routes.ts";
 export { RequestError } from "./server/request-error.ts";
+export type { NodeSample } from "./stats/sampler.ts";
 export { isEffectivelyEmptyDirectory, restoreStagingName } from "./storage/host-path-layout.ts";
 export type { LocalVolumes } from "./storage/local-volumes.ts";

@@ -6,6 +6,8 @@ import { controllerSet } from "#cmd/agent/controllers.ts";
 import { backupRoutes, type NodeBackups } from "#features/backup/node/routes.ts";
 import { checkRoutes } from "#features/health/node/index.ts";
 import { gatewayDefinitions } from "#features/ingress/api/index.ts";
+import { monitoringApi } from "#features/monitoring/apiserver/index.ts";
+import { metricsHistoryRoutes } from "#features/monitoring/node/metrics/routes.ts";
 import { registryApi } from "#features/registry/apiserver/index.ts";
 import type { RequireAccess } from "#node/kubelet/extension.ts";
 import { createKubeletApi, type KubeletApi, type KubeletApiOptions } from "#node/kubelet/server/routes.ts";
@@ -26,7 +28,7 @@ export async function startMatrixServer(): Promise<AttackedServer> {
     audit: undefined,
     controllerRules: controllerSet.permissions(),
     extension: () => reached,
-    mountedApis: [registryApi(reached)],
+    mountedApis: [registryApi(reached), { ...monitoringApi, serve: reached }],
     isAccepted: async () => true,
   });
   const create = async (path: string, body: object): Promise<void> => {
@@ -108,6 +110,7 @@ export function createKubelet(api: AttackedServer): KubeletApi {
     localVolumes: { mayRead: () => false },
     moreRoutes: (needs: RequireAccess) => [
       backupRoutes(api.options.world.clock, backups, needs),
+      metricsHistoryRoutes(async () => [], needs),
       checkRoutes(() => Promise.reject(new Error("reached")), needs),
     ],
   };

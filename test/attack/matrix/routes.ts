@@ -6,12 +6,13 @@ import { batchResource } from "#apiserver/handlers/write/batch.ts";
 import type { CertificateUser } from "#apiserver/index.ts";
 import { createNonResourcePaths, type NonResourcePathsOptions } from "#apiserver/non-resource-paths.ts";
 import { clusterRoutes } from "#cluster/api/routes.ts";
+import { monitoringRoutes } from "#features/monitoring/apiserver/index.ts";
 import { registryRoutes } from "#features/registry/server/repositories.ts";
 import { type AttackedServer, attackerNamespace } from "../api-server.ts";
 import { createKubelet, matrixCrds, objectName } from "./cluster.ts";
 
 export interface Route {
-  readonly section: "resources" | "paths" | "cluster API" | "registry" | "kubelet";
+  readonly section: "resources" | "paths" | "cluster API" | "registry" | "monitoring" | "kubelet";
   readonly name: string;
   readonly verb: string;
   /** Sends a request that changes nothing. */
@@ -39,6 +40,7 @@ export async function allRoutes(api: AttackedServer): Promise<readonly Route[]> 
     ...paths.map(ofApi("paths")),
     ...clusterRoutes.map(ofApi("cluster API")),
     ...["GET /v2/", ...registry, ...ofNamespace, ...images].map(ofApi("registry")),
+    ...monitoringRoutes.map(ofApi("monitoring")),
     ...kubelet.routes.flatMap(withEachMethod).map(ofKubelet),
   ];
 }
@@ -54,7 +56,7 @@ function pathRoute(
   handle: (request: Request, user: CertificateUser | undefined) => Promise<Response>,
 ): Route {
   const [method = "", name = ""] = route.split(" ");
-  const url = `https://matrix${name.replace(/(?<=\/(ns|images)\/):namespace/, attackerNamespace).replaceAll(/:[^/]+|\*/g, objectName)}`;
+  const url = `https://matrix${name.replace(/(?<=\/(ns|images|monitoring\/namespaces)\/):namespace/, attackerNamespace).replaceAll(/:[^/]+|\*/g, objectName)}`;
   return { section, name, verb: method, send: (user) => handle(new Request(url, { method }), user) };
 }
 

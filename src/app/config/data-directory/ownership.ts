@@ -21,7 +21,7 @@ type Ownership = "state" | "data" | "shared" | "foreign";
 
 /** The first match wins. Paths are relative to the data directory. All other paths in `dataPaths` are `state`. */
 const rules: readonly (readonly [RegExp, Ownership])[] = [
-  [/^(audit|backups|history|kubelet(\/(volumes|snapshots|plugins))?|providers(\/local(\/[^/]+)?)?)$/, "shared"],
+  [/^(audit|backups|history|metrics|kubelet(\/(volumes|snapshots|plugins))?|providers(\/local(\/[^/]+)?)?)$/, "shared"],
   [/^encryption\.keys\.kept-[\dTZ]+$/, "data"],
   [/^revocations\.json$/, "data"],
   // The host directories that these describe outlive the node too.
@@ -37,7 +37,7 @@ const rules: readonly (readonly [RegExp, Ownership])[] = [
     "state",
   ],
   [/^providers\/(known_hosts|local\/[^/]+\/(pid|log))$/, "state"],
-  [/^history\/history\.db/, "state"],
+  [/^(history\/history|metrics\/metrics)\.db/, "state"],
   [/^audit\/audit-\d{4}-.+\.log/, "state"],
   [/^former-\d+$/, "state"],
 ];

@@ -42,6 +42,7 @@ export interface DataPaths {
   /** The receivers that this server has alerted about losing its quorum. */
   readonly alerts: string;
   readonly history: string;
+  readonly metrics: string;
   /** Executables and keys for NodePool providers, and the data of the local provider's machines. */
   readonly providers: string;
   /** The default for `--audit-log-path`. */
@@ -101,6 +102,7 @@ export function dataPaths(root: string): DataPaths {
     pendingRestore: join(root, "restore.json"),
     alerts: join(root, "alerts.json"),
     history: join(root, "history"),
+    metrics: join(root, "metrics"),
     providers: join(root, "providers"),
     auditLog: join(root, "audit", "audit.log"),
     adminSocket: join(root, "agent.sock"),

@@ -30,6 +30,7 @@ export const optionalFeatures = [
   "etcd",
   "upgrade",
   "web",
+  "monitoring",
 ] as const;
 /** A restarting node is unresponsive for a few seconds, and must not be replaced for that. */
 const replaceAfterMsMin = 5_000;

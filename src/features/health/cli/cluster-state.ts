@@ -63,10 +63,10 @@ async function read(
   source: ProblemSource,
   { namespace, signal }: ClusterStateRequest,
 ): Promise<unknown> {
-  if (!source.isList) return (await client.raw(source.path, { signal })).json();
   const [, group, plural, query] = /^(.*)\/(\w+)(?:\?(.*))?$/.exec(source.path)!;
   const isScoped = namespace !== undefined && source.isPerNamespace;
   const scope = isScoped ? `/namespaces/${encodeURIComponent(namespace)}` : "";
+  if (!source.isList) return (await client.raw(`${group}${scope}/${plural}`, { signal })).json();
   const path = `${group}${scope}/${plural}?resourceVersion=0${query ? `&${query}` : ""}`;
   const response = await client.raw(path, { signal, headers: source.metadataOnly ? { Accept: metadataList } : {} });
   return ((await response.json()) as { readonly items?: unknown[] }).items ?? [];

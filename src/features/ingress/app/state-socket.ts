@@ -5,6 +5,7 @@
 import { existsSync, rmSync } from "node:fs";
 import * as v from "valibot";
 import { decodeJson, type Infer } from "#lib/base/schema/index.ts";
+import { type RouteTraffic, routeTrafficSchema } from "../api/route-traffic.ts";
 
 const ingressPortSchema = v.object({
   port: v.number(),
@@ -31,13 +32,20 @@ const answerMsMax = 2_000;
 /** `socket` is inside the data directory, which only its owner can access. The server runs until the process exits. */
 export function serveIngressSocket(
   socket: string,
-  report: { readonly metrics: () => string; readonly state: () => IngressState },
+  report: {
+    readonly metrics: () => string;
+    readonly state: () => IngressState;
+    readonly traffic: () => readonly RouteTraffic[];
+  },
 ): void {
   rmSync(socket, { force: true });
   Bun.serve({
     unix: socket,
     development: false,
-    fetch: ({ url }) => (url.endsWith("/state") ? Response.json(report.state()) : new Response(report.metrics())),
+    fetch({ url }) {
+      if (url.endsWith("/state")) return Response.json(report.state());
+      return url.endsWith("/traffic") ? Response.json(report.traffic()) : new Response(report.metrics());
+    },
   });
 }
 
@@ -48,6 +56,12 @@ export const readIngressMetrics = (socket: string): Promise<string> => read(sock
 export async function readIngressState(socket: string): Promise<IngressState | undefined> {
   const text = await read(socket, "/state");
   return text === "" ? undefined : decodeJson(ingressStateSchema, text, "the state of the HTTP proxy");
+}
+
+/** Returns the traffic since the previous call, so there must be only one caller. Empty if the proxy does not respond. */
+export async function takeRouteTraffic(socket: string): Promise<readonly RouteTraffic[]> {
+  const text = await read(socket, "/traffic");
+  return text === "" ? [] : decodeJson(v.array(routeTrafficSchema), text, "the traffic of the HTTP proxy");
 }
 
 async function read(socket: string, path: string): Promise<string> {

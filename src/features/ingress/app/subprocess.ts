@@ -26,6 +26,7 @@ import { confineProcess, limitReceiveWindow } from "#lib/linux/io.ts";
 import { createCa, createChallengeCertificate, issueCertificate } from "#lib/pki/index.ts";
 import { type OfflineCache, withCache } from "#node/offline-mode/index.ts";
 import { TrafficReporter } from "#node/proxy/index.ts";
+import type { RouteTraffic } from "../api/route-traffic.ts";
 import { GatewayInformers } from "../api/gateway-informers.ts";
 import { hostClaims } from "../api/kinds/host-claim.ts";
 import {
@@ -99,7 +100,11 @@ async function startHttpProxy({
 }): Promise<StartedComponent<HttpProxy>> {
   const secret = world.random.uuid();
   const limits = createClientLimits();
-  const report = { metrics: () => "", state: (): IngressState => ({ ports: [], secret }) };
+  const report = {
+    metrics: () => "",
+    state: (): IngressState => ({ ports: [], secret }),
+    traffic: (): readonly RouteTraffic[] => [],
+  };
   serveIngressSocket(paths.ingressSocket, report);
   confine();
 
@@ -176,6 +181,7 @@ async function startHttpProxy({
   await Promise.all([policies.synced, ingress.start()]);
   await ports.settled;
   report.metrics = () => ingress.metrics.format(limits.usage);
+  report.traffic = () => ingress.metrics.takeTraffic();
   report.state = () => ({ ports: ports.list(), secret });
   await agent.call("completeHandover");
   return startedComponent({ ingress, ports }, async () => {

@@ -2,3 +2,4 @@ export * from "./logs.ts";
 export * from "./metrics.ts";
 export * from "./query.ts";
 export * from "./timeline.ts";
+export * from "./route-errors.ts";

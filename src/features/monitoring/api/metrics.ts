@@ -2,6 +2,8 @@
 import { type HistoryQuery, monitoringQueryPath, type UnavailableNode } from "./query.ts";
 
 export interface MetricsQuery extends HistoryQuery {
+  /** Roughly the most values that each series may have. The default and maximum is 360. */
+  readonly points?: number | undefined;
   /** Adds the selected objects up into one series, whose `object` is `total`. */
   readonly sum?: boolean | undefined;
 }

@@ -20,12 +20,15 @@ export interface UnavailableNode {
   readonly reason: string;
 }
 
-/** Returns the API path of a query. Its fields become URL parameters of the same name, and lists are repeated. */
-export function monitoringQueryPath(endpoint: string, { namespace, ...fields }: HistoryQuery): string {
+export const monitoringQueryPath = (endpoint: string, { namespace, ...fields }: HistoryQuery): string =>
+  `${monitoringPath}${namespace ? `/namespaces/${namespace}` : ""}/${endpoint}?${queryStringOf(fields)}`;
+
+/** Each defined field becomes a URL parameter of the same name. Lists are repeated. */
+export function queryStringOf(fields: object): string {
   const parameters = Object.entries(fields).flatMap(([name, value]) =>
     [value ?? []].flat().map((each): [string, string] => [name, String(each)]),
   );
-  return `${monitoringPath}${namespace ? `/namespaces/${namespace}` : ""}/${endpoint}?${new URLSearchParams(parameters)}`;
+  return new URLSearchParams(parameters).toString();
 }
 
 /** Returns whether the `objects` of a query include `object`, which has the form `Kind/name`. */

@@ -1,18 +1,43 @@
 /** Mounts the monitoring API: `GET /kubun/v1/monitoring[/namespaces/NAME]/ENDPOINT`. */
-import { badRequest } from "#api/index.ts";
+import { badRequest, tooManyRequests } from "#api/index.ts";
 import type { MountedApi } from "#apiserver/index.ts";
+import { PerClientCounter } from "#lib/base/index.ts";
 import { monitoringPath } from "../api/index.ts";
 import { type MonitoringRequest, parseHistoryQuery } from "./endpoint.ts";
 
 interface Endpoint {
-  /** The permission in the core API group that a caller needs, in the namespace or cluster-wide. */
+  /** The permission that a caller needs, in the namespace or cluster-wide. */
   readonly verb: string;
+  readonly group?: string;
   readonly resource: string;
   /** Handlers are imported lazily, because most servers are rarely asked. */
   readonly load: () => Promise<(request: MonitoringRequest) => Promise<Response> | Response>;
 }
 
-const endpoints = new Map<string, Endpoint>([]);
+const endpoints = new Map<string, Endpoint>([
+  [
+    "metrics",
+    {
+      verb: "list",
+      group: "metrics.k8s.io",
+      resource: "pods",
+      load: async () => (await import("./metrics.ts")).serveMetrics,
+    },
+  ],
+  [
+    "routeerrors",
+    { verb: "list", resource: "pods", load: async () => (await import("./route-errors.ts")).serveRouteErrors },
+  ],
+]);
+
+/** For the authorization matrix. */
+export const monitoringRoutes: readonly string[] = [...endpoints.keys()].flatMap((name) =>
+  ["", "/namespaces/:namespace"].map((scope) => `GET ${monitoringPath}${scope}/${name}`),
+);
+
+/** Flow control does not hold back the requests of a mounted API, and most of these go to every node. */
+const requestsPerPathMax = 8;
+const requestsInFlight = new PerClientCounter();
 
 export const monitoringApi: MountedApi = {
   prefix: monitoringPath,
@@ -21,16 +46,23 @@ export const monitoringApi: MountedApi = {
   attributesOf(_, path) {
     const {
       namespace = "",
-      endpoint: { verb, resource },
+      endpoint: { verb, group = "", resource },
     } = parsePath(path);
-    return [{ type: "resource", group: "", verb, resource, namespace, name: "" }];
+    return [{ type: "resource", group, verb, resource, namespace, name: "" }];
   },
   async serve({ method, url, signal }, context) {
     if (method !== "GET") throw badRequest("the monitoring API supports only GET");
     const { pathname, searchParams: parameters } = new URL(url);
     const { namespace, endpoint } = parsePath(pathname);
     const query = parseHistoryQuery(namespace, parameters);
-    return (await endpoint.load())({ ...context, query, parameters, signal });
+    const handle = await endpoint.load();
+    if (!requestsInFlight.take(pathname, requestsPerPathMax))
+      throw tooManyRequests("too many queries are in progress", 1);
+    try {
+      return await handle({ ...context, query, parameters, signal });
+    } finally {
+      requestsInFlight.giveBack(pathname);
+    }
   },
 };
 

@@ -7,7 +7,7 @@ import { formatKubeletMetrics, type KubeletMetricsInput } from "./kubelet-metric
 import type { InstrumentedRuntime } from "./instrumented-runtime.ts";
 import type { ProbeCounts } from "./probe-metrics.ts";
 import { formatResourceMetrics, formatScrapeErrors } from "./resource-metrics.ts";
-import { type PvcUsageSample, createSampler, type SamplerOptions } from "./sampler.ts";
+import { type NodeSample, type PvcUsageSample, createSampler, type SamplerOptions } from "./sampler.ts";
 import { statsSummaryOf } from "./summary.ts";
 import type { TerminationCounts } from "./termination-metrics.ts";
 import { historyPeriodMs, UsageHistory } from "./usage-history.ts";
@@ -18,6 +18,7 @@ export interface StatsProvider {
   readonly metrics: Readonly<Record<"kubelet" | "cadvisor" | "probes" | "resource", () => Promise<string>>>;
   summary(options: { readonly onlyCpuAndMemory: boolean }): Promise<object>;
   readonly history: Pick<UsageHistory, "since">;
+  readonly sample: () => Promise<NodeSample>;
   stop(): void;
 }
 
@@ -41,6 +42,7 @@ export function createStatsProvider(options: StatsProviderOptions): StatsProvide
   const history = new UsageHistory();
   return {
     history,
+    sample: () => sampler.current(),
     stop: repeat(world.clock, historyPeriodMs, () =>
       sampler.current().then(
         (sample) => history.add(sample),

@@ -1,4 +1,4 @@
-/** Keeps the last hours of node and pod usage at one-minute resolution, for `agent top --since`. */
+/** Keeps the last hours of node and pod usage at one-minute resolution, for the dashboard's live charts. */
 import { keyOf } from "#api/index.ts";
 import { sumOverContainers } from "./resource-metrics.ts";
 import type { NodeSample } from "./sampler.ts";

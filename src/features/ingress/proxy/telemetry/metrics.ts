@@ -7,9 +7,12 @@ import {
   Histogram,
 } from "#lib/metrics/index.ts";
 import type { ClientLimits } from "#lib/http/index.ts";
+import { latencyBucketOf, type RouteTraffic } from "../../api/route-traffic.ts";
 import type { RequestRecord } from "./recorded-stream.ts";
 
 const boundsSeconds = [0.005, 0.025, 0.1, 0.25, 1, 2.5, 10, 60];
+
+const noTraffic = () => ({ requests: 0, errors: 0, latency: {} as Record<number, number> });
 
 class Series {
   readonly labels: string;
@@ -17,11 +20,15 @@ class Series {
   readonly durations = new Histogram(boundsSeconds);
   receivedBytes = 0;
   sentBytes = 0;
+  readonly route: Pick<RouteTraffic, "kind" | "namespace" | "name">;
+  /** Since the last call of `takeTraffic`. */
+  recent = noTraffic();
 
   /** `owner` is a string such as `Ingress shop/web`, or empty for unrouted requests. */
   constructor(owner: string) {
     const [kind = "", namespace = "", name = ""] = owner.split(/[ /]/);
-    this.labels = formatLabels({ kind, namespace, name });
+    this.route = { kind, namespace, name };
+    this.labels = formatLabels(this.route);
   }
 }
 
@@ -34,8 +41,25 @@ export class IngressMetrics {
     series.byStatus.set(status, (series.byStatus.get(status) ?? 0) + 1);
     series.receivedBytes += receivedBytes;
     series.sentBytes += sentBytes;
+    const { recent } = series;
+    recent.requests++;
+    if (status >= 500) recent.errors++;
     // WebSocket durations are up to the user and would skew the histogram.
-    if (status !== 101) series.durations.add(durationMs / 1000);
+    if (status === 101) return;
+    series.durations.add(durationMs / 1000);
+    const bucket = latencyBucketOf(durationMs);
+    recent.latency[bucket] = (recent.latency[bucket] ?? 0) + 1;
+  }
+
+  /** Returns the traffic since the previous call, for the routes that had any. */
+  takeTraffic(): readonly RouteTraffic[] {
+    const traffic: RouteTraffic[] = [];
+    for (const [owner, series] of this.#series) {
+      if (owner === "" || series.recent.requests === 0) continue;
+      traffic.push({ ...series.route, ...series.recent });
+      series.recent = noTraffic();
+    }
+    return traffic;
   }
 
   /** Removes the series of deleted objects. */

@@ -1,0 +1,150 @@
+/**
+ * The metrics history on disk. Each row holds all objects of a namespace for one interval, compressed. A batch
+ * therefore appends a few pages, where a table ordered by series would rewrite one page for each series.
+ */
+import { Database } from "bun:sqlite";
+import { mkdirSync, rmSync } from "node:fs";
+import { open } from "node:fs/promises";
+import { join } from "node:path";
+import { formatVersions } from "#lib/base/index.ts";
+import { type MeasurementQuery, type MeasurementRow, resolutions } from "../../api/measurement.ts";
+import { limitCardinality, RowBuilder } from "./rows.ts";
+
+const schema = `
+  BEGIN;
+  CREATE TABLE intervals (stepMs INTEGER, startMs INTEGER, namespaceUid TEXT, objects BLOB);
+  CREATE UNIQUE INDEX by_time ON intervals (stepMs, startMs, namespaceUid);
+  PRAGMA user_version = ${formatVersions.metricsHistory.writes};
+  COMMIT;`;
+
+/** The file could not be read, and has been deleted. The next call starts a new one. */
+export class DamagedHistoryError extends Error {
+  override readonly name = "DamagedHistoryError";
+}
+
+/** The file is opened on first use, and again after each error. */
+export class MetricsDatabase {
+  readonly #directory: string;
+  readonly #bytesMax: number;
+  #db: Database | undefined;
+
+  /** Beyond `bytesMax`, the oldest intervals are deleted, starting with the fine ones. */
+  constructor(directory: string, bytesMax = 64 * 1024 * 1024) {
+    this.#directory = directory;
+    this.#bytesMax = bytesMax;
+  }
+
+  get path(): string {
+    return join(this.#directory, "metrics.db");
+  }
+
+  /** `stepMs` must be one of `resolutions`. */
+  read({ stepMs, sinceMs, untilMs, namespaceUid }: Omit<MeasurementQuery, "objects">): readonly MeasurementRow[] {
+    type Stored = Omit<MeasurementRow, "objects"> & { readonly objects: Uint8Array<ArrayBuffer> };
+    return this.#use((db) =>
+      db
+        .query<Stored, [number, number, number, string | null]>(
+          `SELECT startMs, namespaceUid, objects FROM intervals
+           WHERE stepMs = ? AND startMs >= ? AND startMs < ? AND namespaceUid = coalesce(?, namespaceUid)`,
+        )
+        .all(stepMs, sinceMs, untilMs, namespaceUid ?? null)
+        .map((row) => ({ ...row, objects: decode(row.objects) })),
+    );
+  }
+
+  /** Adds rows at both resolutions in one transaction, and deletes expired rows and those of other namespaces. */
+  append(rows: readonly MeasurementRow[], namespaceUids: ReadonlySet<string> | undefined): void {
+    this.#use((db) => {
+      // After an error, closing the connection rolls back.
+      db.run("BEGIN");
+      for (const { stepMs, retentionMs } of Object.values(resolutions)) {
+        const builder = new RowBuilder(stepMs);
+        for (const row of rows) builder.add(row);
+        for (const row of builder.rows) this.#merge(db, stepMs, row);
+        keepNewest(db, stepMs, retentionMs / stepMs);
+      }
+      if (namespaceUids !== undefined) {
+        db.query(
+          `DELETE FROM intervals WHERE rowid IN (SELECT rowid FROM intervals INDEXED BY by_time
+           WHERE stepMs > 0 AND namespaceUid NOT IN (SELECT value FROM json_each(?)))`,
+        ).run(JSON.stringify(["", ...namespaceUids]));
+      }
+      while (usedBytes(db) > this.#bytesMax)
+        db.run("DELETE FROM intervals WHERE rowid IN (SELECT rowid FROM intervals ORDER BY stepMs, startMs LIMIT 16)");
+      db.run("COMMIT");
+    });
+  }
+
+  /** Makes the last `append` durable. SQLite would block the kubelet's thread while it waits for the disk. */
+  async sync(): Promise<void> {
+    await using log = await open(`${this.path}-wal`, "r");
+    await log.datasync();
+  }
+
+  close(): void {
+    this.#db?.close();
+    this.#db = undefined;
+  }
+
+  #merge(db: Database, stepMs: number, row: MeasurementRow): void {
+    const { startMs, namespaceUid } = row;
+    const [stored] = this.read({ stepMs, sinceMs: startMs, untilMs: startMs + 1, namespaceUid });
+    const { objects } = limitCardinality(stored ? new RowBuilder(stepMs).add(stored).add(row).rows[0]! : row);
+    db.query("REPLACE INTO intervals VALUES (?, ?, ?, ?)").run(
+      stepMs,
+      startMs,
+      namespaceUid,
+      Bun.gzipSync(JSON.stringify(objects)),
+    );
+  }
+
+  #use<T>(work: (db: Database) => T): T {
+    try {
+      return work(this.#db ?? this.#open());
+    } catch (error) {
+      this.close();
+      const { code = "", message } = error as NodeJS.ErrnoException;
+      if (!(error instanceof DamagedHistoryError) && !/^SQLITE_(CORRUPT|NOTADB|ERROR)/.test(code)) throw error;
+      for (const suffix of ["-wal", ""]) rmSync(this.path + suffix, { force: true });
+      throw new DamagedHistoryError(message, { cause: error });
+    }
+  }
+
+  #open(): Database {
+    mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
+    const db = (this.#db = new Database(this.path));
+    // Without exclusive locking, SQLite memory-maps a file, and the kernel kills the process when the disk is full.
+    db.run("PRAGMA locking_mode = EXCLUSIVE");
+    db.run("PRAGMA journal_mode = WAL");
+    db.run("PRAGMA synchronous = NORMAL");
+    db.run("PRAGMA wal_autocheckpoint = 256");
+    db.run("PRAGMA cache_size = 64");
+    const version = pragma(db, "user_version");
+    const { readsMin, readsMax } = formatVersions.metricsHistory;
+    if (version === 0) db.run(schema);
+    else if (version < readsMin || version > readsMax) throw new DamagedHistoryError(`its format is ${version}`);
+    return db;
+  }
+}
+
+/** Counts intervals instead of comparing times, so that a clock that jumps ahead does not erase the history. */
+function keepNewest(db: Database, stepMs: number, count: number): void {
+  db.query(
+    `DELETE FROM intervals WHERE stepMs = ?1 AND startMs <=
+     (SELECT DISTINCT startMs FROM intervals WHERE stepMs = ?1 ORDER BY startMs DESC LIMIT 1 OFFSET ?2)`,
+  ).run(stepMs, count);
+}
+
+const pragma = (db: Database, name: string): number => Number(db.query(`PRAGMA ${name}`).values()[0]![0]);
+
+const usedBytes = (db: Database): number =>
+  (pragma(db, "page_count") - pragma(db, "freelist_count")) * pragma(db, "page_size");
+
+/** SQLite has no checksums, but gzip does. */
+function decode(bytes: Uint8Array<ArrayBuffer>): MeasurementRow["objects"] {
+  try {
+    return JSON.parse(new TextDecoder().decode(Bun.gunzipSync(bytes))) as MeasurementRow["objects"];
+  } catch (cause) {
+    throw new DamagedHistoryError("a row has the wrong checksum", { cause });
+  }
+}
