@@ -1,11 +1,11 @@
 /**
- * Hooks through which a feature extends the kubelet: background work, extra routes, extra metrics, and a check before a pod mounts host
- * paths.
+ * Hooks through which a feature extends the kubelet: background work, extra routes and metrics, and steps in a pod's life.
  */
 import type { Hono, MiddlewareHandler } from "hono";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { KubeletDependencies } from "./base.ts";
+import type { ContainerRun } from "./containers/pod-logs.ts";
 import type { RuntimePod } from "./pod/runtime-cache.ts";
 import type { NodeSubresource } from "./server/access/kubelet-auth.ts";
 import type { PeerRouteEnv } from "./server/local-volume-routes.ts";
@@ -25,6 +25,15 @@ export interface KubeletExtension {
   metrics?(): Promise<string>;
   /** Rejects to keep a pod from mounting these host paths. The kubelet reports the error in an Event, and retries. */
   admitHostPaths?(kubelet: KubeletDependencies, paths: readonly string[], signal: AbortSignal): Promise<void>;
+  /** Returns annotations for a new sandbox. Unlike the pod, they are still known if the node misses its deletion. */
+  sandboxAnnotations?(pod: Pod): Readonly<Record<string, string>>;
+  /**
+   * Called before a container and its log are removed, and again if the removal is interrupted. Must not reject, and
+   * must resolve in bounded time.
+   */
+  beforeContainerRemoval?(run: ContainerRun): Promise<void>;
+  /** Frees expendable data under disk pressure, before any pod is evicted. Must not reject. */
+  reclaimDisk?(isRelieved: () => Promise<boolean>): Promise<void>;
 }
 
 /** Returns a middleware that admits callers with access to any of these subresources of the Node. */
@@ -33,6 +42,8 @@ export type RequireAccess = (subresources: readonly NodeSubresource[]) => Middle
 export interface KubeletExtensionContext extends KubeletDependencies {
   readonly pods: () => readonly Pod[];
   readonly runtimePod: (podUid: string) => Promise<RuntimePod>;
+  /** Returns all containers that the runtime still has, including those of deleted pods. */
+  readonly containerRuns: () => Promise<readonly ContainerRun[]>;
   readonly localVolumes: LocalVolumes;
   readonly paths: Pick<VolumePathGuard, "check" | "accept" | "distrust">;
   /** Returns the path of a pod's PersistentVolumeClaim or NFS share, or undefined unless it is mounted. */

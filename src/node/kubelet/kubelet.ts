@@ -143,6 +143,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
     ...base,
     pods: pods.list,
     runtimePod,
+    containerRuns: () => pods.workers.containerRuns(),
     localVolumes: volumes.localVolumes,
     paths: volumes.paths,
     mountPathOf: volumes.mountPathOf,

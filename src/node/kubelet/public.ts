@@ -1,5 +1,6 @@
 /** What a feature needs to extend the kubelet. Unlike `index.ts`, it does not load the kubelet. */
 export { temporaryMountsDirectoryOf } from "./base.ts";
+export type { ContainerRun } from "./containers/pod-logs.ts";
 export type { KubeletEvents } from "./events.ts";
 export type { KubeletExtension, KubeletExtensionContext, RequireAccess } from "./extension.ts";
 export type { KubeletHost } from "./host.ts";

@@ -2,6 +2,7 @@
 export * from "./types.ts";
 export type * from "./simulated/scripts.ts";
 export { createSimulatedRuntime, type SimulatedRuntime } from "./simulated/simulated-runtime.ts";
+export { encodeLogRecord } from "./logs/cri-log-format.ts";
 export { parseNetDev } from "./usage/parse-net-dev.ts";
 export type * from "./usage/types.ts";
 export { stubScripts } from "./simulated/scripts.ts";

@@ -4,7 +4,7 @@
  */
 import { basename, dirname } from "node:path/posix";
 import type { Container, Pod } from "#api/types/core.v1.ts";
-import type { ContainerStatus } from "#node/runtime/index.ts";
+import type { ContainerStatus, SandboxStatus } from "#node/runtime/index.ts";
 import type { KubeletHost } from "../host.ts";
 import { podLogDirectory } from "./container-config.ts";
 
@@ -16,6 +16,14 @@ export interface PodLogs {
   /** Removes the container's log, including rotated files. */
   removeContainer(pod: Pod, container: Pick<ContainerStatus, "id" | "name" | "attempt">): Promise<void>;
   removePod(uid: string): Promise<void>;
+}
+
+/** One instance of a container. */
+export interface ContainerRun {
+  readonly sandbox: SandboxStatus;
+  readonly container: ContainerStatus;
+  /** The log in CRI format. Docker and the simulated runtime write no such file. */
+  readonly logPath: string;
 }
 
 const collectedMs = 60_000;

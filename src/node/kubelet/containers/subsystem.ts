@@ -19,6 +19,7 @@ export interface ContainerSubsystem extends Disposable {
   readonly restartDelayMsMax: number | undefined;
   readonly images: ImageManager;
   readonly logs: PodLogs;
+  readonly extensions: NonNullable<KubeletOptions["extensions"]>;
   /** Root directory of the pod logs. */
   readonly logRoot: string;
   readonly names: ClusterDnsSettings;
@@ -32,6 +33,7 @@ type ContainerSettings = Pick<
   | "admitToNetwork"
   | "clusterDns"
   | "clusterDomain"
+  | "extensions"
   | "hasVirtualIps"
   | "logDirectory"
   | "restartDelayMsMax"
@@ -92,6 +94,7 @@ export function createContainerSubsystem(
     restartDelayMsMax: settings.restartDelayMsMax,
     images,
     logs,
+    extensions: settings.extensions ?? [],
     logRoot,
     names,
     services,

@@ -160,3 +160,31 @@ test("a failure to read node usage is reported after a minute, and cleared on re
   expect(manager.problem).toBeUndefined();
   manager.stop();
 });
+
+test("retained data is freed before any pod is evicted, and only as much as needed", async () => {
+  const world = createFakeWorld();
+  const disk = { available: 0, capacity: 100 };
+  const evicted: string[] = [];
+  await new EvictionManager({
+    world,
+    runtime: {
+      nodeStats: async () => ({ supplies: { "nodefs.available": { ...disk } }, hasDedicatedImageFs: false }),
+      usage: async () => [],
+    },
+    events: { node() {} } as unknown as KubeletEvents,
+    directory: "/",
+    policy: defaultEvictionPolicy,
+    measurePod: () => Promise.reject(new Error("unused")),
+    pods: () => [
+      { pod: { metadata: { name: "web" }, spec: { containers: [] } }, evict: async () => void evicted.push("web") },
+    ],
+    reclaimPods: async () => {},
+    reclaimImages: async () => {},
+    async reclaimRetainedData(isRelieved) {
+      while (!(await isRelieved())) disk.available += 5;
+    },
+    onConditionsChanged() {},
+  }).start();
+  await world.advance(60_000);
+  expect({ evicted, available: disk.available }).toEqual({ evicted: [], available: 10 });
+});

@@ -59,6 +59,8 @@ export interface EvictionManagerOptions {
   /** Frees the disk space of terminal pods, and of pods that are being evicted. */
   readonly reclaimPods: () => Promise<void>;
   readonly reclaimImages: () => Promise<void>;
+  /** Frees what extensions keep on `nodefs`. It comes last, because unlike images it cannot be fetched again. */
+  readonly reclaimRetainedData?: (isRelieved: () => Promise<boolean>) => Promise<void>;
   readonly onConditionsChanged: () => void;
   readonly onEviction?: (signal: Threshold["signal"]) => void;
 }
@@ -162,12 +164,15 @@ export class EvictionManager {
 
   /** Returns the delay until the next attempt. */
   async #relieve(threshold: Threshold, stats: NodeStats): Promise<number> {
-    const { events, policy, runtime, reclaimPods, reclaimImages, directory } = this.#options;
+    const { events, policy, runtime, reclaimPods, reclaimImages, reclaimRetainedData, directory } = this.#options;
     const { signal } = threshold;
     events.node("Warning", "EvictionThresholdMet", `Attempting to reclaim ${signalResourceOf(signal)}`);
     if (isOfDisk(threshold)) {
       await reclaimPods();
       if (signal.startsWith("imagefs") || !stats.hasDedicatedImageFs) await reclaimImages();
+      const hasSpace = async () =>
+        thresholdDeficitOf(threshold, (await runtime.nodeStats(directory)).supplies, "withReclaim") <= 0;
+      if (signal.startsWith("nodefs") || !stats.hasDedicatedImageFs) await reclaimRetainedData?.(hasSpace);
       const { supplies } = await runtime.nodeStats(directory);
       if (isPressureRelieved(policy, supplies)) return observePeriodMs;
     }

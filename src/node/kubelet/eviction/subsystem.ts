@@ -26,7 +26,7 @@ export interface EvictionSubsystemOptions {
   readonly node: Pick<NodeSubsystem, "enforcer" | "follow" | "refresh">;
   readonly pods: Pick<PodSubsystem, "workers" | "runtimeCache">;
   readonly volumes: VolumeManager;
-  readonly settings: Pick<KubeletOptions, "eviction" | "imageGarbageCollection" | "sharedImages">;
+  readonly settings: Pick<KubeletOptions, "eviction" | "extensions" | "imageGarbageCollection" | "sharedImages">;
 }
 
 export function createEvictionSubsystem(
@@ -58,6 +58,9 @@ export function createEvictionSubsystem(
     policy: { ...policy, thresholds: withAllocatableMemory(policy.thresholds) },
     reclaimPods: () => workers.reclaimDisk(),
     reclaimImages: () => imageCollector.removeUnused(),
+    async reclaimRetainedData(isRelieved) {
+      for (const each of settings.extensions ?? []) await each.reclaimDisk?.(isRelieved);
+    },
     onConditionsChanged: node.refresh,
     onEviction: (signal) => metrics.countEvictions(signal, 1),
   });

@@ -612,7 +612,7 @@ function planStop(builder: PlanBuilder, deadlineMs: number): boolean {
   }
   const live = view.containers.filter(isContainerLive);
   stopInOrder(builder, live, deadlineMs, "PodTerminating");
-  if (live.length > 0 || builder.actions.length > 0 || hasBusyBesidesStop(view)) return false;
+  if (live.length > 0 || builder.actions.length > 0 || hasBlockingAction(view)) return false;
   const sandbox = view.sandboxes.find(({ id, state }) => state === "ready" || !view.stoppedSandboxes.has(id));
   if (!sandbox) return true;
   if (view.nowMs < view.sandboxRetryAtMs) builder.wakeAt(view.sandboxRetryAtMs);
@@ -620,7 +620,11 @@ function planStop(builder: PlanBuilder, deadlineMs: number): boolean {
   return false;
 }
 
-const hasBusyBesidesStop = (view: PodView): boolean => [...view.busy].some((key) => !key.startsWith("stop:"));
+/** The removal of an earlier run may wait for an extension, and must not delay the pod's termination. */
+function hasBlockingAction({ busy, containers }: PodView): boolean {
+  const removals = containers.filter(({ state }) => state === "exited").map(({ id }) => `remove:${id}`);
+  return [...busy].some((key) => !key.startsWith("stop:") && !removals.includes(key));
+}
 
 /** Only the signals are ordered. All preStop hooks start at once, because an application may wait for a sidecar's hook. */
 function stopInOrder(

@@ -20,7 +20,8 @@ import { type ComponentProblem, FailureTracker } from "#api/problems/index.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
 import { type Cancel, errorMessage, exactBackoffMs, repeat, sleep, raceTimeout } from "#lib/base/index.ts";
 import type { KubeletDependencies } from "../base.ts";
-import { sandboxConfigOf } from "../containers/container-config.ts";
+import { podLogDirectory, sandboxConfigOf } from "../containers/container-config.ts";
+import type { ContainerRun } from "../containers/pod-logs.ts";
 import type { ContainerSubsystem } from "../containers/subsystem.ts";
 import { dnsConfigOf, omittedSearchDomains, usesHostNameservers } from "../containers/dns.ts";
 import type { DownwardApiInput } from "../containers/downward-api.ts";
@@ -584,7 +585,32 @@ export class PodWorker {
     }
   }
 
+  /** Returns the pod's containers that the runtime still has, oldest first. */
+  async containerRuns(): Promise<readonly ContainerRun[]> {
+    const { runtimeCache, interruptions, containers } = this.#parts;
+    const found = await runtimeCache.pod(this.#uid);
+    const directory = podLogDirectory(containers.logRoot, this.#pod);
+    return interruptions
+      .applyTo(this.#pod, found.containers)
+      .toSorted((a, b) => a.createdAtMs - b.createdAtMs)
+      .map((container) => ({
+        sandbox: found.sandboxes.find(({ id }) => id === container.sandboxId)!,
+        container,
+        logPath: `${directory}/${container.name}/${container.attempt}.log`,
+      }));
+  }
+
+  /** Tells the extensions that one container, or else all containers, will be removed. */
+  async #announceRemoval(id?: string): Promise<void> {
+    for (const extension of this.#parts.containers.extensions) {
+      if (!extension.beforeContainerRemoval) continue;
+      const runs = (await this.containerRuns()).filter(({ container }) => id === undefined || container.id === id);
+      await Promise.all(runs.map((run) => extension.beforeContainerRemoval!(run)));
+    }
+  }
+
   async #removeContainer(id: string, { containers }: RuntimePod): Promise<void> {
+    await this.#announceRemoval(id);
     this.#messages.forget(id);
     this.#replacements.forget(id);
     this.#stops.forget(id);
@@ -619,7 +645,7 @@ export class PodWorker {
 
   async #runSandbox(attempt: number, { sandboxes }: RuntimePod): Promise<void> {
     const { world, client, runtime, host, events } = this.#base;
-    const { names, logRoot } = this.#parts.containers;
+    const { names, logRoot, extensions } = this.#parts.containers;
     const pidsLimit = this.#parts.hostInfo.podPidsLimit;
     const pod = this.#pod;
     if (sandboxes.length > 0) {
@@ -637,12 +663,15 @@ export class PodWorker {
         events.pod(pod, "Warning", "DNSConfigForming", message);
       }
       const config = sandboxConfigOf({ pod, attempt, names, machineDns, logRoot, pidsLimit });
+      const annotations = { ...config.annotations };
+      for (const each of extensions) Object.assign(annotations, each.sandboxAnnotations?.(pod));
       // Reuse the IP address. Without the API, the network rules on this node and on its peers could not be updated for
       // a new address.
       const preferredIp = this.#parts.isStale(pod) ? pod.status?.podIP : undefined;
       // Stop the previous sandbox to release its address and ports, but keep the sandbox for its logs.
       if (sandboxes[0]) await runtime.stopSandbox(sandboxes[0].id);
-      await this.#parts.fences.extend(pod, await runtime.runSandbox({ ...config, runtimeHandler, preferredIp }));
+      const sandboxId = await runtime.runSandbox({ ...config, annotations, runtimeHandler, preferredIp });
+      await this.#parts.fences.extend(pod, sandboxId);
       await this.#parts.node.enforcer.apply();
       this.#sandboxRetryAtMs = 0;
       this.#starts.forgetFailures();
@@ -706,6 +735,7 @@ export class PodWorker {
     const warn = (error: unknown) =>
       world.log.warn("failed to clean up a pod", { pod: this.#pod.metadata.name, error });
     try {
+      await this.#announceRemoval();
       for (const { id } of sandboxes) await runtime.removeSandbox(id);
       await this.#volumes.tearDown(this.#pod);
       if (logs.keptMs === 0) await this.#removeFiles();

@@ -8,6 +8,7 @@ import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { backoffMs, sleep, raceTimeout } from "#lib/base/index.ts";
 import { podsDirectoryOf } from "../base.ts";
+import type { ContainerRun } from "../containers/pod-logs.ts";
 import type { EvictablePod } from "../eviction/eviction-manager.ts";
 import { type NodeLayout, findHostPathMismatches } from "../layout/expectations.ts";
 import { readAllocationCheckpoint, type AllocationCheckpoint } from "../resize/pod-resize.ts";
@@ -143,6 +144,10 @@ export class PodWorkers {
       world.log.info("cleaning up an orphaned pod", metadata);
       this.#add({ metadata, spec: { containers: [] } }).remove();
     }
+  }
+
+  async containerRuns(): Promise<readonly ContainerRun[]> {
+    return (await Promise.all([...this.#workers.values()].map((worker) => worker.containerRuns()))).flat();
   }
 
   stop(): void {
