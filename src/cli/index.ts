@@ -1,5 +1,6 @@
 /** What a feature needs to declare a command and talk to its user. Every run of `agent` loads this file. */
 export { parseDuration } from "./arguments/duration.ts";
+export { parsePastTime } from "./arguments/time.ts";
 export { parseEnvVariable } from "./arguments/variable.ts";
 export { parseIntegerFlag } from "./arguments/whole-number.ts";
 export { describeError, UsageError } from "./errors.ts";

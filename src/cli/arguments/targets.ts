@@ -1,10 +1,11 @@
 /** Parses object arguments such as `pod x y`, `deploy/web svc/web`, `pods,services` and `all`. */
 import { collectionPath, type DiscoveredResource, objectPath, type ObjectName } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
-import { parseDuration, readJson } from "#lib/base/index.ts";
+import { readJson } from "#lib/base/index.ts";
 import { resourceName, singularName } from "../connection/discovery.ts";
 import type { Session } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";
+import { tryParsePastTime } from "./time.ts";
 
 export interface ResourceTarget {
   readonly resource: DiscoveredResource;
@@ -131,10 +132,8 @@ export function targetApiPath(
 /** Converts an argument to the value of the query parameter `at`. */
 function pointInTime(text: string): string {
   if (/^\d+$/.test(text)) return text;
-  const agoMs = parseDuration(text);
-  if (agoMs !== undefined && agoMs >= 0) return new Date(Date.now() - agoMs).toISOString();
-  const timeMs = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : Number.NaN;
-  if (!Number.isNaN(timeMs)) return new Date(timeMs).toISOString();
+  const timeMs = tryParsePastTime(text, Date.now());
+  if (timeMs !== undefined) return new Date(timeMs).toISOString();
   throw new UsageError(
     `${JSON.stringify(text)} is not a point in time; use a revision, a time such as 2026-01-02T15:04:05Z, or an age such as 10m`,
   );
