@@ -51,7 +51,7 @@ const everydayCommands: readonly CommandEntry[] = [
   ...statusCommands(loadProblemCatalog),
   { name: "apply", load: async () => (await import("#cli/commands/objects/apply.ts")).applyCommand },
   { name: "get", load: async () => (await import("#cli/commands/objects/get.ts")).getCommand },
-  { name: "logs", load: async () => (await import("#cli/commands/inspection/logs.ts")).logsCommand },
+  { name: "logs", load: async () => (await import("#features/monitoring/cli/logs.ts")).logsCommand },
   { name: "exec", load: async () => (await import("#cli/commands/inspection/exec.ts")).execCommand },
   { name: "dashboard", load: async () => (await import("#cli/commands/inspection/dashboard.ts")).dashboardCommand },
 ];

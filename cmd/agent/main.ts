@@ -24,6 +24,8 @@ function start(): Promise<unknown> {
       return import("#node/kubelet/entry.ts").then((module) => module.runStorageOperation(rest));
     case "exec-child":
       return import("#features/backup/restic/entry.ts").then((module) => module.execResticChild(rest));
+    case "search-logs":
+      return import("#features/monitoring/node/logs/entry.ts").then((module) => module.runLogSearch());
     case "part":
       return import("#app/subprocesses/entry.ts").then((module) => module.runSubprocess(subprocessLoaders, rest));
     case "chaos-pod":

@@ -626,7 +626,7 @@ test("pods of a workload with the same cause are one problem, which is critical 
       since: old,
       parameters: { container: "app", exitCode: 1, restarts: 4 },
       pods: { count: 10_000, names: ["web-10000", "web-10001", "web-10002", "web-10003", "web-10004"] },
-      command: "agent logs web-10000 -c app -n shop",
+      command: "agent logs web-10000 -c app --history -n shop",
     },
   ]);
   expect(find({ pods: [...pods, healthy("ok")] })).toMatchObject([{ severity: "warning" }]);

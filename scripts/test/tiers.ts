@@ -141,6 +141,7 @@ export const tierRules: readonly Row[] = [
   ["test/{fuzz/{api,front,inherited/objects},attack/cache-flood,conformance/kinds/lifecycle}", "full", "shared"],
   ["test/{playground/{basics,lessons,session},library/*}", "full", "shared"],
   ["test/{scheduler/differential,autoscaler/day,integration/hollow/*}", "full", "shared"],
+  ["test/integration/monitoring/log-month", "full", "shared"],
   ["test/integration/controllers/{convergence,node-pools,resource-claims,slow-nodes}", "full", "shared"],
   ["test/integration/{kubelet/broken-mounts,custom-resources/missed-events}", "full", "shared"],
   ["test/integration/{contributing,apiserver/{kubectl,built-in-kubectl}}", "full", "shared", "kubectl"],

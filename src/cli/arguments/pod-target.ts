@@ -41,7 +41,7 @@ export async function listPodsBySelector(session: Session, labelSelector: string
 }
 
 /** The selector of a workload is a LabelSelector. Services and ReplicationControllers have a map of labels. */
-function selectorOf(object: KubeObject): string | undefined {
+export function selectorOf(object: KubeObject): string | undefined {
   const { selector } = (object as { spec?: { selector?: LabelSelector | Record<string, string> } }).spec ?? {};
   if (!selector) return undefined;
   const isLabelSelector = "matchLabels" in selector || "matchExpressions" in selector;

@@ -4,7 +4,7 @@ export { awaitReencryption } from "./cluster/encryption/rotate.ts";
 export { restoredAccessWarning } from "./cluster/exposure-warnings.ts";
 export { promptForMissingNodes, describeNodes, formatNodes, missingNodeFlags } from "./cluster/other-nodes.ts";
 export { localVolumeOf } from "./cluster/volume/local-volume.ts";
-export { logQueryOf } from "./inspection/logs.ts";
+export { logFlags, logQueryOf, printPodLogs } from "./inspection/logs.ts";
 export {
   adminTargetOf,
   shortImageId,

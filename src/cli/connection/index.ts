@@ -1,6 +1,8 @@
 /** Connects a command to a cluster, and reads, changes and awaits its objects. */
 export { readManifests } from "../arguments/manifests.ts";
 export { checkNodeIsReady, checkNodeName } from "../arguments/node-name.ts";
+export { listPodsBySelector, selectorOf } from "../arguments/pod-target.ts";
+export { parseResourceTargets } from "../arguments/targets.ts";
 export { awaitObject } from "../changes/await-object.ts";
 export { awaitResult } from "../changes/await-result.ts";
 export { awaitStoppedPods } from "../changes/await-stopped-pods.ts";

@@ -12,6 +12,7 @@ export const formatVersions = {
   raftLog: only(1),
   history: only(1),
   metricsHistory: only(1),
+  logArchive: only(1),
   containerRecord: only(1),
   imageRecord: only(1),
   addressRecord: only(1),

@@ -7,6 +7,7 @@ import { backupRoutes, type NodeBackups } from "#features/backup/node/routes.ts"
 import { checkRoutes } from "#features/health/node/index.ts";
 import { gatewayDefinitions } from "#features/ingress/api/index.ts";
 import { monitoringApi } from "#features/monitoring/apiserver/index.ts";
+import { logHistoryRoutes } from "#features/monitoring/node/logs/extension.ts";
 import { metricsHistoryRoutes } from "#features/monitoring/node/metrics/routes.ts";
 import { registryApi } from "#features/registry/apiserver/index.ts";
 import type { RequireAccess } from "#node/kubelet/extension.ts";
@@ -110,6 +111,7 @@ export function createKubelet(api: AttackedServer): KubeletApi {
     localVolumes: { mayRead: () => false },
     moreRoutes: (needs: RequireAccess) => [
       backupRoutes(api.options.world.clock, backups, needs),
+      logHistoryRoutes(() => Promise.reject(new Error("reached")), needs),
       metricsHistoryRoutes(async () => [], needs),
       checkRoutes(() => Promise.reject(new Error("reached")), needs),
     ],

@@ -28,6 +28,8 @@ export interface DataPaths {
   /** Evidence that the store has lost acknowledged writes. See loss-report.ts. */
   readonly lostWrites: string;
   readonly kubelet: string;
+  /** The logs of removed containers. */
+  readonly logArchive: string;
   readonly runtime: string;
   /** Uploads and tags from `docker push`. */
   readonly registry: string;
@@ -93,6 +95,7 @@ export function dataPaths(root: string): DataPaths {
     storeRecord: join(root, "store.json"),
     lostWrites: join(root, "lost-writes"),
     kubelet: join(root, "kubelet"),
+    logArchive: join(root, "log-archive"),
     runtime: join(root, "runtime"),
     registry: join(root, "registry"),
     network: join(root, "network"),

@@ -93,6 +93,18 @@ export const resourceFlags = {
     default: "5",
     read: read.integer(2, 100),
   },
+  logRetentionMs: {
+    flag: "--log-retention <time>",
+    description: "how long to keep the logs of removed containers; 0 keeps none",
+    default: "168h",
+    read: read.duration(0),
+  },
+  logRetentionMebibytes: {
+    flag: "--log-retention-size <MiB>",
+    description: "maximum disk space for the logs of removed containers",
+    default: "1024",
+    read: read.integer(1, 100_000),
+  },
   podMaxPids: {
     flag: "--pod-max-pids <number>",
     description: "maximum processes and threads per pod; -1 for half of the machine's limit",

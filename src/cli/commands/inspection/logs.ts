@@ -1,4 +1,4 @@
-/** `agent logs`: logs of one or several containers. */
+/** `kubectl logs`: logs of one or several containers. The monitoring feature adds the history. */
 import type { Pod } from "#api/types/core.v1.ts";
 import { parseDuration } from "../../arguments/duration.ts";
 import { chooseContainer, containersOf, resolveTargetPod, listPodsBySelector } from "../../arguments/pod-target.ts";
@@ -7,10 +7,10 @@ import { readLog } from "../../connection/read-log.ts";
 import { openSession, type Session } from "../../connection/session.ts";
 import { throwIfAnyErrors, UsageError } from "../../errors.ts";
 import { LinePrefixer } from "../../output/lines.ts";
-import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
+import { defineCommand, defineFlags, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
 
-const syntax = defineCommand("logs [pod] [container]", "print the logs of containers")
+export const logFlags = defineFlags()
   .option("-f, --follow", "print new lines until interrupted")
   .option("-c, --container <name>", "container (default: the first)")
   .option("--all-containers", "print the logs of all containers")
@@ -19,7 +19,12 @@ const syntax = defineCommand("logs [pod] [container]", "print the logs of contai
   .option("-p, --previous", "print the logs of the container's previous run")
   .option("--tail <lines>", "number of recent lines to print (default: all, or 10 with -l)")
   .option("--since <duration>", "only lines newer than this, e.g. 5m")
-  .option("--timestamps", "prefix each line with its time")
+  .option("--timestamps", "prefix each line with its time");
+
+const syntax = defineCommand("logs [pod] [container]", "print the logs of containers")
+  .with(logFlags)
+  // Problems suggest this flag, also in the playground.
+  .hiddenOption("--history")
   .connected()
   .examples("agent logs web-1", "agent logs -f deploy/web --tail 20", "agent logs -l app=web --prefix -f");
 
@@ -47,6 +52,7 @@ export async function printPodLogs(
 ): Promise<void> {
   if (target !== undefined && options.selector)
     throw new UsageError("specify a pod, or select pods with -l; do not use both");
+  if (options.history) io.error("This cluster keeps no log history, so only the latest run is shown.\n");
   const query = logQueryOf(options);
   const session = await openSession(io, options);
   const asked = options.container ?? container;

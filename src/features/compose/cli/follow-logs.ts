@@ -5,6 +5,7 @@ import { readLog } from "#cli/connection/index.ts";
 import type { Io } from "#cli/index.ts";
 import { LinePrefixer } from "#cli/output/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
+import { describeExit } from "#features/monitoring/cli/public.ts";
 import {
   isOneOff,
   ProjectObserver,
@@ -13,6 +14,7 @@ import {
   type ProjectHandle,
   type ProjectSnapshot,
 } from "../api/index.ts";
+import { readEarlierRuns } from "./earlier-runs.ts";
 import { colored } from "./project.ts";
 
 export interface LogSettings {
@@ -46,21 +48,33 @@ export class ProjectLogs {
     this.#settings = settings;
   }
 
+  /** Prints the runs before the snapshot's containers. A deleted pod has no number, and is shown as the first. */
+  async printEarlierRuns(snapshot: ProjectSnapshot): Promise<void> {
+    const { services, query } = this.#settings;
+    const labels = new Map<string, { name: string; prefix: string }>();
+    for await (const record of readEarlierRuns(this.#handle, snapshot, services, query)) {
+      if (!labels.has(record.pod)) {
+        const pod = snapshot.pods.find(({ metadata }) => metadata.name === record.pod);
+        const name = pod ? containerNameOf(snapshot, pod) : `${record.service}-1`;
+        labels.set(record.pod, { name, prefix: this.#prefixOf(snapshot, name) });
+      }
+      const { name, prefix } = labels.get(record.pod)!;
+      const time = query.has("timestamps") ? `${record.time} ` : "";
+      if (record.type === "line") await this.#io.write(Buffer.from(`${prefix}${time}${record.text}\n`));
+      else if (record.exitCode !== 0) this.#io.error(`${name} ${describeExit(record)}\n`);
+    }
+  }
+
   /** Starts streaming the containers that are new in this snapshot. */
   update(snapshot: ProjectSnapshot): void {
-    const { services, query, hasPrefix, hasColor } = this.#settings;
-    const pods = snapshot.pods.filter(
-      (pod) => !isOneOff(pod) && (services.length === 0 || services.includes(composeServiceOf(pod)!)),
-    );
-    const width = Math.max(...pods.map((pod) => containerNameOf(snapshot, pod).length));
+    const { query } = this.#settings;
     const own = new URLSearchParams(
       [...query].filter(([key]) => this.#isFirst || key === "follow" || key === "timestamps"),
     );
-    const streams = pods.flatMap((pod, index): [string, Promise<void>][] => {
+    const streams = this.#podsOf(snapshot).flatMap((pod): [string, Promise<void>][] => {
       const id = pod.status?.containerStatuses?.[0]?.containerID;
       if (id === undefined) return [];
-      const name = `${containerNameOf(snapshot, pod).padEnd(width)}  | `;
-      const prefix = hasPrefix ? colored(hasColor, colors[index % colors.length]!, name) : "";
+      const prefix = this.#prefixOf(snapshot, containerNameOf(snapshot, pod));
       return [[id, this.#streams.get(id) ?? this.#print(pod, own, prefix)]];
     });
     this.#streams = new Map(streams);
@@ -78,6 +92,20 @@ export class ProjectLogs {
       this.update(snapshot);
       return check(snapshot);
     });
+  }
+
+  #podsOf({ pods }: ProjectSnapshot): readonly Pod[] {
+    const { services } = this.#settings;
+    return pods.filter((pod) => !isOneOff(pod) && (services.length === 0 || services.includes(composeServiceOf(pod)!)));
+  }
+
+  #prefixOf(snapshot: ProjectSnapshot, name: string): string {
+    const { hasPrefix, hasColor } = this.#settings;
+    const names = this.#podsOf(snapshot).map((pod) => containerNameOf(snapshot, pod));
+    const width = Math.max(0, ...names.map(({ length }) => length));
+    return hasPrefix
+      ? colored(hasColor, colors.at(names.indexOf(name) % colors.length)!, `${name.padEnd(width)}  | `)
+      : "";
   }
 
   async #print(pod: Pod, query: URLSearchParams, prefix: string): Promise<void> {

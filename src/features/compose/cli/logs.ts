@@ -1,5 +1,6 @@
 import { logQueryOf } from "#cli/commands/index.ts";
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
+import { takeProjectSnapshot } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { ProjectLogs } from "./follow-logs.ts";
 import { connectToProject, projectNameOf } from "./project.ts";
@@ -15,7 +16,10 @@ const syntax = defineCommand("logs [service...]", "show container logs")
   .option("--no-log-prefix", "do not print container names")
   .option("--no-color", "do not use colors")
   .with(
-    unsupportedFlags({ "--until <time>": "pass -t and filter the output", "--index <number>": 'use "agent logs POD"' }),
+    unsupportedFlags({
+      "--until <time>": 'use "agent logs deploy/SERVICE --history --until TIME"',
+      "--index <number>": 'use "agent logs POD"',
+    }),
   )
   .examples("agent compose logs -f", "agent compose logs --tail 20 db");
 
@@ -32,6 +36,7 @@ async function composeLogs(io: Io, services: readonly string[], options: Options
     hasPrefix: options.logPrefix,
     hasColor: options.color && io.screen !== undefined,
   });
+  await logs.printEarlierRuns(await takeProjectSnapshot(handle));
   await logs.follow(() => (options.follow ? undefined : true));
   await logs.drained();
 }

@@ -15,6 +15,7 @@ interface Endpoint {
 }
 
 const endpoints = new Map<string, Endpoint>([
+  ["logs", { verb: "get", resource: "pods/log", load: async () => (await import("./logs.ts")).serveLogs }],
   [
     "metrics",
     {

@@ -1,1 +1,2 @@
+export { logHistoryExtension } from "./logs/extension.ts";
 export { NamespaceUids } from "./namespaces.ts";

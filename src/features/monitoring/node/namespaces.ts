@@ -1,11 +1,14 @@
 import type { Informer } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
 
+/** A stale informer shows the offline cache, which may lack the newest namespaces. */
+type NamespaceInformer = Informer<KubeObject> & { readonly isStale?: boolean };
+
 /** Tells a node which namespace owns a piece of history. A name is not enough, because namespaces can be recreated. */
 export class NamespaceUids {
-  readonly #namespaces: Informer<KubeObject>;
+  readonly #namespaces: NamespaceInformer;
 
-  constructor(namespaces: Informer<KubeObject>) {
+  constructor(namespaces: NamespaceInformer) {
     this.#namespaces = namespaces;
   }
 
@@ -21,7 +24,7 @@ export class NamespaceUids {
 
   /** Returns undefined until the namespaces have been listed. The history of any other UID must be deleted. */
   existing(): ReadonlySet<string> | undefined {
-    if (!this.#namespaces.hasSynced) return undefined;
+    if (!this.#namespaces.hasSynced || this.#namespaces.isStale) return undefined;
     return new Set(Array.from(this.#namespaces.list(), ({ metadata }) => metadata.uid!));
   }
 }

@@ -314,7 +314,7 @@ function restartCause(pod: Pod, status: ContainerStatus, context: RuleContext): 
   const [since] = [status.ready ? endedAt : unreadySince(pod), ...backOffsSince(pod, container, context)].sort(
     (a, b) => context.ageMs(b) - context.ageMs(a),
   );
-  const next = `logs ${pod.metadata.name} -c ${container}${state?.running ? " --previous" : ""}`;
+  const next = `logs ${pod.metadata.name} -c ${container} --history`;
   const common = { since, detail, part: container };
   if (reason === "OOMKilled") {
     const limit = specOf(pod, status)?.resources?.limits?.memory ?? "-";

@@ -77,7 +77,7 @@ export function* jobProblems({ jobs = [] }: CoreClusterState, context: RuleConte
     const own = problemObjectOf("Job", job.metadata);
     const cronJob = cronJobOf(job);
     const object = cronJob === undefined ? own : { ...own, kind: "CronJob", name: cronJob };
-    const command = agentCommandFor(own, `logs job/${own.name}`);
+    const command = agentCommandFor(own, `logs job/${own.name} --history`);
     yield { code: "JobFailed", object, since, detail, parameters: { job: own.name }, command };
   }
 }

@@ -1,0 +1,1 @@
+export { describeExit, describeMissingLogs } from "./log-records.ts";
