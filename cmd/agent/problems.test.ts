@@ -3,7 +3,7 @@ import { volumeNodeAffinityFor, localVolumeDriver, resources, snapshotCrds } fro
 import { planComponentConditions } from "#api/kubun/node-health.ts";
 import { type ComponentProblemCode, componentProblemDefinitions } from "#api/problems/component-definitions.ts";
 import type { ProblemDefinition } from "#api/problems/definition.ts";
-import type { Problem } from "#api/problems/index.ts";
+import { describeEffect, type Problem } from "#api/problems/index.ts";
 import { treeShakingPlugin } from "#scripts/dashboard.ts";
 import { kubunCrds } from "./api-server.ts";
 import { type ClusterState, problemCatalog, type ProblemCode, problemDefinitions, problemSources } from "./problems.ts";
@@ -39,6 +39,11 @@ function pod(name: string, container: object, { ready = false, phase = "Running"
 }
 const running = { state: { running: {} } };
 const healthy = (name: string) => pod(name, running, { ready: true });
+/** The node controller has marked the pod as not ready. */
+const stranded = {
+  ...healthy("a"),
+  status: { phase: "Running", conditions: [condition("Ready", "False"), condition("ContainersReady", "True")] },
+};
 const waiting = (reason: string) => ({ state: { waiting: { reason } } });
 const ended = (exitCode: number, reason: string, secondsAgo = 5) => ({
   lastState: { terminated: { exitCode, reason, finishedAt: ago(secondsAgo) } },
@@ -213,6 +218,8 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
     members: [voter("a"), voter("b"), voter("c")],
     localNode: { name: "a", components: [], readyServers: ["b"] },
   },
+  PodNodeDown: { nodes: [node(condition("Ready", "Unknown"))], pods: [stranded] },
+  CauseHidden: { pods: [stranded] },
   OnlyVoterDown: { members: [voter("a"), { name: "b", role: "learner" }] },
   RouteErrorRateHigh: {
     routeErrors: [{ kind: "Ingress", namespace: "default", name: "web", sinceMs: 0, percent: 100 }],
@@ -743,7 +750,7 @@ test("the browser bundle is small", async () => {
     minify: true,
     plugins: [treeShakingPlugin],
   });
-  expect(outputs[0]!.size).toBeLessThan(110_000);
+  expect(outputs[0]!.size).toBeLessThan(116_000);
 });
 
 test.each(["jobs", "daemonSets"])("a Service for %s is not reported when no pod is running", (kind) => {
@@ -789,4 +796,43 @@ test.each([
   ["NetworkPolicies in the built-in network", { ...annotated({}), networkPolicies: [meta("deny-all")] }],
 ])("%s is not reported as a problem", (_, state) => {
   expect(find(state)).toEqual([]);
+});
+
+describe("the effect of a dead node", () => {
+  const names = ["web", "worker", "db"];
+  const podOf = (name: string, isStranded: boolean) => ({
+    ...(isStranded ? stranded : pod(name, running, { ready: true, spec: { nodeName: "n2" } })),
+    ...meta(name, { ...ofWeb, ownerReferences: [{ kind: "ReplicaSet", name: `${name}-abc`, controller: true }] }),
+  });
+  const dead = node(condition("Ready", "Unknown"));
+  const shop = (lost: string) => ({
+    nodes: [dead],
+    deployments: names.map((app) => ({
+      ...meta(app, { labels: { "compose.kubun.dev/project": "shop" } }),
+      spec: { template: { metadata: { labels: { app } } } },
+    })),
+    services: [service({ type: "NodePort", selector: { app: "web" } })],
+    pods: names.map((name) => podOf(name, name === lost)),
+  });
+  const onNode = "is on n1, which stopped responding at 11:00.";
+
+  test.each([
+    ["the database", shop("db"), `shop is down: its database ${onNode}`],
+    ["the published service", shop("web"), `shop is down: its service web ${onNode}`],
+    ["a background service", shop("worker"), `shop is partly down: its service worker ${onNode}`],
+    ["one of two replicas", { ...shop("db"), pods: [...shop("db").pods, podOf("db", false)] }, undefined],
+    [
+      "a user who may not read nodes",
+      { ...shop("db"), nodes: undefined },
+      "shop is down: its database has no ready pod.",
+    ],
+    [
+      "a node that works offline",
+      { ...shop("db"), nodes: [{ ...dead, metadata: { name: "n1", labels: { "kubun.dev/keep-pods": "true" } } }] },
+      undefined,
+    ],
+  ])("for %s", (_, state, sentence) => {
+    const roots = problemCatalog.groupByCause(find(state));
+    expect(roots.map((each) => describeEffect(each, (time) => time.slice(11, 16)))).toEqual([sentence]);
+  });
 });

@@ -83,4 +83,9 @@ const rules: readonly ProblemRule<ClusterState, ProblemCode>[] = [
   health.deletionProblems,
 ];
 
-export const problemCatalog = createProblemCatalog({ definitions: problemDefinitions, sources: problemSources, rules });
+export const problemCatalog = createProblemCatalog({
+  definitions: problemDefinitions,
+  sources: problemSources,
+  rules,
+  withEffects: health.withEffects,
+});

@@ -31,7 +31,9 @@ export function createProblemCatalog<State extends CoreClusterState, Code extend
     sources,
     find: (state, observation) => runProblemRules(parts, state, observation),
     groupByCause: (problems) => groupByRootCause(problems, definitions),
-    explain: (problem, texts = definitions) => fillText(problem, texts[problem.code]!),
+    // The timeline can hold codes from another version of kubun.
+    explain: (problem, texts = definitions) =>
+      fillText(problem, texts[problem.code] ?? { what: problem.code, remedy: "" }),
   };
 }
 
@@ -39,8 +41,9 @@ type Explainable = Pick<Problem, "code" | "object" | "parameters" | "remedy">;
 
 /** Fills in the placeholders in `text`. A remedy set on the problem overrides the default remedy. */
 function fillText({ object, parameters, remedy }: Explainable, text: ProblemText): ProblemText {
-  const values: Readonly<Record<string, unknown>> = { ...object, ...parameters };
-  const fill = (template: string) =>
-    template.replace(/\{(\w+)\}/g, (whole, name: string) => String(getKey(values, name) ?? whole));
-  return { what: fill(text.what), remedy: remedy ?? fill(text.remedy) };
+  const values = { ...object, ...parameters };
+  return { what: fillTemplate(text.what, values), remedy: remedy ?? fillTemplate(text.remedy, values) };
 }
+
+export const fillTemplate = (template: string, values: Readonly<Record<string, unknown>>): string =>
+  template.replace(/\{(\w+)\}/g, (whole, name: string) => String(getKey(values, name) ?? whole));

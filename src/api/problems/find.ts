@@ -25,11 +25,13 @@ export interface RuleSet<State, Code extends string> {
   readonly definitions: Readonly<Record<Code, ProblemDefinition>>;
   /** Rules for causes come before rules for their effects. The result keeps this order within each severity. */
   readonly rules: readonly ProblemRule<State, Code>[];
+  /** Returns the problems with their `effect`. */
+  readonly withEffects: (problems: readonly Problem<Code>[], state: State) => readonly Problem<Code>[];
 }
 
 /** Runs all rules and returns a flat list, critical problems first. Use `groupByRootCause` to group it. */
 export function runProblemRules<State extends CoreClusterState, Code extends string>(
-  { definitions, rules }: RuleSet<State, Code>,
+  { definitions, rules, withEffects }: RuleSet<State, Code>,
   state: State & LocalNodeState,
   observation: ProblemScanOptions,
 ): readonly Problem<Code>[] {
@@ -43,7 +45,7 @@ export function runProblemRules<State extends CoreClusterState, Code extends str
   for (const rule of rules) {
     for (const problem of Array.from(rule(state, context), problemOf).sort(byAge)) problems.set(problem.id, problem);
   }
-  return [...problems.values()].sort(bySeverity);
+  return withEffects([...problems.values()].sort(bySeverity), state);
 }
 
 function byAge(a: Problem, b: Problem): number {

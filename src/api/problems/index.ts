@@ -7,6 +7,7 @@ export {
   componentProblemDefinitions,
 } from "./component-definitions.ts";
 export { nodeDownCodes, type ProblemDefinition, type ProblemText } from "./definition.ts";
+export { describeEffect, effectRankOf, effectTexts, formatClockTime, localTimestampOf } from "./effects.ts";
 export {
   agentCommandFor,
   withDescribeCommand,
@@ -14,6 +15,7 @@ export {
   eventLastSeen,
   problemObjectOf,
   type Problem,
+  type ProblemEffect,
   type ProblemObject,
   type ProblemReport,
   type ProblemRule,

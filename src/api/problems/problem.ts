@@ -20,6 +20,22 @@ export interface Problem<Code extends string = string> extends Diagnosis<Code> {
   readonly pods?: { readonly count: number; readonly names: readonly string[] };
   /** The suggested next command. */
   readonly command?: string;
+  /** Present if the problem leaves a service without a ready pod. */
+  readonly effect?: ProblemEffect | undefined;
+}
+
+/** What a problem means for an application. `describeEffect` turns it into a sentence. */
+export interface ProblemEffect {
+  /** Begins with `NAMESPACE/`, unless the namespace is `default` or has the application's name. */
+  readonly application: string;
+  readonly state: "down" | "partlyDown";
+  /** The service that has no ready pod. Absent if the application has no other. */
+  readonly service?: string | undefined;
+  readonly isDatabase?: boolean | undefined;
+  /** The failed node that holds the service. */
+  readonly node?:
+    | { readonly name: string; readonly state: "unreachable" | "shutDown" | "notReady"; readonly since: string }
+    | undefined;
 }
 
 export interface ProblemObject {

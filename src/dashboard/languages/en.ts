@@ -1,3 +1,5 @@
+import { effectTexts } from "#api/problems/index.ts";
+
 /** The English texts, which also define the type for all languages. */
 
 const number = (count: number) => count.toLocaleString("en");
@@ -92,6 +94,7 @@ export const coreEnglish = {
   // Overview
   problems: "Problems",
   problemCount: (count: number) => counted(count, "problem"),
+  effectTexts,
   consequences: "Consequences",
   severities: { critical: "Critical:", warning: "Warning:" },
   nothingWrong: "No problems found.",

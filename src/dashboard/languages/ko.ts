@@ -364,6 +364,18 @@ export const coreKorean: typeof coreEnglish = {
   // Overview
   problems: "문제",
   problemCount: (count) => `문제 ${number(count)}건`,
+  effectTexts: {
+    down: "{application} 중단: {cause}.",
+    partlyDown: "{application} 일부 중단: {cause}.",
+    onlyService: "서비스",
+    database: "데이터베이스",
+    service: "{service} 서비스",
+    noReadyPod: "{subject}에 준비된 파드가 없습니다",
+    unreachable: "{subject}가 있는 {node} 노드가 {time}에 응답을 멈췄습니다",
+    shutDown: "{subject}가 있는 {node} 노드가 {time}에 종료되었습니다",
+    notReady: "{subject}가 있는 {node} 노드가 {time}부터 준비되지 않은 상태입니다",
+    others: "함께 영향을 받는 애플리케이션: {applications}.",
+  },
   consequences: "이로 인한 문제",
   severities: { critical: "심각:", warning: "경고:" },
   nothingWrong: "발견된 문제가 없습니다.",

@@ -1,9 +1,9 @@
 /** The problem list: what is wrong, since when, and how to fix it. */
 import { useState } from "preact/hooks";
-import type { Problem, RootCauseProblem } from "#api/problems/index.ts";
+import { describeEffect, formatClockTime, type Problem, type RootCauseProblem } from "#api/problems/index.ts";
 import { pageRefForObjectRef } from "../state/discovery.ts";
 import { dashboardHost } from "../state/host.ts";
-import { hrefOf, isViewingHistory } from "../state/navigation.ts";
+import { hrefOf, isViewingHistory, viewedTimeMs } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 import { Age, Button, CopyableCommand, ObjectLink } from "./basics.tsx";
 import { Icon } from "./icon.tsx";
@@ -25,11 +25,18 @@ export function ProblemList({ problems: all }: { readonly problems: readonly Pro
   const problems = composition.problemCatalog.groupByCause(all);
   const [count, setCount] = useState(shownAtFirst);
   if (problems.length === 0) return null;
+  const effects = problems.map((each) =>
+    describeEffect(each, (time) => formatClockTime(time, viewedTimeMs()), t.effectTexts),
+  );
   return (
     <>
       <ul class="problems" aria-label={t.problems}>
-        {problems.slice(0, count).map((problem) => (
-          <ProblemItem key={problem.id} problem={problem} />
+        {problems.slice(0, count).map((problem, index) => (
+          <ProblemItem
+            key={problem.id}
+            problem={problem}
+            effect={effects.indexOf(effects[index]) === index ? effects[index] : undefined}
+          />
         ))}
       </ul>
       {problems.length > count && (
@@ -41,7 +48,13 @@ export function ProblemList({ problems: all }: { readonly problems: readonly Pro
   );
 }
 
-function ProblemItem({ problem }: { readonly problem: RootCauseProblem }) {
+function ProblemItem({
+  problem,
+  effect,
+}: {
+  readonly problem: RootCauseProblem;
+  readonly effect?: string | undefined;
+}) {
   const { severity, object, since, detail, pods, command, code, consequences = [] } = problem;
   // Instance-specific remedies are only in English, so also show the translated general remedy.
   const { what, remedy } = composition.problemCatalog.explain({ ...problem, remedy: undefined }, t.problemTexts);
@@ -51,6 +64,7 @@ function ProblemItem({ problem }: { readonly problem: RootCauseProblem }) {
     <li class={severity === "critical" ? "bad" : "busy"}>
       <Icon name={severity} />
       <div class="problem">
+        {effect && <strong>{effect}</strong>}
         <div class="problem-head">
           <span class="hidden">{t.severities[severity]}</span>
           <ObjectLink to={object} />

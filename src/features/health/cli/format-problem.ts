@@ -1,6 +1,12 @@
 /** Formats problems as text: what is wrong, since when, and what to do. */
 import { formatAge } from "#api/index.ts";
-import type { Problem, ProblemCatalog, RootCauseProblem } from "#api/problems/index.ts";
+import {
+  describeEffect,
+  formatClockTime,
+  type Problem,
+  type ProblemCatalog,
+  type RootCauseProblem,
+} from "#api/problems/index.ts";
 import { formatUserCommand, oneLine, wrapParagraph, paragraphWithCommand } from "#cli/output/index.ts";
 
 /** Truncates user-controlled text, such as image names and termination messages of up to 4 KiB. */
@@ -12,7 +18,9 @@ export function formatProblem(catalog: ProblemCatalog, problem: RootCauseProblem
   const { severity, detail, command, consequences = [] } = problem;
   const { what, remedy } = catalog.explain(problem);
   const more = consequences.length - consequencesShownMax;
+  const effect = describeEffect(problem, (time) => formatClockTime(time, nowMs));
   return (
+    (effect ? wrapParagraph("", effect) : "") +
     `${severity.toUpperCase().padEnd(9)} ${titleOf(problem, nowMs)}\n` +
     wrapParagraph("  What    ", shortened(what)) +
     (detail ? wrapParagraph("  Why     ", shortened(detail)) : "") +
@@ -22,7 +30,7 @@ export function formatProblem(catalog: ProblemCatalog, problem: RootCauseProblem
       .slice(0, consequencesShownMax)
       .map((each) => formatConsequence(catalog, each, nowMs))
       .join("") +
-    (more > 0 ? `  Causes  ${more} more problems: ${formatUserCommand("agent status -o yaml")}\n` : "")
+    (more > 0 ? `  Effect  ${more} more problems: ${formatUserCommand("agent status -o yaml")}\n` : "")
   );
 }
 
@@ -31,7 +39,7 @@ function formatConsequence(catalog: ProblemCatalog, problem: Problem, nowMs: num
   const { what, remedy } = catalog.explain(problem);
   const indent = " ".repeat(12);
   return (
-    `  Causes  ${titleOf(problem, nowMs)}\n` +
+    `  Effect  ${titleOf(problem, nowMs)}\n` +
     wrapParagraph(indent, shortened(what)) +
     (detail ? wrapParagraph(indent, shortened(detail)) : "") +
     paragraphWithCommand(indent, remedy) +

@@ -260,6 +260,17 @@ export const healthProblemDefinitions = {
     what: "The pod cannot be scheduled on any node.",
     remedy: "Lower its requests, loosen its node selector or affinity, or add a node.",
   },
+  PodNodeDown: {
+    severity: "critical",
+    dependsOn: nodeDownCodes,
+    what: "The pod is on node {node}, which is down, and no other replica is ready.",
+    remedy: "Bring the node back. A pod that needs nothing on that node is replaced automatically.",
+  },
+  CauseHidden: {
+    severity: "critical",
+    what: "The cause is in a part of the cluster that you may not read, such as a node.",
+    remedy: 'Ask a cluster administrator to run "agent status".',
+  },
   PodPinned: {
     severity: "critical",
     dependsOn: nodeDownCodes,

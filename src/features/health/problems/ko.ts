@@ -183,6 +183,14 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
     what: "파드를 배치할 수 있는 노드가 없습니다.",
     remedy: "리소스 요청을 낮추거나, 노드 셀렉터와 어피니티를 완화하거나, 노드를 추가하세요.",
   },
+  PodNodeDown: {
+    what: "파드가 중단된 {node} 노드에 있고, 준비된 다른 레플리카가 없습니다.",
+    remedy: "노드를 복구하세요. 그 노드에 의존하지 않는 파드는 자동으로 교체됩니다.",
+  },
+  CauseHidden: {
+    what: "원인은 노드처럼 읽을 권한이 없는 클러스터 영역에 있습니다.",
+    remedy: '클러스터 관리자에게 "agent status" 실행을 요청하세요.',
+  },
   PodPinned: {
     what: "이 파드는 {node} 노드에서만 실행할 수 있지만 그 노드가 스케줄링 불가 상태이거나 준비되지 않았습니다.",
     remedy: "노드를 복구하고 uncordon하거나, 메시지의 안내에 따라 파드를 노드에 고정하는 설정을 제거하세요.",

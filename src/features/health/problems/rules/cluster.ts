@@ -12,7 +12,7 @@ import type { HealthFinding } from "../definitions.ts";
 
 const nodeNamed = (name: string) => ({ kind: "Node", name });
 
-const mayBeRebooting = (node: Node, { ageMs }: RuleContext): boolean =>
+export const mayBeRebooting = (node: Node, { ageMs }: RuleContext): boolean =>
   isShutDown(node) && ageMs(findCondition(node.status?.conditions, "Ready")?.lastTransitionTime) <= rebootMsMax;
 
 export function* storeProblems(

@@ -88,7 +88,7 @@ function hasPort({ spec }: Pod, name: string): boolean {
 }
 
 /** Returns a function that finds the objects of a namespace with all given labels. It starts from the rarest label. */
-function labelIndex<T extends { readonly metadata: ObjectMeta }>(
+export function labelIndex<T extends { readonly metadata: ObjectMeta }>(
   objects: readonly T[],
   labelsOf: (object: T) => Labels | undefined,
 ) {

@@ -13,7 +13,7 @@ import {
   usesVolume,
   volumesMountedReason,
 } from "#api/index.ts";
-import { shutdownReason } from "#api/kubun/index.ts";
+import { hasKeepPodsLabel, isShutDown, isSuspended, shutdownReason } from "#api/kubun/index.ts";
 import {
   agentCommandFor,
   eventLastSeen,
@@ -28,10 +28,11 @@ import type { HealthFinding } from "../definitions.ts";
 import { findBlockedPods } from "./dead-nodes.ts";
 import { imageRestoreOf } from "./images.ts";
 import { deletionMsMax } from "./storage.ts";
-import { workloadOf } from "./workloads.ts";
+import { problemObjectKeyOf, workloadOf } from "./workloads.ts";
+import { mayBeRebooting } from "./cluster.ts";
 
 /** `next` is the suggested command, without the leading `agent`. It defaults to describing the pod. */
-type Cause = Pick<HealthFinding, "code" | "since" | "parameters" | "detail" | "part" | "node"> & {
+type Cause = Pick<HealthFinding, "code" | "since" | "parameters" | "detail" | "part" | "node" | "severity"> & {
   readonly next?: string;
 };
 
@@ -50,8 +51,10 @@ export function* podProblems(state: BackupState, context: RuleContext): Iterable
   const { pods = [], nodes = [] } = state;
   const unavailable = unavailableVolumes(state, context);
   const waitingForNodes = new Set(findBlockedPods(state, context).map(({ pod }) => pod));
-  const downNodes = new Set(
-    nodes.filter(({ status }) => !isConditionTrue(status?.conditions, "Ready")).map(({ metadata }) => metadata.name),
+  const downNodes = new Map(
+    nodes
+      .filter(({ status }) => !isConditionTrue(status?.conditions, "Ready"))
+      .map((node) => [node.metadata.name, node]),
   );
   const areImagesRestoring = imageRestoreOf(state) !== undefined;
   const nodeNames = new Set(nodes.flatMap(({ metadata }) => [metadata.name, metadata.labels?.[hostnameLabel]]));
@@ -60,18 +63,18 @@ export function* podProblems(state: BackupState, context: RuleContext): Iterable
   const ready = new Map<string | Pod, Pod>();
   const groups = new Map<string, { object: ProblemObject; members: { name: string; cause: Cause }[] }>();
   for (const pod of pods) {
-    const pin = pins.size === 0 ? undefined : pins.get(keyOf(workloadOf(pod)));
+    const pin = pins.size === 0 ? undefined : pins.get(problemObjectKeyOf(workloadOf(pod)));
     const pinned = pin === undefined ? undefined : pinnedCause(pod, pin, nodes, context);
-    // Already covered by the node problem.
-    if (pinned === undefined && pod.spec?.nodeName && downNodes.has(pod.spec.nodeName)) continue;
-    if (isConditionTrue(pod.status?.conditions, "Ready")) ready.set(controllerOf(pod)?.uid ?? pod, pod);
-    let cause = pinned ?? causeOf(pod, context);
+    const downNode = downNodes.get(pod.spec?.nodeName);
+    if (!downNode && isConditionTrue(pod.status?.conditions, "Ready")) ready.set(controllerOf(pod)?.uid ?? pod, pod);
+    let cause =
+      pinned ?? (downNode ? nodeDownCause(pod, downNode, context) : (hiddenCause(pod, state) ?? causeOf(pod, context)));
     if (cause === undefined) continue;
     // A pod that waits for an unavailable volume is covered by the volume problem.
     const isWaiting = ["PodUnschedulable", "PodNotStarted", "ContainerNotStarted"].includes(cause.code);
     const mayLackVolume = isWaiting || ["PodNotReady", "HealthCheckFailing", "PodVolumeStale"].includes(cause.code);
     if (mayLackVolume && unavailable.some((volume) => usesVolume(pod, volume))) continue;
-    if (isWaiting && waitingForNodes.has(pod)) continue;
+    if ((isWaiting || cause.code === "PodNodeDown") && waitingForNodes.has(pod)) continue;
     if (cause.code === "ImageNotPulled" && areImagesRestoring) continue;
     if (cause.code === "PodUnschedulable" && cause.node !== undefined && state.nodes && !nodeNames.has(cause.node))
       cause = { ...cause, code: "PodNodeMissing", parameters: { node: cause.node }, detail: pin };
@@ -80,27 +83,27 @@ export function* podProblems(state: BackupState, context: RuleContext): Iterable
       cause = { ...cause, node: metadata.name, ...(spec?.unschedulable && { next: `uncordon ${metadata.name}` }) };
     }
     const object = workloadOf(pod);
-    const key = `${keyOf(object)}/${cause.code}/${cause.part ?? ""}`;
+    const key = `${problemObjectKeyOf(object)}/${cause.code}/${cause.part ?? ""}`;
     const group = groups.get(key) ?? { object, members: [] };
     group.members.push({ name: pod.metadata.name ?? "", cause: { node: pod.spec?.nodeName, ...cause } });
     groups.set(key, group);
   }
-  const serving = new Set(Array.from(ready.values(), (pod) => keyOf(workloadOf(pod))));
+  const serving = new Set(Array.from(ready.values(), (pod) => problemObjectKeyOf(workloadOf(pod))));
   for (const { object, members } of groups.values()) {
     members.sort((a, b) => context.ageMs(b.cause.since) - context.ageMs(a.cause.since) || (a.name < b.name ? -1 : 1));
     const { next = `describe pod/${members[0]!.name}`, ...cause } = members[0]!.cause;
+    // The node's own problem is enough while other replicas serve.
+    if (cause.code === "PodNodeDown" && serving.has(problemObjectKeyOf(object))) continue;
     yield {
       ...cause,
       node: members.every((each) => each.cause.node === cause.node) ? cause.node : undefined,
-      severity: serving.has(keyOf(object)) ? "warning" : undefined,
+      severity: serving.has(problemObjectKeyOf(object)) ? "warning" : cause.severity,
       object,
       pods: { count: members.length, names: members.slice(0, namesMax).map(({ name }) => name) },
       command: agentCommandFor(object, next),
     };
   }
 }
-
-const keyOf = ({ kind, namespace, name }: ProblemObject): string => `${kind}/${namespace}/${name}`;
 
 /** Maps the keys of workloads to the reasons that they give for being pinned. */
 function pinsOf({ deployments = [], statefulSets = [], jobs = [] }: BackupState): ReadonlyMap<string, string> {
@@ -109,7 +112,7 @@ function pinsOf({ deployments = [], statefulSets = [], jobs = [] }: BackupState)
   for (const [kind, workloads] of Object.entries(kinds)) {
     for (const { metadata } of workloads) {
       const reason = metadata.annotations?.[pinnedByAnnotation];
-      if (reason) pins.set(keyOf(problemObjectOf(kind, metadata)), reason);
+      if (reason) pins.set(problemObjectKeyOf(problemObjectOf(kind, metadata)), reason);
     }
   }
   return pins;
@@ -127,6 +130,33 @@ function pinnedCause(pod: Pod, detail: string, nodes: readonly Node[], context: 
   if (!(isDown || (node.spec?.unschedulable && !pod.spec?.nodeName)) || !context.isOverdue(since)) return undefined;
   const next = isDown ? undefined : `uncordon ${name}`;
   return { code: "PodPinned", since, node: name, parameters: { node: name! }, detail, next };
+}
+
+/** Detects a service's pod that no longer receives requests, because its node is down. */
+function nodeDownCause(pod: Pod, node: Node, context: RuleContext): Cause | undefined {
+  const isService = ["Deployment", "StatefulSet"].includes(workloadOf(pod).kind);
+  if (!isService || !isWithdrawnWithNode(pod) || (hasKeepPodsLabel(node) && !isShutDown(node))) return undefined;
+  const name = node.metadata.name!;
+  return {
+    code: "PodNodeDown",
+    severity: mayBeRebooting(node, context) || hasKeepPodsLabel(node) ? "warning" : undefined,
+    since: findCondition(node.status?.conditions, "Ready")?.lastTransitionTime,
+    part: name,
+    parameters: { node: name },
+  };
+}
+
+/** Without this, a user who may not read nodes would be told to check the pod's readiness probe. */
+const hiddenCause = (pod: Pod, { nodes }: BackupState): Cause | undefined =>
+  nodes === undefined && isWithdrawnWithNode(pod) ? { code: "CauseHidden", since: unreadySince(pod) } : undefined;
+
+/** Reports whether the pod is unready because its node has failed or shut down, rather than because of its containers. */
+function isWithdrawnWithNode(pod: Pod): boolean {
+  const { phase, conditions } = pod.status ?? {};
+  const ready = findCondition(conditions, "Ready");
+  if (phase !== "Running" || ready?.status !== "False") return false;
+  const passesChecks = isConditionTrue(conditions, "ContainersReady") && ready.reason !== "ReadinessGatesNotReady";
+  return passesChecks || isSuspended(pod);
 }
 
 function causeOf(pod: Pod, context: RuleContext): Cause | undefined {

@@ -116,3 +116,5 @@ export const workloadOf = (pod: Pod): ProblemObject => ({
   ...problemObjectOf("Pod", pod.metadata),
   ...workloadOfPod(pod),
 });
+
+export const problemObjectKeyOf = ({ kind, namespace, name }: ProblemObject): string => `${kind}/${namespace}/${name}`;
