@@ -11,7 +11,7 @@ import {
 import type { KubeObject } from "#api/index.ts";
 import type { Condition } from "#api/types/meta.v1.ts";
 
-const alertFormats = ["ntfy", "slack", "alertmanager"] as const;
+const alertFormats = ["ntfy", "slack", "alertmanager", "heartbeat"] as const;
 export type AlertFormat = (typeof alertFormats)[number];
 
 /** Namespace of the Secret that holds the URL, under the key `url`. */
@@ -46,6 +46,10 @@ export interface SentAlert {
   readonly namespace?: string;
   readonly summary: string;
   readonly startTime: string;
+  /** The sentence that names the affected application. */
+  readonly effect?: string;
+  /** Identifies the critical consequences and the outages. One that has not been sent yet causes an update. */
+  readonly consequences?: readonly string[];
 }
 
 const severity = { ...stringProperty, enum: ["warning", "critical"] };
@@ -67,7 +71,12 @@ export const { reference: alertReceivers, definition: alertReceiverDefinition } 
   columns: [{ name: "Format", type: "string", jsonPath: ".spec.format" }, readyColumn],
   spec: objectProperty(
     {
-      format: { ...describedStringProperty("The message format."), enum: [...alertFormats] },
+      format: {
+        ...describedStringProperty(
+          "The message format. A heartbeat receiver gets no alerts, but a GET request every minute.",
+        ),
+        enum: [...alertFormats],
+      },
       secretName: {
         ...describedStringProperty(
           `Name of the Secret in ${alertSecretNamespace} that holds the webhook URL under the key url.`,
@@ -80,7 +89,12 @@ export const { reference: alertReceivers, definition: alertReceiverDefinition } 
     ["format", "secretName"],
   ),
   status: objectProperty({
-    alerts: arrayProperty(objectProperty({ ...alert, namespace: stringProperty }, Object.keys(alert))),
+    alerts: arrayProperty(
+      objectProperty(
+        { ...alert, namespace: stringProperty, effect: stringProperty, consequences: arrayProperty(stringProperty) },
+        Object.keys(alert),
+      ),
+    ),
     lastSentTime: stringProperty,
     testRequest: stringProperty,
     conditions: conditionsProperty,

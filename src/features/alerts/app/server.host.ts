@@ -62,9 +62,8 @@ export const postAlert: PostAlert = async ({ url: text, authorization, clusterIp
   const { host, hostname, port, protocol } = url;
   if (clusterIp !== undefined) url.host = joinHostPort(clusterIp, port || (protocol === "https:" ? 443 : 80));
   const response = await fetch(url, {
-    method: "POST",
+    ...(body !== "" && { method: "POST", body }),
     headers: { ...headers, ...(authorization && { Authorization: authorization }), ...(clusterIp && { Host: host }) },
-    body,
     // Do not follow redirects. A redirect would turn the POST into a GET, and a login page's 200 would look like
     // success.
     redirect: "manual",

@@ -12,10 +12,11 @@ const syntax = defineCommand(
     "cluster immediately sends a test message.",
 )
   .option("--url-file <file>", "read the URL from a file, to keep it out of the shell history")
-  .choice("--format <format>", "ntfy, slack or alertmanager (default: guessed from the URL)", [
+  .choice("--format <format>", "ntfy, slack, alertmanager or heartbeat (default: guessed from the URL)", [
     "ntfy",
     "slack",
     "alertmanager",
+    "heartbeat",
   ])
   .choice("--min-severity <level>", "warning or critical (default: warning)", ["warning", "critical"])
   .connected()
@@ -23,6 +24,7 @@ const syntax = defineCommand(
     "agent alert add phone https://ntfy.sh/a-topic-that-is-hard-to-guess",
     "agent alert add team --url-file slack-url --min-severity critical",
     "agent alert add monitoring http://alertmanager.monitoring.svc:9093",
+    "agent alert add alive https://hc-ping.com/UUID --format heartbeat",
   );
 
 type Options = OptionsOf<typeof syntax>;
@@ -37,7 +39,7 @@ async function addReceiver(io: Io, name: string, word: string | undefined, optio
   const present = await undefinedIfNotFound(client.get(alertReceivers, { name }));
   const format = options.format ?? guessFormat(url) ?? present?.spec.format;
   if (format === undefined)
-    throw new UsageError("cannot guess the format from the URL; add --format ntfy, slack or alertmanager");
+    throw new UsageError("cannot guess the format from the URL; add --format ntfy, slack, alertmanager or heartbeat");
   const { minSeverity = present?.spec.minSeverity } = options;
   const data = { url: Buffer.from(url.href).toBase64() };
   const testRequest = new Date().toISOString();
@@ -85,6 +87,7 @@ async function readUrl(word: string | undefined, file: string | undefined): Prom
 
 function guessFormat({ hostname, port, pathname }: URL): AlertFormat | undefined {
   if (hostname === "hooks.slack.com") return "slack";
+  if (hostname === "hc-ping.com" || /^\/(api\/push|ping)\/./.test(pathname)) return "heartbeat";
   if (port === "9093" || hostname.includes("alertmanager") || pathname.endsWith("/api/v2/alerts"))
     return "alertmanager";
   return hostname.includes("ntfy") ? "ntfy" : undefined;

@@ -20,13 +20,15 @@ async function listReceivers(io: Io, options: Options): Promise<void> {
   if (items.length === 0) return io.error('No receivers. Add one with "agent alert add NAME URL".\n');
   const rows = items.map(({ metadata, spec, status }) => {
     const ready = findCondition(status?.conditions, "Ready");
+    const state = ready?.status === "True" ? "works" : (ready?.message ?? "not tried yet");
+    if (spec.format === "heartbeat") return [metadata.name!, spec.format, "-", "-", "-", state];
     return [
       metadata.name!,
       spec.format,
       spec.minSeverity ?? "warning",
       String(status?.alerts?.length ?? 0),
       status?.lastSentTime ? `${formatAge(status.lastSentTime, Date.now())} ago` : "never",
-      ready?.status === "True" ? "works" : (ready?.message ?? "not tried yet"),
+      state,
     ];
   });
   io.out(formatTable(["NAME", "FORMAT", "MIN SEVERITY", "FIRING", "LAST SENT", "STATE"], rows));

@@ -41,7 +41,7 @@ async function setUp(spec: Partial<AlertReceiver["spec"]> = {}) {
     }
     return posted;
   }
-  expect(await during(70, [])).toHaveLength(1);
+  expect(await during(70, [])).toHaveLength(spec.format === "heartbeat" ? 2 : 1);
   return {
     during,
     server,
@@ -129,4 +129,34 @@ test("a tenant's text cannot trigger Slack mentions, and minSeverity critical su
   expect(JSON.parse(sent!.body)).toEqual({
     text: "*kubun (home): 1 new*\nCRITICAL Node a: &lt;!channel&gt; @ here\nTo do: start it.",
   });
+});
+
+test("a new consequence of a sent alert sends one update, which leads with the effect", async () => {
+  const { during, changeLeader } = await setUp();
+  await during(30, [alert("m1")]);
+  const worse = alert("m1", { effect: "shop is down.", consequences: ["down shop"] });
+  expect(await during(60, [worse])).toMatchObject([
+    { headers: { Title: "kubun (home): 1 worse" }, body: expect.stringMatching(/^shop is down.\nCRITICAL Node m1/) },
+  ]);
+  changeLeader();
+  expect([...(await during(60, [alert("m1")])), ...(await during(60, [worse]))]).toEqual([]);
+});
+
+test("an update does not resolve the alert in Alertmanager", async () => {
+  const { during } = await setUp({ format: "alertmanager" });
+  await during(30, [alert("m1")]);
+  const [update] = await during(10, [alert("m1", { effect: "shop is down.", consequences: ["down shop"] })]);
+  expect(JSON.parse(update!.body)).toMatchObject([{ annotations: { summary: "shop is down. It is silent." } }]);
+});
+
+test("heartbeats carry no alerts, leave the status unchanged, and resume right after a failure", async () => {
+  const { during, server, status } = await setUp({ format: "heartbeat" });
+  const before = status();
+  expect(bodies(await during(600, [alert("m1")]))).toEqual(Array(12).fill(""));
+  expect(status()).toEqual(before);
+  server.isDown = true;
+  await during(3_600, []);
+  expect(status().conditions).toMatchObject([{ status: "False" }]);
+  server.isDown = false;
+  expect(await during(10, [])).toHaveLength(1);
 });

@@ -24,6 +24,8 @@ export interface AlertObservation {
 /** Rate limit for messages that people read. Excess changes are delayed and merged into one message. */
 const chatRate = { burst: 10, perSecond: 1 / 300 } as const;
 const repeatMs = 60_000;
+/** Rounds are ten seconds apart, so a monitor that expects a heartbeat every minute gets it in time. */
+const heartbeatMs = 45_000;
 const backoff = { initialMs: 10_000, maxMs: 5 * 60_000 };
 
 export class AlertChannel {
@@ -78,6 +80,12 @@ export class AlertChannel {
     }
     this.#retry = undefined;
     this.#setReady(name, undefined);
+    if (spec.format === "heartbeat") {
+      this.#repeatedMs = nowMs;
+      // The Ready condition says that heartbeats arrive. Their times would cost a write each.
+      this.#status = { ...this.#status, alerts: [] };
+      return;
+    }
     if (message.type === "changes") {
       this.#repeatedMs = nowMs;
       // A periodic resend to Alertmanager is not worth a status write.
@@ -89,6 +97,8 @@ export class AlertChannel {
   }
 
   #dueMessage({ format }: AlertReceiver["spec"], nowMs: number): AlertMessage | undefined {
+    // A failed heartbeat is retried in the next round, because a backoff would look like an outage.
+    if (format === "heartbeat") return nowMs - this.#repeatedMs >= heartbeatMs ? { type: "greeting" } : undefined;
     if (this.#retry !== undefined && nowMs < this.#retry.atMs) return undefined;
     const changes = this.#tracker.changes(nowMs);
     const hasNews = changes.begun.length + changes.ended.length > 0;

@@ -3,7 +3,13 @@
  * /api/v2/alerts`.
  */
 import { formatTime } from "#api/index.ts";
-import type { ProblemCatalog, RootCauseProblem } from "#api/problems/index.ts";
+import {
+  describeEffect,
+  effectRankOf,
+  type ProblemCatalog,
+  type ProblemObject,
+  type RootCauseProblem,
+} from "#api/problems/index.ts";
 import type { AlertFormat } from "../api/alert-receiver.ts";
 import type { Alert, AlertChanges } from "./tracker.ts";
 
@@ -18,6 +24,7 @@ export interface AlertMessageContext {
 
 export interface AlertPayload {
   readonly headers: Readonly<Record<string, string>>;
+  /** If empty, the request is a GET. */
   readonly body: string;
 }
 
@@ -28,6 +35,7 @@ export interface AlertPayload {
 const lifetimeMs = 10 * 60_000;
 /** ntfy turns messages over 4096 bytes into attachments. */
 const textBytesMax = 3_500;
+const consequencesShownMax = 4;
 const json = { "Content-Type": "application/json" };
 
 export function alertFromProblem(catalog: ProblemCatalog, problem: RootCauseProblem, nowMs: number): Alert {
@@ -42,10 +50,20 @@ export function alertFromProblem(catalog: ProblemCatalog, problem: RootCauseProb
     consequences = [],
   } = problem;
   const { what, remedy } = catalog.explain(problem);
-  const affected = consequences.map((each) => `${each.code} of ${each.object.kind} ${each.object.name}`).join(", ");
+  const effect = describeEffect(problem, (time) => `${formatTime(Date.parse(time)).slice(11, 16)} UTC`);
+  const outages = [problem, ...consequences].flatMap(({ effect: each }) =>
+    // Going from down to partly down is no news.
+    each ? [`partlyDown ${each.application}`, `${each.state} ${each.application}`] : [],
+  );
+  const critical = consequences.filter((each) => each.severity === "critical").map((each) => nameOf(each.object));
+  const more = consequences.length - consequencesShownMax;
   const lines = [
     detail && `Why: ${short(detail)}`,
-    affected && `Consequences: ${short(affected)}`,
+    ...consequences
+      .toSorted((a, b) => effectRankOf(b.effect) - effectRankOf(a.effect))
+      .slice(0, consequencesShownMax)
+      .map((each) => short(`Effect on ${nameOf(each.object)}: ${catalog.explain(each).what}`)),
+    more > 0 && `Further effects: ${more}`,
     `To do: ${short(remedy)}`,
     command && `Next: ${short(command)}`,
   ];
@@ -56,9 +74,17 @@ export function alertFromProblem(catalog: ProblemCatalog, problem: RootCauseProb
     ...object,
     summary: short(what),
     startTime,
+    ...(effect && { effect: short(effect) }),
+    consequences: [...new Set([...outages, ...critical])],
     description: lines.filter(Boolean).join("\n"),
   };
 }
+
+const nameOf = ({ kind, namespace, name }: ProblemObject): string =>
+  `${kind} ${namespace ? `${namespace}/` : ""}${name}`;
+
+/** Returns the effect, if there is one, followed by the problem. */
+export const alertTitleOf = ({ effect, summary }: Alert): string => (effect ? `${effect} ${summary}` : summary);
 
 /** Sanitizes and truncates text, which may come from containers and users. */
 function short(text: string): string {
@@ -67,6 +93,7 @@ function short(text: string): string {
 }
 
 export function alertPayloadOf(format: AlertFormat, message: AlertMessage, context: AlertMessageContext): AlertPayload {
+  if (format === "heartbeat") return { headers: {}, body: "" };
   if (format === "alertmanager") return { headers: json, body: JSON.stringify(alertmanagerAlerts(message, context)) };
   const { title, text } = textOf(message, context);
   if (format === "slack") return { headers: json, body: JSON.stringify({ text: `*${title}*\n${slackText(text)}` }) };
@@ -88,15 +115,20 @@ function textOf(
 ): { readonly title: string; readonly text: string } {
   const sender = `kubun (${receiver})`;
   if (message.type !== "changes") return { title: `${sender}: the receiver works`, text: greetings[message.type] };
-  const { begun, ended } = message;
-  const counts = [begun.length > 0 && `${begun.length} new`, ended.length > 0 && `${ended.length} resolved`];
-  const line = (label: string, { kind, namespace, name, summary }: Alert) =>
-    `${label} ${kind} ${namespace ? `${namespace}/` : ""}${name}: ${summary}`;
+  const { begun, replaced, ended } = message;
+  const counts = Object.entries({
+    new: begun.length - replaced.length,
+    worse: replaced.length,
+    resolved: ended.length,
+  }).map(([label, count]) => count > 0 && `${count} ${label}`);
+  const line = (label: string, alert: Alert) => `${label} ${nameOf(alert)}: ${alert.summary}`;
   const entries = [
     ...begun
-      .toSorted((a, b) => a.severity.localeCompare(b.severity))
+      .toSorted((a, b) => a.severity.localeCompare(b.severity) || Number(!a.effect) - Number(!b.effect))
       .map((each) =>
-        [line(each.severity.toUpperCase(), each), ...(begun.length > 3 ? [] : [each.description])].join("\n"),
+        [each.effect, line(each.severity.toUpperCase(), each), begun.length <= 3 && each.description]
+          .filter(Boolean)
+          .join("\n"),
       ),
     ...ended.map((each) => line("RESOLVED", each)),
   ];
@@ -127,17 +159,18 @@ function alertmanagerAlerts(
     return [{ labels, annotations: { summary: greetings.test }, endsAt: formatTime(nowMs + 2 * 60_000) }];
   }
   const until = (endMs: number) => (alert: Alert) => {
-    const { id: problem, code: alertname, severity, kind, name, namespace, summary, description, startTime } = alert;
+    const { id: problem, code: alertname, severity, kind, name, namespace, description, startTime } = alert;
     return {
       labels: { alertname, severity, cluster, kind, name, namespace, problem },
-      annotations: { summary, description },
+      annotations: { summary: alertTitleOf(alert), description },
       // Alertmanager rejects an alert that ends before it starts, and a node's clock may be ahead.
       startsAt: formatTime(Math.min(Date.parse(startTime) || nowMs, nowMs)),
       endsAt: formatTime(endMs),
     };
   };
-  return [
-    ...[...message.ended, ...message.replaced].map(until(nowMs)),
-    ...message.firing.map(until(nowMs + lifetimeMs)),
-  ];
+  // Labels identify an alert, so only a new severity makes it another one.
+  const relabeled = message.replaced.filter((old) =>
+    message.begun.some(({ id, severity }) => id === old.id && severity !== old.severity),
+  );
+  return [...[...message.ended, ...relabeled].map(until(nowMs)), ...message.firing.map(until(nowMs + lifetimeMs))];
 }

@@ -81,7 +81,8 @@ export function startLeaderlessAlertSender(options: LeaderlessAlertSenderOptions
       .find(state, { nowMs })
       .filter(({ object }) => object.kind === "Cluster")
       .map((each) => alertFromProblem(catalog, { ...each, id: `${each.id}/${nodeName}`, detail }, nowMs));
-    const items = [...receivers.list()];
+    // Heartbeats must stop while there is no leader.
+    const items = [...receivers.list()].filter(({ spec }) => spec.format !== "heartbeat");
     const needed = items.filter(({ metadata }) => alerts.length > 0 || sent[metadata.uid!] !== undefined);
     forgetOthers(channels, needed);
     await deliver(needed, async (receiver) => {

@@ -16,7 +16,7 @@ export interface Alert extends SentAlert {
 }
 
 export interface AlertChanges {
-  /** Includes warnings that have become critical. `replaced` holds the earlier warnings. */
+  /** Includes sent alerts that have become worse. `replaced` holds their earlier versions. */
   readonly begun: readonly Alert[];
   readonly replaced: readonly Alert[];
   readonly ended: readonly Alert[];
@@ -31,6 +31,8 @@ const firstEndMs = 60_000;
 const flapping = { withinMs: 60 * 60_000, endMs: 15 * 60_000 } as const;
 /** Namespaced problems have a separate limit, so that a tenant cannot crowd out cluster problems. */
 const alertsPerScopeMax = 50;
+/** An alert with this many consequences gets no further updates. */
+const consequencesMax = 40;
 const overflowCode = "TooManyProblems";
 
 export class AlertTracker {
@@ -64,10 +66,16 @@ export class AlertTracker {
   }
 
   changes(nowMs: number): AlertChanges {
-    const begun = [...this.#present.values()].filter(({ id, severity }) => {
-      const sent = this.#sent.get(id);
-      if (sent !== undefined) return sent.severity === "warning" && severity === "critical";
-      return nowMs - this.#seen.get(id)!.firstMs >= beginMs;
+    const begun = [...this.#present.values()].flatMap((alert): Alert[] => {
+      const sent = this.#sent.get(alert.id);
+      // Sent consequences accumulate, so one that comes and goes causes a single update.
+      const known = sent?.consequences ?? [];
+      const consequences = [...new Set([...known, ...(alert.consequences ?? [])])].slice(0, consequencesMax);
+      const severity = sent?.severity === "critical" ? sent.severity : alert.severity;
+      const isDue = sent
+        ? severity !== sent.severity || consequences.length > known.length
+        : nowMs - this.#seen.get(alert.id)!.firstMs >= beginMs;
+      return isDue ? [{ ...alert, severity, consequences }] : [];
     });
     const replaced = begun.flatMap(({ id }) => this.#sent.get(id) ?? []);
     const ended = this.sent.filter(({ id }) => this.#hasEnded(id, nowMs));
