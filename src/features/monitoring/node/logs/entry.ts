@@ -12,6 +12,7 @@ export async function runLogSearch(): Promise<void> {
   processControl(PR.SET_PDEATHSIG, signals.SIGKILL);
   setOomScoreAdj(1000);
   setPriority(Math.max(10, getPriority()));
+  process.stdout.on("error", () => process.exit(1));
   let batch = "";
   let flushedMs = performance.now();
   for await (const text of searchLogs((await Bun.stdin.json()) as SearchRequest)) {
