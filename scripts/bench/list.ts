@@ -223,6 +223,24 @@ export const benchmarks: readonly Benchmark[] = [
     ],
   },
   {
+    name: "log-search",
+    title: "Searching retained logs",
+    about:
+      "Times `agent logs --history --grep` on 1 GB of archived access logs, beside `zstdcat | grep -E` on the same files. It then starts pods and times a readiness probe, with and without searches running.",
+    measurements: {
+      "search for a word, ms": "wordMs",
+      "search for a regular expression, ms": "regexMs",
+      "pod start without searches, p50, ms": "idlePodStartMs",
+      "pod start during searches, p50, ms": "busyPodStartMs",
+    },
+    goals: [
+      { title: "search for a word, relative to grep", metric: ["wordRatio"], atMost: 2 },
+      { title: "search for a regular expression, relative to grep", metric: ["regexRatio"], atMost: 2 },
+      { title: "added delay of a pod start, p50, ms", metric: ["podStartDelayMs"], atMost: 50 },
+      { title: "added delay of the latest probe, ms", metric: ["probeDelayMs"], atMost: 50 },
+    ],
+  },
+  {
     name: "push",
     title: "Image push after a small change",
     about:
