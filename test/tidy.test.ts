@@ -235,11 +235,12 @@ const features = readdirSync("src/features").filter((name) => name !== "README.m
 /** The features that import other features. A row may not name itself, or a row below it. */
 const featureImports: Record<string, readonly string[]> = {
   monitoring: ["ingress", "releases"],
+  alerts: ["monitoring"],
   volumes: ["backup"],
   autoscaler: ["backup"],
   registry: ["releases"],
   compose: ["backup", "monitoring", "registry", "releases"],
-  health: ["backup", "volumes", "ingress"],
+  health: ["backup", "volumes", "ingress", "monitoring"],
   rotation: ["backup", "ingress"],
   deploy: ["health", "ingress", "releases"],
   local: ["compose", "registry"],

@@ -265,6 +265,11 @@ const otherComponents: readonly Deputy[] = [
     check: "Only administrators write AlertReceivers, which choose the address.",
   },
   {
+    trigger: "A tenant or a node causes a problem, a crash, a release or a reboot.",
+    action: "The leader records it in the timeline, which is in the store.",
+    check: "The entry belongs to the object's namespace or node. The largest owner loses its entries first.",
+  },
+  {
     trigger: "A user or a worker writes a tag, or drops the last reference to a digest.",
     action: "Adds the ClusterImage for the tag's digest, and deletes untagged digests that nothing refers to.",
     check: "The new entry keeps the tag's repository, node and role. A reference can only delay a deletion.",

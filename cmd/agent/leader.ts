@@ -14,6 +14,7 @@ import { upgradeRollout } from "#app/leader/upgrade-rollout.ts";
 import { alerts } from "#features/alerts/app/leader.host.ts";
 import { nodeAutoscaler } from "#features/autoscaler/app/node-autoscaler.host.ts";
 import { restoredBackup } from "#features/backup/app/restored-backup.host.ts";
+import { problemScanner, timeline } from "#features/monitoring/app/timeline.host.ts";
 
 export const leaderComponents: ComponentList = [
   restoredNodes,
@@ -33,5 +34,7 @@ export const leaderComponents: ComponentList = [
   snapshotWarnings,
   scheduledSnapshots,
   upgradeRollout,
+  problemScanner,
+  timeline,
   alerts,
 ];

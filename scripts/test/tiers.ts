@@ -70,6 +70,7 @@ export const tierRules: readonly Row[] = [
   ["test/e2e/disks", "full", "binary", "restic", "bindfs"],
   ["test/e2e/reboot", "full", "binary"],
   ["test/e2e/upgrade-paths", "full", "binary", "future releases"],
+  ["test/e2e/timeline", "full", "binary"],
   ["test/e2e/alerts", "full", "binary", "alertmanager"],
   ["test/e2e/acme", "full", "binary", "pebble", "knot"],
   ["test/e2e/h2spec", "full", "binary", "h2spec"],

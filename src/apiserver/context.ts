@@ -1,6 +1,6 @@
 /** A request, and the state that middleware and handlers attach to it. */
 import { concatBytes, type World } from "#lib/base/index.ts";
-import type { LeaderKey } from "#store/mvcc/index.ts";
+import type { LeaderKey, Storage } from "#store/mvcc/index.ts";
 import { ApiError, badRequest, requestEntityTooLarge } from "#api/index.ts";
 import type { AuditRecord } from "./audit/record.ts";
 import type { Attributes } from "./authz/attributes.ts";
@@ -211,7 +211,7 @@ export interface MountedApi {
   serve(request: Request, context: MountedApiContext): Promise<Response>;
 }
 
-/** `objects` and `requestKubelet` bypass authorization, so `attributesOf` must cover whatever they reveal. */
+/** `objects`, `storage` and `requestKubelet` bypass authorization, so `attributesOf` must cover whatever they reveal. */
 export interface MountedApiContext {
   readonly world: World;
   readonly sendAsCaller: SendAsCaller;
@@ -219,6 +219,8 @@ export interface MountedApiContext {
   /** Returns whether the caller has a further permission. */
   readonly isAllowed: (attributes: Attributes) => Promise<boolean>;
   readonly objects: Pick<CachedObjects, "get" | "list">;
+  /** For a feature's own records, under `/kubun/`. */
+  readonly storage: Pick<Storage, "range">;
   /** Sends a GET request. Rejects if the kubelet cannot be reached. */
   readonly requestKubelet: (nodeName: string, path: string, signal: AbortSignal) => Promise<Response>;
 }

@@ -166,6 +166,7 @@ function createHandlers(
         sendAsDelegate: (request) => handle(request, delegate),
         isAllowed: async (attributes) => (await parts.authorizer.authorize(user, attributes)).allowed,
         objects: parts.objects,
+        storage: options.storage,
         requestKubelet: async (nodeName, path, signal) =>
           parts.kubelet.request(await kubeletTargetOf(parts, nodeName), path, { signal }),
       });

@@ -186,6 +186,12 @@ export const componentProblemDefinitions = {
     what: "Server {name} cannot reach an authentication or authorization provider, so it may reject that provider's users.",
     remedy: "Start the provider, or fix its URL and certificate authority in the configuration.",
   },
+  TimelineIncomplete: {
+    severity: "warning",
+    dependsOn: ["StoreDiskFull", "SecretsUnreadable"],
+    what: "Server {name} cannot keep the timeline up to date.",
+    remedy: "Fix this server's other problems first.",
+  },
   AlertsDelayed: {
     severity: "critical",
     dependsOn: ["StoreDiskFull"],

@@ -4,3 +4,4 @@ export { systemAdminUser, systemUser } from "./api/identities.ts";
 export { hostExtensions } from "./composition.ts";
 export { ClusterSnapshots, type ClusterSnapshotsOptions } from "./snapshots/cluster-snapshots.ts";
 export type { NodeStore } from "./store/node-store.ts";
+export { store } from "./store/store.ts";

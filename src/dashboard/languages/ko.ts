@@ -102,6 +102,10 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     what: "{name} 서버가 인증 또는 인가 제공자에 접근할 수 없어 해당 사용자를 거부할 수 있습니다.",
     remedy: "제공자를 시작하거나 구성에서 URL과 인증 기관을 수정하세요.",
   },
+  TimelineIncomplete: {
+    what: "{name} 서버가 타임라인을 최신 상태로 유지하지 못합니다.",
+    remedy: "먼저 이 서버의 다른 문제를 해결하세요.",
+  },
   AlertsDelayed: {
     what: "{name} 서버가 알림을 늦게 보내거나 보내지 못합니다.",
     remedy: "먼저 이 서버의 다른 문제를 해결하세요.",

@@ -1,10 +1,12 @@
 /** Sends due messages to one receiver, with rate limiting, and maintains its status. */
 import { formatTime, isConditionTrue, setCondition } from "#api/index.ts";
 import { backoffMs, errorMessage, TokenBucket, type World } from "#lib/base/index.ts";
+import type { TimelineEntry } from "#features/monitoring/api/timeline.ts";
+import { problemObjectOf } from "#api/problems/index.ts";
 import type { AlertReceiver, AlertReceiverStatus } from "../api/alert-receiver.ts";
 import type { AlertDestination } from "./destination.ts";
-import { type AlertMessage, type AlertPayload, alertPayloadOf } from "./formats.ts";
-import { type Alert, AlertTracker } from "./tracker.ts";
+import { type AlertMessage, type AlertPayload, alertPayloadOf, alertTitleOf } from "./formats.ts";
+import { type Alert, type AlertChanges, AlertTracker } from "./tracker.ts";
 
 /** Rejects unless the receiver accepts the request in time. The error message never contains any part of the URL. */
 export type PostAlert = (destination: AlertDestination, payload: AlertPayload) => Promise<void>;
@@ -13,6 +15,8 @@ export interface AlertChannelOptions {
   readonly world: World;
   readonly clusterId: string;
   readonly post: PostAlert;
+  /** Adds a delivered alert to the timeline. */
+  readonly record?: (subject: string, entry: TimelineEntry) => void;
 }
 
 export interface AlertObservation {
@@ -92,8 +96,26 @@ export class AlertChannel {
       if (message.begun.length + message.ended.length === 0) return;
       this.#rate.take(nowMs);
       this.#tracker.commit(message, nowMs);
+      this.#record(name, message);
     }
     this.#status = { ...this.#status, alerts: this.#tracker.sent, lastSentTime: formatTime(world.clock.now()) };
+  }
+
+  #record(receiver: string, { begun, ended }: AlertChanges): void {
+    const { world, record } = this.#options;
+    const time = formatTime(world.clock.now());
+    for (const alert of [...begun, ...ended]) {
+      const isResolved = ended.includes(alert);
+      const object = problemObjectOf(alert.kind, alert);
+      record?.(`alert/${receiver}/${isResolved}/${alert.id}`, {
+        type: "alert",
+        time,
+        object,
+        receiver,
+        title: alertTitleOf(alert),
+        isResolved,
+      });
+    }
   }
 
   #dueMessage({ format }: AlertReceiver["spec"], nowMs: number): AlertMessage | undefined {

@@ -5,11 +5,12 @@
 import type { Client, Informer } from "#api/client/index.ts";
 import type { ComponentProblem, ProblemCatalog } from "#api/problems/index.ts";
 import { type Cancel, equalJson, errorMessage, raceTimeout, type World } from "#lib/base/index.ts";
+import type { ProblemScanner } from "#features/monitoring/controllers/problem-scanner.ts";
+import { readProblemState } from "#features/monitoring/controllers/read-state.ts";
 import { type AlertReceiver, alertReceivers, type SentAlert } from "../api/alert-receiver.ts";
 import { AlertChannel, type AlertChannelOptions, type AlertObservation } from "./channel.ts";
 import { findAlertDestination } from "./destination.ts";
 import { alertFromProblem } from "./formats.ts";
-import { readAlertState } from "./read-state.ts";
 
 export interface AlertSenderOptions extends AlertChannelOptions {
   readonly catalog: ProblemCatalog;
@@ -31,18 +32,17 @@ const roundMs = 10_000;
 const stopMsMax = 10_000;
 const failedRoundsMin = 3;
 
-export function startLeaderAlertSender(options: AlertSenderOptions): AlertSender {
-  const { world, catalog, client } = options;
+export function startLeaderAlertSender(
+  options: AlertSenderOptions & { readonly scanner: ProblemScanner },
+): AlertSender {
+  const { catalog, client, scanner } = options;
   const channels = new Map<string, AlertChannel>();
   return startRounds(options, async (deliver) => {
     // A linearizable read sees the previous leader's records, and fails on a server that has lost its quorum.
     const { items } = await client.list(alertReceivers);
     forgetOthers(channels, items);
-    const { state, unread } = await readAlertState(client, catalog);
-    const nowMs = world.clock.now();
-    const alerts = catalog
-      .groupByCause(catalog.find(state, { nowMs }))
-      .map((each) => alertFromProblem(catalog, each, nowMs));
+    const { problems, unread, timeMs } = await scanner.scan();
+    const alerts = catalog.groupByCause(problems).map((each) => alertFromProblem(catalog, each, timeMs));
     await deliver(items, async (receiver) => {
       const { name = "", uid = "" } = receiver.metadata;
       const channel = channels.get(uid) ?? new AlertChannel(options, receiver.status ?? {});
@@ -75,7 +75,7 @@ export function startLeaderlessAlertSender(options: LeaderlessAlertSenderOptions
   let { sent } = options;
   const detail = `Server ${nodeName} cannot reach a majority of the servers. If only this server is cut off, the others still work.`;
   return startRounds(options, async (deliver) => {
-    const { state, unread } = await readAlertState(client, catalog, ["members"]);
+    const { state, unread } = await readProblemState(client, catalog, ["members"]);
     const nowMs = world.clock.now();
     const alerts = catalog
       .find(state, { nowMs })

@@ -37,6 +37,7 @@ import {
   describeError,
   type Io,
   type OptionsOf,
+  UsageError,
   withProgress,
 } from "#cli/index.ts";
 import { formatUserCommand, formatData, formatTable, isDataFormat, wrapParagraph } from "#cli/output/index.ts";
@@ -53,9 +54,11 @@ const syntax = defineCommand(
   "Show the health of this machine's node and of the cluster: what is wrong, since when, and what to do. With " +
     "-n, only the objects of one namespace. Also works when the API is down. Exits with 1 if there is a problem.",
 )
+  .option("--history", "list the past week's problems, crashes, releases, reboots and alerts")
+  .option("--since <time>", "with --history, start at an age such as 12h or 2d, or a time such as 03:00")
   .outputs("table", "json", "yaml")
   .connected()
-  .examples("agent status", "agent status -o json");
+  .examples("agent status", "agent status -o json", "agent status --history --since 12h");
 
 type Options = OptionsOf<typeof syntax>;
 
@@ -146,6 +149,11 @@ const localAnswerMs = 1000;
 const listsWithinMs = 30_000;
 
 async function status(io: Io, catalog: ProblemCatalog, options: Options): Promise<number> {
+  if (options.history) {
+    await (await import("#features/monitoring/cli/timeline.ts")).showTimeline(io, catalog, options);
+    return 0;
+  }
+  if (options.since !== undefined) throw new UsageError("--since needs --history");
   const found = await withProgress(io, "querying the node and the cluster", () => collectStatus(io, catalog, options));
   if (isDataFormat(options.output)) io.out(formatData(found, options.output));
   else io.out(formatStatus(catalog, found, Date.now()));

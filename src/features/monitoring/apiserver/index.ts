@@ -29,6 +29,7 @@ const endpoints = new Map<string, Endpoint>([
     "routeerrors",
     { verb: "list", resource: "pods", load: async () => (await import("./route-errors.ts")).serveRouteErrors },
   ],
+  ["timeline", { verb: "list", resource: "events", load: async () => (await import("./timeline.ts")).serveTimeline }],
 ]);
 
 /** For the authorization matrix. */

@@ -6,7 +6,7 @@ import { isReason, resources } from "#api/index.ts";
 import type { CoreClusterState, ProblemCatalog, ProblemSource } from "#api/problems/index.ts";
 
 /** `unread` lists the sources that failed, not counting kinds that the cluster does not serve. Never rejects. */
-export async function readAlertState(
+export async function readProblemState(
   client: Client,
   { sources }: ProblemCatalog,
   keys: readonly string[] = Object.keys(sources),

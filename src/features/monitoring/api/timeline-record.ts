@@ -1,0 +1,27 @@
+/** How the timeline is kept in the store, where no API request can write it (decision 0219). */
+import * as v from "valibot";
+import { decodeVersionedJson, opaqueObject } from "#lib/base/schema/index.ts";
+import type { TimelineEntry } from "./timeline.ts";
+
+export const timelinePrefix = "/kubun/timeline/";
+
+export interface TimelineRecord {
+  /** A sequence number. The record's key ends in `entries/ID`. */
+  readonly id: number;
+  /** The same for all entries about one thing, such as the occurrences of one problem. */
+  readonly subject: string;
+  /** Absent for the cluster's own entries. */
+  readonly namespaceUid?: string | undefined;
+  /** True for a problem that a viewer of its namespace could not have derived. */
+  readonly isRestricted?: boolean | undefined;
+  readonly entry: TimelineEntry;
+}
+
+const recordSchema = v.object({ id: v.number(), subject: v.string(), entry: opaqueObject<TimelineEntry>() });
+
+export const decodeTimelineRecord = (key: string, value: Uint8Array): TimelineRecord =>
+  decodeVersionedJson("clusterRecord", recordSchema, value, key);
+
+/** Returns Infinity for an ongoing problem. */
+export const entryEndMs = ({ type, time, endTime }: TimelineEntry): number =>
+  type === "problem" && endTime === undefined ? Infinity : Date.parse(endTime ?? time);

@@ -1,0 +1,273 @@
+/** Records the timeline on the leader. Problems come from scans, and whatever a scan could miss comes from watches. */
+import { changeCauseAnnotation, composeProjectLabel, releaseOfLabel } from "#api/application/index.ts";
+import {
+  type Client,
+  createInformer,
+  type Informer,
+  type ResourceReference,
+  resourceReferences,
+} from "#api/client/index.ts";
+import { formatTime, isConditionTrue, isNodeReady, type KubeObject, parseTime } from "#api/index.ts";
+import {
+  type CoreClusterState,
+  nodeDownCodes,
+  type Problem,
+  type ProblemCatalog,
+  problemObjectOf,
+} from "#api/problems/index.ts";
+import type { Deployment } from "#api/types/apps.v1.ts";
+import type { Job } from "#api/types/batch.v1.ts";
+import type { ConfigMap, Namespace, Pod } from "#api/types/core.v1.ts";
+import { listLockedApplications } from "#features/releases/api/lock.ts";
+import type { World } from "#lib/base/index.ts";
+import { entryEndMs, type TimelineRecord } from "../../api/timeline-record.ts";
+import type { TimelineEntry } from "../../api/timeline.ts";
+import type { ProblemScan, ProblemScanner } from "../problem-scanner.ts";
+import { findDowntimeStartMs, type LastWrite } from "./downtime.ts";
+import { crashesOf, releaseOf, rolloutOf, workloadNamesOf } from "./entries.ts";
+import { Journal, retentionMs, timelineObject } from "./journal.ts";
+
+export interface TimelineRecorderOptions {
+  readonly world: World;
+  readonly client: Client;
+  readonly catalog: ProblemCatalog;
+  readonly scanner: Pick<ProblemScanner, "scan">;
+  readonly nodeName: string;
+  readonly store: TimelineStore;
+}
+
+export interface TimelineStore {
+  load(): Promise<TimelineState & { readonly lastWrite: LastWrite | undefined }>;
+  /** Writes what has changed, comparing by identity. An unchanged state is written only by the first and final saves. */
+  save(state: TimelineState, write: LastWrite): Promise<void>;
+}
+
+export interface TimelineState {
+  readonly records: readonly TimelineRecord[];
+  /** What each node last reported, by UID. */
+  readonly nodes: ReadonlyMap<string, { readonly bootId: string; readonly kubeletVersion: string }>;
+}
+
+/** The longest time that a rule waits before it reports a problem with its true start. */
+const detectionMsMax = 15 * 60_000;
+/** A client that does not wait for its pods ends its release before the rollouts begin. */
+const rolloutDelayMsMax = 5_000;
+const failedJobsMax = 200;
+
+export class TimelineRecorder {
+  readonly #options: TimelineRecorderOptions;
+  readonly #journal: Journal;
+  readonly #informers = new DisposableStack();
+  readonly #namespaces: Informer<Namespace>;
+  #nodes: TimelineState["nodes"];
+  /** What happened before this was the previous leader's to record, and may have been discarded since. */
+  readonly #takeoverMs: number;
+  #scannedMs: number;
+  /** The Jobs that have failed since the last scan, which may not see them any more. */
+  #failedJobs: Job[] = [];
+
+  /** Resolves once the existing objects have been read. */
+  static async start(options: TimelineRecorderOptions): Promise<TimelineRecorder> {
+    const { world, client, store } = options;
+    const { lastWrite, ...state } = await store.load();
+    const nowMs = world.clock.now();
+    const downMs = lastWrite && (await findDowntimeStartMs(client, lastWrite, nowMs));
+    const recorder = new TimelineRecorder(options, state, lastWrite ? (downMs ?? nowMs) : nowMs - retentionMs);
+    if (downMs !== undefined) {
+      const time = formatTime(downMs);
+      recorder.add(`gap/${time}`, {
+        type: "gap",
+        reason: "notRecorded",
+        object: timelineObject,
+        time,
+        endTime: formatTime(nowMs),
+      });
+    }
+    await recorder.#watchObjects();
+    return recorder;
+  }
+
+  private constructor(options: TimelineRecorderOptions, { records, nodes }: TimelineState, recordedUntilMs: number) {
+    this.#options = options;
+    this.#nodes = nodes;
+    this.#scannedMs = recordedUntilMs - 1;
+    this.#takeoverMs = recordedUntilMs - detectionMsMax;
+    this.#namespaces = this.#watch(resourceReferences.namespaces, () => undefined);
+    this.#journal = new Journal(records, (name) => this.#namespaces.get(name)?.metadata.uid);
+  }
+
+  /** The entry is saved in the next round. Frequent entries with the same `subject` are merged. */
+  add(subject: string, entry: TimelineEntry): void {
+    if (Date.parse(entry.time) >= this.#takeoverMs) this.#journal.addOccurrence(subject, entry);
+  }
+
+  /** Rejects if the timeline is incomplete or cannot be saved. The next round saves what this one could not. */
+  async runRound(): Promise<void> {
+    const scan = await this.#options.scanner.scan();
+    if (scan.timeMs !== this.#scannedMs) {
+      this.#journal.prune(scan.timeMs);
+      this.#recordNodes(scan);
+      this.#recordProblems(scan);
+      this.#scannedMs = scan.timeMs;
+      await this.#endAbandonedReleases();
+    }
+    await this.#save(false);
+    if (scan.unread.length > 0) throw new Error(`these lists cannot be read: ${scan.unread.join(", ")}`);
+  }
+
+  /** Rejects if this server can no longer write as the leader. */
+  async stop(): Promise<void> {
+    this.#informers.dispose();
+    await this.#save(true);
+  }
+
+  #save(isFinal: boolean): Promise<void> {
+    const { store, world, nodeName: node } = this.#options;
+    return store.save(
+      { records: this.#journal.records, nodes: this.#nodes },
+      { node, timeMs: world.clock.now(), isFinal },
+    );
+  }
+
+  async #watchObjects(): Promise<void> {
+    const { configMaps, deployments, jobs, pods } = resourceReferences;
+    await this.#namespaces.synced;
+    await this.#watch(configMaps, (record) => this.#recordRelease(record), releaseOfLabel).synced;
+    await this.#watch(deployments, (deployment, old) => this.#recordRollout(deployment, old)).synced;
+    await this.#watch(pods, (pod, old) => this.#recordCrashes(pod, old)).synced;
+    await this.#watch(jobs, (job, old) => {
+      if (old && !hasFailed(old) && hasFailed(job) && this.#failedJobs.length < failedJobsMax)
+        this.#failedJobs.push(job);
+    }).synced;
+  }
+
+  #watch<T extends KubeObject>(
+    resource: ResourceReference<T>,
+    onChange: (object: T, old?: T) => void,
+    labelSelector?: string,
+  ): Informer<T> {
+    const { world, client } = this.#options;
+    const informer = createInformer({ world, client, resource, labelSelector });
+    informer.subscribe((change) => {
+      if (change.type !== "deleted") onChange(change.object, change.type === "updated" ? change.old : undefined);
+    });
+    informer.start();
+    this.#informers.defer(() => informer.stop());
+    return informer;
+  }
+
+  #recordCrashes(pod: Pod, old: Pod | undefined): void {
+    for (const entry of crashesOf(pod, old, this.#options.world.clock.now())) {
+      const { object, container, exitCode, reason } = entry;
+      this.add(["crash", object.kind, object.name, container, exitCode, reason].join("/"), entry);
+    }
+  }
+
+  /** Only the outcome of a recorded release can change, so editing its ConfigMap does not rewrite history. */
+  #recordRelease(record: ConfigMap): void {
+    const entry = releaseOf(record);
+    if (entry === undefined) return;
+    const { uid, labels, namespace } = record.metadata;
+    const subject = `release/${labels![releaseOfLabel]}/${uid}`;
+    const known = this.#journal.latest(subject, namespace);
+    if (known?.type !== "release") return this.add(subject, entry);
+    const { status, message } = entry;
+    if (status === "Deploying" || known.status === "Succeeded" || known.status === "Failed") return;
+    const endTime = known.status === "Deploying" ? formatTime(this.#options.world.clock.now()) : known.endTime;
+    this.#journal.set(subject, { ...known, status, message, endTime });
+  }
+
+  async #endAbandonedReleases(): Promise<void> {
+    const { client, world } = this.#options;
+    const running = this.#journal.records.filter(
+      ({ entry }) => entry.type === "release" && entry.status === "Deploying",
+    );
+    if (running.length === 0) return;
+    const locks = await listLockedApplications({ client, clock: world.clock });
+    const locked = new Set(locks.map(({ namespace, application }) => `${namespace}/${application}`));
+    for (const { subject, entry } of running) {
+      const { namespace } = entry.object;
+      const isUnchanged = this.#journal.latest(subject, namespace) === entry;
+      if (entry.type === "release" && isUnchanged && !locked.has(`${namespace}/${subject.split("/")[1]}`))
+        this.#journal.set(subject, { ...entry, status: "Interrupted", endTime: formatTime(world.clock.now()) });
+    }
+  }
+
+  #recordRollout(deployment: Deployment, old: Deployment | undefined): void {
+    const rollout = rolloutOf(deployment, old, this.#options.world.clock.now());
+    if (rollout === undefined) return;
+    const { uid, name, namespace, labels, annotations } = deployment.metadata;
+    const subject = `rollout/${uid}/${rollout.revision}`;
+    const causedRollout = ({ entry }: TimelineRecord) =>
+      entry.type === "release" &&
+      entry.object.namespace === namespace &&
+      entry.object.name === (labels?.[composeProjectLabel] ?? name) &&
+      (entry.status === "Deploying" || Date.parse(rollout.time) - entryEndMs(entry) < rolloutDelayMsMax);
+    // The annotation outlives its release, so it alone does not prove that a release made this change.
+    const isOfRelease =
+      /^release \d+ by /.test(annotations?.[changeCauseAnnotation] ?? "") &&
+      (!old || this.#journal.records.some(causedRollout));
+    if (!isOfRelease && !this.#journal.latest(subject, namespace)) this.add(subject, rollout);
+  }
+
+  #recordNodes({ state: { nodes, pods = [] }, timeMs }: ProblemScan): void {
+    if (nodes === undefined) return;
+    let podsByNode: ReadonlyMap<string | undefined, readonly Pod[]> | undefined;
+    const reports = nodes.map(({ metadata, status }) => {
+      const uid = metadata.uid!;
+      const known = this.#nodes.get(uid);
+      const bootId = status?.nodeInfo?.bootID?.slice(0, 64) ?? "";
+      const kubeletVersion = status?.nodeInfo?.kubeletVersion?.slice(0, 64) ?? "";
+      if (known?.bootId === bootId && known.kubeletVersion === kubeletVersion) return [uid, known] as const;
+      const common = { time: formatTime(timeMs), object: problemObjectOf("Node", metadata) };
+      if (known?.bootId && known.bootId !== bootId) {
+        podsByNode ??= Map.groupBy(pods, ({ spec }) => spec?.nodeName);
+        this.add(`reboot/${uid}`, {
+          type: "reboot",
+          ...common,
+          workloads: workloadNamesOf(podsByNode.get(metadata.name) ?? []),
+        });
+      }
+      if (known?.kubeletVersion && known.kubeletVersion !== kubeletVersion)
+        this.add(`upgrade/${uid}/${kubeletVersion}`, {
+          type: "upgrade",
+          ...common,
+          from: known.kubeletVersion,
+          to: kubeletVersion,
+        });
+      return [uid, { bootId, kubeletVersion }] as const;
+    });
+    this.#nodes = new Map(reports);
+  }
+
+  #recordProblems({ state, problems, unread, timeMs: nowMs }: ProblemScan): void {
+    const { catalog } = this.#options;
+    const jobs = this.#failedJobs.splice(0);
+    const brief = jobs.length === 0 ? [] : catalog.find({ jobs }, { nowMs });
+    const downNodes = new Set(state.nodes?.filter((node) => !isNodeReady(node)).map(({ metadata }) => metadata.name));
+    // A namespace may have been replaced since the scan.
+    const isCurrent = ({ object: { namespace = "" } }: Problem) =>
+      (parseTime(this.#namespaces.get(namespace)?.metadata.creationTimestamp) ?? 0) <= nowMs;
+    let viewable: ReadonlySet<string> | undefined;
+    this.#journal.observe([...problems, ...brief].filter(isCurrent), {
+      nowMs,
+      earliestMs: this.#scannedMs - detectionMsMax,
+      isUnknown: ({ code, object }) =>
+        unread.length > 0 ||
+        (object.kind === "Node" && downNodes.has(object.name) && !nodeDownCodes.some((each) => each === code)),
+      isRestricted({ id, object }) {
+        if (object.namespace === undefined) return true;
+        viewable ??= new Set(
+          [...catalog.find(viewerStateOf(catalog, state), { nowMs }), ...brief].map((each) => each.id),
+        );
+        return !viewable.has(id);
+      },
+    });
+  }
+}
+
+const hasFailed = ({ status }: Job): boolean => isConditionTrue(status?.conditions, "Failed");
+
+/** Returns the lists that the `view` role can read in a namespace. */
+const viewerStateOf = ({ sources }: ProblemCatalog, state: CoreClusterState): CoreClusterState =>
+  Object.fromEntries(Object.entries(state).filter(([key]) => sources[key]?.isPerNamespace && key !== "secrets"));

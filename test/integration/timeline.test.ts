@@ -1,0 +1,172 @@
+/** Tests the timeline's recorder, endpoint and text against an in-process API server. */
+import { expect, test } from "bun:test";
+import { createLocalClient } from "#api/client/io.ts";
+import { formatTime } from "#api/index.ts";
+import { problemCatalog as catalog } from "#cmd/agent/problems.ts";
+import { type Timeline, timelinePath } from "#features/monitoring/api/index.ts";
+import { monitoringApi } from "#features/monitoring/apiserver/index.ts";
+import { createTimelineStore } from "#features/monitoring/app/timeline-store.ts";
+import { formatTimeline } from "#features/monitoring/cli/timeline.ts";
+import { ProblemScanner } from "#features/monitoring/controllers/problem-scanner.ts";
+import { TimelineRecorder } from "#features/monitoring/controllers/timeline/recorder.ts";
+import { attackerNamespace as team, startAttackedServer, victimNamespace } from "../attack/api-server.ts";
+import { eventually } from "../support/eventually.ts";
+import { mergePatch } from "./apiserver/fixtures.ts";
+import { admin } from "./apiserver/harness.ts";
+
+const pods = `/api/v1/namespaces/${team}/pods`;
+const containers = [{ name: "app", image: "postgres:17" }];
+
+async function setUp() {
+  const api = await startAttackedServer({ mountedApis: [monitoringApi], extension: undefined });
+  const client = createLocalClient({ transport: (request) => api.server.handle(request, admin), userAgent: "test" });
+  let nowMs = Date.now();
+  const world = { ...api.options.world, clock: { ...api.options.world.clock, now: () => nowMs } };
+  const scan = () => new ProblemScanner({ world, client, catalog, onNextChange: () => () => undefined }).scan();
+  const elect = async () => {
+    const key = "/kubun/leader";
+    const { revision } = await api.storage.txn({
+      compare: [],
+      success: [{ type: "put", key, value: new Uint8Array(1) }],
+      failure: [],
+    });
+    const store = createTimelineStore(api.storage, { key, modRevision: revision });
+    return TimelineRecorder.start({ world, client, catalog, scanner: { scan }, nodeName: "n1", store });
+  };
+  let recorder = await elect();
+  const send = async (method: string, path: string, body?: object) => {
+    const { code, text } = await api.call(method, path, body, method === "PATCH" ? mergePatch : {});
+    if (code > 299) throw new Error(text);
+  };
+  const read = async (): Promise<Timeline> => {
+    nowMs++;
+    await recorder.runRound();
+    return (await api.call("GET", timelinePath({}))).body;
+  };
+  const textOf = (timeline: Timeline) => formatTimeline(catalog, timeline, nowMs).replaceAll(/\s+/g, " ");
+  return {
+    api,
+    send,
+    read,
+    textOf,
+    now: () => formatTime(nowMs),
+    advance: (ms: number) => (nowMs += ms),
+    shows: (text: string) => eventually(text, async () => textOf(await read()).includes(text)),
+    /** The previous leader cannot write any more, as after a crash. */
+    async changeLeader() {
+      const previous = recorder;
+      recorder = await elect();
+      await expect(previous.stop()).rejects.toMatchObject({ type: "NotLeader" });
+    },
+    async [Symbol.asyncDispose]() {
+      await recorder.stop();
+      await api[Symbol.asyncDispose]();
+    },
+  };
+}
+
+test("incidents between two scans are recorded once, and an unchanged cluster causes no write", async () => {
+  await using cluster = await setUp();
+  const { api, send, read, shows, now } = cluster;
+  const boot = (id: string) =>
+    send("PATCH", "/api/v1/nodes/n1/status", { status: { nodeInfo: { bootID: id, kubeletVersion: id } } });
+  await boot("v1");
+  await read();
+  await boot("v2");
+  for (const [exitCode, reason] of [
+    [137, "OOMKilled"],
+    [1, "Error"],
+  ]) {
+    const lastState = { terminated: { exitCode, reason, finishedAt: now() } };
+    await send("PATCH", `${pods}/p/status`, { status: { containerStatuses: [{ name: "app", lastState }] } });
+  }
+  const jobs = `/apis/batch/v1/namespaces/${team}/jobs`;
+  await send("POST", jobs, {
+    metadata: { name: "report" },
+    spec: { template: { spec: { containers, restartPolicy: "Never" } } },
+  });
+  const conditions = ["FailureTarget", "Failed"].map((type) => ({ type, status: "True" }));
+  await send("PATCH", `${jobs}/report/status`, { status: { startTime: now(), conditions } });
+  await send("DELETE", `${jobs}/report?propagationPolicy=Background`);
+  for (const text of ["137 (OOMKilled)", "code 1 (Error)", "Job report has failed", "reboot", "from v1 to v2"])
+    await shows(text);
+  const before = await read();
+  await cluster.changeLeader();
+  expect(await read()).toEqual(before);
+  const stored = async () => (await api.storage.range({ key: "/kubun/timeline/", rangeEnd: "/kubun/timeline0" })).kvs;
+  const written = await stored();
+  await read();
+  expect(await stored()).toEqual(written);
+});
+
+test("the time without a leader is shown, even if the node has renewed its Lease since", async () => {
+  await using cluster = await setUp();
+  const { send, read, now, advance } = cluster;
+  const leases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
+  const lease = () => ({ metadata: { name: "n1" }, spec: { renewTime: now().replace("Z", ".000000Z") } });
+  await read();
+  advance(3_600_000);
+  const time = now();
+  await send("POST", leases, lease());
+  advance(600_000);
+  await send("PATCH", `${leases}/n1`, lease());
+  for (let term = 0; term < 2; term++) {
+    await cluster.changeLeader();
+    expect((await read()).entries.filter(({ type }) => type === "gap")).toMatchObject([{ time }]);
+  }
+});
+
+test("a tenant cannot rewrite a recorded release", async () => {
+  await using cluster = await setUp();
+  const { send, shows } = cluster;
+  const path = `/api/v1/namespaces/${team}/configmaps`;
+  const record = (user: string, status: string) => ({
+    metadata: { name: "r", labels: { "kubun.dev/release-of": "compose-shop" } },
+    data: {
+      release: JSON.stringify({ number: 3, rollbackTo: 1, time: "", user, status, changes: [], configNames: [] }),
+    },
+  });
+  await send("POST", path, record("ed", "Deploying"));
+  await shows("Release 3 (rollback to 1) by ed: Interrupted");
+  await send("PATCH", `${path}/r`, record("olga", "Failed"));
+  await send("PATCH", `${path}/r`, record("olga", "Succeeded"));
+  await send("DELETE", `${path}/r`);
+  await shows("by ed: Failed");
+});
+
+test("a tenant sees its own outage without the cause, and nothing of other or earlier namespaces", async () => {
+  await using cluster = await setUp();
+  const { api, send, shows, textOf, now } = cluster;
+  const labels = { "pod-template-hash": "1" };
+  const deployments = `/apis/apps/v1/namespaces/${team}/deployments`;
+  const template = { metadata: { labels }, spec: { containers } };
+  await send("POST", deployments, { metadata: { name: "db" }, spec: { selector: { matchLabels: labels }, template } });
+  await send("PATCH", `${deployments}/db`, { metadata: { annotations: { "deployment.kubernetes.io/revision": "1" } } });
+  const ownerReferences = [{ apiVersion: "apps/v1", kind: "ReplicaSet", name: "db-1", uid: "1", controller: true }];
+  await send("POST", pods, { metadata: { name: "db", labels, ownerReferences }, spec: { containers, nodeName: "n1" } });
+  const condition = (type: string, status: string) => ({ type, status, lastTransitionTime: now() });
+  const conditions = [condition("Ready", "False"), condition("ContainersReady", "True")];
+  await send("PATCH", `${pods}/db/status`, { status: { phase: "Running", conditions } });
+  await send("PATCH", "/api/v1/nodes/n1/status", { status: { conditions: [condition("Ready", "Unknown")] } });
+  cluster.advance(300_000);
+  await shows("team/db is down: it is on n1, which stopped responding at");
+  await shows("Revision 1, with postgres:17");
+  await shows(`${victimNamespace}/p`);
+
+  const path = timelinePath({ namespace: team });
+  const own = await api.as("editor", "GET", path);
+  expect(textOf(own.body)).toContain("team/db is down: it has no ready pod. The cause is in a part of the cluster");
+  expect(own.text).not.toMatch(/n1|Node|victim/);
+  for (const actor of ["editor", "kubelet", "proxy", "dns"] as const)
+    for (const namespace of [undefined, victimNamespace])
+      expect((await api.as(actor, "GET", timelinePath({ namespace }))).code).toBe(403);
+
+  await api.storage.txn({
+    compare: [],
+    success: [{ type: "delete", key: `/registry/namespaces/${team}` }],
+    failure: [],
+  });
+  await send("POST", "/api/v1/namespaces", { metadata: { name: team } });
+  await eventually("a new namespace", async () => !(await api.call("GET", path)).text.includes(team));
+  await eventually("pruned entries", async () => !textOf(await cluster.read()).includes("Revision"));
+});
