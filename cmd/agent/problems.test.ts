@@ -219,7 +219,7 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
     localNode: { name: "a", components: [], readyServers: ["b"] },
   },
   PodNodeDown: { nodes: [node(condition("Ready", "Unknown"))], pods: [stranded] },
-  CauseHidden: { pods: [stranded] },
+  CauseHidden: { deployments: [], statefulSets: [], pods: [stranded] },
   OnlyVoterDown: { members: [voter("a"), { name: "b", role: "learner" }] },
   RouteErrorRateHigh: {
     routeErrors: [{ kind: "Ingress", namespace: "default", name: "web", sinceMs: 0, percent: 100 }],
@@ -807,6 +807,7 @@ describe("the effect of a dead node", () => {
   const dead = node(condition("Ready", "Unknown"));
   const shop = (lost: string) => ({
     nodes: [dead],
+    statefulSets: [],
     deployments: names.map((app) => ({
       ...meta(app, { labels: { "compose.kubun.dev/project": "shop" } }),
       spec: { template: { metadata: { labels: { app } } } },
@@ -820,6 +821,7 @@ describe("the effect of a dead node", () => {
     ["the database", shop("db"), `shop is down: its database ${onNode}`],
     ["the published service", shop("web"), `shop is down: its service web ${onNode}`],
     ["a background service", shop("worker"), `shop is partly down: its service worker ${onNode}`],
+    ["a caller that has read only some workloads", { ...shop("db"), statefulSets: undefined }, undefined],
     ["one of two replicas", { ...shop("db"), pods: [...shop("db").pods, podOf("db", false)] }, undefined],
     [
       "a user who may not read nodes",

@@ -6,7 +6,7 @@ import type { CoreClusterState, Problem, ProblemEffect } from "#api/problems/ind
 import type { Deployment, StatefulSet } from "#api/types/apps.v1.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { labelIndex } from "./rules/network.ts";
-import { problemObjectKeyOf, workloadOf } from "./rules/workloads.ts";
+import { hasAllWorkloads, problemObjectKeyOf, workloadOf } from "./rules/workloads.ts";
 
 type Workload = Deployment | StatefulSet;
 
@@ -19,7 +19,7 @@ export function withEffects<Code extends string>(
 ): readonly Problem<Code>[] {
   const mayHaveEffect = ({ object, severity, code }: Problem) =>
     object.namespace !== undefined && (severity === "critical" || code === "PodNodeDown");
-  if (state.pods === undefined || !problems.some(mayHaveEffect)) return problems;
+  if (!hasAllWorkloads(state) || !problems.some(mayHaveEffect)) return problems;
   const nodes = new Map(state.nodes?.map((node) => [node.metadata.name, node]));
   const effects = effectsByObject(state, nodes);
   return problems.map((problem) => {

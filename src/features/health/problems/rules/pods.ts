@@ -28,7 +28,7 @@ import type { HealthFinding } from "../definitions.ts";
 import { findBlockedPods } from "./dead-nodes.ts";
 import { imageRestoreOf } from "./images.ts";
 import { deletionMsMax } from "./storage.ts";
-import { problemObjectKeyOf, workloadOf } from "./workloads.ts";
+import { hasAllWorkloads, problemObjectKeyOf, workloadOf } from "./workloads.ts";
 import { mayBeRebooting } from "./cluster.ts";
 
 /** `next` is the suggested command, without the leading `agent`. It defaults to describing the pod. */
@@ -70,6 +70,8 @@ export function* podProblems(state: BackupState, context: RuleContext): Iterable
     let cause =
       pinned ?? (downNode ? nodeDownCause(pod, downNode, context) : (hiddenCause(pod, state) ?? causeOf(pod, context)));
     if (cause === undefined) continue;
+    // A caller that checks a single object has not tried to read the nodes.
+    if (cause.code === "CauseHidden" && !hasAllWorkloads(state)) continue;
     // A pod that waits for an unavailable volume is covered by the volume problem.
     const isWaiting = ["PodUnschedulable", "PodNotStarted", "ContainerNotStarted"].includes(cause.code);
     const mayLackVolume = isWaiting || ["PodNotReady", "HealthCheckFailing", "PodVolumeStale"].includes(cause.code);

@@ -118,3 +118,7 @@ export const workloadOf = (pod: Pod): ProblemObject => ({
 });
 
 export const problemObjectKeyOf = ({ kind, namespace, name }: ProblemObject): string => `${kind}/${namespace}/${name}`;
+
+/** Returns false for the state of a single object or rollout, from which nothing follows about an application. */
+export const hasAllWorkloads = ({ pods, deployments, statefulSets }: CoreClusterState): boolean =>
+  pods !== undefined && deployments !== undefined && statefulSets !== undefined;
