@@ -41,14 +41,12 @@ test.skipIf(cannotRun(skipReason))(
     await eventually("the alert", async () => (await history()).includes(`Sent to phone: ${effect}`), waitMs);
     expect(requests.join()).toContain(`POST ${effect}`);
     expect(await agent("status")).toContain(effect);
-    console.log(requests.join("\n--\n"), await agent("status"));
 
     await first.stop();
     await first.start();
     await second.join();
     await eventually("the end of all problems", async () => !(await history()).includes("ongoing"), waitMs);
     const text = await history();
-    console.log(await agent("status --history"));
     expect(
       text.match(/Release 1 by|CRITICAL Deployment default\/shop, until \S+ \S+ shop is down: it is on m2/g),
     ).toHaveLength(2);
