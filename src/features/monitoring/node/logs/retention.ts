@@ -16,9 +16,11 @@ export interface Segment {
 
 export const blockBytes = 4096;
 
-/** Includes the directory entry. */
-export const diskBytesOf = ({ bytes }: Pick<Segment, "bytes">): number =>
-  Math.ceil(bytes / blockBytes) * blockBytes + 128;
+/** Includes the directory entry, and the extent blocks of a file that many small appends have fragmented. */
+export function diskBytesOf({ bytes }: Pick<Segment, "bytes">): number {
+  const blocks = Math.ceil(bytes / blockBytes);
+  return (blocks + Math.ceil(blocks / 256)) * blockBytes + 128;
+}
 
 /**
  * Returns the oldest segment of the largest workload in the largest namespace. First failures are spared while they take
