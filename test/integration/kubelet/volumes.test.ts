@@ -45,3 +45,24 @@ test("the volumes of a pod that finished while the kubelet was down are removed"
   await t.restart();
   await t.until("p", () => t.host.volumes.size === 0, { seconds: 5 });
 });
+
+test("a claim that is still being bound is reported only after several attempts", async () => {
+  await using t = await startKubelet();
+  const spec = { accessModes: ["ReadWriteOnce" as const], resources: { requests: { storage: "1Gi" } } };
+  await t.client.create(resourceReferences.persistentVolumeClaims, {
+    metadata: { name: "data", namespace: "default" },
+    spec,
+  });
+  const pod = await t.createPod("p", { volumes: [{ name: "data", persistentVolumeClaim: { claimName: "data" } }] });
+  const failure = async () =>
+    (await t.client.list(resourceReferences.events, { namespace: "default" })).items.find(({ message }) =>
+      message?.endsWith("is not bound"),
+    );
+  await t.eventually(async () => {
+    await t.world.advance(500);
+    return (await failure()) !== undefined;
+  });
+  expect(Date.parse((await failure())!.firstTimestamp!) - Date.parse(pod.metadata.creationTimestamp!)).toBeGreaterThan(
+    3000,
+  );
+});

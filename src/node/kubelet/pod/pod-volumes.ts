@@ -10,7 +10,7 @@ import { DevicesError } from "../devices/devices-error.ts";
 import type { PodDevices } from "../devices/pod-devices.ts";
 import type { KubeletEvents } from "../events.ts";
 import { isPluginVolume } from "../storage/pod-storage.ts";
-import { AttachLimitError } from "../storage/volume-plugin.ts";
+import { AttachLimitError, ClaimNotBoundError } from "../storage/volume-plugin.ts";
 import { VolumeError } from "../volumes/volume-error.ts";
 import type { VolumeManager } from "../volumes/volume-manager.ts";
 import type { VolumesState } from "./plan.ts";
@@ -25,6 +25,8 @@ export interface PodVolumesOptions {
 
 /** Same backoff as upstream's volume operations. */
 const backoff = { initialMs: 500, maxMs: 122_000 };
+/** How often a claim may be found unbound without a warning. This takes about eight seconds. */
+const quietBindingAttempts = 4;
 
 export class PodVolumes {
   readonly #options: PodVolumesOptions;
@@ -87,6 +89,8 @@ export class PodVolumes {
 
   #reportFailure(pod: Pod, error: unknown): void {
     const { world, events } = this.#options;
+    const isBinding = error instanceof VolumeError && error.cause instanceof ClaimNotBoundError;
+    if (isBinding && this.#failures < quietBindingAttempts) return;
     const message = errorMessage(error);
     const isDevices = error instanceof DevicesError;
     events.pod(pod, "Warning", isDevices ? error.reason : "FailedMount", message);

@@ -23,7 +23,7 @@ import type { PvcUsageSample } from "../stats/sampler.ts";
 import type { ConfigMapSecretCache } from "../volumes/configmaps-and-secrets.ts";
 import { expandOnNode, needsExpansion } from "./expansion.ts";
 import type { MountMonitor } from "./mount-monitor.ts";
-import type { ReadyVolume, VolumePlugin, VolumeRequest } from "./volume-plugin.ts";
+import { ClaimNotBoundError, type ReadyVolume, type VolumePlugin, type VolumeRequest } from "./volume-plugin.ts";
 
 export interface PodStorageOptions {
   readonly world: World;
@@ -206,7 +206,7 @@ export class PodStorage {
     // Without the finalizer, the volume could be deleted under the pod.
     if (claim.metadata.deletionTimestamp && !claim.metadata.finalizers?.includes("kubernetes.io/pvc-protection"))
       throw new Error(`PVC ${name} is being deleted`);
-    if (claim.status?.phase !== "Bound") throw new Error(`PVC ${name} is not bound`);
+    if (claim.status?.phase !== "Bound") throw new ClaimNotBoundError(`PVC ${name} is not bound`);
     const found = await clientForPod(this.#options.client, pod.metadata.uid!)
       .get(resourceReferences.persistentVolumes, { name: claim.spec!.volumeName! })
       .catch((error: unknown) => {

@@ -56,3 +56,8 @@ export class InfeasibleError extends Error {
 export class AttachLimitError extends Error {
   override readonly name = "AttachLimitError";
 }
+
+/** A new pod can reach its node before the kubelet sees that its claim is bound. */
+export class ClaimNotBoundError extends Error {
+  override readonly name = "ClaimNotBoundError";
+}
