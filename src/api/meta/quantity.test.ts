@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import {
+  abbreviateByteQuantity,
   addQuantities,
   canonicalQuantity,
   compareQuantities,
@@ -149,4 +150,14 @@ test("a sum has the format of its first operand", () => {
   expect(formatQuantity(addQuantities(parseQuantity("512Mi"), parseQuantity("512Mi")))).toBe("1Gi");
   expect(formatQuantity(addQuantities(parseQuantity("0"), parseQuantity("1Gi")))).toBe("1Gi");
   expect(formatQuantity(subtractQuantities(parseQuantity("1"), parseQuantity("250m")))).toBe("750m");
+});
+
+test("a plain byte count gets a binary suffix only where that is exact", () => {
+  expect(["134217728", "1610612736", "1000", "0", "1G"].map(abbreviateByteQuantity)).toEqual([
+    "128Mi",
+    "1536Mi",
+    "1000",
+    "0",
+    "1G",
+  ]);
 });

@@ -189,3 +189,11 @@ export function canonicalQuantity(text: string | number): string {
   const quantity = tryParseQuantity(text);
   return quantity ? formatQuantity(quantity) : String(text);
 }
+
+/** Writes a plain byte count with a binary suffix where that is exact: `134217728` becomes `128Mi`. */
+export function abbreviateByteQuantity(quantity: string | number): string {
+  const bytes = Number(quantity);
+  const suffixes = ["Ki", "Mi", "Gi", "Ti"];
+  const index = suffixes.findLastIndex((_, each) => bytes > 0 && bytes % 1024 ** (each + 1) === 0);
+  return index < 0 ? String(quantity) : `${bytes / 1024 ** (index + 1)}${suffixes[index]}`;
+}

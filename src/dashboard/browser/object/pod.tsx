@@ -1,4 +1,4 @@
-import { workloadOfPod } from "#api/index.ts";
+import { abbreviateByteQuantity, workloadOfPod } from "#api/index.ts";
 import type { Container, ContainerStatus, Pod } from "#api/types/core.v1.ts";
 import { abbreviateDigests, podState, type StatusTone } from "../../model/summaries.ts";
 import { requestsOf } from "../../model/usage.ts";
@@ -81,7 +81,8 @@ function ContainerCard({
   const { name, image, command = [], args = [], ports = [], resources, volumeMounts = [] } = container;
   const [tone, state] = stateOf(status);
   const last = status?.lastState?.terminated;
-  const amounts = (list: object = {}) => chips(Object.entries(list).map((entry) => entry.join(" ")));
+  const amounts = (list: object = {}) =>
+    chips(Object.entries(list).map(([name, amount]) => `${name} ${abbreviateByteQuantity(amount)}`));
   return (
     <Card title={t.containerNamed(name)} aside={state && <StatusBadge tone={tone}>{state}</StatusBadge>}>
       <DescriptionList

@@ -3,6 +3,7 @@
  * problem.
  */
 import {
+  abbreviateByteQuantity,
   containerOptionsOf,
   controllerOf,
   findCondition,
@@ -350,7 +351,11 @@ function restartCause(pod: Pod, status: ContainerStatus, context: RuleContext): 
   const common = { since, detail, part: container };
   if (reason === "OOMKilled") {
     const limit = specOf(pod, status)?.resources?.limits?.memory ?? "-";
-    return { code: "PodOutOfMemory", ...common, parameters: { container, limit: String(limit), restarts } };
+    return {
+      code: "PodOutOfMemory",
+      ...common,
+      parameters: { container, limit: abbreviateByteQuantity(limit), restarts },
+    };
   }
   if (reason === "StartError" && !state?.running) {
     return { code: "ContainerNotStarted", ...common, parameters: { container } };
