@@ -1,14 +1,6 @@
 /** Restores one PersistentVolumeClaim into the running cluster. */
 import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
-import {
-  controllerOf,
-  volumeGroupOf,
-  isConditionTrue,
-  keyOf,
-  localVolumeNodeOf,
-  mustRestartForVolume,
-  usesVolume,
-} from "#api/index.ts";
+import { isConditionTrue, keyOf, localVolumeNodeOf, usesVolume } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { localVolumeOf } from "#cli/commands/index.ts";
 import { awaitStoppedPods, checkNodeIsReady, openSession } from "#cli/connection/index.ts";
@@ -18,6 +10,7 @@ import type { Backup, BackedUpVolume } from "../../api/kinds/backup.ts";
 import type { Restore } from "../../api/kinds/restore.ts";
 import { newClaim } from "./new-claim.ts";
 import { chooseBackup, describeBackup, type PartialRestoreOptions, reportRestores, runRestore } from "./run.ts";
+import { planVolumeRestore } from "../../api/volume-restore.ts";
 
 const { nodes, persistentVolumeClaims: claims, persistentVolumes: volumes, pods } = resourceReferences;
 
@@ -81,7 +74,6 @@ async function volumeNameFor(client: Client, claim: PersistentVolumeClaim): Prom
   return (await client.update(claims, named)).spec!.volumeName!;
 }
 
-/** All local volumes of a pod must be on one node, so the volumes move to a new node together. */
 async function planReplacement(
   client: Client,
   {
@@ -101,27 +93,32 @@ async function planReplacement(
     client.list(volumes, {}),
     client.list(pods, { namespace: volume.spec!.claimRef!.namespace! }),
   ]);
-  const group = volumeGroupOf(volume, leaves ? all.items : [], neighbours.items);
-  const wanted = group.volumes.map((each) => {
-    const volumeName = each.metadata.name!;
-    if (each === volume) return { source: saved.name, volumeName, claimUid: each.spec!.claimRef!.uid };
-    const source = backup.status!.volumes!.find(({ name }) => name === volumeName)?.name;
-    if (source !== undefined) return { source, volumeName };
-    throw new UsageError(
-      `a pod that uses this claim also uses the claim ${each.spec!.claimRef!.name}, which is not in the backup ${backup.metadata.name}; choose another backup`,
-    );
+  const {
+    replaced,
+    wanted,
+    unsaved,
+    barePod: bare,
+  } = planVolumeRestore({
+    volume,
+    backup,
+    source: saved.name,
+    changesNode: leaves,
+    volumes: all.items,
+    pods: neighbours.items,
   });
-  const bare = group.pods.find(
-    (pod) => controllerOf(pod) === undefined && (leaves || mustRestartForVolume(pod, oldNode)),
-  );
+  if (unsaved !== undefined) {
+    throw new UsageError(
+      `a pod that uses this claim also uses the claim ${unsaved.spec!.claimRef!.name}, which is not in the backup ${backup.metadata.name}; choose another backup`,
+    );
+  }
   if (bare !== undefined && !force) {
     throw new UsageError(`the pod ${keyOf(bare)} has no controller to recreate it; delete it first, or pass --force`);
   }
-  const names = group.volumes.map(({ spec }) => spec!.claimRef!.name).join(" and ");
+  const names = replaced.map(({ spec }) => spec!.claimRef!.name).join(" and ");
   const risk = isLost
     ? ` Make sure that ${oldNode} is powered off. Otherwise its pods keep running, and their writes are set aside too.`
     : "";
   const question = `The pods that use ${names} will restart with the files from ${describeBackup(backup)}. The current files will be set aside.${risk} Continue?`;
-  const others = group.volumes.filter((each) => each !== volume);
+  const others = replaced.filter((each) => each !== volume);
   return { wanted, others, question, isLost };
 }
