@@ -1,9 +1,11 @@
-import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
+import { undefinedIfNotFound } from "#api/client/index.ts";
 import { openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { type AlertFormat, alertReceivers, alertSecretNamespace as namespace } from "../api/alert-receiver.ts";
+import type { KubeObject } from "#api/index.ts";
+import { alertReceivers } from "../api/alert-receiver.ts";
 import { awaitTestAlert } from "./await-test.ts";
+import { guessAlertFormat, saveReceiver, type SendJson } from "../api/save-receiver.ts";
 
 const syntax = defineCommand(
   "add <name> [url]",
@@ -31,41 +33,24 @@ type Options = OptionsOf<typeof syntax>;
 
 export const alertAddCommand = syntax.runs(addReceiver);
 
-const { secrets } = resourceReferences;
-
 async function addReceiver(io: Io, name: string, word: string | undefined, options: Options): Promise<number> {
   const url = await readUrl(word, options.urlFile);
   const { client } = await openSession(io, options);
   const present = await undefinedIfNotFound(client.get(alertReceivers, { name }));
-  const format = options.format ?? guessFormat(url) ?? present?.spec.format;
+  const format = options.format ?? guessAlertFormat(url) ?? present?.spec.format;
   if (format === undefined)
     throw new UsageError("cannot guess the format from the URL; add --format ntfy, slack, alertmanager or heartbeat");
   const { minSeverity = present?.spec.minSeverity } = options;
-  const data = { url: Buffer.from(url.href).toBase64() };
-  const testRequest = new Date().toISOString();
-  const spec = {
-    format,
-    secretName: present?.spec.secretName ?? "checked",
-    testRequest,
-    ...(minSeverity && { minSeverity }),
+  const send: SendJson = async (path, { method, contentType, body }) => {
+    const response = await client.raw(path, {
+      method,
+      headers: { "content-type": contentType },
+      body: JSON.stringify(body),
+    });
+    return (await response.json()) as KubeObject;
   };
-  // Validate first, so that a rejected name leaves no Secret behind.
-  if (present === undefined) await client.create(alertReceivers, { metadata: { name }, spec }, { dryRun: true });
-  const changed =
-    present &&
-    (await undefinedIfNotFound(
-      client.patch(secrets, { namespace, name: spec.secretName }, { data }, { type: "merge" }),
-    ));
-  const secret = changed ?? (await client.create(secrets, { metadata: { namespace, generateName: "alert-" }, data }));
-  const secretName = secret.metadata.name!;
-  const receiver = await (present
-    ? client.patch(alertReceivers, { name }, { spec: { ...spec, secretName } }, { type: "merge" })
-    : client.create(alertReceivers, { metadata: { name }, spec: { ...spec, secretName } }));
-  if (changed === undefined) {
-    const { group, version, kind } = alertReceivers;
-    const ownerReferences = [{ apiVersion: `${group}/${version}`, kind, name, uid: receiver.metadata.uid }];
-    await client.patch(secrets, { namespace, name: secretName }, { metadata: { ownerReferences } }, { type: "merge" });
-  }
+  const testRequest = new Date().toISOString();
+  const receiver = await saveReceiver(send, { name, url, format, minSeverity, testRequest }, present);
   io.out(`receiver ${name} ${present ? "changed" : "added"}\n`);
   return awaitTestAlert(io, client, receiver);
 }
@@ -83,12 +68,4 @@ async function readUrl(word: string | undefined, file: string | undefined): Prom
   if (url === null || !/^https?:$/.test(url.protocol))
     throw new UsageError("the URL must begin with https:// or http://");
   return url;
-}
-
-function guessFormat({ hostname, port, pathname }: URL): AlertFormat | undefined {
-  if (hostname === "hooks.slack.com") return "slack";
-  if (hostname === "hc-ping.com" || /^\/(api\/push|ping)\/./.test(pathname)) return "heartbeat";
-  if (port === "9093" || hostname.includes("alertmanager") || pathname.endsWith("/api/v2/alerts"))
-    return "alertmanager";
-  return hostname.includes("ntfy") ? "ntfy" : undefined;
 }
