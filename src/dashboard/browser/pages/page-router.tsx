@@ -4,31 +4,30 @@ import { lookupTable } from "#lib/base/index.ts";
 import type { Resource } from "../../model/resources.ts";
 import type { PageName, PageRef } from "../../model/routes.ts";
 import { EmptyState, lazy, Loading, Page } from "../components/basics.tsx";
-import { ObjectPage } from "../object/object-page.tsx";
 import { discoveredResources, findResourceByName } from "../state/discovery.ts";
 import { t } from "../state/preferences.ts";
-import { GenericList, KindsPage } from "./kinds.tsx";
-import { EventsPage, NodesPage, PodsPage } from "./lists.tsx";
 import { Overview } from "./overview.tsx";
-import { WorkloadsPage } from "./workloads.tsx";
 import { composition } from "../state/composition.ts";
+
+const ObjectPage = lazy(async () => (await import("../object/object-page.tsx")).ObjectPage);
+const GenericList = lazy(async () => (await import("./kinds.tsx")).GenericList);
 
 const pages: Readonly<Record<PageName, ComponentType>> = {
   overview: Overview,
-  workloads: WorkloadsPage,
+  workloads: lazy(async () => (await import("./workloads.tsx")).WorkloadsPage),
   network: lazy(async () => (await import("./network.tsx")).NetworkPage),
   dns: lazy(async () => (await import("./dns.tsx")).DnsPage),
   members: lazy(async () => (await import("./members.tsx")).MembersPage),
-  kinds: KindsPage,
+  kinds: lazy(async () => (await import("./kinds.tsx")).KindsPage),
   deploy: lazy(async () => (await import("./deploy.tsx")).DeployPage),
   create: lazy(async () => (await import("../editor/create.tsx")).CreateObjectPage),
 };
 
 /** Custom lists by resource name. All other resources use the server-side table. */
 const lists = lookupTable<ComponentType<{ readonly resource: Resource }>>({
-  pods: PodsPage,
-  nodes: NodesPage,
-  events: EventsPage,
+  pods: lazy(async () => (await import("./lists.tsx")).PodsPage),
+  nodes: lazy(async () => (await import("./lists.tsx")).NodesPage),
+  events: lazy(async () => (await import("./lists.tsx")).EventsPage),
 });
 
 export function PageRouter({ pageRef }: { readonly pageRef: PageRef | undefined }) {
