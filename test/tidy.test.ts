@@ -244,7 +244,7 @@ const featureImports: Record<string, readonly string[]> = {
   rotation: ["backup", "ingress"],
   deploy: ["health", "ingress", "releases"],
   local: ["compose", "registry"],
-  applications: ["backup", "compose", "deploy", "releases"],
+  applications: ["backup", "compose", "deploy", "monitoring", "releases"],
 };
 
 interface FeatureDirectory {

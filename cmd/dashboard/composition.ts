@@ -2,7 +2,12 @@
 import { problemCatalog } from "#cmd/agent/problems.ts";
 import type { DashboardComposition } from "#dashboard/browser/state/composition.ts";
 import { alertPages } from "#features/alerts/ui/index.ts";
-import { applicationPages, deployApplication } from "#features/applications/ui/index.ts";
+import {
+  applicationPages,
+  deployApplication,
+  ObjectMonitoring,
+  RecentProblems,
+} from "#features/applications/ui/index.ts";
 import { backupPages } from "#features/backup/ui/index.ts";
 import { ingressPages } from "#features/ingress/ui/index.ts";
 import { ingressViews } from "#features/ingress/ui/views.ts";
@@ -13,5 +18,7 @@ export const composition: DashboardComposition = {
   pages: [...applicationPages, ...ingressPages, ...volumePages, ...backupPages, ...alertPages, ...userPages],
   views: new Map<string, unknown>(ingressViews),
   problemCatalog,
+  ObjectMonitoring,
+  RecentProblems,
   deployApplication,
 };

@@ -14,6 +14,7 @@ import { healthProblemsKorean } from "#features/health/problems/ko.ts";
 import { ingressProblemsKorean } from "#features/ingress/problems/ko.ts";
 import { ingressKorean } from "#features/ingress/ui/ko.ts";
 import { monitoringProblemsKorean } from "#features/monitoring/problems/ko.ts";
+import { monitoringKorean } from "#features/monitoring/ui/ko.ts";
 import { userKorean } from "#features/users/ui/ko.ts";
 import { volumeProblemsKorean } from "#features/volumes/problems/ko.ts";
 import { volumeKorean } from "#features/volumes/ui/ko.ts";
@@ -24,6 +25,7 @@ export const korean: Texts = {
   ...backupKorean,
   ...composeKorean,
   ...ingressKorean,
+  ...monitoringKorean,
   ...userKorean,
   ...volumeKorean,
   ...coreKorean,

@@ -6,6 +6,7 @@ import { applicationEnglish } from "#features/applications/ui/en.ts";
 import { backupEnglish } from "#features/backup/ui/en.ts";
 import { composeEnglish } from "#features/compose/ui/en.ts";
 import { ingressEnglish } from "#features/ingress/ui/en.ts";
+import { monitoringEnglish } from "#features/monitoring/ui/en.ts";
 import { userEnglish } from "#features/users/ui/en.ts";
 import { volumeEnglish } from "#features/volumes/ui/en.ts";
 
@@ -16,6 +17,7 @@ export const translations: Translations = {
     ...backupEnglish,
     ...composeEnglish,
     ...ingressEnglish,
+    ...monitoringEnglish,
     ...userEnglish,
     ...volumeEnglish,
     ...coreEnglish,

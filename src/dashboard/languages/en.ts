@@ -178,7 +178,14 @@ export const coreEnglish = {
   containerNamed: (name: string) => `Container ${name}`,
   exitCode: (code: number) => `exit code ${code}`,
   binary: (size: string) => `${size} of binary data`,
-  tabs: { summary: "Summary", logs: "Logs", terminal: "Terminal", yaml: "YAML", history: "History" },
+  tabs: {
+    summary: "Summary",
+    monitoring: "Monitoring",
+    logs: "Logs",
+    terminal: "Terminal",
+    yaml: "YAML",
+    history: "History",
+  },
   nodeStates: { ready: "Ready", cordoned: "Cordoned", notReady: "Not ready" },
   workloadStates: {
     ready: "Ready",
@@ -237,6 +244,7 @@ export const coreEnglish = {
   noEarlierRevision: (name: string) => `${name} has no earlier revision.`,
   revisionLacks: (objects: string) =>
     `This revision cannot start, because it needs objects that were deleted: ${objects}. Deploy the earlier configuration instead.`,
+  restoreFromBackup: "Restore from a backup",
   openPage: "Open page",
   markOutOfService: "Mark out of service",
   markInService: "Put back in service",

@@ -463,7 +463,7 @@ export const coreKorean: typeof coreEnglish = {
   containerNamed: (name) => `${name} 컨테이너`,
   exitCode: (code) => `종료 코드 ${code}`,
   binary: (size) => `바이너리 데이터 ${size}`,
-  tabs: { summary: "요약", logs: "로그", terminal: "터미널", yaml: "YAML", history: "이력" },
+  tabs: { summary: "요약", monitoring: "모니터링", logs: "로그", terminal: "터미널", yaml: "YAML", history: "이력" },
   nodeStates: { ready: "준비됨", cordoned: "스케줄링 중지", notReady: "준비 안 됨" },
   workloadStates: {
     ready: "준비됨",
@@ -521,6 +521,7 @@ export const coreKorean: typeof coreEnglish = {
   noEarlierRevision: (name) => `${name}에는 이전 리비전이 없습니다.`,
   revisionLacks: (objects) =>
     `이 리비전에 필요한 오브젝트(${objects})가 삭제되어 롤백할 수 없습니다. 이전 설정으로 다시 배포하세요.`,
+  restoreFromBackup: "백업에서 복원",
   openPage: "페이지 열기",
   markOutOfService: "서비스 불가로 표시",
   markInService: "서비스 불가 해제",

@@ -1,14 +1,15 @@
 export type { Language } from "../languages/index.ts";
 export { type Patch, restartPatch, specPatch } from "./changes.ts";
 export { sortedBy } from "./filter.ts";
-export { quantityToNumber } from "./format.ts";
+export { approximateDuration, formatCores, quantityToNumber } from "./format.ts";
 export { isNonRetryableError, type ListState } from "./live-list.ts";
 export { wellKnownResources, type Resource } from "./resources.ts";
-export { type FeaturePageRef, isNamespace, type TabName } from "./routes.ts";
+export { type FeaturePageRef, formatRoute, isNamespace, type PageRef, type TabName } from "./routes.ts";
 export {
   isPodCompleted,
   abbreviateDigests,
   imagesOf,
+  lastSeenMs,
   nodeState,
   podState,
   workloadPodTemplate,
@@ -17,5 +18,6 @@ export {
   type WorkloadState,
   workloadSummary,
 } from "./summaries.ts";
-export { ingressRoutesOf } from "./topology.ts";
+export { ingressRoutesOf, withoutVirtualIps } from "./topology.ts";
 export { requestsOf, sumCpuAndMemory } from "./usage.ts";
+export { escapeRegExp, logSourceLabels, printableLogText } from "./log-lines.ts";

@@ -43,6 +43,23 @@ export const logViewerLinesMax = 20_000;
 const lineLengthMax = 8_192;
 const escapeSequences = /\x1b\[[0-?]*[ -/]*[@-~]|\r/g;
 
+export const printableLogText = (text: string): string => text.slice(0, lineLengthMax).replace(escapeSequences, "");
+
+/** Labels each `pod/container` with its container's name, and numbers the pods that share one, as Compose does. */
+export function logSourceLabels(sources: readonly string[]): ReadonlyMap<string, string> {
+  const byContainer = Map.groupBy(new Set(sources), (source) => source.split("/")[1]!);
+  const labelOf = (source: string, container: string, index: number) => {
+    const pod = source.split("/")[0]!;
+    // A StatefulSet's pods are already numbered, and a name such as `main` does not identify the workload.
+    return /-\d{1,3}$/.test(pod) || !pod.startsWith(container) ? source : `${container}-${index + 1}`;
+  };
+  return new Map(
+    [...byContainer].flatMap(([container, all]) =>
+      all.map((source, index) => [source, all.length === 1 ? container : labelOf(source, container, index)] as const),
+    ),
+  );
+}
+
 /** Parses one container's log, requested with `timestamps=true`, across any number of connections. */
 export class LogReader {
   readonly #source: string;
@@ -72,7 +89,7 @@ export class LogReader {
       const [stamp = "", seconds, fraction = ""] = /^(\d{4}-\d\d-\d\dT[\d:]{8})(?:\.(\d+))?Z ?/.exec(whole) ?? [];
       if (seconds) this.#lastTime = `${seconds}.${fraction.padEnd(9, "0")}Z`;
       if (seconds && this.#lastTime <= this.#knownUntil) continue;
-      const text = whole.slice(stamp.length, lineLengthMax).replace(escapeSequences, "");
+      const text = printableLogText(whole.slice(stamp.length));
       lines.push({ time: this.#lastTime, source: this.#source, text });
     }
     return lines;
@@ -95,5 +112,8 @@ export function mergeLogLines(lines: readonly LogLine[], added: readonly LogLine
 export function splitByMatches(text: string, filter: string): readonly string[] {
   const words = filter.split(/\s+/).filter((word) => word !== "" && !word.startsWith("!"));
   if (words.length === 0) return [text];
-  return text.split(new RegExp(`(${words.map((word) => word.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")).join("|")})`, "i"));
+  return text.split(new RegExp(`(${words.map(escapeRegExp).join("|")})`, "i"));
 }
+
+/** Browsers from 2024 lack `RegExp.escape`. */
+export const escapeRegExp = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");

@@ -12,7 +12,7 @@ import { applicationFromForm, appNameFromImage } from "./deploy-form.ts";
 import { flattenObjectFields } from "./fields.ts";
 import { filterMatcherOf, sortedBy } from "./filter.ts";
 import { formatCores } from "./format.ts";
-import { splitByMatches, logViewerLinesMax, LogReader, mergeLogLines } from "./log-lines.ts";
+import { LogReader, logSourceLabels, logViewerLinesMax, mergeLogLines, splitByMatches } from "./log-lines.ts";
 import { wellKnownResources } from "./resources.ts";
 import { formatRoute, parseRoute } from "./routes.ts";
 import { bestMatches, parsePaletteQuery } from "./search.ts";
@@ -31,6 +31,7 @@ describe("routes", () => {
     "/ui/",
     "/ui/network?namespace=shop&filter=a+b",
     "/ui/applications/shop/compose/my_shop?tab=logs",
+    "/ui/applications/shop/compose/shop?tab=monitoring&range=6h&workload=Deployment%2Fweb",
     "/ui/objects/clusterroles.rbac.authorization.k8s.io/system%3Anode",
     "/ui/objects/pods/shop/web?tab=logs&at=2026-01-01T03%3A12%3A00.000Z",
   ])("%s round-trips", (address) => expect(formatRoute(parse(address))).toBe(address));
@@ -43,6 +44,11 @@ describe("routes", () => {
 });
 
 describe("logs", () => {
+  test("a source is labeled with its container, and replicas are numbered", () => {
+    const labels = logSourceLabels(["db-5f-dhz7d/db", "web-6c-b2x4z/web", "web-6c-k8s7q/web", "kv-0/kv", "kv-1/kv"]);
+    expect([...labels.values()]).toEqual(["db", "web-1", "web-2", "kv-0/kv", "kv-1/kv"]);
+  });
+
   test("lines may arrive in chunks, and are not repeated after a reconnect", () => {
     const reader = new LogReader("web/app");
     const texts = (chunk: string) => reader.read(chunk).map(({ text }) => text);

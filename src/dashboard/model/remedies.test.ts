@@ -10,7 +10,8 @@ test.each([
   [`agent taint node m3 ${key}=nodeshutdown:NoExecute`, { type: "outOfService", node: "m3", isOut: true }],
   [`agent taint node m3 ${key}-`, { type: "outOfService", node: "m3", isOut: false }],
   ["agent volume include m1:/srv", { type: "page", pageRef: { page: "feature", name: "volumes" } }],
-  ["agent volume restore shop/data", undefined],
+  ["agent volume restore data -n shop", { type: "restoreVolume", namespace: "shop", claim: "data" }],
+  ["agent volume restore m1:/srv", undefined],
 ] as const)("maps the remedy %s to a button", (command, remedy) => expect(quickFixFor(command)).toEqual(remedy));
 
 test("removing a node's out-of-service taint keeps its other taints", () => {

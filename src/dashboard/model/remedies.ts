@@ -5,6 +5,7 @@ import type { PageRef } from "./routes.ts";
 
 export type QuickFix =
   | { readonly type: "rollBack" }
+  | { readonly type: "restoreVolume"; readonly namespace: string; readonly claim: string }
   | { readonly type: "outOfService"; readonly node: string; readonly isOut: boolean }
   /** The page that has the command's output or its button. */
   | { readonly type: "page"; readonly pageRef: PageRef };
@@ -23,6 +24,8 @@ export function quickFixFor(command: string): QuickFix | undefined {
   if (/^agent .*\brollout undo deployment\//.test(command)) return { type: "rollBack" };
   const [, node, taint] = /^agent taint node (\S+) (\S+)$/.exec(command) ?? [];
   if (node && taint?.startsWith(outOfServiceTaint)) return { type: "outOfService", node, isOut: !taint.endsWith("-") };
+  const [, claim, namespace = "default"] = /^agent volume restore ([\w.-]+)(?: -n (\S+))?$/.exec(command) ?? [];
+  if (claim) return { type: "restoreVolume", namespace, claim };
   const pageRef = pages.find(([pattern]) => pattern.test(command))?.[1];
   return pageRef && { type: "page", pageRef };
 }

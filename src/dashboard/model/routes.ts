@@ -5,7 +5,7 @@ export const dashboardBasePath = "/ui/";
 export const pageNames = ["workloads", "network", "dns", "members", "kinds", "deploy", "create"] as const;
 export type PageName = "overview" | (typeof pageNames)[number];
 
-export const tabNames = ["summary", "logs", "terminal", "yaml", "history"] as const;
+export const tabNames = ["summary", "monitoring", "logs", "terminal", "yaml", "history"] as const;
 export type TabName = (typeof tabNames)[number];
 
 export interface ObjectPageRef {
@@ -41,6 +41,10 @@ export interface Route extends NavigationScope {
   /** Undefined if the URL matches no page. */
   readonly pageRef: PageRef | undefined;
   readonly filter: string;
+  /** The time range of a Monitoring tab or the timeline: hours such as `24h`, or `START/END` in RFC 3339. */
+  readonly range?: string | undefined;
+  /** `Kind/name` of the workload whose logs a Monitoring tab shows. The default is all of its workloads. */
+  readonly workload?: string | undefined;
 }
 
 export function parseRoute({ pathname, searchParams }: URL): Route {
@@ -51,6 +55,8 @@ export function parseRoute({ pathname, searchParams }: URL): Route {
     namespace: isNamespace(namespace) ? namespace : "",
     at: Number.isNaN(atMs) ? "" : new Date(atMs).toISOString(),
     filter: searchParams.get("filter") ?? "",
+    range: searchParams.get("range") ?? undefined,
+    workload: searchParams.get("workload") ?? undefined,
   };
 }
 
@@ -82,9 +88,12 @@ function decode(segment: string): string | undefined {
   }
 }
 
-export function formatRoute({ pageRef, namespace, at, filter }: Route): string {
+export function formatRoute({ pageRef, namespace, at, filter, range, workload }: Route): string {
   const tab = pageRef && "tab" in pageRef && pageRef.tab !== "summary" ? pageRef.tab : undefined;
-  const entries = Object.entries({ tab, namespace, at, filter }).filter(([, value]) => value) as [string, string][];
+  const entries = Object.entries({ tab, namespace, at, filter, range, workload }).filter(([, value]) => value) as [
+    string,
+    string,
+  ][];
   const path = dashboardBasePath + segmentsOf(pageRef).map(encodeURIComponent).join("/");
   return entries.length === 0 ? path : `${path}?${new URLSearchParams(entries)}`;
 }

@@ -1,5 +1,12 @@
 /** Builds the network diagram: Ingress hosts route to Services, and Services to workload pods. */
-import { keyOf, labelPairs, selectorFromLabels, selectorMatches, workloadOfPod } from "#api/index.ts";
+import {
+  keyOf,
+  labelPairs,
+  selectorFromLabels,
+  selectorMatches,
+  virtualIpAnnotation,
+  workloadOfPod,
+} from "#api/index.ts";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import { sortedBy } from "./filter.ts";
@@ -55,11 +62,20 @@ export function topologyNodesOf({ ingresses, services, groups }: NetworkObjects)
   const candidatesOf = ({ metadata, spec }: Service) =>
     byLabel.get(`${metadata.namespace} ${labelPairs(spec?.selector)[0]}`)?.map(({ group }) => group) ?? [];
   const hosts = ingresses.flatMap(hostBoxes);
-  const existing = services.map((service) => serviceBox(service, candidatesOf(service)));
+  const routed = hosts.flatMap(({ targets }) => targets);
+  const existing = withoutVirtualIps(services, routed).map((service) => serviceBox(service, candidatesOf(service)));
   const ids = new Set(existing.map(({ id }) => id));
-  const missing = [...new Set(hosts.flatMap(({ targets }) => targets))].filter((id) => !ids.has(id)).map(missingBox);
+  const missing = [...new Set(routed)].filter((id) => !ids.has(id)).map(missingBox);
   const selected = new Set(existing.flatMap(({ targets }) => targets));
   return [...hosts, ...existing, ...missing, ...groups.filter(({ id }) => selected.has(id)).map(groupBox)];
+}
+
+/** Omits the Services that only supply the cluster IP for another Service's name, unless `kept` has their `namespace/name`. */
+export function withoutVirtualIps(services: readonly Service[], kept: readonly string[] = []): readonly Service[] {
+  const hidden = new Set(
+    services.map(({ metadata }) => `${metadata.namespace}/${metadata.annotations?.[virtualIpAnnotation] ?? ""}`),
+  );
+  return services.filter((service) => !hidden.has(keyOf(service)) || kept.includes(keyOf(service)));
 }
 
 const labelsOf = ({ pods }: PodGroup) => [...new Set(pods.flatMap(({ metadata }) => labelPairs(metadata.labels)))];

@@ -8,10 +8,10 @@ import { translations } from "#cmd/dashboard/translations.ts";
 import { type Cluster, type Image, type KubeObject, resources, startCluster } from "#cmd/library/node.ts";
 import { loadTexts, type Texts } from "#dashboard/languages/index.ts";
 import { cachedTool } from "#scripts/tools.ts";
-import { accessibilityViolations, type Browser, launchBrowser, type Page } from "../../support/browser.ts";
+import { type Browser, launchBrowser, type Page } from "../../support/browser.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun, noTool } from "../../support/skip.ts";
-import { goTo, openBrowserPage, type OpenedPage } from "./sample.ts";
+import { desktop, goTo, inspect, openBrowserPage, type OpenedPage } from "./sample.ts";
 import { serveDashboard } from "./simulated.ts";
 
 const composeFile = (name: string) => `name: ${name}
@@ -80,22 +80,6 @@ metadata: { name: viewer }
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: view }
 subjects: [{ kind: ServiceAccount, name: viewer, namespace: default }]
 `;
-
-const desktop = { width: 1280, height: 800 };
-
-/** Checks the page with axe, and that it fits a phone. */
-async function inspect(page: Page, name: string): Promise<void> {
-  // Retry once, because live data can remove an element while axe inspects it.
-  if ((await accessibilityViolations(page)).length > 0) expect(await accessibilityViolations(page)).toEqual([]);
-  const directory = process.env["KUBUN_SCREENSHOTS"];
-  const fits = `[document.documentElement, document.querySelector("main")].every((each) => each.scrollWidth <= each.clientWidth)`;
-  for (const width of [desktop.width, 360]) {
-    await page.setViewportSize({ width, height: 1500 });
-    await eventually("a page without overflow", () => page.evaluate<boolean>(fits));
-    if (directory) await page.screenshot({ path: `${directory}/${name}-${width}.png`, animations: "disabled" });
-  }
-  await page.setViewportSize(desktop);
-}
 
 describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
   let cluster: Cluster;
@@ -177,6 +161,8 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
         .locator(".tree > li", { hasText: /^Ingress.*Service.*Deploymentweb.*ReplicaSet.*Podweb-.*Running/ })
         .waitFor();
       await inspect(page, `${locale}-compose`);
+      expect(await page.getByRole("main").innerText()).not.toContain("--vip");
+      await row("db").getByRole("link", { name: t.tabs.terminal }).waitFor();
       await follow(t.tabs.logs);
       await sees("web is listening");
       await sees("db is listening");
@@ -281,7 +267,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
       await confirm(t.stop);
       await press(t.start);
       await row(name).getByText("2 / 2").waitFor();
-      await row(name).getByRole("link").click();
+      await row(name).getByRole("link").first().click();
       await sees("LOG_LEVEL=debug");
       expect(await page.getByRole("main").innerText()).not.toContain("hunter2");
       await press(t.show);

@@ -9,11 +9,12 @@ import { busyboxImage } from "../images.ts";
 import {
   type DashboardCommand,
   goTo,
+  inspect,
+  openBrowserPage,
+  type OpenedPage,
   serverOrigin,
   startDashboardCommand,
   startShop,
-  type OpenedPage,
-  openBrowserPage,
 } from "./sample.ts";
 import { DashboardUser, usabilityTasks } from "./tasks.ts";
 
@@ -75,6 +76,9 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
     "objects/deployments.apps/shop/web?tab=terminal": "/ #",
     "objects/deployments.apps/shop/web?tab=yaml": "apps/v1",
     "objects/deployments.apps/shop/web?tab=history": "First known version",
+    "objects/deployments.apps/shop/web?tab=monitoring": "GET /cart",
+    "objects/nodes/m1?tab=monitoring": "Timeline",
+    timeline: "ongoing",
     "objects/cronjobs.batch/shop/backup": "0 3 29 2 *",
     "objects/ingresses.networking.k8s.io/shop/shop": "web:80",
     "objects/services/shop/web": "web.shop.svc",
@@ -107,6 +111,15 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
     const jane = (await openBrowserPage(browser, own.link)).page;
     await jane.getByRole("link", { name: "Pods" }).first().click();
     await jane.getByText("database-0").first().waitFor();
+    await goTo(jane, "timeline?namespace=shop");
+    await jane.getByText("You do not have permission to read some entries").waitFor();
+    await inspect(jane, "viewer-timeline");
+    await jane.locator(".timeline > li", { hasText: "exited with code" }).getByRole("link").first().click();
+    await jane.getByRole("button", { name: "First crash" }).click();
+    await jane.getByRole("log").getByText("exited with code").first().waitFor();
+    await jane.getByRole("list", { name: "Events" }).waitFor();
+    await inspect(jane, "viewer-crash");
+    expect(await jane.getByRole("alert").count()).toBe(0);
     await jane.close();
     await goTo(page, "users");
     const row = page.getByRole("row").filter({ hasText: "jane" });

@@ -1,7 +1,8 @@
 /** A cluster with the objects of shop.yaml, and browsers that are signed in to its dashboard. */
+import { expect } from "bun:test";
 import { join } from "node:path";
 import type { BrowserContextOptions } from "playwright-core";
-import type { Browser, Page } from "../../support/browser.ts";
+import { accessibilityViolations, type Browser, type Page } from "../../support/browser.ts";
 import { agentPath, Cluster } from "../../support/cluster.ts";
 import { eventually } from "../../support/eventually.ts";
 import { importBusybox } from "../images.ts";
@@ -87,4 +88,20 @@ export async function goTo(page: Page, path: string): Promise<void> {
   await page.evaluate(
     `history.pushState(null, "", ${JSON.stringify(`/ui/${path}`)}); dispatchEvent(new PopStateEvent("popstate"))`,
   );
+}
+
+export const desktop = { width: 1280, height: 800 };
+
+/** Checks the page with axe, and that it fits a phone. */
+export async function inspect(page: Page, name: string, height = 1500): Promise<void> {
+  // Retry once, because live data can remove an element while axe inspects it.
+  if ((await accessibilityViolations(page)).length > 0) expect(await accessibilityViolations(page)).toEqual([]);
+  const directory = process.env["KUBUN_SCREENSHOTS"];
+  const fits = `[document.documentElement, document.querySelector("main")].every((each) => each.scrollWidth <= each.clientWidth)`;
+  for (const width of [desktop.width, 360]) {
+    await page.setViewportSize({ width, height });
+    await eventually("a page without overflow", () => page.evaluate<boolean>(fits));
+    if (directory) await page.screenshot({ path: `${directory}/${name}-${width}.png`, animations: "disabled" });
+  }
+  await page.setViewportSize(desktop);
 }

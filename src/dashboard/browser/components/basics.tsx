@@ -189,7 +189,13 @@ export function Loading() {
 }
 
 /** The filter input. Its text is stored in the URL, and the `/` key focuses it. */
-export function FilterInput({ label = t.filter }: { readonly label?: string }) {
+export function FilterInput({
+  label = t.filter,
+  hint = t.filterHint,
+}: {
+  readonly label?: string;
+  readonly hint?: string;
+}) {
   return (
     <label class="filter">
       <Icon name="search" />
@@ -198,7 +204,7 @@ export function FilterInput({ label = t.filter }: { readonly label?: string }) {
         data-filter
         aria-label={label}
         placeholder={label}
-        title={t.filterHint}
+        title={hint}
         spellcheck={false}
         value={route.value.filter}
         onInput={({ currentTarget }) => replaceRoute({ filter: currentTarget.value })}

@@ -1,19 +1,40 @@
 /** A time series chart, drawn with uPlot. */
 import { useLayoutEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
-import { styleToken, isDark } from "../state/preferences.ts";
+import { styleToken, isDark, language } from "../state/preferences.ts";
 
 export interface ChartProps {
   /** Text alternative for screen readers. */
   readonly description: string;
   readonly timesMs: readonly number[];
-  readonly values: readonly number[];
-  readonly color: "cpu" | "memory";
+  /** Null leaves a gap. */
+  readonly values: readonly (number | null)[];
+  /** A name from tokens.css. `memory` also selects axis steps for bytes. */
+  readonly color: string;
+  /** The smallest upper end of the value axis. With 1, the axis has only whole numbers. */
+  readonly axisMin?: number | undefined;
+  /** The default is the range of `timesMs`. */
+  readonly range?: ChartRange;
+  readonly marks?: readonly ChartMark[];
+  /** Receives the range that the user dragged across. */
+  readonly onSelect?: (range: ChartRange) => void;
   readonly format: (value: number) => string;
   /** Receives the index of the point under the pointer, or undefined. */
   readonly onPoint: (index: number | undefined) => void;
 }
 
+interface ChartRange {
+  readonly sinceMs: number;
+  readonly untilMs: number;
+}
+
+/** A shaded period, or a dashed line if the range is empty. */
+export interface ChartMark extends ChartRange {
+  readonly color: string;
+}
+
+const dragMinPixels = 6;
+const timeSteps = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1440, 2880, 5760].map((minutes) => minutes * 60);
 const height = 150;
 const spanMinSeconds = 300;
 /** One millicore. In a smaller range, several ticks would round to the same label. */
@@ -21,17 +42,17 @@ const rangeMin = 0.001;
 /** Axis steps for byte values. */
 const powersOfTwo = Array.from({ length: 50 }, (_, power) => 2 ** power);
 
-export function Chart({ description, timesMs, values, color, format, onPoint }: ChartProps) {
+export function Chart(props: ChartProps) {
+  const { description, timesMs, values, marks } = props;
+  const latest = useRef(props);
+  latest.current = props;
   const holder = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | undefined>(undefined);
   const data: uPlot.AlignedData = [timesMs.map((ms) => ms / 1000), [...values]];
   useLayoutEffect(() => {
     const element = holder.current!;
-    const made = new uPlot(
-      { ...optionsOf({ color, format, onPoint }), width: element.clientWidth, height },
-      data,
-      element,
-    );
+    const made = new uPlot({ ...optionsOf(latest), width: element.clientWidth, height }, data, element);
+    if (props.onSelect) selectOnDrag(made, (range) => latest.current.onSelect!(range));
     const observer = new ResizeObserver(() => made.setSize({ width: element.clientWidth, height }));
     observer.observe(element);
     plot.current = made;
@@ -40,35 +61,101 @@ export function Chart({ description, timesMs, values, color, format, onPoint }: 
       made.destroy();
     };
   }, [isDark.value]);
-  useLayoutEffect(() => plot.current!.setData(data), [timesMs, values]);
+  useLayoutEffect(() => plot.current!.setData(data), [timesMs, values, marks]);
   return <div class="chart" ref={holder} role="img" aria-label={description} />;
 }
 
 const spanOf = (first: number, last: number): uPlot.Range.MinMax => [Math.min(first, last - spanMinSeconds), last];
 
-function optionsOf({
-  color,
-  format,
-  onPoint,
-}: Pick<ChartProps, "color" | "format" | "onPoint">): Omit<uPlot.Options, "width" | "height"> {
+/** uPlot's own selection works only with a mouse. */
+function selectOnDrag(plot: uPlot, onSelect: (range: ChartRange) => void): void {
+  const { over } = plot;
+  let start: number | undefined;
+  const xOf = ({ clientX }: PointerEvent) =>
+    Math.max(0, Math.min(over.clientWidth, clientX - over.getBoundingClientRect().left));
+  const show = (left: number, width: number) => plot.setSelect({ left, width, top: 0, height: over.clientHeight });
+  over.classList.add("selectable");
+  over.addEventListener("pointerdown", (event) => {
+    if (event.button !== 0) return;
+    start = xOf(event);
+    over.setPointerCapture(event.pointerId);
+  });
+  over.addEventListener("pointermove", (event) => {
+    if (start !== undefined) show(Math.min(start, xOf(event)), Math.abs(start - xOf(event)));
+  });
+  over.addEventListener("pointerup", () => {
+    const { left, width } = plot.select;
+    if (width >= dragMinPixels)
+      onSelect({ sinceMs: plot.posToVal(left, "x") * 1000, untilMs: plot.posToVal(left + width, "x") * 1000 });
+  });
+  over.addEventListener("lostpointercapture", () => {
+    start = undefined;
+    show(0, 0);
+  });
+}
+
+function drawMarks(plot: uPlot, marks: readonly ChartMark[]): void {
+  const { ctx, bbox } = plot;
+  const pixel = uPlot.pxRatio;
+  const xOf = (ms: number) =>
+    Math.round(Math.max(bbox.left, Math.min(bbox.left + bbox.width, plot.valToPos(ms / 1000, "x", true))));
+  ctx.save();
+  for (const [color, group] of Map.groupBy(marks, (mark) => mark.color)) {
+    // One path per color, so that overlapping periods do not darken each other.
+    const shade = new Path2D();
+    ctx.fillStyle = styleToken(color);
+    for (const { sinceMs, untilMs } of group) {
+      const left = xOf(sinceMs);
+      if (sinceMs === untilMs) {
+        for (let y = 0; y < bbox.height; y += 6 * pixel) ctx.fillRect(left, bbox.top + y, pixel, 3 * pixel);
+      } else {
+        const width = Math.max(xOf(untilMs) - left, 3 * pixel);
+        ctx.fillRect(left, bbox.top - 3 * pixel, width, 3 * pixel);
+        shade.rect(left, bbox.top, width, bbox.height);
+      }
+    }
+    ctx.fillStyle = `${styleToken(color)}14`;
+    ctx.fill(shade);
+  }
+  ctx.restore();
+}
+
+/** Labels midnight with its date. */
+function clockTime(seconds: number): string {
+  const date = new Date(seconds * 1000);
+  const time = date.toTimeString().slice(0, 5);
+  return time === "00:00" ? date.toLocaleDateString(language.peek(), { month: "short", day: "numeric" }) : time;
+}
+
+function optionsOf(props: { readonly current: ChartProps }): Omit<uPlot.Options, "width" | "height"> {
+  const { color, format, onPoint, axisMin = rangeMin } = props.current;
   const axis = { stroke: styleToken("muted"), font: "11px system-ui", ticks: { show: false } };
-  const clockTime = (seconds: number) => new Date(seconds * 1000).toTimeString().slice(0, 5);
   return {
     legend: { show: false },
     padding: [8, 16, 0, 0],
-    cursor: { y: false, drag: { x: false, y: false } },
-    hooks: { setCursor: [({ cursor }) => onPoint(cursor.idx ?? undefined)] },
+    cursor: { y: false, bind: { mousedown: () => null, dblclick: () => null } },
+    hooks: {
+      setCursor: [({ cursor }) => onPoint(cursor.idx ?? undefined)],
+      drawAxes: [(plot) => drawMarks(plot, props.current.marks ?? [])],
+    },
     scales: {
-      x: { range: ({ data: [times] }) => spanOf(times[0] ?? 0, times[times.length - 1] ?? 0) },
-      y: { range: (_, _least, most) => [0, Math.max(most * 1.2, rangeMin)] },
+      x: {
+        range() {
+          const { range, timesMs } = props.current;
+          return range
+            ? [range.sinceMs / 1000, range.untilMs / 1000]
+            : spanOf((timesMs[0] ?? 0) / 1000, (timesMs.at(-1) ?? 0) / 1000);
+        },
+      },
+      y: { range: (_, _least, most) => [0, Math.max(most * 1.2, axisMin)] },
     },
     axes: [
       {
         ...axis,
         size: 28,
-        space: 80,
+        space: 56,
         grid: { show: false },
-        incrs: [60, 120, 300, 600, 900, 1800, 3600, 7200],
+        incrs: timeSteps,
         values: (_, all) => all.map(clockTime),
       },
       {
@@ -76,7 +163,7 @@ function optionsOf({
         size: 64,
         space: 32,
         grid: { stroke: styleToken("line"), width: 1 },
-        ...(color === "memory" ? { incrs: powersOfTwo } : {}),
+        ...(color === "memory" || axisMin === 1 ? { incrs: powersOfTwo } : {}),
         values: (_, all) => all.map(format),
       },
     ],

@@ -182,7 +182,7 @@ export function EventList({ events }: { readonly events: readonly Event[] }) {
 
 const timesOf = ({ series, count }: Event) => series?.count ?? count ?? 1;
 
-function EventReason({ event: { type, reason } }: { readonly event: Event }) {
+export function EventReason({ event: { type, reason } }: { readonly event: Event }) {
   return (
     <StatusBadge tone={type === "Warning" ? "busy" : "idle"}>
       {type === "Warning" && <span class="hidden">{t.severities.warning} </span>}

@@ -23,6 +23,15 @@ export function QuickFixButton({ problem: { command = "", object } }: { readonly
           {t.openPage}
         </Button>
       );
+    case "restoreVolume":
+      return (
+        <Button
+          icon="storage"
+          href={hrefOf({ page: "feature", name: "volumes", path: [remedy.namespace, remedy.claim] })}
+        >
+          {t.restoreFromBackup}
+        </Button>
+      );
     case "rollBack": {
       const resource = wellKnownResources.deployments;
       const run = async () =>

@@ -8,7 +8,7 @@ import { isViewingHistory, viewedTimeMs } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 import { Card, EmptyState, formatDateTime, lazy } from "./basics.tsx";
 
-const Chart = lazy(async () => (await import("./chart.tsx")).Chart);
+export const Chart = lazy(async () => (await import("./chart.tsx")).Chart);
 
 interface UsageProps {
   readonly subject: UsageScope;

@@ -8,7 +8,8 @@ import { request } from "../state/api.ts";
 import { navigateTo, hrefOf, isViewingHistory, listPageRefOf, pageRefOf, route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 import type { ObjectAction, KindViewProps } from "./view.ts";
-import { tabsOf, kindViewOf } from "./views.ts";
+import { kindViewOf } from "./views.ts";
+import { tabsOf } from "./tabs.ts";
 
 export function ObjectActions(props: KindViewProps) {
   return (

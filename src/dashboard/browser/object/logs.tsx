@@ -3,13 +3,14 @@ import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
 import type { Pod } from "#api/types/core.v1.ts";
 import { filterMatcherOf } from "../../model/filter.ts";
 import type { ListState } from "../../model/live-list.ts";
-import { splitByMatches, type LogLine, type LogSource, logSources, mergeLogLines } from "../../model/log-lines.ts";
+import { type LogLine, type LogSource, logSourceLabels, logSources, mergeLogLines } from "../../model/log-lines.ts";
 import { Button, EmptyState, ErrorNotice, FilterInput, Loading, Notice, Select } from "../components/basics.tsx";
 import { useVirtualScroll } from "../components/window.ts";
 import { saveFile } from "../state/save-file.ts";
 import { route } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 import { LogStreams } from "./log-streams.ts";
+import { LogText } from "../components/log-text.tsx";
 
 const streamsMax = 24;
 /** Must equal the height of `.log-line` in pages.css. */
@@ -27,6 +28,7 @@ export function Logs({ name, pods }: { readonly name: string; readonly pods: Lis
     const matches = filterMatcherOf(filter);
     return filter === "" ? lines : lines.filter(({ source, text }) => matches(`${source} ${text}`.toLowerCase()));
   }, [lines, filter]);
+  const labels = useMemo(() => logSourceLabels([...new Set(lines.map(({ source }) => source))].sort()), [lines]);
   const containers = [...new Set(all.map((each) => each.container))];
   return (
     <>
@@ -48,7 +50,7 @@ export function Logs({ name, pods }: { readonly name: string; readonly pods: Lis
       </div>
       <ErrorNotice error={pods.error ?? error} />
       {sources.length > streamsMax && <Notice tone="idle">{t.someStreams(streamsMax, sources.length)}</Notice>}
-      {pods.isComplete ? <LogView lines={shown} filter={filter} hasContainers={containers.length > 1} /> : <Loading />}
+      {pods.isComplete ? <LogView lines={shown} filter={filter} labels={labels} /> : <Loading />}
     </>
   );
 }
@@ -77,11 +79,11 @@ function useLines(sources: readonly LogSource[], view: string) {
 interface LogViewProps {
   readonly lines: readonly LogLine[];
   readonly filter: string;
-  readonly hasContainers: boolean;
+  readonly labels: ReadonlyMap<string, string>;
 }
 
 /** Follows the newest line until the user scrolls up. The view then freezes, even as old lines are dropped. */
-function LogView({ lines: newest, filter, hasContainers }: LogViewProps) {
+function LogView({ lines: newest, filter, labels }: LogViewProps) {
   const [held, setHeld] = useState<readonly LogLine[] | undefined>(undefined);
   useEffect(() => setHeld(undefined), [filter, newest.length === 0]);
   const lines = held ?? newest;
@@ -98,8 +100,11 @@ function LogView({ lines: newest, filter, hasContainers }: LogViewProps) {
       <div ref={scroller} role="log" aria-live="off" aria-label={t.tabs.logs} tabIndex={0} onScroll={onScroll}>
         {lines.length === 0 && <EmptyState>{filter === "" ? t.noLines : t.nothingFound}</EmptyState>}
         <div style={{ height: `${lines.length * lineHeight}px`, paddingTop: `${first * lineHeight}px` }}>
-          {lines.slice(first, end).map((line) => (
-            <Line line={line} filter={filter} hasContainers={hasContainers} />
+          {lines.slice(first, end).map(({ time, source, text }) => (
+            <div class="log-line">
+              <span class="muted">{time && new Date(time).toTimeString().slice(0, 8)} </span>
+              <LogText source={source} label={labels.get(source) ?? source} text={text} filter={filter} />
+            </div>
           ))}
         </div>
       </div>
@@ -108,27 +113,6 @@ function LogView({ lines: newest, filter, hasContainers }: LogViewProps) {
           {t.follow}
         </Button>
       )}
-    </div>
-  );
-}
-
-const sourceColors = 6;
-
-function Line({
-  line: { time, source, text },
-  filter,
-  hasContainers,
-}: { readonly line: LogLine } & Omit<LogViewProps, "lines">) {
-  const [pod = "", container] = source.split("/");
-  const color = [...source].reduce((sum, character) => sum + character.charCodeAt(0), 0) % sourceColors;
-  return (
-    <div class="log-line">
-      <span class="muted">{time && new Date(time).toTimeString().slice(0, 8)} </span>
-      <span style={{ color: `var(--series-${color})` }} title={source}>
-        {pod.split("-").at(-1)}
-        {hasContainers && `/${container}`}{" "}
-      </span>
-      {splitByMatches(text, filter).map((piece, at) => (at % 2 === 1 ? <mark>{piece}</mark> : piece))}
     </div>
   );
 }

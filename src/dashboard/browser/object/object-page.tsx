@@ -25,8 +25,10 @@ import { hrefOf, isViewingHistory, listPageRefOf, route } from "../state/navigat
 import { t } from "../state/preferences.ts";
 import { ObjectActions } from "./actions.tsx";
 import type { KindViewProps } from "./view.ts";
-import { tabsOf, kindViewOf } from "./views.ts";
+import { kindViewOf } from "./views.ts";
 import { Logs } from "./index.ts";
+import { composition } from "../state/composition.ts";
+import { tabsOf } from "./tabs.ts";
 
 const Terminal = lazy(() => dashboardHost.loadTerminal());
 const Edit = lazy(async () => (await import("../editor/edit.tsx")).EditObjectTab);
@@ -62,7 +64,7 @@ export function ObjectPage({ resource, pageRef }: { readonly resource: Resource;
       above={above}
       beside={props && Status && <Status {...props} />}
       actions={actions}
-      isFull={tab !== "summary"}
+      isFull={tab !== "summary" && tab !== "monitoring"}
     >
       <nav class="tabs" aria-label={resource.kind}>
         {tabs.map((each) => (
@@ -73,6 +75,8 @@ export function ObjectPage({ resource, pageRef }: { readonly resource: Resource;
       </nav>
       {tab === "history" ? (
         <History resource={resource} pageRef={pageRef} />
+      ) : tab === "monitoring" ? (
+        <composition.ObjectMonitoring object={{ kind: resource.kind, namespace, name }} />
       ) : props ? (
         <Tab tab={tab} {...props} />
       ) : (

@@ -1,7 +1,6 @@
 /** The kinds that have their own view. To add one, add a file and a line here. */
 import type { KubeObject } from "#api/index.ts";
 import { type Resource, resourceName } from "../../model/resources.ts";
-import { type TabName, tabNames } from "../../model/routes.ts";
 import { configMapView, secretView } from "./data.tsx";
 import { nodeView } from "./node.tsx";
 import { podView } from "./pod.tsx";
@@ -27,8 +26,4 @@ const views = new Map<string, unknown>([
 export function kindViewOf(resource: Resource): KindView<KubeObject> {
   const name = resourceName(resource);
   return (views.get(name) ?? composition.views.get(name) ?? {}) as KindView<KubeObject>;
-}
-
-export function tabsOf(resource: Resource): readonly TabName[] {
-  return tabNames.filter((tab) => kindViewOf(resource).podsOf || (tab !== "logs" && tab !== "terminal"));
 }

@@ -7,7 +7,7 @@ import { revisionsOf } from "../../model/changes.ts";
 import { sortedBy } from "../../model/filter.ts";
 import { wellKnownResources } from "../../model/resources.ts";
 import { imagesOf, workloadPodTemplate, type Workload, workloadSummary } from "../../model/summaries.ts";
-import { ingressRoutesOf } from "../../model/topology.ts";
+import { ingressRoutesOf, withoutVirtualIps } from "../../model/topology.ts";
 import { requestsOf, sumCpuAndMemory } from "../../model/usage.ts";
 import {
   Age,
@@ -110,7 +110,7 @@ function useAddresses({ metadata: { namespace }, spec }: Deployment) {
   });
   const routes = useObjects(wellKnownResources.ingresses, { namespace }).items.flatMap(ingressRoutesOf);
   const own = routes.filter(({ service }) => services.some(({ metadata }) => metadata.name === service));
-  return { services, hosts: [...new Set(own.map(({ host }) => host))] };
+  return { services: withoutVirtualIps(services), hosts: [...new Set(own.map(({ host }) => host))] };
 }
 
 function Revisions(props: KindViewProps<Deployment>) {

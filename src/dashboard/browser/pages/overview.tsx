@@ -15,6 +15,7 @@ import { usageScopeOf, useUsageSamples } from "../state/measurements.ts";
 import { hrefOf, isViewingHistory, listPageRefOf, namespace } from "../state/navigation.ts";
 import { t } from "../state/preferences.ts";
 import { type ProblemsState, useProblems } from "../state/problems.ts";
+import { composition } from "../state/composition.ts";
 
 export function Overview() {
   const problemsState = useProblems(namespace.value);
@@ -29,6 +30,7 @@ export function Overview() {
       <ProblemList problems={problems} />
       <HealthNotice {...problemsState} />
       <Tiles state={state} />
+      {!isViewingHistory.value && <composition.RecentProblems />}
       {state.pods?.length === 0 && (
         <div class="card">
           <EmptyState>

@@ -6,7 +6,7 @@ import { bestMatches, parsePaletteQuery, type Searchable } from "../../model/sea
 import { EmptyState } from "../components/basics.tsx";
 import { Modal } from "../components/dialogs.tsx";
 import { Icon, type IconName } from "../components/icon.tsx";
-import { tabsOf } from "../object/views.ts";
+import { tabsOf } from "../object/tabs.ts";
 import { listableResources } from "../state/discovery.ts";
 import { useObjects } from "../state/lists.ts";
 import { navigateTo, hrefOf, listPageRefOf, navigationGuard, pageRefOf, route } from "../state/navigation.ts";

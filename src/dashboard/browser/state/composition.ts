@@ -1,4 +1,5 @@
-import type { ProblemCatalog } from "#api/problems/index.ts";
+import type { ComponentType } from "preact";
+import type { ProblemCatalog, ProblemObject } from "#api/problems/index.ts";
 import type { Application } from "#api/application/index.ts";
 import type { FeaturePage } from "../shell/feature-page.ts";
 
@@ -9,6 +10,10 @@ export interface DashboardComposition {
   /** The `View` of each resource, by its name, such as `ingresses.networking.k8s.io`. */
   readonly views: ReadonlyMap<string, unknown>;
   readonly problemCatalog: ProblemCatalog;
+  /** The Monitoring tab of a workload or a node, which need not exist any longer. */
+  readonly ObjectMonitoring: ComponentType<{ readonly object: ProblemObject }>;
+  /** Shown on the overview, below the current problems. */
+  readonly RecentProblems: ComponentType;
   /** Submits the deploy form. */
   readonly deployApplication: (application: Application, namespace: string) => Promise<void>;
 }

@@ -3,7 +3,8 @@ import { signal } from "@preact/signals";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import { showConfirmation, runWithToast, Button, Notice } from "#dashboard/browser/components/index.ts";
 import { type ObjectAction, confirmRolloutUndo } from "#dashboard/browser/object/index.ts";
-import { navigateTo, hrefOf, isViewingHistory, t } from "#dashboard/browser/state/index.ts";
+import { hrefOf, isViewingHistory, navigateTo, pageRefForObjectRef, t } from "#dashboard/browser/state/index.ts";
+import type { TabName } from "#dashboard/model/index.ts";
 import { type Application, type ApplicationId, applicationKey, type ApplicationService } from "./model/applications.ts";
 import { type ApplicationOperations, applicationOperationsOf } from "./operations.ts";
 import { loadReleaseOperations } from "./load-engine.ts";
@@ -63,22 +64,32 @@ export function ApplicationActions({ application }: Shown) {
 }
 
 export function ServiceActions({ application, part }: Shown & { readonly part: ApplicationService }) {
+  if (isViewingHistory.value) return null;
+  const { kind } = part.resource;
   const operations = applicationOperationsOf(application);
-  if (operations === undefined || isViewingHistory.value) return null;
-  const actions = [
-    ...(part.resource.kind === "Deployment" ? deploymentActions(application, operations, part) : []),
+  const actions = operations && [
+    ...(kind === "Deployment" ? deploymentActions(application, operations, part) : []),
     ...lifecycleActions(application, operations, part.name, [part]),
   ];
+  const pageRef = pageRefForObjectRef({ kind, ...part.workload.metadata })!;
+  const link = (name: "logs" | "terminal", tab: TabName = name) => (
+    <Button look="quiet" icon={name} label={`${t.tabs[name]}: ${part.name}`} href={hrefOf({ ...pageRef, tab })}>
+      {t.tabs[name]}
+    </Button>
+  );
   return (
     <span class="part-actions">
-      {actions.map(({ icon, label, run }) => (
+      {kind === "CronJob" ? link("logs", "monitoring") : [link("logs"), link("terminal")]}
+      {actions?.map(({ icon, label, run }) => (
         <Button
           key={label}
           look="quiet"
           icon={icon}
           label={`${label}: ${part.name}`}
           onClick={() => runWithToast(run())}
-        />
+        >
+          {label}
+        </Button>
       ))}
     </span>
   );

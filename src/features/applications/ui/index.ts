@@ -12,6 +12,13 @@ export const applicationPages: readonly FeaturePage[] = [
     Item: lazy(async () => (await import("./page.tsx")).ApplicationPage),
   },
   {
+    pageRef: { page: "feature", name: "timeline" },
+    section: "applications",
+    title: () => t.timeline,
+    icon: "history",
+    Content: lazy(async () => (await import("./monitoring.tsx")).TimelinePage),
+  },
+  {
     pageRef: { page: "feature", name: "compose" },
     section: "create",
     title: () => t.pasteCompose,
@@ -19,6 +26,9 @@ export const applicationPages: readonly FeaturePage[] = [
     Content: lazy(async () => (await import("./paste.tsx")).PasteComposePage),
   },
 ];
+
+export const ObjectMonitoring = lazy(async () => (await import("./monitoring.tsx")).ObjectMonitoring);
+export const RecentProblems = lazy(async () => (await import("./monitoring.tsx")).RecentProblems);
 
 export const deployApplication = async (application: Application, namespace: string): Promise<void> =>
   (await import("./load-engine.ts")).deployNewApplication(application, namespace);

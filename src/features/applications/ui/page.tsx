@@ -11,12 +11,13 @@ import { useApplications } from "./state.ts";
 import { ApplicationSummary } from "./summary.tsx";
 import { Releases } from "./releases.tsx";
 
+const ApplicationMonitoring = lazy(async () => (await import("./monitoring.tsx")).ApplicationMonitoring);
 const StoredProject = lazy(async () => (await import("#features/compose/ui/editor.tsx")).StoredProject);
 
 const tabsByOrigin = {
-  compose: ["summary", "logs", "history", "yaml"],
-  deploy: ["summary", "logs", "history"],
-  helm: ["summary", "logs"],
+  compose: ["summary", "monitoring", "logs", "history", "yaml"],
+  deploy: ["summary", "monitoring", "logs", "history"],
+  helm: ["summary", "monitoring", "logs"],
 } as const;
 
 export function ApplicationPage({ pageRef: { path = [], tab = "summary" } }: { readonly pageRef: FeaturePageRef }) {
@@ -38,7 +39,7 @@ function Named({ id, wanted }: { readonly id: ApplicationId; readonly wanted: Ta
     () => ({ ...found.pods, items: application?.parts.flatMap((part) => part.pods) ?? [] }),
     [application, found.pods],
   );
-  const tabs: readonly TabName[] = isViewingHistory.value ? ["summary"] : tabsByOrigin[id.origin];
+  const tabs: readonly TabName[] = isViewingHistory.value ? ["summary", "monitoring"] : tabsByOrigin[id.origin];
   const tab = tabs.includes(wanted) ? wanted : "summary";
   const above = [
     <a href={hrefOf({ page: "feature", name: "applications" })}>{t.applications}</a>,
@@ -74,6 +75,8 @@ function Named({ id, wanted }: { readonly id: ApplicationId; readonly wanted: Ta
         <Releases id={id} />
       ) : !application ? (
         absence
+      ) : tab === "monitoring" ? (
+        <ApplicationMonitoring application={application} />
       ) : tab === "logs" ? (
         <Logs name={id.name} pods={pods} />
       ) : (

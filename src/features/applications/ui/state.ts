@@ -38,7 +38,7 @@ export interface Applications {
   readonly error: unknown;
 }
 
-const workloadResources: readonly Resource<Workload>[] = [
+export const workloadResources: readonly Resource<Workload>[] = [
   wellKnownResources.deployments,
   wellKnownResources.statefulSets,
   wellKnownResources.daemonSets,
@@ -111,7 +111,7 @@ export function useClusterInfrastructure(namespace: string): ClusterInfrastructu
   };
 }
 
-const hasSettled = ({ isComplete, error }: ListState<unknown>): boolean => isComplete || error !== undefined;
+export const hasSettled = ({ isComplete, error }: ListState<unknown>): boolean => isComplete || error !== undefined;
 
 /** A cluster that does not serve a kind has no objects of that kind. */
 function itemsIfKnown<T>({ items, isComplete, error }: ListState<T>): readonly T[] | undefined {

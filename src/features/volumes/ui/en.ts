@@ -22,6 +22,20 @@ export const volumeEnglish = {
   backupDecisionText: "This applies to future backups. Existing backups keep their copies.",
   backupDecided: "Your decision is saved.",
   noBackup: "None",
+  backupToRestore: "Backup",
+  nothingToRestore: "No backup contains a local volume of this claim.",
+  restoreEffect: (claims: string) =>
+    `The pods that use ${claims} restart with the files from this backup, without what they wrote since. The current files are set aside.`,
+  restoreNodeIsOff: (node: string) => `${node} is powered off, so its pods are not running.`,
+  restoreNodeIsUp: (node: string) => `${node} is running. Replace the files there.`,
+  restoreDamaged: "This backup failed verification.",
+  restoreLacks: (claim: string) => `The pods also use ${claim}, which is not in this backup. Choose another backup.`,
+  restoreLosesPod: (pod: string) => `No controller will recreate the pod ${pod}. Delete it first.`,
+  restoreOutcomes: {
+    Restoring: "Restoring. You can leave this page.",
+    Succeeded: "The files were restored.",
+    Failed: "The restore failed.",
+  },
   move: "Move",
   movePrompt: (claim: string) => `Move ${claim} to another node?`,
   moveText:

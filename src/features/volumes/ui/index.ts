@@ -8,5 +8,6 @@ export const volumePages: readonly FeaturePage[] = [
     title: () => t.localVolumes,
     icon: "storage",
     Content: lazy(async () => (await import("./volumes.tsx")).Volumes),
+    Item: lazy(async () => (await import("./restore.tsx")).RestoreVolumePage),
   },
 ];

@@ -114,7 +114,12 @@ export function applicationsOf(objects: ApplicationObjects): readonly Applicatio
   return sortedBy([...applications.values()], applicationKey);
 }
 
-function partFinder({ pods, services, ingresses, nodes = [] }: ApplicationObjects) {
+export function partFinder({
+  pods,
+  services,
+  ingresses,
+  nodes = [],
+}: Omit<ApplicationObjects, "workloads" | "releases">) {
   const namespaceOf = ({ metadata }: KubeObject) => metadata.namespace;
   const servicesIn = Map.groupBy(services, namespaceOf);
   const ingressesIn = Map.groupBy(ingresses, namespaceOf);

@@ -1,8 +1,8 @@
 /** Arranges a service's objects in the order in which a request passes them: route, Service, workload, pod. */
-import { allPortsAnnotation, isControlledBy } from "#api/index.ts";
+import { allPortsAnnotation, isControlledBy, virtualIpAnnotation } from "#api/index.ts";
 import type { ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod, Service } from "#api/types/core.v1.ts";
-import { podState, type StatusTone } from "#dashboard/model/index.ts";
+import { podState, type StatusTone, withoutVirtualIps } from "#dashboard/model/index.ts";
 import type { ApplicationService } from "./applications.ts";
 
 export interface ResourceTreeNode {
@@ -47,7 +47,7 @@ export function resourceTreeOf(part: ApplicationService, replicaSets: readonly R
     note: host + path + (services.length > 1 ? ` → ${service}` : ""),
   }));
   const isRouted = ({ metadata }: Service) => routes.some(({ service }) => service === metadata.name);
-  const routedFirst = [...services.filter(isRouted), ...services.filter((each) => !isRouted(each))];
+  const routedFirst = [...services.filter(isRouted), ...withoutVirtualIps(services).filter((each) => !isRouted(each))];
   return above(rules, above(routedFirst.map(serviceItem), own));
 }
 
@@ -56,6 +56,6 @@ const above = (items: readonly ResourceTreeItem[], child: ResourceTreeNode): Res
 
 function serviceItem({ metadata, spec: { type, clusterIP, ports = [] } = {} }: Service): ResourceTreeItem {
   const portList = metadata.annotations?.[allPortsAnnotation] ? "1–65535" : ports.map(({ port }) => port).join(", ");
-  const note = [clusterIP === "None" ? "Headless" : type, portList];
+  const note = [clusterIP === "None" && !metadata.annotations?.[virtualIpAnnotation] ? "Headless" : type, portList];
   return { kind: "Service", name: metadata.name!, note: note.filter(Boolean).join(" · ") };
 }

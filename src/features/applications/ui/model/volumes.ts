@@ -87,7 +87,7 @@ export const pvcNamesOf = (spec: PodSpec | undefined): readonly string[] =>
   (spec?.volumes ?? []).flatMap(({ persistentVolumeClaim }) => persistentVolumeClaim?.claimName ?? []);
 
 /** A StatefulSet's claims appear only in its pods. */
-const claimNamesOf = ({ workload, pods }: ApplicationService): readonly string[] =>
+export const claimNamesOf = ({ workload, pods }: ApplicationService): readonly string[] =>
   [workloadPodTemplate(workload), ...pods].flatMap((each) => pvcNamesOf(each?.spec));
 
 /** Returns the paths on the node that the service writes to. */

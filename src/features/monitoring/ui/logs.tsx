@@ -1,0 +1,172 @@
+/** The logs in a range, including those of deleted pods, one page at a time. */
+import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { Button, Card, FilterInput, LogText, Select } from "#dashboard/browser/components/index.ts";
+import { clock, language, replaceRoute, request, route, t, useAsyncResult } from "#dashboard/browser/state/index.ts";
+import { escapeRegExp, logSourceLabels, printableLogText } from "#dashboard/model/index.ts";
+import { linesOf, sleep } from "#lib/base/index.ts";
+import { logHistoryPath, type LogHistoryQuery, type LogRecord, type TimelineEntry } from "../api/index.ts";
+import type { TimeRange } from "./model/range.ts";
+import { kindAndName, type MonitoringSubject } from "./model/subject.ts";
+import { formatSecond, HistoryPlaceholder, UnavailableNodes } from "./shared.tsx";
+
+const pageLines = 1000;
+/** `tailLines` does not limit exits and gaps. */
+const pageRecordsMax = 2 * pageLines;
+const recordLengthMax = 8 << 20;
+const typingPauseMs = 300;
+
+interface LogHistoryProps {
+  readonly subject: MonitoringSubject;
+  readonly range: TimeRange;
+  readonly startsAtEnd: boolean;
+  /** The subject's timeline, oldest first. */
+  readonly entries: readonly TimelineEntry[];
+}
+
+export function LogHistory({ subject: { namespace, workloads }, range, startsAtEnd, entries }: LogHistoryProps) {
+  const { filter } = route.value;
+  const workload = workloads.find((each) => each === route.value.workload) ?? "";
+  const objects = workload ? [workload] : workloads;
+  const crash = entries.find(
+    ({ type, time, object }) =>
+      type === "crash" && Date.parse(time) >= range.sinceMs && objects.includes(kindAndName(object)),
+  );
+  const positions = ["firstLines", "lastLines", ...(crash ? (["firstCrash"] as const) : [])] as const;
+  const [{ position, visit }, setPosition] = useState({ position: startsAtEnd ? "lastLines" : "firstLines", visit: 0 });
+  const query = {
+    sinceMs: range.sinceMs,
+    // The time of a crash is rounded down to a second.
+    untilMs: position === "firstCrash" && crash ? Date.parse(crash.time) + 1000 : range.untilMs,
+    namespace,
+    objects,
+    grep: filter ? `(?i)${escapeRegExp(filter)}` : undefined,
+    tailLines: position === "firstLines" ? undefined : pageLines,
+  };
+  const options = ["", ...workloads].map((each) => [each, each.split("/")[1] ?? t.allServices] as const);
+  return (
+    <Card title={t.tabs.logs}>
+      <div class="actions">
+        <FilterInput label={t.searchLogs} hint={t.logSearchHint} />
+        {workloads.length > 1 && (
+          <Select
+            label={t.services}
+            value={workload}
+            options={options}
+            onChange={(chosen) => replaceRoute({ workload: chosen })}
+          />
+        )}
+        {positions.map((each) => (
+          <Button isPressed={each === position} onClick={() => setPosition({ position: each, visit: visit + 1 })}>
+            {t[each]}
+          </Button>
+        ))}
+      </div>
+      <LogPages key={`${visit} ${logHistoryPath(query)}`} first={query} filter={filter} />
+    </Card>
+  );
+}
+
+type TimedRecord = Exclude<LogRecord, { type: "unavailable" }>;
+
+function LogPages({ first, filter }: { readonly first: LogHistoryQuery & TimeRange; readonly filter: string }) {
+  const [query, setQuery] = useState(first);
+  const isTail = query.tailLines !== undefined;
+  const { value: page, error } = useAsyncResult(logHistoryPath(query), (signal) => readPage(query, signal));
+  const lines = useMemo(() => page && <LogRecords records={page.records} filter={filter} />, [page]);
+  const scroller = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => {
+    const element = scroller.current;
+    if (!element) return;
+    // The lines before the first failure usually explain it.
+    const failureTop = element.querySelector<HTMLElement>(".bad")?.offsetTop ?? 0;
+    element.scrollTop = isTail ? element.scrollHeight : failureTop - 0.75 * element.clientHeight;
+  }, [page]);
+  if (page === undefined) return <HistoryPlaceholder error={error} />;
+  const turnPage = () => {
+    const timesMs = page.records.filter(({ type }) => type === "line").map(({ time }) => Date.parse(time));
+    const edgeMs = timesMs.at(isTail ? 0 : -1) ?? Date.parse(page.records.at(isTail ? 0 : -1)!.time);
+    // Pages overlap by a millisecond, unless that would repeat the whole page.
+    setQuery(
+      isTail
+        ? { ...query, untilMs: Math.min(edgeMs + 1, query.untilMs - 1) }
+        : { ...query, sinceMs: Math.max(edgeMs, query.sinceMs + 1) },
+    );
+  };
+  const more = page.isFull && <Button onClick={turnPage}>{isTail ? t.earlierLines : t.laterLines}</Button>;
+  return (
+    <>
+      <UnavailableNodes nodes={page.unavailable} />
+      <div ref={scroller} class="log-history" role="log" aria-live="off" aria-label={t.tabs.logs} tabIndex={0}>
+        {isTail && more}
+        {page.records.length === 0 ? <span class="muted">{t.nothingFound}</span> : lines}
+        {!isTail && more}
+      </div>
+    </>
+  );
+}
+
+function LogRecords({ records, filter }: { readonly records: readonly TimedRecord[]; readonly filter: string }) {
+  const sourceOf = (record: TimedRecord) =>
+    record.type === "gap" ? record.object : `${record.pod}/${record.container}`;
+  const labels = logSourceLabels(records.filter(({ type }) => type !== "gap").map(sourceOf));
+  const dates = records.map(({ time }) => new Date(time));
+  return (
+    <>
+      {records.map((record, index) => {
+        const source = sourceOf(record);
+        const date = dates[index]!;
+        const { text, tone } = describeRecord(record);
+        return (
+          <>
+            {date.toDateString() !== dates[index - 1]?.toDateString() && (
+              <p>
+                <strong>{date.toLocaleDateString(language.peek(), { dateStyle: "full" })}</strong>
+              </p>
+            )}
+            <p class={tone}>
+              <span class="muted">{date.toTimeString().slice(0, 8)} </span>
+              <LogText source={source} label={labels.get(source) ?? source} text={text} filter={filter} />
+            </p>
+          </>
+        );
+      })}
+    </>
+  );
+}
+
+function describeRecord(record: TimedRecord): { readonly text: string; readonly tone?: string } {
+  switch (record.type) {
+    case "line":
+      return { text: printableLogText(record.text) };
+    case "exit":
+      return { text: t.containerExited(record.exitCode, record.reason), tone: record.exitCode === 0 ? "idle" : "bad" };
+    case "gap":
+      return { text: t.logGap(record.node, formatSecond(Date.parse(record.endTime)), record.reason), tone: "busy" };
+  }
+}
+
+/** Without `tailLines`, it disconnects after one page, which ends the search on the nodes. */
+async function readPage(query: LogHistoryQuery, signal: AbortSignal) {
+  if (query.grep) await sleep(clock, typingPauseMs);
+  const { body } = await request(logHistoryPath(query), { signal });
+  const all: LogRecord[] = [];
+  for await (const line of linesOf(chunksOf(body!), recordLengthMax)) {
+    if (line !== "") all.push(JSON.parse(line) as LogRecord);
+    if (query.tailLines === undefined && all.length === pageLines) break;
+  }
+  return {
+    records: all.filter((record) => record.type !== "unavailable").slice(-pageRecordsMax),
+    unavailable: all.filter((record) => record.type === "unavailable"),
+    isFull: all.length >= pageLines,
+  };
+}
+
+/** Safari cannot iterate over a stream. */
+async function* chunksOf(stream: ReadableStream<Uint8Array>) {
+  const reader = stream.getReader();
+  try {
+    for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value;
+  } finally {
+    await reader.cancel();
+  }
+}
