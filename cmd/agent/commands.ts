@@ -159,6 +159,7 @@ const inspectionCommands: readonly CommandEntry[] = [
 ];
 
 const otherCommands: readonly CommandEntry[] = [
+  { name: "config", load: async () => (await import("#cli/commands/other/config.ts")).configCommand },
   { name: "hello", load: async () => (await import("#cli/commands/other/hello.ts")).helloCommand },
   defineCommand("bench", "run benchmarks on this machine")
     .experimental()

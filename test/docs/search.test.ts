@@ -13,6 +13,7 @@ test.each([
   ["raspberry pi", "getting-started/requirements"],
   ["staging", "guides/continuous-deployment"],
   ["github actions", "guides/continuous-deployment"],
+  ["cron job", "guides/compose"],
   ["add user", "guides/users"],
   ["bind mount", "guides/compose"],
   ["reverse proxy", "guides/ingress"],

@@ -612,6 +612,17 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
     expect(kept.stdout).toContain("Nothing was changed.");
     expect(await must(["reset", "--data-dir", join(scratch, "none")])).toContain("nothing to remove");
   });
+
+  test("config use-context changes only the current context, and refuses an unknown one", async () => {
+    const path = join(scratch, "contexts");
+    const config = { "current-context": "a", contexts: [{ name: "a" }, { name: "b" }], preferences: { colors: true } };
+    writeFileSync(path, JSON.stringify(config));
+    await must(["config", "use-context", "b", "--kubeconfig", path]);
+    expect(await refused(["config", "use-context", "c", "--kubeconfig", path])).toContain('has no context "c"');
+    expect(Bun.YAML.parse(readFileSync(path, "utf8"))).toEqual({ ...config, "current-context": "b" });
+    expect(await must(["config", "get-contexts", "--kubeconfig", path])).toMatch(/^\* +b/m);
+  });
+
   test("plan shows why a pod is pending, the result of a manifest, and the pods that fit on a new node", async () => {
     const container = { name: "c", image: busyboxImage, resources: { requests: { cpu: "900" } } };
     const greedy = { apiVersion: "v1", kind: "Pod", metadata: { name: "greedy" }, spec: { containers: [container] } };

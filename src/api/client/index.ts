@@ -21,7 +21,7 @@ export { ignoreAlreadyExists } from "./ignore-already-exists.ts";
 export { undefinedIfNotFound, listIfServed } from "./if-found.ts";
 export { createInformer, type InformerOptions, type RunningInformer } from "./informer/informer.ts";
 export { createInformerSet, type InformerSet } from "./informer/informer-set.ts";
-export type { KubeconfigConnection, PemSource } from "./kubeconfig.ts";
+export { type KubeconfigConnection, parseKubeconfigDocument, type PemSource } from "./kubeconfig.ts";
 export { compareResourceVersions, createWriteTracker, type WriteTracker } from "./informer/write-tracker.ts";
 export { apiVersionOf, resourceReferences } from "./resources.ts";
 export { createWatchDecoder, type WatchDecoder } from "./watch-stream.ts";
@@ -34,3 +34,4 @@ export {
 } from "./work-queue.ts";
 export { QueueMetrics, RequestMetrics } from "./metrics.ts";
 export * from "./loaded-images.ts";
+export { reviewCurrentUser } from "./current-user.ts";

@@ -44,7 +44,7 @@ interface Kubeconfig {
  * the kubeconfig's directory.
  */
 export function parseKubeconfig(text: string, options: { readonly context?: string } = {}): KubeconfigConnection {
-  const config = parse(text);
+  const config = parseKubeconfigDocument(text);
   const contextName = options.context ?? config["current-context"] ?? "";
   if (contextName === "") throw new KubeconfigError("current-context is not set");
   const context = find(config.contexts, "context", contextName);
@@ -87,7 +87,8 @@ function extensionOf({ extensions }: Fields): Fields {
   return entries.find((each) => each?.name === clusterExtensionName)?.extension ?? {};
 }
 
-function parse(text: string): Kubeconfig {
+/** Returns the whole file, with the fields that kubun does not know. Throws KubeconfigError. */
+export function parseKubeconfigDocument(text: string): Kubeconfig {
   let parsed: unknown;
   try {
     [parsed] = parseYamlDocuments(text);

@@ -66,7 +66,7 @@ export const coreEnglish = {
   signInByCommand: "To sign in, run this command on a machine that has your kubeconfig:",
   signInByLink: "Press Enter in the terminal that runs “agent dashboard”, and open the link that it prints.",
   token: "Or paste a token",
-  tokenHint: "For example, from “kubectl create token NAME”. It is stored only in this tab.",
+  tokenHint: "For example, from “agent create token NAME”. It is stored only in this tab.",
   signOutReasons: {
     linkRefused: "The link has expired or was already used.",
     tokenRefused: "The server does not accept this token.",

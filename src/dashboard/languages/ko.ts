@@ -341,7 +341,7 @@ export const coreKorean: typeof coreEnglish = {
   signInByCommand: "kubeconfig가 있는 머신에서 다음 명령을 실행하면 로그인된 대시보드가 열립니다.",
   signInByLink: "“agent dashboard”를 실행한 터미널에서 Enter를 누르고, 출력된 링크를 여세요.",
   token: "또는 토큰 붙여넣기",
-  tokenHint: "예: “kubectl create token NAME”. 토큰은 이 탭에만 보관됩니다.",
+  tokenHint: "예: “agent create token NAME”. 토큰은 이 탭에만 보관됩니다.",
   signOutReasons: {
     linkRefused: "만료되었거나 이미 사용된 링크입니다.",
     tokenRefused: "서버가 이 토큰을 거부했습니다.",

@@ -124,11 +124,13 @@ const session = [
   "auth can-i get /healthz --as ann",
   "auth can-i get unknown",
   "auth can-i * *",
+  "auth whoami",
 ];
 
 const failures = [
   "create namespace shop",
   "create deployment web",
+  "create token missing",
   "create cm twice --from-literal=a=1 --from-literal=a=2",
   "create cm bad --from-literal=a/b=1",
   "create cm missing --from-file=DIR/none",
@@ -167,6 +169,15 @@ describe.skipIf(cannotRun(kubectls.length === 0 && "kubectl is not downloaded"))
     const line = "auth can-i --list --as ann";
     const rowsOf = ({ out }: { out: string }) => new Set(out.split("\n").map((row) => row.split(/\s+/).join(" ")));
     expect(rowsOf(await runOurs(line))).toEqual(rowsOf(await runTheirs(line)));
+  });
+
+  test("create token requests the same token as kubectl", async () => {
+    const line = "create token default --duration 2h --audience vault";
+    const claimsOf = ({ out }: { out: string }) => {
+      const { sub, aud, exp, iat } = JSON.parse(Buffer.from(out.split(".")[1]!, "base64url").toString());
+      return { sub, aud, seconds: exp - iat };
+    };
+    expect(claimsOf(await runOurs(line))).toEqual(claimsOf(await runTheirs(line)));
   });
 
   test.each(failures)("%s fails", async (line) => {

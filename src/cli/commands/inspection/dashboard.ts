@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { hostname, userInfo } from "node:os";
 import { createInterface } from "node:readline";
 import { ApiError } from "#api/index.ts";
-import type { SelfSubjectReview } from "#api/types/authentication.v1.ts";
+import { reviewCurrentUser } from "#api/client/index.ts";
 import { openSession, type Session } from "../../connection/session.ts";
 import { type LocalServer, startLocalServer } from "../../dashboard/local-server.ts";
 import { signInCodeTtlMs } from "../../dashboard/sign-in-store.ts";
@@ -53,15 +53,14 @@ async function dashboard(io: Io, options: Options): Promise<void> {
 
 /** Checks that the server has a dashboard, and returns the user name. */
 async function checkServer({ client, server }: Session): Promise<string> {
-  const review = { method: "POST", body: "{}" };
-  const response = await client.raw("/apis/authentication.k8s.io/v1/selfsubjectreviews", review);
+  const review = await reviewCurrentUser(client);
   await client.raw("/ui/", { method: "HEAD" }).catch((error: unknown) => {
     if (!(error instanceof ApiError)) throw error;
     throw new UsageError(
       `${server} serves no dashboard; it is not kubun, or was started with --api-only or "--disable web"`,
     );
   });
-  return ((await response.json()) as SelfSubjectReview).status?.userInfo?.username ?? "";
+  return review.status?.userInfo?.username ?? "";
 }
 
 function listen(io: Io, { server, upstream }: Session, port: number): LocalServer {

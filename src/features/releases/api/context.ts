@@ -1,5 +1,4 @@
-import type { Client } from "#api/client/index.ts";
-import type { SelfSubjectReview } from "#api/types/authentication.v1.ts";
+import { type Client, reviewCurrentUser } from "#api/client/index.ts";
 import type { Clock } from "#lib/base/index.ts";
 
 /** An application in a cluster, and the means to operate on it. */
@@ -20,10 +19,5 @@ export class ReleaseError extends Error {
 
 /** Returns the name by which the API server knows the client's user. */
 export async function readUserName(client: Client): Promise<string> {
-  const response = await client.raw("/apis/authentication.k8s.io/v1/selfsubjectreviews", {
-    method: "POST",
-    headers: { "content-type": "application/json" },
-    body: JSON.stringify({ apiVersion: "authentication.k8s.io/v1", kind: "SelfSubjectReview" }),
-  });
-  return ((await response.json()) as SelfSubjectReview).status!.userInfo!.username!;
+  return (await reviewCurrentUser(client)).status!.userInfo!.username!;
 }

@@ -1,4 +1,8 @@
 import { defineCommand } from "#cli/program/syntax.ts";
 import { canICommand } from "./can-i.ts";
+import { whoAmICommand } from "./whoami.ts";
 
-export const authCommand = defineCommand("auth", "check permissions").subcommands([canICommand]);
+export const authCommand = defineCommand("auth", "check your identity and permissions").subcommands([
+  canICommand,
+  whoAmICommand,
+]);

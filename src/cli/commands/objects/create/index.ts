@@ -16,6 +16,7 @@ import { createRoleCommand } from "./role.ts";
 import { createRoleBindingCommand } from "./rolebinding.ts";
 import { createSecretCommand } from "./secret.ts";
 import { createServiceAccountCommand } from "./serviceaccount.ts";
+import { createTokenCommand } from "./token.ts";
 
 const syntax = defineCommand("create [kind...]", "create objects from flags or files")
   .usage("KIND NAME [flags] | -f FILE")
@@ -38,6 +39,7 @@ const generators = [
   createConfigMapCommand,
   createSecretCommand,
   createServiceAccountCommand,
+  createTokenCommand,
   createRoleCommand("Role"),
   createRoleCommand("ClusterRole"),
   createRoleBindingCommand("RoleBinding"),
