@@ -4,16 +4,19 @@
  *
  *     bun bench/idle.ts [--minutes 5] [--settle-seconds 90] [--only alone|cluster|worker] [-o json]
  */
-import { readFileSync } from "node:fs";
 import { formatTable } from "#cli/output/table.ts";
 import { run } from "#scripts/run.ts";
 import { anonymousMegabytes, cpuSeconds, reexecInNetworkNamespace, processTreeOf } from "./support/agent.ts";
 import { stringFlag, isJsonOutput, numberFlag } from "./support/flags.ts";
-import { type RoutedClusterOptions, type RoutedNode, startRoutedNodes } from "./support/routed-cluster.ts";
+import {
+  type RoutedClusterOptions,
+  type RoutedNode,
+  startRoutedNodes,
+  writtenBytes,
+} from "./support/routed-cluster.ts";
 
 await reexecInNetworkNamespace();
 const minutes = numberFlag("--minutes", 5);
-const sectorBytes = 512;
 
 const layouts: Readonly<Record<string, RoutedClusterOptions & { readonly names: readonly string[] }>> = {
   alone: { servers: 1, names: ["alone"] },
@@ -45,13 +48,12 @@ console.log(
 
 async function measure({ agent, device }: RoutedNode) {
   const { pid } = agent.agent!;
-  const sectors = () => Number(readFileSync(`/sys/block/${device}/stat`, "utf8").trim().split(/\s+/)[6]);
   await run(["sync", "--file-system", agent.dataDirectory]);
-  const before = { sectors: sectors(), seconds: cpuSeconds(pid) };
+  const before = { bytes: writtenBytes(device!), seconds: cpuSeconds(pid) };
   await Bun.sleep(minutes * 60_000);
   const round = (value: number) => Number(value.toPrecision(3));
   return {
-    megabytesADay: round(((sectors() - before.sectors) * sectorBytes * 24 * 60) / minutes / 1e6),
+    megabytesADay: round(((writtenBytes(device!) - before.bytes) * 24 * 60) / minutes / 1e6),
     percentOfACore: round((100 * (cpuSeconds(pid) - before.seconds)) / (minutes * 60)),
     anonymousMegabytes: round(anonymousMegabytes(pid)),
     // strace slows the processes down, so it runs last.

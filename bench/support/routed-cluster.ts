@@ -1,7 +1,7 @@
 /**
  * Starts nodes in network namespaces. This process is a client on their segment, and can route to a node on another.
  */
-import { rmSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { NetworkSegment, type SegmentMachine } from "#lab/chaos/segment.ts";
 import { mustRun } from "#scripts/run.ts";
 import { Cluster } from "#test/support/cluster.ts";
@@ -57,14 +57,21 @@ export async function startRoutedCluster(): Promise<RoutedCluster> {
   return cluster;
 }
 
-async function mountDisk({ dataDirectory }: Cluster): Promise<string> {
+const sectorBytes = 512;
+
+/** Returns the bytes that have been written to a block device, such as `loop0`. */
+export const writtenBytes = (device: string): number =>
+  sectorBytes * Number(readFileSync(`/sys/block/${device}/stat`, "utf8").trim().split(/\s+/)[6]);
+
+/** Puts the data directory on a new ext4 block device, and returns the device's name. */
+export async function mountDisk({ dataDirectory }: Cluster): Promise<string> {
   // Disable lazy initialization, or the kernel would write inode tables in the background for minutes.
   await mustRun(["mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", `${dataDirectory}.ext4`, "2G"]);
   await mustRun(["mount", "-o", "loop", `${dataDirectory}.ext4`, dataDirectory]);
   return (await mustRun(["findmnt", "--noheadings", "--output", "SOURCE", dataDirectory])).trim().replace("/dev/", "");
 }
 
-async function removeWithDisk(agent: Cluster): Promise<void> {
+export async function removeWithDisk(agent: Cluster): Promise<void> {
   const { dataDirectory } = agent;
   await agent.stop();
   await agent.cli(["reset", "--yes", "--data-dir", dataDirectory]);

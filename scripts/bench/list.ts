@@ -211,6 +211,22 @@ export const benchmarks: readonly Benchmark[] = [
     goals: [{ title: "smallest speedup over Docker Compose", metric: ["leastLead"], atLeast: 1 }],
   },
   {
+    name: "monitoring",
+    title: "Cost of the metrics history and the timeline",
+    about:
+      "Runs two single-node clusters with 50 mostly idle pods and an Ingress at the same time, one with `--disable monitoring`. Writes are counted at the block device. The chart's time is that of its API request, for five workloads and a route.",
+    measurements: {
+      "memory without monitoring, MB": ["megabytes", "off"],
+      "a week's chart, p50, ms": ["weekChartMs", "p50"],
+    },
+    goals: [
+      { title: "added memory, MB", metric: ["megabytes", "added"], atMost: 10 },
+      { title: "added CPU, % of a core", metric: ["percentOfACore", "added"], atMost: 0.3 },
+      { title: "added writes, MB a day", metric: ["megabytesADay", "added"], atMost: 30 },
+      { title: "a week's chart, slowest, ms", metric: ["weekChartMs", "max"], atMost: 300 },
+    ],
+  },
+  {
     name: "rollback",
     title: "Rollback under load",
     about:

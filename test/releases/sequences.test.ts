@@ -29,11 +29,13 @@ import {
   type User,
   type Version,
 } from "./model.ts";
-import { Servers } from "./servers.ts";
+import { Servers } from "../support/servers.ts";
 
 const stepsPerSequence = 10;
+/** A sequence takes up to four minutes, and a test file may take an hour. */
+const longRunSequences = 12;
 const seeds = isLongRun
-  ? Array.from({ length: 30 }, (_, index) => firstSeed + index)
+  ? Array.from({ length: longRunSequences }, (_, index) => firstSeed + index)
   : [findThoroughSeed(firstSeed, stepsPerSequence)];
 /** Longer than a failover, and than the kubelet's backoff after several crashes. */
 const settleMsMax = 120_000;

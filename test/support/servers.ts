@@ -2,11 +2,15 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { NetworkSegment } from "#lab/chaos/segment.ts";
-import { Cluster } from "../support/cluster.ts";
-import { testDirectory } from "../support/test-directory.ts";
+import { Cluster } from "./cluster.ts";
+import { testDirectory } from "./test-directory.ts";
 
-/** In its own PID namespace, a node's processes and containers all die with the agent. */
-const pidNamespace = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-c", '"$@"; exit', "sh"];
+const newBootId = 'cat /proc/sys/kernel/random/uuid > "$0" && mount --bind "$0" /proc/sys/kernel/random/boot_id';
+/** In its own PID namespace, a node's processes and containers all die with the agent. Each start looks like a boot. */
+const bootCommand = (bootIdFile: string) => [
+  ...["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"],
+  ...["sh", "-c", `${newBootId} && "$@"; exit`, bootIdFile],
+];
 
 export class Servers implements AsyncDisposable {
   readonly #segment = new NetworkSegment(3);
@@ -19,11 +23,16 @@ export class Servers implements AsyncDisposable {
     return this.#lost === undefined ? undefined : this.#segment.machines[this.#lost]!.name;
   }
 
+  /** The address of m3. */
+  get address(): string {
+    return this.#segment.machines[2]!.address;
+  }
+
   async start(startFirst = (first: Cluster) => first.start()): Promise<void> {
     const { machines } = this.#segment;
     this.#nodes = machines.map(({ name, inside }) => {
       const wrap = (command: readonly string[]) =>
-        inside(command.includes("--bind") ? [...pidNamespace, ...command] : command);
+        inside(command.includes("--bind") ? [...bootCommand(join(this.#directory, name)), ...command] : command);
       return new Cluster(["--node-name", name, "--log-level", "warn", "--node-lease-duration-seconds", "15"], {
         bind: "0.0.0.0",
         wrap,
@@ -59,6 +68,18 @@ export class Servers implements AsyncDisposable {
     await this.#waitForNodes();
   }
 
+  /** Stops all agents gracefully, and boots their machines again. */
+  async rebootAll(): Promise<void> {
+    for (const { agent } of this.#nodes) process.kill(firstChildOf(firstChildOf(agent!.pid)), "SIGTERM");
+    await Promise.all(this.#nodes.map(({ agent }) => agent!.exited));
+    for (const machine of this.#segment.machines) {
+      machine.reset();
+      machine.setConnected(true);
+    }
+    await Promise.all(this.#nodes.map((node, index) => (index === 0 ? node.start() : node.join())));
+    await this.#waitForNodes();
+  }
+
   async backUpAndRestore(): Promise<void> {
     await this.recover();
     const target = join(this.#directory, "backups");
@@ -88,9 +109,11 @@ export class Servers implements AsyncDisposable {
 
   async #powerOff(index: number): Promise<void> {
     const { agent } = this.#nodes[index]!;
-    if (agent?.exitCode === null && agent.signalCode === null)
-      process.kill(Number(readFileSync(`/proc/${agent.pid}/task/${agent.pid}/children`, "utf8")), "SIGKILL");
+    if (agent?.exitCode === null && agent.signalCode === null) process.kill(firstChildOf(agent.pid), "SIGKILL");
     await agent?.exited;
     this.#segment.machines[index]!.reset();
   }
 }
+
+const firstChildOf = (pid: number): number =>
+  Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8"), 10);
