@@ -94,14 +94,19 @@ export async function stageIncidents(servers: Servers) {
       await awaitProblem(/JobFailed/);
       await deploy({});
     }),
-    crashLoop: await timeOf(() => signal("worker")),
+    crashLoop: await timeOf(async () => {
+      await signal("worker");
+      await awaitProblem(/PodCrashing/);
+    }),
     reboot: await timeOf(async () => {
       await servers.lose(0);
       await awaitProblem(/VolumeNodeLost/);
       await servers.recover();
     }),
   };
-  await until("the crash loop has ended", () => compose("exec", "-T", "worker", "test", "!", "-e", "/state/lock").then(() => true));
+  await until("the crash loop has ended", () =>
+    compose("exec", "-T", "worker", "test", "!", "-e", "/state/lock").then(() => true),
+  );
   await servers.admin("delete", "pods", "--all", "-n", "shop");
   await servers.rebootAll();
   await until("the site answers again", async () => (await visit()) === "ok");
