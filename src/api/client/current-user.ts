@@ -1,4 +1,4 @@
-import type { SelfSubjectReview } from "../types/authentication.v1.ts";
+import type { SelfSubjectReview } from "#api/types/authentication.v1.ts";
 import type { Client } from "./types.ts";
 
 /** Asks the API server who the client's user is. */

@@ -1,2 +1,1 @@
 export { logHistoryExtension } from "./logs/extension.ts";
-export { NamespaceUids } from "./namespaces.ts";
