@@ -9,15 +9,19 @@ const failuresMax = 5;
 /**
  * Yields a container's log. `query` has the parameters of `pods/log`. If the server fails while the log is followed,
  * the log continues through another server, without a lost or repeated line.
+ *
+ * @param afterTime skips the lines up to this time, which is in UTC with nine decimals
  */
 export async function* readLog(
   client: Client,
   { metadata: { namespace, name } }: Pod,
   query: URLSearchParams,
   signal?: AbortSignal,
+  afterTime?: string,
 ): AsyncGenerator<Uint8Array> {
   const parameters = new URLSearchParams(query);
-  const cursor = query.has("follow") ? new LogCursor(query.has("timestamps")) : undefined;
+  const cursor = query.has("follow") || afterTime ? new LogCursor(query.has("timestamps"), afterTime) : undefined;
+  cursor?.rewind(parameters);
   if (cursor) parameters.set("timestamps", "true");
   for (let failures = 0; ;) {
     const { body } = await client.raw(`/api/v1/namespaces/${namespace}/pods/${name}/log?${parameters}`, { signal });
@@ -48,8 +52,9 @@ class LogCursor {
   /** The start of the current line, until its timestamp is complete. */
   #head: number[] | undefined = [];
 
-  constructor(showsTimestamps: boolean) {
+  constructor(showsTimestamps: boolean, afterTime: string | undefined) {
     this.#showsTimestamps = showsTimestamps;
+    if (afterTime) this.#printed = { time: afterTime.replace("Z", ""), bytes: Infinity };
   }
 
   /** Returns the part of the chunk that has not been printed yet. */
@@ -81,9 +86,11 @@ class LogCursor {
 
   #endHead(head: readonly number[]): Uint8Array {
     this.#head = undefined;
-    const [, seconds, fraction = ""] =
-      /^([\d-]{10}T[\d:]{8})\.?(\d*)(?:Z|[+-][\d:]{5}) $/.exec(String.fromCharCode(...head)) ?? [];
-    const time = seconds === undefined ? "" : `${seconds}.${fraction.padEnd(9, "0")}`;
+    const [, seconds, fraction = "", zone] =
+      /^([\d-]{10}T[\d:]{8})\.?(\d*)(Z|[+-][\d:]{5}) $/.exec(String.fromCharCode(...head)) ?? [];
+    // containerd writes local times.
+    const utc = seconds && zone !== "Z" ? new Date(`${seconds}${zone}`).toJSON()?.slice(0, 19) : seconds;
+    const time = utc === undefined ? "" : `${utc}.${fraction.padEnd(9, "0")}`;
     if (time > this.#received.time) this.#received = { time, bytes: 0 };
     return this.#unprinted(Uint8Array.from(time === "" || this.#showsTimestamps ? head : []));
   }

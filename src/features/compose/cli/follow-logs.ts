@@ -14,7 +14,7 @@ import {
   type ProjectHandle,
   type ProjectSnapshot,
 } from "../api/index.ts";
-import { readEarlierRuns } from "./earlier-runs.ts";
+import { readProjectLogHistory } from "./log-history.ts";
 import { colored } from "./project.ts";
 
 export interface LogSettings {
@@ -40,6 +40,8 @@ export class ProjectLogs {
   readonly #settings: LogSettings;
   /** Keyed by the container IDs that are still in a pod's status. */
   #streams = new Map<string, Promise<void>>();
+  /** For each pod, the restart count of the first run that is not fully printed, and the time of its history's last line. */
+  readonly #positions = new Map<string, { readonly nextRun: number; readonly time?: string | undefined }>();
   #isFirst = true;
 
   constructor(io: Io, handle: ProjectHandle, settings: LogSettings) {
@@ -48,20 +50,33 @@ export class ProjectLogs {
     this.#settings = settings;
   }
 
-  /** Prints the runs before the snapshot's containers. A deleted pod has no number, and is shown as the first. */
-  async printEarlierRuns(snapshot: ProjectSnapshot): Promise<void> {
+  /** Prints all runs up to now, where `update` continues. A deleted pod has no number, and is shown as the first. */
+  async printHistory(snapshot: ProjectSnapshot): Promise<void> {
     const { services, query } = this.#settings;
     const labels = new Map<string, { name: string; prefix: string }>();
-    for await (const record of readEarlierRuns(this.#handle, snapshot, services, query)) {
+    const statuses = new Map(
+      snapshot.pods.map(({ metadata, status }) => [metadata.name!, status?.containerStatuses?.[0]]),
+    );
+    for (const [pod, status] of statuses) this.#positions.set(pod, { nextRun: status?.restartCount ?? 0 });
+    for await (const record of readProjectLogHistory(this.#handle, snapshot, services, query)) {
       if (!labels.has(record.pod)) {
         const pod = snapshot.pods.find(({ metadata }) => metadata.name === record.pod);
         const name = pod ? containerNameOf(snapshot, pod) : `${record.service}-1`;
         labels.set(record.pod, { name, prefix: this.#prefixOf(snapshot, name) });
       }
       const { name, prefix } = labels.get(record.pod)!;
+      const status = statuses.get(record.pod);
+      const isCurrent = status?.name === record.container && record.restartCount >= (status.restartCount ?? 0);
       const time = query.has("timestamps") ? `${record.time} ` : "";
       if (record.type === "line") await this.#io.write(Buffer.from(`${prefix}${time}${record.text}\n`));
-      else if (record.exitCode !== 0) this.#io.error(`${name} ${describeExit(record)}\n`);
+      else if (record.exitCode !== 0 && !isCurrent) this.#io.error(`${name} ${describeExit(record)}\n`);
+      if (status && status.name !== record.container) continue;
+      this.#positions.set(
+        record.pod,
+        record.type === "line"
+          ? { nextRun: record.restartCount, time: record.time }
+          : { ...this.#positions.get(record.pod), nextRun: record.restartCount + 1 },
+      );
     }
   }
 
@@ -74,8 +89,7 @@ export class ProjectLogs {
     const streams = this.#podsOf(snapshot).flatMap((pod): [string, Promise<void>][] => {
       const id = pod.status?.containerStatuses?.[0]?.containerID;
       if (id === undefined) return [];
-      const prefix = this.#prefixOf(snapshot, containerNameOf(snapshot, pod));
-      return [[id, this.#streams.get(id) ?? this.#print(pod, own, prefix)]];
+      return [[id, this.#streams.get(id) ?? this.#print(snapshot, pod, own)]];
     });
     this.#streams = new Map(streams);
     this.#isFirst = false;
@@ -108,11 +122,17 @@ export class ProjectLogs {
       : "";
   }
 
-  async #print(pod: Pod, query: URLSearchParams, prefix: string): Promise<void> {
+  async #print(snapshot: ProjectSnapshot, pod: Pod, query: URLSearchParams): Promise<void> {
     const { client, signal, warn } = this.#handle;
-    const lines = new LinePrefixer(prefix);
+    const name = containerNameOf(snapshot, pod);
+    const run = pod.status?.containerStatuses?.[0]?.restartCount ?? 0;
+    const { nextRun = run, time } = this.#positions.get(pod.metadata.name!) ?? {};
+    if (run > nextRun)
+      warn(`${name} restarted before all of its log was read; run "agent compose logs" to see the rest`);
+    this.#positions.set(pod.metadata.name!, { nextRun: run + 1 });
+    const lines = new LinePrefixer(this.#prefixOf(snapshot, name));
     try {
-      for await (const chunk of readLog(client, pod, query, signal)) await this.#io.write(lines.push(chunk));
+      for await (const chunk of readLog(client, pod, query, signal, time)) await this.#io.write(lines.push(chunk));
     } catch (error) {
       if (!signal.aborted && !isReason(error, "NotFound"))
         warn(`cannot read the log of ${pod.metadata.name}: ${errorMessage(error)}`);

@@ -36,7 +36,7 @@ async function composeLogs(io: Io, services: readonly string[], options: Options
     hasPrefix: options.logPrefix,
     hasColor: options.color && io.screen !== undefined,
   });
-  await logs.printEarlierRuns(await takeProjectSnapshot(handle));
+  await logs.printHistory(await takeProjectSnapshot(handle));
   await logs.follow(() => (options.follow ? undefined : true));
   await logs.drained();
 }
