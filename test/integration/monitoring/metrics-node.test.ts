@@ -2,9 +2,10 @@
 import { describe, expect, test } from "bun:test";
 import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import * as v from "valibot";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { RouteTraffic } from "#features/ingress/api/route-traffic.ts";
-import { dayMs, hourMs, minuteMs, resolutions } from "#features/monitoring/api/measurement.ts";
+import { dayMs, hourMs, measurementRowSchema, minuteMs, resolutions } from "#features/monitoring/api/measurement.ts";
 import { MetricsDatabase } from "#features/monitoring/node/metrics/database.ts";
 import { MetricsRecorder, type MetricsRecorderOptions } from "#features/monitoring/node/metrics/recorder.ts";
 import { objectsPerRowMax, overflowObject } from "#features/monitoring/node/metrics/rows.ts";
@@ -43,16 +44,16 @@ class TestNode {
   store!: MetricsStore;
   recorder!: MetricsRecorder;
 
-  constructor() {
-    this.start();
+  constructor(overrides: Partial<MetricsRecorderOptions> = {}, Database = UnsyncedDatabase) {
+    this.start(overrides, Database);
   }
 
-  start(): void {
+  start(overrides: Partial<MetricsRecorderOptions> = {}, Database = UnsyncedDatabase): void {
     const { world } = this;
     const disk = () => ({ device: "sda", usedBytes: this.diskBytes(), availableBytes: 1000 - this.diskBytes() });
     const cpuNs = () => (world.clock.now() - 50 - startMs) * 1e5;
     const memory = { workingSetBytes: 1000 };
-    this.store = new MetricsStore(world, new UnsyncedDatabase(this.directory));
+    this.store = new MetricsStore(world, new Database(this.directory));
     this.recorder = new MetricsRecorder({
       world,
       nodeName: "m1",
@@ -77,6 +78,7 @@ class TestNode {
           containers: [{ usage: { memory } }],
         })),
       }),
+      ...overrides,
     } as unknown as MetricsRecorderOptions);
   }
 
@@ -114,6 +116,34 @@ describe("the metrics recorder", () => {
       "Job/fix-20260101",
       "PersistentVolumeClaim/data",
     ]);
+  });
+
+  test("no owner reference or data directory makes its rows invalid", async () => {
+    const node = new TestNode({ disks: () => [{ directory: "/données", bytes: 0 }] });
+    node.pods = [podOf("a", "a b", "web"), podOf("b", "Job", "x".repeat(1000)), podOf("c", "Job", "é")];
+    await node.run(1);
+    const rows = await node.store.query({ sinceMs: startMs, untilMs: startMs + hourMs, stepMs: hourMs });
+    expect(rows.map((row) => v.is(measurementRowSchema, row))).toEqual([true, true]);
+    expect(await node.firstHour()).toContainKeys(["Pod/a", "Pod/b", "Pod/c"]);
+  });
+
+  test("a volume that hangs is reported and asked only once, while everything else is recorded", async () => {
+    let calls = 0;
+    const node = new TestNode({ measureClaims: () => new Promise(() => calls++) });
+    await node.run(45);
+    expect(await node.firstHour()).toMatchObject({ "Deployment/web": { cpuMs: 45 * 12_000 } });
+    expect([calls, node.problemCodes()]).toEqual([node.pods.length, ["MetricsNotRecorded"]]);
+  });
+
+  test("a sync that hangs is reported, and blocks neither sampling nor the kubelet's shutdown", async () => {
+    class HungDatabase extends MetricsDatabase {
+      override sync = () => new Promise<void>(() => undefined);
+    }
+    const node = new TestNode({}, HungDatabase);
+    await node.run(25);
+    expect(await node.firstHour()).toMatchObject({ "Deployment/web": { cpuMs: 25 * 12_000 } });
+    expect(node.problemCodes()).toEqual(["MetricsNotRecorded"]);
+    await node.recorder.stop();
   });
 
   test("keeps its history across a restart, and does not count earlier CPU time again", async () => {
@@ -226,6 +256,25 @@ describe("the metrics database", () => {
     database.append([rowAt(startMs + 1000 * dayMs)], undefined);
     await database.sync();
     expect(countsOf(database)).toEqual([2 * 1440, 8 * 144]);
+    database.close();
+  });
+
+  test("intervals from a clock that was ahead do not displace the present", () => {
+    const database = new MetricsDatabase(testDirectory());
+    fill(database, 2);
+    database.append([rowAt(startMs - dayMs)], undefined);
+    expect(database.read({ stepMs: minuteMs, sinceMs: 0, untilMs: startMs })).toHaveLength(1);
+    database.close();
+  });
+
+  test("the namespace that fills the file loses its own history", () => {
+    const database = new MetricsDatabase(testDirectory(), 128 * 1024);
+    const objects = Object.fromEntries(Array.from({ length: 200 }, () => [`Ingress/${crypto.randomUUID()}`, {}]));
+    for (let minute = 0; minute < 60; minute++) {
+      const row = rowAt(startMs + minute * minuteMs);
+      database.append([row, { ...row, namespaceUid: "hostile", objects }], undefined);
+    }
+    expect(database.read({ stepMs: minuteMs, sinceMs: 0, untilMs: 2 * startMs, namespaceUid: "" })).toHaveLength(60);
     database.close();
   });
 

@@ -41,6 +41,8 @@ export const selectsObject = ({ objects = [] }: HistoryQuery, object: string): b
  */
 export function historyOwnerOf(pod: KubeObject): string {
   const { kind, name } = workloadOfPod(pod);
+  // A tenant can write any text into an owner reference.
+  if (!/^\w{1,63}\/[\w.-]{1,253}$/.test(`${kind}/${name}`)) return `Pod/${pod.metadata.name}`;
   const cronJob = kind === "Job" ? /^(.+)-(\d{8})$/.exec(name) : null;
   // A date such as 20270101 has eight digits too, but would mean a run in 2008.
   return cronJob && Number(cronJob[2]) >= Date.UTC(2020) / 60_000 ? `CronJob/${cronJob[1]}` : `${kind}/${name}`;

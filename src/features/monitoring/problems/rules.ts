@@ -1,6 +1,7 @@
-import { backendsOf, formatTime, keyOf, workloadOfPod } from "#api/index.ts";
+import { backendsOf, formatTime, keyOf } from "#api/index.ts";
 import { agentCommandFor, type ProblemReport } from "#api/problems/index.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
+import { historyOwnerOf } from "../api/query.ts";
 import type { MonitoringState } from "./state.ts";
 
 export function* routeErrorProblems(state: MonitoringState): Iterable<ProblemReport<"RouteErrorRateHigh">> {
@@ -34,6 +35,6 @@ function onlyWorkloadOf(ingress: Ingress, { services = [], pods = [] }: Monitori
       metadata.namespace === namespace &&
       selectors.some((selector) => Object.entries(selector).every(([key, value]) => metadata.labels?.[key] === value)),
   );
-  const [first, second] = new Set(backends.map(workloadOfPod).map(({ kind, name }) => `${kind.toLowerCase()}/${name}`));
+  const [first, second] = new Set(backends.map((pod) => historyOwnerOf(pod).toLowerCase()));
   return second === undefined ? first : undefined;
 }

@@ -28,7 +28,7 @@ export class MetricsDatabase {
   readonly #bytesMax: number;
   #db: Database | undefined;
 
-  /** Beyond `bytesMax`, the oldest intervals are deleted, starting with the fine ones. */
+  /** Beyond `bytesMax`, the largest namespace loses its oldest intervals, starting with the fine ones. */
   constructor(directory: string, bytesMax = 64 * 1024 * 1024) {
     this.#directory = directory;
     this.#bytesMax = bytesMax;
@@ -61,7 +61,7 @@ export class MetricsDatabase {
         const builder = new RowBuilder(stepMs);
         for (const row of rows) builder.add(row);
         for (const row of builder.rows) this.#merge(db, stepMs, row);
-        keepNewest(db, stepMs, retentionMs / stepMs);
+        keepNewest(db, stepMs, retentionMs / stepMs, rows.at(-1)?.startMs ?? 0);
       }
       if (namespaceUids !== undefined) {
         db.query(
@@ -69,8 +69,7 @@ export class MetricsDatabase {
            WHERE stepMs > 0 AND namespaceUid NOT IN (SELECT value FROM json_each(?)))`,
         ).run(JSON.stringify(["", ...namespaceUids]));
       }
-      while (usedBytes(db) > this.#bytesMax)
-        db.run("DELETE FROM intervals WHERE rowid IN (SELECT rowid FROM intervals ORDER BY stepMs, startMs LIMIT 16)");
+      shrink(db, this.#bytesMax);
       db.run("COMMIT");
     });
   }
@@ -128,11 +127,32 @@ export class MetricsDatabase {
 }
 
 /** Counts intervals instead of comparing times, so that a clock that jumps ahead does not erase the history. */
-function keepNewest(db: Database, stepMs: number, count: number): void {
+function keepNewest(db: Database, stepMs: number, count: number, presentMs: number): void {
   db.query(
     `DELETE FROM intervals WHERE stepMs = ?1 AND startMs <=
-     (SELECT DISTINCT startMs FROM intervals WHERE stepMs = ?1 ORDER BY startMs DESC LIMIT 1 OFFSET ?2)`,
-  ).run(stepMs, count);
+     (SELECT DISTINCT startMs FROM intervals WHERE stepMs = ?1 AND startMs <= ?3
+      ORDER BY startMs DESC LIMIT 1 OFFSET ?2)`,
+  ).run(stepMs, count, presentMs);
+}
+
+function shrink(db: Database, bytesMax: number): void {
+  if (usedBytes(db) <= bytesMax) return;
+  const namespaces = db
+    .query<{ uid: string; bytes: number }, []>(
+      "SELECT namespaceUid AS uid, sum(length(objects)) AS bytes FROM intervals GROUP BY 1",
+    )
+    .all();
+  const deleteOldest = db.query<{ bytes: number }, [string]>(
+    `DELETE FROM intervals WHERE rowid IN
+     (SELECT rowid FROM intervals WHERE namespaceUid = ? ORDER BY stepMs, startMs LIMIT 16)
+     RETURNING length(objects) AS bytes`,
+  );
+  while (usedBytes(db) > bytesMax) {
+    const [largest] = namespaces.sort((a, b) => b.bytes - a.bytes);
+    const deleted = largest ? deleteOldest.all(largest.uid) : [];
+    if (deleted.length === 0) return;
+    for (const { bytes } of deleted) largest!.bytes -= bytes;
+  }
 }
 
 const pragma = (db: Database, name: string): number => Number(db.query(`PRAGMA ${name}`).values()[0]![0]);

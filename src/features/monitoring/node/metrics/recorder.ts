@@ -1,6 +1,8 @@
 /** The loop that measures a node every minute, and writes the measurements every ten minutes. */
 import { resourceReferences } from "#api/client/index.ts";
+import { keyOf } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import type { RouteTraffic } from "#features/ingress/api/route-traffic.ts";
 import { type Cancel, type DiskReserve, errorMessage, formatBinaryBytes, raceTimeout } from "#lib/base/index.ts";
 import type { KubeletExtensionContext } from "#node/kubelet/public.ts";
@@ -34,6 +36,9 @@ export interface MetricsRecorderOptions extends Pick<
 }
 
 const batchMs = resolutions.coarse.stepMs;
+/** A slower measurement counts for a later minute. */
+const storageWaitMsMax = 5_000;
+const storageOverdueMs = 3 * batchMs;
 const publishMsMax = 5_000;
 /** A restart of the runtime fails one sample, which is no reason for an alarm. */
 const failedSamplesMax = 3;
@@ -46,6 +51,8 @@ export class MetricsRecorder {
   readonly #current = new Map<string, Record<string, Measurement>>();
   /** The details of `DiskFillingUp`, by directory. */
   readonly #fillingDisks = new Map<string, string>();
+  /** The monotonic start time of each storage measurement in progress, by its subject. */
+  readonly #measuring = new Map<string, number>();
   #sampleFailures: string[] = [];
   #hasSampled = false;
   #publishedErrors: string | null | undefined;
@@ -121,29 +128,36 @@ export class MetricsRecorder {
       const usage = this.#meter.measure(sample, pods());
       this.#add("", `Node/${nodeName}`, usage.node);
       for (const [pod, measurement] of usage.pods) this.#add(namespaces.ofPod(pod), historyOwnerOf(pod), measurement);
-      if (includesStorage) await Promise.all([this.#measureVolumes(), this.#forecastDisks(nowMs)]);
+      if (includesStorage) await this.#measureStorage(nowMs);
       this.#hasSampled = true;
+      for (const [subject, startMs] of this.#measuring)
+        if (world.clock.monotonicMs() - startMs > storageOverdueMs) throw new Error(`${subject} do not respond`);
       this.#sampleFailures = [];
     } catch (error) {
       this.#sampleFailures = [...this.#sampleFailures, errorMessage(error)].slice(-failedSamplesMax);
     }
   }
 
-  async #measureVolumes(): Promise<void> {
-    const { namespaces, pods, measureClaims } = this.#options;
-    await Promise.all(
-      pods().map(async (pod) => {
-        for (const { claim, usage } of await measureClaims(pod)) {
-          // Pods that share a volume must not add up.
-          this.#add(
-            namespaces.ofPod(pod),
-            `PersistentVolumeClaim/${claim}`,
-            { storageBytes: usage.usedBytes },
-            downsample,
-          );
-        }
-      }),
-    );
+  /** A mount that hangs is not asked again, because each call would block another thread. */
+  async #measureStorage(nowMs: number): Promise<void> {
+    const { world, pods } = this.#options;
+    const unlessRunning = async (subject: string, measure: () => Promise<void>): Promise<void> => {
+      if (this.#measuring.has(subject)) return;
+      this.#measuring.set(subject, world.clock.monotonicMs());
+      await measure().finally(() => this.#measuring.delete(subject));
+    };
+    const result = Promise.all([
+      unlessRunning("the node's disks", () => this.#forecastDisks(nowMs)),
+      ...pods().map((pod) => unlessRunning(`the volumes of pod ${keyOf(pod)}`, () => this.#measureVolumes(pod))),
+    ]);
+    await raceTimeout(world.clock, storageWaitMsMax, { result, late: undefined });
+  }
+
+  async #measureVolumes(pod: Pod): Promise<void> {
+    const { namespaces, measureClaims } = this.#options;
+    // Pods that share a volume must not add up.
+    for (const { claim, usage } of await measureClaims(pod))
+      this.#add(namespaces.ofPod(pod), `PersistentVolumeClaim/${claim}`, { storageBytes: usage.usedBytes }, downsample);
   }
 
   async #forecastDisks(nowMs: number): Promise<void> {
@@ -162,7 +176,7 @@ export class MetricsRecorder {
       const { device, usedBytes, availableBytes } = await host.fileSystem(directory);
       if (devices.has(device)) continue;
       devices.add(device);
-      const object = `Disk/${directory}`;
+      const object = `Disk/${encodeURI(directory).slice(-253)}`;
       this.#add("", object, { storageBytes: usedBytes });
       const growthBytes = dailyGrowthBytes(
         Array.from({ length: forecastHours }, (_, hours) =>

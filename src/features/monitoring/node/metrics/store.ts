@@ -1,5 +1,5 @@
 import type { ComponentProblem } from "#api/problems/index.ts";
-import { errorMessage, sleep, type World } from "#lib/base/index.ts";
+import { errorMessage, raceTimeout, sleep, type World } from "#lib/base/index.ts";
 import { RequestError } from "#node/kubelet/public.ts";
 import { selectsObject } from "../../api/index.ts";
 import { hourMs, type MeasurementQuery, type MeasurementRow, resolutions } from "../../api/measurement.ts";
@@ -8,6 +8,7 @@ import { limitCardinality, RowBuilder } from "./rows.ts";
 
 /** How long rows wait in memory while the disk fails. */
 const pendingMsMax = hourMs;
+const syncWaitMsMax = 5_000;
 const lossReportedMs = hourMs;
 const measurementsPerQueryMax = 30_000;
 /** A query yields to the kubelet after reading this many intervals. */
@@ -18,6 +19,7 @@ export class MetricsStore {
   readonly #world: World;
   readonly #database: MetricsDatabase;
   #pending: MeasurementRow[] = [];
+  #isSyncing = false;
   #writeFailure: string | undefined;
   #loss: { readonly atMs: number; readonly detail: string } | undefined;
 
@@ -44,9 +46,13 @@ export class MetricsStore {
   async flush(namespaceUids: ReadonlySet<string> | undefined): Promise<void> {
     if (this.#pending.length === 0) return;
     try {
+      // SQLite writes on the kubelet's thread, so it must stay away from a disk that hangs.
+      if (this.#isSyncing) throw new Error("the disk does not respond");
       this.#replacingDamagedFile(() => this.#database.append(this.#pending, namespaceUids));
       this.#pending = [];
-      await this.#database.sync();
+      this.#isSyncing = true;
+      const result = this.#database.sync().finally(() => (this.#isSyncing = false));
+      await raceTimeout(this.#world.clock, syncWaitMsMax, { result, late: undefined });
       this.#writeFailure = undefined;
     } catch (error) {
       this.#writeFailure = `failed to write ${this.#database.path}: ${errorMessage(error)}`;
@@ -75,7 +81,8 @@ export class MetricsStore {
   }
 
   close(): void {
-    this.#database.close();
+    // Closing would wait for the disk too. The next start recovers the write-ahead log.
+    if (!this.#isSyncing) this.#database.close();
   }
 
   #replacingDamagedFile<T>(work: () => T): T {
