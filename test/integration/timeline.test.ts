@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { createLocalClient } from "#api/client/io.ts";
 import { formatTime } from "#api/index.ts";
 import { problemCatalog as catalog } from "#cmd/agent/problems.ts";
-import { type Timeline, timelinePath } from "#features/monitoring/api/index.ts";
+import { logHistoryPath, type Timeline, timelinePath } from "#features/monitoring/api/index.ts";
 import { monitoringApi } from "#features/monitoring/apiserver/index.ts";
 import { createTimelineStore } from "#features/monitoring/app/timeline-store.ts";
 import { formatTimeline } from "#features/monitoring/cli/timeline.ts";
@@ -114,6 +114,35 @@ test("the time without a leader is shown, even if the node has renewed its Lease
     await cluster.changeLeader();
     expect((await read()).entries.filter(({ type }) => type === "gap")).toMatchObject([{ time }]);
   }
+});
+
+test("a log search names a node that was removed during its range", async () => {
+  await using cluster = await setUp();
+  const { api, send, read, advance } = cluster;
+  const search = async (sinceMs?: number) => {
+    const request = new Request(`https://api${logHistoryPath({ namespace: team, sinceMs })}`);
+    return (await api.server.handle(request, admin)).text();
+  };
+  await read();
+  await send("DELETE", "/api/v1/nodes/n1");
+  await read();
+  await cluster.changeLeader();
+  await read();
+  expect(await search()).toMatch(/"node":"n1".*removed from the cluster/);
+  expect(await search(advance(1000))).not.toContain("removed");
+  advance(9 * 86_400_000);
+  await cluster.changeLeader();
+  await read();
+  expect(await search()).not.toContain("removed");
+});
+
+test("a clock that jumps ahead does not erase the timeline", async () => {
+  await using cluster = await setUp();
+  const lastState = { terminated: { exitCode: 3, finishedAt: cluster.now() } };
+  await cluster.send("PATCH", `${pods}/p/status`, { status: { containerStatuses: [{ name: "app", lastState }] } });
+  await cluster.shows("code 3");
+  cluster.advance(365 * 86_400_000);
+  expect((await cluster.read()).entries.map(({ type }) => type)).toContain("crash");
 });
 
 test("a tenant cannot rewrite a recorded release", async () => {

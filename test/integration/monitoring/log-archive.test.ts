@@ -1,4 +1,4 @@
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { createTestArchive, dayMs, noise } from "./log-fixtures.ts";
 
@@ -111,6 +111,14 @@ describe("retention", () => {
     await t.archive.reclaim(async () => false);
     await t.add(web, ["newer"]);
     expect(await t.search()).toEqual([lowOnSpace]);
+  });
+
+  test("a clock that jumps ahead does not erase the archive", async () => {
+    const t = createTestArchive();
+    await t.add(web, ["kept"]);
+    spyOn(t.world.clock, "now").mockReturnValue(Date.now() + 365 * dayMs);
+    await t.archive.prune(() => undefined);
+    expect(await t.search()).toContain("kept");
   });
 
   test.each(["its logs expire", "it is deleted", "retention is turned off"])(

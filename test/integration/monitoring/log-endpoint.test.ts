@@ -10,16 +10,21 @@ const line = (ms: number, fields: object = {}) =>
   `${JSON.stringify({ type: "line", time: logTimeOf(ms), object: "Pod/a", pod: "a", container: "a", restartCount: 0, stream: "stdout", text: `${ms}`, ...fields })}\n`;
 
 /** `responses` has the body that each node sends. */
-async function search(responses: Record<string, string | ReadableStream>, query: Partial<LogHistoryQuery> = {}) {
+async function search(
+  responses: Record<string, string | ReadableStream | Response>,
+  query: Partial<LogHistoryQuery> = {},
+) {
   const world = createFakeWorld();
   const status = { conditions: [{ type: "Ready", status: "True" }] };
   const context = {
     world,
+    storage: { range: async () => ({ kvs: [] }) },
     objects: {
       get: () => ({ metadata: { uid: "1" } }),
       list: () => Object.keys(responses).map((name) => ({ metadata: { name }, status })),
     },
-    requestKubelet: async (node: string) => new Response(responses[node]),
+    requestKubelet: async (node: string) =>
+      responses[node] instanceof Response ? responses[node] : new Response(responses[node]),
   } as unknown as MountedApiContext;
   const text = (
     await monitoringApi.serve(new Request(`https://api${logHistoryPath({ namespace: "shop", ...query })}`), context)
@@ -47,6 +52,7 @@ test.each([
   ["is not valid", line(1, { time: "2026-13-45T00:00:00.000000000Z" })],
   ["is not valid", "null\n"],
   ["a line has more than", "x".repeat(3e6)],
+  ["upgrade it", new Response("404 page not found\n", { status: 404 })],
   ["does not respond", new ReadableStream()],
 ])("a bad node is named, and hides no other node's logs: %s", async (reason, bad) => {
   const found = summarize(await search({ bad, good: line(2) + endOfNodeLogs }));

@@ -8,6 +8,7 @@ import { endOfNodeLogs, type NodeLogQuery, nodeLogsPath } from "#features/monito
 import { logHistoryExtension } from "#features/monitoring/node/index.ts";
 import type { LogHistoryOptions } from "#features/monitoring/node/logs/log-history.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
+import type { KubeletExtension } from "#node/kubelet/public.ts";
 import { startKubelet, type TestKubelet } from "../kubelet/harness.ts";
 import { dayMs, summarize } from "./log-fixtures.ts";
 
@@ -17,7 +18,10 @@ const hasRestarted = (count: number) => (pod: Pod | undefined) =>
 const podPath = "/api/v1/namespaces/default/pods/web";
 const hasNoContainers = (t: TestKubelet) => async () => (await t.runtime.listContainers()).length === 0;
 
-function start({ directory = testDirectory(), ...overrides }: Partial<LogHistoryOptions> = {}) {
+function start(
+  { directory = testDirectory(), ...overrides }: Partial<LogHistoryOptions> = {},
+  hooks: KubeletExtension = {},
+) {
   const searchCommand = [process.execPath, "cmd/agent/main.ts", "search-logs"];
   const options = {
     directory,
@@ -34,7 +38,7 @@ function start({ directory = testDirectory(), ...overrides }: Partial<LogHistory
       namespaces.start();
       return {
         extensions: [
-          logHistoryExtension({ ...options, namespaces, ...overrides }),
+          { ...logHistoryExtension({ ...options, namespaces, ...overrides }), ...hooks },
           { stop: async () => namespaces.stop() },
         ],
       };
@@ -66,6 +70,22 @@ test("a pod that is deleted while the kubelet is down keeps its logs, under its 
   await t.eventually(hasNoContainers(t));
   expect(await search(t, { objects: ["CronJob/report"] })).toEqual(["boom", "exit 1"]);
   expect(await search(t, { namespaceUid: "recreated" })).toEqual([]);
+});
+
+test("a pod from before an upgrade is found under its workload, whatever its annotations are", async () => {
+  await using t = await start({}, { sandboxAnnotations: () => ({ "kubun.dev/pod-origin": "{" }) });
+  const ownerReferences = [{ apiVersion: "batch/v1", kind: "Job", name: "report", uid: "1", controller: true }];
+  await t.createPod("web", { restartPolicy: "Never" }, { ownerReferences });
+  await t.untilPhase("web", "Failed");
+  expect(await search(t, { objects: ["Job/report"] })).toEqual(["boom", "exit 1"]);
+});
+
+test("a namespace that was created while the clock was ahead keeps its logs", async () => {
+  const namespace = { metadata: { uid: "early", resourceVersion: "1", creationTimestamp: "2999-01-01T00:00:00Z" } };
+  const namespaces = { get: () => namespace, subscribe: () => () => undefined };
+  await using t = await start({ namespaces } as unknown as LogHistoryOptions);
+  await runAndDelete(t);
+  expect(await search(t, { namespaceUid: "early" })).toEqual(["boom", "exit 1"]);
 });
 
 test("an archive that hangs delays neither restarts nor the pod's deletion", async () => {

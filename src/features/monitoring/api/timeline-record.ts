@@ -1,6 +1,6 @@
 /** How the timeline is kept in the store, where no API request can write it (decision 0219). */
 import * as v from "valibot";
-import { decodeVersionedJson, opaqueObject } from "#lib/base/schema/index.ts";
+import { decodeVersionedJson, type Infer, opaqueObject } from "#lib/base/schema/index.ts";
 import type { TimelineEntry } from "./timeline.ts";
 
 export const timelinePrefix = "/kubun/timeline/";
@@ -25,3 +25,17 @@ export const decodeTimelineRecord = (key: string, value: Uint8Array): TimelineRe
 /** Returns Infinity for an ongoing problem. */
 export const entryEndMs = ({ type, time, endTime }: TimelineEntry): number =>
   type === "problem" && endTime === undefined ? Infinity : Date.parse(endTime ?? time);
+
+/** What a node last reported. The record's key ends in `nodes/UID`. */
+export type NodeRecord = Infer<typeof nodeSchema>;
+
+const nodeSchema = v.object({
+  name: v.optional(v.string()),
+  bootId: v.string(),
+  kubeletVersion: v.string(),
+  /** A removed node is remembered, so that a search can say that its logs are missing. */
+  removedMs: v.optional(v.number()),
+});
+
+export const decodeNodeRecord = (key: string, value: Uint8Array): NodeRecord =>
+  decodeVersionedJson("clusterRecord", nodeSchema, value, key);

@@ -51,6 +51,9 @@ export async function queryNode(
     // The cause contains the node's address, which a tenant may not read.
     throw new Error("the node does not respond", { cause });
   });
-  if (!response.ok) throw new Error((await readText(response, 4096)).trim());
-  return response;
+  if (response.ok) return response;
+  const reason = (await readText(response, 4096)).trim();
+  throw new Error(
+    /^404 (page )?not found$/i.test(reason) ? "its version of kubun keeps no history; upgrade it" : reason,
+  );
 }

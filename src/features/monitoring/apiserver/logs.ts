@@ -1,7 +1,8 @@
 /** Asks every node to search its logs, and merges the results in time order. */
-import { badRequest, tooManyRequests } from "#api/index.ts";
+import { badRequest, parseTime, tooManyRequests } from "#api/index.ts";
 import { errorMessage, Heap, PerClientCounter, streamFromChunks } from "#lib/base/index.ts";
-import { compileLogPattern, logLimits, type LogRecord, type NodeLogQuery } from "../api/index.ts";
+import { compileLogPattern, logLimits, type LogRecord, logTimeOf, type NodeLogQuery } from "../api/index.ts";
+import { decodeNodeRecord, timelinePrefix } from "../api/timeline-record.ts";
 import { listNodes, type MonitoringRequest, namespaceUidOf } from "./endpoint.ts";
 import { readNodeLogs } from "./node-logs.ts";
 
@@ -18,7 +19,10 @@ export function serveLogs(request: MonitoringRequest): Response {
   const slot = new DisposableStack();
   slot.defer(() => openSearches.giveBack(query.namespaceUid));
   request.signal.addEventListener("abort", () => slot.dispose());
-  const merged = mergeByTime(listNodes(request).map((node) => readNodeLogs(request, node, query)));
+  const merged = mergeByTime([
+    gapsOfRemovedNodes(request, query),
+    ...listNodes(request).map((node) => readNodeLogs(request, node, query)),
+  ]);
   const records = query.tailLines === undefined ? merged : lastLines(merged, query.tailLines);
   return new Response(streamFromChunks(encode(records, slot)), { headers: { "Content-Type": "application/x-ndjson" } });
 }
@@ -39,6 +43,25 @@ function parseLogQuery(request: MonitoringRequest): NodeLogQuery {
 }
 
 type Records = AsyncGenerator<LogRecord, void>;
+
+/** Nothing records which pods a node ran, so every namespace that existed at its removal is told. */
+async function* gapsOfRemovedNodes({ storage, objects }: MonitoringRequest, query: NodeLogQuery): Records {
+  const { sinceMs = 0, untilMs = Infinity } = query;
+  const namespace = objects.get({ group: "", resource: "namespaces" }, { namespace: "", name: query.namespace });
+  const startMs = Math.max(sinceMs, parseTime(namespace?.metadata.creationTimestamp) ?? 0);
+  const { kvs } = await storage.range({
+    key: `${timelinePrefix}nodes/`,
+    rangeEnd: `${timelinePrefix}nodes0`,
+    serializable: true,
+  });
+  const reason = "the node was removed from the cluster";
+  for (const { key, value } of kvs) {
+    const { name: node, removedMs = 0 } = decodeNodeRecord(key, value);
+    const endMs = Math.min(removedMs, untilMs);
+    if (node && startMs < endMs)
+      yield { type: "gap", time: logTimeOf(sinceMs), endTime: logTimeOf(endMs), node, object: "*", reason };
+  }
+}
 
 async function* mergeByTime(streams: readonly Records[]): Records {
   const heads = new Heap<{ time: string; record: LogRecord; stream: Records }>((a, b) => a.time < b.time);

@@ -2,12 +2,11 @@
 import * as v from "valibot";
 import { decodeVersionedJson } from "#lib/base/schema/index.ts";
 import { type LeaderKey, type Op, type Storage, txnAsLeader } from "#store/mvcc/index.ts";
-import { decodeTimelineRecord, timelinePrefix } from "../api/timeline-record.ts";
+import { decodeNodeRecord, decodeTimelineRecord, timelinePrefix } from "../api/timeline-record.ts";
 import type { TimelineState, TimelineStore } from "../controllers/timeline/recorder.ts";
 
 const lastWriteKey = `${timelinePrefix}last-write`;
 const lastWriteSchema = v.object({ node: v.string(), timeMs: v.number(), isFinal: v.boolean() });
-const nodeSchema = v.object({ bootId: v.string(), kubeletVersion: v.string() });
 /** An external etcd accepts 128 operations in a transaction. */
 const batchSize = 100;
 
@@ -20,10 +19,7 @@ export function createTimelineStore(storage: Storage, leaderKey: LeaderKey): Tim
     async load() {
       const records = (await list("entries")).map(({ key, value }) => decodeTimelineRecord(key, value));
       const nodes = new Map(
-        (await list("nodes")).map(({ key, value }) => [
-          key.split("/").at(-1)!,
-          decodeVersionedJson("clusterRecord", nodeSchema, value, key),
-        ]),
+        (await list("nodes")).map(({ key, value }) => [key.split("/").at(-1)!, decodeNodeRecord(key, value)]),
       );
       const [last] = (await storage.range({ key: lastWriteKey })).kvs;
       saved = valuesOf({ records, nodes });

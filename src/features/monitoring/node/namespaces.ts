@@ -18,7 +18,9 @@ export class NamespaceUids {
 
   /** Returns undefined if the namespace is not known yet, or if the pod belongs to an earlier one of the same name. */
   ofPod({ metadata }: KubeObject): string | undefined {
-    const { uid, creationTimestamp = "" } = this.#namespaces.get(metadata.namespace!)?.metadata ?? {};
+    const { uid, resourceVersion, creationTimestamp = "" } = this.#namespaces.get(metadata.namespace!)?.metadata ?? {};
+    // Revisions prove the order even if the clock has been set back, or if two servers' clocks differ.
+    if (Number(metadata.resourceVersion) > Number(resourceVersion)) return uid;
     return (metadata.creationTimestamp ?? creationTimestamp) >= creationTimestamp ? uid : undefined;
   }
 

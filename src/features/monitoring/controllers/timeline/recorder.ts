@@ -20,7 +20,8 @@ import type { Job } from "#api/types/batch.v1.ts";
 import type { ConfigMap, Namespace, Pod } from "#api/types/core.v1.ts";
 import { listLockedApplications } from "#features/releases/api/lock.ts";
 import type { World } from "#lib/base/index.ts";
-import { entryEndMs, type TimelineRecord } from "../../api/timeline-record.ts";
+import { createExpiryClock } from "../../api/expiry-clock.ts";
+import { entryEndMs, type NodeRecord, type TimelineRecord } from "../../api/timeline-record.ts";
 import type { TimelineEntry } from "../../api/timeline.ts";
 import type { ProblemScan, ProblemScanner } from "../problem-scanner.ts";
 import { findDowntimeStartMs, type LastWrite } from "./downtime.ts";
@@ -45,7 +46,7 @@ export interface TimelineStore {
 export interface TimelineState {
   readonly records: readonly TimelineRecord[];
   /** What each node last reported, by UID. */
-  readonly nodes: ReadonlyMap<string, { readonly bootId: string; readonly kubeletVersion: string }>;
+  readonly nodes: ReadonlyMap<string, NodeRecord>;
 }
 
 /** The longest time that a rule waits before it reports a problem with its true start. */
@@ -53,10 +54,12 @@ const detectionMsMax = 15 * 60_000;
 /** A client that does not wait for its pods ends its release before the rollouts begin. */
 const rolloutDelayMsMax = 5_000;
 const failedJobsMax = 200;
+const removedNodesMax = 100;
 
 export class TimelineRecorder {
   readonly #options: TimelineRecorderOptions;
   readonly #journal: Journal;
+  readonly #expiryNow: () => number;
   readonly #informers = new DisposableStack();
   readonly #namespaces: Informer<Namespace>;
   #nodes: TimelineState["nodes"];
@@ -89,6 +92,7 @@ export class TimelineRecorder {
 
   private constructor(options: TimelineRecorderOptions, { records, nodes }: TimelineState, recordedUntilMs: number) {
     this.#options = options;
+    this.#expiryNow = createExpiryClock(options.world.clock);
     this.#nodes = nodes;
     this.#scannedMs = recordedUntilMs - 1;
     this.#takeoverMs = recordedUntilMs - detectionMsMax;
@@ -105,7 +109,7 @@ export class TimelineRecorder {
   async runRound(): Promise<void> {
     const scan = await this.#options.scanner.scan();
     if (scan.timeMs !== this.#scannedMs) {
-      this.#journal.prune(scan.timeMs);
+      this.#journal.prune(this.#expiryNow());
       this.#recordNodes(scan);
       this.#recordProblems(scan);
       this.#scannedMs = scan.timeMs;
@@ -218,7 +222,8 @@ export class TimelineRecorder {
       const known = this.#nodes.get(uid);
       const bootId = status?.nodeInfo?.bootID?.slice(0, 64) ?? "";
       const kubeletVersion = status?.nodeInfo?.kubeletVersion?.slice(0, 64) ?? "";
-      if (known?.bootId === bootId && known.kubeletVersion === kubeletVersion) return [uid, known] as const;
+      if (known?.bootId === bootId && known.kubeletVersion === kubeletVersion && !known.removedMs)
+        return [uid, known] as const;
       const common = { time: formatTime(timeMs), object: problemObjectOf("Node", metadata) };
       if (known?.bootId && known.bootId !== bootId) {
         podsByNode ??= Map.groupBy(pods, ({ spec }) => spec?.nodeName);
@@ -235,9 +240,14 @@ export class TimelineRecorder {
           from: known.kubeletVersion,
           to: kubeletVersion,
         });
-      return [uid, { bootId, kubeletVersion }] as const;
+      return [uid, { name: metadata.name, bootId, kubeletVersion }] as const;
     });
-    this.#nodes = new Map(reports);
+    const present = new Map<string, NodeRecord>(reports);
+    const removed = [...this.#nodes]
+      .filter(([uid, { removedMs = timeMs }]) => !present.has(uid) && removedMs > this.#expiryNow() - retentionMs)
+      .map(([uid, node]) => [uid, node.removedMs ? node : { ...node, removedMs: timeMs }] as const)
+      .sort(([, a], [, b]) => b.removedMs! - a.removedMs!);
+    this.#nodes = new Map([...present, ...removed.slice(0, removedNodesMax)]);
   }
 
   #recordProblems({ state, problems, unread, timeMs: nowMs }: ProblemScan): void {

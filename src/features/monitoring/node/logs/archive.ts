@@ -9,6 +9,7 @@ import * as v from "valibot";
 import { Semaphore, type World } from "#lib/base/index.ts";
 import { makeDirectory, readJsonFile, replaceFile, syncDirectory, syncFile } from "#lib/base/io.ts";
 import { removeTreeExceptMounts } from "#lib/linux/io.ts";
+import { createExpiryClock } from "../../api/expiry-clock.ts";
 import { type Chunk, chunksOf, type RunLog } from "./chunks.ts";
 import { blockBytes, CrashLoops, diskBytesOf, nextToDiscard, type Segment, spanOf, withGap } from "./retention.ts";
 import { anythingUntil, type Gap } from "./run.ts";
@@ -38,6 +39,7 @@ const lowOnSpace = "discarded because the node was low on disk space";
 export class LogArchive {
   readonly #world: World;
   readonly #options: LogArchiveOptions;
+  readonly #expiryNow: () => number;
   readonly #lock = new Semaphore(1);
   readonly #crashLoops = new CrashLoops();
   #isLoaded = false;
@@ -52,6 +54,7 @@ export class LogArchive {
   constructor(world: World, options: LogArchiveOptions) {
     this.#world = world;
     this.#options = options;
+    this.#expiryNow = createExpiryClock(world.clock);
   }
 
   /** Resolves once the log is on disk, or is recorded as a gap for lack of space. */
@@ -91,7 +94,7 @@ export class LogArchive {
   prune(existingUids: () => ReadonlySet<string> | undefined): Promise<void> {
     return this.#exclusively(async () => {
       const { retentionMs } = this.#options;
-      const oldestMs = this.#world.clock.now() - retentionMs;
+      const oldestMs = this.#expiryNow() - retentionMs;
       for (const segment of this.#segments) if (segment.modifiedMs < oldestMs) await this.#remove(segment);
       const existing = existingUids();
       const used = new Set(this.#segments.map((each) => each.namespaceUid));

@@ -1,14 +1,11 @@
 /** Hooks the log history into the kubelet. A node that has never removed a container does not load the archive. */
 import { existsSync } from "node:fs";
 import { Hono } from "hono";
-import { controllerOf } from "#api/index.ts";
 import type { KubeletExtension, KubeletExtensionContext, PeerRouteEnv, RequireAccess } from "#node/kubelet/public.ts";
-import { historyOwnerOf, type NodeLogQuery, nodeLogsPath } from "../../api/index.ts";
+import { type NodeLogQuery, nodeLogsPath } from "../../api/index.ts";
+import { NamespaceUids } from "../namespaces.ts";
 import type { LogHistory, LogHistoryOptions } from "./log-history.ts";
-import { originAnnotation, type PodOrigin } from "./run.ts";
-
-/** Owner references are not validated against any kind, so a tenant could make them arbitrarily long. */
-const objectLengthMax = 320;
+import { originAnnotation, podOriginOf } from "./run.ts";
 
 export function logHistoryExtension(options: LogHistoryOptions): KubeletExtension {
   let kubelet: KubeletExtensionContext;
@@ -25,12 +22,7 @@ export function logHistoryExtension(options: LogHistoryOptions): KubeletExtensio
     stop: async () => history?.stop(),
     problems: () => history?.problems() ?? [],
     sandboxAnnotations(pod) {
-      const controller = controllerOf(pod);
-      const origin: PodOrigin = {
-        creationTimestamp: pod.metadata.creationTimestamp,
-        object: historyOwnerOf(pod).slice(0, objectLengthMax),
-        controller: controller && `${controller.kind}/${controller.name}`.slice(0, objectLengthMax),
-      };
+      const origin = podOriginOf(pod, new NamespaceUids(options.namespaces).ofPod(pod));
       return { [originAnnotation]: JSON.stringify(origin) };
     },
     beforeContainerRemoval: options.retentionMs > 0 ? async (run) => (await load()).retain(run) : undefined,

@@ -159,7 +159,8 @@ export class LogHistory {
   }
 
   #namespaceUidOf(source: ContainerRun): string | undefined {
-    const { creationTimestamp } = describeRun(source);
+    const { creationTimestamp, namespaceUid } = describeRun(source);
+    if (namespaceUid === this.#namespaces.ofName(source.sandbox.podNamespace)) return namespaceUid;
     return this.#namespaces.ofPod({ metadata: { namespace: source.sandbox.podNamespace, creationTimestamp } });
   }
 

@@ -1,16 +1,36 @@
 /** Describes runs, and the ranges of their logs that are missing. A run is one container, from its start to its exit. */
+import * as v from "valibot";
+import { controllerOf, type KubeObject } from "#api/index.ts";
+import { type Infer, tryDecodeJson } from "#lib/base/schema/index.ts";
 import type { ContainerRun } from "#node/kubelet/public.ts";
-import { type LogGap, type LogHistoryQuery, logTimeOf, selectsObject } from "../../api/index.ts";
+import { historyOwnerOf, type LogGap, type LogHistoryQuery, logTimeOf, selectsObject } from "../../api/index.ts";
 
 /** A sandbox annotation that holds a `PodOrigin` in JSON. */
 export const originAnnotation = "kubun.dev/pod-origin";
 
-export interface PodOrigin {
-  readonly creationTimestamp?: string | undefined;
+/** Owner references are not validated against any kind, so a tenant could make them arbitrarily long. */
+const objectLengthMax = 320;
+const text = v.pipe(v.string(), v.maxLength(objectLengthMax));
+
+const originSchema = v.object({
+  creationTimestamp: v.optional(text),
+  namespaceUid: v.optional(text),
   /** See `historyOwnerOf`. */
-  readonly object: string;
+  object: text,
   /** The pod's direct owner, such as a Job or a ReplicaSet. */
-  readonly controller?: string | undefined;
+  controller: v.optional(text),
+});
+
+type PodOrigin = Infer<typeof originSchema>;
+
+export function podOriginOf(pod: KubeObject, namespaceUid?: string): PodOrigin {
+  const controller = controllerOf(pod);
+  return {
+    creationTimestamp: pod.metadata.creationTimestamp,
+    namespaceUid,
+    object: historyOwnerOf(pod),
+    controller: controller && `${controller.kind}/${controller.name}`.slice(0, objectLengthMax),
+  };
 }
 
 export interface Run extends PodOrigin {
@@ -25,12 +45,13 @@ export interface Run extends PodOrigin {
 
 export type Gap = Omit<LogGap, "type" | "node">;
 
-export function describeRun({ sandbox, container }: ContainerRun): Run {
+export function describeRun({ pod, sandbox, container }: ContainerRun): Run {
   const { id, name, attempt, state, exitCode, reason, createdAtMs, startedAtMs, finishedAtMs } = container;
-  const recorded = sandbox.annotations[originAnnotation];
-  const origin: PodOrigin = recorded
-    ? (JSON.parse(recorded) as PodOrigin)
-    : { creationTimestamp: logTimeOf(sandbox.createdAtMs), object: `Pod/${sandbox.podName}` };
+  // A sandbox from an earlier version of kubun has no annotation, or one that was copied from its pod.
+  const origin = tryDecodeJson(originSchema, sandbox.annotations[originAnnotation]) ?? {
+    ...podOriginOf(pod),
+    creationTimestamp: pod.metadata.creationTimestamp ?? logTimeOf(sandbox.createdAtMs),
+  };
   const startMs = Math.max(createdAtMs, startedAtMs);
   const exit = state === "exited" ? { time: logTimeOf(Math.max(startMs, finishedAtMs)), exitCode, reason } : undefined;
   return {
