@@ -792,6 +792,16 @@ test.each([
     "a network that Multus has attached",
     annotated({ "k8s.v1.cni.cncf.io/networks": "lan", "k8s.v1.cni.cncf.io/network-status": "[]" }, "kubun,multus"),
   ],
+  [
+    "the Service of a CronJob that has not run yet",
+    {
+      services: [service({ selector: { app: "web" } })],
+      pods: [],
+      cronJobs: [
+        { ...meta("web"), spec: { jobTemplate: { spec: { template: { metadata: { labels: { app: "web" } } } } } } },
+      ],
+    },
+  ],
   ["NetworkPolicies under Cilium", { ...annotated({}, "cilium-cni"), networkPolicies: [meta("deny-all")] }],
   ["NetworkPolicies in the built-in network", { ...annotated({}), networkPolicies: [meta("deny-all")] }],
 ])("%s is not reported as a problem", (_, state) => {
@@ -836,5 +846,11 @@ describe("the effect of a dead node", () => {
   ])("for %s", (_, state, sentence) => {
     const roots = problemCatalog.groupByCause(find(state));
     expect(roots.map((each) => describeEffect(each, (time) => time.slice(11, 16)))).toEqual([sentence]);
+  });
+
+  test("does not blame a background service for the database's outage", () => {
+    const problems = find({ ...shop("db"), pods: names.map((name) => podOf(name, name !== "web")) });
+    const states = problems.flatMap(({ effect }) => (effect ? [[effect.service, effect.state]] : []));
+    expect(Object.fromEntries(states)).toEqual({ db: "down", worker: "partlyDown" });
   });
 });

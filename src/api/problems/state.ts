@@ -6,7 +6,7 @@ import type {
 } from "../types/admissionregistration.v1.ts";
 import type { APIService } from "../types/apiregistration.v1.ts";
 import type { DaemonSet, Deployment, StatefulSet } from "../types/apps.v1.ts";
-import type { Job } from "../types/batch.v1.ts";
+import type { CronJob, Job } from "../types/batch.v1.ts";
 import type { Lease } from "../types/coordination.v1.ts";
 import type {
   Event,
@@ -32,6 +32,7 @@ export interface CoreClusterState {
   readonly statefulSets?: readonly StatefulSet[];
   readonly daemonSets?: readonly DaemonSet[];
   readonly jobs?: readonly Job[];
+  readonly cronJobs?: readonly CronJob[];
   readonly services?: readonly Service[];
   readonly ingresses?: readonly Ingress[];
   readonly networkPolicies?: readonly { readonly metadata: ObjectMeta }[];
@@ -125,6 +126,7 @@ export const coreProblemSources: Readonly<Record<keyof CoreClusterState, Problem
   statefulSets: namespacedProblemSource("/apis/apps/v1/statefulsets"),
   daemonSets: namespacedProblemSource("/apis/apps/v1/daemonsets"),
   jobs: namespacedProblemSource("/apis/batch/v1/jobs"),
+  cronJobs: namespacedProblemSource("/apis/batch/v1/cronjobs"),
   services: namespacedProblemSource("/api/v1/services"),
   ingresses: namespacedProblemSource("/apis/networking.k8s.io/v1/ingresses"),
   networkPolicies: { ...namespacedProblemSource("/apis/networking.k8s.io/v1/networkpolicies"), metadataOnly: true },

@@ -54,17 +54,19 @@ function effectsByObject(state: CoreClusterState, nodes: ReadonlyMap<string | un
   );
   const effects = new Map<string, ProblemEffect>();
   for (const [id, services] of applications) {
-    const isDown = [
+    const outageCauses = [
       services,
       services.filter(({ workload }) => published.has(workload)),
       services.filter(({ isDatabase }) => isDatabase),
-    ].some((group) => group.length > 0 && group.every((each) => each.isDown));
+    ]
+      .filter((group) => group.every((each) => each.isDown))
+      .flat();
     for (const { workload, key, name, isDatabase } of services.filter((each) => each.isDown)) {
       const { namespace } = workload.metadata;
       const application = applicationNameOf(workload);
       const effect: ProblemEffect = {
         application: namespace === "default" || namespace === application ? application : id,
-        state: isDown ? "down" : "partlyDown",
+        state: outageCauses.some((each) => each.key === key) ? "down" : "partlyDown",
         ...(services.length > 1 && { service: name, isDatabase }),
       };
       effects.set(key, effect);

@@ -13,8 +13,9 @@ export function* serviceProblems(state: CoreClusterState, context: RuleContext):
   if (services.length === 0) return;
   const live = (pods ?? []).filter(({ status }) => status?.phase !== "Succeeded" && status?.phase !== "Failed");
   const selectPods = labelIndex(live, ({ metadata }) => metadata.labels);
-  // A workload without pods is stopped, has completed, or is reported separately.
-  const workloads = [...deployments, ...statefulSets, ...daemonSets, ...jobs];
+  const scheduled = (state.cronJobs ?? []).map(({ metadata, spec }) => ({ metadata, spec: spec?.jobTemplate?.spec }));
+  // A workload without pods is stopped, has completed, is not due, or is reported separately.
+  const workloads = [...deployments, ...statefulSets, ...daemonSets, ...jobs, ...scheduled];
   const selectWorkloads = labelIndex(workloads, ({ spec }) => spec?.template?.metadata?.labels);
   const behindNat = nodesBehindNat(state.nodes ?? []);
   const ofIngresses = new Set(
