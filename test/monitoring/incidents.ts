@@ -96,7 +96,7 @@ export async function stageIncidents(servers: Servers) {
     }),
     crashLoop: await timeOf(async () => {
       await signal("worker");
-      await awaitProblem(/PodCrashing/);
+      await awaitProblem(/"restarts": 2/);
     }),
     reboot: await timeOf(async () => {
       await servers.lose(0);

@@ -2,7 +2,9 @@
 import type { LogRecord } from "../api/index.ts";
 
 export const describeExit = ({ exitCode, reason, node }: Extract<LogRecord, { type: "exit" }>): string =>
-  `exited with code ${exitCode}${reason && ` (${reason})`} on ${node}`;
+  reason === "Unknown"
+    ? `stopped on ${node} without an exit status, as happens in a reboot`
+    : `exited with code ${exitCode}${reason && ` (${reason})`} on ${node}`;
 
 export function describeMissingLogs(record: Extract<LogRecord, { type: "gap" | "unavailable" }>): string {
   if (record.type === "unavailable")

@@ -89,3 +89,10 @@ test("entries are kept for more than a week after they end", () => {
   journal.prune(msAt(9 * 24 * 60));
   expect(entries()).toMatchObject([{ type: "problem" }]);
 });
+
+test("a warning that only one scan has seen, as when a server joins, is forgotten", () => {
+  const { observe, entries } = setUp();
+  observe(0, [problem("joining"), { ...problem("down"), severity: "critical" }]);
+  observe(1 / 6, []);
+  expect(entries().map(({ object }) => object.name)).toEqual(["down"]);
+});

@@ -25,6 +25,8 @@ const ongoingMax = { perOwner: 50, perScope: 300 } as const;
 const continuationMs = 90_000;
 /** Longer than the kubelet's longest restart backoff. */
 const crashLoopMs = 15 * minuteMs;
+/** A little more than the time between two scans. */
+const transientMs = 15_000;
 const flapping = { entries: 3, withinMs: 60 * minuteMs } as const;
 /** The end of a discarded range is rounded up to this, so that an overflow does not cause a write per scan. */
 const discardStepMs = 10 * minuteMs;
@@ -91,6 +93,7 @@ export class Journal {
       unseen.delete(subject);
       if (problem) this.#replace(record, withLatest(entry, problem, now));
       if (problem || isUnknown(entry.problem)) count(entry.problem);
+      else if (isTransient(entry, nowMs)) this.#keep(this.records.filter((each) => each !== record));
       else this.#replace(record, { ...entry, endTime: now > entry.time ? now : entry.time });
     }
     for (const [subject, problem] of unseen) {
@@ -205,6 +208,10 @@ export class Journal {
 export const timelineObject = { kind: "Cluster", name: "timeline" } as const;
 
 type ProblemEntry = Extract<TimelineEntry, { type: "problem" }>;
+
+/** Rules that know no start time have no grace period, so a scan can catch an ordinary change halfway. */
+const isTransient = ({ time, problem }: ProblemEntry, nowMs: number): boolean =>
+  problem.severity === "warning" && problem.since === undefined && Math.abs(nowMs - Date.parse(time)) < transientMs;
 
 /** Keeps the first cause, and the worst severity and effect. */
 function withLatest(entry: ProblemEntry, latest: Problem, now: string): ProblemEntry {
