@@ -51,7 +51,7 @@ export function parseQuantity(text: string | number): Quantity {
 }
 
 /** Caches parsed quantities, because most pods use the same few. */
-const parsed = new Cache<string | number, Quantity>({
+const parsed = /* @__PURE__ */ new Cache<string | number, Quantity>({
   name: "quantities",
   bytesMax: 256 * 1024,
   ageMs: 10 * 60_000,
