@@ -8,6 +8,7 @@ import {
   routeErrorsAnnotation,
 } from "#features/monitoring/api/index.ts";
 import { hourMs, intervalStartMs, minuteMs } from "#features/monitoring/api/measurement.ts";
+import { timelinePrefix } from "#features/monitoring/api/timeline-record.ts";
 import { monitoringApi } from "#features/monitoring/apiserver/index.ts";
 import { mergePatch } from "../integration/apiserver/fixtures.ts";
 import { type AttackedServer, attackerNamespace, startAttackedServer, victimNamespace } from "./api-server.ts";
@@ -119,4 +120,17 @@ test("a tenant sees the errors of its own existing routes, whatever another node
     );
   const { body } = await api.as("editor", "GET", `/kubun/v1/monitoring/namespaces/${attackerNamespace}/routeerrors`);
   expect(body).toMatchObject([{ namespace: attackerNamespace, name: "web", percent: 90 }]);
+});
+
+test("a node that was removed with its history is named", async () => {
+  responses = { a: [], b: [] };
+  const record = { name: "gone", bootId: "", kubeletVersion: "", removedMs: Date.now() + 1_000 };
+  await api.options.storage.txn({
+    compare: [],
+    failure: [],
+    success: [{ type: "put", key: `${timelinePrefix}nodes/gone`, value: Buffer.from(JSON.stringify(record)) }],
+  });
+  expect((await asTenant({ untilMs: undefined })).body.unavailable).toEqual([
+    { node: "gone", reason: "the node was removed from the cluster" },
+  ]);
 });

@@ -156,6 +156,14 @@ describe("the metrics recorder", () => {
     expect(await node.firstHour()).toMatchObject({ "Deployment/web": { cpuMs: 12 * 12_000 } });
   });
 
+  test("counts the restart that a reboot causes, but not the restarts before it", async () => {
+    const node = new TestNode();
+    const state = { running: { startedAt: new Date(startMs + 5_000).toISOString() } };
+    node.pods = [{ ...node.pods[0], status: { containerStatuses: [{ restartCount: 7, state }] } } as Pod];
+    await node.run(3);
+    expect(await node.firstHour()).toMatchObject({ "Deployment/web": { restarts: 1 } });
+  });
+
   test("deletes the history of a deleted namespace", async () => {
     const node = new TestNode();
     await node.run(10);

@@ -42,6 +42,8 @@ export type TimelineEntry = {
       readonly number: number;
       readonly user: string;
       readonly status: string;
+      /** The first few workloads that the release changed. */
+      readonly workloads?: readonly string[];
       readonly rollbackTo?: number | undefined;
       readonly message?: string | undefined;
     }

@@ -1,8 +1,9 @@
 /** What the endpoints of the monitoring API have in common. */
-import { badRequest, isNodeReady, notFound } from "#api/index.ts";
+import { badRequest, isNodeReady, notFound, parseTime } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { type MountedApiContext, readText } from "#apiserver/index.ts";
 import type { HistoryQuery } from "../api/index.ts";
+import { decodeNodeRecord, timelinePrefix } from "../api/timeline-record.ts";
 
 export interface MonitoringRequest extends MountedApiContext {
   readonly query: HistoryQuery;
@@ -38,6 +39,26 @@ export function namespaceUidOf({ objects }: MountedApiContext, name: string): st
 
 export const listNodes = ({ objects }: MountedApiContext) =>
   objects.list({ group: "", resource: "nodes" }, "") as readonly Node[];
+
+/**
+ * Returns the removed nodes that may have had history for the query, until `endMs`. Nothing records which pods a node
+ * ran, so every namespace that existed at its removal is told.
+ */
+export async function listRemovedNodes({ storage, objects, query }: MonitoringRequest) {
+  const { sinceMs = 0, untilMs = Infinity, namespace: name = "" } = query;
+  const namespace = objects.get({ group: "", resource: "namespaces" }, { namespace: "", name });
+  const startMs = Math.max(sinceMs, parseTime(namespace?.metadata.creationTimestamp) ?? 0);
+  const { kvs } = await storage.range({
+    key: `${timelinePrefix}nodes/`,
+    rangeEnd: `${timelinePrefix}nodes0`,
+    serializable: true,
+  });
+  return kvs.flatMap(({ key, value }) => {
+    const { name: node, removedMs = 0 } = decodeNodeRecord(key, value);
+    const endMs = Math.min(removedMs, untilMs);
+    return node && startMs < endMs ? [{ node, reason: "the node was removed from the cluster", endMs }] : [];
+  });
+}
 
 /** Rejects with the reason for an `UnavailableNode`. The response is untrusted, because the node may be a worker. */
 export async function queryNode(

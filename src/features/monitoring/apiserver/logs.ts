@@ -1,9 +1,8 @@
 /** Asks every node to search its logs, and merges the results in time order. */
-import { badRequest, parseTime, tooManyRequests } from "#api/index.ts";
+import { badRequest, tooManyRequests } from "#api/index.ts";
 import { errorMessage, Heap, PerClientCounter, streamFromChunks } from "#lib/base/index.ts";
 import { compileLogPattern, logLimits, type LogRecord, logTimeOf, type NodeLogQuery } from "../api/index.ts";
-import { decodeNodeRecord, timelinePrefix } from "../api/timeline-record.ts";
-import { listNodes, type MonitoringRequest, namespaceUidOf } from "./endpoint.ts";
+import { listNodes, listRemovedNodes, type MonitoringRequest, namespaceUidOf } from "./endpoint.ts";
 import { readNodeLogs } from "./node-logs.ts";
 
 const batchLength = 32 * 1024;
@@ -20,7 +19,7 @@ export function serveLogs(request: MonitoringRequest): Response {
   slot.defer(() => openSearches.giveBack(query.namespaceUid));
   request.signal.addEventListener("abort", () => slot.dispose());
   const merged = mergeByTime([
-    gapsOfRemovedNodes(request, query),
+    gapsOfRemovedNodes(request),
     ...listNodes(request).map((node) => readNodeLogs(request, node, query)),
   ]);
   const records = query.tailLines === undefined ? merged : lastLines(merged, query.tailLines);
@@ -44,23 +43,10 @@ function parseLogQuery(request: MonitoringRequest): NodeLogQuery {
 
 type Records = AsyncGenerator<LogRecord, void>;
 
-/** Nothing records which pods a node ran, so every namespace that existed at its removal is told. */
-async function* gapsOfRemovedNodes({ storage, objects }: MonitoringRequest, query: NodeLogQuery): Records {
-  const { sinceMs = 0, untilMs = Infinity } = query;
-  const namespace = objects.get({ group: "", resource: "namespaces" }, { namespace: "", name: query.namespace });
-  const startMs = Math.max(sinceMs, parseTime(namespace?.metadata.creationTimestamp) ?? 0);
-  const { kvs } = await storage.range({
-    key: `${timelinePrefix}nodes/`,
-    rangeEnd: `${timelinePrefix}nodes0`,
-    serializable: true,
-  });
-  const reason = "the node was removed from the cluster";
-  for (const { key, value } of kvs) {
-    const { name: node, removedMs = 0 } = decodeNodeRecord(key, value);
-    const endMs = Math.min(removedMs, untilMs);
-    if (node && startMs < endMs)
-      yield { type: "gap", time: logTimeOf(sinceMs), endTime: logTimeOf(endMs), node, object: "*", reason };
-  }
+async function* gapsOfRemovedNodes(request: MonitoringRequest): Records {
+  const time = logTimeOf(request.query.sinceMs ?? 0);
+  for (const { node, reason, endMs } of await listRemovedNodes(request))
+    yield { type: "gap", time, endTime: logTimeOf(endMs), node, object: "*", reason };
 }
 
 async function* mergeByTime(streams: readonly Records[]): Records {

@@ -19,7 +19,7 @@ import {
   measurementRowSchema,
   nodeMetricsPath,
 } from "../api/measurement.ts";
-import { listNodes, type MonitoringRequest, namespaceUidOf, queryNode } from "./endpoint.ts";
+import { listNodes, listRemovedNodes, type MonitoringRequest, namespaceUidOf, queryNode } from "./endpoint.ts";
 import { type MetricsRange, metricsRangeOf, metricValuesOf, pointsMax } from "./metric-series.ts";
 
 const timeoutMs = 5_000;
@@ -85,6 +85,7 @@ export async function serveMetrics(request: MonitoringRequest): Promise<Response
     ({ metadata }) => !isOfNodes || selectsObject(query, `Node/${metadata.name}`),
   );
   await Promise.all(nodes.map((node) => turns.run(() => addNode(node)))).finally(cancelDeadline);
+  for (const { node, reason } of isOfNodes ? [] : await listRemovedNodes(request)) unavailable.push({ node, reason });
 
   const sorted = [...merged].sort(([a], [b]) => compare(a, b)).map(([, each]) => each);
   const series = (parameters.get("sum") === "true" ? [sumOf(sorted)] : sorted).map(({ measurements, ...identity }) => ({

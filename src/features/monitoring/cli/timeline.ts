@@ -95,7 +95,12 @@ function summaryOf(catalog: ProblemCatalog, entry: TimelineEntry): string {
       );
     case "release": {
       const rollback = entry.rollbackTo === undefined ? "" : ` (rollback to ${entry.rollbackTo})`;
-      return sentences(`Release ${entry.number}${rollback} by ${entry.user}: ${entry.status}.`, entry.message);
+      const workloads = entry.workloads?.join(", ");
+      return sentences(
+        `Release ${entry.number}${rollback} by ${entry.user}: ${entry.status}.`,
+        workloads && `It changed ${workloads}.`,
+        entry.message,
+      );
     }
     case "rollout":
       return `Revision ${entry.revision}, with ${entry.images.join(", ")}.`;

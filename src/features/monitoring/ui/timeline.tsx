@@ -124,6 +124,7 @@ function describeEntry(entry: TimelineEntry): EntryDescription {
       const facts = [
         t.release(number),
         rollbackTo && t.rollbackOf(rollbackTo),
+        entry.workloads?.join(", "),
         user,
         getKey(t.releaseStatuses, status) ?? status,
       ];

@@ -1,5 +1,6 @@
 /** The kubelet part that protects the node when memory, disk space or PIDs run low. */
 import type { ComponentProblem } from "#api/problems/index.ts";
+import { raceTimeout } from "#lib/base/index.ts";
 import type { KubeletDependencies } from "../base.ts";
 import type { NodeSubsystem } from "../node/subsystem.ts";
 import type { KubeletOptions } from "../options.ts";
@@ -28,6 +29,9 @@ export interface EvictionSubsystemOptions {
   readonly volumes: VolumeManager;
   readonly settings: Pick<KubeletOptions, "eviction" | "extensions" | "imageGarbageCollection" | "sharedImages">;
 }
+
+/** A hung disk must not hold up evictions for memory. */
+const reclaimMsMax = 60_000;
 
 export function createEvictionSubsystem(
   { world, runtime, host, events, metrics, directory, podDirectory }: KubeletDependencies,
@@ -59,7 +63,10 @@ export function createEvictionSubsystem(
     reclaimPods: () => workers.reclaimDisk(),
     reclaimImages: () => imageCollector.removeUnused(),
     async reclaimRetainedData(isRelieved) {
-      for (const each of settings.extensions ?? []) await each.reclaimDisk?.(isRelieved);
+      for (const each of settings.extensions ?? []) {
+        const result = each.reclaimDisk?.(isRelieved);
+        if (result) await raceTimeout(world.clock, reclaimMsMax, { result, late: undefined });
+      }
     },
     onConditionsChanged: node.refresh,
     onEviction: (signal) => metrics.countEvictions(signal, 1),

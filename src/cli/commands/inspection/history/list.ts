@@ -35,6 +35,7 @@ async function listHistory(io: Io, word: string, options: Options): Promise<void
     ];
   });
   io.out(formatTable(["REVISION", "TIME", "BY", "CHANGE"], rows));
+  if (versions.length > limit) io.error("There are older versions; raise --limit to see them.\n");
 }
 
 function summary(version: ObjectVersion, previous: ObjectVersion | undefined): string {

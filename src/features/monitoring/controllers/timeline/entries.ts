@@ -13,6 +13,7 @@ import type { TimelineEntry } from "../../api/timeline.ts";
 type EntryOf<Type> = Extract<TimelineEntry, { type: Type }>;
 
 const namesMax = 5;
+const workloadKinds = ["Deployment", "StatefulSet", "DaemonSet", "CronJob"];
 /** The container stopped with its node, which has its own entry. */
 const nodeReasons = ["Unknown", "ContainerStatusUnknown", "Fenced", shutdownReason];
 
@@ -51,10 +52,24 @@ function failuresOf(pod: Pod | undefined) {
 export function releaseOf({ metadata, data }: ConfigMap): EntryOf<"release"> | undefined {
   const release = tryDecodeJson(releaseSchema, data?.["release"]);
   if (release === undefined) return undefined;
-  const { number, user, status, rollbackTo, message } = release;
+  const { number, user, status, rollbackTo, message, changes } = release;
+  const workloads = changes
+    .filter(({ kind }) => workloadKinds.includes(kind))
+    .slice(0, namesMax)
+    .map((each) => each.name);
   const name = metadata.labels![releaseOfLabel]!.replace(/^(compose|deploy)-/, "");
   const object = { kind: "Application", name, namespace: metadata.namespace! };
-  return { type: "release", time: metadata.creationTimestamp!, object, number, user, status, rollbackTo, message };
+  return {
+    type: "release",
+    time: metadata.creationTimestamp!,
+    object,
+    number,
+    user,
+    status,
+    workloads,
+    rollbackTo,
+    message,
+  };
 }
 
 /** Returns a rollout if the revision has changed. Without an `old` version, its time is an estimate. */

@@ -1,5 +1,5 @@
 import { parseTime } from "#api/index.ts";
-import type { Pod } from "#api/types/core.v1.ts";
+import type { ContainerStatus, Pod } from "#api/types/core.v1.ts";
 import type { NodeSample } from "#node/kubelet/public.ts";
 import type { Measurement } from "../../api/measurement.ts";
 
@@ -32,18 +32,14 @@ export class UsageMeter {
     let nodeRestarts = 0;
     for (const pod of pods) {
       const { containerStatuses = [], initContainerStatuses = [] } = pod.status ?? {};
-      const count = [...initContainerStatuses, ...containerStatuses].reduce(
-        (sum, each) => sum + (each.restartCount ?? 0),
-        0,
-      );
+      const statuses = [...initContainerStatuses, ...containerStatuses];
+      const count = statuses.reduce((sum, each) => sum + (each.restartCount ?? 0), 0);
       // The timestamp is rounded down to a second.
-      const restarts = increaseOf(
-        `restarts ${pod.metadata.uid}`,
-        count,
-        (parseTime(pod.metadata.creationTimestamp) ?? 0) + 1_000,
-      );
+      const restarts =
+        increaseOf(`restarts ${pod.metadata.uid}`, count, (parseTime(pod.metadata.creationTimestamp) ?? 0) + 1_000) ??
+        statuses.filter((each) => hasRestartedSince(each, this.#previousMs)).length;
       if (restarts) ofPods.push([pod, { restarts }]);
-      nodeRestarts += restarts ?? 0;
+      nodeRestarts += restarts;
     }
     const node: Measurement = {
       cpuMs: increaseOf("cpu", cpu.totalNs / 1e6, -Infinity),
@@ -56,3 +52,7 @@ export class UsageMeter {
     return { node, pods: ofPods };
   }
 }
+
+/** Detects a restart without an earlier count to compare with, as after a reboot. */
+const hasRestartedSince = ({ restartCount = 0, state }: ContainerStatus, sinceMs: number): boolean =>
+  restartCount > 0 && (parseTime(state?.running?.startedAt) ?? 0) + 1_000 > sinceMs;
