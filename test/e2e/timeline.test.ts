@@ -47,9 +47,8 @@ test.skipIf(cannotRun(skipReason))(
     await second.join();
     await eventually("the end of all problems", async () => !(await history()).includes("ongoing"), waitMs);
     const text = await history();
-    expect(
-      text.match(/Release 1 by|CRITICAL Deployment default\/shop, until \S+ \S+ shop is down: it is on m2/g),
-    ).toHaveLength(2);
+    expect(text.match(/Release 1 by|CRITICAL Deployment default\/shop, cleared/g)).toHaveLength(2);
+    expect(text).toContain("shop is down: it is on m2");
     expect(await agent("status --history -o json")).not.toContain("hush");
   },
 );

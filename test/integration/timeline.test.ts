@@ -85,7 +85,7 @@ test("incidents between two scans are recorded once, and an unchanged cluster ca
     metadata: { name: "report" },
     spec: { template: { spec: { containers, restartPolicy: "Never" } } },
   });
-  const conditions = ["FailureTarget", "Failed"].map((type) => ({ type, status: "True" }));
+  const conditions = ["FailureTarget", "Failed"].map((type) => ({ type, status: "True", lastTransitionTime: now() }));
   await send("PATCH", `${jobs}/report/status`, { status: { startTime: now(), conditions } });
   await send("DELETE", `${jobs}/report?propagationPolicy=Background`);
   for (const text of ["137 (OOMKilled)", "code 1 (Error)", "Job report has failed", "reboot", "from v1 to v2"])
@@ -114,6 +114,47 @@ test("the time without a leader is shown, even if the node has renewed its Lease
     await cluster.changeLeader();
     expect((await read()).entries.filter(({ type }) => type === "gap")).toMatchObject([{ time }]);
   }
+});
+
+test("a reboot says when the node was last seen, even to a new leader and after later reports", async () => {
+  await using cluster = await setUp();
+  const { send, read, now, advance } = cluster;
+  const leases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
+  const lease = () => ({ metadata: { name: "n1" }, spec: { renewTime: now().replace("Z", ".000000Z") } });
+  const report = (bootID: string) =>
+    send("PATCH", "/api/v1/nodes/n1/status", {
+      status: { nodeInfo: { bootID }, conditions: [{ type: "Ready", status: "True", lastHeartbeatTime: now() }] },
+    });
+  await report("first");
+  await read();
+  advance(60_000);
+  const lastSeenTime = now();
+  await send("POST", leases, lease());
+  for (let count = 0; count < 2; count++) {
+    advance(20_000);
+    await send("PATCH", `${leases}/n1`, lease());
+    await report("second");
+  }
+  await cluster.changeLeader();
+  const timeline = await read();
+  expect(timeline.entries.filter(({ type }) => type === "reboot")).toMatchObject([{ lastSeenTime }]);
+  expect(cluster.textOf(timeline)).toMatch(/last seen at \d.* down for up to 4\ds/);
+});
+
+test("the text says when a problem cleared, states a shared effect once, and omits a quick release's end", () => {
+  const time = "2027-01-01T10:49:00Z";
+  const object = { kind: "Deployment", name: "web", namespace: "shop" };
+  const parameters = { container: "web", limit: "32Mi", restarts: 1 };
+  const effect = { application: "shop", state: "down" } as const;
+  const problem = { id: "1", code: "PodOutOfMemory", severity: "critical", object, parameters, effect } as const;
+  const outage = { type: "problem", time, endTime: "2027-01-01T10:52:00Z", object, problem } as const;
+  const release = { type: "release", time, endTime: time, object, number: 1, user: "ed", status: "Failed" } as const;
+  const later = { ...outage, time: "2027-01-01T10:55:00Z", endTime: undefined };
+  const textOf = (...entries: Timeline["entries"]) => formatTimeline(catalog, { entries }, Date.parse(later.time));
+  expect(textOf(outage)).toMatch(/cleared \S+ \(reported for 3m\)/);
+  expect(textOf(release)).not.toContain("until");
+  expect(textOf(outage, outage, outage).match(/shop is down/g)).toHaveLength(1);
+  expect(textOf(outage, later).match(/shop is down/g)).toHaveLength(2);
 });
 
 test("a log search names a node that was removed during its range", async () => {

@@ -50,9 +50,18 @@ export type TimelineEntry = {
   /** A Deployment's pod template changed outside a release. */
   | { readonly type: "rollout"; readonly revision: number; readonly images: readonly string[] }
   /** `workloads` names a few of the node's workloads as `NAMESPACE/NAME`, those with claims first. */
-  | { readonly type: "reboot"; readonly workloads?: readonly string[] }
+  | {
+      readonly type: "reboot";
+      readonly workloads?: readonly string[];
+      /** The node's last recorded heartbeat before the reboot, if known. `time` is when it was seen again. */
+      readonly lastSeenTime?: string | undefined;
+    }
   | { readonly type: "upgrade"; readonly from: string; readonly to: string }
   | { readonly type: "alert"; readonly receiver: string; readonly title: string; readonly isResolved: boolean }
   /** No server was recording until `endTime`, or some entries were dropped. A query's `objects` never exclude it. */
   | { readonly type: "gap"; readonly reason: "notRecorded" | "discarded" }
 );
+
+/** Returns false if the end adds nothing to the start, as for a release that took less than a minute. */
+export const hasNotableEnd = ({ type, time, endTime = time }: TimelineEntry): boolean =>
+  Date.parse(endTime) - Date.parse(time) >= (type === "release" ? 60_000 : 1000);

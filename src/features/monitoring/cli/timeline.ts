@@ -10,7 +10,7 @@ import {
 import { type ConnectionOptions, locateNode, openSession, withOptionalTimeout } from "#cli/connection/index.ts";
 import { type Io, parsePastTime, withProgress } from "#cli/index.ts";
 import { formatData, formatUserCommand, isDataFormat, oneLine, wrapParagraph } from "#cli/output/index.ts";
-import { type Timeline, type TimelineEntry, timelinePath } from "../api/index.ts";
+import { hasNotableEnd, type Timeline, type TimelineEntry, timelinePath } from "../api/index.ts";
 
 interface TimelineOptions extends ConnectionOptions {
   readonly since?: string | undefined;
@@ -47,7 +47,8 @@ export function formatTimeline(catalog: ProblemCatalog, { entries, isRestricted 
   return [
     ...Array.from(
       days,
-      ([day, each]) => `${day} (${zone})\n${each.map((entry) => formatEntry(catalog, entry, nowMs)).join("")}`,
+      ([day, each]) =>
+        `${day} (${zone})\n${each.map((entry, index) => formatEntry(catalog, withoutRepeatedEffect(entry, each[index - 1]), nowMs)).join("")}`,
     ),
     entries.length === 0 && "Nothing was recorded in this period.\n",
     isRestricted && "You may not read the entries of nodes, alerts and the cluster itself.\n",
@@ -63,20 +64,35 @@ const logsCommandOf = ({ object, time }: TimelineEntry): string =>
     `logs ${object.kind.toLowerCase()}/${object.name} --history --since ${formatTime(Date.parse(time) - 60_000)}`,
   );
 
+/** One outage often causes several problems at once. */
+function withoutRepeatedEffect(entry: TimelineEntry, previous: TimelineEntry | undefined): TimelineEntry {
+  if (entry.type !== "problem" || previous?.type !== "problem") return entry;
+  const overlaps = previous.endTime === undefined || previous.endTime >= entry.time;
+  const isRepeated = overlaps && describeEffect(entry.problem, String) === describeEffect(previous.problem, String);
+  return isRepeated ? { ...entry, problem: { ...entry.problem, effect: undefined } } : entry;
+}
+
 function formatEntry(catalog: ProblemCatalog, entry: TimelineEntry, nowMs: number): string {
-  const { type, time, endTime, count, object } = entry;
+  const { type, time, count, object } = entry;
   const startMs = Date.parse(time);
   const label = entry.type === "problem" ? entry.problem.severity.toUpperCase() : type;
   const head = `${localTimestampOf(startMs).slice(11)}  ${label.padEnd(8)}  `;
-  const duration = formatHumanDuration(Math.max(0, (endTime ? Date.parse(endTime) : nowMs) - startMs));
   const title = [
     `${object.kind} ${object.namespace && type !== "gap" ? `${object.namespace}/` : ""}${object.name}`,
     count && `${count} times`,
-    endTime
-      ? `until ${formatClockTime(endTime, startMs)} (${duration})`
-      : type === "problem" && `ongoing (${duration})`,
+    describeEnd(entry, nowMs),
   ];
   return `${head}${oneLine(title.filter(Boolean).join(", "))}\n${wrapParagraph(" ".repeat(head.length), summaryOf(catalog, entry))}`;
+}
+
+/** Some problems are reported for a while after their cause has ended, so their duration is not the outage's. */
+function describeEnd(entry: TimelineEntry, nowMs: number): string | undefined {
+  const { type, time, endTime } = entry;
+  const startMs = Date.parse(time);
+  const duration = formatHumanDuration(Math.max(0, (endTime ? Date.parse(endTime) : nowMs) - startMs));
+  const end = endTime && formatClockTime(endTime, startMs);
+  if (type === "problem") return end ? `cleared ${end} (reported for ${duration})` : `ongoing (${duration})`;
+  return hasNotableEnd(entry) ? `until ${end} (${duration})` : undefined;
 }
 
 function summaryOf(catalog: ProblemCatalog, entry: TimelineEntry): string {
@@ -106,7 +122,13 @@ function summaryOf(catalog: ProblemCatalog, entry: TimelineEntry): string {
       return `Revision ${entry.revision}, with ${entry.images.join(", ")}.`;
     case "reboot": {
       const workloads = entry.workloads?.join(", ");
-      return sentences("The node is back from a reboot.", workloads && `Its workloads include ${workloads}.`);
+      const { time, lastSeenTime } = entry;
+      const downtime = lastSeenTime && formatHumanDuration(Date.parse(time) - Date.parse(lastSeenTime));
+      return sentences(
+        "The node is back from a reboot.",
+        lastSeenTime && `It was last seen at ${clockTime(lastSeenTime)}, and was down for up to ${downtime}.`,
+        workloads && `Its workloads include ${workloads}.`,
+      );
     }
     case "upgrade":
       return `The version changed from ${entry.from} to ${entry.to}.`;

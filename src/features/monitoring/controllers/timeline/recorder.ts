@@ -24,7 +24,7 @@ import { createExpiryClock } from "../../api/expiry-clock.ts";
 import { entryEndMs, type NodeRecord, type TimelineRecord } from "../../api/timeline-record.ts";
 import type { TimelineEntry } from "../../api/timeline.ts";
 import type { ProblemScan, ProblemScanner } from "../problem-scanner.ts";
-import { findDowntimeStartMs, type LastWrite } from "./downtime.ts";
+import { findDowntimeStartMs, findLastSeenMs, type LastWrite } from "./downtime.ts";
 import { crashesOf, releaseOf, rolloutOf, workloadNamesOf } from "./entries.ts";
 import { Journal, retentionMs, timelineObject } from "./journal.ts";
 
@@ -55,6 +55,8 @@ const detectionMsMax = 15 * 60_000;
 const rolloutDelayMsMax = 5_000;
 const failedJobsMax = 200;
 const removedNodesMax = 100;
+/** Per scan. Further reboots are recorded without a `lastSeenTime`. */
+const lastSeenLookupsMax = 16;
 
 export class TimelineRecorder {
   readonly #options: TimelineRecorderOptions;
@@ -110,7 +112,7 @@ export class TimelineRecorder {
     const scan = await this.#options.scanner.scan();
     if (scan.timeMs !== this.#scannedMs) {
       this.#journal.prune(this.#expiryNow());
-      this.#recordNodes(scan);
+      this.#recordNodes(scan, await this.#findLastSeenTimes(scan));
       this.#recordProblems(scan);
       this.#scannedMs = scan.timeMs;
       await this.#endAbandonedReleases();
@@ -214,7 +216,22 @@ export class TimelineRecorder {
     if (!isOfRelease && !this.#journal.latest(subject, namespace)) this.add(subject, rollout);
   }
 
-  #recordNodes({ state: { nodes, pods = [] }, timeMs }: ProblemScan): void {
+  /** Returns the `lastSeenTime` of the nodes that have rebooted since the last scan, by UID. */
+  async #findLastSeenTimes({ state: { nodes = [] }, timeMs }: ProblemScan): Promise<ReadonlyMap<string, string>> {
+    const rebooted = nodes.flatMap((node) => {
+      const bootId = this.#nodes.get(node.metadata.uid!)?.bootId;
+      return bootId && !node.status?.nodeInfo?.bootID?.startsWith(bootId) ? [{ node, bootId }] : [];
+    });
+    const times = new Map<string, string>();
+    for (const { node, bootId } of rebooted.slice(0, lastSeenLookupsMax)) {
+      const seenMs = await findLastSeenMs(this.#options.client, node, bootId);
+      // The node's clock may be wrong.
+      if (seenMs && seenMs < timeMs && seenMs > timeMs - retentionMs) times.set(node.metadata.uid!, formatTime(seenMs));
+    }
+    return times;
+  }
+
+  #recordNodes({ state: { nodes, pods = [] }, timeMs }: ProblemScan, lastSeenTimes: ReadonlyMap<string, string>): void {
     if (nodes === undefined) return;
     let podsByNode: ReadonlyMap<string | undefined, readonly Pod[]> | undefined;
     const reports = nodes.map(({ metadata, status }) => {
@@ -230,6 +247,7 @@ export class TimelineRecorder {
         this.add(`reboot/${uid}`, {
           type: "reboot",
           ...common,
+          lastSeenTime: lastSeenTimes.get(uid),
           workloads: workloadNamesOf(podsByNode.get(metadata.name) ?? []),
         });
       }
