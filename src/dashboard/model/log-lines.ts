@@ -45,17 +45,16 @@ const escapeSequences = /\x1b\[[0-?]*[ -/]*[@-~]|\r/g;
 
 export const printableLogText = (text: string): string => text.slice(0, lineLengthMax).replace(escapeSequences, "");
 
-/** Labels each `pod/container` with its container's name, and numbers the pods that share one, as Compose does. */
+/** Labels each `pod/container` with its container's name, or with its pod's name if several pods have that container. */
 export function logSourceLabels(sources: readonly string[]): ReadonlyMap<string, string> {
   const byContainer = Map.groupBy(new Set(sources), (source) => source.split("/")[1]!);
-  const labelOf = (source: string, container: string, index: number) => {
+  const labelOf = (source: string, container: string) => {
     const pod = source.split("/")[0]!;
-    // A StatefulSet's pods are already numbered, and a name such as `main` does not identify the workload.
-    return /-\d{1,3}$/.test(pod) || !pod.startsWith(container) ? source : `${container}-${index + 1}`;
+    return pod.startsWith(container) ? pod : source;
   };
   return new Map(
     [...byContainer].flatMap(([container, all]) =>
-      all.map((source, index) => [source, all.length === 1 ? container : labelOf(source, container, index)] as const),
+      all.map((source) => [source, all.length === 1 ? container : labelOf(source, container)] as const),
     ),
   );
 }

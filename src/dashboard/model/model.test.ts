@@ -44,9 +44,9 @@ describe("routes", () => {
 });
 
 describe("logs", () => {
-  test("a source is labeled with its container, and replicas are numbered", () => {
+  test("a source is labeled with its container, and a replica with its pod", () => {
     const labels = logSourceLabels(["db-5f-dhz7d/db", "web-6c-b2x4z/web", "web-6c-k8s7q/web", "kv-0/kv", "kv-1/kv"]);
-    expect([...labels.values()]).toEqual(["db", "web-1", "web-2", "kv-0/kv", "kv-1/kv"]);
+    expect([...labels.values()]).toEqual(["db", "web-6c-b2x4z", "web-6c-k8s7q", "kv-0", "kv-1"]);
   });
 
   test("lines may arrive in chunks, and are not repeated after a reconnect", () => {

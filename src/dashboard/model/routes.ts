@@ -43,8 +43,10 @@ export interface Route extends NavigationScope {
   readonly filter: string;
   /** The time range of a Monitoring tab or the timeline: hours such as `24h`, or `START/END` in RFC 3339. */
   readonly range?: string | undefined;
-  /** `Kind/name` of the workload whose logs a Monitoring tab shows. The default is all of its workloads. */
+  /** `Kind/name` of the workload whose logs and Events a Monitoring tab shows. The default is all of its workloads. */
   readonly workload?: string | undefined;
+  /** Identifies the timeline entry that a Monitoring tab shows first. */
+  readonly entry?: string | undefined;
 }
 
 export function parseRoute({ pathname, searchParams }: URL): Route {
@@ -57,6 +59,7 @@ export function parseRoute({ pathname, searchParams }: URL): Route {
     filter: searchParams.get("filter") ?? "",
     range: searchParams.get("range") ?? undefined,
     workload: searchParams.get("workload") ?? undefined,
+    entry: searchParams.get("entry") ?? undefined,
   };
 }
 
@@ -88,12 +91,11 @@ function decode(segment: string): string | undefined {
   }
 }
 
-export function formatRoute({ pageRef, namespace, at, filter, range, workload }: Route): string {
+export function formatRoute({ pageRef, namespace, at, filter, range, workload, entry }: Route): string {
   const tab = pageRef && "tab" in pageRef && pageRef.tab !== "summary" ? pageRef.tab : undefined;
-  const entries = Object.entries({ tab, namespace, at, filter, range, workload }).filter(([, value]) => value) as [
-    string,
-    string,
-  ][];
+  const entries = Object.entries({ tab, namespace, at, filter, range, workload, entry }).filter(
+    ([, value]) => value,
+  ) as [string, string][];
   const path = dashboardBasePath + segmentsOf(pageRef).map(encodeURIComponent).join("/");
   return entries.length === 0 ? path : `${path}?${new URLSearchParams(entries)}`;
 }

@@ -119,18 +119,33 @@ describe.skipIf(cannotRun(noTool("chromium")))("the pages for incidents", () => 
         t.release(7),
         "the whole catalog",
         t.containerExited(137, "OOMKilled"),
+        t.stoppedWithoutStatus,
+        t.memorySampling,
+        t.markLegend.bad,
+        "3×",
         "disk budget",
         "node-3",
         "restarting shop",
       ])
         await sees(text);
       expect(await page.getByRole("main").innerText()).not.toMatch(/restarting other|GET/);
+      const headings = await page.getByRole("main").getByRole("heading", { level: 2 }).allInnerTexts();
+      expect(headings.slice(0, 2)).toEqual([t.selectedEntry, t.tabs.logs]);
+      expect(await page.getByRole("list", { name: t.selectedEntry }).innerText()).toContain("128Mi");
       await inspect(page, `${locale}-incident`, 2600);
+    });
+
+    test("a busy service's logs open at the selected entry, even if that is beyond their first page", async () => {
+      await goTo(page, tab);
+      await followEntry("Panic");
+      await page.getByRole("list", { name: t.selectedEntry }).waitFor();
+      await sees("/items/1099 ");
+      expect(await page.evaluate<number>(`document.querySelector("main").scrollTop`)).toBe(0);
     });
 
     test("a deleted CronJob still has its logs, and those of its first crash", async () => {
       await goTo(page, "timeline");
-      await followEntry("report");
+      await followEntry("CronJob");
       await sees("retrying");
       await press(t.firstCrash);
       await page.getByRole("log").filter({ hasText: "no such table", hasNotText: "retrying" }).waitFor();

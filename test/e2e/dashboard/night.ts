@@ -46,6 +46,10 @@ export function recordedNight(nowMs: number): (url: URL) => string {
       },
     },
     { type: "alert", time: at(359), object: shop, receiver: "phone", title: "shop is down", isResolved: false },
+    ...["node-1", "node-2", "node-3"].map(
+      (name) => ({ type: "reboot", time: at(330), lastSeenTime: at(334), object: { kind: "Node", name } }) as const,
+    ),
+    { type: "crash", time: at(20), object: shop, container: "shop", exitCode: 9, reason: "Panic" },
   ];
   const run = (minutes: number, object = "Deployment/shop") => {
     const container = object.split("/")[1]!;
@@ -56,10 +60,12 @@ export function recordedNight(nowMs: number): (url: URL) => string {
   const logs = [
     line(600, "no such table: orders", "CronJob/report"),
     line(599, "retrying", "CronJob/report"),
+    ...[364, 363, 362].map((minutes) => line(minutes, "waiting for the cache")),
     line(361, "loading the whole catalog (2 GB)"),
     { ...run(360), type: "exit", exitCode: 137, reason: "OOMKilled" },
     { ...run(350), type: "gap", endTime: at(345), reason: "the disk budget was exceeded" },
-    ...Array.from({ length: 1100 }, (_, index) => line(300 - index / 4, `GET /items/${index} 200`)),
+    { ...run(330), type: "exit", exitCode: 255, reason: "Unknown" },
+    ...Array.from({ length: 1100 }, (_, index) => line(24 - index / 275, `GET /items/${index} 200`)),
   ] satisfies LogRecord[];
   const unavailable = { node: "node-3", reason: "the node is not ready" };
 

@@ -28,13 +28,15 @@ interface ChartRange {
   readonly untilMs: number;
 }
 
-/** A shaded period, or a dashed line if the range is empty. */
+/** A bar above the chart with a dashed line at its start, or only the line if the range is empty. */
 export interface ChartMark extends ChartRange {
   readonly color: string;
 }
 
 const dragMinPixels = 6;
 const timeSteps = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1440, 2880, 5760].map((minutes) => minutes * 60);
+/** Overlapping periods are drawn in separate lanes. */
+const lanes = { count: 4, height: 5 };
 const height = 150;
 const spanMinSeconds = 300;
 /** One millicore. In a smaller range, several ticks would round to the same label. */
@@ -100,22 +102,17 @@ function drawMarks(plot: uPlot, marks: readonly ChartMark[]): void {
   const xOf = (ms: number) =>
     Math.round(Math.max(bbox.left, Math.min(bbox.left + bbox.width, plot.valToPos(ms / 1000, "x", true))));
   ctx.save();
-  for (const [color, group] of Map.groupBy(marks, (mark) => mark.color)) {
-    // One path per color, so that overlapping periods do not darken each other.
-    const shade = new Path2D();
+  const laneEnds = Array<number>(lanes.count).fill(0);
+  for (const { sinceMs, untilMs, color } of marks.toSorted((a, b) => a.sinceMs - b.sinceMs)) {
+    const left = xOf(sinceMs);
     ctx.fillStyle = styleToken(color);
-    for (const { sinceMs, untilMs } of group) {
-      const left = xOf(sinceMs);
-      if (sinceMs === untilMs) {
-        for (let y = 0; y < bbox.height; y += 6 * pixel) ctx.fillRect(left, bbox.top + y, pixel, 3 * pixel);
-      } else {
-        const width = Math.max(xOf(untilMs) - left, 3 * pixel);
-        ctx.fillRect(left, bbox.top - 3 * pixel, width, 3 * pixel);
-        shade.rect(left, bbox.top, width, bbox.height);
-      }
-    }
-    ctx.fillStyle = `${styleToken(color)}14`;
-    ctx.fill(shade);
+    for (let y = 0; y < bbox.height; y += 6 * pixel) ctx.fillRect(left, bbox.top + y, pixel, 3 * pixel);
+    if (sinceMs === untilMs) continue;
+    const width = Math.max(xOf(untilMs) - left, 3 * pixel);
+    const free = laneEnds.findIndex((end) => end + pixel < left);
+    const lane = free === -1 ? laneEnds.indexOf(Math.min(...laneEnds)) : free;
+    laneEnds[lane] = Math.max(laneEnds[lane]!, left + width);
+    ctx.fillRect(left, bbox.top - (lane + 1) * lanes.height * pixel, width, 3 * pixel);
   }
   ctx.restore();
 }
@@ -132,7 +129,7 @@ function optionsOf(props: { readonly current: ChartProps }): Omit<uPlot.Options,
   const axis = { stroke: styleToken("muted"), font: "11px system-ui", ticks: { show: false } };
   return {
     legend: { show: false },
-    padding: [8, 16, 0, 0],
+    padding: [props.current.marks ? lanes.count * lanes.height : 8, 28, 0, 0],
     cursor: { y: false, bind: { mousedown: () => null, dblclick: () => null } },
     hooks: {
       setCursor: [({ cursor }) => onPoint(cursor.idx ?? undefined)],

@@ -4,6 +4,8 @@ interface LogTextProps {
   /** `pod/container`. */
   readonly source: string;
   readonly label: string;
+  /** Consecutive numbers select different colors. */
+  readonly colorIndex: number;
   readonly text: string;
   readonly filter: string;
 }
@@ -11,11 +13,10 @@ interface LogTextProps {
 const sourceColors = 6;
 
 /** Shows a log line after its source, and highlights the filter's matches. */
-export function LogText({ source, label, text, filter }: LogTextProps) {
-  const color = [...source].reduce((sum, character) => sum + character.charCodeAt(0), 0) % sourceColors;
+export function LogText({ source, label, colorIndex, text, filter }: LogTextProps) {
   return (
     <>
-      <span style={{ color: `var(--series-${color})` }} title={source}>
+      <span style={{ color: `var(--series-${colorIndex % sourceColors})` }} title={source}>
         {label}{" "}
       </span>
       {splitByMatches(text, filter).map((piece, at) => (at % 2 === 1 ? <mark>{piece}</mark> : piece))}

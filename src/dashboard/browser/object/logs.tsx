@@ -87,6 +87,7 @@ function LogView({ lines: newest, filter, labels }: LogViewProps) {
   const [held, setHeld] = useState<readonly LogLine[] | undefined>(undefined);
   useEffect(() => setHeld(undefined), [filter, newest.length === 0]);
   const lines = held ?? newest;
+  const sources = [...labels.keys()];
   const { scroller, first, end } = useVirtualScroll(lines.length, lineHeight);
   useLayoutEffect(() => {
     if (!held) scroller.current!.scrollTop = lines.length * lineHeight;
@@ -103,7 +104,13 @@ function LogView({ lines: newest, filter, labels }: LogViewProps) {
           {lines.slice(first, end).map(({ time, source, text }) => (
             <div class="log-line">
               <span class="muted">{time && new Date(time).toTimeString().slice(0, 8)} </span>
-              <LogText source={source} label={labels.get(source) ?? source} text={text} filter={filter} />
+              <LogText
+                source={source}
+                label={labels.get(source) ?? source}
+                colorIndex={sources.indexOf(source)}
+                text={text}
+                filter={filter}
+              />
             </div>
           ))}
         </div>

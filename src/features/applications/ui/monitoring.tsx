@@ -25,6 +25,7 @@ import {
 import { formatRoute, type PageRef, wellKnownResources } from "#dashboard/model/index.ts";
 import type { TimelineEntry } from "#features/monitoring/api/index.ts";
 import {
+  entryKeyOf,
   entrySearchText,
   HistoryPlaceholder,
   isPartOf,
@@ -105,10 +106,13 @@ export function TimelinePage() {
 /** Shows what went wrong in the last day, except for the problems that the overview already lists. */
 export function RecentProblems() {
   const { value } = useTimeline(chosenNamespace.value, useSelectedRange(24));
-  const entries = value?.entries.filter(
-    ({ type, endTime }) => type === "crash" || type === "reboot" || (type === "problem" && endTime),
-  );
-  if (!entries?.length) return null;
+  const all = value?.entries ?? noEntries;
+  // The list starts from the end. Reboots go below the incidents, because a power cut adds one for each node.
+  const entries = [
+    ...all.filter(({ type }) => type === "reboot"),
+    ...all.filter(({ type, endTime }) => type === "crash" || (type === "problem" && endTime)),
+  ];
+  if (entries.length === 0) return null;
   return (
     <Card
       title={t.recentProblems}
@@ -143,12 +147,15 @@ function entryHref(entry: TimelineEntry, subjects: readonly WorkloadSubject[]): 
     : pageRefForObjectRef({ ...object, kind, name });
   if (target === undefined) return undefined;
   const pageRef: PageRef = { ...target, tab: "monitoring" };
+  // A route or a claim stands for its workload, unless several share it.
+  const isShared = subjects.some((each) => each !== subject && findSubject([each], object));
   return formatRoute({
     ...route.value,
     pageRef,
     filter: "",
     range: rangeAround(entry),
-    workload: id && workloadOf(subject, object),
+    entry: entryKeyOf(entry),
+    workload: id && (isShared ? workloadOf(subject, object) : subject.workloads[0]),
   });
 }
 

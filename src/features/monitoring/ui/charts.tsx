@@ -1,11 +1,12 @@
 /** The metrics history of a Monitoring tab. */
 import { useMemo, useState } from "preact/hooks";
-import { Card, Chart, type ChartMark, Notice } from "#dashboard/browser/components/index.ts";
+import { Card, Chart, type ChartMark, Notice, StatusBadge } from "#dashboard/browser/components/index.ts";
 import { t } from "#dashboard/browser/state/index.ts";
 import { formatCores } from "#dashboard/model/index.ts";
 import { formatBinaryBytes } from "#lib/base/index.ts";
 import type { MetricName, MetricsHistory } from "../api/index.ts";
 import type { TimeRange } from "./model/range.ts";
+import { bridgeSamples } from "./model/samples.ts";
 import { selectRange } from "./range-picker.tsx";
 import { formatMinute } from "./shared.tsx";
 
@@ -16,6 +17,9 @@ interface ChartDefinition {
   readonly format: (value: number) => string;
   readonly axisMin?: number;
 }
+
+const storageSampleMs = 10 * 60_000;
+const markTones = ["bad", "busy", "good", "idle"] as const;
 
 const rounded = (value: number) => Number(value.toPrecision(value < 1 ? 2 : 3));
 const formatRate = (rate: number) => `${rounded(rate)}/s`;
@@ -44,18 +48,28 @@ export function MetricCharts(props: ChartsProps) {
   );
   if (measured.length === 0) return <Notice tone="idle">{t.notMeasured}</Notice>;
   return (
-    <div class="charts">
-      {measured.map((each) => (
-        <MetricChart key={each.metric} {...props} {...each} />
-      ))}
-    </div>
+    <>
+      {props.marks.length > 0 && (
+        <div class="actions">
+          {markTones.map((tone) => (
+            <StatusBadge tone={tone}>{t.markLegend[tone]}</StatusBadge>
+          ))}
+          <span class="muted">{t.markHint}</span>
+        </div>
+      )}
+      <div class="charts">
+        {measured.map((each) => (
+          <MetricChart key={each.metric} {...props} {...each} />
+        ))}
+      </div>
+    </>
   );
 }
 
 function MetricChart({ history, metric, title, ...chart }: ChartsProps & ChartDefinition) {
   const [pointed, setPointed] = useState<number | undefined>(undefined);
   const { startMs, stepMs, series } = history;
-  const intervals = series[0]!.values[metric]!;
+  const intervals = bridgeSamples(series[0]!.values[metric]!, metric === "storageBytes" ? storageSampleMs / stepMs : 1);
   // Each interval gets a point at both ends, so that a single one, such as a Job's run, is visible.
   const points = useMemo(
     () => ({
@@ -83,6 +97,7 @@ function MetricChart({ history, metric, title, ...chart }: ChartsProps & ChartDe
         onPoint={setPointed}
         onSelect={selectRange}
       />
+      {metric === "memoryBytes" && <p class="card-foot">{t.memorySampling}</p>}
     </Card>
   );
 }

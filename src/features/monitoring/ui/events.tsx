@@ -8,7 +8,14 @@ import { planEventLists, type TimeRange } from "./model/range.ts";
 import { isPartOf, kindAndName, type MonitoringSubject } from "./model/subject.ts";
 import { formatMinute, formatSecond, HistoryPlaceholder, statusCodeOf, TimedList } from "./shared.tsx";
 
-export function EventHistory({ subject, range }: { readonly subject: MonitoringSubject; readonly range: TimeRange }) {
+interface EventHistoryProps {
+  readonly subject: MonitoringSubject;
+  /** Hides the Events of the subject's other workloads. */
+  readonly workload: string | undefined;
+  readonly range: TimeRange;
+}
+
+export function EventHistory({ subject, workload, range }: EventHistoryProps) {
   const { namespace } = subject;
   const path = resourceListPath(wellKnownResources.events, {
     namespace,
@@ -21,9 +28,10 @@ export function EventHistory({ subject, range }: { readonly subject: MonitoringS
         <HistoryPlaceholder error={error} />
       </Card>
     );
-  const events = value.events.filter(({ involvedObject }) => isPartOf(subject, involvedObject));
+  const shown = workload ? { ...subject, workloads: [workload] } : subject;
+  const events = value.events.filter(({ involvedObject }) => isPartOf(shown, involvedObject));
   return (
-    <Card title={t.events}>
+    <Card title={t.events} aside={<span class="muted">{workload}</span>}>
       {value.completeSinceMs > range.sinceMs && (
         <p class="card-foot">{t.eventsIncomplete(formatMinute(value.completeSinceMs))}</p>
       )}

@@ -3,4 +3,4 @@ export { isPartOf, kindAndName, type MonitoringSubject, workloadOf } from "./mod
 export { Monitoring } from "./monitoring.tsx";
 export { RangePicker, useSelectedRange } from "./range-picker.tsx";
 export { HistoryPlaceholder, statusCodeOf } from "./shared.tsx";
-export { entrySearchText, rangeAround, TimelineList, useTimeline } from "./timeline.tsx";
+export { entryKeyOf, entrySearchText, rangeAround, TimelineList, useTimeline } from "./timeline.tsx";

@@ -5,6 +5,7 @@ import { clock, language, replaceRoute, request, route, t, useAsyncResult } from
 import { escapeRegExp, logSourceLabels, printableLogText } from "#dashboard/model/index.ts";
 import { linesOf, sleep } from "#lib/base/index.ts";
 import { logHistoryPath, type LogHistoryQuery, type LogRecord, type TimelineEntry } from "../api/index.ts";
+import { collapseRepeats, sourceOf, type TimedRecord } from "./model/log-rows.ts";
 import type { TimeRange } from "./model/range.ts";
 import { kindAndName, type MonitoringSubject } from "./model/subject.ts";
 import { formatSecond, HistoryPlaceholder, UnavailableNodes } from "./shared.tsx";
@@ -14,16 +15,26 @@ const pageLines = 1000;
 const pageRecordsMax = 2 * pageLines;
 const recordLengthMax = 8 << 20;
 const typingPauseMs = 300;
+/** The time of a timeline entry is only this close to the lines that explain it. */
+const focusMarginMs = 2000;
 
 interface LogHistoryProps {
   readonly subject: MonitoringSubject;
   readonly range: TimeRange;
   readonly startsAtEnd: boolean;
+  /** The logs open at this time. */
+  readonly focusMs: number | undefined;
   /** The subject's timeline, oldest first. */
   readonly entries: readonly TimelineEntry[];
 }
 
-export function LogHistory({ subject: { namespace, workloads }, range, startsAtEnd, entries }: LogHistoryProps) {
+export function LogHistory({
+  subject: { namespace, workloads },
+  range,
+  startsAtEnd,
+  focusMs,
+  entries,
+}: LogHistoryProps) {
   const { filter } = route.value;
   const workload = workloads.find((each) => each === route.value.workload) ?? "";
   const objects = workload ? [workload] : workloads;
@@ -42,6 +53,7 @@ export function LogHistory({ subject: { namespace, workloads }, range, startsAtE
     grep: filter ? `(?i)${escapeRegExp(filter)}` : undefined,
     tailLines: position === "firstLines" ? undefined : pageLines,
   };
+  const isFocused = focusMs !== undefined && visit === 0 && !filter;
   const options = ["", ...workloads].map((each) => [each, each.split("/")[1] ?? t.allServices] as const);
   return (
     <Card title={t.tabs.logs}>
@@ -56,19 +68,31 @@ export function LogHistory({ subject: { namespace, workloads }, range, startsAtE
           />
         )}
         {positions.map((each) => (
-          <Button isPressed={each === position} onClick={() => setPosition({ position: each, visit: visit + 1 })}>
+          <Button
+            isPressed={each === position && !isFocused}
+            onClick={() => setPosition({ position: each, visit: visit + 1 })}
+          >
             {t[each]}
           </Button>
         ))}
       </div>
-      <LogPages key={`${visit} ${logHistoryPath(query)}`} first={query} filter={filter} />
+      <LogPages
+        key={`${visit} ${logHistoryPath(query)}`}
+        first={query}
+        focusMs={isFocused ? focusMs : undefined}
+        filter={filter}
+      />
     </Card>
   );
 }
 
-type TimedRecord = Exclude<LogRecord, { type: "unavailable" }>;
+interface LogPagesProps {
+  readonly first: LogHistoryQuery & TimeRange;
+  readonly focusMs: number | undefined;
+  readonly filter: string;
+}
 
-function LogPages({ first, filter }: { readonly first: LogHistoryQuery & TimeRange; readonly filter: string }) {
+function LogPages({ first, focusMs, filter }: LogPagesProps) {
   const [query, setQuery] = useState(first);
   const isTail = query.tailLines !== undefined;
   const { value: page, error } = useAsyncResult(logHistoryPath(query), (signal) => readPage(query, signal));
@@ -76,10 +100,15 @@ function LogPages({ first, filter }: { readonly first: LogHistoryQuery & TimeRan
   const scroller = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => {
     const element = scroller.current;
-    if (!element) return;
+    if (!element || !page) return;
+    if (focusMs && !isTail && page.isFull && Date.parse(page.records.at(-1)!.time) < focusMs)
+      return setQuery({ ...query, untilMs: focusMs + focusMarginMs, tailLines: pageLines });
+    const rows = [...element.querySelectorAll<HTMLElement>("[data-time]")];
     // The lines before the first failure usually explain it.
-    const failureTop = element.querySelector<HTMLElement>(".bad")?.offsetTop ?? 0;
-    element.scrollTop = isTail ? element.scrollHeight : failureTop - 0.75 * element.clientHeight;
+    const target = focusMs
+      ? rows.findLast(({ dataset }) => Date.parse(dataset["time"]!) < focusMs + focusMarginMs)
+      : rows.find((row) => row.matches(".bad"));
+    element.scrollTop = isTail ? element.scrollHeight : (target?.offsetTop ?? 0) - 0.75 * element.clientHeight;
   }, [page]);
   if (page === undefined) return <HistoryPlaceholder error={error} />;
   const turnPage = () => {
@@ -106,13 +135,13 @@ function LogPages({ first, filter }: { readonly first: LogHistoryQuery & TimeRan
 }
 
 function LogRecords({ records, filter }: { readonly records: readonly TimedRecord[]; readonly filter: string }) {
-  const sourceOf = (record: TimedRecord) =>
-    record.type === "gap" ? record.object : `${record.pod}/${record.container}`;
+  const rows = collapseRepeats(records);
+  const objects = [...new Set(records.map(({ object }) => object))].sort();
   const labels = logSourceLabels(records.filter(({ type }) => type !== "gap").map(sourceOf));
-  const dates = records.map(({ time }) => new Date(time));
+  const dates = rows.map(({ record }) => new Date(record.time));
   return (
     <>
-      {records.map((record, index) => {
+      {rows.map(({ record, count, lastTime }, index) => {
         const source = sourceOf(record);
         const date = dates[index]!;
         const { text, tone } = describeRecord(record);
@@ -123,9 +152,16 @@ function LogRecords({ records, filter }: { readonly records: readonly TimedRecor
                 <strong>{date.toLocaleDateString(language.peek(), { dateStyle: "full" })}</strong>
               </p>
             )}
-            <p class={tone}>
+            <p class={tone} data-time={record.time}>
               <span class="muted">{date.toTimeString().slice(0, 8)} </span>
-              <LogText source={source} label={labels.get(source) ?? source} text={text} filter={filter} />
+              <LogText
+                source={source}
+                label={labels.get(source) ?? source}
+                colorIndex={objects.indexOf(record.object)}
+                text={text}
+                filter={filter}
+              />
+              {count > 1 && <span class="muted">{` (${count}×, ${t.until(formatSecond(Date.parse(lastTime)))})`}</span>}
             </p>
           </>
         );
@@ -139,6 +175,7 @@ function describeRecord(record: TimedRecord): { readonly text: string; readonly 
     case "line":
       return { text: printableLogText(record.text) };
     case "exit":
+      if (record.reason === "Unknown") return { text: t.stoppedWithoutStatus, tone: "busy" };
       return { text: t.containerExited(record.exitCode, record.reason), tone: record.exitCode === 0 ? "idle" : "bad" };
     case "gap":
       return { text: t.logGap(record.node, formatSecond(Date.parse(record.endTime)), record.reason), tone: "busy" };

@@ -1,5 +1,5 @@
 /** The Monitoring tab: the metrics, timeline, logs and Events of one time range. */
-import { useMemo } from "preact/hooks";
+import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { nodeDownCodes } from "#api/problems/index.ts";
 import { Card } from "#dashboard/browser/components/index.ts";
 import { requestJson, route, t, useAsyncResult } from "#dashboard/browser/state/index.ts";
@@ -11,7 +11,7 @@ import { LogHistory } from "./logs.tsx";
 import { isPartOf, type MonitoringSubject, workloadOf } from "./model/subject.ts";
 import { RangePicker, useSelectedRange } from "./range-picker.tsx";
 import { HistoryPlaceholder, statusCodeOf, UnavailableNodes } from "./shared.tsx";
-import { chartMarksOf, rangeAround, TimelineList, useTimeline } from "./timeline.tsx";
+import { chartMarksOf, entryKeyOf, rangeAround, TimelineList, timeOfEntryKey, useTimeline } from "./timeline.tsx";
 
 export function Monitoring({ subject }: { readonly subject: MonitoringSubject }) {
   const { namespace, workloads, others } = subject;
@@ -27,15 +27,44 @@ export function Monitoring({ subject }: { readonly subject: MonitoringSubject })
   );
   const marks = useMemo(() => chartMarksOf(entries ?? []), [entries]);
   const hrefOf = (entry: TimelineEntry) =>
-    formatRoute({ ...route.value, range: rangeAround(entry), workload: workloadOf(subject, entry.object), filter: "" });
+    formatRoute({
+      ...route.value,
+      range: rangeAround(entry),
+      entry: entryKeyOf(entry),
+      workload: workloadOf(subject, entry.object),
+      filter: "",
+    });
+  const { entry: entryKey } = route.value;
+  const chosen = entries?.filter((entry) => entryKeyOf(entry) === entryKey) ?? [];
+  const workload = workloads.find((each) => each === route.value.workload);
+  const top = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => {
+    if (entryKey) top.current?.closest("main")?.scrollTo(0, 0);
+  }, [entryKey]);
   if ([403, 404].includes(statusCodeOf(metrics.error)!) && !entries)
     return <HistoryPlaceholder error={metrics.error} />;
+  const logs = workloads.length > 0 && (
+    <LogHistory
+      key={`logs ${version} ${entryKey}`}
+      subject={subject}
+      range={range}
+      entries={entries ?? []}
+      startsAtEnd={selected.hours !== undefined}
+      focusMs={entryKey ? timeOfEntryKey(entryKey) : undefined}
+    />
+  );
   return (
     <>
-      <div class="actions">
+      <div class="actions" ref={top}>
         <RangePicker {...selected} />
         <span class="muted">{t.rangeHint}</span>
       </div>
+      {chosen.length > 0 && (
+        <Card title={t.selectedEntry}>
+          <TimelineList label={t.selectedEntry} entries={chosen} shownAtFirst={3} hrefOf={() => undefined} />
+        </Card>
+      )}
+      {entryKey && logs}
       <UnavailableNodes nodes={metrics.value?.unavailable ?? []} />
       {metrics.value ? (
         <MetricCharts history={metrics.value} range={range} marks={marks} />
@@ -50,16 +79,8 @@ export function Monitoring({ subject }: { readonly subject: MonitoringSubject })
           <HistoryPlaceholder error={timeline.error} />
         )}
       </Card>
-      {workloads.length > 0 && (
-        <LogHistory
-          key={`logs ${version}`}
-          subject={subject}
-          range={range}
-          entries={entries ?? []}
-          startsAtEnd={selected.hours !== undefined}
-        />
-      )}
-      <EventHistory key={`events ${version}`} subject={subject} range={range} />
+      {!entryKey && logs}
+      <EventHistory key={`events ${version}`} subject={subject} workload={workload} range={range} />
     </>
   );
 }

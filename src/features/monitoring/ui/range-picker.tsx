@@ -34,7 +34,7 @@ export function useSelectedRange(defaultHours: number): SelectedRange {
   }, [version]);
 }
 
-const showRange = (range: string) => navigateTo(formatRoute({ ...route.value, range }));
+const showRange = (range: string) => navigateTo(formatRoute({ ...route.value, range, entry: undefined }));
 
 export const selectRange = (range: TimeRange): void => showRange(formatRange(range));
 

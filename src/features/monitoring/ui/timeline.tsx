@@ -4,7 +4,7 @@ import { type ChartMark, StatusBadge } from "#dashboard/browser/components/index
 import { clock, composition, requestJson, t, useAsyncResult } from "#dashboard/browser/state/index.ts";
 import { approximateDuration, type StatusTone, abbreviateDigests } from "#dashboard/model/index.ts";
 import { getKey } from "#lib/base/index.ts";
-import { type Timeline, type TimelineEntry, timelinePath } from "../api/index.ts";
+import { hasNotableEnd, type Timeline, type TimelineEntry, timelinePath } from "../api/index.ts";
 import { formatRange, type TimeRange, widenRange } from "./model/range.ts";
 import type { SelectedRange } from "./range-picker.tsx";
 import { formatMinute, formatSecond, TimedList } from "./shared.tsx";
@@ -15,9 +15,11 @@ export function useTimeline(namespace: string, { range, isOpenEnded, version }: 
   return useAsyncResult(`${version} ${path}`, (signal) => requestJson<Timeline>(path, { signal }), 30_000);
 }
 
-function periodOf({ type, time, endTime }: TimelineEntry): TimeRange {
+function periodOf(entry: TimelineEntry): TimeRange {
+  const { type, time, endTime } = entry;
   const isOngoing = type === "problem" && endTime === undefined;
-  return { sinceMs: Date.parse(time), untilMs: isOngoing ? clock.now() : Date.parse(endTime ?? time) };
+  const start = (entry.type === "reboot" && entry.lastSeenTime) || time;
+  return { sinceMs: Date.parse(start), untilMs: isOngoing ? clock.now() : Date.parse(endTime ?? time) };
 }
 
 /** The cause of a long problem is at its start. */
@@ -26,8 +28,18 @@ const linkedMsMax = 3 * 3_600_000;
 /** Returns the `range` of the URL that shows an entry. */
 export function rangeAround(entry: TimelineEntry): string {
   const { sinceMs, untilMs } = periodOf(entry);
-  return formatRange(widenRange({ sinceMs, untilMs: Math.min(untilMs, sinceMs + linkedMsMax) }, clock.now()));
+  return formatRange(
+    widenRange({ sinceMs, untilMs: Math.min(untilMs, Date.parse(entry.time) + linkedMsMax) }, clock.now()),
+  );
 }
+
+/** Returns the `entry` of the URL that shows an entry. */
+export function entryKeyOf(entry: TimelineEntry): string {
+  const what = entry.type === "problem" ? entry.problem.code : entry.type;
+  return [entry.time, what, entry.object.kind, entry.object.name].join("_");
+}
+
+export const timeOfEntryKey = (key: string): number => Date.parse(key.split("_")[0]!);
 
 export function chartMarksOf(entries: readonly TimelineEntry[]): readonly ChartMark[] {
   return entries
@@ -87,9 +99,15 @@ export function entrySearchText(entry: TimelineEntry): string {
 
 function describeEnd(entry: TimelineEntry): string | undefined {
   if (entry.endTime === undefined) return entry.type === "problem" ? t.ongoing : undefined;
-  const { sinceMs, untilMs } = periodOf(entry);
-  const [count, unit] = approximateDuration(untilMs - sinceMs);
-  return `${t.until(formatMinute(untilMs))} (${count}${t.units[unit]})`;
+  const end = formatMinute(Date.parse(entry.endTime));
+  const duration = formatElapsed(entry.time, entry.endTime);
+  if (entry.type === "problem") return t.cleared(end, duration);
+  return hasNotableEnd(entry) ? `${t.until(end)} (${duration})` : undefined;
+}
+
+function formatElapsed(start: string, end: string): string {
+  const [count, unit] = approximateDuration(Date.parse(end) - Date.parse(start));
+  return `${count}${t.units[unit]}`;
 }
 
 interface EntryDescription {
@@ -132,8 +150,11 @@ function describeEntry(entry: TimelineEntry): EntryDescription {
     }
     case "rollout":
       return { tone: "good", text: `#${entry.revision} · ${entry.images.map(abbreviateDigests).join(", ")}` };
-    case "reboot":
-      return { tone: "idle", text: t.rebooted(entry.workloads?.join(", ") ?? "") };
+    case "reboot": {
+      const { time, lastSeenTime: seen, workloads = [] } = entry;
+      const effect = seen && t.nodeDowntime(formatSecond(Date.parse(seen)), formatElapsed(seen, time));
+      return { tone: "busy", effect, text: t.rebooted(workloads.join(", ")) };
+    }
     case "upgrade":
       return { tone: "idle", text: `${entry.from} → ${entry.to}` };
     case "alert":

@@ -1,4 +1,6 @@
 import { expect, test } from "bun:test";
+import { collapseRepeats } from "./log-rows.ts";
+import { bridgeSamples } from "./samples.ts";
 import { formatRange, parseRange, planEventLists } from "./range.ts";
 import { workloadOf } from "./subject.ts";
 
@@ -26,4 +28,21 @@ test.each([
 ])("the %s %s belongs to %s", (kind, name, workload) => {
   const subject = { namespace: "shop", workloads: ["Deployment/web", "CronJob/report"], others: [] };
   expect(workloadOf(subject, { kind, name })).toBe(workload);
+});
+
+test("a sample lasts until the next one is due, so only a missed sample leaves a gap", () => {
+  expect(bridgeSamples([null, 0, null, 7, null, null], 2)).toEqual([null, 0, 0, 7, 7, null]);
+  expect(bridgeSamples([7, null], 0.5)).toEqual([7, null]);
+});
+
+test("a run of identical lines becomes one row for each pod", () => {
+  const run = { type: "line", stream: "stdout", node: "n", object: "", container: "web", restartCount: 0 } as const;
+  const records = ["a ok", "b ok", "a ok", "a failed", "a ok"].map((line, index) => ({
+    ...run,
+    time: String(index),
+    pod: line[0]!,
+    text: line.slice(2),
+  }));
+  const rows = collapseRepeats(records).map(({ record, count, lastTime }) => `${record.time}-${lastTime} ${count}`);
+  expect(rows).toEqual(["0-2 2", "1-1 1", "3-3 1", "4-4 1"]);
 });
