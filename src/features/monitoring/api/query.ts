@@ -33,7 +33,7 @@ export function queryStringOf(fields: object): string {
 
 /** Returns whether the `objects` of a query include `object`, which has the form `Kind/name`. */
 export const selectsObject = ({ objects = [] }: HistoryQuery, object: string): boolean =>
-  objects.length === 0 || objects.some((each) => each === object || object.startsWith(`${each}/`));
+  objects.length === 0 || objects.includes(object) || objects.includes(object.slice(0, object.indexOf("/")));
 
 /**
  * Returns the `Kind/name` under which a pod's history is kept. All runs of a CronJob share one history. Nodes may not
