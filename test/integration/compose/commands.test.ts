@@ -51,6 +51,14 @@ test("a tenant's status falls back to its namespace, and compose suggests -n", a
   expect(await agent("compose -p shop -n other ps", 1, tenant)).not.toContain("pass -n");
 });
 
+test("a viewer's status misses Secrets only if an Ingress names one", async () => {
+  const { namespace } = await deploy({ web: { expose: [80], "x-kubun": { host: "viewer.localhost" } } });
+  const viewer = await addTenant(namespace, "view");
+  await agent("status", 0, viewer);
+  await agent(`patch ingress/web -n ${namespace} -p {"spec":{"tls":[{"secretName":"own"}]}}`);
+  expect(await agent("status", 1, viewer)).toContain("secrets is forbidden");
+});
+
 test("a project in a namespace of another name is pointed out", async () => {
   const { namespace } = await deploy({ web: {} });
   const flags = `-p shop -n ${namespace}`;

@@ -338,11 +338,22 @@ async function clusterStatus(
   const { members = [] } = state;
   const voters = members.filter(({ role }) => role === "leader" || role === "voter");
   const awaitingPeering = members.filter(({ awaitsPeering }) => awaitsPeering).map(({ name }) => name);
-  // Other Kubernetes distributions do not serve kubun's API paths.
-  const failures = [...errors].filter(([, error]) => !isReason(error, "NotFound"));
+  // Other Kubernetes distributions do not serve kubun's API paths. They deny a tenant the path itself, where kubun
+  // would name a resource.
+  const isUnserved = (source: string, error: unknown) =>
+    isReason(error, "NotFound") ||
+    (catalog.sources[source]!.isPerNamespace &&
+      !catalog.sources[source]!.isList &&
+      isReason(error, "Forbidden") &&
+      !error.status.details?.kind);
+  const failures = [...errors].filter(([source, error]) => !isUnserved(source, error));
+  // The view role cannot list Secrets. In one namespace, they are needed only to check the certificates of Ingresses.
+  const needsSecrets = state.ingresses?.some(({ spec }) => spec?.tls?.some(({ secretName }) => secretName));
   // Checking one namespace must not require cluster-wide read permission.
   const isOutOfScope = (source: string, error: unknown) =>
-    options.namespace !== undefined && isReason(error, "Forbidden") && !catalog.sources[source]!.isPerNamespace;
+    options.namespace !== undefined &&
+    isReason(error, "Forbidden") &&
+    (!catalog.sources[source]!.isPerNamespace || (source === "secrets" && !needsSecrets));
   const unread = failures
     .filter(([source, error]) => !isOutOfScope(source, error))
     .map(([source, error]) => ({ source, cause: errorMessage(error) }));
