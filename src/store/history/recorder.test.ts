@@ -1,4 +1,4 @@
-import { afterEach, expect, test } from "bun:test";
+import { afterEach, expect, spyOn, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createMemoryStorage, type Storage } from "#store/mvcc/index.ts";
 import { HistoryArchive } from "./archive/archive.ts";
@@ -186,4 +186,43 @@ test("a full disk delays no write, and changes made meanwhile are recorded after
   await world.advance(10_000);
   expect(await textsAt(history, revision)).toEqual(["a1"]);
   expect(world.logs.filter(({ level }) => level === "warn")).toHaveLength(1);
+});
+
+test("changes within a few seconds are written in one batch, and keep their own times", async () => {
+  const { world, storage, archive, start } = await setUp();
+  const history = await start();
+  const append = spyOn(archive, "append");
+  const moments = [];
+  for (const text of ["a1", "a2", "a3"]) {
+    await world.advance(1000);
+    moments.push({ revision: await put(storage, "/registry/pods/a", text), timeMs: world.clock.now() });
+  }
+  await world.advance(10_000);
+  expect(append).toHaveBeenCalledTimes(1);
+  for (const moment of moments) expect(await history.resolve({ timeMs: moment.timeMs })).toEqual(moment);
+});
+
+test("Lease renewals cause few writes, but enough to resume before the store compacts", async () => {
+  const { world, storage, archive, start } = await setUp();
+  await start();
+  const append = spyOn(archive, "append");
+  for (let count = 0; count < 40; count++) {
+    await put(storage, "/registry/coordination.k8s.io/leases/x", "beat");
+    await world.advance(30_000);
+    expect(world.clock.now() - archive.newest!.timeMs).toBeLessThan(4 * 60_000);
+  }
+  expect(append.mock.calls.length).toBeLessThanOrEqual(6);
+});
+
+test("a missed deletion is dated no earlier than the Lease renewal before it", async () => {
+  const { world, storage, start } = await setUp();
+  await put(storage, "/registry/pods/a", "a1");
+  await (await start()).close();
+  await world.advance(120_000);
+  const timeMs = world.clock.now();
+  const lease = { metadata: { managedFields: [{ time: new Date(timeMs).toISOString() }] } };
+  await put(storage, "/registry/coordination.k8s.io/leases/x", JSON.stringify(lease));
+  const revision = await put(storage, "/registry/pods/a", undefined);
+  await world.advance(60_000);
+  expect(await (await start()).resolve({ revision })).toEqual({ revision, timeMs });
 });

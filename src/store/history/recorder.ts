@@ -48,14 +48,25 @@ const prefixEnd = "/registry0";
 /** Leases are heartbeats, and kubun's Claim objects duplicate information from the objects that hold them. */
 const notRecorded = ["/registry/coordination.k8s.io/leases/", "/registry/kubun.dev/claims/"];
 
-/** Changes are collected for this long before they are written in one batch. */
-const batchMs = 50;
-/** Maximum interval between writes of the latest seen revision, even if no recorded object changes. */
-const progressMs = 30_000;
+/**
+ * Changes are collected for this long, because each batch rewrites several pages however small it is. Queries do not
+ * wait for the delay.
+ */
+const batchMs = 3_000;
+/** A batch of this size is written early, so that handing it to the archive's thread stays quick. */
+const batchBytes = 256 * 1024;
+/**
+ * Interval between writes of the latest seen revision while no recorded object changes. After a crash, the watch
+ * resumes from that revision, so the interval must be well below the five minutes after which the store compacts it.
+ */
+const progressMs = 3 * 60_000;
 const waitingBytesDefault = 32 * 1024 * 1024;
 const backoff = { initialMs: 5_000, maxMs: 5 * 60_000 };
 const closingMsMax = 2_000;
 const maintainMs = 60_000;
+const maintainStepMs = 50;
+/** Versions expire together at this interval, because pruning rewrites pages too. */
+const expiryIntervalMs = 15 * 60_000;
 const listPageKeys = 500;
 
 export class HistoryRecorder implements History {
@@ -73,7 +84,7 @@ export class HistoryRecorder implements History {
   #missedUpTo = 0;
   #flushing: Promise<void> | undefined;
   #timers = new Set<Cancel>();
-  #isFlushSet = false;
+  #scheduledFlush: { readonly delayMs: number; readonly cancel: Cancel } | undefined;
   #retries = 0;
   #isClosed = false;
   /** Whether the file has been checked against `revisionAtStart`. After that it may contain later revisions. */
@@ -119,6 +130,7 @@ export class HistoryRecorder implements History {
     const cancelLimit = this.#world.clock.after(closingMsMax, resolve);
     await Promise.race([this.#flush().catch(() => {}), promise]).finally(cancelLimit);
     this.#unavailableReason = "it is closed";
+    this.#cancelFlush();
     for (const cancel of this.#timers) cancel();
     await this.#archive?.close();
   }
@@ -158,7 +170,7 @@ export class HistoryRecorder implements History {
 
   /** Flushes every change that the store had applied at the time of the call, and returns the archive. */
   async #current(): Promise<ArchiveClient> {
-    if (this.#watch !== undefined) await this.#flush();
+    if (this.#watch !== undefined) await this.#flushOrFail();
     if (this.#archive === undefined || this.#watch === undefined) {
       throw new HistoryError("Unavailable", `this server's history cannot be read: ${this.#unavailableReason}`);
     }
@@ -183,28 +195,42 @@ export class HistoryRecorder implements History {
   #onEvents(events: readonly StorageEvent[], upTo: number): void {
     const nowMs = Math.max(this.#world.clock.now(), this.#newestSeen.timeMs);
     for (const { type, kv } of events) {
-      if (!this.keeps(kv.key)) continue;
       const value = type === "put" ? kv.value : undefined;
       const timeMs =
         kv.modRevision > this.#missedUpTo
           ? nowMs
           : estimateTimeOfChange(value, { fromMs: this.#newestSeen.timeMs, toMs: nowMs });
+      // Leases are not recorded, but their times narrow the estimates for the changes that follow.
+      this.#newestSeen = { revision: kv.modRevision, timeMs };
+      if (!this.keeps(kv.key)) continue;
       this.#changes.push({ key: kv.key, revision: kv.modRevision, value });
       this.#waitingBytes += kv.value.length;
-      this.#addMoment({ revision: kv.modRevision, timeMs });
+      this.#addMoment(this.#newestSeen);
     }
     if (upTo > this.#newestSeen.revision) {
       this.#newestSeen = { revision: upTo, timeMs: upTo > this.#missedUpTo ? nowMs : this.#newestSeen.timeMs };
     }
     if (this.#waitingBytes > (this.#options.waitingBytesMax ?? waitingBytesDefault)) return void this.#pauseWatch();
-    const isDue = this.#changes.length > 0 || nowMs - this.#newestWritten.timeMs > progressMs;
-    if (!isDue || this.#isFlushSet) return;
-    this.#isFlushSet = true;
-    this.#after(batchMs, () => this.#flush().catch((error: unknown) => this.#fail(error)));
+    if (this.#waitingBytes >= batchBytes) this.#scheduleFlush(0);
+    else if (this.#changes.length > 0 || nowMs - this.#newestWritten.timeMs > progressMs) this.#scheduleFlush(batchMs);
+  }
+
+  #scheduleFlush(delayMs: number): void {
+    if (this.#scheduledFlush && this.#scheduledFlush.delayMs <= delayMs) return;
+    this.#cancelFlush();
+    this.#scheduledFlush = { delayMs, cancel: this.#world.clock.after(delayMs, () => void this.#flushOrFail()) };
+  }
+
+  #cancelFlush(): void {
+    this.#scheduledFlush?.cancel();
+    this.#scheduledFlush = undefined;
+  }
+
+  #flushOrFail(): Promise<void> {
+    return this.#flush().catch((error: unknown) => this.#fail(error));
   }
 
   #addMoment(moment: TimestampedRevision): void {
-    this.#newestSeen = moment;
     if (this.#moments.at(-1)?.timeMs === moment.timeMs) this.#moments.pop();
     this.#moments.push(moment);
   }
@@ -212,7 +238,7 @@ export class HistoryRecorder implements History {
   /** Writes every change that the watch had delivered at the time of the call. */
   async #flush(): Promise<void> {
     while (this.#flushing) await this.#flushing;
-    this.#isFlushSet = false;
+    this.#cancelFlush();
     const archive = this.#archive;
     if (!archive || this.#newestSeen.revision === this.#newestWritten.revision) return;
     const changes = this.#changes;
@@ -279,8 +305,9 @@ export class HistoryRecorder implements History {
   async #maintain(): Promise<void> {
     const archive = this.#archive;
     try {
-      const isBusy = await archive?.maintain(this.#world.clock.now());
-      if (archive === this.#archive) this.#after(isBusy ? batchMs : maintainMs, () => this.#maintain());
+      const nowMs = this.#world.clock.now();
+      const isBusy = await archive?.maintain(nowMs - (nowMs % expiryIntervalMs));
+      if (archive === this.#archive) this.#after(isBusy ? maintainStepMs : maintainMs, () => this.#maintain());
     } catch (error) {
       if (archive === this.#archive) this.#fail(error);
     }
@@ -298,7 +325,7 @@ export class HistoryRecorder implements History {
     this.#changes = [];
     this.#moments = [];
     this.#waitingBytes = 0;
-    this.#isFlushSet = false;
+    this.#cancelFlush();
     for (const cancel of this.#timers) cancel();
     this.#timers.clear();
     const archive = this.#archive;
