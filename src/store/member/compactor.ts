@@ -59,7 +59,9 @@ export class Compactor {
 
   #arm(keepMs: number): void {
     if (this.#timer !== undefined || this.#revision <= Math.max(1, this.#compactRevision)) return;
-    this.#timer = this.#clock.after(keepMs / recordsPerAge, () => {
+    // Follows the wall clock, to share a file system journal commit with other periodic writes (decision 0221).
+    const intervalMs = keepMs / recordsPerAge;
+    this.#timer = this.#clock.after(intervalMs - (this.#clock.now() % intervalMs), () => {
       this.#timer = undefined;
       this.#record(keepMs);
       this.#arm(keepMs);

@@ -102,7 +102,12 @@ export const kubelet = defineComponent({
       runtime: runtime.runtime,
       host: isSimulated ? createSimulatedKubeletHost(host, paths.kubelet) : { ...host, egress },
       nodeName: config.nodeName,
-      instance: { id: readInstanceId(config), address: addresses.node, isOnlyServer: setup.isOnlyServer },
+      instance: {
+        id: readInstanceId(config),
+        address: addresses.node,
+        isServer: setup.role === "server",
+        isOnlyServer: setup.isOnlyServer,
+      },
       directory: paths.kubelet,
       driverDirectory: config.driverDir,
       logDirectory: config.podLogsDir,

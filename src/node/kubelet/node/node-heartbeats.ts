@@ -40,6 +40,7 @@ export interface HeartbeatInstance {
   readonly id: string;
   readonly address: string;
   readonly isOnlyServer: boolean;
+  readonly isServer?: boolean;
 }
 
 /**
@@ -53,15 +54,16 @@ const instanceAnnotation = "kubun.dev/instance";
  * periods.
  */
 const leasePeriodSeconds = 30;
+const leasePeriodMs = leasePeriodSeconds * 1000;
 const cloneReportMs = 5_000;
 const { leases } = resourceReferences;
 
 export class NodeHeartbeats {
   readonly #options: NodeHeartbeatsOptions;
   #lease: Lease | undefined;
-  /** Send times of the last accepted heartbeat, and of the last one that also renewed the lease. */
+  /** Send time of the last accepted heartbeat. */
   #takenMs = Number.NEGATIVE_INFINITY;
-  #renewedMs = Number.NEGATIVE_INFINITY;
+  #renewalDueMs = Number.NEGATIVE_INFINITY;
   /** This flag is never reset. Otherwise a clone would take over whenever the original machine restarts. */
   #isRefused = false;
   #clone: { readonly address: string; readonly untilMs: number } | undefined;
@@ -100,9 +102,13 @@ export class NodeHeartbeats {
     const isTaken = !isLeaseOnly && (await this.#post());
     // The node controller checks the lease before it replaces pods, so renew the lease after every gap.
     const wasMissed = clock.monotonicMs() - this.#takenMs >= heartbeatTtlMs;
-    if (!isTaken || wasMissed || sentMs - this.#renewedMs >= leasePeriodSeconds * 1000) {
+    if (!isTaken || wasMissed || sentMs >= this.#renewalDueMs) {
+      // Servers renew at the same wall-clock times, to share a file system journal commit (decision 0221). Workers stay
+      // spread out, because there may be thousands.
+      const phaseMs = this.#options.instance?.isServer ? clock.now() % leasePeriodMs : 0;
+      const dueMs = clock.monotonicMs() + leasePeriodMs - phaseMs;
       await this.#renew(node, isTaken);
-      this.#renewedMs = isTaken ? sentMs : Number.NEGATIVE_INFINITY;
+      this.#renewalDueMs = isTaken ? dueMs : Number.NEGATIVE_INFINITY;
     }
     const silentMs = clock.monotonicMs() - this.#takenMs;
     this.#takenMs = sentMs;
