@@ -2,7 +2,7 @@
  * Measures an idle cluster's syncs, block device writes, CPU time and memory, for one node, three servers, and a server
  * with a worker. Needs root and strace.
  *
- *     bun bench/idle.ts [--minutes 5] [--settle-seconds 90] [--only alone|cluster|worker] [-o json]
+ *     bun bench/idle.ts [--minutes 20] [--settle-seconds 90] [--only alone|cluster|worker] [-o json]
  */
 import { formatTable } from "#cli/output/table.ts";
 import { run } from "#scripts/run.ts";
@@ -16,7 +16,8 @@ import {
 } from "./support/routed-cluster.ts";
 
 await reexecInNetworkNamespace();
-const minutes = numberFlag("--minutes", 5);
+/** Compaction begins after five minutes, and the metrics history is written every ten. */
+const minutes = numberFlag("--minutes", 20);
 
 const layouts: Readonly<Record<string, RoutedClusterOptions & { readonly names: readonly string[] }>> = {
   alone: { servers: 1, names: ["alone"] },
@@ -51,6 +52,8 @@ async function measure({ agent, device }: RoutedNode) {
   await run(["sync", "--file-system", agent.dataDirectory]);
   const before = { bytes: writtenBytes(device!), seconds: cpuSeconds(pid) };
   await Bun.sleep(minutes * 60_000);
+  // Count unsynced writes too, which the kernel may keep in memory for minutes.
+  await run(["sync", "--file-system", agent.dataDirectory]);
   const round = (value: number) => Number(value.toPrecision(3));
   return {
     megabytesADay: round(((writtenBytes(device!) - before.bytes) * 24 * 60) / minutes / 1e6),
