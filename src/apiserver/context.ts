@@ -10,6 +10,7 @@ import type { ApiServerLimits } from "./limits.ts";
 import type { RequestInfo } from "./request-info.ts";
 import type { CertificateUser, SendAsCaller, Tunnel, UserInfo } from "./types.ts";
 import type { EventLoop } from "./event-loop.ts";
+import type { Seat } from "./flow-control/flow-control.ts";
 
 export interface RequestContext {
   /** The API that serves the path, if it is not the Kubernetes API. */
@@ -35,7 +36,7 @@ export interface RequestContext {
   /** An audit annotation from authentication, which runs before `audit` is set. */
   tokenAnnotation?: { readonly key: string; readonly value: string };
   /** Set once flow control has dispatched the request. */
-  seat: { readonly schema: string; readonly level: string } | undefined;
+  seat: Seat | undefined;
   /** Texts for `Warning` headers, in order and deduplicated. */
   readonly warnings: string[];
   /** The chain lowers the limit for unauthenticated requests. */

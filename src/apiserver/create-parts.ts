@@ -39,6 +39,7 @@ import { DisruptionBudgets } from "./registry/lifecycle/disruption-budgets.ts";
 import { eventLifecycles } from "./registry/lifecycle/events.ts";
 import { ipAddressLifecycle } from "./registry/lifecycle/ip-addresses.ts";
 import { kubeletKeyLifecycles } from "./registry/lifecycle/kubelet-keys.ts";
+import { leaseLifecycle } from "./registry/lifecycle/leases.ts";
 import { namespaceLifecycle } from "./registry/lifecycle/namespaces.ts";
 import { QuotaLedger } from "./registry/lifecycle/quota.ts";
 import type { LifecycleRules } from "./registry/lifecycle/rules.ts";
@@ -216,6 +217,7 @@ function lifecycleRules(
     namespaceLifecycle,
     { ...crdLifecycle, onWritten: waitForCacheRevision(seen) },
     ...eventLifecycles,
+    leaseLifecycle,
     ...kubeletKeyLifecycles(storage),
     ...configurationLifecycles(seen),
     serviceLifecycle({ storage, world, families, clusterIps: serviceRanges(objects, ranges), nodePorts }),

@@ -31,7 +31,7 @@ export interface FlowControlOptions {
 export interface Seat {
   readonly schema: string;
   readonly level: string;
-  /** Releases the seat. Call it once, when the response is ready. */
+  /** Releases the seat. Further calls do nothing. */
   leave(): void;
 }
 

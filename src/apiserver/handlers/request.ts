@@ -34,6 +34,8 @@ export function writeRequest(
     subresource: info.subresource,
     warn: (text) => addWarning(context, text),
     leaderKey: context.leaderKey,
+    // The items of a batch share one seat and one response.
+    onDeferred: context.item ? undefined : () => context.seat?.leave(),
     client: new ClientWrite(request, deleteOptions),
     manager: fieldManagerOf(context),
     size: context.size,

@@ -75,6 +75,11 @@ export interface StoreWrite {
    */
   readonly manager: string | undefined;
   readonly preconditions?: Preconditions;
+  /**
+   * Called before the write waits to share a disk sync, to release what other requests would queue for. Without this
+   * callback, the write never waits.
+   */
+  readonly onDeferred?: (() => void) | undefined;
 }
 
 export interface Preconditions {
@@ -124,6 +129,9 @@ const ownedBytesMax = storeValueBytesMax - 64 * 1024;
 const liveBytesMax = requestSizeMaxBytes - 16 * 1024;
 const conflictTriesMax = 20;
 const claimTriesMax = 64;
+/** Deferred writes are outside flow control, so they have their own limits. Beyond these, a write is not deferred. */
+const deferredWritesMax = 64;
+const deferredValueBytesMax = 4096;
 
 export class ObjectStore {
   readonly #storage: Storage;
@@ -133,6 +141,7 @@ export class ObjectStore {
   readonly #quota: QuotaLedger;
   readonly #storeQuota: StoreQuota;
   readonly #locks = new KeyedLock();
+  readonly #deferredKeys = new Set<string>();
   /** Each step of the work on a large object runs in its own event loop turn. */
   readonly #isLarge: (stored: StoredObject) => boolean;
   readonly #yield: () => Promise<void>;
@@ -220,7 +229,8 @@ export class ObjectStore {
     // Serialize writers that lost a race. If they all retried at once, some would starve.
     return this.#locks.run(objectKey(resourcePrefix(definition), key), async () => {
       for (let tries = 1; ; tries++) {
-        const replaced = await this.#tryReplace(definition, key, change, write);
+        // A deferred write would hold the lock while it waits.
+        const replaced = await this.#tryReplace(definition, key, change, { ...write, onDeferred: undefined });
         if (replaced !== undefined) return replaced;
         if (tries >= conflictTriesMax) throw optimisticLockConflict(resourceName(definition), key.name);
       }
@@ -375,13 +385,26 @@ export class ObjectStore {
     const isMarked = deletionTimestamp !== undefined && of.old?.metadata.deletionTimestamp === undefined;
     if (!isMarked) this.#storeQuota.check({ definition, namespace, name, bytes: value.length, formerBytes });
     const expiry = await this.#expiry(definition, write.nowMs);
-    return withReservations(this.#reserves(definition, write, of), ({ guards, ops }) =>
-      this.#txn(definition, "write", write, {
+    const isDeferrable = of.old && this.#lifecycle(definition)?.isDeferrable?.(claims.object, of.old);
+    return withReservations(this.#reserves(definition, write, of), ({ guards, ops }) => {
+      const txn: TxnRequest = {
         compare: [guard, ...claims.take.map(guardOf), ...guards],
         success: [{ type: "put", key, value, ...expiry }, ...claimOps(claims), ...ops],
         failure: [key, ...claims.take.map((claim) => claim.key)].map((each) => ({ type: "range", key: each })),
-      }),
-    );
+      };
+      if (!isDeferrable || !write.onDeferred || !this.#canDefer(key, value))
+        return this.#txn(definition, "write", write, txn);
+      this.#deferredKeys.add(key);
+      write.onDeferred();
+      return this.#txn(definition, "write", write, { ...txn, isDeferrable }).finally(() =>
+        this.#deferredKeys.delete(key),
+      );
+    });
+  }
+
+  #canDefer(key: string, value: Uint8Array): boolean {
+    const keys = this.#deferredKeys;
+    return value.length <= deferredValueBytesMax && keys.size < deferredWritesMax && !keys.has(key);
   }
 
   #reserves(

@@ -20,6 +20,7 @@ import type { MemberIdentity } from "./log/identity.ts";
 import { ForwardedRequests } from "./forwarded-requests.ts";
 import { PendingProposals, PendingReads } from "./pending-requests.ts";
 import type { PendingProposal } from "./pending-requests.ts";
+import { ProposalBatcher } from "./proposal-batcher.ts";
 import type { ReplicationStatus, Member, MemberOptions, MemberStatus } from "./member.ts";
 import { MembershipError } from "./membership-error.ts";
 import { receiveSnapshotStream, sendSnapshotStream } from "./snapshot/snapshot-stream.ts";
@@ -65,6 +66,7 @@ export class EmbeddedMember implements Member {
   readonly #followerRequests: ForwardedRequests<ReplicationStatus>;
   readonly #stateCheck: CorruptionChecker;
   readonly #proposals = new PendingProposals();
+  readonly #batcher: ProposalBatcher;
   readonly #reads = new PendingReads();
   #changes: PendingChange[] = [];
   /** Incremented on every membership or leader change. */
@@ -100,6 +102,7 @@ export class EmbeddedMember implements Member {
     this.#configuration = snapshot?.meta.configuration ?? initialConfiguration(identity);
     this.#snapshotIndex = this.#applied.index;
     this.#snapshotBytes = snapshot?.sizeBytes ?? 0;
+    this.#batcher = new ProposalBatcher(world.clock);
     this.#leaseRequests = new ForwardedRequests(world.clock);
     this.#followerRequests = new ForwardedRequests(world.clock);
     this.#stateCheck = new CorruptionChecker({
@@ -234,6 +237,7 @@ export class EmbeddedMember implements Member {
   }
 
   async #close(): Promise<void> {
+    this.#batcher.flush();
     this.#compactor.close();
     this.#leaseRequests.close();
     this.#followerRequests.close();
@@ -257,7 +261,10 @@ export class EmbeddedMember implements Member {
     const data = encodeCommand(command);
     return new Promise((resolve, reject) => {
       const id = this.#proposals.add({ command, bytes: data.length, resolve, reject });
-      this.#consensus.propose(id, data, isBound);
+      const submit = () => this.#consensus.propose(id, data, isBound);
+      if (command.type === "txn" && command.request.isDeferrable) return this.#batcher.defer(submit);
+      this.#batcher.flush();
+      submit();
     });
   }
 
@@ -559,6 +566,7 @@ export class EmbeddedMember implements Member {
   #fail(error: unknown): void {
     if (this.#failure !== undefined) return;
     this.#failure = outcomeUnknown("the member has failed", error);
+    this.#batcher.clear();
     this.#proposals.rejectAll(this.#failure);
     this.#reads.rejectAll(this.#failure);
     this.#rejectChanges(this.#failure);

@@ -108,6 +108,11 @@ export interface TxnRequest {
   readonly compare: readonly Compare[];
   readonly success: readonly Op[];
   readonly failure: readonly Op[];
+  /**
+   * Lets the write wait up to 250 ms to share a disk sync with later writes. It is still durable once acknowledged.
+   * Only the embedded member uses this hint.
+   */
+  readonly isDeferrable?: boolean;
 }
 
 export type OpResponse =

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
+import { leaseLifecycle } from "#apiserver/registry/lifecycle/leases.ts";
 import { ensureNamespace, releaseContextOf } from "#features/compose/api/index.ts";
 import { acquireDeploymentLock } from "#features/releases/api/index.ts";
 import { cluster, Project, useCluster } from "./project.ts";
@@ -48,4 +49,17 @@ test("a suspended client loses the lock within 30 s, and then neither writes nor
   expect(project.writes.filter((line) => line.includes("configmaps"))).toHaveLength(1);
   await second.lock.release();
   expect((await cluster.client.list(leases, { namespace: project.namespace })).items).toEqual([]);
+});
+
+test("the renewal before each write is not one that the server delays", async () => {
+  const project = new Project();
+  const { write } = await acquire(project, "laptop");
+  const renewAt = async (nowMs: number) => {
+    await write(nowMs);
+    const lease = (await cluster.client.list(leases, { namespace: project.namespace })).items[0]!;
+    return { ...lease, metadata: { ...lease.metadata, resourceVersion: "" } };
+  };
+  const old = await renewAt(1000);
+  const next = await renewAt(2000);
+  expect(leaseLifecycle.isDeferrable!(next, old)).toBe(false);
 });

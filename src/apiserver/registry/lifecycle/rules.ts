@@ -22,6 +22,8 @@ export interface LifecycleRules {
   isHeld?(object: KubeObject): boolean;
   /** Mutates the object in the write that sets its deletionTimestamp. */
   beforeDelete?(object: KubeObject, nowMs: number): void;
+  /** Reports whether an update may wait briefly to share a disk sync. */
+  isDeferrable?(next: KubeObject, old: KubeObject): boolean;
   /** Runs before the response is sent. */
   onWritten?(revision: number): Promise<void>;
 }

@@ -80,12 +80,15 @@ function hold(context: ReleaseContext, { metadata: { uid } }: Lease): Deployment
   const { client, clock } = context;
   const name = lockNameOf(context);
   let lost: ReleaseError | undefined;
+  let renewals = 0;
   let renewal: Promise<void> | undefined;
   const renew = async (): Promise<void> => {
     const sentMs = clock.now();
     const patch = [
       { op: "test", path: "/metadata/uid", value: uid },
       { op: "add", path: "/spec/renewTime", value: formatMicroTime(sentMs) },
+      // Every write waits for a renewal, and the server delays an update that changes only `renewTime`.
+      { op: "add", path: "/metadata/annotations", value: { renewals: String(++renewals) } },
     ];
     try {
       await client.patch(leases, name, patch, { type: "json" });
