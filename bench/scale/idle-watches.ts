@@ -1,9 +1,9 @@
 /** Measures the memory of an idle watch. */
 import { inParallel } from "#lab/bench/in-parallel.ts";
-import { memoryMegabytes } from "../upstream/node-measurements.ts";
 import type { SystemUnderTest } from "../upstream/systems.ts";
 import { ApiServerConnection } from "./connection.ts";
 import { startControlPlane } from "./run.ts";
+import { memoryMegabytes } from "../upstream/usage.ts";
 
 const connections = 500;
 const watchesPerConnection = 80;

@@ -4,7 +4,6 @@ import { inParallel } from "#lab/bench/in-parallel.ts";
 import type { UpstreamServer } from "#lib/http/index.ts";
 import { eventually } from "#test/support/eventually.ts";
 import { cpuTicks } from "../support/agent.ts";
-import { memoryMegabytes, sumOverProcesses } from "../upstream/node-measurements.ts";
 import type { ControlPlaneName, SystemUnderTest } from "../upstream/systems.ts";
 import {
   type BenchRequest,
@@ -15,6 +14,7 @@ import {
 } from "./connection.ts";
 import { HollowNode, hollowNodeLabels, watchesPerNode } from "./node.ts";
 import { ScaleRunStats } from "./run-stats.ts";
+import { memoryMegabytes, sumOverProcesses } from "../upstream/usage.ts";
 
 export interface ScaleRunOptions {
   readonly system: ControlPlaneName;

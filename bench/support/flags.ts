@@ -7,3 +7,10 @@ export function stringFlag(name: string, preset: string): string {
 export const numberFlag = (name: string, preset: number): number => Number(stringFlag(name, String(preset)));
 
 export const isJsonOutput = stringFlag("-o", "table") === "json";
+
+/** Returns the name that `--only` selects, or all names without that flag. */
+export function selectedNames<Name extends string>(names: readonly Name[]): readonly Name[] {
+  const selected = names.filter((name) => stringFlag("--only", name) === name);
+  if (selected.length === 0) throw new Error(`--only must be one of: ${names.join(", ")}`);
+  return selected;
+}

@@ -3,7 +3,7 @@
  */
 import { readFileSync, rmSync } from "node:fs";
 import { NetworkSegment, type SegmentMachine } from "#lab/chaos/segment.ts";
-import { mustRun } from "#scripts/run.ts";
+import { lastLine, mustRun } from "#scripts/run.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { buildImage } from "./pods.ts";
 
@@ -57,18 +57,32 @@ export async function startRoutedCluster(): Promise<RoutedCluster> {
   return cluster;
 }
 
-const sectorBytes = 512;
+export const sectorBytes = 512;
 
 /** Returns the bytes that have been written to a block device, such as `loop0`. */
 export const writtenBytes = (device: string): number =>
   sectorBytes * Number(readFileSync(`/sys/block/${device}/stat`, "utf8").trim().split(/\s+/)[6]);
 
 /** Puts the data directory on a new ext4 block device, and returns the device's name. */
-export async function mountDisk({ dataDirectory }: Cluster): Promise<string> {
+export const mountDisk = ({ dataDirectory }: Cluster): Promise<string> =>
+  mountExt4(`${dataDirectory}.ext4`, dataDirectory);
+
+export const ext4BlockBytes = 4096;
+
+/** Creates a file system in the file `image`, mounts it, and returns the name of its block device. */
+export async function mountExt4(image: string, mountPoint: string): Promise<string> {
   // Disable lazy initialization, or the kernel would write inode tables in the background for minutes.
-  await mustRun(["mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", `${dataDirectory}.ext4`, "2G"]);
-  await mustRun(["mount", "-o", "loop", `${dataDirectory}.ext4`, dataDirectory]);
-  return (await mustRun(["findmnt", "--noheadings", "--output", "SOURCE", dataDirectory])).trim().replace("/dev/", "");
+  await mustRun([
+    "mkfs.ext4",
+    "-q",
+    `-b${ext4BlockBytes}`,
+    "-E",
+    "lazy_itable_init=0,lazy_journal_init=0",
+    image,
+    "2G",
+  ]);
+  await mustRun(["mount", "-o", "loop", image, mountPoint]);
+  return lastLine(await mustRun(["findmnt", "--noheadings", "--output", "SOURCE", mountPoint])).replace("/dev/", "");
 }
 
 export async function removeWithDisk(agent: Cluster): Promise<void> {

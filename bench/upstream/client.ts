@@ -10,6 +10,8 @@ export interface Kubeconfig {
 
 /** Matches the window size of Go's HTTP/2 client. */
 const windowBytes = 4 * 2 ** 20;
+/** Outlasts every run, because a watch without events could not resume from its compacted resource version. */
+const watchSeconds = 86_400;
 
 export class Client implements Disposable {
   readonly #session: ClientHttp2Session;
@@ -70,7 +72,9 @@ export class Client implements Disposable {
       const [, version] = /"resourceVersion":"(\d+)"/.exec(last) ?? [];
       if (version === undefined) throw new Error(`watch ${path}: ${last}`);
       let rest = "";
-      stream = this.#session.request({ ":path": `${path}?watch=1&resourceVersion=${version}` });
+      stream = this.#session.request({
+        ":path": `${path}?watch=1&timeoutSeconds=${watchSeconds}&resourceVersion=${version}`,
+      });
       stream.on("data", (chunk: Buffer) => {
         const lines = (rest + chunk.toString("latin1")).split("\n");
         rest = lines.pop()!;

@@ -7,7 +7,9 @@ import { pauseProgram } from "#node/runtime/pause-program.ts";
 export const workloadImage = "kubun.test/sleep:1";
 export const sandboxImage = "kubun.test/pause:1";
 
-export const workloadCommand = ["/bin/busybox", "sleep", "1000000"];
+/** Every command line in a container starts with this path, which distinguishes it from the system under test. */
+export const busyboxPath = "/bin/busybox";
+export const workloadCommand = [busyboxPath, "sleep", "1000000"];
 
 export async function writeWorkloadImage(path: string): Promise<void> {
   const busybox = cachedTool("busybox")!;

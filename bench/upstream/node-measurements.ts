@@ -1,18 +1,17 @@
 /** Measurements that run containers. */
-import { readdirSync, readFileSync } from "node:fs";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { quantile } from "#lab/bench/statistics.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { cpuTicks, pssKilobytes } from "../support/agent.ts";
+import { cpuTicks } from "../support/agent.ts";
 import { timeConcurrently, timeMs } from "../support/timing.ts";
 import { Client } from "./client.ts";
 import { workloadCommand } from "./images.ts";
 import { type BenchmarkValues, podConcurrency, type BenchmarkSizes } from "./rows.ts";
 import type { SystemUnderTest } from "./systems.ts";
-import { benchConfigMapsPath, podOf, benchPodsPath, podSpec } from "./workloads.ts";
+import { benchConfigMapsPath, benchDeploymentsPath, benchPodsPath, deploymentOf, podOf } from "./workloads.ts";
+import { commandsByPid, memoryMegabytes, sumOverProcesses } from "./usage.ts";
 
-const deployments = "/apis/apps/v1/namespaces/default/deployments";
 const settleMs = 5_000;
 const waitMsMax = 300_000;
 
@@ -70,9 +69,9 @@ export async function measureDeployment(
   { replicas, idleSeconds }: BenchmarkSizes,
 ): Promise<BenchmarkValues> {
   using client = new Client(system.kubeconfig);
-  const path = `${deployments}/many`;
+  const path = `${benchDeploymentsPath}/many`;
   const createdMs = await untilAvailable(client, () =>
-    client.send("POST", deployments, deploymentOf("many", replicas)),
+    client.send("POST", benchDeploymentsPath, deploymentOf("many", replicas)),
   );
   await Bun.sleep((idleSeconds * 1000) / 6);
   const podsMemory = memoryMegabytes();
@@ -92,7 +91,7 @@ export async function measureRecovery(system: SystemUnderTest): Promise<Benchmar
   );
   const recoveredApi = elapsed();
   await retry(system, (client) =>
-    untilAvailable(client, () => client.send("POST", deployments, deploymentOf("recovered", 1))),
+    untilAvailable(client, () => client.send("POST", benchDeploymentsPath, deploymentOf("recovered", 1))),
   );
   return { recoveredApi, recoveredPod: elapsed() };
 }
@@ -115,7 +114,7 @@ async function watchPods(client: Client): Promise<Disposable & { run(name: strin
 /** Returns the milliseconds from a Deployment change until its rollout is complete. */
 async function untilAvailable(client: Client, change: () => Promise<unknown>): Promise<number> {
   const { promise, resolve } = Promise.withResolvers<void>();
-  using _ = await client.watch(deployments, (line) => {
+  using _ = await client.watch(benchDeploymentsPath, (line) => {
     const { metadata, spec, status = {} } = (JSON.parse(line) as { object: Deployment }).object;
     const counts = [status.replicas, status.updatedReplicas, status.availableReplicas];
     if (status.observedGeneration === metadata.generation && counts.every((count) => count === spec?.replicas))
@@ -124,18 +123,12 @@ async function untilAvailable(client: Client, change: () => Promise<unknown>): P
   return await timeMs(() => Promise.all([change(), promise]));
 }
 
-function deploymentOf(name: string, replicas: number) {
-  const labels = { app: name };
-  const template = { metadata: { labels }, spec: podSpec };
-  return { metadata: { name }, spec: { replicas, selector: { matchLabels: labels }, template } };
-}
-
 /** Also waits for the pods' processes to exit, so that they do not disturb the next measurement. */
 async function removePods(system: SystemUnderTest): Promise<void> {
   await retry(system, (client) => client.send("DELETE", benchPodsPath));
   const isOfPod = (command: string) =>
     command === workloadCommand.join(" ") || /^\/pause|containerd-shim/.test(command);
-  await eventually("all pods have ended", async () => !commands().values().some(isOfPod), waitMsMax, 200);
+  await eventually("all pods have ended", async () => !commandsByPid().values().some(isOfPod), waitMsMax, 200);
 }
 
 /** Retries `attempt` until it succeeds, with a new connection each time. */
@@ -151,30 +144,4 @@ async function retry(system: SystemUnderTest, attempt: (client: Client) => Promi
 function stopwatch(): () => number {
   const began = performance.now();
   return () => (performance.now() - began) / 1000;
-}
-
-/** Uses PSS, which counts shared pages once. */
-export const memoryMegabytes = (): number => sumOverProcesses(pssKilobytes) / 1024;
-
-/** Sums over all processes in the PID namespace, except the client, its shell and the containers. */
-export function sumOverProcesses(measure: (pid: number) => number): number {
-  const own = [...commands()].filter(
-    ([pid, command]) => pid !== 1 && pid !== process.pid && command !== workloadCommand.join(" "),
-  );
-  return own.reduce((sum, [pid]) => sum + (unlessEnded(() => measure(pid)) ?? 0), 0);
-}
-
-function commands(): ReadonlyMap<number, string> {
-  const pids = readdirSync("/proc").map(Number).filter(Number.isInteger);
-  const commandOf = (pid: number) => readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ").trim();
-  return new Map(pids.map((pid) => [pid, unlessEnded(() => commandOf(pid)) ?? ""]));
-}
-
-function unlessEnded<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
-    throw error;
-  }
 }

@@ -112,10 +112,10 @@ async function prepareBaseline(): Promise<SystemUnderTest> {
   } as const;
   const { certificate, key } = await issueCertificate(authority, request);
   const address = `${nodeAddress}:6443`;
-  const files = [write("/var/lib/baseline/crt", certificate), write("/var/lib/baseline/key", key)];
+  const files = [writeConfig("/var/lib/baseline/crt", certificate), writeConfig("/var/lib/baseline/key", key)];
   const server = new Processes([[baselineBinary, address, ...files, "/var/lib/baseline/log"]]);
   return {
-    kubeconfig: write("/var/lib/baseline/kubeconfig", {
+    kubeconfig: writeConfig("/var/lib/baseline/kubeconfig", {
       clusters: [
         { cluster: { server: `https://${address}`, "certificate-authority-data": btoa(authority.certificate) } },
       ],
@@ -167,12 +167,12 @@ async function runKubeadm(): Promise<readonly (readonly string[])[]> {
     { apiVersion, kind: "InitConfiguration", localAPIEndpoint: { advertiseAddress: nodeAddress } },
     { apiVersion, kind: "ClusterConfiguration", kubernetesVersion: suiteVersion },
   ];
-  write(kubeadmConfig, documents.map((document) => JSON.stringify(document)).join("\n---\n"));
+  writeConfig(kubeadmConfig, documents.map((document) => JSON.stringify(document)).join("\n---\n"));
   const kubeadm = (words: string) =>
     mustRun(["kubeadm", ...words.split(" "), "--config", kubeadmConfig], { env: environment });
   for (const phase of ["certs all", "kubeconfig all", "etcd local", "control-plane all"])
     await kubeadm(`init phase ${phase}`);
-  write("/etc/kubernetes/proxy.conf", await kubeadm("kubeconfig user --client-name system:kube-proxy"));
+  writeConfig("/etc/kubernetes/proxy.conf", await kubeadm("kubeconfig user --client-name system:kube-proxy"));
   return ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"].map((name) => {
     const [pod] = parseYamlDocuments(readFileSync(`/etc/kubernetes/manifests/${name}.yaml`, "utf8")) as Pod[];
     return pod!.spec!.containers[0]!.command!;
@@ -180,7 +180,7 @@ async function runKubeadm(): Promise<readonly (readonly string[])[]> {
 }
 
 function kubeletCommand(directory: string): readonly string[] {
-  const config = write("/var/lib/kubelet/config.json", {
+  const config = writeConfig("/var/lib/kubelet/config.json", {
     apiVersion: "kubelet.config.k8s.io/v1beta1",
     kind: "KubeletConfiguration",
     authentication: { x509: { clientCAFile: "/etc/kubernetes/pki/ca.crt" } },
@@ -203,7 +203,7 @@ function proxyCommand(): readonly string[] {
 
 async function startContainerd(directory: string): Promise<void> {
   const ipam = { type: "host-local", subnet: podRange, routes: [{ dst: "0.0.0.0/0" }] };
-  write("/etc/cni/net.d/00-bench.conflist", {
+  writeConfig("/etc/cni/net.d/00-bench.conflist", {
     cniVersion: "1.0.0",
     name: "bench",
     plugins: [
@@ -222,7 +222,7 @@ async function startContainerd(directory: string): Promise<void> {
     bin_dirs = ["${cniPluginDirectory}"]
     [plugins."io.containerd.cri.v1.runtime".containerd.runtimes.runc.options]
     SystemdCgroup = false`;
-  new Processes([["containerd", "--config", write("/etc/containerd/config.toml", config)]]).start();
+  new Processes([["containerd", "--config", writeConfig("/etc/containerd/config.toml", config)]]).start();
   const ctr = ["ctr", "--namespace", "k8s.io"];
   await eventually(
     "containerd answers",
@@ -236,25 +236,27 @@ async function startContainerd(directory: string): Promise<void> {
   }
 }
 
-function write(path: string, content: string | object): string {
+export function writeConfig(path: string, content: string | object): string {
   mkdirSync(dirname(path), { recursive: true });
   writeFileSync(path, typeof content === "string" ? content : JSON.stringify(content));
   return path;
 }
 
 /** Processes that start and stop together. Each logs to /var/log/<name>.log. */
-class Processes {
+export class Processes {
   readonly #commands: readonly (readonly string[])[];
+  readonly #env: typeof environment;
   #running: Bun.Subprocess[] = [];
 
-  constructor(commands: readonly (readonly string[])[]) {
+  constructor(commands: readonly (readonly string[])[], env = environment) {
     this.#commands = commands;
+    this.#env = env;
   }
 
   start(): void {
     this.#running = this.#commands.map((command) => {
       const log = openSync(`/var/log/${basename(command[0]!)}.log`, "a");
-      return Bun.spawn([...command], { stdio: ["ignore", log, log], env: environment });
+      return Bun.spawn([...command], { stdio: ["ignore", log, log], env: this.#env });
     });
   }
 

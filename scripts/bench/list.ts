@@ -56,6 +56,19 @@ const failoverGoal = (metric: string, atMost: number): BenchmarkGoal => ({
   atMost,
 });
 
+const leadInUse = (title: string, field: string): BenchmarkGoal => ({
+  title: `${title}, lead over upstream`,
+  metric: ["systems", { system: "upstream" }, field],
+  over: ["systems", { system: "kubun" }, field],
+  atLeast: 10,
+});
+
+const leadOverPeers = (title: string, unit: string, atLeast: number): BenchmarkGoal => ({
+  title: `${title}, lead over the better peer`,
+  metric: ["rows", { metric: `${title}, ${unit}` }, "lead"],
+  atLeast,
+});
+
 export const benchmarks: readonly Benchmark[] = [
   {
     name: "upstream",
@@ -65,6 +78,50 @@ export const benchmarks: readonly Benchmark[] = [
       "Each cell shows the median of the rounds, with the minimum and maximum in parentheses. The **baseline** is an ideal server that only handles TLS, returns a fixed response, and syncs once per batch of writes. kubun's lead is how many times faster or smaller it is than upstream. The goal is a lead of 5 × or 70 % of the baseline's speed, without losing a round to upstream. [Decision 0065](../docs/decisions/0065-beside-upstream.md) describes the setup.",
     format: (results) => formatComparisonTables(results as ComparisonReport),
     recordsItself: true,
+  },
+  {
+    name: "in-use",
+    title: "A cluster in use",
+    isHeadline: true,
+    about:
+      "One node runs 50 pods with probes and logs, 120 watched CRDs, ten leader election Leases, a CronJob and metrics scrapes for 20 minutes. Only kubun also serves Ingress requests. The figures exclude the containers' own memory, CPU time and logs. [The benchmark's description](../docs/internals/benchmarks.md#a-cluster-in-use) has the details.",
+    goals: [
+      leadInUse("memory", "memoryMegabytes"),
+      leadInUse("CPU", "cpuPercent"),
+      leadInUse("disk writes", "megabytesPerDay"),
+    ],
+    tables: [
+      {
+        list: ["systems"],
+        columns: {
+          system: "system",
+          memoryMegabytes: "memory, MB",
+          cpuPercent: "CPU, % of a core",
+          megabytesPerDay: "disk writes, MB per day",
+        },
+      },
+      { list: ["files"], columns: { system: "system", file: "file in /var/lib", megabytesPerDay: "MB per day" } },
+    ],
+  },
+  {
+    name: "orchestrators",
+    title: "Compared with Docker Swarm and Nomad",
+    isHeadline: true,
+    about:
+      "One node runs web servers that log a line a second. Each has an exec health check, except on Nomad. The figures come from one round, and exclude the containers' own memory and CPU time. [The benchmark's description](../docs/internals/benchmarks.md#swarm-and-nomad) has the details.",
+    goals: [
+      leadOverPeers("start → first container", "s", 2),
+      leadOverPeers("scale to 50 containers", "s", 2),
+      leadOverPeers("rolling update", "s", 2),
+      leadOverPeers("memory with 1 container", "MB", 1.5),
+      leadOverPeers("memory with 50 containers", "MB", 2),
+      leadOverPeers("CPU with 1 container", "% of a core", 1.5),
+      leadOverPeers("CPU with 50 containers", "% of a core", 2),
+    ],
+    tables: [
+      { list: ["rows"], columns: { metric: "measurement", kubun: "kubun", swarm: "Swarm", nomad: "Nomad" } },
+      { list: ["versions"], columns: { system: "peer", version: "version" } },
+    ],
   },
   {
     name: "node",

@@ -32,7 +32,7 @@ test.each(Object.entries(generatedDocuments()))("%s matches bench/results.json",
   expect(readFileSync(path, "utf8")).toBe(expected);
 });
 
-test("every metric in the summary is recorded", () => {
+test("every recording has the metrics that the summary selects", () => {
   const page = formatResults(benchmarks, summaryRows, readBenchmarkRecords());
   expect(page.split("\n## ")[1]).not.toContain("not measured");
 });

@@ -69,23 +69,27 @@ function formatSummary(
   recordings: BenchmarkRecords,
 ): string {
   const rows = summary.map(({ title, benchmark, unit, metric, other }) => {
-    const cell = (path: ResultPath): string => {
-      const value = numberAt(recordings[benchmark]?.results, path);
-      return Number.isFinite(value) ? `${formatValue(value)}${unit}` : "not measured";
-    };
+    const cell = (path: ResultPath) => formatCell(recordings[benchmark], path, unit);
     const heading = benchmarks.find(({ name }) => name === benchmark)!.title;
     return [`[${title}](#${anchorOf(heading)})`, cell(metric), other ? cell(other.metric) : "", other?.name ?? ""];
   });
   return markdownTable([["measurement", "kubun", "other system", "compared with"], ...rows]);
 }
 
-/** Returns the README's comparison with upstream, rounded to two significant digits. */
+/** Returns the README's table, rounded to two significant digits. */
 export function formatReadmeTable(rows: readonly SummaryRow[], recordings: BenchmarkRecords): string {
+  const peers = [...new Set(rows.map(({ other }) => other!.name))];
   const cells = rows.map(({ title, benchmark, unit, metric, other }) => {
-    const round = (path: ResultPath) => Number(numberAt(recordings[benchmark]?.results, path).toPrecision(2));
-    return [title, ...[metric, other!.metric].map((path) => `${formatValue(round(path))}${unit}`)];
+    const cell = (path: ResultPath) => formatCell(recordings[benchmark], path, unit, 2);
+    return [title, cell(metric), ...peers.map((peer) => (peer === other!.name ? cell(other!.metric) : ""))];
   });
-  return markdownTable([["", "kubun", "upstream"], ...cells]);
+  return markdownTable([["", "kubun", ...peers], ...cells]);
+}
+
+function formatCell(recording: BenchmarkRecord | undefined, path: ResultPath, unit: string, digits?: number): string {
+  if (!recording) return "not recorded";
+  const value = numberAt(recording.results, path);
+  return Number.isFinite(value) ? `${formatValue(Number(value.toPrecision(digits)))}${unit}` : "not measured";
 }
 
 /** Returns the table of missed goals for docs/reference/limits.md. */

@@ -19,7 +19,42 @@ function versusUpstream(title: string, name: BenchmarkMetricName, unit: string):
   return { title, benchmark: "upstream", unit, metric: median("kubun"), other };
 }
 
+function inUse(title: string, field: string, unit: string): SummaryRow {
+  const of = (system: string): ResultPath => ["systems", { system }, field];
+  return {
+    title,
+    benchmark: "in-use",
+    unit,
+    metric: of("kubun"),
+    other: { name: "Kubernetes", metric: of("upstream") },
+  };
+}
+
+function versusSwarm(title: string, metric: string, unit: string): SummaryRow {
+  const of = (system: string): ResultPath => ["rows", { metric }, system];
+  return {
+    title,
+    benchmark: "orchestrators",
+    unit,
+    metric: of("kubun"),
+    other: { name: "Docker Swarm", metric: of("swarm") },
+  };
+}
+
+const inUseRows = [
+  inUse("Memory with 50 pods and operators", "memoryMegabytes", " MB"),
+  inUse("CPU with 50 pods and operators, share of one core", "cpuPercent", " %"),
+  inUse("Disk writes per day with 50 pods and operators", "megabytesPerDay", " MB"),
+];
+
+const swarmRows = [
+  versusSwarm("Memory with 1 container", "memory with 1 container, MB", " MB"),
+  versusSwarm("Memory with 50 containers", "memory with 50 containers, MB", " MB"),
+  versusSwarm("Scaling to 50 containers", "scale to 50 containers, s", " s"),
+];
+
 export const summaryRows: readonly SummaryRow[] = [
+  ...inUseRows,
   versusUpstream("Idle memory of a single-node cluster", "idleMemory", " MB"),
   versusUpstream("Idle CPU shortly after startup, share of one core", "idleCpu", " %"),
   {
@@ -33,6 +68,19 @@ export const summaryRows: readonly SummaryRow[] = [
   versusUpstream("Pod startup, median", "serialPodP50", " ms"),
   versusUpstream("Rolling update of 100 pods", "rollout", " s"),
   versusUpstream("API writes (ConfigMap creates), 32 at a time", "ConfigMap create rate", "/s"),
+  {
+    title: "Scheduling throughput on 5,000 nodes",
+    benchmark: "agent-scheduler",
+    unit: " pods/s",
+    metric: [{ workload: "SchedulingBasic" }, "podsPerSecond"],
+  },
+  {
+    title: "Reconcile latency, from scaling a Deployment until its simulated pod is ready",
+    benchmark: "agent-reconcile",
+    unit: " ms",
+    metric: ["change1SettledP50Ms"],
+  },
+  ...swarmRows,
   {
     title: "Store failover after the leader is killed, median",
     benchmark: "store",
@@ -69,4 +117,6 @@ export const readmeRows: readonly SummaryRow[] = [
   versusUpstream("Cold start to the first running pod", "firstPod", " s"),
   versusUpstream("Rolling update of 100 pods", "rollout", " s"),
   versusUpstream("API writes per second, 32 clients", "ConfigMap create rate", ""),
+  ...inUseRows,
+  ...swarmRows,
 ];

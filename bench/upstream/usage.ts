@@ -1,0 +1,80 @@
+/** Measures the system under test without its workload. Use it only in the PID namespace of an isolated run. */
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { quantile } from "#lab/bench/statistics.ts";
+import { pssKilobytes } from "../support/agent.ts";
+import { busyboxPath } from "./images.ts";
+import { cgroupRootOf } from "./isolation.ts";
+
+export interface Usage {
+  /** Median PSS. */
+  readonly memoryMegabytes: number;
+  /** Share of one core. */
+  readonly cpuPercent: number;
+}
+
+const memorySamples = 15;
+const isWorkload = (command = ""): boolean => command.startsWith(busyboxPath);
+
+/**
+ * Moves the system's processes into one cgroup, and measures them for `seconds`. The cgroup also counts short-lived
+ * children, such as the runc of an exec probe, but no containers, because runtimes move those to their own cgroups.
+ */
+export async function measureUsage(directory: string, seconds: number): Promise<Usage> {
+  const isV2 = existsSync("/sys/fs/cgroup/cgroup.controllers");
+  const cgroup = join("/sys/fs/cgroup", isV2 ? "" : "cpuacct", cgroupRootOf(directory), "system");
+  const read = (file: string) => readFileSync(join(cgroup, file), "utf8");
+  const cpuMs = () =>
+    isV2 ? Number(/usage_usec (\d+)/.exec(read("cpu.stat"))![1]) / 1e3 : Number(read("cpuacct.usage")) / 1e6;
+  mkdirSync(cgroup, { recursive: true });
+  for (const pid of systemPids()) {
+    unlessExited(() => {
+      const isInContainer = /\/(kubepods|containers)\//.test(readFileSync(`/proc/${pid}/cgroup`, "utf8"));
+      if (!isInContainer) writeFileSync(join(cgroup, "cgroup.procs"), String(pid));
+    });
+  }
+
+  const start = { cpuMs: cpuMs(), ms: performance.now() };
+  const megabytes: number[] = [];
+  while (megabytes.length < memorySamples) {
+    await Bun.sleep((seconds * 1000) / memorySamples);
+    megabytes.push(memoryMegabytes());
+  }
+  const cpuPercent = (100 * (cpuMs() - start.cpuMs)) / (performance.now() - start.ms);
+  const commands = commandsByPid();
+  const members = read("cgroup.procs").match(/\d+/g) ?? [];
+  if (members.length === 0 || members.some((pid) => isWorkload(commands.get(Number(pid)))))
+    throw new Error(`cannot separate the system's CPU time from the workload's in ${cgroup}`);
+  return { memoryMegabytes: quantile(megabytes, 0.5), cpuPercent };
+}
+
+/** Uses PSS, which counts shared pages once. */
+export const memoryMegabytes = (): number => sumOverProcesses(pssKilobytes) / 1024;
+
+export function sumOverProcesses(measure: (pid: number) => number): number {
+  return systemPids().reduce((sum, pid) => sum + (unlessExited(() => measure(pid)) ?? 0), 0);
+}
+
+/** Returns all processes except the client, its shell, its tracer and the containers. */
+function systemPids(): readonly number[] {
+  return [...commandsByPid()]
+    .filter(
+      ([pid, command]) => pid !== 1 && pid !== process.pid && !isWorkload(command) && !/^perf | perf$/.test(command),
+    )
+    .map(([pid]) => pid);
+}
+
+export function commandsByPid(): ReadonlyMap<number, string> {
+  const pids = readdirSync("/proc").map(Number).filter(Number.isInteger);
+  const commandOf = (pid: number) => readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ").trim();
+  return new Map(pids.map((pid) => [pid, unlessExited(() => commandOf(pid)) ?? ""]));
+}
+
+function unlessExited<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
+    throw error;
+  }
+}
