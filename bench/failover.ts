@@ -1,10 +1,10 @@
 /**
  * Disconnects one of three nodes under steady requests, and measures what clients of a ClusterIP, a NodePort, a load
- * balancer address and an Ingress notice. Compares dist/agent with a build without outlier detection.
+ * balancer address and an Ingress notice.
  *
- *     bun bench/failover.ts [--rounds 3] [--only now|earlier] [-o json]
+ *     bun bench/failover.ts [--rounds 3] [-o json]
  *
- * Needs root. A round takes about two minutes for each binary.
+ * Needs root. A round takes about two minutes.
  */
 import { formatTable } from "#cli/output/table.ts";
 import { quantile } from "#lab/bench/statistics.ts";
@@ -14,7 +14,7 @@ import { eventually } from "#test/support/eventually.ts";
 import {
   type TrafficPath,
   countFailedRequests,
-  prepareBuilds,
+  ensureFailoverTools,
   startApplication,
   startClients,
   failoverTimeoutMs,
@@ -22,7 +22,7 @@ import {
 import { reexecInNetworkNamespace } from "./support/agent.ts";
 import { isJsonOutput, numberFlag } from "./support/flags.ts";
 
-const builds = await prepareBuilds();
+await ensureFailoverTools();
 await reexecInNetworkNamespace();
 
 const rounds = numberFlag("--rounds", 3);
@@ -34,25 +34,23 @@ const slowMs = 950;
 type Results = Readonly<Record<string, number>>;
 
 const rows = [];
-for (const [build, binary] of builds) {
-  await using cluster = new ThreeMachines([], binary);
-  await startApplication(cluster);
-  const runs: Results[] = [];
-  for (let round = 1; round <= rounds; round++) {
-    for (const role of ["leader", "follower", "announcer"] as const) {
-      console.error(`${build}, round ${round} of ${rounds}: the ${role}`);
-      runs.push(await measureOutage(cluster, role));
-    }
-  }
-  for (const [metric, entries] of Map.groupBy(runs.flatMap(Object.entries<number>), ([name]) => name)) {
-    const values = entries.map(([, value]) => Math.round(value));
-    rows.push({ build, metric, median: quantile(values, 0.5), min: Math.min(...values), max: Math.max(...values) });
+await using cluster = new ThreeMachines();
+await startApplication(cluster);
+const runs: Results[] = [];
+for (let round = 1; round <= rounds; round++) {
+  for (const role of ["leader", "follower", "announcer"] as const) {
+    console.error(`round ${round} of ${rounds}: the ${role}`);
+    runs.push(await measureOutage(role));
   }
 }
+for (const [metric, entries] of Map.groupBy(runs.flatMap(Object.entries<number>), ([name]) => name)) {
+  const values = entries.map(([, value]) => Math.round(value));
+  rows.push({ metric, median: quantile(values, 0.5), min: Math.min(...values), max: Math.max(...values) });
+}
 const cells = rows.map((row) => Object.values(row).map(String));
-console.log(isJsonOutput ? JSON.stringify(rows) : formatTable(["BUILD", "FIGURE", "MEDIAN", "MIN", "MAX"], cells));
+console.log(isJsonOutput ? JSON.stringify(rows) : formatTable(["FIGURE", "MEDIAN", "MIN", "MAX"], cells));
 
-async function measureOutage(cluster: ThreeMachines, role: "leader" | "follower" | "announcer"): Promise<Results> {
+async function measureOutage(role: "leader" | "follower" | "announcer"): Promise<Results> {
   const { first, machines } = cluster;
   await cluster.spread();
   const members = JSON.parse((await first.cli(["member", "list", "-o", "json"])).stdout) as {

@@ -1,13 +1,13 @@
 /**
  * Measures an idle cluster's syncs, block device writes, CPU time and memory, for one node, three servers, and a server
- * with a worker. Needs root and strace.
+ * with a worker, all at the same time. Needs root and strace.
  *
  *     bun bench/idle.ts [--minutes 20] [--settle-seconds 90] [--only alone|cluster|worker] [-o json]
  */
 import { formatTable } from "#cli/output/table.ts";
 import { run } from "#scripts/run.ts";
 import { anonymousMegabytes, cpuSeconds, reexecInNetworkNamespace, processTreeOf } from "./support/agent.ts";
-import { stringFlag, isJsonOutput, numberFlag } from "./support/flags.ts";
+import { isJsonOutput, numberFlag, selectedNames } from "./support/flags.ts";
 import {
   type RoutedClusterOptions,
   type RoutedNode,
@@ -25,18 +25,8 @@ const layouts: Readonly<Record<string, RoutedClusterOptions & { readonly names: 
   worker: { servers: 1, workers: 1, names: ["server of a worker", "worker"] },
 };
 
-const rows = [];
-for (const [layout, { names, ...options }] of Object.entries(layouts)) {
-  if (stringFlag("--only", layout) !== layout) continue;
-  console.error(`${layout}: ${minutes} minutes, and one more for the syncs`);
-  await using cluster = await startRoutedNodes({ ...options, hasOwnDisks: true });
-  await Bun.sleep(numberFlag("--settle-seconds", 90) * 1000);
-  rows.push(
-    ...(await Promise.all(
-      cluster.nodes.map(async (each, index) => ({ node: names[index]!, ...(await measure(each)) })),
-    )),
-  );
-}
+const selected = selectedNames(Object.keys(layouts));
+const rows = (await Promise.all(selected.map(selected.length > 1 ? measureInChild : measureLayout))).flat();
 const columns = Object.keys(rows[0]!);
 console.log(
   isJsonOutput
@@ -46,6 +36,24 @@ console.log(
         rows.map((row) => Object.values(row).map(String)),
       ),
 );
+
+/** The layouts use the same addresses, so each needs its own network namespace. */
+async function measureInChild(layout: string): Promise<readonly object[]> {
+  const flags = ["--only", layout, "-o", "json", ...process.argv.slice(2)];
+  const child = Bun.spawn(["unshare", "--net", process.execPath, import.meta.path, ...flags], { stderr: "inherit" });
+  if ((await child.exited) !== 0) throw new Error(`failed to measure the layout "${layout}"`);
+  return (await child.stdout.json()) as object[];
+}
+
+async function measureLayout(layout: string): Promise<readonly object[]> {
+  const { names, ...options } = layouts[layout]!;
+  console.error(`${layout}: ${minutes} minutes, and one more for the syncs`);
+  await using cluster = await startRoutedNodes({ ...options, hasOwnDisks: true });
+  await Bun.sleep(numberFlag("--settle-seconds", 90) * 1000);
+  return await Promise.all(
+    cluster.nodes.map(async (each, index) => ({ node: names[index]!, ...(await measure(each)) })),
+  );
+}
 
 async function measure({ agent, device }: RoutedNode) {
   const { pid } = agent.agent!;

@@ -2,9 +2,9 @@
  * Measures the steady state of large clusters over the network, for kubun and for upstream's control plane without its
  * rate limits. Each node has 30 pods, and Deployments replace 100 pods a second. Upstream's larger sizes are skipped
  * once it misses the SLOs, and kubun's once it falls below half that rate. Needs root, iproute2, and a limit of 20,000
- * open files.
+ * open files. The series with an external etcd runs only if `--only` names it.
  *
- *     bun bench/scale.ts [-o json] [--nodes 250,1000,2500,5000] [--seconds 300] [--only SERIES]
+ *     bun bench/scale.ts [-o json] [--nodes 250,1000,5000] [--seconds 300] [--only SERIES]
  *
  * @see https://github.com/kubernetes/community/blob/master/sig-scalability/slos/slos.md
  */
@@ -14,7 +14,7 @@ import { stringFlag, isJsonOutput, numberFlag } from "./support/flags.ts";
 import { runIsolated } from "./upstream/isolation.ts";
 import { ensureUpstream } from "./upstream/binaries.ts";
 
-const sizes = stringFlag("--nodes", "250,1000,2500,5000").split(",").map(Number);
+const sizes = stringFlag("--nodes", "250,1000,5000").split(",").map(Number);
 const seconds = numberFlag("--seconds", 300);
 const script = join(import.meta.dir, "scale/turn-main.ts");
 const allSeries: Readonly<
@@ -26,7 +26,7 @@ const allSeries: Readonly<
 };
 /** docs/guides/large-clusters.md recommends Lease renewals instead of heartbeats for larger clusters. */
 const heartbeatNodesMax = 250;
-const isChosen = (name: string): boolean => stringFlag("--only", name) === name;
+const isChosen = (name: string): boolean => stringFlag("--only", name === "kubun, external etcd" ? "" : name) === name;
 
 if (isChosen("upstream") || isChosen("kubun, external etcd")) await ensureUpstream();
 const runs: object[] = [];

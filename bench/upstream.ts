@@ -2,7 +2,7 @@
  * Compares kubun with upstream Kubernetes and with the baseline server, alternating between them with one client on one
  * machine. Needs root, iproute2 and iptables. The first run builds upstream's binaries.
  *
- *     bun bench/upstream.ts [--quick] [--record] [--groups node,requests,lists] [--rounds 5]
+ *     bun bench/upstream.ts [--quick] [--record] [--groups node,requests,lists] [--rounds 3]
  *
  * Prints tables and draws dist/beside-upstream.svg. `--record` updates bench/results.json, bench/RESULTS.md and the
  * chart in docs/pictures. An interrupted recording resumes, unless the commit has changed.

@@ -1,5 +1,5 @@
 # A web application that scales to zero when idle, and otherwise runs one pod per 200 requests per second. Nodes scale
-# with the pods; here they are network namespaces on this host. `npm run bench -- autoscaling` shows it at work.
+# with the pods; here they are network namespaces on this host.
 #
 #   agent image build-self
 #   kubectl apply -f examples/autoscaled.yaml

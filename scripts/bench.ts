@@ -1,5 +1,5 @@
 /**
- * Runs benchmarks sequentially: `npm run bench` runs all, `npm run bench -- node store -o json` runs the named ones.
+ * Runs benchmarks: `npm run bench` runs all, `npm run bench -- idle store -o json` runs the named ones.
  * `--headline` runs the main comparisons with other systems.
  *
  * `--record` stores each result in bench/results.json, and regenerates the documents that quote it. Without names, it
@@ -26,9 +26,16 @@ if (names.length === 0 && flags.length > 0 && flags[0] !== "-o") {
 }
 
 if (!(await succeeds(["bun", "scripts/build.ts"]))) process.exit(1);
-for (const benchmark of chosen) {
+const concurrent = chosen.filter(({ isMostlyIdle }) => isRecording && isMostlyIdle);
+let lastSave = Promise.resolve();
+for (const benchmark of chosen.filter((each) => !concurrent.includes(each))) await runBenchmark(benchmark);
+await Promise.all(concurrent.map(runBenchmark));
+
+async function runBenchmark(benchmark: Benchmark): Promise<void> {
+  const startMs = performance.now();
   console.log(`\n── ${benchmark.name}`);
   const isDone = isRecording ? await record(benchmark) : await succeeds([...benchmarkCommandOf(benchmark), ...flags]);
+  console.error(`${benchmark.name} took ${((performance.now() - startMs) / 60_000).toFixed(1)} minutes`);
   if (!isDone) process.exitCode = 1;
 }
 
@@ -66,6 +73,8 @@ async function record(benchmark: Benchmark): Promise<boolean> {
   }
   const recording = { conditions, results: parseBenchmarkOutput(output, benchmark.omitted) };
   console.log(formatBenchmarkRecord(benchmark, recording));
-  await saveBenchmarkRecord(benchmark.name, recording);
+  // Concurrent benchmarks update the same files.
+  lastSave = lastSave.then(() => saveBenchmarkRecord(benchmark.name, recording));
+  await lastSave;
   return true;
 }

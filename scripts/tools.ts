@@ -50,7 +50,6 @@ const tools = {
   caddy: { packages: ["caddy"], binary: "usr/bin/caddy" },
   "nginx-stream": { packages: ["libnginx-mod-stream"], binary: "usr/lib/nginx/modules/ngx_stream_module.so" },
   knot: { packages: ["knot"], withDependencies: true, binary: "usr/sbin/knotd" },
-  crun: { packages: ["crun", "libyajl2"], binary: "usr/bin/crun" },
   qemu: { packages: ["qemu-system-x86", "e2fsprogs"], withDependencies: true, binary: "usr/bin/qemu-system-x86_64" },
   "qemu-arm64": { packages: ["qemu-system-arm"], withDependencies: true, binary: "usr/bin/qemu-system-aarch64" },
   "qemu-user": { packages: ["qemu-user-static"], binary: "usr/bin/qemu-aarch64-static" },

@@ -1,28 +1,22 @@
-/** The builds, the application and the clients that the failover benchmarks share. */
+/** The application and the clients of the failover benchmark and of scripts/stress/lossy-links.ts. */
 import type { SegmentMachine } from "#lab/chaos/segment.ts";
-import { ensureBinaryOfCommit } from "#scripts/other-versions.ts";
 import { ensureTool } from "#scripts/tools.ts";
 import type { ThreeMachines } from "#test/e2e/three-machines.ts";
 import type { TrafficResult, TrafficOptions } from "#test/e2e/traffic.ts";
-import { agentPath } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { stringFlag } from "../support/flags.ts";
 
 export type TrafficPath = "clusterIp" | "nodePort" | "balancer" | "ingress";
 
 export const balancerAddress = "192.168.78.200";
 export const failoverTimeoutMs = 120_000;
 
-const commitWithoutOutlierDetection = "3dbbe6f3dd2145c9b7ad430011221e053aee417d";
 /** Together, the four clients send 200 requests a second. */
 const client = { perSecond: 50, timeoutMs: 10_000 };
 
-/** Returns the builds that `--only` selects. Downloads tools, so call it before `reexecInNetworkNamespace`. */
-export async function prepareBuilds(): Promise<readonly (readonly [name: string, binary: string])[]> {
-  const builds = { now: agentPath, earlier: await ensureBinaryOfCommit(commitWithoutOutlierDetection) };
+/** Downloads tools, so call it before `reexecInNetworkNamespace`. */
+export async function ensureFailoverTools(): Promise<void> {
   await ensureTool("busybox");
   process.env.KUBUN_KUBECTL ??= await ensureTool("kubectl");
-  return Object.entries(builds).filter(([name]) => name === stringFlag("--only", name));
 }
 
 /** Starts the cluster, and exposes its web server through a load balancer address and an Ingress. */

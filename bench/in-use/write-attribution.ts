@@ -32,10 +32,13 @@ export function attributeWrites(
     if (line.includes("ext4_allocate_inode:")) {
       filesByInode.set(field("ino"), { inode: field("ino"), parent: filesByInode.get(field("dir")) });
     } else if (line.includes("ext4_allocate_blocks:")) {
-      const [first, count, file] = [field("block"), field("len"), filesByInode.get(field("ino"))];
+      const first = field("block");
+      const count = field("len");
+      const file = filesByInode.get(field("ino"));
       for (let block = first; block < first + count; block++) filesByBlock.set(block, file);
     } else if (write && seconds >= fromSeconds && seconds < toSeconds) {
-      const [first, count] = [Number(write[1]), Number(write[2])];
+      const first = Number(write[1]);
+      const count = Number(write[2]);
       const overhead = line.includes("[jbd2/") ? "(ext4 journal)" : "(ext4 metadata)";
       for (let sector = first; sector < first + count; sector++) {
         const owner = filesByBlock.get(Math.floor((sector * sectorBytes) / ext4BlockBytes)) ?? overhead;

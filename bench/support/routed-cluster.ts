@@ -1,11 +1,10 @@
 /**
- * Starts nodes in network namespaces. This process is a client on their segment, and can route to a node on another.
+ * Starts nodes in network namespaces. This process is a client on their segment.
  */
 import { readFileSync, rmSync } from "node:fs";
 import { NetworkSegment, type SegmentMachine } from "#lab/chaos/segment.ts";
 import { lastLine, mustRun } from "#scripts/run.ts";
 import { Cluster } from "#test/support/cluster.ts";
-import { buildImage } from "./pods.ts";
 
 export interface RoutedNode {
   readonly machine: SegmentMachine;
@@ -19,8 +18,6 @@ export type RoutedCluster = { readonly nodes: readonly RoutedNode[] } & AsyncDis
 export interface RoutedClusterOptions {
   readonly servers: number;
   readonly workers?: number;
-  /** Number of the machine that is placed on a separate network segment. */
-  readonly behindRouter?: number;
   /** Puts each node's data directory on a dedicated ext4 block device. */
   readonly hasOwnDisks?: boolean;
 }
@@ -29,11 +26,10 @@ export interface RoutedClusterOptions {
 export async function startRoutedNodes({
   servers,
   workers = 0,
-  behindRouter,
   hasOwnDisks,
 }: RoutedClusterOptions): Promise<RoutedCluster> {
   await using stack = new AsyncDisposableStack();
-  const { machines } = stack.use(new NetworkSegment(servers + workers, behindRouter ? { behindRouter } : {}));
+  const { machines } = stack.use(new NetworkSegment(servers + workers));
   const nodes: RoutedNode[] = [];
   for (const machine of machines) {
     const agent = new Cluster(["--node-name", machine.name], { bind: "0.0.0.0", wrap: machine.inside });
@@ -48,13 +44,6 @@ export async function startRoutedNodes({
   }
   const parts = stack.move();
   return { nodes, [Symbol.asyncDispose]: () => parts.disposeAsync() };
-}
-
-/** Starts three servers, the third behind the router, and builds the `kubun.local/agent` image on each. */
-export async function startRoutedCluster(): Promise<RoutedCluster> {
-  const cluster = await startRoutedNodes({ servers: 3, behindRouter: 3 });
-  for (const { agent } of cluster.nodes) await buildImage(agent);
-  return cluster;
 }
 
 export const sectorBytes = 512;

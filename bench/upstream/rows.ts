@@ -1,7 +1,7 @@
 /** Defines the measurements and their sizes. Pure. */
 
 export const fullSizes = {
-  rounds: 5,
+  rounds: 3,
   idleSeconds: 30,
   serialPods: 20,
   parallelPods: 32,

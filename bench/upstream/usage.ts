@@ -14,6 +14,8 @@ export interface Usage {
 }
 
 const memorySamples = 15;
+/** Matches perf, and the shell that in-use/traced-disk.ts runs under it. */
+const isTracer = (command: string): boolean => /^perf | perf$/.test(command);
 const isWorkload = (command = ""): boolean => command.startsWith(busyboxPath);
 
 /**
@@ -58,9 +60,7 @@ export function sumOverProcesses(measure: (pid: number) => number): number {
 /** Returns all processes except the client, its shell, its tracer and the containers. */
 function systemPids(): readonly number[] {
   return [...commandsByPid()]
-    .filter(
-      ([pid, command]) => pid !== 1 && pid !== process.pid && !isWorkload(command) && !/^perf | perf$/.test(command),
-    )
+    .filter(([pid, command]) => pid !== 1 && pid !== process.pid && !isWorkload(command) && !isTracer(command))
     .map(([pid]) => pid);
 }
 

@@ -4,12 +4,11 @@ import { writeDocument } from "../recording/io.ts";
 import { replaceSection } from "../recording/sections.ts";
 import { benchmarks } from "./list.ts";
 import {
-  resultsJsonPath,
-  formatMissedGoals,
-  formatReadmeTable,
-  formatResults,
   type BenchmarkRecord,
   type BenchmarkRecords,
+  formatReadmeTable,
+  formatResults,
+  resultsJsonPath,
   resultsMarkdownPath,
 } from "./results.ts";
 import { readmeRows, summaryRows } from "./summary.ts";
@@ -30,7 +29,6 @@ export function generatedDocuments(): Readonly<Record<string, string>> {
     ...Object.fromEntries(charts),
     [resultsMarkdownPath]: formatResults(benchmarks, summaryRows, recordings),
     ...withSection("README.md", formatReadmeTable(readmeRows, recordings)),
-    ...withSection("docs/reference/limits.md", formatMissedGoals(benchmarks, recordings)),
   };
 }
 

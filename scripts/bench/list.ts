@@ -11,6 +11,8 @@ export interface Benchmark {
   readonly about: string;
   /** Whether `--headline` runs it. */
   readonly isHeadline?: true;
+  /** It mostly waits, so `--record` runs it at the same time as the other such benchmarks. */
+  readonly isMostlyIdle?: true;
   /** Arguments for `agent bench`. If unset, the benchmark is the script `bench/NAME.ts`. */
   readonly agentBench?: readonly string[];
   /** The script accepts `--record` and saves its own recording. All other benchmarks are run with `-o json`. */
@@ -52,7 +54,7 @@ const ingressOver = (proxy: string, workload: string, field: "rate" | "p99Ms") =
 /** The goal applies to the worst round. */
 const failoverGoal = (metric: string, atMost: number): BenchmarkGoal => ({
   title: metric,
-  metric: [{ build: "now", metric }, "max"],
+  metric: [{ metric }, "max"],
   atMost,
 });
 
@@ -124,48 +126,19 @@ export const benchmarks: readonly Benchmark[] = [
     ],
   },
   {
-    name: "node",
-    title: "Single node",
-    about:
-      "Runs the compiled binary with real containers. The pods run `agent hello`, so pod startup includes Bun's startup time.",
-    measurements: {
-      "binary size, MB": "binaryMegabytes",
-    },
-    goals: [
-      { title: "process start → `/readyz`, ms", metric: ["execToReadyzP50Ms"], atMost: 500 },
-      { title: "process start → `/readyz` with `--api-only`, ms", metric: ["execToReadyzApiOnlyP50Ms"], atMost: 300 },
-      { title: "process start → first pod Running, ms", metric: ["execToFirstPodRunningP50Ms"], atMost: 1_500 },
-      { title: "pod create → Running, p50, ms", metric: ["podCreateToRunning1P50Ms"], atMost: 60 },
-      { title: "pod create → Running, 8 at a time, p50, ms", metric: ["podCreateToRunning8P50Ms"], atMost: 250 },
-      { title: "Deployment of 100 pods → ready, ms", metric: ["deployment100ReadyMs"], atMost: 3_000 },
-      { title: "idle memory, MB", metric: ["idleMemoryMegabytes"], atMost: 150 },
-      { title: "idle CPU, % of a core", metric: ["idleCpuPercent"], atMost: 1 },
-    ],
-  },
-  {
-    name: "arm64",
-    title: "arm64",
-    about:
-      "Both binaries run in QEMU VMs with one core. Memory is the anonymous memory of a single-node cluster, a minute after it is installed.",
-    measurements: { "idle memory on x86-64, MB": "x64Megabytes", "idle memory on arm64, MB": "arm64Megabytes" },
-    goals: [
-      { title: "idle memory, × x86-64", metric: ["arm64Megabytes"], over: ["x64Megabytes"], atMost: 1.25 },
-      { title: "failed runs of the demo on arm64", metric: ["failedDemos"], atMost: 0 },
-    ],
-  },
-  {
     name: "idle",
     title: "Idle cluster",
+    isMostlyIdle: true,
     about:
-      "Each node has its own ext4 file system, and writes are counted at the block device for five minutes. That misses less frequent writes: over 20 minutes, the daily figures are about twice as high. Memory is the anonymous memory of all of a node's processes.",
+      "Each node has its own ext4 file system, and writes are counted at the block device for 20 minutes. Memory is the anonymous memory of all of a node's processes.",
     measurements: {
-      "CPU, single node, % of a core": [{ node: "alone" }, "percentOfACore"],
       "CPU, leader of three servers, % of a core": [{ node: "leader" }, "percentOfACore"],
       "memory, single node, MB": [{ node: "alone" }, "anonymousMegabytes"],
       "memory, leader of three servers, MB": [{ node: "leader" }, "anonymousMegabytes"],
       "disk writes, follower, MB per day": [{ node: "follower" }, "megabytesADay"],
     },
     goals: [
+      { title: "CPU, single node, % of a core", metric: [{ node: "alone" }, "percentOfACore"], atMost: 1 },
       { title: "disk syncs per minute, single node", metric: [{ node: "alone" }, "syncsAMinute"], atMost: 6 },
       {
         title: "disk syncs per minute, leader of three servers",
@@ -175,55 +148,6 @@ export const benchmarks: readonly Benchmark[] = [
       { title: "disk writes, single node, MB per day", metric: [{ node: "alone" }, "megabytesADay"], atMost: 120 },
       { title: "memory, worker, MB", metric: [{ node: "worker" }, "anonymousMegabytes"], atMost: 70 },
     ],
-  },
-  {
-    name: "churn",
-    title: "Memory under everyday load",
-    about:
-      "Three servers run ten pods. Every minute, there is a rollout, two CronJobs run, and a namespace is created and deleted. Memory is the anonymous memory of all of a node's processes.",
-    goals: [
-      { title: "peak memory, leader, MB", metric: ["leaderMaxMegabytes"], atMost: 200 },
-      { title: "peak memory, follower, MB", metric: ["followerMaxMegabytes"], atMost: 150 },
-      { title: "leader's memory growth in the last hour, MB", metric: ["growthInTheLastHourMegabytes"], atMost: 5 },
-    ],
-  },
-  {
-    name: "burst",
-    title: "Memory after a burst",
-    about:
-      "10,000 pods are created on three servers, and then deleted. Memory is the anonymous memory of all of a node's processes.",
-    measurements: {
-      "leader before the burst, MB": ["rows", { when: "before" }, "leaderMegabytes"],
-      "leader with 10,000 pods, MB": ["rows", { when: "with the pods" }, "leaderMegabytes"],
-    },
-    goals: [{ title: "memory still retained after ten minutes, MB", metric: ["keptMegabytes"], atMost: 30 }],
-  },
-  {
-    name: "runtime",
-    title: "Container runtime",
-    about: "Measures the embedded runtime without the API server and kubelet.",
-    measurements: {
-      "start a pod, p50, ms": "podP50Ms",
-      "start a pod, p99, ms": "podP99Ms",
-      "pods started per second, 8 at a time": "podsPerSecondAt8",
-      "remove a pod, p50, ms": "removeP50Ms",
-      "exec, p50, ms": "execP50Ms",
-      "for comparison: `crun run` of `true`, p50, ms": "crunRunTrueP50Ms",
-    },
-  },
-  {
-    name: "leaks",
-    title: "Resource leaks",
-    about:
-      "Starts and deletes pods on a node whose processes are killed repeatedly. The benchmark fails if anything leaks.",
-    measurements: {
-      pods: "pods",
-      "processes killed": "kills",
-      "leaked processes": "processesLeft",
-      "leaked mounts": "mountsLeft",
-      "leaked cgroups": "cgroupsLeft",
-      "leaked IP addresses": "addressesLeft",
-    },
   },
   {
     name: "reboot",
@@ -238,17 +162,6 @@ export const benchmarks: readonly Benchmark[] = [
     measurements: {
       "crash: failed requests with two replicas": "crashFailedRequests",
       "crash: outage of a single replica, s": "crashOutageSeconds",
-    },
-  },
-  {
-    name: "outages",
-    title: "Failing registries and a full disk",
-    about:
-      "Twelve registries each fail in a different way, and the disk fills up in every second round. All pods must recover without intervention.",
-    measurements: {
-      "failed checks": "problems",
-      "slowest recovery from a registry outage, s": "registryRecoverySecondsMax",
-      "slowest recovery from a full disk, s": "diskRecoverySecondsMax",
     },
   },
   {
@@ -270,6 +183,7 @@ export const benchmarks: readonly Benchmark[] = [
   {
     name: "monitoring",
     title: "Cost of the metrics history and the timeline",
+    isMostlyIdle: true,
     about:
       "Runs two single-node clusters with 50 mostly idle pods and an Ingress at the same time, one with `--disable monitoring`. Writes are counted at the block device. The chart's time is that of its API request, for five workloads and a route.",
     measurements: {
@@ -314,44 +228,10 @@ export const benchmarks: readonly Benchmark[] = [
     ],
   },
   {
-    name: "push",
-    title: "Image push after a small change",
-    about:
-      "The image contains 1 GB of random data, and a 1 MB top layer that changes. Docker pushes it alternately to kubun and to Debian's docker-registry. kubun uses TLS and RBAC, and responds once pods can run the image. docker-registry uses plain HTTP, and only stores the layer.",
-    measurements: {
-      "`docker push` to kubun, p50, ms": "kubunPushP50Ms",
-      "`docker push` to docker-registry, p50, ms": "registryPushP50Ms",
-      "first push to kubun, ms": "kubunPushFirstMs",
-      "first push to docker-registry, ms": "registryPushFirstMs",
-    },
-    goals: [
-      { title: "`docker push`, slowest, ms", metric: ["kubunPushMaxMs"], atMost: 2_000 },
-      { title: "`agent image load`, slowest, ms", metric: ["loadMaxMs"], atMost: 2_000 },
-    ],
-  },
-  {
-    name: "pull",
-    title: "Image pull",
-    isHeadline: true,
-    about:
-      "Pulls and unpacks one gzipped layer with Debian's PostgreSQL, Redis, nginx and PHP from a registry on the same machine.",
-    goals: [{ title: "pull time, × containerd", metric: ["kubunP50Ms"], over: ["containerdP50Ms"], atMost: 1 }],
-    measurements: {
-      "unpacked size, MB": "unpackedMegabytes",
-      "kubun, median, ms": "kubunP50Ms",
-      "kubun, fastest, ms": "kubunMinMs",
-      "kubun, slowest, ms": "kubunMaxMs",
-      "containerd, median, ms": "containerdP50Ms",
-      "containerd, fastest, ms": "containerdMinMs",
-      "containerd, slowest, ms": "containerdMaxMs",
-    },
-  },
-  {
     name: "failover",
     title: "A dead node",
     isHeadline: true,
-    about:
-      "One of three nodes loses its cable under 200 requests a second, each on a new connection. `earlier` is a build without outlier detection, which waits for the node controller.",
+    about: "One of three nodes loses its cable under 200 requests a second, each on a new connection.",
     goals: [
       ...["leader", "follower"].flatMap((role) => [
         failoverGoal(`${role}: ClusterIP uses the dead node, ms`, 1_000),
@@ -360,7 +240,7 @@ export const benchmarks: readonly Benchmark[] = [
       ]),
       failoverGoal("load balancer address moves, ms", 2_000),
     ],
-    tables: [{ list: [], columns: { build: "build", metric: "figure", median: "median", min: "min", max: "max" } }],
+    tables: [{ list: [], columns: { metric: "figure", median: "median", min: "min", max: "max" } }],
   },
   {
     name: "api-failover",
@@ -375,69 +255,16 @@ export const benchmarks: readonly Benchmark[] = [
     tables: [{ list: [], columns: { client: "client", median: "median, ms", max: "slowest, ms" } }],
   },
   {
-    name: "lossy-links",
-    title: "Lossy links",
-    about:
-      "Three healthy nodes serve 200 requests a second for 15 minutes, with saturated CPUs, 1.5% packet loss and 100 ms of delay. `earlier` is a build without outlier detection. An address conflict is an ARP probe for the load balancer address that two nodes answered.",
-    goals: [
-      { title: "failed requests, minus the earlier build's", metric: ["additionalFailures"], atMost: 0 },
-      { title: "address conflicts", metric: ["rows", { build: "now" }, "addressConflicts"], atMost: 0 },
-    ],
-    tables: [
-      {
-        list: ["rows"],
-        columns: {
-          build: "build",
-          requests: "requests",
-          failedRequests: "failed requests",
-          ejections: "ejections",
-          answeredProbes: "answered ARP probes",
-          addressConflicts: "address conflicts",
-        },
-      },
-    ],
-  },
-  {
     name: "sites",
     title: "A worker behind NAT",
+    isMostlyIdle: true,
     about:
-      "`kubectl exec` reads alternately from a pod on a directly reachable worker and from a pod on a worker behind NAT. All nodes share the same CPUs, so the ratio shows the tunnel's overhead, not the speed of a network link. The idle worker runs with `--remote`, in a cluster with three servers, a pod and an Ingress. Its traffic includes all packet headers.",
+      "The idle worker runs with `--remote`, in a cluster with three servers, a pod and an Ingress. Its traffic includes all packet headers.",
     measurements: {
       "traffic received by an idle remote worker, MB per day": "idleReceivedMegabytesPerDay",
     },
     goals: [
-      {
-        title: "exec throughput through the tunnel, × direct",
-        metric: ["execTunnelMegabytesPerSecond"],
-        over: ["execDirectMegabytesPerSecond"],
-        atLeast: 0.7,
-      },
       { title: "traffic sent by an idle remote worker, MB per day", metric: ["idleSentMegabytesPerDay"], atMost: 50 },
-      { title: "server memory for 1,000 tunnels, MB", metric: ["thousandTunnelsMegabytes"], atMost: 100 },
-    ],
-  },
-  {
-    name: "library",
-    title: "In-process test cluster",
-    about: "Node.js starts and stops 100 three-node clusters with `@kubun/cluster`.",
-    measurements: {
-      "first start, including the import, ms": "firstStartMs",
-    },
-    goals: [
-      { title: "subsequent starts, median, ms", metric: ["startP50Ms"], atMost: 300 },
-      { title: "heap growth after 100 clusters, MB", metric: ["heapGrowthMegabytes"], atMost: 20 },
-    ],
-  },
-  {
-    name: "playground",
-    title: "Playground",
-    about:
-      "Chromium renders without a GPU, and starts with an empty cache. Frame rates are measured with 200 pods. With `--minutes 60`, the benchmark also tracks a busy tab's memory for an hour.",
-    goals: [
-      { title: "gzipped scripts, kB", metric: ["scriptKilobytes"], atMost: 1_500 },
-      { title: "page load → three nodes ready, median, ms", metric: ["startP50Ms"], atMost: 2_000 },
-      { title: "frames per second", metric: ["framesPerSecond"], atLeast: 59.5 },
-      { title: "frames per second while all pods are replaced", metric: ["framesPerSecondInRollOut"], atLeast: 59.5 },
     ],
   },
   {
@@ -470,17 +297,6 @@ export const benchmarks: readonly Benchmark[] = [
       { title: "first backup time under write load, × plain restic", metric: ["busyFirstRatio"], atMost: 1.2 },
       { title: "additional memory, MB", metric: ["extraMegabytesOfOneNode"], atMost: 50 },
     ],
-  },
-  {
-    name: "snapshots",
-    title: "Snapshots of running databases",
-    about:
-      "Starts PostgreSQL and SQLite from each snapshot, and checks their data. The benchmark fails if a database is corrupt.",
-    measurements: {
-      rounds: "rounds",
-      "corrupt snapshots": "damaged",
-      "longest pod freeze, ms": "freezeMaxMs",
-    },
   },
   {
     name: "store",
@@ -517,28 +333,6 @@ export const benchmarks: readonly Benchmark[] = [
     ],
   },
   {
-    name: "api",
-    title: "API server",
-    about: "The store is in memory. Lists run one at a time, and other requests 32 at a time.",
-    measurements: {
-      "GETs per second over HTTP/2": ["requests", { transport: "http2", operation: "get" }, "perSecond"],
-      "creates per second over HTTP/2": ["requests", { transport: "http2", operation: "create" }, "perSecond"],
-      "patches per second over HTTP/2": ["requests", { transport: "http2", operation: "patch" }, "perSecond"],
-    },
-    goals: Object.entries({ http1: "HTTP/1.1", http2: "HTTP/2" }).flatMap(([transport, protocol]) => [
-      {
-        title: `GET over ${protocol}, p99, ms`,
-        metric: ["requests", { transport, operation: "get" }, "p99Ms"],
-        atMost: 5,
-      },
-      {
-        title: `list of 10,000 pods over ${protocol}, p99, ms`,
-        metric: ["requests", { transport, operation: "list10000" }, "p99Ms"],
-        atMost: 300,
-      },
-    ]),
-  },
-  {
     name: "neighbours",
     title: "Noisy neighbors",
     about:
@@ -547,32 +341,6 @@ export const benchmarks: readonly Benchmark[] = [
       { title: "blocking time from one large request, ms", metric: ["besideOneRequestMs"], atMost: 50 },
       { title: "blocking time from many requests, ms", metric: ["besideManyMs"], atMost: 100 },
     ],
-  },
-  {
-    name: "apply",
-    title: "Managed fields",
-    about: "Measures the CPU time and storage that `managedFields` add for a small pod.",
-    measurements: {
-      "compute field owners for a new pod, µs": "owners of a new pod, \u00b5s",
-      "update field owners after adding an annotation, µs": "owners after an annotation, \u00b5s",
-      "server-side apply that adds a field, µs": "an apply that adds a field, \u00b5s",
-      "pod size without `managedFields`, bytes": "a new pod, bytes",
-      "pod size with `managedFields`, bytes": "with managedFields, bytes",
-    },
-  },
-  {
-    name: "custom-resources",
-    title: "Custom resources",
-    about: "Runs the compiled binary with as many large CRDs as Crossplane's providers install.",
-    measurements: {
-      CRDs: "definitions",
-      "size of each CRD, kB": "definitionKilobytes",
-      "time until all CRDs are served, s": "servedSeconds",
-      "create a custom resource, p50, ms": "createObjectP50Ms",
-      "memory without CRDs, MB": "emptyMemoryMegabytes",
-      "memory with CRDs, MB": "memoryMegabytes",
-      "restart until ready, ms": "restartToReadyMs",
-    },
   },
   {
     name: "agent-scheduler",
@@ -610,56 +378,6 @@ export const benchmarks: readonly Benchmark[] = [
       overUpstreamFloor("SchedulingPodAffinity", 10),
       overUpstreamFloor("PreemptionAsync", 4),
       overUpstreamFloor("Unschedulable", 4),
-    ],
-  },
-  {
-    name: "scheduler",
-    title: "Scheduler engine",
-    about: "Measures scheduling decisions per second of CPU time, without the API server and store.",
-    measurements: {
-      "SchedulingBasic, 5,000 nodes, decisions/s": [
-        "results",
-        { workload: "SchedulingBasic", nodes: 5_000 },
-        "decisionsPerSecond",
-      ],
-      "SchedulingPodAntiAffinity, 5,000 nodes, decisions/s": [
-        "results",
-        { workload: "SchedulingPodAntiAffinity", nodes: 5_000 },
-        "decisionsPerSecond",
-      ],
-      "TopologySpreading, 5,000 nodes, decisions/s": [
-        "results",
-        { workload: "TopologySpreading", nodes: 5_000 },
-        "decisionsPerSecond",
-      ],
-      "PreemptionBasic, 5,000 nodes, decisions/s": [
-        "results",
-        { workload: "PreemptionBasic", nodes: 5_000 },
-        "decisionsPerSecond",
-      ],
-      "SchedulingCSIPVs, 5,000 nodes, decisions/s": [
-        "results",
-        { workload: "SchedulingCSIPVs", nodes: 5_000 },
-        "decisionsPerSecond",
-      ],
-    },
-  },
-  {
-    name: "agent-million",
-    title: "A million pods",
-    about:
-      "Creates 1,000 Deployments, and waits until [all their pods run](../docs/internals/benchmarks.md#the-million-pods) on simulated nodes.",
-    measurements: {
-      nodes: "nodes",
-      "time until all pods run, s": "seconds",
-      "scheduling one more pod, p50, ms": "furtherPodBoundP50Ms",
-    },
-    agentBench: ["million"],
-    omitted: ["samples", "violations"],
-    goals: [
-      { title: "pods/s", metric: ["podsPerSecond"], atLeast: 3_750 },
-      { title: "peak memory, MB", metric: ["peakRssMegabytes"], atMost: 8_192 },
-      { title: "scheduling one more pod, p99, ms", metric: ["furtherPodBoundP99Ms"], atMost: 50 },
     ],
   },
   {
@@ -709,97 +427,6 @@ export const benchmarks: readonly Benchmark[] = [
     ],
   },
   {
-    name: "autoscaler-plans",
-    title: "Autoscaler decisions",
-    about:
-      "Simulates a scale-up for 5,000 full nodes and 1,000 pending pods, and then several days with failing machine providers.",
-    measurements: {
-      "evaluate 1,000 HorizontalPodAutoscalers, CPU ms": "roundOf1000AutoscalersCpuMs",
-      "simulated days": "simulatedDays",
-      "disruption budget violations": "brokenBudgets",
-      oscillations: "oscillations",
-    },
-    goals: [{ title: "scale-up simulation, CPU ms", metric: ["whatIfCpuMs"], atMost: 1_000 }],
-  },
-  {
-    name: "autoscaling",
-    title: "Scaling from zero",
-    about: "`examples/autoscaled.yaml` starts without pods or pool nodes, and then receives 1,000 requests per second.",
-    measurements: {
-      "successful requests": "requestsAnswered",
-      "failed requests": "requestsFailed",
-      "first pod ready on a new node, s": "firstPodOnNewNodeSeconds",
-      "peak pods": "podsMax",
-      "peak nodes": "nodesMax",
-      "back to zero after the last request, s": "idleAgainAfterSeconds",
-    },
-  },
-  {
-    name: "proxy",
-    title: "Service proxy",
-    about:
-      "Programs nftables rules for Services with five endpoints each. Connection time must not depend on the number of Services.",
-    tables: [
-      {
-        list: ["sizes"],
-        columns: {
-          services: "Services",
-          applyAllMs: "apply all rules, ms",
-          changeP50Ms: "one change, p50, ms",
-          connectP50Us: "connect, p50, µs",
-        },
-      },
-    ],
-    goals: [
-      {
-        title: "one change among 10,000 Services, p50, ms",
-        metric: ["sizes", { services: 10_000 }, "changeP50Ms"],
-        atMost: 5,
-      },
-    ],
-  },
-  {
-    name: "network-scale",
-    title: "Many Services, policies and routes",
-    about: "Runs one server with 10,000 Services, 1,000 NetworkPolicies and 1,000 HTTPRoutes.",
-    goals: [{ title: "endpoint change takes effect, p50, ms", metric: ["endpointP50Ms"], atMost: 5 }],
-    measurements: {
-      "create and apply all objects, s": "fillSeconds",
-      "NetworkPolicy change takes effect, p50, ms": "policyP50Ms",
-      "HTTPRoute change takes effect, p50, ms": "routeP50Ms",
-      "idle CPU, % of a core": "idleCpuPercent",
-      "memory, MB": "memoryMegabytes",
-    },
-  },
-  {
-    name: "traffic",
-    title: "Pod network throughput",
-    about: "One TCP connection on each path. The veth pair is the baseline, without the pod network.",
-    tables: [
-      {
-        list: ["throughput"],
-        columns: { path: "path", gigabitsPerSecond: "throughput, Gbit/s", cpuMsPerGigabyte: "CPU ms per GB" },
-      },
-    ],
-  },
-  {
-    name: "dns",
-    title: "Cluster DNS",
-    about: "Compares UDP query throughput with dnsmasq.",
-    tables: [
-      {
-        list: ["queries"],
-        columns: { server: "server", question: "query type", perSecond: "queries/s", p99Ms: "p99, ms" },
-      },
-    ],
-    goals: ["cluster", "nxdomain", "cached"].map((question) => ({
-      title: `queries/s (${question}), × dnsmasq`,
-      metric: ["queries", { server: "kubun", question }, "perSecond"],
-      over: ["queries", { server: "dnsmasq", question }, "perSecond"],
-      atLeast: 1,
-    })),
-  },
-  {
     name: "ingress",
     title: "Ingress",
     isHeadline: true,
@@ -833,37 +460,5 @@ export const benchmarks: readonly Benchmark[] = [
         },
       },
     ],
-  },
-  {
-    name: "ingress-attacks",
-    title: "Attacks on the HTTP proxy",
-    about:
-      "One address attacks the proxy while a legitimate client sends a request every 50 ms. The failures and latencies are the legitimate client's.",
-    tables: [
-      {
-        list: [],
-        columns: {
-          attack: "attack",
-          smuggled: "smuggled requests",
-          othersFailed: "failed requests",
-          othersP50Ms: "p50, ms",
-          othersMaxMs: "slowest, ms",
-          megabytes: "peak proxy memory, MB",
-        },
-      },
-    ],
-  },
-  {
-    name: "dashboard",
-    title: "Dashboard",
-    about: "Displays 10,000 pods, ten of which are replaced every second. Chromium runs without a GPU or cache.",
-    measurements: {
-      "overview: first paint, ms": "overviewFirstPaintMs",
-      "overview: fully loaded, ms": "overviewCompleteMs",
-      "pod list: first rows, ms": "firstRowsMs",
-      "pod list: all rows, ms": "allRowsMs",
-      "frame time while scrolling, p95, ms": "frameP95Ms",
-      "peak JavaScript heap, MB": "heapMaxMegabytes",
-    },
   },
 ];

@@ -43,6 +43,7 @@ test("a recording fills the benchmark's section and its summary row", () => {
   expect(formatResults([dns], rows, {})).toContain("Not recorded yet. Run `npm run bench -- dns --record`");
   const page = formatResults([dns], rows, { dns: { conditions, results: { rate: 1, theirs: 3 } } });
   expect(page.replace(/ +/g, " ")).toContain("| [Queries](#dns) | 1/s | 3/s | dnsmasq |");
+  expect(page.split("\n## ")[2]).toContain("[DNS](#dns): rate");
   expect(page).toContain("**missed**");
   expect(page).toContain("kubun abc; 2 cores of EPYC, 8 GiB, Linux 6.1; load before the run 0.0; 2026-01-31.");
 });

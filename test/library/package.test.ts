@@ -70,7 +70,7 @@ test(
   "Node.js garbage-collects stopped clusters",
   async () => {
     const script = [
-      resolve("bench/support/library-in-node.mjs"),
+      resolve("test/library/library-in-node.mjs"),
       join(cwd, "node_modules/@kubun/cluster/node.js"),
       "10",
     ];

@@ -95,35 +95,6 @@ export class TestNamespace implements Disposable {
   }
 }
 
-/**
- * Returns the durations of `count` sequential TCP connects in milliseconds. Each connection is reset immediately.
- * `listeners` are the servers that may receive them; their accept queues are drained regularly.
- */
-export function timeConnects(
-  client: TestNamespace,
-  target: { readonly address: string; readonly port: number; readonly count: number },
-  listeners: readonly Listener[],
-): number[] {
-  const address = socketAddress(target.address, target.port);
-  const lingerZero = Int32Array.of(1, 0);
-  const times: number[] = [];
-  client.run(() => {
-    for (let index = 0; index < target.count; index++) {
-      const fd = check(libc.socket(domainOf(target.address), SOCK.stream, 0), "socket");
-      setTimeouts(fd, receiveTimeoutMs);
-      check(libc.setsockopt(fd, 1, 13, ptr(lingerZero), 8), "setsockopt");
-      const beganMs = performance.now();
-      const result = libc.connect(fd, ptr(address), addressBytes);
-      times.push(performance.now() - beganMs);
-      check(result, "connect");
-      closeSync(fd);
-      if (index % 200 < 199) continue;
-      for (const listener of listeners) while (listener.hasConnection);
-    }
-  });
-  return times;
-}
-
 interface ConnectOptions {
   readonly from?: string;
   /** Only with `from`. Default: any. */

@@ -2,7 +2,7 @@
  * Runs many kinds of pods on one node, and kills the node's processes at each step of the pod lifecycle. Fails if any
  * pod resources leak.
  *
- *     bun bench/leaks.ts [--pods 1000] [--kill-every 20] [-o json]    needs root; `--kill-every 0` kills nothing
+ *     bun scripts/stress/leaks.ts [--pods 1000] [--kill-every 20] [-o json]    needs root; `--kill-every 0` kills nothing
  */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -13,9 +13,9 @@ import { busyboxImage, importBusybox } from "#test/e2e/images.ts";
 import * as node from "#test/e2e/node-inspection.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { reexecInNetworkNamespace, printResults } from "./support/agent.ts";
-import { numberFlag } from "./support/flags.ts";
-import { timeConcurrently } from "./support/timing.ts";
+import { reexecInNetworkNamespace, printResults } from "../../bench/support/agent.ts";
+import { numberFlag } from "../../bench/support/flags.ts";
+import { timeConcurrently } from "../../bench/support/timing.ts";
 
 await ensureTool("busybox");
 await reexecInNetworkNamespace();

@@ -6,7 +6,7 @@
  * The attacker and its backend represent other machines, so they run at a lower priority. The legitimate client has its
  * own backend, unless the attack targets a shared connection.
  *
- *     bun bench/ingress-attacks.ts [-o json] [--seconds 5] [--only NAME]
+ *     bun scripts/stress/ingress-attacks.ts [-o json] [--seconds 5] [--only NAME]
  */
 import { readFileSync } from "node:fs";
 import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
@@ -17,8 +17,8 @@ import { Readable } from "node:stream";
 import { quantile } from "#lab/bench/statistics.ts";
 import { frameFlags, frameTypes, connectionPreface, settingIds } from "#lib/http/http2/frames.ts";
 import { type Header, HpackEncoder } from "#lib/http/http2/hpack.ts";
-import { cpuSeconds, reexecInNetworkNamespace } from "./support/agent.ts";
-import { stringFlag, isJsonOutput, numberFlag } from "./support/flags.ts";
+import { cpuSeconds, reexecInNetworkNamespace } from "../../bench/support/agent.ts";
+import { stringFlag, isJsonOutput, numberFlag } from "../../bench/support/flags.ts";
 import { startProxy } from "./support/ingress-proxy.ts";
 
 const options = { seconds: numberFlag("--seconds", 5), only: stringFlag("--only", ""), role: stringFlag("--role", "") };

@@ -4,7 +4,7 @@
  * each process's memory and file descriptors after every round, and after `--rest-minutes` of idle time.
  *
  * ```
- * bun bench/outages.ts [--minutes 60] [--outage-seconds 120] [--rest-minutes 6] [-o json]
+ * bun scripts/stress/outages.ts [--minutes 60] [--outage-seconds 120] [--rest-minutes 6] [-o json]
  * ```
  *
  * Needs root and mkfs.ext4. The minimum of two rounds takes about 15 minutes: with default settings, image pulls back
@@ -19,9 +19,9 @@ import { busyboxImage, busyboxTar, importBusybox } from "#test/e2e/images.ts";
 import * as node from "#test/e2e/node-inspection.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { reexecInNetworkNamespace, memoryMegabytes, printResults, processTreeOf } from "./support/agent.ts";
+import { reexecInNetworkNamespace, memoryMegabytes, printResults, processTreeOf } from "../../bench/support/agent.ts";
 import { registryFaults, FaultyRegistry } from "./support/faulty-registry.ts";
-import { numberFlag } from "./support/flags.ts";
+import { numberFlag } from "../../bench/support/flags.ts";
 import { footprintOf, formatFootprints } from "./support/footprint.ts";
 
 await ensureTool("busybox");

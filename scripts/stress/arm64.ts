@@ -2,16 +2,16 @@
  * Compares the idle memory of the arm64 and x86-64 binaries in identical VMs, and runs the demo in the arm64 VM. Needs
  * root on x86-64.
  *
- *     bun bench/arm64.ts [-o json] [--binary FILE] [--only memory|demo]
+ *     bun scripts/stress/arm64.ts [-o json] [--binary FILE] [--only memory|demo]
  *
  * Without `--binary`, the arm64 binary is first compiled in emulation.
  */
 import { ensureTool } from "#scripts/tools.ts";
 import { agentPath } from "#test/support/cluster.ts";
 import { vmMachineTypes, VirtualMachine, type VirtualMachineOptions } from "#test/vm/virtual-machine.ts";
-import { buildInEmulation, ensureArm64Bun } from "./arm64/build.ts";
-import { printResults } from "./support/agent.ts";
-import { stringFlag } from "./support/flags.ts";
+import { buildInEmulation, ensureArm64Bun } from "./support/arm64-build.ts";
+import { printResults } from "../../bench/support/agent.ts";
+import { stringFlag } from "../../bench/support/flags.ts";
 
 const settleSeconds = 60;
 const demoSources = ["src", "cmd", "scripts", "test", "examples", "node_modules", "package.json", "bunfig.toml"];

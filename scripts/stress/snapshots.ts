@@ -4,7 +4,7 @@
  * and fails if any copy is corrupt.
  *
  * ```
- * bun bench/snapshots.ts [--rounds 100] [-o json]
+ * bun scripts/stress/snapshots.ts [--rounds 100] [-o json]
  * ```
  *
  * Needs root and the Debian packages postgresql and restic. The pods run the host's binaries. Uses the file system of
@@ -21,15 +21,15 @@ import { ensureTool } from "#scripts/tools.ts";
 import { busyboxImage, importBusybox } from "#test/e2e/images.ts";
 import { Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
-import { reexecInNetworkNamespace, printResults } from "./support/agent.ts";
-import { numberFlag } from "./support/flags.ts";
+import { reexecInNetworkNamespace, printResults } from "../../bench/support/agent.ts";
+import { numberFlag } from "../../bench/support/flags.ts";
 import {
   agentRunnerOf,
   readFreezeDurationsMs,
   statefulSetWith,
   takeSnapshot,
   waitForVolumePath,
-} from "./support/volumes.ts";
+} from "../../bench/support/volumes.ts";
 
 const versions = existsSync("/usr/lib/postgresql") ? readdirSync("/usr/lib/postgresql") : [];
 if (versions.length === 0) throw new Error("PostgreSQL is missing; run: apt-get install postgresql");

@@ -1,7 +1,7 @@
 /** Measures each node process's memory and open file descriptors by type. */
 import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { formatTable } from "#cli/output/table.ts";
-import { processTreeOf } from "./agent.ts";
+import { processTreeOf } from "../../../bench/support/agent.ts";
 
 /** Measurements keyed by `<process>: <metric>`, such as `kubelet: unix sockets`. */
 export type Footprint = ReadonlyMap<string, number>;

@@ -1,4 +1,4 @@
-// bench/library.ts passes the path of the library and the number of clusters.
+// package.test.ts passes the path of the library and the number of clusters.
 const [path, count] = process.argv.slice(2);
 
 async function heapMegabytes() {

@@ -2,7 +2,7 @@
  * Counts the false positives of fast failover. No node dies, but the links between three nodes lose and delay packets
  * while all CPUs are busy. Compares dist/agent with a build without outlier detection. Needs root.
  *
- *     bun bench/lossy-links.ts [--minutes 15] [--only now|earlier] [-o json]
+ *     bun scripts/stress/lossy-links.ts [--minutes 15] [--only now|earlier] [-o json]
  */
 import { availableParallelism } from "node:os";
 import { monitorEventLoopDelay } from "node:perf_hooks";
@@ -12,17 +12,22 @@ import { neighborProbeFor } from "#node/announcer/packets.ts";
 import { ThreeMachines } from "#test/e2e/three-machines.ts";
 import { nowMs } from "#test/e2e/traffic.ts";
 import { impairPort } from "#test/hosts/impaired-link.ts";
+import { ensureBinaryOfCommit } from "#scripts/other-versions.ts";
+import { agentPath } from "#test/support/cluster.ts";
 import {
   balancerAddress,
   countFailedRequests,
-  prepareBuilds,
+  ensureFailoverTools,
   startApplication,
   startClients,
-} from "./failover/setup.ts";
-import { reexecInNetworkNamespace } from "./support/agent.ts";
-import { isJsonOutput, numberFlag } from "./support/flags.ts";
+} from "../../bench/failover/setup.ts";
+import { reexecInNetworkNamespace } from "../../bench/support/agent.ts";
+import { isJsonOutput, numberFlag, selectedNames } from "../../bench/support/flags.ts";
 
-const builds = await prepareBuilds();
+const commitWithoutOutlierDetection = "3dbbe6f3dd2145c9b7ad430011221e053aee417d";
+const binaries = { now: agentPath, earlier: await ensureBinaryOfCommit(commitWithoutOutlierDetection) };
+const builds = selectedNames(["now", "earlier"]).map((name) => [name, binaries[name]] as const);
+await ensureFailoverTools();
 await reexecInNetworkNamespace();
 
 const minutes = numberFlag("--minutes", 15);
