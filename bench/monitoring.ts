@@ -97,6 +97,8 @@ async function measure({ agent, device, request }: typeof monitored) {
     if (!(await request())) throw new Error("the Ingress failed");
     megabytes.push(anonymousMegabytes(pid));
   }
+  // Count unsynced writes too, which the kernel may keep in memory for minutes.
+  await mustRun(["sync", "--file-system", agent.dataDirectory]);
   return {
     megabytes: quantile(megabytes, 0.5),
     percentOfACore: (100 * (cpuSeconds(pid) - before.seconds)) / (minutes * 60),
