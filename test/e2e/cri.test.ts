@@ -9,6 +9,7 @@ import { isLongRun } from "../support/long-run.ts";
 import { cannotRun, noTool } from "../support/skip.ts";
 import { Cluster, kubectlPath, skipReason } from "./harness.ts";
 import { busyboxImage as image, busyboxTar } from "./images.ts";
+import { expectLogToOutlivePod } from "./log-archive.ts";
 
 const program = cachedTool("containerd");
 
@@ -118,6 +119,8 @@ describe.skipIf(cannotRun(skipReason, noTool("containerd")))("containerd", () =>
     },
     rounds * 400_000,
   );
+
+  test("a log outlives its pod", () => expectLogToOutlivePod(cluster, image));
 
   test("agent stop terminates a dead agent's pods, and they restart with the agent", async () => {
     await cluster.crash();

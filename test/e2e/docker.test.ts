@@ -6,6 +6,7 @@ import { type DockerDaemon, startDocker } from "../support/docker.ts";
 import { eventually } from "../support/eventually.ts";
 import { Cluster, skipReason, run } from "./harness.ts";
 import { busyboxTar } from "./images.ts";
+import { expectLogToOutlivePod } from "./log-archive.ts";
 import { testDirectory } from "../support/test-directory.ts";
 import { cannotRun } from "../support/skip.ts";
 
@@ -53,6 +54,8 @@ describe.skipIf(cannotRun(why))("docker", () => {
     expect(await cluster.must(["exec", "deployment/web", "--", "cat", "/etc/hostname"])).toContain("web-");
     expect(await cluster.must(["get", "nodes", "-o", "wide"])).toContain("docker://");
   });
+
+  test("a log outlives its pod", () => expectLogToOutlivePod(cluster, image));
 
   test("a NetworkPolicy is enforced from the first packet of a new pod", async () => {
     const ips = await cluster.must(["get", "pods", "-l", "app=web", "-o", "jsonpath={.items[*].status.podIP}"]);
