@@ -4,6 +4,7 @@ import { relative } from "node:path";
 import { type Command, Option } from "commander";
 import { rolloutAnnotations } from "#api/kinds/apps/v1/rollout-annotations.ts";
 import type { JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
+import { loadedImagesRoutes } from "#apiserver/handlers/loaded-images.ts";
 import { dataPaths } from "#app/config/data-directory/paths.ts";
 import { flagGroups, type NodeFlag } from "#app/config/flags/index.ts";
 import { processIo } from "#cli/system/process-io.ts";
@@ -16,6 +17,7 @@ import {
   kubunAnnotationPrefix,
   routeAnnotations,
 } from "#features/ingress/api/routing/annotations/tables.ts";
+import { monitoringRoutes } from "#features/monitoring/apiserver/index.ts";
 import { formatVersions } from "#lib/base/index.ts";
 import { scanSourceNames } from "./source-names.ts";
 
@@ -34,7 +36,7 @@ export async function listPublicNames(): Promise<readonly string[]> {
     config: nodeOptions.map((option) => option.attributeName()),
     file: dataFiles(),
     format: Object.keys(formatVersions),
-    http: clusterRoutes,
+    http: [...clusterRoutes, ...loadedImagesRoutes, ...monitoringRoutes],
     key: [...rolloutAnnotations, ...proxyAnnotations.map((name) => kubunAnnotationPrefix + name)],
     problem: Object.keys(problemDefinitions),
   };

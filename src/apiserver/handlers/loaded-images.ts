@@ -31,6 +31,13 @@ export const imageDelegateGroup = "kubun:image-delegates";
 const { group, version, plural } = clusterImages;
 const collectionUrl = `https://kubernetes/apis/${group}/${version}/${plural}`;
 
+/** For the authorization matrix and the list of public names. */
+export const loadedImagesRoutes: readonly string[] = [
+  `GET ${loadedImagesPath}`,
+  `GET ${loadedImagesPath}/:namespace`,
+  `DELETE ${loadedImagesPath}/:namespace/:name`,
+];
+
 function parsePath(path: string) {
   const match = /^(?:\/([a-z0-9-]+)(?:\/([a-z0-9.-]+))?)?$/.exec(path.slice(loadedImagesPath.length));
   if (match === null) throw badRequest("the path of the request is not valid");

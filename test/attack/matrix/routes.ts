@@ -2,6 +2,7 @@
 import { resources } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { virtualResources } from "#apiserver/handlers/unstored-kinds.ts";
+import { loadedImagesRoutes } from "#apiserver/handlers/loaded-images.ts";
 import { batchResource } from "#apiserver/handlers/write/batch.ts";
 import type { CertificateUser } from "#apiserver/index.ts";
 import { createNonResourcePaths, type NonResourcePathsOptions } from "#apiserver/non-resource-paths.ts";
@@ -30,16 +31,11 @@ export async function allRoutes(api: AttackedServer): Promise<readonly Route[]> 
   const paths = createNonResourcePaths({ checks: [] } as unknown as NonResourcePathsOptions).routes;
   const registry = registryRoutes.map((route) => route.replace(/ (.*)/, " /v2/:repository/$1/:id"));
   const ofNamespace = registry.map((route) => route.replace("/v2/", "/v2/ns/:namespace/"));
-  const images = [
-    "GET /kubun/v1/images",
-    "GET /kubun/v1/images/:namespace",
-    "DELETE /kubun/v1/images/:namespace/:name",
-  ];
   return [
     ...(await Promise.all(servedResources().map((each) => resourceRoutes(api, each)))).flat(),
     ...paths.map(ofApi("paths")),
     ...clusterRoutes.map(ofApi("cluster API")),
-    ...["GET /v2/", ...registry, ...ofNamespace, ...images].map(ofApi("registry")),
+    ...["GET /v2/", ...registry, ...ofNamespace, ...loadedImagesRoutes].map(ofApi("registry")),
     ...monitoringRoutes.map(ofApi("monitoring")),
     ...kubelet.routes.flatMap(withEachMethod).map(ofKubelet),
   ];

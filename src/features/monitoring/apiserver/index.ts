@@ -32,7 +32,7 @@ const endpoints = new Map<string, Endpoint>([
   ["timeline", { verb: "list", resource: "events", load: async () => (await import("./timeline.ts")).serveTimeline }],
 ]);
 
-/** For the authorization matrix. */
+/** For the authorization matrix and the list of public names. */
 export const monitoringRoutes: readonly string[] = [...endpoints.keys()].flatMap((name) =>
   ["", "/namespaces/:namespace"].map((scope) => `GET ${monitoringPath}${scope}/${name}`),
 );

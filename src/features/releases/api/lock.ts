@@ -88,7 +88,7 @@ function hold(context: ReleaseContext, { metadata: { uid } }: Lease): Deployment
       { op: "test", path: "/metadata/uid", value: uid },
       { op: "add", path: "/spec/renewTime", value: formatMicroTime(sentMs) },
       // Every write waits for a renewal, and the server delays an update that changes only `renewTime`.
-      { op: "add", path: "/metadata/annotations", value: { renewals: String(++renewals) } },
+      { op: "add", path: "/metadata/annotations", value: { "kubun.dev/renewals": String(++renewals) } },
     ];
     try {
       await client.patch(leases, name, patch, { type: "json" });
