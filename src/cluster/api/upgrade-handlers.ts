@@ -4,6 +4,7 @@ import { badRequest } from "#api/index.ts";
 import {
   type Binary,
   ChecksumError,
+  type Compatibility,
   upgradeInstructionFor,
   sortByUpgradeOrder,
   isUpgradeInProgress,
@@ -12,6 +13,7 @@ import {
   nodeUpgradeReportSchema,
   type ObservedNode,
   observeNodes,
+  ownCompatibility,
   readUpgrade,
   replaceUpgrade,
   upgradeReportRange,
@@ -36,6 +38,8 @@ export interface UpgradeStatus {
   readonly upgrade?: Upgrade | undefined;
   /** In upgrade order. */
   readonly nodes: readonly ObservedNode[];
+  /** Only in a dry run. The client checks the new binary against this, because its own version may differ. */
+  readonly server?: Compatibility;
 }
 
 const binaryBytesMax = 1024 ** 3;
@@ -60,7 +64,8 @@ export async function startUpgrade(call: ClusterApiRequest): Promise<Response> {
   if (isUpgradeInProgress(stored.upgrade)) throw conflict(inProgress);
   const nodes = await observe(call);
   checkNodes(nodes, wanted);
-  if (request.url.searchParams.has("dryRun")) return Response.json({ nodes } satisfies UpgradeStatus);
+  if (request.url.searchParams.has("dryRun"))
+    return Response.json({ nodes, server: ownCompatibility } satisfies UpgradeStatus);
 
   const missing = wanted.binaries.find((binary) => !binaries.isUploaded(binary));
   if (missing !== undefined) throw badRequest(`the binary ${missing.sha256} was not uploaded to this server`);

@@ -3,10 +3,10 @@ import { constants, existsSync, statSync } from "node:fs";
 import { appendFile, chmod, copyFile, open, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import * as v from "valibot";
-import { kubernetesRelease } from "#api/index.ts";
-import { errorMessage, findFormatConflicts, formatVersions } from "#lib/base/index.ts";
+import { errorMessage, findFormatConflicts } from "#lib/base/index.ts";
 import { makeDirectorySync, renameDurablySync, runProgram, syncFile } from "#lib/base/io.ts";
 import { decodeJson, dictionary, type Infer } from "#lib/base/schema/index.ts";
+import { ownCompatibility } from "./compatibility.ts";
 import { type Binary, ChecksumError } from "./records.ts";
 
 /** Chunk size, which stays below the request body limit. */
@@ -80,12 +80,12 @@ const binaryVersionSchema = v.object({
 });
 export type BinaryVersion = Infer<typeof binaryVersionSchema>;
 
-/** Runs the binary to get its version. Rejects with the reason if it cannot take over from this one. */
-export async function inspectBinary(path: string): Promise<BinaryVersion> {
+/** Runs the binary to get its version. Rejects with the reason if it cannot take over from the running one. */
+export async function inspectBinary(path: string, running = ownCompatibility): Promise<BinaryVersion> {
   const version = await askVersion(path).catch((error: unknown) => {
     throw new Error(`the new binary does not run here: ${errorMessage(error)}`, { cause: error });
   });
-  const incompatibility = versionIncompatibility(version);
+  const incompatibility = versionIncompatibility(version, running);
   if (incompatibility !== undefined) throw new Error(incompatibility);
   return version;
 }
@@ -96,11 +96,14 @@ async function askVersion(path: string): Promise<BinaryVersion> {
   return decodeJson(binaryVersionSchema, output, "its version");
 }
 
-export function versionIncompatibility({ kubernetes, formats: next }: BinaryVersion): string | undefined {
+export function versionIncompatibility(
+  { kubernetes, formats: next }: BinaryVersion,
+  running = ownCompatibility,
+): string | undefined {
   const advice = "upgrade through the releases in between";
-  if (Math.abs(Number(kubernetes.split(".")[1]) - kubernetesRelease.minor) > 1) {
+  if (Math.abs(Number(kubernetes.split(".")[1]) - running.kubernetesMinor) > 1) {
     return `Kubernetes ${kubernetes} is more than one minor version away; ${advice}`;
   }
-  const conflicts = findFormatConflicts({ old: formatVersions, next });
+  const conflicts = findFormatConflicts({ old: running.formats, next });
   return conflicts.length === 0 ? undefined : `${conflicts.join(", and ")}; ${advice}`;
 }

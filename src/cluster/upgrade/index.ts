@@ -1,3 +1,4 @@
+export { type Compatibility, ownCompatibility } from "./compatibility.ts";
 export { type ObservedNode, observeNodes } from "./nodes.ts";
 export { coordinateUpgrades, OnDemandTask, watchUpgrade } from "./on-demand.ts";
 export { sortByUpgradeOrder, formatNodeNames, upgradeInstructionFor, rollBackUpgrade } from "./plan.ts";

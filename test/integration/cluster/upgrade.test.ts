@@ -5,6 +5,7 @@ import type { NodeSystemInfo } from "#api/types/core.v1.ts";
 import {
   coordinateUpgrades,
   OnDemandTask,
+  ownCompatibility,
   readUpgrade,
   upgradeReportRange,
   type Upgrade,
@@ -128,7 +129,9 @@ describe("starting an upgrade", () => {
       "409 the cluster is not healthy: down is not ready; repair it, or skip it with --without down",
     );
     const binaries = [binary, { architecture: "arm64", sha256: otherSha256, sizeBytes: 2 ** 30 }];
-    expect((await check({ binaries, without: ["down"] })).body.nodes).toHaveLength(3);
+    const { body } = await check({ binaries, without: ["down"] });
+    expect(body.nodes).toHaveLength(3);
+    expect(body.server).toEqual(ownCompatibility);
     expect(await stored()).toBeUndefined();
   });
 

@@ -110,8 +110,9 @@ async function start({ io, client, options }: Command, release: string, status: 
       return "started";
     }
     const body = JSON.stringify({ binaries, without, ...times });
-    await client.raw(`${upgradePath}?dryRun=All`, { method: "POST", body });
-    for (const binary of local) io.out(`${await describeBinary(binary)}\n`);
+    const checked = await client.raw(`${upgradePath}?dryRun=All`, { method: "POST", body });
+    const { server } = (await checked.json()) as UpgradeStatus;
+    for (const binary of local) io.out(`${await describeBinary(binary, server)}\n`);
     if (signedBy !== undefined) io.out(`The release is signed by the key ${signedBy}.\n`);
     else if (sha256 === undefined)
       io.out("No signature was verified, so make sure that you trust the source of these files.\n");
@@ -136,10 +137,10 @@ async function start({ io, client, options }: Command, release: string, status: 
  * Only a binary for this machine's architecture can be run to get its version. Each node checks its own binary before
  * any node restarts.
  */
-async function describeBinary(binary: LocalBinary): Promise<string> {
+async function describeBinary(binary: LocalBinary, server: UpgradeStatus["server"]): Promise<string> {
   const file = `${binary.architecture}, ${Math.round(binary.sizeBytes / 1e6)} MB, SHA-256 ${binary.sha256}`;
   if (binary.architecture !== architecture) return `New binary: ${file}`;
-  const version = await inspectBinary(binary.path).catch((error: unknown) => {
+  const version = await inspectBinary(binary.path, server).catch((error: unknown) => {
     // The temporary directory may be mounted noexec.
     if (((error as Error).cause as NodeJS.ErrnoException | undefined)?.code === "EACCES") return undefined;
     throw error;

@@ -1,0 +1,10 @@
+import { kubernetesRelease } from "#api/index.ts";
+import { type FormatTable, formatVersions } from "#lib/base/index.ts";
+
+/** The versions that decide which binaries can replace a running one. */
+export interface Compatibility {
+  readonly kubernetesMinor: number;
+  readonly formats: FormatTable;
+}
+
+export const ownCompatibility: Compatibility = { kubernetesMinor: kubernetesRelease.minor, formats: formatVersions };
