@@ -1,5 +1,6 @@
 /** Tests the timeline's recorder, endpoint and text against an in-process API server. */
 import { expect, test } from "bun:test";
+import { composeProjectLabel } from "#api/application/index.ts";
 import { createLocalClient } from "#api/client/io.ts";
 import { formatTime } from "#api/index.ts";
 import { problemCatalog as catalog } from "#cmd/agent/problems.ts";
@@ -202,6 +203,27 @@ test("a tenant cannot rewrite a recorded release", async () => {
   await send("PATCH", `${path}/r`, record("olga", "Succeeded"));
   await send("DELETE", `${path}/r`);
   await shows("by ed: Failed");
+});
+
+test("a Deployment that a release creates is not also recorded as a rollout", async () => {
+  await using cluster = await setUp();
+  const { send, shows, read } = cluster;
+  const release = { number: 1, time: "", user: "ed", status: "Succeeded", changes: [], configNames: [] };
+  await send("POST", `/api/v1/namespaces/${team}/configmaps`, {
+    metadata: { name: "r", labels: { "kubun.dev/release-of": "compose-shop" } },
+    data: { release: JSON.stringify(release) },
+  });
+  await shows("Release 1");
+  const path = `/apis/apps/v1/namespaces/${team}/deployments`;
+  const labels = { [composeProjectLabel]: "shop" };
+  const spec = { selector: { matchLabels: labels }, template: { metadata: { labels }, spec: { containers } } };
+  await send("POST", path, { metadata: { name: "web", labels }, spec });
+  for (const revision of ["1", "2"])
+    await send("PATCH", `${path}/web`, {
+      metadata: { annotations: { "deployment.kubernetes.io/revision": revision } },
+    });
+  await shows("Revision 2");
+  expect((await read()).entries.filter(({ type }) => type === "rollout")).toMatchObject([{ revision: 2 }]);
 });
 
 test("a tenant sees its own outage without the cause, and nothing of other or earlier namespaces", async () => {

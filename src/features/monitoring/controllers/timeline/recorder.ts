@@ -209,10 +209,11 @@ export class TimelineRecorder {
       entry.object.namespace === namespace &&
       entry.object.name === (labels?.[composeProjectLabel] ?? name) &&
       (entry.status === "Deploying" || Date.parse(rollout.time) - entryEndMs(entry) < rolloutDelayMsMax);
-    // The annotation outlives its release, so it alone does not prove that a release made this change.
+    const isAnnotated = /^release \d+ by /.test(annotations?.[changeCauseAnnotation] ?? "");
+    // The annotation outlives its release, so it alone does not prove that a release made this change. A new Deployment
+    // may lack it, because Compose adds it in a second request.
     const isOfRelease =
-      /^release \d+ by /.test(annotations?.[changeCauseAnnotation] ?? "") &&
-      (!old || this.#journal.records.some(causedRollout));
+      (isAnnotated && !old) || ((isAnnotated || rollout.revision === 1) && this.#journal.records.some(causedRollout));
     if (!isOfRelease && !this.#journal.latest(subject, namespace)) this.add(subject, rollout);
   }
 
