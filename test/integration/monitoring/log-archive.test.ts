@@ -1,5 +1,6 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
+import { crc32 } from "#lib/base/index.ts";
 import { createTestArchive, dayMs, noise } from "./log-fixtures.ts";
 
 const web = "Deployment/web";
@@ -76,6 +77,18 @@ describe("searching", () => {
     t.reopen();
     await t.add(web, ["three"]);
     expect(await t.search()).toEqual(expect.arrayContaining([...lines, expect.stringContaining("is damaged")]));
+  });
+
+  test("does not call a newer version's file damaged", async () => {
+    const t = createTestArchive();
+    await t.add(web, ["one"]);
+    const path = t.files().find((each) => each.endsWith(".zst"))!;
+    const bytes = readFileSync(path);
+    const header = bytes.subarray(12, 8 + bytes.readUInt32LE(4));
+    header.write('{"format":9');
+    bytes.writeUInt32LE(crc32(header), 8);
+    writeFileSync(path, bytes);
+    expect(await t.search()).toEqual([expect.stringContaining("a newer version of kubun")]);
   });
 });
 

@@ -2,7 +2,7 @@
  * Merges live and archived logs in time order. Segments and chunks wait in a heap under their first time, and are read
  * only when the merge reaches them, so memory depends on how many runs overlap. For the last lines, it runs backward.
  */
-import { Heap } from "#lib/base/index.ts";
+import { Heap, UnreadableFormatError } from "#lib/base/index.ts";
 import { type LogHistoryQuery, logLimits, logTimeOf } from "../../api/index.ts";
 import { chunksOf, type RunLog } from "./chunks.ts";
 import { createLineFilter } from "./lines.ts";
@@ -210,9 +210,11 @@ class Search {
   }
 }
 
-const reasonOf = (error: unknown): string =>
-  (error as NodeJS.ErrnoException).code === "ENOENT"
+function reasonOf(error: unknown): string {
+  if (error instanceof UnreadableFormatError) return "they were archived by a newer version of kubun";
+  return (error as NodeJS.ErrnoException).code === "ENOENT"
     ? "their archive file was deleted"
     : "their archive file is damaged";
+}
 
 const cpuMs = (): number => process.cpuUsage().user / 1000;

@@ -5,7 +5,7 @@
  * @see https://www.rfc-editor.org/rfc/rfc8878#section-3.1.2
  */
 import { closeSync, openSync, readSync } from "node:fs";
-import { crc32, formatVersions } from "#lib/base/index.ts";
+import { crc32, formatVersions, UnreadableFormatError } from "#lib/base/index.ts";
 import type { Chunk, ChunkHeader, FileRange } from "./chunks.ts";
 
 export interface StoredChunk extends FileRange {
@@ -49,7 +49,8 @@ export function* listChunks({
       const json = read.subarray(prefixBytes, 8 + read.readUInt32LE(4));
       if (crc32(json) !== read.readUInt32LE(8)) throw new Error(`${path} is damaged`);
       const { format, header, length, checksum } = JSON.parse(json.toString()) as StoredChunk & { format: number };
-      if (format > formatVersions.logArchive.readsMax) throw new Error(`${path} has the unknown format ${format}`);
+      if (format > formatVersions.logArchive.readsMax)
+        throw new UnreadableFormatError(`${path} has the unknown format ${format}`);
       const offset = position + prefixBytes + json.length;
       yield { path, offset, length, header, checksum };
       position = offset + length;
