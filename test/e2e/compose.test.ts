@@ -48,7 +48,9 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
     const version = (text: string) =>
       write({ services: { web: web(text, { "x-kubun": { host: "site.localhost" } }) } });
     version("one");
-    expect((await must("up", "--wait")).stderr).toContain("web is at https://site.localhost/");
+    expect((await must("up", "--wait")).stderr).toContain(
+      "web is at https://site.localhost/\nUnless you have set up Let's Encrypt",
+    );
     const authority = join(testDirectory(), "ca.crt");
     writeFileSync(authority, (await cluster.cli(["certs", "ingress-ca"])).stdout);
     const curl = ["curl", "-sS", "--noproxy", "*", "--cacert", authority, "--resolve", "site.localhost:443:127.0.0.1"];

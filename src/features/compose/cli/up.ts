@@ -145,7 +145,7 @@ const formatPreview = ({ changes, restarts, starts, dataChanges }: UpPreview): s
 function describeAddresses({ services }: ConvertedProject, names: readonly string[]): string {
   const lines = names.flatMap((name) => services.get(name)!.urls.map((url) => `${name} is at ${url}\n`));
   if (lines.length === 0) return "";
-  return `\n${lines.join("")}Until Let's Encrypt signs their certificates, clients must trust: ${formatUserCommand("agent certs ingress-ca")}\n`;
+  return `\n${lines.join("")}Unless you have set up Let's Encrypt or your own certificates, clients must trust: ${formatUserCommand("agent certs ingress-ca")}\n`;
 }
 
 interface Attachment {
