@@ -25,7 +25,7 @@ test("docs/guides/upgrade.md lists every format with its versions", () => {
 });
 
 test("the code reads every format version from the format table", () => {
-  const files = [...new Bun.Glob("src/{app,apiserver,cluster,lib,node,store}/**/*.ts").scanSync()];
+  const files = [...new Bun.Glob("src/{app,apiserver,cluster,features,lib,node,store}/**/*.ts").scanSync()];
   const sources = files.filter((file) => !file.endsWith(".test.ts")).map((file) => readFileSync(file, "utf8"));
   const used = sources.flatMap((text) => [
     ...text.matchAll(/\bformatVersions\.(\w+)\.writes|(?:checkFormat|decodeVersionedJson)\(\s*"(\w+)"/g),
