@@ -13,19 +13,20 @@ import { join } from "node:path";
 import { type Client, createClient } from "#api/client/index.ts";
 import { kubernetesRelease } from "#api/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { type Clock, formatVersions } from "#lib/base/index.ts";
+import { type Clock, type FormatTable, formatVersions } from "#lib/base/index.ts";
 import { sha256Hex } from "#lib/pki/index.ts";
 import { statusResponse } from "#test/support/status-response.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
 import { architectureOfFile, copyBinary } from "./binaries.ts";
 import type { UpgradeInstruction, NodeUpgradeReport } from "./records.ts";
 import { hasUpgradeState, readUpgradeState, type UpgradeState, writeUpgradeState } from "./state.ts";
+import { recordFormatChanges } from "./stored-formats.ts";
 import { type RunningBinary, UpgradeAgent, type UpgradeAgentOptions } from "./upgrade-agent.ts";
 
 /** Shell scripts stand in for binaries. */
 const printing = (output: string) => `#!/bin/sh\n[ "$*" = "version -o json" ] && echo '${output}'\n`;
-const release = (minor: number) =>
-  printing(JSON.stringify({ kubun: "2", kubernetes: `v1.${minor}.0`, commit: "", formats: formatVersions }, null, 1));
+const release = (minor: number, formats: FormatTable = formatVersions) =>
+  printing(JSON.stringify({ kubun: "2", kubernetes: `v1.${minor}.0`, commit: "", formats }, null, 1));
 const binaries = { old: "old binary", new: release(kubernetesRelease.minor + 1), arm: "arm64 binary" };
 const sha256 = { old: sha256Hex(binaries.old), new: sha256Hex(binaries.new) };
 const binaryOf = (text: string, architecture = "amd64") => ({
@@ -175,6 +176,29 @@ describe("preparing an upgrade", () => {
     expect(asked).toEqual(["c", "d", "a", "b"]);
     expect(readUpgradeState(paths.upgrade)).toEqual({ ...state, isPrepared: false });
     expect((await run({}, { servers: () => [serverWith(binaries.new), ...empty] })).report).toEqual(prepared);
+  });
+
+  test("a node refuses a binary that cannot read what an earlier binary has stored", async () => {
+    const { run, paths } = createNode();
+    const { writes } = formatVersions.history;
+    const newer = { ...formatVersions, history: { writes: writes + 1, readsMin: writes, readsMax: writes + 1 } };
+    const reader = { ...formatVersions, history: { ...newer.history, writes } };
+    recordFormatChanges(paths.upgrade, { old: newer, next: reader });
+    expect((await run({ action: "try" })).report).toMatchObject({
+      isPrepared: false,
+      problem: expect.stringContaining(`cannot read history version ${writes + 1}`),
+    });
+
+    const text = release(kubernetesRelease.minor, reader);
+    const { report } = await run({ id: nextId, binaries: [binaryOf(text)] }, { servers: () => [serverWith(text)] });
+    expect(report).toEqual({ ...prepared, id: nextId });
+  });
+
+  test("formats that leave no data behind do not block a later downgrade", async () => {
+    const { run, paths } = createNode();
+    const newer = { writes: 99, readsMin: 1, readsMax: 99 };
+    recordFormatChanges(paths.upgrade, { old: { upgradeState: newer, raftPeers: newer }, next: formatVersions });
+    expect((await run({})).report).toEqual(prepared);
   });
 
   const tooOld = kubernetesRelease.minor - 2;

@@ -4,7 +4,7 @@ import { link, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import * as v from "valibot";
 import type { Client } from "#api/client/index.ts";
-import { errorMessage, sleep, type World } from "#lib/base/index.ts";
+import { errorMessage, formatVersions, sleep, type World } from "#lib/base/index.ts";
 import { readJsonResponse } from "#lib/base/schema/index.ts";
 import { removeTreeDurablySync } from "#lib/linux/io.ts";
 import { clusterApiPaths } from "#store/cluster/index.ts";
@@ -26,6 +26,7 @@ import {
   withUpgradeProblem,
   writeUpgradeState,
 } from "./state.ts";
+import { checkStoredFormats, recordFormatChanges } from "./stored-formats.ts";
 
 /** A probation ends as `proven`, after which the binary is installed, or as `rejected`. */
 export type ProbationResult = "proven" | "rejected";
@@ -197,7 +198,9 @@ export class UpgradeAgent {
       if (!(await this.#fetch(binary, join(this.#directory, id, binary.sha256)))) return false;
     }
     if (isCurrent) return true;
-    await inspectBinary(await this.#stage(state, "new"));
+    const { formats } = await inspectBinary(await this.#stage(state, "new"));
+    checkStoredFormats(this.#directory, formats);
+    recordFormatChanges(this.#directory, { old: formatVersions, next: formats });
     await this.#keepRunningBinary(state);
     return true;
   }
@@ -253,7 +256,7 @@ export class UpgradeAgent {
     await syncDirectory(dirname(previousBinary));
   }
 
-  /** Undoes `#keepRunningProgram` once a failed upgrade has left this node with its old binary installed. */
+  /** Undoes `#keepRunningBinary` once a failed upgrade has left this node with its old binary installed. */
   #restorePreviousBinary(state: UpgradeState): void {
     const displaced = this.#displacedPath(state);
     const isRolledBack = this.#runningSha256 === state.sha256.old && !this.#options.running.isOnProbation;

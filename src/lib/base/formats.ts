@@ -32,6 +32,18 @@ export const formatVersions = {
   volumeTransfer: only(1),
 } as const satisfies FormatTable;
 
+/** No data in these formats remains once an upgrade has finished. */
+const transientFormats: readonly string[] = [
+  "upgradeState",
+  "raftPeers",
+  "clusterApi",
+  "joinResponse",
+  "controlSocket",
+  "volumeTransfer",
+] satisfies (keyof typeof formatVersions)[];
+
+export const isTransientFormat = (name: string): boolean => transientFormats.includes(name);
+
 export interface FormatVersions {
   readonly writes: number;
   readonly readsMin: number;

@@ -2,7 +2,13 @@ export { assert, AssertionError, unreachable } from "./assert.ts";
 export type { Diagnosis } from "./diagnosis.ts";
 export { errorMessage, errorMessageWithCauses } from "./error-message.ts";
 export { mulberry32 } from "./fake-world.ts";
-export { findFormatConflicts, formatVersions, type FormatTable, UnreadableFormatError } from "./formats.ts";
+export {
+  findFormatConflicts,
+  formatVersions,
+  type FormatTable,
+  isTransientFormat,
+  UnreadableFormatError,
+} from "./formats.ts";
 export { quietWorld } from "./quiet-world.ts";
 export { randomId } from "./random-id.ts";
 export { timerMsMax } from "./world.ts";
