@@ -53,6 +53,14 @@ test("a read is retried on another server", async () => {
   expect(second.requests).toEqual(["GET /pods?limit=1"]);
 });
 
+test("a short read is retried even if its response has begun", async () => {
+  const first = await startServer((response, crash) =>
+    response.writeHead(200, { "content-length": 5 }).write("ha", crash),
+  );
+  const second = await startServer((response) => response.end("whole"));
+  expect(await (await clientOf(first, second).raw("/pods")).text()).toBe("whole");
+});
+
 test.each(["POST", "PUT", "PATCH", "DELETE"])("a %s that may have been applied is not retried", async (method) => {
   const first = await crashing();
   const second = await echoing();

@@ -61,7 +61,8 @@ export class FailoverUpstream implements Upstream {
     for (let attempt = 1; ; attempt++) {
       const server = await this.#choose(request.signal);
       try {
-        return await this.#send(isAnonymous ? this.#asNobody : this.#asUser, server, request, isRead);
+        const response = await this.#send(isAnonymous ? this.#asNobody : this.#asUser, server, request, isRead);
+        return isRead && this.#canFailOver ? await bufferIfShort(response) : response;
       } catch (error) {
         if (request.signal.aborted) throw error;
         this.#pool.distrust();
@@ -170,6 +171,14 @@ export class FailoverUpstream implements Upstream {
 }
 
 const floatingDelayMs = 750;
+const bufferedBytesMax = 1024 * 1024;
+
+/** A read can be retried only until its caller has seen a part of the response. */
+async function bufferIfShort(response: Response): Promise<Response> {
+  const length = Number(response.headers.get("content-length"));
+  const isShort = response.body !== null && length > 0 && length <= bufferedBytesMax;
+  return isShort ? new Response(await response.bytes(), response) : response;
+}
 
 const baseOf = (server: string): string => new URL(server).href.replace(/\/+$/, "");
 
