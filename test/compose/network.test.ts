@@ -104,11 +104,19 @@ describe.skipIf(cannotRun(skipReason, noTool("applications")))("the network of a
     await compose("down");
   });
 
-  test("rollout undo rejects a revision whose environment was deleted by compose up", async () => {
+  test("rollout undo restores a revision's environment, and rejects a revision whose Secret was deleted", async () => {
     await up("undone", { services: { app: { ...tools, environment: { VERSION: "1" } } } });
-    await up("undone", { services: { app: { ...tools, environment: { VERSION: "2" } } } });
-    const { code, stderr } = await cluster.cli(["rollout", "undo", "deployment/app", "-n", "undone"]);
-    expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining("objects that were deleted: Secret") });
+    const { compose } = await up("undone", { services: { app: { ...tools, environment: { VERSION: "2" } } } });
+    const undo = () => cluster.cli(["rollout", "undo", "deployment/app", "-n", "undone"]);
+    expect(await undo()).toMatchObject({ code: 0 });
+    await cluster.must(["rollout", "status", "deployment/app", "-n", "undone", "--timeout=100s"]);
+    expect(await compose("exec", "-T", "app", "sh", "-c", "echo $VERSION")).toBe("1\n");
+
+    await cluster.must(["delete", "secrets", "--all", "-n", "undone"]);
+    expect(await undo()).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("objects that were deleted: Secret"),
+    });
   });
 
   test("without the kernel's Service proxy, names resolve to the pods, and up reports it", async () => {
