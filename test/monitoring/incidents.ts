@@ -61,9 +61,10 @@ export async function stageIncidents(servers: Servers) {
     return compose("up", "--wait");
   };
   const until = (what: string, check: () => Promise<unknown>) => eventually(what, check, waitMsMax, 2000);
-  const problems = () => servers.admin("status", "-o", "json").catch(String);
+  const status = (...flags: string[]) => servers.admin("status", "-o", "json", ...flags).catch(String);
+  // The timeline samples the problems, so it can miss one that is repaired as soon as it appears.
   const awaitProblem = (pattern: RegExp) =>
-    until(`status reports ${pattern}`, async () => pattern.test(await problems()));
+    until(`the timeline has ${pattern}`, async () => pattern.test(await status("--history")));
   // The container's exit can end the command before it reports success.
   const signal = (name: string) => compose("exec", "-T", name, "kill", "-USR1", "1").catch(() => undefined);
   const timeOf = async (incident: () => Promise<unknown>): Promise<number> => {
@@ -96,7 +97,7 @@ export async function stageIncidents(servers: Servers) {
     }),
     crashLoop: await timeOf(async () => {
       await signal("worker");
-      await awaitProblem(/"restarts": 2/);
+      await until("the worker keeps crashing", async () => /"restarts": [23]/.test(await status()));
     }),
     reboot: await timeOf(async () => {
       await servers.lose(0);
