@@ -1,5 +1,6 @@
 /** Container logs as a byte stream, with the options of `kubectl logs`. */
 import { parseTime } from "#api/index.ts";
+import { concatBytes } from "#lib/base/index.ts";
 import type { LogRecord, Runtime } from "#node/runtime/index.ts";
 
 export interface LogQuery {
@@ -10,6 +11,8 @@ export interface LogQuery {
   readonly limitBytes?: number;
   readonly stream: "All" | "Stdout" | "Stderr";
 }
+
+const batchBytes = 16 * 1024;
 
 export function logQueryOf(query: URLSearchParams, nowMs: number): LogQuery {
   const previous = query.get("previous") === "true";
@@ -62,17 +65,25 @@ export function logStream(
   });
 }
 
+/** Each chunk costs a socket write, so lines are batched unless the client is waiting for each new line. */
 async function* chunks(records: AsyncIterable<LogRecord>, query: LogQuery): AsyncGenerator<Uint8Array> {
   let remaining = query.limitBytes ?? Number.POSITIVE_INFINITY;
   let isContinued = false;
+  const batch: Uint8Array[] = [];
+  let batchedBytes = 0;
   for await (const record of records) {
     if (query.stream !== "All" && query.stream.toLowerCase() !== record.stream) continue;
     const bytes = formatRecord(record, query.timestamps && !isContinued);
     isContinued = record.partial;
-    yield bytes.subarray(0, Math.min(bytes.length, remaining));
+    batch.push(bytes.subarray(0, Math.min(bytes.length, remaining)));
+    batchedBytes += bytes.length;
     remaining -= bytes.length;
-    if (remaining <= 0) return;
+    if (remaining <= 0) break;
+    if (!query.follow && batchedBytes < batchBytes) continue;
+    batchedBytes = 0;
+    yield concatBytes(batch.splice(0));
   }
+  if (batch.length > 0) yield concatBytes(batch);
 }
 
 function formatRecord({ time, content, partial }: LogRecord, timestamps: boolean): Uint8Array {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { appendFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { LogRecord } from "../index.ts";
 import { decodeLogRecord, encodeLogRecord, formatLogTime } from "./cri-log-format.ts";
@@ -168,4 +168,21 @@ test("no line is missing while another process rotates the log", async () => {
     await Bun.sleep(0);
   }
   expect(reads).toBeGreaterThan(10);
+});
+
+test("a long log does not block the event loop, even if no line is selected", async () => {
+  const { path, writer } = createLog();
+  writer.write("stdout", Buffer.from("x\n".repeat(5_000)));
+  let hasYielded = false;
+  setImmediate(() => (hasYielded = true));
+  expect([await read(path, { sinceMs: Infinity }), hasYielded]).toEqual([[], true]);
+});
+
+test("a reader that stops early closes all rotated files", async () => {
+  const { path, writer } = createLog({ sizeMax: 100 });
+  for (let line = 0; line < 10; line++) writer.write("stdout", Buffer.from("x\n"));
+  const countOpenFiles = () => readdirSync("/proc/self/fd").length;
+  const before = countOpenFiles();
+  for await (const _ of readCriLog({ ...finished, path })) break;
+  expect(countOpenFiles()).toBeLessThanOrEqual(before);
 });

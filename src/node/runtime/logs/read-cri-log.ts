@@ -1,6 +1,7 @@
 /** Reads a container's log in CRI format: tail, since, follow, across rotations. */
 import { closeSync, existsSync, fstatSync, mkdirSync, openSync, readSync, statSync } from "node:fs";
 import { dirname } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { decodeLogRecord } from "./cri-log-format.ts";
 import { watchDirectory } from "#lib/linux/io.ts";
 import type { LogOptions, LogRecord } from "../types.ts";
@@ -15,40 +16,43 @@ export interface CriLogOptions extends LogOptions {
 
 const chunkBytes = 64 * 1024;
 const rotatedFilesMax = 100;
+/** Files are read synchronously, so a long log would otherwise stall probes and heartbeats. */
+const recordsPerTurn = 256;
 
 /** Yields the oldest record first. Without `follow`, ends at the end of the log. */
 export async function* readCriLog(options: CriLogOptions): AsyncIterable<LogRecord> {
-  const { path, follow, signal } = options;
-  const { sinceMs } = options;
-  const wanted = (record: LogRecord) => sinceMs === undefined || Date.parse(record.time) >= sinceMs;
+  const { path, follow, signal, sinceMs } = options;
+  let count = 0;
+  async function* select(records: Iterable<LogRecord>): AsyncIterable<LogRecord> {
+    for (const record of records) {
+      if (++count % recordsPerTurn === 0) await setImmediate();
+      if (follow && signal?.aborted) return;
+      if (sinceMs === undefined || Date.parse(record.time) >= sinceMs) yield record;
+    }
+  }
+
   const changes = follow ? new ChangeSignal(options) : undefined;
+  let files: readonly OpenLog[] = [];
+  let current: OpenLog | undefined;
   try {
-    let file: OpenLog | undefined;
-    try {
-      const start = openHistory(path, options.tailLines);
-      for (const log of start.files) {
-        for (const record of log.read()) if (wanted(record)) yield record;
-        if (log !== start.current) log.close();
+    ({ files, current } = openHistory(path, options.tailLines));
+    for (const log of files) {
+      yield* select(log.read());
+      if (log !== current) log.close();
+    }
+    while (changes && !signal?.aborted) {
+      // `isEnded` is called before the read, so records written before the end are never missed.
+      const ended = options.isEnded();
+      changes.reset();
+      for (const next of follower(path, current)) {
+        current = next.log;
+        yield* select(next.records);
       }
-      file = start.current;
-      while (changes && !signal?.aborted) {
-        // `isEnded` is called before the read, so records written before the end are never missed.
-        const ended = options.isEnded();
-        changes.reset();
-        for (const next of follower(path, file)) {
-          file = next.log;
-          for (const record of next.records) {
-            if (signal?.aborted) return;
-            if (wanted(record)) yield record;
-          }
-        }
-        if (ended) return;
-        await changes.wait();
-      }
-    } finally {
-      file?.close();
+      if (ended) return;
+      await changes.wait();
     }
   } finally {
+    for (const log of [...files, current]) log?.close();
     changes?.close();
   }
 }
