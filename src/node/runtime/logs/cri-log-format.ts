@@ -48,3 +48,18 @@ export function formatLogTime(ms: number): string {
   const milliseconds = new Date(whole).toISOString();
   return `${milliseconds.slice(0, -1)}${String(nanoseconds).padStart(6, "0")}Z`;
 }
+
+/**
+ * Returns a source of timestamps for one log. Readers merge and resume logs by time, but `nowMs` has only whole
+ * milliseconds, so the microseconds count the writes within each.
+ */
+export function createLogClock(nowMs: () => number): () => string {
+  let lastMs = 0;
+  let microseconds = 0;
+  return () => {
+    const ms = nowMs();
+    microseconds = ms === lastMs ? Math.min(microseconds + 1, 999) : 0;
+    lastMs = ms;
+    return formatLogTime(ms + microseconds / 1000);
+  };
+}

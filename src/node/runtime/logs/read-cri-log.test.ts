@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { appendFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { LogRecord } from "../index.ts";
-import { decodeLogRecord, encodeLogRecord, formatLogTime } from "./cri-log-format.ts";
+import { createLogClock, decodeLogRecord, encodeLogRecord, formatLogTime } from "./cri-log-format.ts";
 import { type CriLogOptions, readCriLog } from "./read-cri-log.ts";
 import { LogWriter } from "../embedded/shim/log-writer.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
@@ -42,6 +42,15 @@ describe("the CRI log format", () => {
     expect(text(decodeLogRecord(line.subarray(0, -1))!)).toBe("a b");
     expect(decodeLogRecord(Buffer.from("torn"))).toBeUndefined();
     expect(text(decodeLogRecord(Buffer.from("2026-01-01T00:00:00Z stderr P:x "))!)).toBe("…");
+  });
+
+  test("timestamps increase within a millisecond", () => {
+    let calls = 0;
+    const times = Array.from(
+      { length: 1_000 },
+      createLogClock(() => Date.UTC(2026, 0, 1) + Math.floor(calls++ / 300)),
+    );
+    expect([...new Set(times)].toSorted()).toEqual(times);
   });
 
   test("timestamps have nanosecond precision", () => {

@@ -35,7 +35,7 @@ import { restrictCgroupDevices } from "../device-cgroup.ts";
 import type { ShimConnection } from "../connection.ts";
 import { unknownExitStatus } from "../exit-status.ts";
 import type { StateFiles } from "../files.ts";
-import { formatLogTime } from "../../logs/cri-log-format.ts";
+import { createLogClock } from "../../logs/cri-log-format.ts";
 import { deviceNodeOf, hostDevices } from "./devices.ts";
 import { fenceRemainingMs } from "./fence.ts";
 import { LogWriter } from "./log-writer.ts";
@@ -399,7 +399,7 @@ export class ShimContainer {
         path: join(sandbox.config.logDirectory, logPath),
         sizeMax: config.logSizeMax,
         filesMax: config.logFilesMax,
-        now: () => formatLogTime(Date.now() + (performance.now() % 1)),
+        now: createLogClock(Date.now),
       });
     }
     const take = (name: "stdout" | "stderr") => async (bytes: Uint8Array) => {
