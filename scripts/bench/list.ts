@@ -135,7 +135,6 @@ export const benchmarks: readonly Benchmark[] = [
       "CPU, leader of three servers, % of a core": [{ node: "leader" }, "percentOfACore"],
       "memory, single node, MB": [{ node: "alone" }, "anonymousMegabytes"],
       "memory, leader of three servers, MB": [{ node: "leader" }, "anonymousMegabytes"],
-      "disk writes, follower, MB per day": [{ node: "follower" }, "megabytesADay"],
     },
     goals: [
       { title: "CPU, single node, % of a core", metric: [{ node: "alone" }, "percentOfACore"], atMost: 1 },
@@ -146,6 +145,11 @@ export const benchmarks: readonly Benchmark[] = [
         atMost: 10,
       },
       { title: "disk writes, single node, MB per day", metric: [{ node: "alone" }, "megabytesADay"], atMost: 120 },
+      ...["leader", "follower", "server of a worker"].map((node) => ({
+        title: `disk writes, ${node}, MB per day`,
+        metric: [{ node }, "megabytesADay"],
+        atMost: 120,
+      })),
       { title: "memory, worker, MB", metric: [{ node: "worker" }, "anonymousMegabytes"], atMost: 70 },
     ],
   },
