@@ -25,10 +25,11 @@ export function generatedDocuments(): Readonly<Record<string, string>> {
   const charts = benchmarks.flatMap(({ name, chart }) =>
     chart && recordings[name] ? [[chart.path, chart.draw(recordings[name].results)] as const] : [],
   );
+  const recordedRows = readmeRows.filter(({ benchmark }) => benchmark in recordings);
   return {
     ...Object.fromEntries(charts),
     [resultsMarkdownPath]: formatResults(benchmarks, summaryRows, recordings),
-    ...withSection("README.md", formatReadmeTable(readmeRows, recordings)),
+    ...withSection("README.md", formatReadmeTable(recordedRows, recordings)),
   };
 }
 
