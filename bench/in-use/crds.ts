@@ -1,4 +1,4 @@
-/** Generates CRDs like those of an operator. Pure. */
+/** Generates CRDs that resemble an operator's CRDs. Pure. */
 import type { CustomResourceDefinition, JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
 
 const kindsPerGroup = 5;
