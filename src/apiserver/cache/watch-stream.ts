@@ -191,7 +191,10 @@ export class WatchStream implements CacheWatcher, Bun.UnderlyingSource<WatchChun
       return void pausing.then(() => this.#serveReader());
     }
     try {
-      const chunk = this.#initialChunk() ?? this.#bufferChunk();
+      const initial = this.#initialChunk();
+      // The selector matched none of these events. The remaining ones must still precede the buffered ones.
+      if (initial === undefined && this.#initial.length > 0) return this.#serveReader();
+      const chunk = initial ?? this.#bufferChunk();
       this.#reader = chunk === undefined ? "waiting" : "served";
       if (chunk !== undefined) this.#controller!.enqueue(chunk);
       else if (this.#state === "ending") this.#close("ended");

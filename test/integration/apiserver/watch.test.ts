@@ -176,6 +176,20 @@ describe("watch", () => {
     watch.close();
   });
 
+  test("with a selector resumes in order across megabytes of events that do not match", async () => {
+    await using api = await startServer();
+    await api.call("POST", defaultConfigMapsPath, configMap("a"));
+    const from = api.storage.revision;
+    for (const name of ["b", "c", "d", "e"])
+      await api.call("POST", defaultConfigMapsPath, { ...configMap(name), data: { large: "x".repeat(600_000) } });
+    await label(api, "a", "yes");
+    const watch = await api.watch(`${defaultConfigMapsPath}?labelSelector=on%3Dyes&resourceVersion=${from}`);
+    await api.call("DELETE", `${defaultConfigMapsPath}/a`);
+    expect(await watch.names(1)).toEqual(["ADDED a"]);
+    expect(await watch.names(1)).toEqual(["DELETED a"]);
+    watch.close();
+  });
+
   test("that is rejected is not counted in the metrics", async () => {
     await using api = await startServer();
     await api.call("GET", `${defaultConfigMapsPath}?watch=1&sendInitialEvents=true`);
