@@ -41,4 +41,6 @@ export const encodeHeaderText = (text: string): string =>
 
 /** Reverses `encodeHeaderText`. */
 export const decodeHeaderText = (value: string): string =>
-  new TextDecoder("utf-8", { ignoreBOM: true }).decode(Uint8Array.from(value, (byte) => byte.charCodeAt(0)));
+  /^[\0-\x7f]*$/.test(value)
+    ? value
+    : new TextDecoder("utf-8", { ignoreBOM: true }).decode(Uint8Array.from(value, (byte) => byte.charCodeAt(0)));

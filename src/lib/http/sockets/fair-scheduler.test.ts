@@ -24,3 +24,17 @@ test("clients are served in FIFO order across several event loop turns", async (
   while (served.length < clients.length) await nextTurn();
   expect(served).toEqual(clients);
 });
+
+test("authentications raise the unauthenticated budget for one turn, up to a limit", async () => {
+  async function handshakesAfter(authentications: number): Promise<number> {
+    for (let index = 0; index < authentications; index++) fairScheduler.creditAuthentication();
+    await nextTurn();
+    for (let count = 0; ; count++) {
+      const client = unauthenticatedClient(`192.0.2.${count}`);
+      if (!fairScheduler.hasTime(client)) return count;
+      fairScheduler.chargeMs(client, 1);
+    }
+  }
+  expect([await handshakesAfter(2), await handshakesAfter(1_000), await handshakesAfter(0)]).toEqual([9, 23, 3]);
+  await nextTurn();
+});

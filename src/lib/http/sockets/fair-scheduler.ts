@@ -9,6 +9,8 @@
 const turnMsMax = 1.5;
 const unauthenticatedTurnMsMax = 2 * turnMsMax;
 const totalTurnMsMax = 10;
+/** More than a handshake costs, so that the budget grows while handshakes keep succeeding. */
+const creditMs = { perAuthentication: 3, max: 20 };
 const unauthenticatedPrefix = "unauthenticated ";
 
 /** Returns the scheduling key for this network's unauthenticated connections. */
@@ -23,6 +25,7 @@ class FairTurns {
   readonly #waiting = new Map<string, Set<() => void>>();
   #unauthenticatedMs = 0;
   #totalMs = 0;
+  #creditMs = 0;
   #isScheduled = false;
 
   hasTime(client: string): boolean {
@@ -49,6 +52,15 @@ class FairTurns {
     this.#schedule();
   }
 
+  /**
+   * Records that a connection has authenticated, which raises the shared budgets of the next turn. Thousands of reconnecting
+   * nodes thus get more time for their handshakes than a flood without credentials does.
+   */
+  creditAuthentication(): void {
+    this.#creditMs = Math.min(creditMs.max, this.#creditMs + creditMs.perAuthentication);
+    this.#schedule();
+  }
+
   /** Calls `work` once, when the client has time again. */
   defer(client: string, work: () => void): void {
     this.#waiting.set(client, (this.#waiting.get(client) ?? new Set()).add(work));
@@ -70,7 +82,8 @@ class FairTurns {
   readonly #beginTurn = (): void => {
     this.#isScheduled = false;
     this.#usedMs.clear();
-    this.#unauthenticatedMs = this.#totalMs = 0;
+    this.#unauthenticatedMs = this.#totalMs = -this.#creditMs;
+    this.#creditMs = 0;
     for (const [client, queue] of [...this.#waiting]) {
       if (this.#totalMs >= totalTurnMsMax) break;
       if (!this.hasTime(client)) continue;

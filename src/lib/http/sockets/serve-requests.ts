@@ -196,6 +196,7 @@ class PortLimits {
 
   promote(connection: LimitedConnection): void {
     if (!unauthenticated.delete(connection)) return;
+    fairScheduler.creditAuthentication();
     this.#users.add(connection);
     this.connections.authenticated(connection);
   }
