@@ -15,6 +15,7 @@ import { certificateState, type ClientCertificateCheck, type UserCertificates } 
 import { impersonate } from "./authn/impersonation.ts";
 import { authenticate, type Authenticators, isAnonymousPath } from "./authn/index.ts";
 import { authenticatedRequestOf, type CredentialQuarantine } from "./authn/quarantine.ts";
+import { workerNameOf } from "./authn/worker-group.ts";
 import { accessDeniedError, requiredAttributes } from "./authz/attributes.ts";
 import type { Authorizer, AuthorizationDecision } from "./authz/authorizer.ts";
 import { anonymousUser, type Handler, type MountedApi, prefetchBody, type RequestContext } from "./context.ts";
@@ -276,7 +277,8 @@ const takeSeat =
 const limitRequestsPerTurn: Middleware = (context, next) => {
   const { info, user, request, eventLoop } = context;
   if (info.type !== "resource" || acceptsInProcessObjects(request)) return next(context);
-  const waiting = eventLoop.begin(flowUserOf(user), isLeaseRenewal(context));
+  const requestClass = isLeaseRenewal(context) ? "urgent" : isNodeWatch(context) ? "light" : "normal";
+  const waiting = eventLoop.begin(flowUserOf(user), requestClass);
   return waiting === undefined ? next(context) : waiting.then(() => next(context));
 };
 
@@ -289,6 +291,13 @@ const isLeaseRenewal = ({ info, user }: RequestContext): boolean =>
   info.resource === "leases" &&
   (info.verb === "update" || info.verb === "get") &&
   user.groups.includes("system:nodes");
+
+/**
+ * Starting a watch costs little more than rejecting it, because a large start yields by itself. If the watches of
+ * reconnecting nodes overflowed the queues, the server would spend its time on their retries.
+ */
+const isNodeWatch = ({ info, user: { groups } }: RequestContext): boolean =>
+  info.verb === "watch" && (groups.includes("system:nodes") || workerNameOf(groups) !== undefined);
 
 const objectsPerSeat = 100;
 const widthMax = 10;

@@ -83,8 +83,18 @@ test("a full batch of queued requests starts in each event loop turn, even if th
 test("each user can start one urgent request even when the event loop turn is at capacity", () => {
   const eventLoop = new EventLoop(createLoop().clock);
   for (let count = 0; count < 20; count++) void eventLoop.begin("busy");
-  const isWaiting = (username: string) => eventLoop.begin(username, true) !== undefined;
+  const isWaiting = (username: string) => eventLoop.begin(username, "urgent") !== undefined;
   expect(["node-1", "node-2", "node-1"].map(isWaiting)).toEqual([false, false, true]);
+});
+
+test("a turn starts eight light requests in place of a normal one", async () => {
+  const loop = createLoop();
+  const eventLoop = new EventLoop(loop.clock);
+  let begun = 0;
+  for (let node = 0; node < 500; node++) void eventLoop.begin(`node-${node}`, "light")?.then(() => begun++);
+  loop.work(100);
+  await loop.nextTurn();
+  expect(begun).toBe(128);
 });
 
 test("a request does not wait behind all of another user's requests", async () => {

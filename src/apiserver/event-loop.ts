@@ -21,6 +21,10 @@ const gapMs = { min: 2, max: 20 };
 /** `bytes` is the size of the next object. */
 export type YieldIfDue = (bytes: number) => Promise<void> | undefined;
 
+/** Each user may start one `urgent` request even in a full turn. A `light` request counts as a fraction of one. */
+export type RequestClass = "normal" | "urgent" | "light";
+const lightWeight = 1 / 8;
+
 export class EventLoop {
   readonly #clock: Clock;
   #last: Promise<void> = Promise.resolve();
@@ -28,7 +32,7 @@ export class EventLoop {
   #current: { readonly startMs: number; requests: number } | undefined;
   #requestsMax = requestsPerTurn.min;
   /** Each user's requests that are waiting for a later turn, oldest first. The first user in the map is served next. */
-  readonly #waiting = new Map<string, (() => void)[]>();
+  readonly #waiting = new Map<string, { readonly weight: number; readonly start: () => void }[]>();
   /** The users who have started an urgent request in this turn. */
   readonly #urgentUsers = new Set<string>();
   /** Shared by all watches, because one event can go to many of them. */
@@ -43,21 +47,19 @@ export class EventLoop {
     this.pauseDelivery = this.pauses();
   }
 
-  /**
-   * Starts a request. Returns a promise to await if this turn is already full. Each user may start one urgent request per
-   * turn regardless.
-   */
-  begin(username: string, isUrgent = false): Promise<void> | undefined {
+  /** Starts a request. Returns a promise to await if this turn is already full. */
+  begin(username: string, requestClass: RequestClass = "normal"): Promise<void> | undefined {
     const turn = this.#turn();
-    if (isUrgent && !this.#urgentUsers.has(username)) {
+    if (requestClass === "urgent" && !this.#urgentUsers.has(username)) {
       this.#urgentUsers.add(username);
       return undefined;
     }
+    const weight = requestClass === "light" ? lightWeight : 1;
     if (turn.requests < this.#requestsMax) {
-      turn.requests++;
+      turn.requests += weight;
       return undefined;
     }
-    return new Promise((resolve) => void this.#waiting.getOrInsertComputed(username, () => []).push(resolve));
+    return new Promise((start) => void this.#waiting.getOrInsertComputed(username, () => []).push({ weight, start }));
   }
 
   /**
@@ -130,9 +132,10 @@ export class EventLoop {
     // that user again.
     for (const [username, queue] of this.#waiting) {
       const turn = this.#turn();
-      if (turn.requests === this.#requestsMax) return;
-      turn.requests++;
-      queue.shift()!();
+      if (turn.requests >= this.#requestsMax) return;
+      const { weight, start } = queue.shift()!;
+      turn.requests += weight;
+      start();
       this.#waiting.delete(username);
       if (queue.length > 0) this.#waiting.set(username, queue);
     }

@@ -64,9 +64,10 @@ export class FlowClassifier {
       const matching = (schema.spec?.rules ?? []).filter(({ subjects }) =>
         subjects.some((each) => isSubject(each, user)),
       );
+      if (matching.length === 0) return [];
       const resourceRules = matching.flatMap((rule) => rule.resourceRules ?? []);
       const nonResourceRules = matching.flatMap((rule) => rule.nonResourceRules ?? []);
-      return matching.length === 0 ? [] : [{ schema, resourceRules, nonResourceRules }];
+      return [{ schema, resourceRules, nonResourceRules }];
     });
   }
 }

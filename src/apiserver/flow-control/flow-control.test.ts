@@ -127,8 +127,8 @@ describe("seats", () => {
     ["can be borrowed from a partly busy level", 10, 10, 8, true],
     ["cannot be borrowed from a fully busy level", 10, 10, 10, false],
   ])("%s", (_, executing, nominal, othersExecuting, expected) => {
-    const mine = { nominal, lendable: 0, borrowableMax: Infinity, executing };
-    const other = { nominal: 10, lendable: 5, borrowableMax: 0, executing: othersExecuting };
+    const mine = { seats: { nominal, lendable: 0, borrowableMax: Infinity }, executing };
+    const other = { seats: { nominal: 10, lendable: 5, borrowableMax: 0 }, executing: othersExecuting };
     expect(hasFreeSeat(mine, [mine, other])).toBe(expected);
   });
 });

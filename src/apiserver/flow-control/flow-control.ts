@@ -114,7 +114,7 @@ export class FlowControl {
     const wanted = { flow, width, client: clientOf(request.user) };
     if (level === undefined || level.config.spec?.type === "Exempt") return this.#seat(wanted, level);
     if (request.isUrgent && !level.clients.has(wanted.client)) return this.#seat({ ...wanted, width: 0 }, level);
-    const hasSeat = this.#hasSeat(level);
+    const hasSeat = hasFreeSeat(level, this.#levels.values());
     if ((level.queues?.waiting ?? 0) === 0 && hasSeat) return this.#seat(wanted, level);
     if (!hasSeat && getsExtraSeat(level, wanted)) return this.#seat(wanted, level, { isExtra: true });
     return this.#wait(wanted, level);
@@ -206,15 +206,6 @@ export class FlowControl {
     }
   }
 
-  #hasSeat(level: Level): boolean {
-    const { nominal } = level.seats;
-    if (level.executing < nominal) return true;
-    const usages = new Map(
-      [...this.#levels.values()].map((each) => [each, { ...each.seats, executing: each.executing }]),
-    );
-    return hasFreeSeat(usages.get(level)!, [...usages.values()]);
-  }
-
   #seat(
     { flow, width, client }: SeatRequest,
     level: Level | undefined,
@@ -271,7 +262,8 @@ export class FlowControl {
 
   #startNext(level: Level): boolean {
     if (level.queues === undefined || level.queues.waiting === 0) return false;
-    const isExtra = !this.#hasSeat(level);
+    const isExtra = !hasFreeSeat(level, this.#levels.values());
+    if (isExtra && level.extra >= level.seats.nominal) return false;
     const waiter = level.queues.dequeue(this.#nowMs, (each) => !isExtra || getsExtraSeat(level, each));
     if (waiter === undefined) return false;
     waiter.cancelTimer();

@@ -10,7 +10,8 @@ export interface PriorityLevelSeats {
   readonly borrowableMax: number;
 }
 
-export interface SeatUsage extends PriorityLevelSeats {
+export interface SeatUsage {
+  readonly seats: PriorityLevelSeats;
   readonly executing: number;
 }
 
@@ -34,13 +35,13 @@ export function allocateSeats(
 }
 
 /** Reports whether another request can start, on one of the level's own seats or a borrowed one. */
-export function hasFreeSeat(level: SeatUsage, all: readonly SeatUsage[]): boolean {
-  if (level.executing < level.nominal) return true;
-  if (level.executing - level.nominal >= level.borrowableMax) return false;
+export function hasFreeSeat(level: SeatUsage, all: Iterable<SeatUsage>): boolean {
+  if (level.executing < level.seats.nominal) return true;
+  if (level.executing - level.seats.nominal >= level.seats.borrowableMax) return false;
   let spare = 0;
   for (const each of all) {
-    if (each.executing > each.nominal) spare -= each.executing - each.nominal;
-    else if (each !== level) spare += Math.min(each.lendable, each.nominal - each.executing);
+    if (each.executing > each.seats.nominal) spare -= each.executing - each.seats.nominal;
+    else if (each !== level) spare += Math.min(each.seats.lendable, each.seats.nominal - each.executing);
   }
   return spare > 0;
 }
