@@ -19,6 +19,7 @@ import { createProxyAuthorizer, type IsReferenced, type NodeReferences } from ".
 import { watchNodeAuthorizerGraph } from "./authz/node-relations.ts";
 import { createRbacAuthorizer } from "./authz/rbac-authorizer.ts";
 import { CachedObjects } from "./cache/cached-objects.ts";
+import { retainDecodedObjects } from "./cache/entry.ts";
 import { WatchCache } from "./cache/watch-cache.ts";
 import { crdLifecycle } from "./custom-resources/lifecycle.ts";
 import { EventLoop } from "./event-loop.ts";
@@ -58,8 +59,10 @@ export function createApiServerDependencies(options: ApiServerOptions): ApiServe
   const { world, storage, history, dialer } = options;
   const limits = { ...defaultLimits, ...options.limits };
   const versions = new ApiScheme([...options.resources.map(withServerRules), ...virtualResources.map(definitionOf)]);
-  const cache = new WatchCache(world, storage, versions.all, limits);
+  const cache = new WatchCache(options, versions.all, limits);
   const objects = new CachedObjects(cache, versions);
+  // Must precede the index by node name, which then reads the retained objects.
+  objects.resource({ group: "", resource: "pods" })?.follow(retainDecodedObjects);
   const backends = createServiceResolver(cache, versions);
   const findNode = (name: string) =>
     objects.get({ group: "", resource: "nodes" }, { namespace: "", name }) as Node | undefined;

@@ -29,6 +29,8 @@ export interface ApiServerOptions {
   readonly world: World;
   /** Must decrypt what it reads; see `encryption/`. */
   readonly storage: Storage;
+  /** Whether `storage` encrypts the keys with this prefix. By default, it encrypts none. */
+  readonly isEncrypted?: (prefix: string) => boolean;
   /** Earlier versions of objects, for reads with `?at=`. */
   readonly history?: History;
   /** All kinds, in discovery order. If a kind has several versions, the first is the storage version. */

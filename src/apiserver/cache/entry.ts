@@ -1,8 +1,9 @@
 /** A watch cache entry: the stored bytes, plus the labels and fields for selectors, which are parsed lazily. */
 import type { KubeObject, InProcessWatchEvent, ResourceDefinition, WatchEventType } from "#api/index.ts";
-import type { HistoryKeyValue } from "#store/mvcc/index.ts";
+import type { DeepReadonly } from "#lib/base/index.ts";
+import type { HistoryKeyValue, StorageEvent } from "#store/mvcc/index.ts";
 import { decodeBinaryString } from "../registry/keys.ts";
-import { decodeSharedObject } from "../registry/shortcuts/shared-objects.ts";
+import { decodeForRetention, decodeSharedObject } from "../registry/shortcuts/shared-objects.ts";
 import type { StoredValue } from "../registry/stored.ts";
 
 export interface SelectableAttributes {
@@ -19,6 +20,8 @@ export class CacheEntry implements StoredValue {
   readonly name: string;
   readonly value: Uint8Array;
   readonly revision: number;
+  /** See `retainDecodedObjects`. */
+  retained: DeepReadonly<KubeObject> | undefined;
   #selectable: SelectableAttributes | undefined;
 
   constructor(from: { key: string; namespace: string; name: string; value: Uint8Array; revision: number }) {
@@ -47,7 +50,7 @@ export class CacheEntry implements StoredValue {
   /** Returns the fields in the storage version. They are parsed once. */
   selectable(definition: ResourceDefinition): SelectableAttributes {
     if (this.#selectable?.definition !== definition)
-      this.#selectable = selectableAttributesOf(definition, decodeSharedObject(this) as KubeObject);
+      this.#selectable = selectableAttributesOf(definition, (this.retained ?? decodeSharedObject(this)) as KubeObject);
     return this.#selectable;
   }
 
@@ -89,6 +92,14 @@ export class CacheEvent {
     this.previous = previous;
   }
 
+  /** The event must have its `prevKv`, unless the object is new. */
+  static of({ type, kv, prevKv }: StorageEvent, prefix: string): CacheEvent {
+    const previous = prevKv && CacheEntry.of(prevKv, prefix);
+    if (previous === undefined) return new CacheEvent("ADDED", CacheEntry.of(kv, prefix), undefined);
+    if (type === "delete") return new CacheEvent("DELETED", previous.at(kv.modRevision), previous);
+    return new CacheEvent("MODIFIED", previous.next(kv), previous);
+  }
+
   /** Returns the encoded event, which is cached for all watchers with the same encoder. */
   encoded(encoder: EventEncoder, type: WatchEventType, entry: CacheEntry): EncodedWatchEvent {
     const key = `${type} ${encoder.key}`;
@@ -115,3 +126,18 @@ export interface CacheListener {
   /** Followed by a `set` call for every existing object, in the same event loop turn. */
   clear(): void;
 }
+
+/**
+ * Keeps the current version of each object decoded, without managedFields. For a resource that informers hold anyway, this
+ * takes no additional memory, and an in-process list then decodes nothing.
+ */
+export const retainDecodedObjects: CacheListener = {
+  set(entry, previous) {
+    entry.retained = decodeForRetention(entry);
+    if (previous !== undefined) previous.retained = undefined;
+  },
+  delete(entry) {
+    entry.retained = undefined;
+  },
+  clear: () => {},
+};

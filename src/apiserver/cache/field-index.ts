@@ -27,11 +27,11 @@ export const nodeNameGetter = (definition: ResourceDefinition): WatchTrigger["va
 
 /** Indexes entries by a field's value, skipping entries where it is empty. */
 export class FieldIndex implements CacheListener {
-  readonly #valueOf: WatchTrigger["valueOf"];
+  readonly fieldOf: WatchTrigger["valueOf"];
   readonly #entries = new Map<string, Map<string, CacheEntry>>();
 
   constructor(valueOf: WatchTrigger["valueOf"]) {
-    this.#valueOf = valueOf;
+    this.fieldOf = valueOf;
   }
 
   /** Returns the entries by key, in no order. */
@@ -40,8 +40,8 @@ export class FieldIndex implements CacheListener {
   }
 
   set(entry: CacheEntry, previous: CacheEntry | undefined): void {
-    const value = this.#valueOf(entry);
-    if (previous !== undefined && this.#valueOf(previous) !== value) this.delete(previous);
+    const value = this.fieldOf(entry);
+    if (previous !== undefined && this.fieldOf(previous) !== value) this.delete(previous);
     if (value === "") return;
     let entries = this.#entries.get(value);
     if (entries === undefined) this.#entries.set(value, (entries = new Map()));
@@ -49,7 +49,7 @@ export class FieldIndex implements CacheListener {
   }
 
   delete(entry: CacheEntry): void {
-    const value = this.#valueOf(entry);
+    const value = this.fieldOf(entry);
     const entries = this.#entries.get(value);
     entries?.delete(entry.key);
     if (entries?.size === 0) this.#entries.delete(value);

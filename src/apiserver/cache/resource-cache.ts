@@ -9,6 +9,7 @@ import { isUnreadable, unreadableError } from "#apiserver/encryption/index.ts";
 import { namespacePrefix, prefixEnd } from "../registry/keys.ts";
 import { CacheEntry, CacheEvent, type CacheListener } from "./entry.ts";
 import { FieldIndex, keyField, type WatchTrigger } from "./field-index.ts";
+import type { PastEvents } from "./past-events.ts";
 import { type CacheWatcher, WatcherIndex } from "./watcher-index.ts";
 
 /** Holds a key's entry. It is mutable so that updating an object does not touch the long-lived indexes. */
@@ -192,8 +193,11 @@ export class ResourceCache {
     return [...(index.get(trigger!.value)?.values() ?? [])].sort((a, b) => (a.key < b.key ? -1 : 1));
   }
 
-  /** Returns the events after `revision`, or undefined if the window does not reach back so far. */
-  since(revision: number): readonly CacheEvent[] | undefined {
+  /**
+   * Returns the events after `revision`, or undefined if the window does not reach back so far. Like `candidates`, it omits
+   * those that do not match the trigger if that needs no decoding.
+   */
+  since(revision: number, trigger?: WatchTrigger): readonly CacheEvent[] | undefined {
     if (revision < this.#floor) return undefined;
     let low = 0;
     let high = this.#window.length;
@@ -202,7 +206,38 @@ export class ResourceCache {
       if (this.#window[middle]!.entry.revision <= revision) low = middle + 1;
       else high = middle;
     }
-    return this.#window.slice(low);
+    const events = this.#window.slice(low);
+    if (trigger === undefined || !(trigger.field === keyField || this.#indexes.has(trigger.field))) return events;
+    const { value, valueOf } = trigger;
+    return events.filter(
+      ({ entry, previous }) => valueOf(entry) === value || (previous && valueOf(previous) === value),
+    );
+  }
+
+  /** Extends the window into the past, within its limits, unless that would leave a gap. Returns the added events. */
+  prepend({ after, upTo, events }: PastEvents): readonly CacheEvent[] {
+    const isReadable = ({ kv, prevKv = kv }: StorageEvent) => !isUnreadable(kv.value) && !isUnreadable(prevKv.value);
+    if (upTo !== this.#floor || !events.every(isReadable)) return [];
+    const added: CacheEvent[] = [];
+    this.#floor = after;
+    for (const stored of events.toReversed()) {
+      const event = CacheEvent.of(stored, this.prefix);
+      const bytes = this.#windowBytes + event.entry.value.length;
+      if (bytes > this.#windowBytesMax || this.#window.length + added.length >= this.#windowMax) {
+        this.#floor = event.entry.revision;
+        break;
+      }
+      this.#windowBytes = bytes;
+      added.push(event);
+    }
+    this.#window = added.reverse().concat(this.#window);
+    return added;
+  }
+
+  /** Decodes a prepended event now, so that `since` does not have to. Returns false if the resource has no index. */
+  readIndexedFields({ entry, previous = entry }: CacheEvent): boolean {
+    for (const { fieldOf } of this.#indexes.values()) [entry, previous].forEach((each) => fieldOf(each));
+    return this.#indexes.size > 0;
   }
 
   /** Drops events up to `revision` from the window, but keeps at least `windowEventsMin`. */

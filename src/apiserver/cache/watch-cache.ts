@@ -6,7 +6,7 @@
  * A single watch covers all keys, so the cache has one revision for all resources. The cache also holds objects whose
  * kind is not being served. When a CRD starts being served, all its objects are therefore already cached.
  */
-import { type Cancel, repeat, type World } from "#lib/base/index.ts";
+import { type Cancel, repeat, sleep, type World } from "#lib/base/index.ts";
 import type { ResourceDefinition } from "#api/index.ts";
 import type { KeyValue, Storage, StorageError, StorageEvent, WatchHandle } from "#store/mvcc/index.ts";
 import { isUnreadable } from "#apiserver/encryption/index.ts";
@@ -14,6 +14,14 @@ import { allocationKeyPrefix, prefixEnd, registryPrefix, resourcePrefix } from "
 import { tooLargeResourceVersion } from "../registry/errors.ts";
 import { ResourceCache } from "./resource-cache.ts";
 import type { ApiServerLimits } from "../limits.ts";
+import { readPastEvents } from "./past-events.ts";
+import { WatchBacklog } from "./watch-backlog.ts";
+
+export interface WatchCacheSource {
+  readonly world: World;
+  readonly storage: Storage;
+  readonly isEncrypted?: (prefix: string) => boolean;
+}
 
 interface Waiter {
   readonly revision: number;
@@ -21,10 +29,11 @@ interface Waiter {
   readonly reject: (error: unknown) => void;
   readonly cancelTimer: Cancel;
 }
-import { WatchBacklog } from "./watch-backlog.ts";
 
 /** Page size for filling the cache. */
 const fillPageKeys = 5_000;
+/** Decoding this many events takes about 20 ms. */
+const backfillEventsPerTurn = 500;
 const refillDelayMs = 200;
 /** Maximum unreadable objects per resource to test when deciding whether a relist would help. */
 const retriedKeysMax = 20;
@@ -32,11 +41,13 @@ const retriedKeysMax = 20;
 export class WatchCache {
   readonly #world: World;
   readonly #storage: Storage;
+  readonly #isEncrypted: (prefix: string) => boolean;
   readonly #limits: ApiServerLimits;
   readonly #resources = new Map<string, ResourceCache>();
   #revision = 0;
-  /** The cache has no events up to this revision. */
+  /** The revision at which the cache was filled. */
   #floor = 0;
+  #backfill: Promise<void> | undefined;
   #watch: WatchHandle | undefined;
   #waiters: Waiter[] = [];
   #isClosed = false;
@@ -50,9 +61,14 @@ export class WatchCache {
   #failReady: (error: unknown) => void = () => {};
 
   /** `resources` lists the built-in resources. Custom resources are recognized by their keys. */
-  constructor(world: World, storage: Storage, resources: readonly ResourceDefinition[], limits: ApiServerLimits) {
+  constructor(
+    { world, storage, isEncrypted = () => false }: WatchCacheSource,
+    resources: readonly ResourceDefinition[],
+    limits: ApiServerLimits,
+  ) {
     this.#world = world;
     this.#storage = storage;
+    this.#isEncrypted = isEncrypted;
     this.#limits = limits;
     this.backlog = new WatchBacklog(limits.watchBacklogBytesMax);
     this.ready = new Promise((resolve, reject) => {
@@ -101,6 +117,15 @@ export class WatchCache {
     });
   }
 
+  /**
+   * Prepares for a watch that resumes from `revision`. If the cache was filled after that, as after a restart, this extends
+   * the windows as far back as their limits and the store's history allow.
+   */
+  async reachBackTo(revision: number): Promise<void> {
+    await this.ready;
+    if (revision < this.#floor) await (this.#backfill ??= this.#backfillWindows());
+  }
+
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -122,6 +147,7 @@ export class WatchCache {
       const { kvs, revision } = await this.#list(registryPrefix);
       if (this.#isClosed) return;
       this.#floor = revision;
+      this.#backfill = undefined;
       for (const resource of this.#resources.values()) resource.reset(revision);
       for (const kv of kvs) this.#resourceOf(kv.key)?.load(kv);
       this.#watch = this.#storage.watch(
@@ -138,6 +164,22 @@ export class WatchCache {
       if (this.#isClosed) return;
       this.#world.log.warn("failed to fill the watch cache", { error });
       this.#world.clock.after(refillDelayMs, () => void this.#fill());
+    }
+  }
+
+  async #backfillWindows(): Promise<void> {
+    const { clock } = this.#world;
+    // Without the history, watches expire and their clients relist.
+    const past = await readPastEvents(clock, this.#storage, this.#floor).catch(() => undefined);
+    if (past === undefined) return;
+    const byResource = Map.groupBy(past.events, ({ kv }) => this.#resourceOf(kv.key));
+    for (const resource of this.#resources.values()) {
+      // The previous process skipped the events that it could not decrypt, and relied on a later relist.
+      if (this.#isEncrypted(resource.prefix)) continue;
+      const added = resource.prepend({ ...past, events: byResource.get(resource) ?? [] });
+      for (const [index, event] of added.entries()) {
+        if (resource.readIndexedFields(event) && (index + 1) % backfillEventsPerTurn === 0) await sleep(clock, 0);
+      }
     }
   }
 

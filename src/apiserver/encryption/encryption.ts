@@ -75,6 +75,8 @@ export class Encryption {
     return encryption;
   }
 
+  readonly isEncrypted = (key: string): boolean => this.#transformers.of(key) !== undefined;
+
   /** Returns the health checks of KMS plugins. */
   get checks(): readonly KmsHealthCheck[] {
     return this.#settings.checks;

@@ -4,7 +4,7 @@
  * spliced in, and reads need no parsing.
  */
 import { groupVersion, type KubeObject, managedFieldsText } from "#api/index.ts";
-import { assert, parseJson } from "#lib/base/index.ts";
+import { assert, type DeepReadonly, parseJson } from "#lib/base/index.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -13,6 +13,8 @@ const decoder = new TextDecoder();
 export interface StoredValue {
   readonly value: Uint8Array;
   readonly revision: number;
+  /** The decoded object without managedFields, if the watch cache keeps it. */
+  readonly retained?: DeepReadonly<KubeObject> | undefined;
 }
 
 export interface StoredKind {

@@ -77,7 +77,7 @@ export function admissionRequestOf({
 export async function startCache(stored: readonly SeededObject[] = []) {
   const world = createFakeWorld();
   const storage = createMemoryStorage(world);
-  const cache = new WatchCache(world, storage, resources, defaultLimits);
+  const cache = new WatchCache({ world, storage }, resources, defaultLimits);
   async function store(...objects: readonly SeededObject[]): Promise<void> {
     for (const [definition, name, fields] of objects) {
       const metadata = {

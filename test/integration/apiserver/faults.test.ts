@@ -36,7 +36,7 @@ describe("storage faults", () => {
     expect((await api.call("POST", defaultConfigMapsPath, configMap("a"))).code).toBe(201);
   });
 
-  test("a closed storage watch terminates client watches, so clients relist", async () => {
+  test("a closed storage watch terminates client watches, which can then resume", async () => {
     const { storage, watches } = createFaultyStorage();
     await using api = await startServer({ storage });
     await api.call("POST", defaultConfigMapsPath, configMap("a"));
@@ -48,9 +48,8 @@ describe("storage faults", () => {
     const { body } = await api.call("GET", defaultConfigMapsPath);
     expect(body.items.length).toBe(2);
     expect(watches.length).toBe(2);
-    // The watch cache's new window lacks the intervening events.
     const late = await api.watch(`${defaultConfigMapsPath}?resourceVersion=${from}`);
-    expect((await late.next())?.object.reason).toBe("Expired");
+    expect(await late.names(1)).toEqual(["ADDED b"]);
   });
 
   test("quorum loss fails /readyz, and only an unreadable store fails /livez", async () => {

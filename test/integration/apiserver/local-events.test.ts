@@ -4,8 +4,9 @@ import type { ApiError } from "#api/index.ts";
 import { createClient, resourceReferences, type WatchEvent } from "#api/client/index.ts";
 import type { ConfigMap } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { clearCaches } from "#lib/cache/index.ts";
 import { until } from "../../support/eventually.ts";
-import { configMap, defaultConfigMapsPath, mergePatch } from "./fixtures.ts";
+import { configMap, defaultConfigMapsPath, defaultPodsPath, mergePatch, pod, serviceAccount } from "./fixtures.ts";
 import { createLocalClient } from "#api/client/io.ts";
 import { createFaultyStorage } from "./faulty-storage.ts";
 import { admin, startServer } from "./harness.ts";
@@ -125,4 +126,18 @@ test("objects shared by in-process clients are frozen in tests", async () => {
   await api.call("POST", defaultConfigMapsPath, configMap("a"));
   const [object] = (await client.list(resource, { isShared: true })).items;
   expect(() => (object!.data!["key"] = "other")).toThrow(TypeError);
+});
+
+test("in-process lists share the current version of a pod, even after the caches have expired", async () => {
+  await using api = await startServer();
+  const client = createClient({ transport: (request) => api.server.handle(request, admin), userAgent: "test" });
+  const listPod = async () => (await client.list(resourceReferences.pods, { isShared: true })).items[0]!;
+  await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
+  await api.call("POST", defaultPodsPath, pod("a"));
+  const first = await listPod();
+  clearCaches();
+  expect(await listPod()).toBe(first);
+  const { body } = await api.call("PATCH", `${defaultPodsPath}/a`, { metadata: { labels: { on: "yes" } } }, mergePatch);
+  delete body.metadata.managedFields;
+  expect(body).toEqual(await listPod());
 });

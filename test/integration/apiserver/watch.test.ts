@@ -239,6 +239,61 @@ describe("watch", () => {
   });
 });
 
+describe("after a restart, a watch", () => {
+  /** Returns the store of a server that has stopped, and a revision from before its last four writes. */
+  async function stoppedServer() {
+    const api = await startServer();
+    await api.call("POST", defaultConfigMapsPath, configMap("a"));
+    const from = api.storage.revision;
+    await label(api, "a", "yes");
+    await api.call("POST", defaultConfigMapsPath, configMap("b"));
+    await label(api, "a", "no");
+    await api.call("DELETE", `${defaultConfigMapsPath}/b`);
+    await api.server.close();
+    return { storage: api.storage, from };
+  }
+
+  async function firstEvent(api: TestServer, from: number) {
+    const watch = await api.watch(`${defaultConfigMapsPath}?resourceVersion=${from}`);
+    const { type, object } = (await watch.next())!;
+    watch.close();
+    return `${type} ${object.reason ?? object.metadata.name}`;
+  }
+
+  test.each([
+    ["", ["MODIFIED a", "ADDED b", "MODIFIED a", "DELETED b", "MODIFIED a"]],
+    ["on=yes", ["ADDED a", "DELETED a", "ADDED a"]],
+  ])("with the selector %j resumes with the events that it missed", async (selector, expected) => {
+    const { storage, from } = await stoppedServer();
+    await using api = await startServer({ storage });
+    await label(api, "a", "yes");
+    const watch = await api.watch(`${defaultConfigMapsPath}?labelSelector=${selector}&resourceVersion=${from}`);
+    expect(await watch.names(expected.length)).toEqual(expected);
+    watch.close();
+  });
+
+  test("resumes from the store's compact revision, but not from before it", async () => {
+    const { storage, from } = await stoppedServer();
+    await storage.compact(from + 1);
+    await using api = await startServer({ storage });
+    expect(await firstEvent(api, from)).toBe("ERROR Expired");
+    expect(await firstEvent(api, from + 1)).toBe("ADDED b");
+  });
+
+  test("expires if newer events have already left the window", async () => {
+    const { storage, from } = await stoppedServer();
+    await using api = await startServer({ storage, limits: { watchWindowEvents: 10 } });
+    for (let index = 0; index < 20; index++) await label(api, "a", String(index));
+    expect(await firstEvent(api, from + 3)).toBe("ERROR Expired");
+  });
+
+  test("of an encrypted resource expires", async () => {
+    const { storage, from } = await stoppedServer();
+    await using api = await startServer({ storage, isEncrypted: (key) => key.startsWith("/registry/configmaps/") });
+    expect(await firstEvent(api, from)).toBe("ERROR Expired");
+  });
+});
+
 describe("WatchList", () => {
   const query = "?sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true";
 

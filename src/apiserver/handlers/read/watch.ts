@@ -49,8 +49,9 @@ export async function openWatchStream(request: WatchRequest): Promise<ReadableSt
   const pause = request.eventLoop.pauses();
   // Parse the entries now, in short time slices, so that little parsing is left for the synchronous step that starts
   // the stream.
-  const present = selection.isFiltered ? startOf(request, parameters) : undefined;
-  if (present !== undefined && !present.events) await selectEntries(selection, present.entries, pause);
+  const present = selection.isFiltered && wantsState(parameters) ? startOf(request, parameters) : undefined;
+  if (present !== undefined && !present.events && isLarge(present.entries))
+    await selectEntries(selection, present.entries, pause);
   const beginning = selection.definition.custom
     ? await beginCustom(request, parameters)
     : begin(request, parameters, cache.resource(selection.definition));
@@ -67,7 +68,7 @@ export async function openWatchStream(request: WatchRequest): Promise<ReadableSt
     wantsBookmarks: parameters.wantsBookmarks,
     revision: beginning.revision,
     knownRevision: parameters.resourceVersion,
-    pause: beginning.start.length > 0 ? pause : neverPause,
+    pause: isLarge(beginning.start) ? pause : neverPause,
     pauseDelivery: request.eventLoop.pauseDelivery,
     schedule: request.isLocal ? inMicrotask : request.eventLoop.wakeWatcher,
     bufferBytesMax: limits.watchBufferBytesMax,
@@ -77,6 +78,17 @@ export async function openWatchStream(request: WatchRequest): Promise<ReadableSt
 }
 
 type StreamOptions = Omit<WatchStreamOptions, "onClose">;
+
+/**
+ * A smaller start, such as a node's pods, is sent without yielding. Only one yielding request continues per turn, so
+ * thousands of reconnecting nodes would wait for minutes.
+ */
+const largeStartBytes = 128 * 1024;
+
+function isLarge(start: WatchInitialEvents): boolean {
+  let bytes = 0;
+  return start.some((each) => (bytes += ("entry" in each ? each.entry : each).value.length) > largeStartBytes);
+}
 
 const neverPause = (): undefined => undefined;
 const inMicrotask = (wake: () => void): void => queueMicrotask(wake);
@@ -114,6 +126,7 @@ async function becomeFresh(cache: WatchCache, parameters: WatchParameters): Prom
   const { resourceVersion, isUnset, sendsInitialEvents } = parameters;
   if (isUnset) await cache.fresh();
   else if (sendsInitialEvents && resourceVersion > 0) await cache.atLeast(resourceVersion);
+  else if (resourceVersion > 0) await cache.reachBackTo(resourceVersion);
   else await cache.ready;
 }
 
@@ -163,16 +176,18 @@ type StoredStart =
 /** Returns undefined if the resourceVersion is older than the window. */
 function startOf({ cache, selection }: WatchRequest, parameters: WatchParameters): StoredStart | undefined {
   const resource = cache.resource(selection.definition);
-  const { resourceVersion, isUnset, sendsInitialEvents, declinesInitialEvents } = parameters;
-  const wantsState = sendsInitialEvents || ((isUnset || resourceVersion === 0) && !declinesInitialEvents);
-  if (wantsState) {
+  const { resourceVersion, isUnset } = parameters;
+  if (wantsState(parameters)) {
     resource.checkReadable(selection);
     return { entries: resource.candidates(selection) };
   }
   if (isUnset || resourceVersion === 0) return { events: [] };
-  const events = resource.since(resourceVersion);
+  const events = resource.since(resourceVersion, selection.trigger);
   return events && { events };
 }
+
+const wantsState = ({ resourceVersion, sendsInitialEvents, declinesInitialEvents }: WatchParameters): boolean =>
+  sendsInitialEvents || (resourceVersion === 0 && !declinesInitialEvents);
 
 /** Maximum watch duration. */
 const watchMsMax = 24 * 3_600_000;

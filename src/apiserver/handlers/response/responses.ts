@@ -121,8 +121,9 @@ export async function inProcessListResponse(
 ): Promise<Response> {
   const { form } = negotiateObjectFormat(options.context, options.definition, true);
   const objects: KubeObject[] = [];
+  let decoded = 0;
   for (const entry of entries) {
-    if (objects.length > 0 && objects.length % objectsPerTurn === 0) await nextTurn();
+    if (entry.retained === undefined && ++decoded % objectsPerTurn === 0) await nextTurn();
     objects.push(inProcessObjectOf(options, entry) as KubeObject);
   }
   const { definition } = options;

@@ -50,12 +50,21 @@ export function decodeSharedObject(stored: StoredValue): DeepReadonly<KubeObject
  * half of most objects, and no part of kubun reads them.
  */
 export function decodeWithoutManagedFields(stored: StoredValue): DeepReadonly<KubeObject> {
+  if (stored.retained !== undefined) return stored.retained;
   const known = decode(stored);
-  if (known.withoutOwners === undefined) {
-    const { managedFields: _, ...metadata } = known.object.metadata;
-    known.withoutOwners = sharing.share({ ...known.object, metadata }, stored.value.length);
-  }
+  known.withoutOwners ??= intern(known.object, stored);
   return markShared(atRevision(stored, known.withoutOwners));
+}
+
+/** Like `decodeWithoutManagedFields`, but adds nothing to the cache, because the caller keeps the result. */
+export function decodeForRetention(stored: StoredValue): DeepReadonly<KubeObject> {
+  if (decoded.get(stored.value) !== undefined) return decodeWithoutManagedFields(stored);
+  return markShared(intern(decodeStoredObject(stored), stored));
+}
+
+function intern(object: KubeObject, { value }: StoredValue): KubeObject {
+  const { managedFields: _, ...metadata } = object.metadata;
+  return sharing.share({ ...object, metadata }, value.length);
 }
 
 function decode(stored: StoredValue): Decoded {

@@ -32,6 +32,7 @@ export const apiServer = defineComponent({
       access,
       audit,
       storage: encryption.storage,
+      isEncrypted: encryption.isEncrypted,
       history: history && encryption.history(history),
       resources,
       additions,
