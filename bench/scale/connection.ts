@@ -47,9 +47,13 @@ export async function connectFromDistinctIps(
   return Array.from({ length: count }, (_, index) => new ApiServerConnection({ ...server, address: addressOf(index) }));
 }
 
+/** After a failure, requests fail without dialing for this long. Otherwise, the generator would spend a core on dialing. */
+const redialMs = 3_000;
+
 export class ApiServerConnection {
   readonly #server: UpstreamServer;
   readonly #pool = new ConnectionPool();
+  #failedMs = -Infinity;
 
   constructor(server: UpstreamServer) {
     this.#server = server;
@@ -82,6 +86,7 @@ export class ApiServerConnection {
   }
 
   #request(call: BenchRequest, onStatus: (status: number) => void, onText: (piece: string) => void): Promise<number> {
+    if (performance.now() - this.#failedMs < redialMs) return Promise.resolve(0);
     const { method, path: target, as = [], body } = call;
     const { promise, resolve } = Promise.withResolvers<number>();
     const type = method === "PATCH" ? "application/strategic-merge-patch+json" : "application/json";
@@ -98,7 +103,10 @@ export class ApiServerConnection {
       },
       onEnd: () => resolve(status),
       onDrained: () => undefined,
-      onAborted: () => resolve(0),
+      onAborted: () => {
+        this.#failedMs = performance.now();
+        resolve(0);
+      },
     };
     const head = { method, target, authority: this.#server.address, headers, hasBody: body !== undefined };
     const writer = this.#pool.request(this.#server, head, events);

@@ -2,7 +2,7 @@
  * A node without containers that talks to the API server as a kubelet and kube-proxy do, over its own TLS connection.
  * It impersonates their users, so authorization, admission and flow control treat it as a node.
  */
-import { formatMicroTime } from "#api/index.ts";
+import { formatMicroTime, type KubeObject } from "#api/index.ts";
 import { graceSecondsAnnotation, heartbeatPath } from "#api/kubun/index.ts";
 import type { Lease } from "#api/types/coordination.v1.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
@@ -27,8 +27,8 @@ const resources = { cpu: "32", memory: "128Gi", pods: "110" };
 const statusPeriodMs = 300_000;
 const heartbeatPeriodMs = 1_000;
 const heartbeatGraceSeconds = 40;
-/** The backoff of client-go's reflector, whose jitter adds up to 100%. */
-const backoff = { initialMs: 800, maxMs: 30_000 };
+/** Jitter adds up to 100%, so the longest pause is that of kubun's reflector. */
+const backoff = { initialMs: 800, maxMs: 5_000 };
 const leases = `/apis/coordination.k8s.io/v1/namespaces/${leaseNamespace}/leases`;
 
 export class HollowNode {
@@ -39,7 +39,6 @@ export class HollowNode {
   /** The last known phase of each pod, by UID. */
   readonly #pods = new Map<string, "starting" | "running" | "stopping">();
   #lease: Lease | undefined;
-  #podsVersion = "0";
 
   constructor(name: string, connection: ApiServerConnection, options: HollowNodeOptions) {
     this.#name = name;
@@ -67,8 +66,8 @@ export class HollowNode {
     this.#lease = await this.#create<Lease>(leases, lease);
     void every(periodMs, () => this.#renewLease());
     void every(statusPeriodMs, () => this.#reportStatus());
-    void this.#follow(() => `/api/v1/pods?fieldSelector=spec.nodeName%3D${name}&resourceVersion=${this.#podsVersion}`, {
-      onLine: (line) => this.#onPodEvent(line),
+    void this.#follow(`/api/v1/pods?fieldSelector=spec.nodeName%3D${name}&`, {
+      onEvent: (type, pod) => this.#onPodEvent(type, pod as Pod),
     });
     const ownNode = `/api/v1/nodes?fieldSelector=metadata.name%3D${name}&`;
     const ofKubelet = [
@@ -82,8 +81,8 @@ export class HollowNode {
       ["impersonate-user", "system:kube-proxy"],
       ["impersonate-group", workerGroup(name)],
     ];
-    for (const path of ofKubelet) void this.#follow(() => `${path}resourceVersion=0`, {});
-    for (const path of ofProxy) void this.#follow(() => `${path}resourceVersion=0`, { as: asProxy });
+    for (const path of ofKubelet) void this.#follow(path, {});
+    for (const path of ofProxy) void this.#follow(path, { as: asProxy });
   }
 
   async readOwnNode(): Promise<void> {
@@ -116,10 +115,19 @@ export class HollowNode {
     return this.#write({ method: "PATCH", path: `/api/v1/nodes/${this.#name}/status`, body });
   }
 
-  /** Keeps a watch open. */
-  async #follow(path: () => string, how: { as?: readonly Header[]; onLine?: (line: string) => void }): Promise<never> {
+  /** Keeps a watch open. Like a reflector, it resumes after the last event, and starts over if that has expired. */
+  async #follow(
+    path: string,
+    how: { as?: readonly Header[]; onEvent?: (type: string, object: KubeObject) => void },
+  ): Promise<never> {
     const { observations } = this.#options;
-    const { as = this.#asKubelet, onLine = () => undefined } = how;
+    const { as = this.#asKubelet, onEvent } = how;
+    let resourceVersion = "0";
+    const onLine = (line: string): void => {
+      const { type, object } = JSON.parse(line) as { readonly type: string; readonly object: KubeObject };
+      resourceVersion = type === "ERROR" ? "0" : object.metadata.resourceVersion!;
+      if (type !== "ERROR" && type !== "BOOKMARK") onEvent?.(type, object);
+    };
     for (let failures = 0; ; failures++) {
       let opened = 0;
       const onOpen = (): void => {
@@ -127,17 +135,15 @@ export class HollowNode {
         failures = 0;
         observations.openWatches++;
       };
-      await this.#connection.watch({ path: `${path()}&watch=true&allowWatchBookmarks=true`, as }, onOpen, onLine);
+      const query = `resourceVersion=${resourceVersion}&watch=true&allowWatchBookmarks=true`;
+      await this.#connection.watch({ path: path + query, as }, onOpen, onLine);
       observations.openWatches -= opened;
       await pauseBeforeRetry(failures);
     }
   }
 
-  #onPodEvent(line: string): void {
-    const { type, object: pod } = JSON.parse(line) as { readonly type: string; readonly object: Pod };
-    const { uid = "", namespace, name, resourceVersion, deletionTimestamp, creationTimestamp } = pod.metadata;
-    this.#podsVersion = type === "ERROR" ? "0" : resourceVersion!;
-    if (type === "ERROR" || type === "BOOKMARK") return;
+  #onPodEvent(type: string, pod: Pod): void {
+    const { uid = "", namespace, name, deletionTimestamp, creationTimestamp } = pod.metadata;
     const { observations } = this.#options;
     const path = `/api/v1/namespaces/${namespace}/pods/${name}`;
     const known = this.#pods.get(uid);

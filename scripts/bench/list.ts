@@ -409,6 +409,11 @@ export const benchmarks: readonly Benchmark[] = [
       { title: "most nodes within the SLOs", metric: ["largest", "kubun"], atLeast: 5_000 },
       { title: "most nodes, × upstream", metric: ["largest", "kubun"], over: ["largest", "upstream"], atLeast: 5 },
       { title: "memory with 5,000 nodes, MB", metric: ["runs", { nodes: 5_000 }, "memoryMegabytes"], atMost: 4_096 },
+      {
+        title: "reconnection of 5,000 nodes after a restart, s",
+        metric: ["runs", { nodes: 5_000 }, "reconnectSeconds"],
+        atMost: 30,
+      },
       { title: "memory of an idle watch, kB", metric: ["watchKilobytes"], atMost: 4 },
     ],
     tables: [
