@@ -541,6 +541,8 @@ export interface LogRecord {
   /** The line without its newline. If `partial` is set, the line continues in the next record. */
   readonly content: Uint8Array;
   readonly partial: boolean;
+  /** With `follow`: the next record is available without waiting, so the reader may batch them. */
+  readonly hasNext?: true;
 }
 
 export type RuntimeErrorType =

@@ -36,7 +36,7 @@ function numberOption<K extends string>(query: URLSearchParams, name: K): { read
 }
 
 export function logStream(
-  runtime: Runtime,
+  runtime: Pick<Runtime, "readLog">,
   containerId: string,
   query: LogQuery,
   signal: AbortSignal,
@@ -65,21 +65,23 @@ export function logStream(
   });
 }
 
-/** Each chunk costs a socket write, so lines are batched unless the client is waiting for each new line. */
+/** Each chunk costs a socket write, so the lines that are already available are batched. */
 async function* chunks(records: AsyncIterable<LogRecord>, query: LogQuery): AsyncGenerator<Uint8Array> {
   let remaining = query.limitBytes ?? Number.POSITIVE_INFINITY;
   let isContinued = false;
   const batch: Uint8Array[] = [];
   let batchedBytes = 0;
   for await (const record of records) {
-    if (query.stream !== "All" && query.stream.toLowerCase() !== record.stream) continue;
-    const bytes = formatRecord(record, query.timestamps && !isContinued);
-    isContinued = record.partial;
-    batch.push(bytes.subarray(0, Math.min(bytes.length, remaining)));
-    batchedBytes += bytes.length;
-    remaining -= bytes.length;
+    if (query.stream === "All" || query.stream.toLowerCase() === record.stream) {
+      const bytes = formatRecord(record, query.timestamps && !isContinued);
+      isContinued = record.partial;
+      batch.push(bytes.subarray(0, Math.min(bytes.length, remaining)));
+      batchedBytes += bytes.length;
+      remaining -= bytes.length;
+    }
     if (remaining <= 0) break;
-    if (!query.follow && batchedBytes < batchBytes) continue;
+    const mayWait = query.follow && !record.hasNext;
+    if (batch.length === 0 || (!mayWait && batchedBytes < batchBytes)) continue;
     batchedBytes = 0;
     yield concatBytes(batch.splice(0));
   }

@@ -24,11 +24,16 @@ export async function* readCriLog(options: CriLogOptions): AsyncIterable<LogReco
   const { path, follow, signal, sinceMs } = options;
   let count = 0;
   async function* select(records: Iterable<LogRecord>): AsyncIterable<LogRecord> {
+    let held: LogRecord | undefined;
     for (const record of records) {
       if (++count % recordsPerTurn === 0) await setImmediate();
       if (follow && signal?.aborted) return;
-      if (sinceMs === undefined || Date.parse(record.time) >= sinceMs) yield record;
+      if (sinceMs === undefined || Date.parse(record.time) >= sinceMs) {
+        if (held) yield follow ? { ...held, hasNext: true } : held;
+        held = record;
+      }
     }
+    if (held) yield held;
   }
 
   const changes = follow ? new ChangeSignal(options) : undefined;
