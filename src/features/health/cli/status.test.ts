@@ -1,6 +1,7 @@
 import { problemCatalog } from "#cmd/agent/problems.ts";
 import { expect, test } from "bun:test";
-import { formatStatus, summarizePods } from "./status.ts";
+import { podPathsAnnotation } from "#api/kubun/index.ts";
+import { formatStatus, summarizeNodes, summarizePods } from "./status.ts";
 
 const pod = (name: string, phase: string, ready: boolean, more: object = {}) =>
   ({
@@ -25,6 +26,18 @@ test("terminated and terminating pods are not counted as unready", () => {
       { name: "default/new", status: "Pending" },
     ],
   });
+});
+
+test("pod network paths omit nodes that have left the cluster", () => {
+  const path = (...nodes: string[]) => ({
+    encapsulation: "vxlan" as const,
+    unencrypted: false,
+    truncated: false,
+    nodes,
+  });
+  const annotations = { [podPathsAnnotation]: JSON.stringify([path("n2", "n3"), path("n4")]) };
+  const [first] = summarizeNodes([{ metadata: { name: "n1", annotations } }, { metadata: { name: "n2" } }]);
+  expect(first!.podNetwork).toEqual([path("n2")]);
 });
 
 const node = { dataDirectory: "/data", nodeName: "n1", runtime: "embedded", server: "https://127.0.0.1:6443" };

@@ -367,11 +367,16 @@ async function clusterStatus(
     stale: isLeaderless,
     ...(voters.length === 1 && members.length > 1 && { onlyVoter: voters[0]!.name }),
     ...(awaitingPeering.length > 0 && { awaitingPeering }),
-    nodes: (state.nodes ?? []).map(nodeLine),
+    nodes: summarizeNodes(state.nodes ?? []),
     unread: failures.map(([source]) => source),
     pods: summarizePods(state.pods ?? []),
   };
   return { cluster, state, unread };
+}
+
+export function summarizeNodes(nodes: readonly Node[]): readonly NodeStatusRow[] {
+  const names = new Set(nodes.map(({ metadata }) => metadata.name!));
+  return nodes.map((node) => ({ ...nodeLine(node), ...podNetworkOf(node, names) }));
 }
 
 function nodeLine(node: Node): NodeStatusRow {
@@ -385,12 +390,14 @@ function nodeLine(node: Node): NodeStatusRow {
     version: status?.nodeInfo?.kubeletVersion ?? "",
     runtime: status?.nodeInfo?.containerRuntimeVersion ?? "",
     ...(serverPaths.length > 0 && { serverPaths }),
-    ...podNetworkOf(node),
   };
 }
 
-function podNetworkOf(node: Node): Pick<NodeStatusRow, "podNetwork"> {
-  const podNetwork = podNetworkPathsOf(node);
+/** Omits peers that are not in `nodeNames`. A node publishes its paths with a delay, and not at all while it is down. */
+function podNetworkOf(node: Node, nodeNames?: ReadonlySet<string>): Pick<NodeStatusRow, "podNetwork"> {
+  const podNetwork = podNetworkPathsOf(node)
+    .map((path) => ({ ...path, nodes: path.nodes.filter((name) => nodeNames?.has(name) ?? true) }))
+    .filter(({ nodes, truncated }) => nodes.length > 0 || truncated);
   return podNetwork.length > 0 ? { podNetwork } : {};
 }
 
