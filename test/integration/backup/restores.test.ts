@@ -1,7 +1,8 @@
 import { beforeEach, describe, expect, test } from "bun:test";
 import { createClient, resourceReferences } from "#api/client/index.ts";
-import { type KubeObject, localVolumeAnnotations, localVolumeNodeOf } from "#api/index.ts";
+import { type KubeObject, localVolumeAnnotations, localVolumeInventories, localVolumeNodeOf } from "#api/index.ts";
 import { restoredByAnnotation } from "#api/kubun/index.ts";
+import type { RuleContext } from "#api/problems/index.ts";
 import type { ChooseNodeForVolumes } from "#control/controllers/controller.ts";
 import {
   backupRules,
@@ -13,6 +14,7 @@ import {
 } from "#features/backup/api/index.ts";
 import type { BackupEngine } from "#features/backup/controllers/index.ts";
 import { restoreController } from "#features/backup/controllers/restore/controller.ts";
+import { localVolumeProblems } from "#features/volumes/problems/index.ts";
 import { newDeployment } from "../controllers/cluster.ts";
 import { SharedApiServer, ControllerStepper } from "../controllers/stepper.ts";
 import {
@@ -238,6 +240,28 @@ describe("a volume restore", () => {
     await api.add(claims, claimOf("data", { spec: { volumeName: "data" } }));
     await api.add(pods, podOf("db", ["data"]));
     await api.add(pods, podOf("web", ["other"]));
+  });
+
+  test.each([
+    ["does not report the files that it sets aside", true, ["data"], []],
+    ["reports the old files if their lost node returns", false, ["data"], ["VolumeUnknown"]],
+    ["reports the old files if they were missing and reappear", true, [], ["VolumeUnknown"]],
+  ])("%s", async (_, isReady, names, expected) => {
+    const inventoryOf = (all: readonly string[]) => ({
+      metadata: { name: "m1" },
+      spec: { directories: all.map((name) => ({ kind: "localVolumes" as const, name })) },
+    });
+    await api.add(localVolumeInventories, inventoryOf(names));
+    await setReady("m1", isReady);
+    expect(await (await start(ofData)).step(2)).toMatchObject({ phase: "Succeeded" });
+    const state = {
+      nodes: [],
+      volumeMoves: [],
+      persistentVolumes: [await api.get(volumes, "data")],
+      localVolumeInventories: [inventoryOf(["data"])],
+    };
+    const problems = [...localVolumeProblems(state, {} as RuleContext)].filter(({ object }) => object.kind === "Node");
+    expect<readonly string[]>(problems.map(({ code }) => code)).toEqual(expected);
   });
 
   test("populates a new directory, switches to it, and restarts the pods that use the old files", async () => {

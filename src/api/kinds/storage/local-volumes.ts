@@ -29,6 +29,8 @@ export const localVolumeAnnotations = {
   used: "local.kubun.dev/first-used-at",
   /** On a PersistentVolume: the VolumeMove that is finishing its copy. No pod may mount the volume meanwhile. */
   moving: "local.kubun.dev/active-move",
+  /** On a PersistentVolume: the directories that restores have replaced and kept, as `NODE/DIRECTORY,…`. */
+  setAside: "local.kubun.dev/set-aside-directories",
   /** On a claim: how long its pods may be frozen for a copy, such as `30s`. */
   freezeTimeout: "local.kubun.dev/freeze-timeout",
   /** On a claim: how long its node may be lost, such as `5m`, before its newest backup is restored on another node. */
@@ -75,6 +77,22 @@ export const localVolumeNodeOf = ({ spec }: PersistentVolume): string =>
 
 export const isLocalVolumeUsed = ({ metadata }: PersistentVolume): boolean =>
   metadata.annotations?.[localVolumeAnnotations.used] !== undefined;
+
+export const setAsideDirectoriesOf = ({ metadata }: PersistentVolume): readonly string[] =>
+  metadata.annotations?.[localVolumeAnnotations.setAside]?.split(",") ?? [];
+
+/** Older directories are reported as unknown, so that they do not pile up unnoticed. */
+const setAsideDirectoriesMax = 10;
+
+/**
+ * Returns the annotation for a restore that replaces the volume's directory. The directory counts as set aside only if
+ * it `isPresent` on a ready node. Files that reappear later may be newer than the backup, and must be reported.
+ */
+export function setAsideAnnotationOf(volume: PersistentVolume, { isPresent }: { readonly isPresent: boolean }) {
+  const current = `${localVolumeNodeOf(volume)}/${localDirectoryOf(volume)}`;
+  const all = [...setAsideDirectoriesOf(volume).filter((each) => each !== current), ...(isPresent ? [current] : [])];
+  return { [localVolumeAnnotations.setAside]: all.slice(-setAsideDirectoriesMax).join() || null };
+}
 
 export const volumeNodeAffinityFor = (nodeName: string): VolumeNodeAffinity => ({
   required: { nodeSelectorTerms: [{ matchExpressions: [{ key: hostnameLabel, operator: "In", values: [nodeName] }] }] },

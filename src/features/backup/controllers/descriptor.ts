@@ -13,6 +13,7 @@ export const backupPermissions: readonly PolicyRule[] = [
   { apiGroups: ["apps"], resources: ["daemonsets", "deployments", "statefulsets"], verbs: ["list", "update"] },
   { apiGroups: ["batch"], resources: ["cronjobs"], verbs: ["list", "update"] },
   { apiGroups: ["kubun.dev"], resources: ["clusterimages"], verbs: ["list"] },
+  { apiGroups: ["kubun.dev"], resources: ["localvolumeinventories"], verbs: ["get"] },
   { apiGroups: [""], resources: ["nodes"], verbs: ["get", "list"] },
   { apiGroups: [""], resources: ["nodes/proxy"], verbs: ["create", "delete"] },
   { apiGroups: [""], resources: ["persistentvolumes"], verbs: ["create", "get", "list", "patch"] },

@@ -41,7 +41,7 @@ export function findUnknownDirectory({ volumes, unknown }: VolumeOverview, locat
   const owner = volumes.find(({ nodeName, directory: name }) => directoryIdOf({ nodeName, name }) === location);
   throw new UsageError(
     owner === undefined
-      ? `${location} is not an unknown directory; write NODE/DIRECTORY as "agent volume list" shows it`
+      ? `${location} is not a set-aside or unknown directory; write NODE/DIRECTORY as "agent volume list" shows it`
       : `${location} belongs to the volume ${owner.volume.metadata.name}; it is deleted together with its claim`,
   );
 }

@@ -1,4 +1,4 @@
-/** `agent volume restore`: replaces a claim's files. The current directory is kept, and is then reported as unknown. */
+/** `agent volume restore`: replaces a claim's files. The current directory is set aside. */
 import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import {
   pvcResyncPatchOf,
@@ -14,6 +14,7 @@ import {
   mustRestartForVolume,
   newVolumeDirectoryName,
   newLocalVolume,
+  setAsideAnnotationOf,
   usesVolume,
 } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
@@ -37,7 +38,7 @@ const syntax = defineCommand(
   .option("--backup <name>", "backup to restore (default: the newest one that contains the claim)")
   .option(
     "--directory <node/directory>",
-    "use an unknown directory from agent volume list; creates the claim if missing",
+    "use a set-aside or unknown directory from agent volume list; creates the claim if missing",
   )
   .option("--empty", "accept an empty volume")
   .option("--path <directory>", "restore the backup into this directory on the node instead")
@@ -121,7 +122,9 @@ async function restoreVolume(io: Io, claimName: string, options: Options): Promi
     : `The claim ${claimName} has files. They will be set aside, and its pods restarted with the new ones. Continue?`;
   if (state === "Present" && !options.yes && !(await isConfirmed(io, question))) return 1;
 
-  await client.patch(volumeResource, { name: volume.metadata.name! }, volumeLocationPatchOf(volume, location), merge);
+  const setAside = setAsideAnnotationOf(volume, { isPresent: state === "Present" && !isSwitched });
+  const patch = volumeLocationPatchOf(volume, { ...location, annotations: { ...location.annotations, ...setAside } });
+  await client.patch(volumeResource, { name: volume.metadata.name! }, patch, merge);
   await client.patch(
     claimResource,
     { namespace, name: claimName },

@@ -7,6 +7,7 @@ import {
   localVolumeAnnotations,
   localDirectoryOf,
   localVolumeNodeOf,
+  setAsideDirectoriesOf,
 } from "#api/index.ts";
 import type { Node, PersistentVolume } from "#api/types/core.v1.ts";
 import type { BackupSource } from "#features/backup/api/backup-sources.ts";
@@ -34,6 +35,8 @@ export interface InspectedVolume {
 
 /** A directory on a node that belongs to no volume, snapshot, move or restore. */
 export interface UnknownDirectory extends LocalDirectory {
+  /** Whether a restore has deliberately kept these files of a volume that still exists. */
+  readonly isSetAside?: boolean;
   readonly nodeName: string;
 }
 
@@ -89,6 +92,7 @@ export function volumeOverviewOf(state: BackupState): VolumeOverview {
   const restored = restores.flatMap(({ status }) =>
     (status?.directories ?? []).map((name) => `${status!.node}/${name}`),
   );
+  const setAside = new Set(persistentVolumes.flatMap(setAsideDirectoriesOf));
   const known = {
     localVolumes: new Set([
       ...volumes.map(({ nodeName, directory }) => directoryIdOf({ nodeName, name: directory })),
@@ -101,7 +105,9 @@ export function volumeOverviewOf(state: BackupState): VolumeOverview {
   };
   return {
     volumes,
-    unknown: directories.filter((directory) => getKey(known, directory.kind)?.has(directoryIdOf(directory)) === false),
+    unknown: directories
+      .filter((directory) => getKey(known, directory.kind)?.has(directoryIdOf(directory)) === false)
+      .map((directory) => ({ ...directory, isSetAside: setAside.has(directoryIdOf(directory)) })),
   };
 }
 
@@ -120,7 +126,8 @@ export interface VolumeListRow {
    * `HostPath`, `Mounted` and `Block` are BackupSource types. For these, `directory` is the path, or the volume name if
    * there is no path.
    */
-  readonly state: InspectedVolume["state"] | "Unknown" | "UnknownSnapshot" | "HostPath" | "Mounted" | "Block";
+  readonly state:
+    InspectedVolume["state"] | "SetAside" | "Unknown" | "UnknownSnapshot" | "HostPath" | "Mounted" | "Block";
   /** The argument for `agent volume include` and `exclude`. Absent for an unknown directory. */
   readonly source?: string | undefined;
   readonly backup?: BackupSource["decision"] | undefined;
@@ -152,12 +159,12 @@ export function volumeListRows(state: BackupState): readonly VolumeListRow[] {
       source: sourcesByName.get(metadata.name!)?.id,
       backup: sourcesByName.get(metadata.name!)?.decision,
     })),
-    ...unknown.map(({ claim, nodeName, name, capacityBytes, kind }): VolumeListRow => ({
+    ...unknown.map(({ claim, nodeName, name, capacityBytes, kind, isSetAside }): VolumeListRow => ({
       claim,
       node: nodeName,
       directory: name,
       capacity: capacityBytes?.toString(),
-      state: kind === "localVolumes" ? "Unknown" : "UnknownSnapshot",
+      state: isSetAside ? "SetAside" : kind === "localVolumes" ? "Unknown" : "UnknownSnapshot",
     })),
   ];
   return rows.toSorted((a, b) => (a.claim ?? "").localeCompare(b.claim ?? ""));

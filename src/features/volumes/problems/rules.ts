@@ -27,7 +27,7 @@ export function* localVolumeProblems(state: BackupState, context: RuleContext): 
       yield { code: "VolumeMissing", ...common, parameters: { node, claim, directory: each.directory, usedSince } };
     }
   }
-  for (const directory of unknown) {
+  for (const directory of unknown.filter(({ isSetAside }) => !isSetAside)) {
     const location = directoryIdOf(directory);
     const common = {
       object: { kind: "Node", name: directory.nodeName },

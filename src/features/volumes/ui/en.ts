@@ -10,6 +10,7 @@ export const volumeEnglish = {
     Restoring: "Being restored",
     Missing: "Files missing",
     NodeLost: "Node lost",
+    SetAside: "Set aside by a restore",
     Unknown: "Unknown files",
     UnknownSnapshot: "Unknown snapshot",
     HostPath: "Host path",

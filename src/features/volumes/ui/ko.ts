@@ -12,6 +12,7 @@ export const volumeKorean: typeof volumeEnglish = {
     Restoring: "복원 중",
     Missing: "파일 없음",
     NodeLost: "노드 없음",
+    SetAside: "복원 전 파일",
     Unknown: "알 수 없는 파일",
     UnknownSnapshot: "알 수 없는 스냅샷",
     HostPath: "호스트 경로",

@@ -42,6 +42,7 @@ const tones: Readonly<Record<VolumeListRow["state"], StatusTone>> = {
   Restoring: "busy",
   Missing: "bad",
   NodeLost: "bad",
+  SetAside: "idle",
   Unknown: "busy",
   UnknownSnapshot: "busy",
   HostPath: "idle",

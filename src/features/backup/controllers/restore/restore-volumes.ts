@@ -6,7 +6,7 @@
  * - Restoring: have the node fill the new directories, point the volumes to them, and replace the pods that use the old
  *   directories.
  *
- * A volume's old directory is never modified. Afterwards that directory is listed as unknown data.
+ * A volume's old directory is never modified.
  */
 import * as v from "valibot";
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
@@ -18,11 +18,13 @@ import {
   keyOf,
   localVolumeAnnotations,
   localDirectoryOf,
+  localVolumeInventories,
   localVolumeNodeOf,
   volumeLocationPatchOf,
   mustRestartForVolume,
   newVolumeDirectoryName,
   newLocalVolume,
+  setAsideAnnotationOf,
   storageBytes,
   usesVolume,
 } from "#api/index.ts";
@@ -144,7 +146,10 @@ export class VolumeRestore {
 
   async #switch({ volume, exists }: Destination, nodeName: string, directory: string): Promise<void> {
     const { client, world } = this.#context;
-    const annotations = { [localVolumeAnnotations.used]: formatTime(world.clock.now()) };
+    const annotations = {
+      [localVolumeAnnotations.used]: formatTime(world.clock.now()),
+      ...(exists && setAsideAnnotationOf(volume, { isPresent: await this.#hasFiles(volume) })),
+    };
     const patch = volumeLocationPatchOf(volume, { nodeName, directory, annotations });
     if (!exists) {
       const metadata = {
@@ -163,6 +168,14 @@ export class VolumeRestore {
     await undefinedIfNotFound(
       client.patch(claims, { namespace, name }, pvcResyncPatchOf(nodeName, this.#restore.metadata.uid!), merge),
     );
+  }
+
+  async #hasFiles(volume: PersistentVolume): Promise<boolean> {
+    const { client } = this.#context;
+    const node = { name: localVolumeNodeOf(volume) };
+    if (node.name === "" || !isNodeReady(await undefinedIfNotFound(client.get(nodes, node)))) return false;
+    const inventory = await undefinedIfNotFound(client.get(localVolumeInventories, node));
+    return inventory?.spec.directories.some(({ name }) => name === localDirectoryOf(volume)) ?? false;
   }
 
   /** Force-deletes pods on nodes that are not ready, because their replacements would otherwise wait forever. */
