@@ -64,8 +64,10 @@ export async function startUpgrade(call: ClusterApiRequest): Promise<Response> {
   if (isUpgradeInProgress(stored.upgrade)) throw conflict(inProgress);
   const nodes = await observe(call);
   checkNodes(nodes, wanted);
-  if (request.url.searchParams.has("dryRun"))
-    return Response.json({ nodes, server: ownCompatibility } satisfies UpgradeStatus);
+  if (request.url.searchParams.has("dryRun")) {
+    const storedFormats = wanted.without.includes(call.nodeName) ? {} : binaries.storedFormats();
+    return Response.json({ nodes, server: { ...ownCompatibility, storedFormats } } satisfies UpgradeStatus);
+  }
 
   const missing = wanted.binaries.find((binary) => !binaries.isUploaded(binary));
   if (missing !== undefined) throw badRequest(`the binary ${missing.sha256} was not uploaded to this server`);

@@ -105,5 +105,10 @@ export function versionIncompatibility(
     return `Kubernetes ${kubernetes} is more than one minor version away; ${advice}`;
   }
   const conflicts = findFormatConflicts({ old: running.formats, next });
-  return conflicts.length === 0 ? undefined : `${conflicts.join(", and ")}; ${advice}`;
+  if (conflicts.length > 0) return `${conflicts.join(", and ")}; ${advice}`;
+  for (const [name, version] of Object.entries(running.storedFormats ?? {})) {
+    if (version > (next[name]?.readsMax ?? Infinity))
+      return `the new binary cannot read ${name} version ${version}, which a later release may have stored; to go back this far, restore a backup from before that release on new nodes`;
+  }
+  return undefined;
 }

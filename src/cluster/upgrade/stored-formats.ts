@@ -9,16 +9,6 @@ import { type FormatTable, isTransientFormat } from "#lib/base/index.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { decodeJson, dictionary } from "#lib/base/schema/index.ts";
 
-/** Throws if a binary with the formats `next` cannot read all data that this node may hold. */
-export function checkStoredFormats(directory: string, next: FormatTable): void {
-  for (const [name, version] of Object.entries(readStoredFormats(directory))) {
-    if (version <= (next[name]?.readsMax ?? Infinity)) continue;
-    throw new Error(
-      `the new binary cannot read ${name} version ${version}, which a later release may have stored here; to go back this far, restore a backup from before that release on new nodes`,
-    );
-  }
-}
-
 /** Call it before the next binary starts, because even a failed probation writes data. */
 export function recordFormatChanges(directory: string, { old, next }: Record<"old" | "next", FormatTable>): void {
   const stored = readStoredFormats(directory);
@@ -32,7 +22,7 @@ export function recordFormatChanges(directory: string, { old, next }: Record<"ol
 
 const storedFormatsPath = (directory: string): string => join(directory, "formats.json");
 
-function readStoredFormats(directory: string): Readonly<Record<string, number>> {
+export function readStoredFormats(directory: string): Readonly<Record<string, number>> {
   const path = storedFormatsPath(directory);
   return existsSync(path) ? decodeJson(dictionary(v.number()), readFileSync(path), path) : {};
 }

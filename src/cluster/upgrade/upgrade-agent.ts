@@ -10,6 +10,7 @@ import { removeTreeDurablySync } from "#lib/linux/io.ts";
 import { clusterApiPaths } from "#store/cluster/index.ts";
 import { renameDurablySync, syncDirectory } from "#lib/base/io.ts";
 import { copyBinary, inspectBinary, receivedBytes, receiveBinaryChunk, sha256OfFile } from "./binaries.ts";
+import { ownCompatibility } from "./compatibility.ts";
 import { planNodeUpgrade } from "./plan.ts";
 import {
   type Binary,
@@ -26,7 +27,7 @@ import {
   withUpgradeProblem,
   writeUpgradeState,
 } from "./state.ts";
-import { checkStoredFormats, recordFormatChanges } from "./stored-formats.ts";
+import { readStoredFormats, recordFormatChanges } from "./stored-formats.ts";
 
 /** A probation ends as `proven`, after which the binary is installed, or as `rejected`. */
 export type ProbationResult = "proven" | "rejected";
@@ -198,8 +199,8 @@ export class UpgradeAgent {
       if (!(await this.#fetch(binary, join(this.#directory, id, binary.sha256)))) return false;
     }
     if (isCurrent) return true;
-    const { formats } = await inspectBinary(await this.#stage(state, "new"));
-    checkStoredFormats(this.#directory, formats);
+    const running = { ...ownCompatibility, storedFormats: readStoredFormats(this.#directory) };
+    const { formats } = await inspectBinary(await this.#stage(state, "new"), running);
     recordFormatChanges(this.#directory, { old: formatVersions, next: formats });
     await this.#keepRunningBinary(state);
     return true;

@@ -11,8 +11,10 @@ import {
   type Upgrade,
   watchUpgrade,
 } from "#cluster/upgrade/index.ts";
+import { versionIncompatibility } from "#cluster/upgrade/binaries.ts";
 import { BinaryStore } from "#cluster/upgrade/io.ts";
 import { upgradeStoreKey } from "#cluster/upgrade/records.ts";
+import { recordFormatChanges } from "#cluster/upgrade/stored-formats.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { sha256Hex } from "#lib/pki/index.ts";
 import { putNodeRecord } from "#store/cluster/index.ts";
@@ -117,6 +119,17 @@ describe("starting an upgrade", () => {
     expect(await stored()).toBeUndefined();
   });
 
+  test("a dry run predicts that stored data blocks a second downgrade", async () => {
+    const { call, directory } = await setUp();
+    const { formats, kubernetesMinor } = ownCompatibility;
+    recordFormatChanges(directory, { old: { history: { writes: 99, readsMin: 1, readsMax: 99 } }, next: formats });
+    const older = { kubun: "", commit: "", kubernetes: `v1.${kubernetesMinor}.0`, formats };
+    const refusal = async (without: string[]) =>
+      versionIncompatibility(older, (await call("POST", "upgrade?dryRun=All", { ...request, without })).body.server);
+    expect(await refusal([])).toContain("cannot read history version 99");
+    expect(await refusal(["m1"])).toBeUndefined();
+  });
+
   test("requires a binary for every node that is not skipped, and a healthy cluster", async () => {
     const { call, addWorker, stored } = await setUp();
     const check = (change: object) => call("POST", "upgrade?dryRun=All", { ...request, ...change });
@@ -131,7 +144,7 @@ describe("starting an upgrade", () => {
     const binaries = [binary, { architecture: "arm64", sha256: otherSha256, sizeBytes: 2 ** 30 }];
     const { body } = await check({ binaries, without: ["down"] });
     expect(body.nodes).toHaveLength(3);
-    expect(body.server).toEqual(ownCompatibility);
+    expect(body.server).toEqual({ ...ownCompatibility, storedFormats: {} });
     expect(await stored()).toBeUndefined();
   });
 
