@@ -743,6 +743,33 @@ test.each([
   ]);
 });
 
+describe("a server with planned downtime", () => {
+  const restarting = (seconds: number) =>
+    voter("n1", { isActive: false, plannedDowntime: { start: ago(seconds), end: ago(seconds - 40) } });
+  const silent = [node(condition("Ready", "Unknown", { lastTransitionTime: ago(5) }))];
+
+  test.each([
+    ["is not reported while it is on time", 13, silent, []],
+    ["is reported once it is late", 41, silent, ["MemberDown", "NodeNotReporting"]],
+    ["is reported if a wrong clock dated the downtime ahead", -600, silent, ["MemberDown", "NodeNotReporting"]],
+    ["is reported if it had failed before", 13, [node(condition("Ready", "Unknown"))], ["NodeNotReporting"]],
+  ])("%s", (_, seconds, nodes, expected) => {
+    const members = [leader, voter("b"), restarting(seconds)];
+    expect<string[]>(find({ nodes, members }).map(({ code }) => code)).toEqual(expected);
+  });
+
+  test("may have starting components, but not failing ones", () => {
+    const problems = (["ComponentStarting", "DiskNotWritable"] as const).map((code) => ({ code, detail: "x" }));
+    const localNode = { name: "n1", components: [{ name: "kubelet", problems }] };
+    expect(find({ localNode, members: [leader, restarting(13)] })).toMatchObject([{ code: "DiskNotWritable" }]);
+  });
+
+  test("counts as down when another server fails", () => {
+    const members = [leader, voter("b"), voter("c"), voter("d", { isActive: false }), restarting(13)];
+    expect(find({ members })).toMatchObject([{ code: "MemberDown", severity: "critical", object: { name: "d" } }]);
+  });
+});
+
 test("the browser bundle is small", async () => {
   const { outputs } = await Bun.build({
     entrypoints: [`${import.meta.dir}/problems.ts`],

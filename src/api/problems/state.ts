@@ -76,6 +76,8 @@ export interface StoreMember {
   readonly name: string;
   readonly role: string;
   readonly isActive?: boolean;
+  /** When the node is expected to be away, because it joins or an upgrade restarts it. RFC 3339. */
+  readonly plannedDowntime?: { readonly start: string; readonly end: string };
   readonly lostEntries?: number;
   readonly awaitsPeering?: true;
   /** The floating API address, if this server holds it. */

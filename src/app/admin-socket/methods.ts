@@ -6,6 +6,7 @@ import * as v from "valibot";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { Encryption, EncryptionStatus } from "#apiserver/encryption/index.ts";
 import { type LeaveClient, type MemberInfo, readMemberInfos } from "#cluster/membership/index.ts";
+import { readMembersWithDowntime } from "#cluster/upgrade/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import type { ShutdownProgress } from "#node/kubelet/index.ts";
@@ -256,7 +257,7 @@ async function replicaStatus({ storage, member }: AdminSocketNode): Promise<Repl
     memberId: memberId.toString(16),
     leader: leader === 0 ? "" : leader.toString(16),
     voters: configuration.voters.flat().map((id) => id.toString(16)),
-    members: await readMemberInfos(storage, member),
+    members: await readMembersWithDowntime(storage, member),
   };
 }
 

@@ -2,8 +2,8 @@
 import { badRequest, isNodeReady } from "#api/index.ts";
 import { kubeletKeysStoreKey } from "#apiserver/index.ts";
 import { readRotationNotice } from "#cluster/credential-rotation/index.ts";
-import { findNode, readMemberInfos } from "#cluster/membership/index.ts";
-import { isUpgradeInProgress, readUpgrade } from "#cluster/upgrade/index.ts";
+import { findNode } from "#cluster/membership/index.ts";
+import { isUpgradeInProgress, readMembersWithDowntime, readUpgrade } from "#cluster/upgrade/index.ts";
 import {
   encodeRecord,
   type RemovedMember,
@@ -42,7 +42,7 @@ export async function listServers(call: ClusterApiRequest): Promise<Response> {
 }
 
 export async function listMembers({ storage, member }: ClusterApiRequest): Promise<Response> {
-  return Response.json(await readMemberInfos(storage, member));
+  return Response.json(await readMembersWithDowntime(storage, member));
 }
 
 /** Responds with all members once the server has its new role. */

@@ -5,7 +5,7 @@ export { queryMembership, joinCluster, rejoinAdvice, JoinNoResponseError } from 
 export { type LeaveBlocker, type LeaveInput, type LeavePlan, planLeave } from "./leave-plan.ts";
 export { createLeaveClient, type LeaveClient, type LeaveStep, leaveStepSchema } from "./leave.ts";
 export { reportLostEntries } from "./lost-entries.ts";
-export { type MemberInfo, readMemberInfos } from "./member-info.ts";
+export { type MemberInfo, plannedDowntimeOf, readMemberInfos } from "./member-info.ts";
 export { NodeRecordWatcher } from "./node-record-watcher.ts";
 export { findNode, requestPodCidr } from "./pod-cidr.ts";
 export { RestoredNodes } from "./restored-nodes.ts";

@@ -1,3 +1,4 @@
+import { formatTime } from "#api/index.ts";
 import { type NodeRecord, readApiAddress, readNodeRecords } from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
@@ -23,7 +24,17 @@ export interface MemberInfo {
    * Absent if there are none.
    */
   readonly lostEntries?: number;
+  /** When the node is expected to be away, so that its silence is not a problem. RFC 3339. */
+  readonly plannedDowntime?: { readonly start: string; readonly end: string };
 }
+
+/** After this long without an agent, a node is declared lost and its pods are evicted. */
+const plannedDowntimeMsMax = 60_000;
+
+export const plannedDowntimeOf = (startMs: number, durationMs = plannedDowntimeMsMax) => ({
+  start: formatTime(startMs),
+  end: formatTime(startMs + Math.min(durationMs, plannedDowntimeMsMax)),
+});
 
 /**
  * `member` is this server's Raft member, which knows the configuration and asks the leader for replication progress.
@@ -42,7 +53,7 @@ export async function readMemberInfos(storage: Storage, member: Member | undefin
     return learners.includes(memberId) ? "learner" : "joining";
   };
   return records.map((record): MemberInfo => {
-    const { memberId, name, requestedRole, address, zone } = record;
+    const { memberId, name, requestedRole, address, zone, admittedMs } = record;
     const lostEntries = status?.lostEntries.get(memberId);
     const follower = known?.followers.find((each) => each.member === memberId);
     return {
@@ -60,6 +71,7 @@ export async function readMemberInfos(storage: Storage, member: Member | undefin
         isActive: follower.isActive,
       }),
       ...(lostEntries === undefined ? {} : { lostEntries }),
+      ...(admittedMs !== undefined && { plannedDowntime: plannedDowntimeOf(admittedMs) }),
     };
   });
 }

@@ -1,5 +1,5 @@
 export { type Compatibility, ownCompatibility } from "./compatibility.ts";
-export { type ObservedNode, observeNodes } from "./nodes.ts";
+export { type ObservedNode, observeNodes, readMembersWithDowntime } from "./nodes.ts";
 export { coordinateUpgrades, OnDemandTask, watchUpgrade } from "./on-demand.ts";
 export { sortByUpgradeOrder, formatNodeNames, upgradeInstructionFor, rollBackUpgrade } from "./plan.ts";
 export {

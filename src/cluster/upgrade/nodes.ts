@@ -1,11 +1,11 @@
 /** Collects each node's role, health and report for an upgrade. */
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import { isNodeReady } from "#api/index.ts";
-import { type MemberInfo, readMemberInfos } from "#cluster/membership/index.ts";
+import { type MemberInfo, plannedDowntimeOf, readMemberInfos } from "#cluster/membership/index.ts";
 import type { Member } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import type { UpgradeNode } from "./plan.ts";
-import { readUpgradeReports, type Upgrade } from "./records.ts";
+import { readUpgrade, readUpgradeReports, type Upgrade } from "./records.ts";
 
 export interface ObservedNode extends UpgradeNode {
   /** Both are absent for a node without a kubelet. */
@@ -43,6 +43,18 @@ export async function observeNodes(sources: UpgradeNodeSources, upgrade?: Upgrad
       unhealthyReason: replicaProblem(member) ?? (node === undefined || isNodeReady(node) ? undefined : "is not ready"),
     };
   });
+}
+
+/** Like `readMemberInfos`, and adds the planned downtime of the node that an upgrade has restarted last. */
+export async function readMembersWithDowntime(
+  storage: Storage,
+  member: Member | undefined,
+): Promise<readonly MemberInfo[]> {
+  const members = await readMemberInfos(storage, member);
+  const { restart, timeoutMs } = (await readUpgrade(storage, true)).upgrade ?? {};
+  return members.map((each) =>
+    each.name === restart?.node ? { plannedDowntime: plannedDowntimeOf(restart.startMs, timeoutMs), ...each } : each,
+  );
 }
 
 function replicaProblem({ id, role, isActive, behind = 0 }: MemberInfo): string | undefined {

@@ -1,4 +1,5 @@
 /** Decides an upgrade's next step. rollout.ts supplies the node states and the time, and stores the result. */
+import { equalJson } from "#lib/base/index.ts";
 import {
   type NodeUpgradeReport,
   type UpgradeInstruction,
@@ -43,6 +44,15 @@ export class UpgradePlanner {
     if (current !== undefined) return planStep(upgrade, current, { unhealthyReason, waitedMs, healthyMs });
     return planNextNode({ ...upgrade, step: undefined }, nodes, { unhealthyReason, waitedMs });
   }
+}
+
+/** Records in `next` the restart that its step begins. `nowMs` is the wall time. */
+export function withRestart(previous: Upgrade, next: Upgrade, nowMs: number): Upgrade {
+  const { step, cause, lost } = next;
+  // The downtime of a node that has failed is no longer planned.
+  if (cause !== previous.cause || lost?.length !== previous.lost?.length) return { ...next, restart: undefined };
+  if (step === undefined || equalJson(step, previous.step)) return next;
+  return { ...next, restart: { node: step.node, startMs: nowMs } };
 }
 
 /**

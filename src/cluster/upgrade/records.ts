@@ -56,6 +56,8 @@ const upgradeSchema = v.object({
    * (`try`), and then installs it permanently.
    */
   step: v.optional(v.object({ node: v.string(), action: v.picklist(["try", "keep"]) })),
+  /** The latest restart, in Unix milliseconds. It outlasts its step, because a Node's status lags behind its report. */
+  restart: v.optional(v.object({ node: v.string(), startMs: v.number() })),
   /** What the upgrade is waiting for, or how it ended. */
   message: v.string(),
   /** Why the upgrade is being rolled back. */

@@ -2,7 +2,7 @@
 import { sleep, type World } from "#lib/base/index.ts";
 import { type LeaderKey, txnAsLeader } from "#store/mvcc/index.ts";
 import { type UpgradeNodeSources, observeNodes } from "./nodes.ts";
-import { UpgradePlanner } from "./plan.ts";
+import { UpgradePlanner, withRestart } from "./plan.ts";
 import { isUpgradeInProgress, readUpgrade, replaceUpgrade } from "./records.ts";
 
 export interface RolloutOptions extends UpgradeNodeSources {
@@ -25,7 +25,7 @@ export async function rollOutUpgrade(options: RolloutOptions, signal: AbortSigna
       const nodes = await observeNodes(options, upgrade);
       // Each round lists all Nodes.
       pauseMs = Math.max(pauseMsMin, nodes.length);
-      const next = planner.next(upgrade, nodes, world.clock.monotonicMs());
+      const next = withRestart(upgrade, planner.next(upgrade, nodes, world.clock.monotonicMs()), world.clock.now());
       if (signal.aborted || JSON.stringify(next) === JSON.stringify(upgrade)) continue;
       await txnAsLeader(storage, replaceUpgrade(stored, next), leaderKey);
       world.log.info(`upgrade: ${next.message}`, { phase: next.phase });

@@ -321,7 +321,13 @@ describe("joining", () => {
 
 describe("a new node's member record", () => {
   const peerAddress = "10.0.0.9:2380";
-  const server = { role: "server", memberId: expect.any(Number), isEligible: true, peerAddress } as const;
+  const server = {
+    role: "server",
+    memberId: expect.any(Number),
+    admittedMs: expect.any(Number),
+    isEligible: true,
+    peerAddress,
+  } as const;
   const waiting = { isEligible: true, peerAddress, awaitsPeering: true } as const;
   const external = { externalAddresses: ["203.0.113.1"] };
   const dialedAddress = "192.0.2.1";

@@ -309,6 +309,7 @@ export class JoinService {
       isEligible,
       ...(!isNear && { awaitsPeering: true }),
       keys,
+      ...(memberId !== 0 && { admittedMs: world.clock.now() }),
     };
   }
 

@@ -261,7 +261,12 @@ export class MembershipReconciler {
     for (const worker of workers) {
       if (!isPromotableWorker(await stateOfWorker(worker.name), servers)) continue;
       const key = nodeRecordKey(worker.name);
-      const server: NodeRecord = { ...worker, role: "server", memberId: randomId(world.random) };
+      const server: NodeRecord = {
+        ...worker,
+        role: "server",
+        memberId: randomId(world.random),
+        admittedMs: world.clock.now(),
+      };
       const request = {
         // The worker may have left in the meantime.
         compare: [{ key, target: "value", result: "=", value: encodeRecord(worker) }] as const,

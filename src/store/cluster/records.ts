@@ -51,6 +51,8 @@ export const nodeRecordSchema = v.object({
   formerKeys: v.optional(workerKeysSchema),
   /** The server's public key (SPKI, PEM), set once it has started. CA keys are encrypted for it. */
   nodeKey: v.optional(v.string()),
+  /** When the node was admitted as a Raft member, in Unix milliseconds. Removed once it runs as a server. */
+  admittedMs: v.optional(v.number()),
 });
 export type NodeRecord = Infer<typeof nodeRecordSchema>;
 

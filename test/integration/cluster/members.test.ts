@@ -87,6 +87,15 @@ describe("members", () => {
       expect((await readMemberInfos(storage, each)).map(({ role }) => role)).not.toContain("leader");
   });
 
+  test("have planned downtime from joining until they register", async () => {
+    const { call, storage } = await newCluster();
+    const downtime = async () => (await call("GET", "members")).body[1].plannedDowntime;
+    await putNodeRecord(storage, serverRecord(2, { admittedMs: 0 }));
+    expect(await downtime()).toEqual({ start: "1970-01-01T00:00:00Z", end: "1970-01-01T00:01:00Z" });
+    await registerServer(storage, serverRecord(2));
+    expect(await downtime()).toBeUndefined();
+  });
+
   test("and servers are listed without a quorum", async () => {
     const { call, storage, faults, member } = await newCluster();
     await putNodeRecord(storage, workerRecord("w1"));

@@ -355,6 +355,26 @@ describe("the leader", () => {
     stop();
   });
 
+  test("publishes each restart as planned downtime, which ends when the node fails", async () => {
+    const cluster = await setUp();
+    const { world, store, report, call } = cluster;
+    const stop = coordinateUpgrades(cluster);
+    const downtimeAfter = async (change: object) => {
+      await report({ ...prepared, ...change });
+      await cluster.tick(1_000);
+      await until(() => world.pendingTimers > 0);
+      return (await call("GET", "members")).body[0].plannedDowntime;
+    };
+    await store({ phase: "upgrading", timeoutMs: 3_600_000 });
+    const first = await downtimeAfter({});
+    expect(Date.parse(first.end) - Date.parse(first.start)).toBe(60_000);
+    expect(await downtimeAfter({})).toEqual(first);
+    const second = await downtimeAfter({ runningBinary: "new", onProbation: true });
+    expect(Date.parse(second.end)).toBeGreaterThan(Date.parse(first.end));
+    expect(await downtimeAfter({ problem: "the new binary exited" })).toBeUndefined();
+    stop();
+  });
+
   test("writes nothing after losing leadership, and retries until it is stopped", async () => {
     const cluster = await setUp();
     const { world, storage, store, stored, faults } = cluster;

@@ -2,7 +2,7 @@
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import type { ProblemCatalog } from "#api/problems/index.ts";
 import type { NodeStore } from "#app/server/index.ts";
-import { readMemberInfos } from "#cluster/membership/index.ts";
+import { readMembersWithDowntime } from "#cluster/upgrade/index.ts";
 import { raceTimeout, type World } from "#lib/base/index.ts";
 import { formatLabels, Registry } from "#lib/metrics/index.ts";
 
@@ -23,7 +23,7 @@ export async function problemMetrics(
   };
   const [nodes, members = []] = await Promise.all([
     inTime(client.list(resourceReferences.nodes, { resourceVersion: "0", isShared: true })),
-    inTime(readMemberInfos(store.storage, store.member)),
+    inTime(readMembersWithDowntime(store.storage, store.member)),
   ]);
   const registry = new Registry();
   const gauge = registry.gauge("kubun_node_problem", "1 for each node or store problem that agent status reports");

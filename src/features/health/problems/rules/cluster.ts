@@ -9,6 +9,7 @@ import {
 } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
+import { plannedDowntimeCheck } from "./planned-downtime.ts";
 
 const nodeNamed = (name: string) => ({ kind: "Node", name });
 
@@ -31,12 +32,13 @@ export function* storeProblems(
     else if (voters.length === 1) yield { code: "OnlyVoterDown", object, parameters: { voter: voters[0]!.name } };
     else yield { code: "StoreWithoutLeader", object, parameters: { needed, voters: voters.length || 1 } };
   }
+  const isDowntimePlanned = plannedDowntimeCheck(members, context);
   const spare = Math.max(0, voters.filter(({ isActive }) => isActive !== false).length - needed);
   for (const { name, role, isActive, lostEntries: entries } of members) {
     const object = nodeNamed(name);
-    if (isActive === false) {
-      const isPlanned = nodes.some((node) => node.metadata.name === name && mayBeRebooting(node, context));
-      const severity = role === "voter" && spare === 0 && !isPlanned ? "critical" : "warning";
+    if (isActive === false && !isDowntimePlanned(name)) {
+      const isRebooting = nodes.some((node) => node.metadata.name === name && mayBeRebooting(node, context));
+      const severity = role === "voter" && spare === 0 && !isRebooting ? "critical" : "warning";
       yield { code: "MemberDown", severity, object, parameters: { spare }, command };
     }
     if (entries) yield { code: "MemberLostWrites", object, parameters: { entries }, command };
@@ -50,9 +52,10 @@ const pressures = [
 ] as const;
 
 export function* nodeProblems(
-  { nodes = [], pods = [] }: CoreClusterState,
+  { nodes = [], pods = [], members }: CoreClusterState,
   context: RuleContext,
 ): Iterable<HealthFinding> {
+  const isDowntimePlanned = plannedDowntimeCheck(members, context);
   const podCounts = new Map<string | undefined, number>();
   for (const { spec } of pods) podCounts.set(spec?.nodeName, (podCounts.get(spec?.nodeName) ?? 0) + 1);
   for (const each of nodes) {
@@ -74,13 +77,10 @@ export function* nodeProblems(
     } else if (ready?.status !== "True" && (ready || context.isOverdue(metadata.creationTimestamp))) {
       const isReporting = ready?.status === "False";
       const code = isReporting ? "NodeNotReady" : hasKeepPodsLabel(each) ? "NodeOffline" : "NodeNotReporting";
-      yield {
-        code,
-        ...node,
-        since: ready?.lastTransitionTime ?? metadata.creationTimestamp,
-        parameters: { pods: podCounts.get(metadata.name) ?? 0 },
-        detail: isReporting ? ready.message : undefined,
-      };
+      const since = ready?.lastTransitionTime ?? metadata.creationTimestamp;
+      const parameters = { pods: podCounts.get(metadata.name) ?? 0 };
+      if (!isDowntimePlanned(metadata.name!, since))
+        yield { code, ...node, since, parameters, detail: isReporting ? ready.message : undefined };
     }
     for (const [type, code] of pressures) {
       const pressure = findCondition(status?.conditions, type);

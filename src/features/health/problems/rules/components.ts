@@ -6,14 +6,23 @@ import {
   componentProblemDefinitions,
   type CoreClusterState,
   type LocalNodeState,
+  type RuleContext,
 } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
+import { plannedDowntimeCheck } from "./planned-downtime.ts";
 
-export function* componentProblems({
-  nodes = [],
-  localNode,
-}: CoreClusterState & LocalNodeState): Iterable<HealthFinding> {
+export function* componentProblems(
+  state: CoreClusterState & LocalNodeState,
+  context: RuleContext,
+): Iterable<HealthFinding> {
+  const isDowntimePlanned = plannedDowntimeCheck(state.members, context);
+  for (const finding of reportedProblems(state)) {
+    if (finding.code !== "ComponentStarting" || !isDowntimePlanned(finding.object.name, finding.since)) yield finding;
+  }
+}
+
+function* reportedProblems({ nodes = [], localNode }: CoreClusterState & LocalNodeState): Iterable<HealthFinding> {
   const localName = localNode?.components.length ? localNode.name : undefined;
   for (const node of nodes) {
     // Skip an unreachable node, whose conditions are outdated, and the local node, whose agent has just sent newer
