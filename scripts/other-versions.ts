@@ -19,8 +19,9 @@ const builds = resolve(import.meta.dir, "..", ".cache", "tools", "agents");
 const buildMsMax = 20 * 60_000;
 
 /**
- * Two simulated future releases, built by patching the latest commit. They migrate a format in the two steps that
- * docs/guides/upgrade.md prescribes. The format is the upgrade state, which each binary passes to the next.
+ * Two simulated future releases, built by patching the latest commit. They migrate two formats in the two steps that
+ * docs/guides/upgrade.md prescribes: the upgrade state, which each binary passes to the next, and CNI attachments,
+ * which outlast an upgrade.
  */
 export const futureReleases = {
   next: { version: "98.0.0", kubernetesMinor: kubernetesRelease.minor + 1, writesNewFormat: false },
@@ -52,11 +53,13 @@ function editInto({ version, kubernetesMinor, writesNewFormat }: FutureRelease, 
     assert(pattern.test(text), `${file} does not match ${pattern}`);
     writeFileSync(join(sources, file), text.replace(pattern, replacement));
   };
-  const { writes } = formatVersions.upgradeState;
-  const versions = { writes: writesNewFormat ? writes + 1 : writes, readsMin: writes, readsMax: writes + 1 };
   replace("package.json", /"version": ".*"/, `"version": "${version}"`);
   replace("src/api/release.ts", /minor: \d+/, `minor: ${kubernetesMinor}`);
-  replace("src/lib/base/formats.ts", /upgradeState: .*,/, `upgradeState: ${JSON.stringify(versions)},`);
+  for (const name of ["upgradeState", "cniAttachment"] as const) {
+    const { writes } = formatVersions[name];
+    const versions = { writes: writesNewFormat ? writes + 1 : writes, readsMin: writes, readsMax: writes + 1 };
+    replace("src/lib/base/formats.ts", new RegExp(`${name}: .*,`), `${name}: ${JSON.stringify(versions)},`);
+  }
 }
 
 /** Builds a commit unless it is cached, and returns the binary's path. `commit` is a full hash. */

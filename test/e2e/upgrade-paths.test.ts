@@ -3,7 +3,7 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { generateKeyPairSync } from "node:crypto";
-import { copyFileSync, mkdirSync } from "node:fs";
+import { copyFileSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { futureReleaseBinaryPath, futureReleases, gitSkipReason } from "#scripts/other-versions.ts";
 import { finishReleaseDirectory } from "#scripts/release/directory.ts";
@@ -116,11 +116,31 @@ describe.skipIf(cannotRun(skipReason, gitSkipReason()))("one cluster is upgraded
     ).toContain(`signed by the key ${key}`);
   });
 
+  step("without a joining or restarting node in the problem timeline", async () => {
+    const { stdout } = await first().cli(["status", "--history", "-o", "json"]);
+    expect(stdout).toContain('"upgrade"');
+    expect(stdout).not.toMatch(/MemberDown|NodeNotRe|ComponentStarting/);
+  });
+
   step("to the release that writes the new format", () =>
     upgradeTo(futureReleaseBinaryPath(afterNext), afterNext.kubernetesMinor),
   );
 
   step("back to the release that only reads it", () => upgradeTo(futureReleaseBinaryPath(next), next.kubernetesMinor));
 
-  step("and back to this commit", () => upgradeTo(agentPath, kubernetesRelease.minor));
+  /** Safe here, because these nodes use no CNI plugin. */
+  const forgetStoredFormats = ({ dataDirectory }: Cluster) => rmSync(join(dataDirectory, "upgrade/formats.json"));
+
+  step("not further back to a release that cannot read the stored data, as a dry run predicts", async () => {
+    const refusal = { code: 1, stderr: expect.stringContaining("the new binary cannot read cniAttachment version") };
+    expect(await upgrade([agentPath, "--dry-run"])).toMatchObject(refusal);
+    // The other nodes still refuse if the server that receives the request has no such data.
+    forgetStoredFormats(first());
+    expect(await upgrade([agentPath])).toMatchObject(refusal);
+  });
+
+  step("back to this commit once that data is gone", () => {
+    for (const node of nodes.slice(1)) forgetStoredFormats(node);
+    return upgradeTo(agentPath, kubernetesRelease.minor);
+  });
 });
