@@ -63,9 +63,11 @@ const datagramBytesMax = 1 << 16;
 const receiveTimeoutSeconds = 10;
 const dumpAttemptsMax = 10;
 
+/** All sockets of a thread receive into this buffer, because periodic checks open several sockets a second. */
+const scratch = new Uint8Array(datagramBytesMax);
+
 export class NetlinkSocket implements Disposable {
   readonly #fd: number;
-  readonly #into = new Uint8Array(datagramBytesMax);
   #sequence = 1;
   #closed = false;
 
@@ -136,16 +138,16 @@ export class NetlinkSocket implements Disposable {
   drain(): NetlinkMessage[] {
     const messages: NetlinkMessage[] = [];
     for (;;) {
-      let length: number;
+      let datagram: Uint8Array;
       try {
-        length = receive(this.#fd, this.#into, MSG_DONTWAIT);
+        datagram = receive(this.#fd, MSG_DONTWAIT);
       } catch (error) {
         if (isErrno(error, "EAGAIN", "EWOULDBLOCK")) return messages;
         // Some messages were lost. Those that fitted into the buffer are still queued.
         if (isErrno(error, "ENOBUFS", "EINTR")) continue;
         throw error;
       }
-      messages.push(...decodeMessages(this.#into.slice(0, length)));
+      messages.push(...decodeMessages(datagram));
     }
   }
 
@@ -169,8 +171,7 @@ export class NetlinkSocket implements Disposable {
     writer.end();
     this.send(writer);
     for (;;) {
-      const length = this.#receive(operation);
-      for (const message of decodeMessages(this.#into.slice(0, length))) {
+      for (const message of decodeMessages(this.#receive(operation))) {
         // Skip leftovers from an earlier request whose response was not fully read.
         if (message.sequence !== sequence) continue;
         if (message.type === NLMSG.done) return;
@@ -185,10 +186,10 @@ export class NetlinkSocket implements Disposable {
     }
   }
 
-  #receive(operation: string): number {
+  #receive(operation: string): Uint8Array {
     for (;;) {
       try {
-        return receive(this.#fd, this.#into, 0);
+        return receive(this.#fd, 0);
       } catch (error) {
         if (isErrno(error, "EINTR")) continue;
         if (error instanceof SystemCallError) throw new NetlinkError(operation, error.errno, "no acknowledgement");
@@ -198,12 +199,12 @@ export class NetlinkSocket implements Disposable {
   }
 }
 
-/** Returns the length of one datagram. */
-function receive(fd: number, into: Uint8Array, flags: number): number {
+/** Returns a copy of one datagram. */
+function receive(fd: number, flags: number): Uint8Array {
   const arena = new Arena();
-  const length = systemCall("recvfrom", "receive", fd, arena.bytes(into), into.length, flags);
+  const length = systemCall("recvfrom", "receive", fd, arena.bytes(scratch), scratch.length, flags);
   arena.release();
-  return length;
+  return scratch.slice(0, length);
 }
 
 function setSocketOption(fd: number, level: number, name: number, value: Uint8Array | Int32Array): void {
