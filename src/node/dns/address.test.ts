@@ -4,8 +4,9 @@ import packet from "dns-packet";
 import { closeSync, openSync } from "node:fs";
 import type { Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
-import { RouteSocket } from "#lib/netlink/index.ts";
+import { NftSocket, RouteSocket } from "#lib/netlink/index.ts";
 import { setNetworkNamespace } from "#lib/linux/io.ts";
 import { createPodNetwork, type NodePodNetwork } from "#node/network/io.ts";
 import { MemoryInformer } from "#test/netns/memory-informer.ts";
@@ -79,5 +80,22 @@ describe.skipIf(cannotRun(noRoot))("the cluster DNS address", () => {
     await again.destroy();
     expect(claimed()).toBe(false);
     await destroyDns({ address });
+  });
+
+  test("the address and its redirect are restored within a second, each time that they are removed", async () => {
+    const fakeWorld = createFakeWorld();
+    const informers = { services: new MemoryInformer<Service>(), endpointSlices: new MemoryInformer<EndpointSlice>() };
+    const dns = createDns({ world: fakeWorld, address, ...informers });
+    await dns.start();
+    using route = new RouteSocket();
+    using tables = new NftSocket("IPv4");
+    for (const quietMs of [0, 0, 3_000]) {
+      await fakeWorld.advance(quietMs);
+      await destroyDns({ address });
+      await fakeWorld.advance(1_000);
+      expect(tables.rules("kubun-dns")).toHaveLength(4);
+      expect(route.addresses("IPv4").map((each) => each.address)).toContain(`${address}/32`);
+    }
+    await dns.destroy();
   });
 });

@@ -23,7 +23,7 @@ import {
   type World,
 } from "#lib/base/index.ts";
 import type { SocketAddress } from "#lib/linux/index.ts";
-import { isErrno, NetlinkError, RouteSocket } from "#lib/netlink/index.ts";
+import { isErrno, NetlinkError, NftSocket, RouteSocket } from "#lib/netlink/index.ts";
 import { CustomDnsRecords } from "./custom-dns-records.ts";
 import { Forwarders } from "./forwarders.ts";
 import { ensureDnsRedirect, removeDnsRedirect } from "./redirect.ts";
@@ -225,7 +225,8 @@ class NodeDns implements Dns {
     const { address } = this.#options;
     let { port } = this.#options;
     try {
-      claimAddress(address);
+      using route = new RouteSocket();
+      claimAddress(route, address);
       port ??= this.#keepRedirect() ? dnsServerPort : 53;
       await (this.#options.sockets ? this.#takeOver(this.#options.sockets, port) : this.#listen(port));
     } catch (error) {
@@ -241,10 +242,19 @@ class NodeDns implements Dns {
   #keepRedirect(): boolean {
     const { world, address } = this.#options;
     if (!withNftables(() => ensureDnsRedirect(address))) return false;
-    this.#cancelRepair = repeat(world.clock, repairMs, () => {
-      claimAddress(address);
+    const stack = new DisposableStack();
+    this.#cancelRepair = () => stack.dispose();
+    const route = stack.use(new RouteSocket());
+    const tables = stack.use(new NftSocket());
+    let checkedGeneration: number | undefined;
+    const repair = (): void => {
+      claimAddress(route, address);
+      const generation = tables.generation();
+      if (generation === checkedGeneration) return;
       if (ensureDnsRedirect(address)) this.#log.warn("restored missing cluster DNS rules");
-    });
+      checkedGeneration = generation;
+    };
+    stack.defer(repeat(world.clock, repairMs, repair));
     return true;
   }
 
@@ -328,9 +338,8 @@ class NodeDns implements Dns {
  * Adds the address to `lo` with host scope, so that the kernel never uses the address as the source of outgoing
  * packets.
  */
-function claimAddress(address: string): void {
+function claimAddress(route: RouteSocket, address: string): void {
   if (isLoopbackIp(address)) return;
-  using route = new RouteSocket();
   const taken = `${address}/`;
   if (route.addresses(ipFamilyOf(address)).some((each) => each.address.startsWith(taken))) return;
   const loopback = route.link("lo");
