@@ -71,6 +71,7 @@ const layers: Record<string, readonly string[]> = {
   "node/runtime": [
     "node/network",
     "lib/tar",
+    "lib/cache",
     "lib/grpc",
     "lib/spdy",
     "lib/linux",

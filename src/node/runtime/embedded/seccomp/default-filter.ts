@@ -5,6 +5,7 @@
  * lifted if the container has the corresponding capability. Calls newer than this list fail with ENOSYS, so a new
  * kernel exposes nothing new.
  */
+import { Cache } from "#lib/cache/index.ts";
 import {
   type Abi,
   abisOf,
@@ -133,9 +134,20 @@ const deniedFamilies = {
   VSOCK: 40,
 };
 
+/** Every exec probe needs a filter, and compiling one takes a millisecond. */
+const filters = new Cache<string, Uint8Array>({
+  name: "seccomp-filters",
+  bytesMax: 128 * 1024,
+  ageMs: 5 * 60_000,
+  bytesOf: (filter) => filter.byteLength,
+});
+
+/** The result is shared, and must not be modified. */
 export function buildDefaultFilter(architecture: Architecture, capabilities: readonly Capability[]): Uint8Array {
-  const has = new Set(capabilities);
-  return buildFilter(abisOf[architecture], (abi) => compileCalls(abi, has));
+  return filters.getOrCreate([architecture, ...capabilities].join(), () => {
+    const has = new Set(capabilities);
+    return buildFilter(abisOf[architecture], (abi) => compileCalls(abi, has));
+  });
 }
 
 function compileCalls(abi: Abi, has: ReadonlySet<Capability>): readonly Instruction[] {

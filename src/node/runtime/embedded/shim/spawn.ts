@@ -44,7 +44,10 @@ export interface StepFailure {
   readonly errno: number;
 }
 
+/** The layout of `struct step` in spawn-code.ts, in words. */
+const offsets = { args: 1, references: 7, tolerate: 8, skip: 9 } as const;
 const wordsPerStep = 10;
+const argumentsMax = 6;
 
 let compiled: SpawnFunction | undefined;
 let libcFunctions: readonly bigint[] | undefined;
@@ -70,7 +73,7 @@ export function spawnProgram(options: SpawnOptions): SpawnedProcess {
     if (steps.length > spawnStepsMax)
       throw new Error(`a program has at most ${spawnStepsMax} steps, this has ${steps.length}`);
     const request = BigInt64Array.from([
-      arena.words(encodeSteps(steps, arena)),
+      arena.bytes(encodeSteps(steps, arena)),
       BigInt(steps.length),
       BigInt(options.cloneFlags | SIGCHLD),
       BigInt(statusWrite),
@@ -123,20 +126,22 @@ function readReports(fd: number): Reports {
   return { pid: pid.promise, gate: gate.promise, failure };
 }
 
-function encodeSteps(steps: readonly SyscallStep[], arena: Arena): bigint[] {
+function encodeSteps(steps: readonly SyscallStep[], arena: Arena): BigInt64Array {
   const indexes = new Map(steps.map((step, index) => [step, index]));
-  return steps.flatMap((step) => {
-    let references = 0n;
-    const args = Array.from({ length: 6 }, (_, position) => {
-      const argument = step.args[position] ?? 0;
-      if (typeof argument === "object" && "resultOf" in argument) references |= 1n << BigInt(position);
-      return encodeArgument(argument, arena, indexes);
+  const words = new BigInt64Array(steps.length * wordsPerStep);
+  steps.forEach(({ call, args, tolerate, skip }, index) => {
+    if (args.length > argumentsMax) throw new Error(`${call} has more than ${argumentsMax} arguments`);
+    const start = index * wordsPerStep;
+    words[start] = BigInt(systemCallNumber(call));
+    args.forEach((argument, position) => {
+      words[start + offsets.args + position] = encodeArgument(argument, arena, indexes);
+      if (typeof argument === "object" && "resultOf" in argument)
+        words[start + offsets.references]! |= 1n << BigInt(position);
     });
-    const tolerate = (step.tolerate ?? []).reduce((mask, name) => mask | (1n << BigInt(errnos[name])), 0n);
-    const words = [BigInt(systemCallNumber(step.call)), ...args, references, tolerate, BigInt(step.skip ?? 0)];
-    if (words.length !== wordsPerStep) throw new Error("a step has a fixed size");
-    return words;
+    for (const name of tolerate ?? []) words[start + offsets.tolerate]! |= 1n << BigInt(errnos[name]);
+    if (skip) words[start + offsets.skip] = BigInt(skip);
   });
+  return words;
 }
 
 function encodeArgument(argument: SyscallArgument, arena: Arena, indexes: ReadonlyMap<SyscallStep, number>): bigint {
