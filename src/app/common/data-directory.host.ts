@@ -5,7 +5,7 @@
  * It costs no disk I/O, so it runs often. The second is a synced write, which also detects a failing or hung disk. It
  * runs rarely, so that an idle node causes little disk I/O.
  */
-import { access, constants, open, readdir, rm, stat } from "node:fs/promises";
+import { access, constants, open, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { dataDirectoryComponent } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
@@ -70,9 +70,9 @@ async function checkWritable(paths: DataPaths, mustWrite: boolean): Promise<read
   return [];
 }
 
-async function writeProbe(path: string): Promise<void> {
-  await using file = await open(path, "w", 0o600);
-  await rm(path);
+/** Overwrites the file in place, because creating and deleting one would write about 100 kB of metadata. */
+export async function writeProbe(path: string): Promise<void> {
+  await using file = await open(path, constants.O_WRONLY | constants.O_CREAT, 0o600);
   await file.write(new Uint8Array(4096));
   await file.sync();
 }

@@ -50,7 +50,7 @@ export interface DataPaths {
   /** The default for `--audit-log-path`. */
   readonly auditLog: string;
   readonly adminSocket: string;
-  /** A short-lived file that tests whether the directory is writable. */
+  /** A file that is overwritten to test whether the directory is writable. */
   readonly probe: string;
   /** The socket through which this node's own processes reach the API. */
   readonly apiSocket: string;
