@@ -75,6 +75,7 @@ export { tlsCiphers } from "./net/tls-ciphers.ts";
 export type { DiskReserve } from "./os/disk-reserve.ts";
 export { isWithin } from "./os/paths.ts";
 export * from "./os/process-usage.ts";
+export { coalescedDelayMs, untilNextPeriodMs } from "./time/alignment.ts";
 export { watchClockJumps, isFutureTimestamp } from "./time/clock-steps.ts";
 export {
   durationUnits,

@@ -16,9 +16,12 @@ export { isProxied, proxyOptionFor } from "./net/proxy-option.ts";
 export { type ListenAddress, reopenListener } from "./net/reopen-listener.ts";
 export { ProgramError, runProgram, watchProcessIdle } from "./os/run-program.ts";
 
+let uptimeOffsetMs: number | undefined;
+
 export const systemClock: Clock = {
   now: () => Date.now(),
   monotonicMs: () => performance.now(),
+  uptimeMs: () => performance.now() + (uptimeOffsetMs ??= readUptimeOffsetMs()),
   after(delayMs, callback) {
     // A timer always waits at least a millisecond.
     if (delayMs <= 0) {
@@ -29,6 +32,15 @@ export const systemClock: Clock = {
     return () => clearTimeout(timer);
   },
 };
+
+/** Bun's monotonic clocks start with the process. Returns 0 without /proc, which costs only more wakeups. */
+function readUptimeOffsetMs(): number {
+  try {
+    return Number.parseFloat(readFileSync("/proc/uptime", "utf8")) * 1000 - performance.now() || 0;
+  } catch {
+    return 0;
+  }
+}
 
 export const systemRandom: Random = {
   float: () => Math.random(),

@@ -15,6 +15,8 @@ export interface Clock {
   monotonicMs(): number;
   /** Calls `callback` once after `delayMs`; the returned function cancels it (calling it late or twice is fine). */
   after(delayMs: number, callback: () => void): Cancel;
+  /** Returns a monotonic time that all processes of the machine share. Without it, periodic timers are not coalesced. */
+  uptimeMs?(): number;
 }
 
 export type Cancel = () => void;

@@ -2,7 +2,7 @@
  * Measures event loop lag: how late timers fire. A stall longer than the interval is recorded as one sample of about
  * its length.
  */
-import type { Cancel, Clock } from "#lib/base/index.ts";
+import { type Cancel, type Clock, coalescedDelayMs } from "#lib/base/index.ts";
 import { Histogram } from "./registry.ts";
 import type { HistogramData } from "./text-format.ts";
 
@@ -24,8 +24,9 @@ export class EventLoopLag {
   }
 
   start(): void {
-    const due = this.#clock.monotonicMs() + everyMs;
-    this.#cancel = this.#clock.after(everyMs, () => {
+    const delayMs = coalescedDelayMs(this.#clock, everyMs);
+    const due = this.#clock.monotonicMs() + delayMs;
+    this.#cancel = this.#clock.after(delayMs, () => {
       this.#seconds.add(Math.max(0, this.#clock.monotonicMs() - due) / 1_000);
       this.start();
     });

@@ -18,7 +18,7 @@ const paths = {
 };
 
 /** The periodic checks of controllers wait at least this long. */
-const periodMsMin = 20_000;
+const periodMsMin = 19_000;
 
 /** Starts a cluster whose periodic checks run only on demand, because they would hide a lost event. */
 async function start() {

@@ -23,7 +23,7 @@ const rule = (resources: string, ...providers: readonly string[]) =>
 function impatientWorld() {
   const timers = new Set<() => void>();
   const after = (delayMs: number, run: () => void) => {
-    if (delayMs < 5_000) return world.clock.after(delayMs, run);
+    if (delayMs < 4_500) return world.clock.after(delayMs, run);
     timers.add(run);
     return () => void timers.delete(run);
   };

@@ -181,7 +181,7 @@ describe("a new encryption key", () => {
       ...world.clock,
       now: () => world.clock.now() + passedMs,
       after(delayMs: number, run: () => void) {
-        if (delayMs < 60_000) return world.clock.after(delayMs, run);
+        if (delayMs < 59_000) return world.clock.after(delayMs, run);
         timers.add(run);
         return () => void timers.delete(run);
       },

@@ -18,3 +18,17 @@ test("a periodic task runs after each interval, without overlap, until it is can
   await advance(100);
   expect(ends).toHaveLength(2);
 });
+
+test("periodic tasks that start at different times come to share one wakeup a second", async () => {
+  const world = createFakeWorld();
+  const clock = { ...world.clock, uptimeMs: () => world.clock.monotonicMs() };
+  const wakeups = new Set<number>();
+  for (const pauseMs of [1_000, 2_000, 1_000]) {
+    await world.advance(310);
+    repeat(clock, pauseMs, () => void wakeups.add(clock.uptimeMs()));
+  }
+  await world.advance(10_000);
+  wakeups.clear();
+  await world.advance(4_000);
+  expect([...wakeups]).toEqual([11_000, 12_000, 13_000, 14_000]);
+});

@@ -7,7 +7,7 @@
 import { dirname } from "node:path/posix";
 import { type ComponentProblem, FailureTracker } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { type Cancel, sleep, type World } from "#lib/base/index.ts";
+import { type Cancel, sleep, type World, coalescedDelayMs } from "#lib/base/index.ts";
 import type { NodeStats, Runtime } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import { diskWarningOf } from "./disk-warning.ts";
@@ -122,7 +122,8 @@ export class EvictionManager {
   }
 
   #continueIn(delayMs: number): void {
-    if (!this.#isStopped) this.#cancel = this.#options.world.clock.after(delayMs, () => void this.#run());
+    const { clock } = this.#options.world;
+    if (!this.#isStopped) this.#cancel = clock.after(coalescedDelayMs(clock, delayMs), () => void this.#run());
   }
 
   async #run(): Promise<void> {

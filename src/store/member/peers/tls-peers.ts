@@ -9,7 +9,7 @@
  * reported immediately and redialed with exponential backoff and jitter.
  */
 import type { TCPSocketListener } from "bun";
-import { assert, backoffMs, clientAddressOf, ConnectionLimiter, tlsCiphers } from "#lib/base/index.ts";
+import { assert, backoffMs, clientAddressOf, ConnectionLimiter, repeat, tlsCiphers } from "#lib/base/index.ts";
 import type { Cancel, World } from "#lib/base/index.ts";
 import { type ListenAddress, openFilesMax, reopenListener } from "#lib/base/io.ts";
 import type { MemberId } from "#store/raft/index.ts";
@@ -180,9 +180,8 @@ class Transport implements TlsPeers {
   }
 
   #beat(): void {
-    this.#cancelBeat = this.#options.world.clock.after(beatMs, () => {
+    this.#cancelBeat = repeat(this.#options.world.clock, beatMs, () => {
       for (const connection of this.#connections) connection.beat();
-      this.#beat();
     });
   }
 

@@ -190,13 +190,12 @@ export class ThreadServer {
 
   /** Polls follower and disk status, which can change without an event. */
   #watchFollowers(): void {
-    this.#cancelFollowers = this.#options.clock.after(followersMs, () => {
+    this.#cancelFollowers = repeat(this.#options.clock, followersMs, () => {
       const { host } = this.#options;
       const { followers, isOutOfSpace } = host.status();
       const text = JSON.stringify([followers, isOutOfSpace, host.acceptedWrites]);
       if (text !== this.#toldFollowers) this.#flush(followers);
       this.#toldFollowers = text;
-      this.#watchFollowers();
     });
   }
 
