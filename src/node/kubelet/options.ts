@@ -95,6 +95,11 @@ export interface KubeletOptions extends Reservations {
    * lease, four times per lease duration.
    */
   readonly isLeaseOnly?: boolean;
+  /**
+   * While this returns true, the node renews its lease and reports its unchanged status at fixed wall-clock times, so
+   * that the writes of several nodes share the servers' file system journal commits (decision 0227).
+   */
+  readonly alignsWrites?: () => boolean;
   readonly leasePeriodMs?: number;
   readonly leaseDurationSeconds?: number;
 }

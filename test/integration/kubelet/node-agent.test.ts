@@ -23,7 +23,7 @@ test("an extended resource is allocatable exactly while it is in the node's capa
   expect(await allocatable()).toEqual(before);
 });
 
-async function createAgent(world: World, client: Client, address: string): Promise<NodeAgent> {
+async function createAgent(world: World, client: Client, address: string, isAligned = false): Promise<NodeAgent> {
   const machine = await createInMemoryKubeletHost().machine();
   return new NodeAgent({
     world,
@@ -46,8 +46,31 @@ async function createAgent(world: World, client: Client, address: string): Promi
     leasePeriodMs: 1_000,
     leaseDurationSeconds: 4,
     statusPeriodMs: 300_000,
+    alignsWrites: () => isAligned,
   });
 }
+
+test.each([
+  ["a node that aligns its writes reports an unchanged status at fixed times", true, ["05:00", "10:00"]],
+  ["any other node reports an unchanged status at its own phase", false, ["06:07", "11:07"]],
+])("%s", async (_, isAligned, expected) => {
+  const world = createFakeWorld({ startMs: Date.UTC(2026, 0, 1, 0, 1, 7) });
+  const times: string[] = [];
+  const client = {
+    raw: async () => new Response(null, { status: 204 }),
+    get: async () => ({ metadata: { name: "n1" } }),
+    create: async (_resource: unknown, object: object) => object,
+    async update(resource: unknown, object: object) {
+      if (resource === resourceReferences.nodes) times.push(new Date(world.clock.now()).toISOString().slice(14, 19));
+      return object;
+    },
+  } as unknown as Client;
+  const agent = await createAgent(world, client, "192.0.2.1", isAligned);
+  await agent.start();
+  await world.advance(11 * 60_000);
+  agent.stop();
+  expect(times).toEqual(expected);
+});
 
 test.each([3, 10])("a node marked Unknown during a %i s partition reports Ready again", async (seconds) => {
   const world = createFakeWorld({ startMs: Date.UTC(2026, 0, 1) });

@@ -32,6 +32,7 @@ import { sharedImages } from "./images.ts";
 import { metricsComponentsOf, readCertificateMetrics, fetchAgentMetrics } from "./metrics.ts";
 import { allNamespaces, allNodes, networkPolicies } from "./network.ts";
 import { kubeletAddressResolver } from "./reach-kubelet.ts";
+import { isSmallCluster } from "./small-cluster.ts";
 import { containerRuntime } from "./runtime.ts";
 import { kubeletSetup } from "./setup.ts";
 import { kubeletComposition } from "./environment.ts";
@@ -105,7 +106,6 @@ export const kubelet = defineComponent({
       instance: {
         id: readInstanceId(config),
         address: addresses.node,
-        isServer: setup.role === "server",
         isOnlyServer: setup.isOnlyServer,
       },
       directory: paths.kubelet,
@@ -128,6 +128,7 @@ export const kubelet = defineComponent({
       port: config.kubeletPort,
       leaseDurationSeconds: config.nodeLeaseDurationSeconds,
       isLeaseOnly: config.isRemote || config.nodeLeaseDurationSeconds >= leaseOnlySecondsMin,
+      alignsWrites: () => role === "server" || isSmallCluster(nodes),
       moreMetrics: async () => requests.format() + formatMemoryMetrics() + (await readCertificateMetrics(world, agent)),
       sharedImages: images?.shared,
       reachPeer: async (from) => ({

@@ -3,14 +3,16 @@ import { isOffline } from "#api/client/index.ts";
 import { isReason, semanticallyEqual } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { type Cancel, exactBackoffMs } from "#lib/base/index.ts";
+import { type Cancel, coalescedDelayMs, exactBackoffMs, untilNextPeriodMs } from "#lib/base/index.ts";
 import { isStatusRejected } from "../pod/status-writer.ts";
 import { NodeHeartbeats, type NodeHeartbeatsOptions } from "./node-heartbeats.ts";
 import { NodeObjectManager, type NodeObjectManagerOptions } from "./node-object.ts";
 import { allocatableOf } from "./node-status.ts";
 
 export interface NodeAgentOptions
-  extends NodeObjectManagerOptions, Pick<NodeHeartbeatsOptions, "instance" | "onHeartbeat" | "isLeaseOnly"> {
+  extends
+    NodeObjectManagerOptions,
+    Pick<NodeHeartbeatsOptions, "instance" | "onHeartbeat" | "isLeaseOnly" | "alignsWrites"> {
   readonly leasePeriodMs: number;
   readonly leaseDurationSeconds: number;
 }
@@ -49,7 +51,7 @@ export class NodeAgent {
 
   /** Retries until the Node exists with a current status and the lease is held. */
   async start(): Promise<void> {
-    const { leasePeriodMs, statusPeriodMs } = this.#options;
+    const { leasePeriodMs } = this.#options;
     while (!this.#isStopped) {
       try {
         await this.#heartbeats.claim();
@@ -62,7 +64,7 @@ export class NodeAgent {
       }
     }
     this.#after("heartbeat", leasePeriodMs, () => void this.#sendHeartbeat());
-    this.#after("status", statusPeriodMs, () => void this.refresh());
+    this.#scheduleStatus();
   }
 
   /** Recomputes the node status, and writes it if it has changed. */
@@ -82,7 +84,16 @@ export class NodeAgent {
       }
     }
     this.#isRefreshing = false;
-    this.#after("status", this.#options.statusPeriodMs, () => void this.refresh());
+    this.#scheduleStatus();
+  }
+
+  #scheduleStatus(): void {
+    const { world, statusPeriodMs, alignsWrites } = this.#options;
+    const delayMs = alignsWrites?.() ? untilNextPeriodMs(world.clock.now(), statusPeriodMs) : statusPeriodMs;
+    this.#after("status", delayMs, () => {
+      this.#object.expire();
+      void this.refresh();
+    });
   }
 
   /** Only refusals back off, so that the node returns quickly after an outage. */
@@ -107,7 +118,7 @@ export class NodeAgent {
   }
 
   async #sendHeartbeat(): Promise<void> {
-    const { leasePeriodMs, leaseDurationSeconds } = this.#options;
+    const { world, leasePeriodMs, leaseDurationSeconds } = this.#options;
     let delayMs = leasePeriodMs;
     try {
       const silentMs = await this.#heartbeats.send(this.node!);
@@ -120,7 +131,7 @@ export class NodeAgent {
       this.#warn("failed to renew the node lease", error);
       delayMs = Math.min(delayMs, backoff.initialMs);
     }
-    this.#after("heartbeat", delayMs, () => void this.#sendHeartbeat());
+    this.#after("heartbeat", coalescedDelayMs(world.clock, delayMs), () => void this.#sendHeartbeat());
   }
 
   /** Logs at debug level in offline mode, which has already been reported once and may last for weeks. */

@@ -5,9 +5,9 @@ import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { NodeHeartbeats } from "./node-heartbeats.ts";
 
 test.each([
-  ["a server renews its Lease on the half minute", true, [7, 30, 0]],
-  ["a worker renews its Lease at its own phase", false, [7, 37, 7]],
-])("%s", async (_, isServer, expectedSeconds) => {
+  ["a node that aligns its writes renews its Lease on the half minute", true, [7, 30, 0]],
+  ["any other node renews its Lease at its own phase", false, [7, 37, 7]],
+])("%s", async (_, isAligned, expectedSeconds) => {
   const world = createFakeWorld();
   await world.advance(67_000 - (world.clock.now() % 60_000));
   const seconds: number[] = [];
@@ -19,8 +19,8 @@ test.each([
       return lease;
     },
   } as unknown as Client;
-  const instance = { id: "a", address: "192.0.2.1", isOnlyServer: false, isServer };
-  const heartbeats = new NodeHeartbeats({ world, client, instance, graceSeconds: 10 });
+  const instance = { id: "a", address: "192.0.2.1", isOnlyServer: false };
+  const heartbeats = new NodeHeartbeats({ world, client, instance, graceSeconds: 10, alignsWrites: () => isAligned });
   for (let count = 0; count <= 60; count++) {
     await heartbeats.send({ metadata: { name: "m1" } });
     await world.advance(1000);

@@ -15,7 +15,7 @@ import {
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Lease } from "#api/types/coordination.v1.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import type { World } from "#lib/base/index.ts";
+import { untilNextPeriodMs, type World } from "#lib/base/index.ts";
 
 export interface NodeHeartbeatsOptions {
   readonly world: World;
@@ -33,6 +33,8 @@ export interface NodeHeartbeatsOptions {
    * While this returns true, the node sends no heartbeats, and instead renews its lease four times per `graceSeconds`.
    */
   readonly isLeaseOnly?: (() => boolean) | undefined;
+  /** See `KubeletOptions.alignsWrites`. */
+  readonly alignsWrites?: (() => boolean) | undefined;
 }
 
 /** See `api/meta/heartbeats.ts` for the fields. */
@@ -40,7 +42,6 @@ export interface HeartbeatInstance {
   readonly id: string;
   readonly address: string;
   readonly isOnlyServer: boolean;
-  readonly isServer?: boolean;
 }
 
 /**
@@ -103,10 +104,8 @@ export class NodeHeartbeats {
     // The node controller checks the lease before it replaces pods, so renew the lease after every gap.
     const wasMissed = clock.monotonicMs() - this.#takenMs >= heartbeatTtlMs;
     if (!isTaken || wasMissed || sentMs >= this.#renewalDueMs) {
-      // Servers renew at the same wall-clock times, to share a file system journal commit (decision 0221). Workers stay
-      // spread out, because there may be thousands.
-      const phaseMs = this.#options.instance?.isServer ? clock.now() % leasePeriodMs : 0;
-      const dueMs = clock.monotonicMs() + leasePeriodMs - phaseMs;
+      const waitMs = this.#options.alignsWrites?.() ? untilNextPeriodMs(clock.now(), leasePeriodMs) : leasePeriodMs;
+      const dueMs = clock.monotonicMs() + waitMs;
       await this.#renew(node, isTaken);
       this.#renewalDueMs = isTaken ? dueMs : Number.NEGATIVE_INFINITY;
     }

@@ -63,6 +63,7 @@ type NodeSettings = Pick<
   | "port"
   | "instance"
   | "isLeaseOnly"
+  | "alignsWrites"
   | "leasePeriodMs"
   | "leaseDurationSeconds"
 >;
@@ -114,6 +115,7 @@ export function createNodeSubsystem(
     leasePeriodMs: settings.leasePeriodMs ?? defaultLeasePeriodMs,
     leaseDurationSeconds: settings.leaseDurationSeconds ?? defaultLeaseDurationSeconds,
     isLeaseOnly: () => settings.isLeaseOnly === true && !state.hasFences(),
+    alignsWrites: settings.alignsWrites,
     onHeartbeat: () => onHeartbeat(),
     input: async (): Promise<NodeStatusInput> => ({
       nodeName,
