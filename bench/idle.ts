@@ -4,6 +4,8 @@
  *
  *     bun bench/idle.ts [--minutes 20] [--settle-seconds 90] [--only alone|cluster|worker] [-o json]
  */
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { formatTable } from "#cli/output/table.ts";
 import { run } from "#scripts/run.ts";
 import { anonymousMegabytes, cpuSeconds, reexecInNetworkNamespace, processTreeOf } from "./support/agent.ts";
@@ -58,18 +60,31 @@ async function measureLayout(layout: string): Promise<readonly object[]> {
 async function measure({ agent, device }: RoutedNode) {
   const { pid } = agent.agent!;
   await run(["sync", "--file-system", agent.dataDirectory]);
-  const before = { bytes: writtenBytes(device!), seconds: cpuSeconds(pid) };
+  const countedBytes = () => writtenBytes(device!) - unusedLogBytes(agent.dataDirectory);
+  const before = { bytes: countedBytes(), seconds: cpuSeconds(pid) };
   await Bun.sleep(minutes * 60_000);
   // Count unsynced writes too, which the kernel may keep in memory for minutes.
   await run(["sync", "--file-system", agent.dataDirectory]);
   const round = (value: number) => Number(value.toPrecision(3));
   return {
-    megabytesADay: round(((writtenBytes(device!) - before.bytes) * 24 * 60) / minutes / 1e6),
+    megabytesADay: round(((countedBytes() - before.bytes) * 24 * 60) / minutes / 1e6),
     percentOfACore: round((100 * (cpuSeconds(pid) - before.seconds)) / (minutes * 60)),
     anonymousMegabytes: round(anonymousMegabytes(pid)),
     // strace slows the processes down, so it runs last.
     syncsAMinute: await countSyncs(pid),
   };
+}
+
+/**
+ * Returns the zeros at the end of the Raft log. One preallocation step lasts for hours, so its bytes count when the log
+ * uses them. Otherwise the figure would depend on whether a step falls into the measurement (decision 0227).
+ */
+function unusedLogBytes(dataDirectory: string): number {
+  const directory = join(dataDirectory, "member");
+  const segments = existsSync(directory) ? readdirSync(directory).filter((name) => name.endsWith(".log")) : [];
+  if (segments.length === 0) return 0;
+  const bytes = readFileSync(join(directory, segments.sort().at(-1)!));
+  return bytes.length - 1 - bytes.findLastIndex((byte) => byte !== 0);
 }
 
 async function countSyncs(pid: number): Promise<number> {
