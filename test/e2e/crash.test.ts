@@ -59,6 +59,18 @@ describe.skipIf(cannotRun(skipReason))("crash", () => {
     expect(await containersOf(cluster)).toEqual(before);
   });
 
+  test("a watch resumes from before a SIGKILL", async () => {
+    await using cluster = new Cluster();
+    await cluster.start();
+    const from = await cluster.must(["create", "configmap", "gone", "-o", "jsonpath={.metadata.resourceVersion}"]);
+    await cluster.must(["delete", "configmap", "gone"]);
+    await cluster.crash();
+    await cluster.start();
+    const query = `watch=1&timeoutSeconds=1&fieldSelector=metadata.name%3Dgone&resourceVersion=${from}`;
+    const event = await cluster.must(["get", "--raw", `/api/v1/namespaces/default/configmaps?${query}`]);
+    expect(JSON.parse(event)).toMatchObject({ type: "DELETED", object: { metadata: { name: "gone" } } });
+  });
+
   /** Returns container IDs and restart counts. If they are unchanged, no pod restarted. */
   async function containersOf(cluster: Cluster): Promise<readonly string[]> {
     const path =
