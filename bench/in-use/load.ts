@@ -133,6 +133,12 @@ async function acquireLease(client: Client, name: string): Promise<PeriodicReque
 }
 
 async function prepareScrape(client: Client): Promise<PeriodicRequest> {
+  // A complete `kubeadm init` grants this access, but the benchmark runs only the phases that write files.
+  await client.send("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", {
+    metadata: { name: "bench:kubelet-client" },
+    roleRef: { kind: "ClusterRole", name: "system:kubelet-api-admin" },
+    subjects: [{ kind: "User", name: "kube-apiserver-kubelet-client" }],
+  });
   const { items } = await client.get<{ items: Node[] }>("/api/v1/nodes");
   const kubelets = items.map(({ metadata }) => `/api/v1/nodes/${metadata.name}/proxy/metrics`);
   const paths = ["/metrics", ...kubelets.flatMap((path) => [path, `${path}/cadvisor`])];
