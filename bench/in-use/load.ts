@@ -107,7 +107,9 @@ async function createAndWatchCrd(client: Client, index: number): Promise<void> {
   const crd = crdOf(index);
   await client.send("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd);
   const path = `/apis/${crd.spec.group}/v1/${crd.spec.names.plural}`;
-  await eventually(`${path} is served`, () => client.watch(path, () => undefined), startTimeoutMs);
+  // Until upstream has filled its watch cache, it rejects this list, and a watch could expire at once.
+  await eventually(`${path} is served`, () => client.send("GET", `${path}?resourceVersion=0`), startTimeoutMs);
+  await eventually(`${path} is watched`, () => client.watch(path, () => undefined), startTimeoutMs);
 }
 
 async function createCronJob(client: Client): Promise<void> {
