@@ -27,7 +27,7 @@ const resources = { cpu: "32", memory: "128Gi", pods: "110" };
 const statusPeriodMs = 300_000;
 const heartbeatPeriodMs = 1_000;
 const heartbeatGraceSeconds = 40;
-/** Jitter adds up to 100%, so the longest pause is that of kubun's reflector. */
+/** Jitter adds up to 100%, so the maximum backoff is 10 s, as in kubun's reflector. */
 const backoff = { initialMs: 800, maxMs: 5_000 };
 const leases = `/apis/coordination.k8s.io/v1/namespaces/${leaseNamespace}/leases`;
 
