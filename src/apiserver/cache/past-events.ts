@@ -1,5 +1,5 @@
 /** Reads the events that the store has kept from before the watch cache was filled (decision 0228). */
-import { type Clock, raceTimeout } from "#lib/base/index.ts";
+import type { Clock } from "#lib/base/index.ts";
 import type { Storage, StorageEvent, WatchHandle } from "#store/mvcc/index.ts";
 
 /** Every event after the revision `after`, up to and including `upTo`, with the previous values. */
@@ -14,9 +14,9 @@ const revisionsMax = 100_000;
 const bytesMax = 256 * 1024 * 1024;
 const timeoutMs = 15_000;
 
-/** Returns undefined if the store has no such events, or cannot deliver them within the limits. */
+/** Returns undefined if the store has no such events. Rejects if it cannot deliver them within the limits. */
 export async function readPastEvents(clock: Clock, storage: Storage, upTo: number): Promise<PastEvents | undefined> {
-  const { promise: result, resolve } = Promise.withResolvers<PastEvents | undefined>();
+  const { promise: result, resolve, reject } = Promise.withResolvers<PastEvents | undefined>();
   let watch: WatchHandle | undefined;
 
   function readAfter(after: number): void {
@@ -32,19 +32,23 @@ export async function readPastEvents(clock: Clock, storage: Storage, upTo: numbe
             events.push(event);
             bytes += event.kv.value.length + (event.prevKv?.value.length ?? 0);
           }
-          if (bytes > bytesMax) resolve(undefined);
+          if (bytes > bytesMax) reject(new Error(`the events exceed ${bytesMax} bytes`));
           else if (revision >= upTo) resolve(withPreviousValues({ after, upTo, events }));
         },
         onClosed: (reason) =>
-          reason && reason.compactRevision > after ? readAfter(reason.compactRevision) : resolve(undefined),
+          reason && reason.compactRevision > after
+            ? readAfter(reason.compactRevision)
+            : reject(reason ?? new Error("the store closed the watch")),
       },
     );
   }
 
+  const cancelTimer = clock.after(timeoutMs, () => reject(new Error(`timed out after ${timeoutMs} ms`)));
   try {
     readAfter(Math.max(1, upTo - revisionsMax));
-    return await raceTimeout(clock, timeoutMs, { result, late: undefined });
+    return await result;
   } finally {
+    cancelTimer();
     watch?.cancel();
   }
 }

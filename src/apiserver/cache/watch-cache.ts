@@ -168,9 +168,10 @@ export class WatchCache {
   }
 
   async #backfillWindows(): Promise<void> {
-    const { clock } = this.#world;
-    // Without the history, watches expire and their clients relist.
-    const past = await readPastEvents(clock, this.#storage, this.#floor).catch(() => undefined);
+    const { clock, log } = this.#world;
+    const past = await readPastEvents(clock, this.#storage, this.#floor).catch((error: unknown) => {
+      if (!this.#isClosed) log.warn("failed to read past events; clients will relist", { error });
+    });
     if (past === undefined) return;
     const byResource = Map.groupBy(past.events, ({ kv }) => this.#resourceOf(kv.key));
     for (const resource of this.#resources.values()) {

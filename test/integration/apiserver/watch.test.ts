@@ -1,4 +1,4 @@
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { configMap, defaultConfigMapsPath, mergePatch, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
@@ -285,6 +285,18 @@ describe("after a restart, a watch", () => {
     await using api = await startServer({ storage, limits: { watchWindowEvents: 10 } });
     for (let index = 0; index < 20; index++) await label(api, "a", String(index));
     expect(await firstEvent(api, from + 3)).toBe("ERROR Expired");
+  });
+
+  test("expires with a warning in the log if the store cannot deliver its history", async () => {
+    const { storage, from } = await stoppedServer();
+    const world = createFakeWorld();
+    await using api = await startServer({ storage, world });
+    const watch = storage.watch.bind(storage);
+    spyOn(storage, "watch").mockImplementationOnce((request, sink) =>
+      watch(request, { ...sink, onEvents: () => sink.onClosed(undefined) }),
+    );
+    expect(await firstEvent(api, from)).toBe("ERROR Expired");
+    expect(world.logs.map(({ message }) => message)).toContain("failed to read past events; clients will relist");
   });
 
   test("of an encrypted resource expires", async () => {
