@@ -97,6 +97,17 @@ test("a turn starts eight light requests in place of a normal one", async () => 
   expect(begun).toBe(128);
 });
 
+test("a flood of light requests delays another user by one turn", async () => {
+  const loop = createLoop();
+  const eventLoop = new EventLoop(loop.clock);
+  const begun: string[] = [];
+  for (let index = 0; index < 5_000; index++) void eventLoop.begin("worker", "light")?.then(() => begun.push("worker"));
+  void eventLoop.begin("admin")?.then(() => begun.push("admin"));
+  loop.work(100);
+  await loop.nextTurn();
+  expect([begun.indexOf("admin"), begun.length]).toEqual([1, 9]);
+});
+
 test("a request does not wait behind all of another user's requests", async () => {
   const loop = createLoop();
   const eventLoop = new EventLoop(loop.clock);
