@@ -43,8 +43,9 @@ const syntax = joined([
 ]);
 const literals = joined([..."0018_.-+eExXoOf:~y", "0b1", "99999999", "inf", "No"]);
 
-/** Listed in docs/reference/differences.md. */
+/** Both are listed in docs/reference/differences.md. */
 const hasTaggedEmptyKey = (text: string): boolean => /!t (&x|\s)*:/.test(text);
+const hasSecondDocument = (text: string): boolean => text.includes("\n---");
 
 describe.skipIf(cannotRun(!binary && "yaml-reader is not built"))("sigs.k8s.io/yaml", () => {
   test.each([
@@ -53,7 +54,7 @@ describe.skipIf(cannotRun(!binary && "yaml-reader is not built"))("sigs.k8s.io/y
   ])("parses documents with random %s to the same values as kubun", (_, values) => {
     const documents = fc
       .sample(
-        values.filter((value) => !hasTaggedEmptyKey(value)),
+        values.filter((value) => !hasTaggedEmptyKey(value) && !hasSecondDocument(value)),
         10_000,
       )
       .flatMap((value) => [`k: ${value}`, `k:\n  ${value}\nz: 1`]);
