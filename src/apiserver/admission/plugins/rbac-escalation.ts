@@ -36,7 +36,7 @@ async function checkRole(context: PluginContext, request: AdmissionRequest): Pro
   const isNamed = operation === "UPDATE" || request.client?.hasNameInPath;
   const target = { group: rbacGroup, resource: definition.plural, namespace, name: isNamed ? name : "" };
   if (await context.allows(user, { type: "resource", verb: "escalate", ...target })) return;
-  confirmHeld(context, request, (object as Role).rules ?? []);
+  await confirmHeld(context, request, (object as Role).rules ?? []);
   if (!isAggregated(object) && !isAggregated(old)) return;
   // An aggregated role can end up with any rule, because any role can be labeled to match its selector.
   const held = context.rulesHeld(user, namespace);
@@ -58,7 +58,7 @@ async function checkBinding(context: PluginContext, request: AdmissionRequest): 
   const resource = roleRef.kind === "Role" ? "roles" : "clusterroles";
   const target = { group: rbacGroup, resource, namespace, name: roleRef.name };
   if (await context.allows(user, { type: "resource", verb: "bind", ...target })) return;
-  confirmHeld(context, request, rulesOf(context, roleRef, namespace));
+  await confirmHeld(context, request, rulesOf(context, roleRef, namespace));
 }
 
 function rulesOf(context: PluginContext, { kind, name }: RoleRef, namespace: string) {
@@ -67,16 +67,27 @@ function rulesOf(context: PluginContext, { kind, name }: RoleRef, namespace: str
   throw notFound({ group: rbacGroup, resource: kind === "Role" ? "roles" : "clusterroles" }, name);
 }
 
-/** Limits the comparison of rules to about 50 ms. A role with a thousand rules needs less than half of these steps. */
+/** Limits the comparison of rules. A role with a thousand rules needs less than half of these steps. */
 const stepsMax = 20_000_000;
+/** About 10 ms. */
+const stepsPerTurn = 1_000_000;
 
-function confirmHeld(
+async function confirmHeld(
   context: PluginContext,
   { definition, namespace, name, user }: AdmissionRequest,
   rules: readonly PolicyRule[],
-): void {
+): Promise<void> {
+  const held = context.rulesHeld(user, namespace);
   const budget = { steps: stepsMax };
-  const missing = uncoveredPolicyRules(context.rulesHeld(user, namespace), rules, budget);
+  const missing: PolicyRule[] = [];
+  let stepsAtYield = stepsMax;
+  for (const rule of rules) {
+    missing.push(...uncoveredPolicyRules(held, [rule], budget));
+    if (budget.steps < 0) break;
+    if (stepsAtYield - budget.steps < stepsPerTurn) continue;
+    stepsAtYield = budget.steps;
+    await context.yieldToEventLoop();
+  }
   if (missing.length === 0 && budget.steps >= 0) return;
   if (missing.length === 0) {
     const why =
