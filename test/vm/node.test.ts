@@ -115,7 +115,7 @@ describe.skipIf(cannotRun(skipReason, noVirtualMachine(), noTool("guest-apparmor
     // The slow reader check does not involve the kernel, and would take a quarter of the time.
     const flags = "--timeout 120000 --test-name-pattern '^(?!.*a slow reader)'";
     const output = await machine.sh(`cd /kubun; node_modules/.bin/bun test ${flags} ${files} 2>&1`);
-    expect(output).toContain("(pass) runtime contract: embedded > out of memory");
+    expect(output).toMatch(/^\(pass\) runtime contract: embedded > .*OOM/m);
     expect(output).not.toContain("skipped in");
   });
 
