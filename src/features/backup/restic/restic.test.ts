@@ -65,6 +65,20 @@ describe.skipIf(cannotRun(findRestic() ? undefined : "restic is not installed"))
     await open("full").forget([snapshotId]);
     expect([await open("read").snapshots(), readdirSync(join(directory, "work/runs"))]).toEqual([[], []]);
   });
+
+  test("saves again after a power cut has left zeros in its cache", async () => {
+    const directory = testDirectory();
+    const volume = testDirectory();
+    const repository = { url: testDirectory(), label: "it", password: btoa("secret"), credentials: {} };
+    const boot = () => createRestic({ directory }).open(repository, signal);
+    writeFileSync(join(volume, "file"), "text");
+    await boot().init();
+    await boot().saveDirectory(volume, options);
+    const indexes = [...new Bun.Glob("cache/*/index/*/*").scanSync({ cwd: directory, absolute: true })];
+    expect(indexes).not.toBeEmpty();
+    for (const path of indexes) writeFileSync(path, readFileSync(path).fill(0));
+    expect(await boot().saveDirectory(volume, options)).toMatchObject({ sizeBytes: 4 });
+  });
 });
 
 test("an append-only client can delete or replace only locks, and a read-only client changes nothing", async () => {

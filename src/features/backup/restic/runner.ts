@@ -64,6 +64,8 @@ export const findRestic = (): string | undefined =>
 export function createRestic(options: ResticOptions): Restic {
   // Clean up after a process that was killed.
   removeTreeSync(join(options.directory, "runs"));
+  // restic does not sync its cache. If a power cut has damaged it, version 0.14 fails every later backup.
+  removeTreeSync(join(options.directory, "cache"));
   return { open: (repository, signal) => new ResticRepository(options, repository, signal) };
 }
 
