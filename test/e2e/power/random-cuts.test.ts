@@ -99,6 +99,19 @@ class Traffic {
       await this.#machines.m1.run(["backup", "create"]);
   }
 
+  /** The traffic must be running. */
+  async untilBackupCompletes(): Promise<void> {
+    const { backups } = this.counts;
+    try {
+      await eventually("a backup is complete", async () => this.counts.backups > backups, waitMs, 5);
+    } catch (error) {
+      const { items } = await this.#machines.api<{ items: Backup[] }>("GET", backupsPath);
+      for (const { metadata, status } of items.slice(-3))
+        console.log(metadata.name, status?.phase, status?.errors ?? status?.message);
+      throw error;
+    }
+  }
+
   /** The agents must be running, and the traffic must be stopped. */
   async check(): Promise<void> {
     const machines = this.#machines;
@@ -159,9 +172,7 @@ describe.skipIf(cannotRun(skipReason))("power cuts at random moments", () => {
         // Most backups are interrupted, or miss the volume because it moves. So some cuts wait for a complete one.
         const awaitsBackup = cut % backupEveryCuts === 0;
         const ended = traffic.run(stop.signal, { hasMoves: !awaitsBackup });
-        const { backups } = traffic.counts;
-        if (awaitsBackup)
-          await eventually("a backup is complete", async () => traffic.counts.backups > backups, waitMs, 5);
+        if (awaitsBackup) await traffic.untilBackupCompletes();
         const wanted = traffic.total + (awaitsBackup ? 0 : 1 + random.integer(between.acknowledgementsMax));
         await eventually("work is acknowledged", async () => traffic.total >= wanted, waitMs, 5);
         await Bun.sleep(random.between(0, between.delayMsMax));

@@ -1,8 +1,16 @@
 import { describe, expect, test } from "bun:test";
-import { volumeNodeAffinityFor, formatTime, type KubeObject, localVolumeDriver, serverLabel } from "#api/index.ts";
+import {
+  type ClusterImage,
+  volumeNodeAffinityFor,
+  formatTime,
+  type KubeObject,
+  localVolumeDriver,
+  serverLabel,
+} from "#api/index.ts";
 import { nodePoolLabel } from "#api/kubun/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
 import type { Backup, BackupSchedule, BackedUpVolume } from "../api/kinds/backup.ts";
-import { type BackupInput, groupBackupSources, planBackup } from "./backup/plan.ts";
+import { type BackupInput, groupBackupSources, planBackup, planImageBackup } from "./backup/plan.ts";
 import { planNamespaceRestore } from "./restore/namespace-plan.ts";
 import { planBackupSchedule, type BackupScheduleInput } from "./schedule/plan.ts";
 
@@ -20,7 +28,7 @@ function backup(hoursAgo: number, status: object = {}): Backup {
 }
 
 describe("a backup", () => {
-  const node = (name: string, ready = "True") => ({
+  const node = (name: string, ready = "True"): Node => ({
     metadata: { name, labels: name.startsWith("s") ? { [serverLabel]: "" } : {} },
     status: { conditions: [{ type: "Ready", status: ready }] },
   });
@@ -50,6 +58,18 @@ describe("a backup", () => {
       restores: [],
       ...input,
     } as BackupInput);
+
+  test("includes an image that a ready node has loaded, but not reported yet", () => {
+    const [fresh, unreachable] = ["a", "b"].map((nodeName) => ({
+      metadata: { name: nodeName },
+      spec: { reference: `example.com/${nodeName}:1`, architecture: "amd64", nodeName },
+    })) as [ClusterImage, ClusterImage];
+    const nodes = [node("a"), node("b", "False")];
+    expect(planImageBackup([fresh, unreachable], { nodes, architecture: "amd64" })).toEqual({
+      saved: [fresh],
+      errors: [expect.stringContaining("example.com/b:1 was not saved: no ready node has it")],
+    });
+  });
 
   test("is stored on other nodes, servers first, and reuses existing repositories", () => {
     const placesOf = (input: object) =>

@@ -271,12 +271,16 @@ export function planImageBackup(
     const reason =
       image.spec.architecture !== architecture
         ? `the leader cannot handle ${image.spec.architecture} images; export it with "agent image save"`
-        : !nodes.some((node) => isNodeReady(node) && nodeHasImage(node, image)) && "no ready node has it";
+        : !nodes.some((node) => isNodeReady(node) && mayHaveImage(node, image)) && "no ready node has it";
     if (!reason) saved.push(image);
     else if (reported.has(image)) errors.push(describeImageBackupFailure(image, reason));
   }
   return { saved, errors };
 }
+
+/** A node reports an image shortly after it has loaded it. If it has lost the image instead, the fetch fails. */
+const mayHaveImage = (node: Node, image: ClusterImage): boolean =>
+  node.metadata.name === image.spec.nodeName || nodeHasImage(node, image);
 
 export const describeImageBackupFailure = ({ metadata, spec }: ClusterImage, reason: string): string =>
   `the image ${spec.reference} was not saved: ${reason}. If you no longer need it, run "agent delete clusterimage ${metadata.name}"`;
