@@ -93,13 +93,19 @@ describe.skipIf(cannotRun(skipReason, noTool("containerd")))("containerd", () =>
         const step = steps[count % steps.length]!;
         const killsAgent = (count + Math.floor(count / steps.length)) % 2 === 0;
         const name = `p${count}`;
-        const seen = log().length;
         const interrupt = async () => {
+          const seen = log().length;
           await eventually(step, async () => log().includes(step, seen), 100_000, 2);
           if (killsAgent) await cluster.crash().then(() => cluster.start());
           else await containerd.restart();
         };
-        const remove = () => cluster.kubectl(["delete", "pod", name, "--grace-period=1", "--wait=false"]);
+        // The agent may be killed before it has accepted the request.
+        const remove = () =>
+          eventually(`${name} is terminating`, () =>
+            cluster
+              .must(["delete", "pod", name, "--grace-period=1", "--wait=false", "--ignore-not-found"])
+              .then(() => true),
+          );
         const isAtStop = step === steps.at(-1);
         await Promise.all([apply(webPod(name)), isAtStop ? undefined : interrupt()]);
         await untilReady(name);
