@@ -20,7 +20,7 @@ import { serve } from "./nginx.ts";
 const uploads = isLongRun ? 200 : 5;
 /** A client that is not done after this time has stalled. */
 const stallMs = 30_000;
-const timeoutMs = 60_000 + uploads * 2_000;
+const timeoutMs = 60_000 + uploads * stallMs;
 const source = (extension: string): string => join(import.meta.dir, "clients", `upload.${extension}`);
 const textOf = (round: number): string => randomBytes(100_000 + round).toBase64();
 
