@@ -101,6 +101,20 @@ describe.skipIf(cannotRun(skipReason, noTool("etcd")))("an agent on an external 
     });
   });
 
+  test("resumes a watch from before a crash", async () => {
+    const from = await cluster.must(["create", "configmap", "seen", "-o", "jsonpath={.metadata.resourceVersion}"]);
+    await cluster.must(["create", "configmap", "missed"]);
+    await cluster.must(["delete", "configmap", "seen"]);
+    await cluster.crash();
+    await cluster.start();
+    const path = `/api/v1/namespaces/default/configmaps?watch=1&timeoutSeconds=2&resourceVersion=${from}`;
+    const lines = (await cluster.must(["get", "--raw", path])).trim().split("\n");
+    expect(lines.map((line) => JSON.parse(line))).toMatchObject([
+      { type: "ADDED", object: { metadata: { name: "missed" } } },
+      { type: "DELETED", object: { metadata: { name: "seen" } } },
+    ]);
+  });
+
   test("two agents share an etcd; the second one takes over when the first one stops", async () => {
     const { stdout: token } = await cluster.cli(["token", "create", "--uses", "2"]);
     const wrong = new Cluster(["--node-name", "second", ...withoutDataplane], { bind: "127.0.0.2" });
