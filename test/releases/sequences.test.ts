@@ -40,6 +40,7 @@ const seeds = isLongRun
 /** Longer than a failover, and than the kubelet's backoff after several crashes. */
 const settleMsMax = 120_000;
 
+/** The migration takes a second, so that `up` sees it running. */
 const checkoutOf = ({ code, config }: Version) => ({
   code,
   "web.conf": config,
@@ -50,7 +51,7 @@ services:
   migrate:
     image: myapp
     build: .
-    command: sh -c '! grep broken /code && echo run >> /data/migrations && sync /data/migrations'
+    command: sh -c 'sleep 1; ! grep broken /code && echo run >> /data/migrations && sync /data/migrations'
     volumes: ["data:/data"]
   web:
     image: myapp

@@ -20,6 +20,8 @@ export function useCluster(): void {
       seed: 1,
       images: {
         failing: () => 3,
+        slow: ({ sleep }) => sleep("10s").then(() => 0),
+        "failing-late": ({ sleep }) => sleep("10s").then(() => 3),
         endless: ({ signal }) => new Promise((resolve) => signal.addEventListener("abort", () => resolve(0))),
         noisy: ({ log }) => {
           log("no such table");

@@ -177,6 +177,45 @@ describe("up", () => {
     expect(await project.objects(/^Deployment/)).toEqual(["Deployment/app"]);
   });
 
+  describe.each([
+    ["without --wait", {}, {}],
+    ["with --wait", {}, { waits: true }],
+    ["with failure_action", { deploy: { update_config: { failure_action: "rollback" } } }, {}],
+  ])("%s, a task that takes a while", (_, settings, options) => {
+    const fileOf = (image: string) => ({
+      task: { image, ...settings },
+      web: { depends_on: { task: { condition: "service_completed_successfully" } } },
+    });
+
+    test("completes before its dependent starts", async () => {
+      const project = new Project();
+      await project.up(fileOf("slow"), options);
+      expect(project.steps.slice(0, 3)).toEqual(["task Started", "task Exited", "web Started"]);
+      const { items } = await cluster.client.list(pods, { namespace: project.namespace });
+      expect(items.map(({ status }) => status?.phase)).toEqual(["Succeeded", "Running"]);
+    });
+
+    test("keeps its dependent from starting if it fails", async () => {
+      const project = new Project();
+      await expect(project.up(fileOf("failing-late"), options)).rejects.toThrow(/^task: it exited with code 3$/);
+      expect(await project.objects(/^Deployment/)).toEqual([]);
+    });
+  });
+
+  test("with --wait, reports a one-shot service as exited only if it has exited", async () => {
+    const project = new Project();
+    await project.up({ server: { image: "endless", restart: "no" }, task: { restart: "no" } }, { waits: true });
+    expect(project.steps.toSorted()).toEqual(["server Healthy", "server Started", "task Exited", "task Started"]);
+  });
+
+  test("with --wait, does not take an exited dependency for a healthy one", async () => {
+    const file = {
+      db: { restart: "no", healthcheck: { test: "true" } },
+      web: { depends_on: { db: { condition: "service_healthy" } } },
+    };
+    await expect(new Project().up(file, { waits: true })).rejects.toThrow("db: it exited with code 0");
+  });
+
   test("restarts only the dependents that ask for it", async () => {
     const follower = { depends_on: { db: { condition: "service_started", restart: true } } };
     const file = { db: {}, follower, other: { depends_on: ["db"] } };

@@ -115,15 +115,17 @@ export function hasHealthcheck({ metadata = {}, spec }: PodTemplateSpec, imageIn
   return readinessProbe?.exec !== undefined || (usesImage && imageInfo?.hasHealthcheck === true);
 }
 
+export const isAwaitedToComplete = ({ services }: ServiceContext["project"], name: string): boolean =>
+  Object.values(services).some(
+    ({ depends_on: all = {} }) => Object.hasOwn(all, name) && all[name]!.condition === "service_completed_successfully",
+  );
+
 /**
  * A one-shot service is meant to exit. It becomes a Job, because a Deployment would rerun the service on another node.
  */
 function isOneShot({ project, name, service }: ServiceContext): boolean {
-  const isAwaited = Object.values(project.services).some(
-    ({ depends_on: all = {} }) => Object.hasOwn(all, name) && all[name]!.condition === "service_completed_successfully",
-  );
   return (
-    isAwaited ||
+    isAwaitedToComplete(project, name) ||
     hasSchedule(service) ||
     service.restart === "no" ||
     service.deploy?.restart_policy?.condition === "none"

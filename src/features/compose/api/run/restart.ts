@@ -152,7 +152,7 @@ async function rerun(
 
 const podSpecOf = (workload: Workload) => serviceTemplateOf(workload).spec!;
 
-const reach = (operation: ComposeOperation, service: string, condition: WaitCondition): Promise<void> =>
+const reach = (operation: ComposeOperation, service: string, condition: WaitCondition) =>
   waitForService(operation, service, (snapshot) => evaluateWaitCondition(snapshot, service, condition));
 
 /** Returns the services that must reach a condition before the workload starts. */

@@ -22,7 +22,7 @@ import {
 import { errorMessage } from "#lib/base/index.ts";
 import { anonymousClaimsOf } from "../convert/anonymous-volumes.ts";
 import { type ConvertedProject, objectsInApplyOrder } from "../convert/convert.ts";
-import type { Workload } from "../convert/workload.ts";
+import { isAwaitedToComplete, type Workload } from "../convert/workload.ts";
 import { composeAnnotations, composeServiceOf } from "../names.ts";
 import { ComposeError } from "../diagnostics.ts";
 import { applyResources, applyWorkload, type ChangeSet, outlastsPods, previewChanges, removeUnused } from "./apply.ts";
@@ -42,7 +42,14 @@ import { projectManifestsOf, releaseContextOf } from "./releases.ts";
 import { restartsWithDependency, restartDependenciesOf, restart, startWorkload } from "./restart.ts";
 import { planRollback } from "./rollback.ts";
 import { waitForService } from "./wait.ts";
-import { type ComposeOperation, dependsOn, inDependencyOrder, isServiceDown, workloadsOf } from "./workloads.ts";
+import {
+  type ComposeOperation,
+  dependsOn,
+  hasExited,
+  inDependencyOrder,
+  isServiceDown,
+  workloadsOf,
+} from "./workloads.ts";
 import { serviceTemplateOf } from "../convert/pod-template.ts";
 import { defaultClaimSize } from "../convert/mounts.ts";
 import { dataChangesOf } from "../convert/data-changes.ts";
@@ -324,13 +331,6 @@ interface StarterOptions extends ComposeOperation {
   readonly options: UpOptions;
 }
 
-const stepLabels: Readonly<Record<WaitCondition, string>> = {
-  service_started: "Started",
-  service_healthy: "Healthy",
-  service_completed_successfully: "Exited",
-  settled: "Healthy",
-};
-
 /** Starts each service once and waits for each condition once, however many services depend on it. */
 class Starter {
   /** Services that failed themselves, and not only through a dependency. */
@@ -343,6 +343,8 @@ class Starter {
   /** Resolves to true if the service got new pods. */
   readonly #starts = new Map<string, Promise<boolean>>();
   readonly #conditions = new Map<string, Promise<void>>();
+  /** Several conditions can end in the same step, which is reported once. */
+  readonly #lastSteps = new Map<string, string>();
   readonly #explained = new Set<string>();
 
   constructor(of: StarterOptions) {
@@ -373,7 +375,7 @@ class Starter {
     const updated = this.#updated.filter((name) => !this.failed.includes(name));
     if (updated.length > 0)
       handle.warn(`the release was partly applied, to ${updated.join(", ")}; to undo it, run "agent compose rollback"`);
-    throw new ComposeError(Array.from(errors, ({ message }) => message).join("\n"));
+    throw new ComposeError([...new Set(Array.from(errors, ({ message }) => message))].join("\n"));
   }
 
   async #finish(name: string): Promise<void> {
@@ -383,7 +385,10 @@ class Starter {
       return;
     }
     await this.#start(name);
-    if (waits || rollsBackOnFailure(this.#of.conversion, name)) await this.#await(name, "settled");
+    const { conversion } = this.#of;
+    if (!waits && !rollsBackOnFailure(conversion, name)) return;
+    const isTask = isAwaitedToComplete(conversion.project, name);
+    await this.#await(name, isTask ? "service_completed_successfully" : "settled");
   }
 
   #start(name: string): Promise<boolean> {
@@ -429,17 +434,17 @@ class Starter {
   }
 
   #await(name: string, condition: WaitCondition): Promise<void> {
-    const isJob = this.#of.conversion.services.get(name)!.workload.kind === "Job";
-    const key = `${name} ${isJob ? "Exited" : stepLabels[condition]}`;
-    const wait = async () => {
-      await this.#waitFor(name, condition);
-      this.#of.handle.report(name, key.slice(name.length + 1));
-    };
-    if (!this.#conditions.has(key)) this.#conditions.set(key, wait());
-    return this.#conditions.get(key)!;
+    return this.#conditions.getOrInsertComputed(`${name} ${condition}`, async () => {
+      const snapshot = await this.#waitFor(name, condition);
+      const isJob = this.#of.conversion.services.get(name)!.workload.kind === "Job";
+      const step =
+        isJob && servicePodsOf(snapshot, name).every((pod) => hasExited(snapshot, pod)) ? "Exited" : "Healthy";
+      if (this.#lastSteps.get(name) !== step) this.#of.handle.report(name, step);
+      this.#lastSteps.set(name, step);
+    });
   }
 
-  async #waitFor(name: string, condition: WaitCondition): Promise<void> {
+  #waitFor(name: string, condition: WaitCondition): Promise<ProjectSnapshot> {
     const { before, options, conversion } = this.#of;
     const applied = keptWorkloadOf(before, options, name) ? undefined : conversion.services.get(name)!.workload;
     const evaluate = (snapshot: ProjectSnapshot) => {
@@ -451,7 +456,7 @@ class Starter {
         servicePodsOf(snapshot, name).length > 1 ? evaluateWaitCondition(snapshot, name, "settled") : undefined;
       return ofHealth === "met" ? undefined : ofHealth;
     };
-    await waitForService(this.#of, name, evaluate, applied).catch((error: unknown) => {
+    return waitForService(this.#of, name, evaluate, applied).catch((error: unknown) => {
       if (!this.failed.includes(name)) this.failed.push(name);
       throw error;
     });

@@ -12,7 +12,7 @@ import { serviceTemplateOf } from "../convert/pod-template.ts";
 const logLinesMax = 20;
 
 /**
- * Polls until `evaluate` has a result.
+ * Polls until `evaluate` has a result, and returns the snapshot that met the condition.
  *
  * @param applied the workload that the service must still have, so that someone else's pods are not taken for success
  * @throws ComposeError with the end of the failed container's log
@@ -22,7 +22,7 @@ export async function waitForService(
   service: string,
   evaluate: (snapshot: ProjectSnapshot) => ConditionResult,
   applied?: Workload,
-): Promise<void> {
+): Promise<ProjectSnapshot> {
   const [result, snapshot] = await observer.until((now) => {
     const [live] = workloadsOf(now, [service]);
     const isReplaced =
@@ -31,7 +31,7 @@ export async function waitForService(
     const found = evaluate(now);
     return found && ([found, now] as const);
   });
-  if (result === "met") return;
+  if (result === "met") return snapshot;
   const pod = workloadsOf(snapshot, [service])
     .flatMap((workload) => failedPodsOf(snapshot, workload))
     .at(-1);
