@@ -77,7 +77,9 @@ export async function measureThreeServers(size: LoadSize, minutes: number) {
 }
 
 /** Excludes the logs of running containers. */
-async function megabytesOf({ agent, dataDirectory }: Cluster): Promise<Record<Series, number>> {
+async function megabytesOf({ agent, dataDirectory, output }: Cluster): Promise<Record<Series, number>> {
+  const exit = agent!.exitCode ?? agent!.signalCode;
+  if (exit !== null) throw new Error(`an agent exited with ${exit}:\n${output}`);
   const paths = dataPaths(dataDirectory);
   // Ignore the exit code, because du fails if a file is deleted while it runs.
   const { stdout, stderr } = await run(["du", "-xk", "--max-depth=1", `--exclude=${paths.kubelet}/logs`, paths.root]);
