@@ -59,6 +59,26 @@ describe.skipIf(cannotRun(skipReason))("crash", () => {
     expect(await containersOf(cluster)).toEqual(before);
   });
 
+  test("Lease renewals that share a sync survive a SIGKILL", async () => {
+    await using cluster = new Cluster();
+    await cluster.start();
+    const names = ["a", "bb", "ccc", "dddd", "eeeee", "ffffff"];
+    const items = names.map((name) => ({
+      apiVersion: "coordination.k8s.io/v1",
+      kind: "Lease",
+      metadata: { name },
+      spec: { holderIdentity: name, leaseDurationSeconds: 15, renewTime: "2027-01-01T00:00:00.000000Z" },
+    }));
+    await cluster.must(["create", "-f", "-"], { stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items }) });
+    const renewTime = "2027-01-01T00:00:02.000000Z";
+    const patch = JSON.stringify({ spec: { renewTime } });
+    await Promise.all(names.map((name) => cluster.must(["patch", "lease", name, "-p", patch])));
+    await cluster.crash();
+    await cluster.start();
+    const times = await cluster.must(["get", "leases", "-o", "jsonpath={.items[*].spec.renewTime}"]);
+    expect(times.split(" ")).toEqual(names.map(() => renewTime));
+  });
+
   test("a watch resumes from before a SIGKILL", async () => {
     await using cluster = new Cluster();
     await cluster.start();

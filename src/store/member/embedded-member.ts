@@ -261,10 +261,13 @@ export class EmbeddedMember implements Member {
     const data = encodeCommand(command);
     return new Promise((resolve, reject) => {
       const id = this.#proposals.add({ command, bytes: data.length, resolve, reject });
-      const submit = () => this.#consensus.propose(id, data, isBound);
-      if (command.type === "txn" && command.request.isDeferrable) return this.#batcher.defer(submit);
+      if (command.type === "txn" && command.request.isDeferrable) {
+        // The next command overwrites `data`.
+        const copy = data.slice();
+        return this.#batcher.defer(() => this.#consensus.propose(id, copy, isBound));
+      }
       this.#batcher.flush();
-      submit();
+      this.#consensus.propose(id, data, isBound);
     });
   }
 

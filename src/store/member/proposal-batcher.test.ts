@@ -5,7 +5,7 @@ import { FaultyDisk } from "./log/faulty-disk.ts";
 import { openMember } from "./open-member.ts";
 import type { PeerHandler } from "./peers/peer-transport.ts";
 
-test.each(["leader", "follower"])("deferrable writes through a %s cost each member one sync", async (role) => {
+test.each(["leader", "follower"])("deferrable writes through a %s reach each member in one sync", async (role) => {
   const world = createFakeWorld();
   const ids = [1, 2, 3];
   const handlers = new Map<number, PeerHandler>();
@@ -41,4 +41,7 @@ test.each(["leader", "follower"])("deferrable writes through a %s cost each memb
   expect((await Promise.all(writes)).map(({ revision }) => revision)).toEqual([2, 3, 4]);
   // One write and one sync.
   expect(disks.map(({ operations }, index) => operations - before[index]!)).toEqual([2, 2, 2]);
+  const reads = members.map((member) => member.storage.range({ key: "a", rangeEnd: "z" }));
+  await world.advance(100);
+  for (const { kvs } of await Promise.all(reads)) expect(kvs.map(({ key }) => key)).toEqual(["a", "b", "c"]);
 });
