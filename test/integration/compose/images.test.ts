@@ -85,6 +85,19 @@ test("a failed image lookup is an error, and an image that cannot be pinned is a
   await expect((await planRollback(project.begin())).apply()).rejects.toThrow("could not be checked");
 });
 
+test("a rollback checks its image again if the first check went to a node that has just died", async () => {
+  const project = await deploy({ web: {} });
+  await project.up({ web: { image: "app:2" } });
+  let first: string | undefined;
+  project.intercept = (line) =>
+    line.startsWith("GET pods/pull-") &&
+    line === (first ??= line) &&
+    Response.json({ metadata: {}, spec: { nodeName: "dead" } });
+  await (await planRollback(project.begin())).apply();
+  expect(first).toBeDefined();
+  expect(project.steps).toContain("web Restored");
+});
+
 test("a rollback changes nothing if its image is only on a dead node, or is gone", async () => {
   const services = { web: { image: "kubun.local/old" } };
   await load("kubun.local/old:latest", "4");

@@ -28,10 +28,23 @@ export type PullOutcome =
   /** `description` is the kubelet's JSON. With `mayBeLocal`, the digest may be unknown to the registry. */
   | { readonly type: "pulled"; readonly description: string; readonly digest?: string; readonly mayBeLocal?: boolean }
   | { readonly type: "failed"; readonly message: string }
-  /** The pod cannot run, for a reason other than its image. */
-  | { readonly type: "unchecked"; readonly message: string };
+  | ({ readonly type: "unchecked" } & Blocker);
 
+/** Why the pod cannot run, apart from its image. */
+interface Blocker {
+  readonly message: string;
+  readonly isNodeLost?: boolean;
+}
+
+/** Tries a second time if the node is lost, because the scheduler still chooses a node for seconds after its death. */
 export async function pullOnNode(context: ReleaseContext, image: string, options: PullOptions): Promise<PullOutcome> {
+  const first = await runPullPod(context, image, options);
+  if (first.type !== "unchecked" || !first.isNodeLost) return first;
+  const second = await runPullPod(context, image, { ...options, preferredNode: undefined });
+  return second.type === "unchecked" ? first : second;
+}
+
+async function runPullPod(context: ReleaseContext, image: string, options: PullOptions): Promise<PullOutcome> {
   const { client, clock, namespace, signal } = context;
   let pod: Pod | undefined;
   try {
@@ -48,13 +61,15 @@ export async function pullOnNode(context: ReleaseContext, image: string, options
       await sleep(clock, Math.min(500, 15 + ageMs / 25));
       signal.throwIfAborted();
       pod = await undefinedIfNotFound(client.get(pods, name));
-      if (!pod || pod.metadata.deletionTimestamp) return { type: "unchecked", message: "its pod was deleted" };
+      // The pods of a dead node are evicted.
+      if (!pod || pod.metadata.deletionTimestamp)
+        return { type: "unchecked", message: "its pod was deleted", isNodeLost: true };
       const outcome = outcomeOf(pod);
       // The node may learn of a new loaded image just after this pod.
       if (outcome?.type === "failed" && options.isLoaded && ageMs < settleMs) continue;
       if (outcome) return outcome;
-      const message = ageMs > settleMs && blockerOf(pod, (await client.list(events, selection)).items, ageMs);
-      if (message) return { type: "unchecked", message };
+      const blocker = ageMs > settleMs && blockerOf(pod, (await client.list(events, selection)).items, ageMs);
+      if (blocker) return { type: "unchecked", ...blocker };
     }
   } finally {
     await undefinedIfNotFound(client.delete(pods, name));
@@ -135,15 +150,17 @@ function outcomeOf({ status }: Pod): PullOutcome | undefined {
   return undefined;
 }
 
-function blockerOf({ spec, status }: Pod, podEvents: readonly Event[], ageMs: number): string | undefined {
+function blockerOf({ spec, status }: Pod, podEvents: readonly Event[], ageMs: number): Blocker | undefined {
   const scheduled = findCondition(status?.conditions, "PodScheduled");
-  if (scheduled?.reason === "Unschedulable") return scheduled.message;
+  if (scheduled?.reason === "Unschedulable") return { message: scheduled.message ?? scheduled.reason };
   const isPulling = podEvents.some(({ reason }) => reason === "Pulling");
   const failure = podEvents.find(
     ({ reason }) => reason === "NodeNotReady" || (reason === "FailedCreatePodSandBox" && !isPulling),
   );
-  if (failure) return failure.message;
+  if (failure) return { message: failure.message ?? failure.reason!, isNodeLost: failure.reason === "NodeNotReady" };
   if (ageMs > silenceMsMax && !isPulling && !status?.containerStatuses)
-    return spec!.nodeName ? `the node ${spec!.nodeName} does not respond` : "its pod was not scheduled";
-  return ageMs > pullMsMax ? "the pull did not finish within an hour" : undefined;
+    return spec!.nodeName
+      ? { message: `the node ${spec!.nodeName} does not respond`, isNodeLost: true }
+      : { message: "its pod was not scheduled" };
+  return ageMs > pullMsMax ? { message: "the pull did not finish within an hour" } : undefined;
 }
