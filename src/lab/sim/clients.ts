@@ -103,9 +103,15 @@ export class SimClients {
       answer: { type: "unknown", why: "the run ended" },
     };
     this.operations.push(operation);
+    const isDeferrable = this.operations.length % 10 === 0;
     const answer =
       asked.type === "txn"
-        ? toAnswer("txn", await cluster.call(machine, callTimeoutMs, ({ storage }) => storage.txn(asked.request)))
+        ? toAnswer(
+            "txn",
+            await cluster.call(machine, callTimeoutMs, ({ storage }) =>
+              storage.txn({ ...asked.request, isDeferrable }),
+            ),
+          )
         : toAnswer("range", await cluster.call(machine, callTimeoutMs, ({ storage }) => storage.range(asked.request)));
     operation.answer = answer;
     if (answer.type !== "unknown") operation.returnedMs = timeline.nowMs;
