@@ -281,6 +281,11 @@ export class Agent<Host extends Machine = SegmentMachine> {
     return (await this.run(["token", "create", "--uses", "0"])).trim();
   }
 
+  /** Confirms that the disks of removed servers are wiped, so that `agent status` stops warning about their keys. */
+  async dismissRotationAdvice(): Promise<void> {
+    await this.execute([...this.#options.command, "rotate-credentials", "--dismiss", "--data-dir", this.dataDirectory]);
+  }
+
   /** Runs a command on this machine and returns its output. Rejects if it fails. */
   async execute(command: readonly string[]): Promise<string> {
     const { exitCode, stdout, stderr } = await this.attempt(command);

@@ -83,11 +83,13 @@ export const nodeFaults: readonly Fault[] = [
         // The name is free again when the cluster has noticed that the node is not ready.
         await sleep(world.clock, 2_000);
         try {
-          return await victim.start({ peer: other!.machine.address, token });
+          await victim.start({ peer: other!.machine.address, token });
+          break;
         } catch (error) {
           if (tries === 20) throw error;
         }
       }
+      await other!.dismissRotationAdvice();
     },
   },
   {
