@@ -60,10 +60,13 @@ describe("a backup", () => {
     } as BackupInput);
 
   test("includes an image that a ready node has loaded, but not reported yet", () => {
-    const [fresh, unreachable] = ["a", "b"].map((nodeName) => ({
-      metadata: { name: nodeName },
-      spec: { reference: `example.com/${nodeName}:1`, architecture: "amd64", nodeName },
-    })) as [ClusterImage, ClusterImage];
+    const imageOn = (nodeName: string) =>
+      ({
+        metadata: { name: nodeName },
+        spec: { reference: `example.com/${nodeName}:1`, architecture: "amd64", nodeName },
+      }) as ClusterImage;
+    const fresh = imageOn("a");
+    const unreachable = imageOn("b");
     const nodes = [node("a"), node("b", "False")];
     expect(planImageBackup([fresh, unreachable], { nodes, architecture: "amd64" })).toEqual({
       saved: [fresh],
