@@ -43,6 +43,19 @@ test("a rebooted machine reclaims its node name, even if a delayed heartbeat fro
   expect([await beat(other), await beat(other)]).toEqual([{ type: "taken" }, { type: "taken" }]);
 });
 
+test.each([
+  ["before", false],
+  ["after", true],
+])("a second reboot %s the first heartbeat is accepted is not mistaken for a clone", async (_, isAccepted) => {
+  const { world, beat } = setUp();
+  await beat(original);
+  expect(await beat(other)).toEqual({ type: "contested" });
+  await world.advance(3_000);
+  if (isAccepted) await beat(other);
+  await world.advance(3_000);
+  for (let round = 0; round < 5; round++) expect(await beat({ ...other, id: "c" })).toEqual({ type: "taken" });
+});
+
 test("a sole server replaces its previous instance immediately, and a node name without heartbeats is available", async () => {
   const { storage, beat } = setUp();
   expect(await checkDuplicateInstance(storage, "m1", other)).toBe("free");

@@ -58,7 +58,11 @@ export async function recordHeartbeat(storage: Storage, heartbeat: Heartbeat): P
   const { id: lease } = await storage.leaseGrant({ ttlSeconds });
   const { succeeded } = await storage.txn({
     compare: [{ key, target: "modRevision", result: "=", value: held?.modRevision ?? 0 }],
-    success: [{ type: "put", key, value, lease }],
+    success: [
+      { type: "put", key, value, lease },
+      // An earlier boot may have left a challenge. A clone that is still running writes a new one.
+      { type: "delete", key: challengePrefix + node },
+    ],
     failure: [],
   });
   // On failure, another request won the race or the key expired. The unused lease is left to expire.
