@@ -14,6 +14,7 @@ import { NetworkSegment } from "../segment.ts";
 import { type ClusterState, type CommandResult, MaintenanceCluster, type ReportedProblem } from "./fleet.ts";
 import { LedgerWorkload, podCount, type RowRange } from "./ledger.ts";
 import { type MaintenanceOperation, maintenanceOperations, type MaintenanceStep } from "./operations.ts";
+import { remedyCommandsOf } from "./remedies.ts";
 import { Users } from "./users.ts";
 
 export interface MaintenanceOptions {
@@ -336,7 +337,7 @@ class Run {
       return;
     for (const problem of await fleet.problems(agent)) {
       const isSame = ({ id }: ReportedProblem) => id === problem.id;
-      for (const words of commandsOf(problem)) {
+      for (const words of remedyCommandsOf(problem)) {
         if (!(await fleet.problems(agent)).some(isSame)) break;
         onProgress(`   ${problem.code}: agent ${words.join(" ")}`);
         const { output } = await fleet.command(agent, words);
@@ -348,10 +349,6 @@ class Run {
     await this.#settle();
   }
 }
-
-/** Returns the arguments of the problem's command, and of those in its remedy that have no placeholder. */
-const commandsOf = ({ command = "", remedy }: ReportedProblem): readonly (readonly string[])[] =>
-  Array.from(`"${command}" ${remedy}`.matchAll(/"(?:sudo )?agent ([^"A-Z]+)"/g), ([, words]) => words!.split(" "));
 
 /** Compares what only commands change. The leader, the voters and the pods also change by themselves. */
 function hasChanged(before: ClusterState, after: ClusterState): boolean {
