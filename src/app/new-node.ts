@@ -3,7 +3,7 @@ import { lookup } from "node:dns/promises";
 import { existsSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { loadOrCreateJoinKeys, removeWorkerKeys } from "#cluster/certificates/index.ts";
-import { joinCluster, JoinNoResponseError } from "#cluster/membership/index.ts";
+import { joinCluster, JoinUnconfirmedError } from "#cluster/membership/index.ts";
 import { locateServer } from "#cluster/reverse-tunnel/index.ts";
 import { formatVersions, type IpFamily, isIp, isLoopbackIp, joinHostPort, type World } from "#lib/base/index.ts";
 import { renameDurablySync, replaceFileSync, systemRandom } from "#lib/base/io.ts";
@@ -171,7 +171,7 @@ async function askToJoin({ world, config: given, paths, proveFormerKeys }: JoinC
   try {
     return await joinCluster({ world, peer, token, keys, proveFormerKeys, version: kubernetesVersion, describeNode });
   } catch (error) {
-    if (keys.areNew && !(error instanceof JoinNoResponseError)) removeWorkerKeys(directory);
+    if (keys.areNew && !(error instanceof JoinUnconfirmedError)) removeWorkerKeys(directory);
     throw error;
   }
 }

@@ -1,7 +1,7 @@
 export { removeWorkersOfDeletedNodes } from "./deleted-nodes.ts";
 export { cordon, deleteNodeAndPods, evictPods } from "./drain.ts";
 export { joinResponseFormat, promotionFormat } from "./formats.ts";
-export { queryMembership, joinCluster, rejoinAdvice, JoinNoResponseError } from "./join-client.ts";
+export { queryMembership, joinCluster, rejoinAdvice, JoinUnconfirmedError } from "./join-client.ts";
 export { type LeaveBlocker, type LeaveInput, type LeavePlan, planLeave } from "./leave-plan.ts";
 export { createLeaveClient, type LeaveClient, type LeaveStep, leaveStepSchema } from "./leave.ts";
 export { reportLostEntries } from "./lost-entries.ts";

@@ -47,8 +47,11 @@ class JoinError extends Error {
   override readonly name = "JoinError";
 }
 
-/** No response arrived, so the cluster may have admitted the node. The same machine can retry with the same token. */
-export class JoinNoResponseError extends JoinError {}
+/**
+ * The server failed or did not respond, so the cluster may have admitted the node. The same machine can retry with the
+ * same token.
+ */
+export class JoinUnconfirmedError extends JoinError {}
 
 /** Rejects with `JoinError`. */
 export async function joinCluster(options: JoinOptions): Promise<JoinResponse> {
@@ -146,11 +149,15 @@ type Init = Omit<BunFetchRequestInit, "tls"> & { readonly tls: Record<string, un
 
 async function ask(clock: Clock, url: string, init: Init): Promise<JoinResponse> {
   const response = await send(clock, url, clusterApiPaths.join, init).catch((error: Error) => {
-    throw new JoinNoResponseError(error.message, { cause: error });
+    throw new JoinUnconfirmedError(error.message, { cause: error });
   });
   if (!response.ok) {
     const status = await readJsonResponse(v.object({ message: v.string() }), response, url).catch(() => undefined);
-    throw new JoinError(`the cluster refuses this node: ${status?.message ?? `${url} answered ${response.status}`}`);
+    const reason = status?.message ?? `${url} answered ${response.status}`;
+    if (response.status < 500) throw new JoinError(`the cluster refuses this node: ${reason}`);
+    throw new JoinUnconfirmedError(
+      `the cluster did not confirm the join: ${reason}\nCheck "agent status" on a server, and then repeat this command.`,
+    );
   }
   try {
     return joinResponseFormat.unpack(new Uint8Array(await response.arrayBuffer()));

@@ -9,7 +9,7 @@ import {
   joinCluster,
   promotionFormat,
   rejoinAdvice,
-  JoinNoResponseError,
+  JoinUnconfirmedError,
 } from "#cluster/membership/index.ts";
 import type { JoinOptions, MembershipQuery } from "#cluster/membership/join-client.ts";
 import { createKey, fingerprintOf, proofOfPossession, extractPublicKey } from "#lib/pki/index.ts";
@@ -339,7 +339,7 @@ describe("a joining node", () => {
 
   test("sends nothing to an impostor that has copied the CA certificate", async () => {
     await using cluster = await listen(pki.kubeletServer);
-    await expect(cluster.join()).rejects.toBeInstanceOf(JoinNoResponseError);
+    await expect(cluster.join()).rejects.toBeInstanceOf(JoinUnconfirmedError);
     await expect(cluster.ask()).rejects.toThrow();
     expect(cluster.methods).toEqual(["GET", "GET"]);
   });
@@ -365,11 +365,18 @@ describe("a joining node", () => {
     expect(await cluster.ask()).toEqual({ type: "unknown", isRelated: true });
   });
 
+  test("does not mistake a timeout for a refusal, because the write may still commit", async () => {
+    await using cluster = await listen();
+    cluster.overrides.set("POST", () => Response.json({ message: "timed out" }, { status: 500 }));
+    await expect(cluster.join()).rejects.toBeInstanceOf(JoinUnconfirmedError);
+    await expect(cluster.join()).rejects.toThrow('"agent status"');
+  });
+
   test("explains unexpected responses", async () => {
     await using cluster = await listen();
     const { overrides, url, join, ask } = cluster;
     overrides.set("POST", () => new Response("<html>", { status: 502 }));
-    await expect(join()).rejects.toThrow(`the cluster refuses this node: ${url} answered 502`);
+    await expect(join()).rejects.toThrow(`${url} answered 502`);
     await expect(ask()).rejects.toThrow(`${url} answered 502`);
     overrides.set("POST", () => new Response("<html>"));
     await expect(join()).rejects.toThrow(/^invalid response from .*answer to a join request.*; use the same version$/);
