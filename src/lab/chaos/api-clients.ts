@@ -17,7 +17,7 @@ export class ApiClients {
   readonly #betweenMs: number;
   readonly #running: Promise<void>[] = [];
   #isOver = false;
-  #lastMs: number;
+  #lastMs = 0;
   longestGapMs = 0;
   errors = 0;
 
@@ -27,10 +27,10 @@ export class ApiClients {
     this.#world = world;
     this.#agents = agents;
     this.#fetch = createAdminRequester(agents[0]!);
-    this.#lastMs = world.clock.monotonicMs();
   }
 
   start(count: number, random: SeededRandom): void {
+    this.#lastMs = this.#world.clock.monotonicMs();
     for (let i = 0; i < count; i++) this.#running.push(this.#work(i, random.fork(`client ${i}`)));
   }
 

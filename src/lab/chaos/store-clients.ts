@@ -36,7 +36,7 @@ export class StoreClients {
   #isClosing = false;
   #values = 0;
   #isOver = false;
-  #lastAcknowledgedMs: number;
+  #lastAcknowledgedMs = 0;
   /** Longest time between two acknowledged writes, across all clients. */
   longestGapMs = 0;
 
@@ -45,10 +45,10 @@ export class StoreClients {
     this.#betweenMs = betweenMs;
     this.#world = world;
     this.#agents = agents;
-    this.#lastAcknowledgedMs = world.clock.monotonicMs();
   }
 
   start(count: number, random: SeededRandom): void {
+    this.#lastAcknowledgedMs = this.#world.clock.monotonicMs();
     for (let i = 0; i < count; i++) this.#workers.push(this.#work(`client ${i}`, random.fork(`client ${i}`)));
   }
 
