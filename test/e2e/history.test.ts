@@ -1,5 +1,7 @@
 /** Tests reading earlier versions of objects, including after a deletion and after a crash. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { rmSync, writeFileSync } from "node:fs";
+import { dataPaths } from "#app/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason } from "./harness.ts";
@@ -63,4 +65,22 @@ describe.skipIf(cannotRun(skipReason))("history", () => {
     const revisionOf = (path: string) => Number(blamed.find((each) => each.path === path)!.revision);
     expect(revisionOf("data.b")).toBeGreaterThan(revisionOf("data.a"));
   });
+
+  test("agent status reports a history that cannot be written, until the cause is fixed", async () => {
+    const { history } = dataPaths(cluster.dataDirectory);
+    const status = async () => (await cluster.cli(["status", "-o", "json"])).stdout;
+    await cluster.crash();
+    rmSync(history, { recursive: true });
+    writeFileSync(history, "");
+    await cluster.start();
+    await eventually(
+      "the problem is reported",
+      async () => (await status()).includes("HistoryNotRecorded"),
+      40_000,
+      1_000,
+    );
+    rmSync(history);
+    await eventually("the problem clears", async () => !(await status()).includes("HistoryNotRecorded"), 90_000, 1_000);
+    await agent("history", "list", "namespace/default");
+  }, 180_000);
 });

@@ -121,6 +121,12 @@ export const componentProblemDefinitions = {
     remedy:
       'Find what grows with "agent top volumes -A --since 72h", then delete data or enlarge the disk. This problem clears within ten minutes of that.',
   },
+  HistoryNotRecorded: {
+    severity: "warning",
+    dependsOn: ["DiskNotWritable", "StoreDiskFull", "DiskNearlyFull"],
+    what: "Server {name} cannot record its object history. Current objects are not affected.",
+    remedy: "Fix the cause given in the message, such as a full disk. The server retries every minute.",
+  },
   MetricsNotRecorded: {
     severity: "warning",
     dependsOn: ["DiskNotWritable", "StoreDiskFull", "DiskNearlyFull", "KubeletStalled"],

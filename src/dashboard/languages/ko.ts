@@ -248,6 +248,10 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     remedy:
       '"agent top volumes -A --since 72h"로 무엇이 커지는지 확인한 뒤 데이터를 삭제하거나 디스크를 늘리세요. 그 후 10분 안에 이 문제가 사라집니다.',
   },
+  HistoryNotRecorded: {
+    what: "{name} 서버에서 오브젝트 기록을 저장할 수 없습니다. 현재 오브젝트에는 영향이 없습니다.",
+    remedy: "디스크 부족 등 메시지에 나온 원인을 해결하세요. 서버는 1분마다 다시 시도합니다.",
+  },
   MetricsNotRecorded: {
     what: "노드 {name}에서 메트릭 기록을 저장할 수 없습니다. 파드에는 영향이 없습니다.",
     remedy: "디스크 부족 등 메시지에 나온 원인을 해결하세요. 노드는 1분마다 다시 시도합니다.",

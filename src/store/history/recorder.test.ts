@@ -188,6 +188,20 @@ test("a full disk delays no write, and changes made meanwhile are recorded after
   expect(world.logs.filter(({ level }) => level === "warn")).toHaveLength(1);
 });
 
+test("a failure is reported from its first repetition until a write succeeds", async () => {
+  const { world, storage, disk, start } = await setUp();
+  const history = await start();
+  disk.isFull = true;
+  await put(storage, "/registry/pods/a", "a1");
+  await world.advance(4_000);
+  expect(history.failure).toBeUndefined();
+  await world.advance(600_000);
+  expect(history.failure).toBe("database or disk is full");
+  disk.isFull = false;
+  await world.advance(120_000);
+  expect(history.failure).toBeUndefined();
+});
+
 test("changes within a few seconds are written in one batch, and keep their own times", async () => {
   const { world, storage, archive, start } = await setUp();
   const history = await start();

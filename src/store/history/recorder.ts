@@ -61,7 +61,7 @@ const batchBytes = 256 * 1024;
  */
 const progressMs = 3 * 60_000;
 const waitingBytesDefault = 32 * 1024 * 1024;
-const backoff = { initialMs: 5_000, maxMs: 5 * 60_000 };
+const backoff = { initialMs: 5_000, maxMs: 60_000 };
 const closingMsMax = 2_000;
 const maintainMs = 60_000;
 const maintainStepMs = 50;
@@ -133,6 +133,11 @@ export class HistoryRecorder implements History {
     this.#cancelFlush();
     for (const cancel of this.#timers) cancel();
     await this.#archive?.close();
+  }
+
+  /** Why changes are not being recorded. Undefined until a retry has failed too, and after the next successful write. */
+  get failure(): string | undefined {
+    return this.#retries > 1 ? this.#unavailableReason : undefined;
   }
 
   // --- Reading
@@ -212,7 +217,8 @@ export class HistoryRecorder implements History {
     }
     if (this.#waitingBytes > (this.#options.waitingBytesMax ?? waitingBytesDefault)) return void this.#pauseWatch();
     if (this.#waitingBytes >= batchBytes) this.#scheduleFlush(0);
-    else if (this.#changes.length > 0 || nowMs - this.#newestWritten.timeMs > progressMs) this.#scheduleFlush(batchMs);
+    else if (this.#changes.length > 0 || this.#retries > 0 || nowMs - this.#newestWritten.timeMs > progressMs)
+      this.#scheduleFlush(batchMs);
   }
 
   #scheduleFlush(delayMs: number): void {
@@ -297,6 +303,7 @@ export class HistoryRecorder implements History {
     await archive.endListing(moment);
     if (this.#isClosed) return;
     this.#newestSeen = this.#newestWritten = moment;
+    this.#retries = 0;
     this.#follow();
   }
 

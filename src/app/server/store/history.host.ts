@@ -3,7 +3,6 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { makeDirectorySync, renameDurablySync } from "#lib/base/io.ts";
 import { HistoryRecorder, openArchive } from "#store/history/index.ts";
-import type { History } from "#store/mvcc/index.ts";
 import { nodeIdentity } from "../../common/node.ts";
 import {
   defineHostComponent,
@@ -21,7 +20,7 @@ export const history = defineHostComponent({
   name: "history",
   runsIn: "agent",
   needs: { identity: nodeIdentity, store, lostWrites },
-  start({ world, config, paths, identity, store, lostWrites }): StartedComponent<History | undefined> {
+  start({ world, config, paths, identity, store, lostWrites }): StartedComponent<HistoryRecorder | undefined> {
     const { historyAgeMs: ageMsMax, historyMebibytes } = config;
     if (ageMsMax === 0) return completedOneShot;
     const limits = { ageMsMax, bytesMax: historyMebibytes * 1024 * 1024 };
@@ -47,4 +46,6 @@ export const history = defineHostComponent({
     void recorder.start();
     return startedComponent(recorder, () => recorder.close());
   },
+  health: (recorder) =>
+    recorder?.failure === undefined ? undefined : { code: "HistoryNotRecorded", detail: recorder.failure },
 });
