@@ -376,7 +376,7 @@ describe("a joining node", () => {
     await using cluster = await listen();
     const { overrides, url, join, ask } = cluster;
     overrides.set("POST", () => new Response("<html>", { status: 502 }));
-    await expect(join()).rejects.toThrow(`${url} answered 502`);
+    await expect(join()).rejects.toThrow(`the cluster did not confirm the join: ${url} answered 502`);
     await expect(ask()).rejects.toThrow(`${url} answered 502`);
     overrides.set("POST", () => new Response("<html>"));
     await expect(join()).rejects.toThrow(/^invalid response from .*answer to a join request.*; use the same version$/);
