@@ -1,7 +1,9 @@
 /** Runs the load on three servers, and tracks each server's anonymous memory and disk usage. */
-import { readFileSync, writeFileSync } from "node:fs";
+import { Database } from "bun:sqlite";
+import { copyFileSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { dataPaths } from "#app/index.ts";
+import { temporaryDirectory } from "#lib/base/io.ts";
 import { mustRun, run } from "#scripts/run.ts";
 import { agentPath, type Cluster } from "#test/support/cluster.ts";
 import { eventually } from "#test/support/eventually.ts";
@@ -96,5 +98,22 @@ async function megabytesOf({ agent, dataDirectory, output }: Cluster): Promise<R
   const otherFiles = Object.values(directories).reduce((rest, each) => rest - each, sizeOf(paths.root));
   // A child process may exit between the listing and the measurement.
   const memory = await eventually("the agent's memory is readable", async () => anonymousMegabytes(agent!.pid));
-  return { memory, ...directories, otherFiles };
+  // A checkpoint may tear the copy.
+  const history = await eventually("the history is readable", async () =>
+    checkpointedMegabytes(join(paths.history, "history.db")),
+  );
+  return { memory, ...directories, history, otherFiles };
+}
+
+/**
+ * Returns the size that a SQLite database will have after its next checkpoint. The history's write-ahead log takes
+ * about two hours to reach its fixed size of 16 MB, which would count as growth. Reads a copy, because the agent holds an exclusive lock.
+ */
+function checkpointedMegabytes(path: string): number {
+  using directory = temporaryDirectory("kubun-bench-");
+  const copy = join(directory.path, "copy.db");
+  for (const suffix of ["-wal", ""]) copyFileSync(path + suffix, copy + suffix);
+  using database = new Database(copy);
+  database.run("PRAGMA wal_checkpoint");
+  return statSync(copy).size / 2 ** 20;
 }
