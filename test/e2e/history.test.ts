@@ -1,6 +1,7 @@
 /** Tests reading earlier versions of objects, including after a deletion and after a crash. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { dataPaths } from "#app/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
@@ -66,21 +67,29 @@ describe.skipIf(cannotRun(skipReason))("history", () => {
     expect(revisionOf("data.b")).toBeGreaterThan(revisionOf("data.a"));
   });
 
-  test("agent status reports a history that cannot be written, until the cause is fixed", async () => {
-    const { history } = dataPaths(cluster.dataDirectory);
-    const status = async () => (await cluster.cli(["status", "-o", "json"])).stdout;
-    await cluster.crash();
-    rmSync(history, { recursive: true });
-    writeFileSync(history, "");
+  const hasProblem = async (code: string) => (await cluster.cli(["status", "-o", "json"])).stdout.includes(code);
+
+  /** Restarts the agent with its history file overwritten from `offset` on. */
+  async function corruptHistory(offset: number): Promise<void> {
+    const path = join(dataPaths(cluster.dataDirectory).history, "history.db");
+    await cluster.stop();
+    writeFileSync(path, readFileSync(path).fill(0xff, offset));
     await cluster.start();
-    await eventually(
-      "the problem is reported",
-      async () => (await status()).includes("HistoryNotRecorded"),
-      40_000,
-      1_000,
-    );
-    rmSync(history);
-    await eventually("the problem clears", async () => !(await status()).includes("HistoryNotRecorded"), 90_000, 1_000);
+  }
+
+  test("agent status reports a history that cannot be written, until the cause is fixed", async () => {
+    // The first three pages hold the schema and the cluster ID, so the file still opens.
+    await corruptHistory(3 * 4096);
+    await eventually("the problem is reported", () => hasProblem("HistoryNotRecorded"), 40_000, 1_000);
+    expect((await cluster.cli(["status"])).stdout).toContain("malformed");
+    rmSync(dataPaths(cluster.dataDirectory).history, { recursive: true });
+    await eventually("the problem clears", async () => !(await hasProblem("HistoryNotRecorded")), 90_000, 1_000);
     await agent("history", "list", "namespace/default");
   }, 180_000);
+
+  test("agent status reports that an unreadable history was replaced", async () => {
+    await corruptHistory(0);
+    await eventually("the problem is reported", () => hasProblem("HistoryLost"), 30_000, 1_000);
+    await agent("history", "list", "namespace/default");
+  }, 90_000);
 });

@@ -125,7 +125,13 @@ export const componentProblemDefinitions = {
     severity: "warning",
     dependsOn: ["DiskNotWritable", "StoreDiskFull", "DiskNearlyFull"],
     what: "Server {name} cannot record its object history. Current objects are not affected.",
-    remedy: "Fix the cause given in the message, such as a full disk. The server retries every minute.",
+    remedy:
+      'Fix the cause given in the message, such as a full disk. If the file is malformed, delete the folder "history" in the data directory of that server. The server retries every minute.',
+  },
+  HistoryLost: {
+    severity: "warning",
+    what: "The object history of server {name} was unreadable, and has been started anew. Current objects are not affected.",
+    remedy: 'Read the kernel log ("dmesg") for disk errors. This problem clears after an hour.',
   },
   MetricsNotRecorded: {
     severity: "warning",

@@ -172,6 +172,26 @@ test("closing the recorder while the file is being opened closes the file, too",
   expect(isClosed).toBe(true);
 });
 
+test("a replaced file is reported for an hour", async () => {
+  const { world, storage, archive } = await setUp();
+  const history = new HistoryRecorder({
+    world,
+    storage,
+    revisionAtStart: storage.revision,
+    onLostWrites: async () => {},
+    async open(onDamage) {
+      onDamage("file is not a database");
+      return clientOf(archive);
+    },
+  });
+  open.push(history);
+  await history.start();
+  await world.advance(59 * 60_000);
+  expect(history.recentLoss).toBe("file is not a database");
+  await world.advance(60_000);
+  expect(history.recentLoss).toBeUndefined();
+});
+
 test("a full disk delays no write, and changes made meanwhile are recorded afterwards", async () => {
   const { world, storage, disk, start } = await setUp();
   const history = await start();

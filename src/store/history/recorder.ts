@@ -30,8 +30,8 @@ import { estimateTimeOfChange } from "./time-estimate.ts";
 export interface HistoryRecorderOptions {
   readonly world: World;
   readonly storage: Storage;
-  /** Opens the file. It is called again after a failure. */
-  readonly open: () => Promise<ArchiveClient>;
+  /** Opens the file, and calls `onDamage` if it replaced a corrupt one. It is called again after a failure. */
+  readonly open: (onDamage: (why: string) => void) => Promise<ArchiveClient>;
   /** The store's revision once it had caught up after startup, before any new write. */
   readonly revisionAtStart: number;
   /**
@@ -68,6 +68,7 @@ const maintainStepMs = 50;
 /** Versions expire together at this interval, because pruning rewrites pages too. */
 const expiryIntervalMs = 15 * 60_000;
 const listPageKeys = 500;
+const lossReportedMs = 60 * 60_000;
 
 export class HistoryRecorder implements History {
   readonly #options: HistoryRecorderOptions;
@@ -90,6 +91,7 @@ export class HistoryRecorder implements History {
   /** Whether the file has been checked against `revisionAtStart`. After that it may contain later revisions. */
   #isCompared = false;
   #unavailableReason = "it has not been loaded yet";
+  #loss: { readonly atMs: number; readonly why: string } | undefined;
 
   constructor(options: HistoryRecorderOptions) {
     this.#options = options;
@@ -101,7 +103,7 @@ export class HistoryRecorder implements History {
    */
   async start(): Promise<void> {
     try {
-      this.#archive = await this.#options.open();
+      this.#archive = await this.#options.open((why) => this.#onDamage(why));
       if (this.#isClosed) return await this.#archive.close();
       const newest = await this.#archive.newest();
       if (this.#isClosed) return;
@@ -138,6 +140,12 @@ export class HistoryRecorder implements History {
   /** Why changes are not being recorded. Undefined until a retry has failed too, and after the next successful write. */
   get failure(): string | undefined {
     return this.#retries > 1 ? this.#unavailableReason : undefined;
+  }
+
+  /** Why the file was replaced with an empty one, if that happened within the last hour. */
+  get recentLoss(): string | undefined {
+    const loss = this.#loss;
+    return loss && this.#world.clock.monotonicMs() - loss.atMs < lossReportedMs ? loss.why : undefined;
   }
 
   // --- Reading
@@ -318,6 +326,11 @@ export class HistoryRecorder implements History {
     } catch (error) {
       if (archive === this.#archive) this.#fail(error);
     }
+  }
+
+  #onDamage(why: string): void {
+    this.#world.log.warn("replaced a corrupt history file", { why });
+    this.#loss = { atMs: this.#world.clock.monotonicMs(), why };
   }
 
   /** Drops the queue and reopens the file with backoff. Missed changes are then reread from the store. */

@@ -37,15 +37,17 @@ export const history = defineHostComponent({
         for (const suffix of ["-wal", ""])
           if (existsSync(path + suffix)) renameDurablySync(path + suffix, kept + suffix);
       },
-      open() {
+      open(onDamage) {
         makeDirectorySync(paths.history);
-        const setup = { path, cluster: identity.cluster.clusterId, limits };
-        return openArchive(setup, (why) => world.log.warn("replaced a corrupt history file", { why }));
+        return openArchive({ path, cluster: identity.cluster.clusterId, limits }, onDamage);
       },
     });
     void recorder.start();
     return startedComponent(recorder, () => recorder.close());
   },
-  health: (recorder) =>
-    recorder?.failure === undefined ? undefined : { code: "HistoryNotRecorded", detail: recorder.failure },
+  health(recorder) {
+    const { failure, recentLoss } = recorder ?? {};
+    if (failure !== undefined) return { code: "HistoryNotRecorded", detail: failure };
+    return recentLoss === undefined ? undefined : { code: "HistoryLost", detail: recentLoss };
+  },
 });
