@@ -1,5 +1,5 @@
 /** The cluster checks its backup records against the copies in the targets, and against the current time. */
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import {
   backups,
@@ -89,6 +89,39 @@ describe("a lost backup copy", () => {
     await cluster.addNode("m3");
     await untilStates("Completed", "Completed", "Completed");
     expect(volumeCopyLocations((await cluster.listBackups())[2]!)).toEqual({ "default/db": ["node:m2", "node:m3"] });
+  });
+});
+
+describe("after every other node has left, backups to nodes are one problem", () => {
+  const peers = ["m2", "m3"];
+  const codes = async () => (await cluster.problems()).map(({ code }) => code);
+
+  beforeEach(async () => {
+    await cluster.backUp();
+    await cluster.listBackups();
+    await Promise.all(peers.map((name) => cluster.client.delete(resourceReferences.nodes, { name })));
+    await cluster.untilProblem("BackupPeerMissing", 3_000);
+  });
+
+  afterEach(async () => {
+    const { items } = await cluster.client.list(resourceReferences.nodes, {});
+    for (const name of peers) if (items.every(({ metadata }) => metadata.name !== name)) await cluster.addNode(name);
+  });
+
+  test("until a node joins", async () => {
+    expect(await codes()).toEqual(["BackupPeerMissing"]);
+    await cluster.addNode("m2");
+    await cluster.untilHealthy();
+  });
+
+  test("until another target has a backup, and the schedule has moved", async () => {
+    const spec = { schedule: "@every 24h", target: testBackupTarget("nodes") };
+    await cluster.client.create(backupSchedules, { metadata: { name: "daily" }, spec });
+    await cluster.backUp(bucket);
+    expect(await codes()).toEqual(["BackupPeerMissing"]);
+    const patch = { spec: { target: testBackupTarget(bucket) } };
+    await cluster.client.patch(backupSchedules, { name: "daily" }, patch, { type: "merge" });
+    await cluster.untilHealthy();
   });
 });
 

@@ -48,6 +48,12 @@ export const backupProblemDefinitions = {
     remedy:
       "If a disk is not mounted, mount it. Otherwise create a new backup. The cluster does this automatically, unless a whole directory is missing or the schedule is suspended.",
   },
+  BackupPeerMissing: {
+    severity: "critical",
+    what: "Backups are set up to go to other nodes, but {name} is the only node left.",
+    remedy:
+      'Join another node, or back up to another target with "agent backup create --to TARGET". Move a schedule there with "agent backup schedule --name NAME --to TARGET".',
+  },
   BackupCopyUnchecked: {
     severity: "warning",
     dependsOn: nodeDownCodes,

@@ -39,6 +39,11 @@ export const backupProblemsKorean: Readonly<Record<keyof typeof backupProblemDef
     remedy:
       "디스크가 마운트되지 않았다면 마운트하세요. 그렇지 않으면 새 백업을 만드세요. 디렉터리 전체가 사라졌거나 일정이 일시 중지된 경우가 아니면 클러스터가 스스로 새 백업을 만듭니다.",
   },
+  BackupPeerMissing: {
+    what: "다른 노드에 백업하도록 설정되어 있지만 남은 노드는 {name}뿐입니다.",
+    remedy:
+      '다른 노드를 추가하거나 "agent backup create --to TARGET"으로 다른 대상에 백업하세요. 일정은 "agent backup schedule --name NAME --to TARGET"으로 옮기세요.',
+  },
   BackupCopyUnchecked: {
     what: "클러스터가 {location}의 백업이 아직 있는지 확인할 수 없습니다.",
     remedy:

@@ -32,8 +32,15 @@ import { type BackupTargetSummary, summarizeBackupTargets, backupSourcesOf } fro
 export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Iterable<BackupFinding> {
   const { backups = [], backupSchedules = [], restores = [] } = state;
   if (state.backups === undefined || state.backupSchedules === undefined) return;
-  for (const survey of summarizeBackupTargets(state, nowMs)) {
+  const surveys = summarizeBackupTargets(state, nowMs);
+  for (const survey of surveys) {
     const { location, newest, failed, damaged, late, lastVerificationTime } = survey;
+    // The other remedies call for a new backup, which has nowhere to go.
+    if (location === peerNodesBackupTarget && state.nodes?.length === 1) {
+      const object = { kind: "Node", name: state.nodes[0]!.metadata.name! };
+      if (isReliedOn(survey, surveys)) yield { code: "BackupPeerMissing", object, command: "agent backup list" };
+      continue;
+    }
     yield* copyProblems(survey);
     const parameters = { location };
     const substituted = failed?.status!.keyMismatchError ? failed : damaged;
@@ -114,6 +121,13 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
       detail: status.error,
     };
   }
+}
+
+/** Returns true if a schedule writes to the target, or no other target has a complete backup that is as recent. */
+function isReliedOn(target: BackupTargetSummary, all: readonly BackupTargetSummary[]): boolean {
+  const isAsRecent = ({ lastSuccessfulTime: time }: BackupTargetSummary) =>
+    time !== undefined && time >= (target.lastSuccessfulTime ?? "");
+  return target.isScheduled || !all.some((other) => other !== target && isAsRecent(other));
 }
 
 /** Reports lost copies and future dates once per location, and check failures once per backup target. */

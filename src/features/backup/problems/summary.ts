@@ -18,6 +18,8 @@ export interface BackupTargetSummary {
   /** The backups with a repository that cannot be checked, newest first. */
   readonly unchecked: readonly Backup[];
   readonly datedInFuture: readonly Backup[];
+  /** True if a schedule that is not suspended writes to this location. */
+  readonly isScheduled: boolean;
   readonly late: readonly BackupSchedule[];
   readonly lastSuccessfulTime: string | undefined;
   readonly lastVerificationTime: string | undefined;
@@ -49,6 +51,7 @@ export function summarizeBackupTargets(
       lost: backupsWithLostCopies(ended),
       unchecked: ended.filter(({ status }) => status!.uncheckedRepositories?.length),
       datedInFuture: ended.filter((each) => isInFuture(backupTimeOf(each), nowMs)),
+      isScheduled: schedules.some(({ spec }) => !spec.suspend),
       late: schedules.filter(
         ({ spec, status }) => !spec.suspend && (parseTime(status?.overdueTime) ?? Infinity) <= nowMs,
       ),

@@ -323,9 +323,12 @@ class Run {
   async #checkStatus(random: SeededRandom): Promise<void> {
     const { fleet, onProgress } = this.#options;
     const agent = random.pick(fleet.running);
+    // This alarm is right for as long as one node is left. A later join carries out its remedy.
+    const isExpected = ({ code }: ReportedProblem) => code === "BackupPeerMissing" && fleet.members.size === 1;
+    const unexpectedProblems = async () => (await fleet.problems(agent)).filter((each) => !isExpected(each));
     const awaitAbsence = (failure: string, withinMs: number, isMeant: (problem: ReportedProblem) => boolean) =>
       fleet.eventually(failure, withinMs, async () => {
-        const problems = (await fleet.problems(agent)).filter(isMeant);
+        const problems = (await unexpectedProblems()).filter(isMeant);
         assertInvariant(problems.length === 0, () => JSON.stringify(problems));
       });
     if (
@@ -335,7 +338,7 @@ class Run {
       )
     )
       return;
-    for (const problem of await fleet.problems(agent)) {
+    for (const problem of await unexpectedProblems()) {
       const isSame = ({ id }: ReportedProblem) => id === problem.id;
       for (const words of remedyCommandsOf(problem)) {
         if (!(await fleet.problems(agent)).some(isSame)) break;
