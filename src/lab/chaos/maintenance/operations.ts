@@ -117,10 +117,12 @@ function leave({ fleet, state: before, target }: OperationContext): MaintenanceS
     isImpossible: isIndispensable(before, target),
     async run(signal) {
       let result = await step.run(signal);
-      // Follow the remedy for backups that exist only on this node.
-      const named = before.backups.filter(({ name }) => !result.isSuccess && result.output.includes(`backup ${name}.`));
-      if (named.length > 0 && fleet.running.length === fleet.members.size) {
-        for (const { name } of named) await fleet.command(target, ["backup", "delete", name, "--yes"], signal);
+      // Follow the remedy for backups that exist only on this node. The cluster may start a replacement backup at any
+      // time, so the names come from the refusal, and the next attempt may be refused too.
+      for (let retries = 0; retries < 2 && !result.isSuccess; retries++) {
+        const names = result.output.match(/(?<=only copy of data in the backup )[\w-]+/g);
+        if (names === null || fleet.running.length < fleet.members.size) break;
+        for (const name of names) await fleet.command(target, ["backup", "delete", name, "--yes"], signal);
         result = await step.run(signal);
       }
       if (result.isSuccess) await fleet.erase(target);
