@@ -47,7 +47,9 @@ test.skipIf(cannotRun(skipReason))(
     await second.join();
     await eventually("the end of all problems", async () => !(await history()).includes("ongoing"), waitMs);
     const text = await history();
-    expect(text.match(/Release 1 by|CRITICAL Deployment default\/shop, cleared/g)).toHaveLength(2);
+    // A scan may also catch the pod while it restarts on the returned node, which is an entry with another cause.
+    expect(text.match(/Release 1 by|The pod is on node m2, which is down/g), text).toHaveLength(2);
+    expect(text).toContain("CRITICAL Deployment default/shop, cleared");
     expect(text).toContain("shop is down: it is on m2");
     expect(await agent("status --history -o json")).not.toContain("hush");
   },
