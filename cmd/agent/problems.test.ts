@@ -136,7 +136,7 @@ const volumeMove = (phase: string) => ({
   },
 });
 
-const target = { location: "nodes", secretName: "password" };
+const target = { location: "sftp:nas:/backups", secretName: "password" };
 const copy = { location: "node:n2", snapshotId: "1f0c" };
 const backup = (status: object, spec: object = {}, secondsAgo = 600) => ({
   metadata: { name: `b-${secondsAgo}` },
@@ -295,6 +295,10 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
     backup(verified, {}, 900),
   ),
   BackupCopyLost: backupsOf(backup({ ...verified, sequence: 1, lostCopies: [copy], lostAtSequence: 1 })),
+  BackupPeerMissing: {
+    ...backupsOf(backup(verified, { target: { ...target, location: "nodes" } })),
+    nodes: [node({ type: "Ready", status: "True" })],
+  },
   BackupCopyUnchecked: backupsOf(backup({ ...verified, uncheckedRepositories: [{ ...copy, error: "refused" }] })),
   BackupDatedInFuture: backupsOf(backup(verified, {}, -3_600)),
   VolumeNotInBackup: unsaved({ nfs: { server: "nas", path: "/" } }),
