@@ -885,3 +885,18 @@ describe("the effect of a dead node", () => {
     expect(Object.fromEntries(states)).toEqual({ db: "down", worker: "partlyDown" });
   });
 });
+
+test.each([
+  ["BackupVerificationFailed", { verification: { time: ago(1), error: "damaged" } }],
+  ["BackupRepositoryMismatch", { phase: "Failed", keyMismatchError: "another key" }],
+] as const)("BackupPeerMissing does not hide %s", (code, status) => {
+  const state = {
+    ...examples.BackupPeerMissing,
+    backups: [backup(status, { target: { ...target, location: "nodes" } })],
+  };
+  expect(
+    find(state)
+      .map((each) => each.code)
+      .sort(),
+  ).toEqual(["BackupPeerMissing", code]);
+});

@@ -35,13 +35,13 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
   const surveys = summarizeBackupTargets(state, nowMs);
   for (const survey of surveys) {
     const { location, newest, failed, damaged, late, lastVerificationTime } = survey;
-    // The other remedies call for a new backup, which has nowhere to go.
-    if (location === peerNodesBackupTarget && state.nodes?.length === 1) {
-      const object = { kind: "Node", name: state.nodes[0]!.metadata.name! };
-      if (isReliedOn(survey, surveys)) yield { code: "BackupPeerMissing", object, command: "agent backup list" };
-      continue;
+    // A missing peer replaces the problems whose remedy is a new backup, because that has nowhere to go.
+    const lacksPeer = location === peerNodesBackupTarget && state.nodes?.length === 1;
+    if (lacksPeer && isReliedOn(survey, surveys)) {
+      const object = { kind: "Node", name: state.nodes![0]!.metadata.name! };
+      yield { code: "BackupPeerMissing", object, command: "agent backup list" };
     }
-    yield* copyProblems(survey);
+    yield* copyProblems(lacksPeer ? { ...survey, lost: [] } : survey);
     const parameters = { location };
     const substituted = failed?.status!.keyMismatchError ? failed : damaged;
     const keyMismatchError = failed?.status!.keyMismatchError ?? damaged?.status!.verification!.keyMismatchError;
@@ -53,7 +53,7 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
         detail: keyMismatchError,
       };
     }
-    if (failed && !failed.status!.keyMismatchError) {
+    if (failed && !failed.status!.keyMismatchError && !lacksPeer) {
       const { phase, completionTime: since, errors = [] } = failed.status!;
       const code = phase === "Failed" ? "BackupFailed" : "BackupIncomplete";
       yield {
@@ -64,7 +64,7 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
         detail: errors[0],
       };
     }
-    for (const { metadata, status } of late) {
+    for (const { metadata, status } of lacksPeer ? [] : late) {
       yield {
         code: "BackupOverdue",
         ...withDescribeCommand("BackupSchedule", metadata, "kubun.dev"),
