@@ -707,6 +707,12 @@ test("a sandbox failure after a reboot is not reported as a probe failure", () =
   ]);
 });
 
+test("a pod that is still unready after its node returns names the node as the cause", () => {
+  expect(find({ nodes: [node(condition("Ready", "True"))], pods: [stranded] })).toMatchObject([
+    { code: "PodNotReady", detail: "waiting for node n1 to report the pod's status" },
+  ]);
+});
+
 test("a container that waits for its volume before a restart is not reported as a probe failure", () => {
   const pods = [pod("a", waiting("ContainerCreating"))];
   expect(find({ pods, events: [event("a", "FailedMount")] })).toMatchObject([

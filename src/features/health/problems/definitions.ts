@@ -368,7 +368,8 @@ export const healthProblemDefinitions = {
   PodNotReady: {
     severity: "critical",
     what: "The pod is running but not ready, so it receives no requests.",
-    remedy: "Check that the program listens on the port of its readiness probe, on 0.0.0.0 and not only on localhost.",
+    remedy:
+      "If its readiness probe fails, check that the program listens on that port, on 0.0.0.0 and not only on localhost.",
   },
   HealthCheckFailing: {
     severity: "critical",

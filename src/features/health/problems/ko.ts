@@ -255,7 +255,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   },
   PodNotReady: {
     what: "파드가 실행 중이지만 준비되지 않아 요청을 받지 못합니다.",
-    remedy: "프로그램이 준비성 프로브의 포트에서 localhost가 아닌 0.0.0.0으로 수신하는지 확인하세요.",
+    remedy: "준비성 프로브가 실패한다면, 프로그램이 해당 포트에서 localhost가 아닌 0.0.0.0으로 수신하는지 확인하세요.",
   },
   HealthCheckFailing: {
     what: "{container} 컨테이너의 헬스 체크가 실패해 파드가 요청을 받지 못합니다.",

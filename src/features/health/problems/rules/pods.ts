@@ -203,6 +203,8 @@ function causeOf(pod: Pod, context: RuleContext): Cause | undefined {
   const hasStarted =
     status?.phase === "Running" && !lacksSandbox && !isInitializing && !reasons.has("ContainerCreating");
   const code = hasStarted ? "PodNotReady" : "PodNotStarted";
+  if (hasStarted && isWithdrawnWithNode(pod))
+    return { code, since, detail: `waiting for node ${spec.nodeName} to report the pod's status` };
   // Ignore stale NodeNotReady Events: pods on unready nodes never get this far.
   const warning = context.warningsOf(metadata).find(({ reason }) => reason !== "NodeNotReady");
   const detail = warning?.message ?? (isInitializing ? describeInitialization(pod) : undefined);
