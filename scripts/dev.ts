@@ -57,7 +57,9 @@ async function applyChanges(): Promise<void> {
 }
 
 async function update({ restartsNode }: { readonly restartsNode: boolean }): Promise<void> {
-  const [isReady] = await Promise.all([restartsNode && node.restart(), dashboard.rebuild()]);
+  const isReady = restartsNode && (await node.restart());
+  // This reloads the page, which cannot sign in while the node is down.
+  await dashboard.rebuild();
   if (isReady) localServer ??= await serveDashboard();
   console.log("Watching src and cmd for changes.");
 }

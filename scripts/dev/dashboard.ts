@@ -1,4 +1,4 @@
-/** The dashboard's files, with a script that reloads the page after each bundle that differs. */
+/** The dashboard's files, with a script that reloads the page after each bundle. */
 import { openWebAssets, type ServeWebAssets, writeWebAssets } from "#lib/web-assets/io.ts";
 import { buildDashboard } from "../dashboard.ts";
 
@@ -27,8 +27,7 @@ export class LiveDashboard {
   async rebuild(): Promise<void> {
     const assets = await buildDashboard().catch((error: unknown) => console.error(error));
     if (!assets) return;
-    // The file names contain content hashes.
-    const version = Bun.SHA256.hash([...assets.files.keys()].toSorted().join(), "hex");
+    const version = crypto.randomUUID();
     const page = `${String(assets.files.get("index.html"))}<script type="module" src="/ui/reload.js?${version}"></script>\n`;
     const files = new Map([
       ...assets.files,

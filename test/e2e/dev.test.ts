@@ -63,13 +63,13 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("npm run dev", () => 
     expect(await Bun.file(log).text()).not.toContain("Restarting");
   });
 
-  test("survives a syntax error, and then restarts the node with its objects", async () => {
+  test("survives a syntax error, and then restarts the node and shows its objects again", async () => {
     const main = "cmd/agent/main.ts";
     writeFileSync(join(cwd, main), "(");
     await prints(/The node exited with code 1/);
+    await page.getByRole("link", { name: "kept" }).waitFor({ state: "detached" });
     cpSync(main, join(cwd, main));
     await prints(/The node exited[^]*is ready/);
-    await page.reload();
     await page.getByRole("link", { name: "kept" }).waitFor();
   });
 
