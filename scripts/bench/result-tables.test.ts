@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { formatGoals, formatMeasurements, formatTable, parseBenchmarkOutput } from "./result-tables.ts";
+import { formatGoals, formatMeasurements, formatTable, formatValue, parseBenchmarkOutput } from "./result-tables.ts";
 
 const rowsOf = (markdown: string) =>
   markdown
@@ -58,4 +58,8 @@ test("a benchmark goal is shown as met, missed or not measured", () => {
     "| rate | 0.8 | ≥ 1 | **missed** |",
     "| absent | | ≤ 1 | not measured |",
   ]);
+});
+
+test("the floating-point error of a difference is shown as 0", () => {
+  expect([0.3 - (0.1 + 0.2), 0.00123].map(formatValue)).toEqual(["0", "0.00123"]);
 });

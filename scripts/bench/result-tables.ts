@@ -89,9 +89,9 @@ function valueAt(results: unknown, path: ResultPath): unknown {
   return value;
 }
 
-/** Rounds numbers below 100 to three significant digits, and larger ones to integers. */
+/** Rounds numbers below 100 to three significant digits, larger ones to integers, and floating-point noise to 0. */
 export function formatValue(value: unknown): string {
   if (typeof value !== "number") return typeof value === "string" ? value : "";
   const digits = Math.abs(value) < 100 ? { maximumSignificantDigits: 3 } : { maximumFractionDigits: 0 };
-  return value.toLocaleString("en", digits);
+  return (Math.abs(value) < 1e-9 ? 0 : value).toLocaleString("en", digits);
 }
