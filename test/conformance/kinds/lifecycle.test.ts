@@ -317,7 +317,7 @@ function labelled(object: UntypedJson): UntypedJson {
 /** Removes values that the server allocates, times, and empty metadata, which protobuf adds. */
 function comparable(object: UntypedJson): UntypedJson {
   const isChosen = (key: string): boolean =>
-    ["clusterIP", "clusterIPs", "nodePort", "lastPhaseTransitionTime", "lastTransitionTime"].includes(key);
+    ["clusterIP", "clusterIPs", "nodePort", "lastPhaseTransitionTime", "lastTransitionTime", "timeAdded"].includes(key);
   const text = JSON.stringify(object, (key, value: unknown) =>
     isChosen(key) || (key === "metadata" && Bun.deepEquals(value, {})) ? undefined : value,
   );
