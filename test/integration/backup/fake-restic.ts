@@ -21,6 +21,8 @@ export interface FakeResticOptions {
   readonly nowMs: () => number;
   /** Returns the key of a repository in `repositories`. Throws if the repository cannot be reached. */
   readonly locate: (repository: Repository) => { readonly key: string; readonly access: RepositoryAccess };
+  /** Awaited before restic transfers a snapshot, or checks a repository. */
+  readonly beforeTransfer?: (repository: Repository, signal: AbortSignal) => Promise<void>;
   /** The fake file system, which maps directory paths to contents. */
   readonly files: Map<string, string>;
 }
@@ -37,8 +39,8 @@ export class FakeRestic implements Restic {
     this.#options = options;
   }
 
-  open(repository: Repository): OpenRepository {
-    const { locate, files, nowMs } = this.#options;
+  open(repository: Repository, signal = new AbortController().signal): OpenRepository {
+    const { locate, beforeTransfer, files, nowMs } = this.#options;
     const { label, password } = repository;
     const find = (needed: RepositoryAccess): FakeRepository => {
       this.runs += 1;
@@ -49,7 +51,8 @@ export class FakeRestic implements Restic {
       if (!found.passwords.has(password)) throw new ResticError("WrongPassword", `${label} has a different password`);
       return found;
     };
-    const save = (content: string | undefined, { tags }: ResticBackupOptions) => {
+    const save = async (content: string | undefined, { tags }: ResticBackupOptions) => {
+      await beforeTransfer?.(repository, signal);
       if (content === undefined) throw new ResticError("Other", "the directory does not exist");
       const id = this.#newId();
       find("append").snapshots.push({ id, time: new Date(nowMs()).toISOString(), tags, content });
@@ -74,6 +77,7 @@ export class FakeRestic implements Restic {
         save(Buffer.concat(await Array.fromAsync(chunks())).toString(), options),
       snapshots: async () => find("read").snapshots.toSorted((a, b) => a.time.localeCompare(b.time)),
       restore: async (snapshotId, path) => {
+        await beforeTransfer?.(repository, signal);
         files.set(path, read(snapshotId));
       },
       async *dump(snapshotId) {
@@ -84,6 +88,7 @@ export class FakeRestic implements Restic {
         found.snapshots = found.snapshots.filter(({ id }) => !snapshotIds.includes(id));
       },
       check: async () => {
+        await beforeTransfer?.(repository, signal);
         find("read");
       },
     };

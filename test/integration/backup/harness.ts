@@ -36,7 +36,7 @@ import {
 } from "#features/backup/api/index.ts";
 import type { BackupEngine } from "#features/backup/controllers/index.ts";
 import type { Repository } from "#features/backup/restic/index.ts";
-import { type Clock, errorMessage } from "#lib/base/index.ts";
+import { type Clock, errorMessage, raceTimeout, streamFromChunks, untilAborted } from "#lib/base/index.ts";
 import { createSystemWorld, systemClock } from "#lib/base/io.ts";
 import { eventually } from "../../support/eventually.ts";
 import { addNode, newNode, startCluster, type TestCluster } from "../controllers/cluster.ts";
@@ -95,11 +95,21 @@ export class BackupCluster implements AsyncDisposable {
   readonly restic = new FakeRestic({
     nowMs: this.clock.now,
     locate: (repository) => this.#locate(repository),
+    beforeTransfer: async ({ label }, signal) => {
+      signal.throwIfAborted();
+      if (!this.hangs(label)) return;
+      this.hung.push(label);
+      await untilAborted(Promise.withResolvers().promise, signal);
+    },
     files: this.files,
   });
   refuses: Fault = () => false;
   /** The requests that `refuses` has failed, as `NODE ROUTE`. */
   readonly refused: string[] = [];
+  /** Returns true to make restic wait until it is stopped. `label` is like `the repository m1 in node:m2`. */
+  hangs: (label: string) => boolean = () => false;
+  /** The labels for which `hangs` has returned true. */
+  readonly hung: string[] = [];
   isPasswordExposed = (): boolean => false;
   /** Locations that restic cannot reach. */
   readonly unreachable = new Set<string>();
@@ -304,14 +314,23 @@ export class BackupCluster implements AsyncDisposable {
       this.#grants.set(grant.token, { ...grant, nodeName });
       return new Response("ok");
     }
-    const jobs: Record<string, (nodeName: string, job: never) => Promise<unknown>> = {
+    const jobs: Record<string, (nodeName: string, job: never, signal: AbortSignal) => Promise<unknown>> = {
       save: this.#save,
       restore: this.#fill,
       inspect: this.#inspect,
       "restore-host-path": this.#fillHostPath,
     };
-    const work = jobs[route]!.call(this, nodeName, body as never);
-    return new Response(`${JSON.stringify(await work.then((result) => ({ result }), failureOf))}\n`);
+    const work = jobs[route]!.call(this, nodeName, body as never, request.signal);
+    const result = work.then((value) => ({ result: value }), failureOf);
+    const { clock } = this;
+    async function* reports(): AsyncGenerator<Uint8Array> {
+      for (let outcome; outcome === undefined;) {
+        outcome = await raceTimeout(clock, 2_000, { result, late: undefined });
+        request.signal.throwIfAborted();
+        yield Buffer.from(`${JSON.stringify(outcome ?? { progress: "" })}\n`);
+      }
+    }
+    return new Response(streamFromChunks(reports()));
   }
 
   #list(nodeName: string, { directory, name }: RepositoryGrant) {
@@ -320,20 +339,28 @@ export class BackupCluster implements AsyncDisposable {
     return { snapshotIds: repository?.snapshots.map(({ id }) => id) ?? [], dataFileCount: repository?.dataFileCount };
   }
 
-  async #save(nodeName: string, { volumes: wanted, repositories }: VolumeBackupJob): Promise<object> {
+  async #save(
+    nodeName: string,
+    { volumes: wanted, repositories }: VolumeBackupJob,
+    signal: AbortSignal,
+  ): Promise<object> {
     const saveCopies = ({ directory, hostPath, mount, tags }: VolumeToBackUp) => {
       const other = hostPath?.path ?? (mount && `${mount.podUid}/${mount.volumeName}`);
       const path = other === undefined ? `${nodeName}/${directory}` : `${nodeName}:${other}`;
       const saveTo = (repository: Repository) =>
-        this.restic.open(repository).saveDirectory(path, { host: nodeName, tags }).catch(failureOf);
+        this.restic.open(repository, signal).saveDirectory(path, { host: nodeName, tags }).catch(failureOf);
       return Promise.all(repositories.map(saveTo));
     };
     return { snapshots: await Promise.all(wanted.map(saveCopies)), hookErrors: [] };
   }
 
-  async #fill(nodeName: string, { repository, snapshotId, directory }: VolumeRestoreJob): Promise<unknown> {
+  async #fill(
+    nodeName: string,
+    { repository, snapshotId, directory }: VolumeRestoreJob,
+    signal: AbortSignal,
+  ): Promise<unknown> {
     const path = `${nodeName}/${directory}`;
-    if (!this.files.has(path)) await this.restic.open(repository).restore(snapshotId, path);
+    if (!this.files.has(path)) await this.restic.open(repository, signal).restore(snapshotId, path);
     return true;
   }
 
@@ -347,10 +374,11 @@ export class BackupCluster implements AsyncDisposable {
   async #fillHostPath(
     nodeName: string,
     { path, asideSuffix, snapshot }: HostPathRestoreJob,
+    signal: AbortSignal,
   ): Promise<HostPathRestoreOutcome> {
     if (this.files.has(`${nodeName}:${path}`) && asideSuffix === undefined) return { isKept: true };
     if (snapshot === undefined) return { needsSnapshot: true };
-    await this.restic.open(snapshot.repository).restore(snapshot.snapshotId, `${nodeName}:${path}`);
+    await this.restic.open(snapshot.repository, signal).restore(snapshot.snapshotId, `${nodeName}:${path}`);
     return {};
   }
 

@@ -8,11 +8,16 @@ export interface Timeout {
   readonly message: string;
 }
 
+/** Returns a context whose signal also aborts with any of `signals`. */
+export function withSignals(context: BackupContext, ...signals: readonly AbortSignal[]): BackupContext {
+  return { ...context, signal: AbortSignal.any([context.signal, ...signals]) };
+}
+
 /** Returns a context whose signal also aborts on timeout. Disposing it cancels the timer. */
 export function withDeadline(context: BackupContext, { ms, message }: Timeout): BackupContext & Disposable {
   const late = new AbortController();
   const cancel = context.world.clock.after(ms, () => late.abort(new Error(message)));
-  return { ...context, signal: AbortSignal.any([context.signal, late.signal]), [Symbol.dispose]: cancel };
+  return { ...withSignals(context, late.signal), [Symbol.dispose]: cancel };
 }
 
 /** Returns the configured timeout for one node or repository. `subject` is the name to use in the error message. */

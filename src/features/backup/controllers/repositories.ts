@@ -6,7 +6,7 @@
  */
 import type * as v from "valibot";
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
-import { isNodeReady, kubeletEndpointOf, kubeletPortDefault } from "#api/index.ts";
+import { isNodeReady, isReason, kubeletEndpointOf, kubeletPortDefault } from "#api/index.ts";
 import { serverNetworkPathsOf } from "#api/kubun/index.ts";
 import { assert, type Cancel, errorMessage, joinHostPort, linesOf, repeat } from "#lib/base/index.ts";
 import { decodeJson, type Infer, validate } from "#lib/base/schema/index.ts";
@@ -37,8 +37,9 @@ import {
   type ResticSnapshot,
 } from "../restic/index.ts";
 import { repositoryHistoryOf, repositoryKeyOf } from "./backup/plan.ts";
-import { type Timeout, backupTimeoutOf, withDeadline } from "./deadline.ts";
+import { type Timeout, backupTimeoutOf, withDeadline, withSignals } from "./deadline.ts";
 import type { BackupContext } from "./engine.ts";
+import { RepositoryHostMonitor } from "./repository-host-monitor.ts";
 
 /**
  * How often grants are renewed. A kubelet forgets a grant after a minute or when it restarts, and restic retries a
@@ -83,6 +84,8 @@ export class BackupRepositories implements Disposable {
   /** Repositories whose key matched the pinned digest, by `repositoryKeyOf`. */
   readonly #identities = new Map<string, Identity>();
   readonly #renewals: Cancel[] = [];
+  /** Keyed by location. */
+  readonly #monitors = new Map<string, RepositoryHostMonitor>();
   /** Keyed by repository, client node and access level. */
   readonly #grants = new Map<
     string,
@@ -151,6 +154,11 @@ export class BackupRepositories implements Disposable {
     assert(name.name !== clusterRepository, "a kubelet never opens the cluster's repository");
     const { password } = await this.#identify(name);
     return { ...(await this.#reach(name, nodeName, access)), label: describeRepository(name), password };
+  }
+
+  /** Returns the monitor of the node that hosts the location. For any other storage, its signals never abort. */
+  monitorOf(location: string): RepositoryHostMonitor {
+    return this.#monitors.getOrInsertComputed(location, () => new RepositoryHostMonitor(this.#context.world.clock));
   }
 
   /** Lists the snapshots with a single run of restic where possible, and so does not check the pinned key digest. */
@@ -222,7 +230,8 @@ export class BackupRepositories implements Disposable {
       message: `${describeRepository(name)} did not respond within ${identifyMsMax / 1000} s`,
     },
   ): Promise<OpenRepository> {
-    const { engine, signal } = this.#deadlines.use(withDeadline(this.#context, limit));
+    const context = withSignals(this.#context, this.monitorOf(name.location).lost);
+    const { engine, signal } = this.#deadlines.use(withDeadline(context, limit));
     return engine.restic.open(
       { ...(await this.#reach(name, engine.nodeName, access)), label: describeRepository(name), password },
       signal,
@@ -235,8 +244,12 @@ export class BackupRepositories implements Disposable {
     if (repositoryHost === undefined) return { url: repositoryUrl(location, name), credentials: this.#credentials };
     const { nodeName, directory } = repositoryHost;
     if (nodeName === user && directory !== undefined) return { url: repositoryUrl(directory, name), credentials: {} };
+    const monitor = this.monitorOf(location);
+    monitor.lost.throwIfAborted();
     const key = `${repositoryKeyOf({ location, name })} ${user} ${access}`;
-    const grant = this.#grants.getOrInsertComputed(key, () => this.#grant(nodeName, { directory, name, access }));
+    const grant = this.#grants.getOrInsertComputed(key, () =>
+      this.#grant(nodeName, { directory, name, access }, monitor),
+    );
     try {
       return await grant;
     } catch (error) {
@@ -246,7 +259,7 @@ export class BackupRepositories implements Disposable {
     }
   }
 
-  async #grant(nodeName: string, wanted: Omit<RepositoryGrant, "token">) {
+  async #grant(nodeName: string, wanted: Omit<RepositoryGrant, "token">, monitor: RepositoryHostMonitor) {
     const { world, client, signal } = this.#context;
     const node = await undefinedIfNotFound(client.get(resourceReferences.nodes, { name: nodeName }));
     if (!isNodeReady(node))
@@ -258,11 +271,19 @@ export class BackupRepositories implements Disposable {
     const send = async (): Promise<void> => {
       const grant: RepositoryGrant = { token, ...wanted };
       for await (const _ of post(this.#context, { nodeName, path: "grant" }, grant));
+      monitor.recordSuccess();
     };
     await send();
-    // If the node stays unreachable, restic reports the error.
-    const renew = () =>
-      send().catch((error: unknown) => world.log.debug("failed to renew a repository grant", { nodeName, error }));
+    const renew = async (): Promise<void> => {
+      try {
+        await client.get(resourceReferences.nodes, { name: nodeName });
+        await send();
+      } catch (error) {
+        world.log.debug("failed to renew a repository grant", { nodeName, error });
+        if (isReason(error, "NotFound")) monitor.recordRemoval(nodeName);
+        else monitor.recordFailure(errorMessage(error));
+      }
+    };
     if (!signal.aborted) this.#renewals.push(repeat(world.clock, renewalMs, renew));
     return {
       url: `rest:https://${joinHostPort(address, port)}/backups/repository/`,

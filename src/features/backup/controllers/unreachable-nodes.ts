@@ -6,9 +6,8 @@ import { isNodeReady } from "#api/index.ts";
 import { errorMessage, sleep, untilAborted } from "#lib/base/index.ts";
 import type { BackupContext } from "./engine.ts";
 import { NodeUnreachableError } from "./repositories.ts";
+import { unreachableMsMax } from "./repository-host-monitor.ts";
 
-/** Enough for an agent to restart. */
-const unreachableMsMax = 60_000;
 const pauseMs = 3_000;
 
 export class UnreachableNodes {

@@ -40,9 +40,10 @@ import {
 import { restores } from "../../api/kinds/restore.ts";
 import type { OpenRepository, Repository, ResticBackupSummary, ResticBackupOptions } from "../../restic/index.ts";
 import { backupCopyCheckStatusOf } from "../copy-check/plan.ts";
-import { backupTimeoutOf, withDeadline } from "../deadline.ts";
+import { backupTimeoutOf, withDeadline, withSignals } from "../deadline.ts";
 import type { BackupContext, SkippedImage } from "../engine.ts";
 import { describeRepository, BackupRepositories, runKubeletJob, RepositoryMismatchError } from "../repositories.ts";
+import type { RepositoryHostMonitor } from "../repository-host-monitor.ts";
 import { patchBackupStatus, uidTagOf } from "../status.ts";
 import { UnreachableNodes } from "../unreachable-nodes.ts";
 import { exportObjects } from "./export-objects.ts";
@@ -317,7 +318,7 @@ export class BackupRun {
       try {
         await this.#prepare(repositories, name);
         const repository = await this.#retry(name, () => repositories.forNode(name, nodeName, "append"));
-        return [{ location: name.location, repository }];
+        return [{ location: name.location, repository, monitor: repositories.monitorOf(name.location) }];
       } catch (error) {
         this.#errors.add(errorMessage(error));
         return [];
@@ -443,10 +444,8 @@ export class BackupRun {
       const titles = group.sources.map(({ id }) => id).join(" and ");
       const onNode = { nodeName, isServer, group, files, granted };
       try {
-        if (granted.length === 0) throw new Error(`the node ${nodeName} has no repository`);
-        const outcome = await this.#askNode(context, onNode, { titles, hookBudgetMs });
+        const outcome = await this.#saveGroup(context, onNode, { titles, hookBudgetMs });
         hookMsByNamespace.set(namespace, usedMs + (outcome.hookMs ?? 0));
-        this.#record(outcome, onNode);
       } catch (error) {
         // A failed job does not report how long its hooks took, so charge its whole duration to the budget.
         hookMsByNamespace.set(namespace, usedMs + context.world.clock.monotonicMs() - startMs);
@@ -472,10 +471,32 @@ export class BackupRun {
     );
   }
 
+  /**
+   * Saves the group to the hosts that are not lost, and starts over if one is removed. A host that only goes silent does
+   * not interrupt the job, because its copy may already be complete.
+   */
+  async #saveGroup(context: BackupContext, planned: GroupOnNode, options: JobOptions): Promise<VolumeBackupResult> {
+    const granted = planned.granted.filter(({ monitor: { lost } }) => {
+      if (lost.aborted) this.#errors.add(errorMessage(lost.reason));
+      return !lost.aborted;
+    });
+    if (granted.length === 0) throw new Error(`the node ${planned.nodeName} has no repository`);
+    const onNode = { ...planned, granted };
+    const removed = AbortSignal.any(granted.map(({ monitor }) => monitor.removed));
+    try {
+      const outcome = await this.#askNode(withSignals(context, removed), onNode, options);
+      this.#record(outcome, onNode);
+      return outcome;
+    } catch (error) {
+      if (!removed.aborted) throw error;
+      return this.#saveGroup(context, onNode, options);
+    }
+  }
+
   #askNode(
     context: BackupContext,
     { nodeName, group, files, granted }: GroupOnNode,
-    { titles, hookBudgetMs }: { readonly titles: string; readonly hookBudgetMs: number },
+    { titles, hookBudgetMs }: JobOptions,
   ): Promise<VolumeBackupResult> {
     const job: VolumeBackupJob = {
       volumes: group.sources.map((source) => {
@@ -574,7 +595,13 @@ interface GroupOnNode {
   readonly granted: readonly GrantedRepository[];
 }
 
+interface JobOptions {
+  readonly titles: string;
+  readonly hookBudgetMs: number;
+}
+
 interface GrantedRepository {
   readonly location: string;
   readonly repository: Repository;
+  readonly monitor: RepositoryHostMonitor;
 }

@@ -29,7 +29,7 @@ import { hostPathRestoreOutcomeSchema } from "../../api/job-reports.ts";
 import { backupRules } from "../../api/kinds/backup-rule.ts";
 import type { Backup, BackedUpVolume } from "../../api/kinds/backup.ts";
 import type { Restore, RestoreStatus } from "../../api/kinds/restore.ts";
-import { backupTimeoutOf, withDeadline } from "../deadline.ts";
+import { backupTimeoutOf, withDeadline, withSignals } from "../deadline.ts";
 import type { BackupContext } from "../engine.ts";
 import { BackupRepositories, runKubeletJob } from "../repositories.ts";
 import { repinPodSpec } from "./repin.ts";
@@ -132,10 +132,10 @@ export class HostPathRestore {
     };
     using repositories = await BackupRepositories.of(this.#context, this.#backup);
     // Try without a snapshot first: a node that already has the files needs no repository.
-    const ask = async (job: HostPathRestoreJob): Promise<HostPathRestoreOutcome> => {
+    const ask = async (job: HostPathRestoreJob, ...signals: AbortSignal[]): Promise<HostPathRestoreOutcome> => {
       using context = withDeadline(this.#context, backupTimeoutOf(target, `the node ${nodeName}`));
       return await runKubeletJob(
-        context,
+        withSignals(context, ...signals),
         { nodeName, path: "restore-host-path", resultSchema: hostPathRestoreOutcomeSchema },
         job,
       );
@@ -143,10 +143,13 @@ export class HostPathRestore {
     const present = await ask(fill);
     if (!present.needsSnapshot) return present;
     const read: Parameters<typeof readFromAnyCopy<HostPathRestoreOutcome>>[2] = async (repositoryName, snapshotId) =>
-      ask({
-        ...fill,
-        snapshot: { repository: await repositories.forNode(repositoryName, nodeName, "read"), snapshotId },
-      });
+      ask(
+        {
+          ...fill,
+          snapshot: { repository: await repositories.forNode(repositoryName, nodeName, "read"), snapshotId },
+        },
+        repositories.monitorOf(repositoryName.location).lost,
+      );
     return await readFromAnyCopy(name, copies, read, node);
   }
 

@@ -34,7 +34,7 @@ import { hasChangedNamespace } from "../../api/backup-sources.ts";
 import type { VolumeRestoreJob } from "../../api/backups.ts";
 import type { Backup, BackedUpVolume } from "../../api/kinds/backup.ts";
 import type { Restore, RestoreStatus } from "../../api/kinds/restore.ts";
-import { backupTimeoutOf, withDeadline } from "../deadline.ts";
+import { backupTimeoutOf, withDeadline, withSignals } from "../deadline.ts";
 import type { BackupContext } from "../engine.ts";
 import { BackupRepositories, runKubeletJob } from "../repositories.ts";
 import { readFromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
@@ -138,7 +138,8 @@ export class VolumeRestore {
         const repository = await repositories.forNode(name, nodeName, "read");
         const job: VolumeRestoreJob = { repository, snapshotId, directory: directories[index]!, ...sizes };
         using context = withDeadline(this.#context, backupTimeoutOf(this.#backup.spec.target, `the node ${nodeName}`));
-        await runKubeletJob(context, { nodeName, path: "restore", resultSchema: v.unknown() }, job);
+        const { lost } = repositories.monitorOf(name.location);
+        await runKubeletJob(withSignals(context, lost), { nodeName, path: "restore", resultSchema: v.unknown() }, job);
       };
       await readFromAnyCopy(`the volume ${saved.name}`, saved.copies, read, saved.node);
     }
