@@ -80,6 +80,16 @@ describe("a lost backup copy", () => {
     expect(await states()).toEqual(["Lost", "Failed", "Completed"]);
   });
 
+  test("is made up for by one new backup, even after the newest backup was deleted", async () => {
+    await cluster.backUp(directory);
+    const { metadata } = await cluster.backUp(directory);
+    cluster.wipe(directory);
+    await untilStates("Lost", "Lost");
+    await cluster.client.delete(backups, { name: metadata.name! });
+    expect((await cluster.backUp(directory, { recreate: true })).status!.phase).toBe("Completed");
+    expect(await cluster.problems()).toEqual([]);
+  });
+
   test("on a deleted node is recreated at once, and once more when the node is back", async () => {
     await cluster.backUp();
     await cluster.listBackups();

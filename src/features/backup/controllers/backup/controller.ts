@@ -109,7 +109,8 @@ export const backupController: ControllerDescriptor<BackupOptions> = {
           await make(
             unfinished,
             kept.filter(isBackupFinished),
-            nextOf(items, ({ sequence }) => sequence),
+            // A loss may refer to the number of a deleted backup, which must not be used again.
+            nextOf(items, ({ sequence = 0, lostAtSequence = 0 }) => Math.max(sequence, lostAtSequence)),
           );
         else if (unverified)
           await verify(
