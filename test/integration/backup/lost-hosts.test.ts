@@ -1,7 +1,7 @@
 /** A repository host disappears while restic is using it. restic itself would keep waiting for minutes. */
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { backups, isBackupFinished } from "#features/backup/api/index.ts";
+import { backupRules, backups, isBackupFinished, newBackupRule } from "#features/backup/api/index.ts";
 import { BackupCluster, volumeCopyLocations } from "./harness.ts";
 
 let cluster: BackupCluster;
@@ -51,6 +51,18 @@ test("a restore falls back to the second copy when the first host goes silent", 
   });
   expect([status!.phase, cluster.hung]).toEqual(["Succeeded", ["the repository m1 in node:m2"]]);
   expect(await cluster.readVolume("db")).toEqual(["m1", "db v1"]);
+});
+
+test("a host path restore falls back to the second copy when the first host goes silent", async () => {
+  const source = "m1:/srv/shop";
+  cluster.files.set(source, "shop v1");
+  await cluster.client.create(backupRules, newBackupRule({ source, action: "Include" }));
+  const { metadata } = await cluster.backUp();
+  cluster.files.set(source, "damaged");
+  loseHostAt("node:m2");
+  const { status } = await cluster.restore({ backupName: metadata.name!, hostPath: { source, path: "/srv/shop" } });
+  expect([status!.phase, cluster.hung]).toEqual(["Succeeded", ["the repository m1 in node:m2"]]);
+  expect(cluster.files.get(source)).toBe("shop v1");
 });
 
 test("a verification stops waiting for a silent repository host", async () => {
