@@ -537,3 +537,15 @@ test("a bare pod's default tolerations need no annotation, which OpenTofu would 
   expect(pod.metadata.annotations).toBeUndefined();
   expect(pod.spec!.tolerations!.map((each) => isDefaultToleration(pod, each))).toEqual([true, true]);
 });
+
+test.each([
+  ["a Job's pod", "batch/v1", "Job", {}, 300],
+  ["a Job's fenced pod", "batch/v1", "Job", { "kubun.dev/fence-after": "10s" }, 5],
+  ["a ReplicaSet's pod", "apps/v1", "ReplicaSet", {}, 5],
+  ["an operator's pod", "argoproj.io/v1alpha1", "Workflow", {}, 300],
+])("%s gets the default toleration for a lost node", async (_, apiVersion, kind, annotations, seconds) => {
+  const metadata = { annotations, ownerReferences: [{ apiVersion, kind, name: "a", uid: "1", controller: true }] };
+  const spec = { restartPolicy: kind === "ReplicaSet" ? "Always" : "Never" };
+  const pod = (await mutatedBy("DefaultTolerationSeconds", { object: { metadata, spec } })) as Pod;
+  expect(pod.spec!.tolerations!.map((each) => each.tolerationSeconds)).toEqual([seconds, seconds]);
+});

@@ -12,13 +12,13 @@ import {
   impliedDefaultTolerations,
   notReadyTaint,
   unreachableTaint,
-  barePodTolerationSeconds,
+  upstreamTolerationSeconds,
 } from "#api/index.ts";
 import type { Pod, PodSpec, Toleration } from "#api/types/core.v1.ts";
 import { isNumeric } from "#lib/base/index.ts";
 import { type AdmissionPlugin, type DefaultTolerationSeconds, forResource } from "../plugin.ts";
 
-/** A pod with a controller is replaced on another node after this time. */
+/** A long-running pod with a controller is replaced on another node after this time. */
 const replacedSeconds = 5;
 
 export function defaultTolerationSeconds(configured: DefaultTolerationSeconds): AdmissionPlugin {
@@ -55,10 +55,12 @@ export function defaultTolerationSeconds(configured: DefaultTolerationSeconds): 
 
 function timeFor(pod: Pod, isNew: boolean, configured: number | undefined): Pick<Toleration, "tolerationSeconds"> {
   if (fenceTimeoutMsOf(pod) !== undefined) return { tolerationSeconds: configured ?? replacedSeconds };
-  if (controllerOf(pod) === undefined) return { tolerationSeconds: configured ?? barePodTolerationSeconds };
+  if (controllerOf(pod) === undefined) return { tolerationSeconds: configured ?? upstreamTolerationSeconds };
   // The controller pinned this pod to its node and would pin the replacement there too, so never evict it.
   if (isNew && pod.spec?.nodeName) return {};
-  return { tolerationSeconds: configured ?? replacedSeconds };
+  // Evicting a pod that runs to completion discards its work, and counts against its Job's `backoffLimit`.
+  const runsToCompletion = (pod.spec?.restartPolicy ?? "Always") !== "Always";
+  return { tolerationSeconds: configured ?? (runsToCompletion ? upstreamTolerationSeconds : replacedSeconds) };
 }
 
 const isLimited = ({ tolerationSeconds }: Toleration): boolean => isNumeric(tolerationSeconds);

@@ -88,12 +88,12 @@ const node = {
   },
   notReadyTolerationSeconds: {
     flag: "--default-not-ready-toleration-seconds <number>",
-    description: "how long new pods tolerate a not-ready node (default: 5, or 300 for pods without a controller)",
+    description: "how long new pods tolerate a not-ready node (default: 5, or 300 for Jobs and bare pods)",
     read: read.integer(0, Number.MAX_SAFE_INTEGER),
   },
   unreachableTolerationSeconds: {
     flag: "--default-unreachable-toleration-seconds <number>",
-    description: "how long new pods tolerate an unreachable node (default: 5, or 300 for pods without a controller)",
+    description: "how long new pods tolerate an unreachable node (default: 5, or 300 for Jobs and bare pods)",
     read: read.integer(0, Number.MAX_SAFE_INTEGER),
   },
   schedulerConfigFile: {

@@ -13,13 +13,13 @@ export const unreachableTaint = "node.kubernetes.io/unreachable";
  */
 export const defaultTolerationsAnnotation = "kubun.dev/default-tolerations";
 
-/** Upstream's default, which kubun uses for pods that no controller would replace. */
-export const barePodTolerationSeconds = 300;
+/** Upstream's default, which kubun uses for pods that no controller would replace, or that run to completion. */
+export const upstreamTolerationSeconds = 300;
 
 /**
  * The value of a missing annotation. Bare pods need no annotation, which tools such as OpenTofu would report as drift.
  */
-export const impliedDefaultTolerations = `${notReadyTaint}=${barePodTolerationSeconds},${unreachableTaint}=${barePodTolerationSeconds}`;
+export const impliedDefaultTolerations = `${notReadyTaint}=${upstreamTolerationSeconds},${unreachableTaint}=${upstreamTolerationSeconds}`;
 
 const entryOf = ({ key, tolerationSeconds }: Toleration): string => `${key}=${tolerationSeconds}`;
 
