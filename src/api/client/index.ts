@@ -21,7 +21,20 @@ export { ignoreAlreadyExists } from "./ignore-already-exists.ts";
 export { undefinedIfNotFound, listIfServed } from "./if-found.ts";
 export { createInformer, type InformerOptions, type RunningInformer } from "./informer/informer.ts";
 export { createInformerSet, type InformerSet } from "./informer/informer-set.ts";
-export { type KubeconfigConnection, parseKubeconfigDocument, type PemSource } from "./kubeconfig.ts";
+export {
+  findKubeconfigEntry,
+  type Kubeconfig,
+  type KubeconfigConnection,
+  type KubeconfigEntry,
+  type KubeconfigEntryKind,
+  kubeconfigEntryKinds,
+  KubeconfigError,
+  type KubeconfigOverrides,
+  mergeKubeconfigs,
+  UnsupportedKubeconfigError,
+  parseKubeconfigDocument,
+  type PemSource,
+} from "./kubeconfig.ts";
 export { compareResourceVersions, createWriteTracker, type WriteTracker } from "./informer/write-tracker.ts";
 export { apiVersionOf, resourceReferences } from "./resources.ts";
 export { createWatchDecoder, type WatchDecoder } from "./watch-stream.ts";

@@ -3,7 +3,17 @@ import { readFile } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { proxyOptionFor } from "#lib/base/io.ts";
 import { type ClientOptions, createClient } from "./client.ts";
-import { KubeconfigError, parseKubeconfig, type KubeconfigConnection, type PemSource } from "./kubeconfig.ts";
+import {
+  connectionOf,
+  type Impersonation,
+  type Kubeconfig,
+  KubeconfigError,
+  type KubeconfigOverrides,
+  mergeKubeconfigs,
+  parseKubeconfigDocument,
+  type KubeconfigConnection,
+  type PemSource,
+} from "./kubeconfig.ts";
 import type { Client, Transport } from "./types.ts";
 
 export interface HttpsTransportOptions {
@@ -13,6 +23,7 @@ export interface HttpsTransportOptions {
   readonly cert?: string;
   readonly key?: string;
   readonly token?: string;
+  readonly impersonation?: Impersonation;
   readonly serverName?: string;
   readonly insecureSkipTlsVerify?: boolean;
 }
@@ -32,10 +43,12 @@ export function createHttpsTransport(options: HttpsTransportOptions, { sendsWrit
     ...(options.serverName ? { serverName: options.serverName } : {}),
     ...(options.insecureSkipTlsVerify ? { rejectUnauthorized: false } : {}),
   };
+  const impersonation = Object.entries(options.impersonation ?? {});
   return (request) => {
     if (options.token && !request.headers.has("Authorization")) {
       request.headers.set("Authorization", `Bearer ${options.token}`);
     }
+    for (const [name, value] of impersonation) request.headers.set(name, value);
     // A watch can be idle for minutes, and Bun's default five-minute timeout would abort it.
     return fetch(request, {
       ...proxyOptionFor(request.url),
@@ -69,24 +82,26 @@ export interface LoadedKubeconfig {
   readonly credentials: HttpsTransportOptions;
 }
 
-/** Reads a kubeconfig and the files it references. */
+/** Reads a kubeconfig, or merges several, and reads the files that the selected context references. */
 export async function loadKubeconfig(
-  path: string,
-  options: { readonly context?: string } = {},
+  path: string | readonly string[],
+  overrides: KubeconfigOverrides = {},
 ): Promise<LoadedKubeconfig> {
-  const directory = dirname(resolve(path));
-  const connection = await readKubeconfig(path, options);
+  const paths = [path].flat();
+  const configs = await Promise.all(paths.map(async (each) => withAbsolutePaths(await readKubeconfig(each), each)));
+  const connection = withSource(paths.join(", "), () => connectionOf(mergeKubeconfigs(configs), overrides));
+
   const pem = (source: PemSource | undefined) =>
-    source?.type === "file" ? read(resolve(directory, source.path)) : Promise.resolve(source?.pem);
+    source?.type === "file" ? read(source.path) : Promise.resolve(source?.pem);
   const [ca, cert, key, fileToken] = await Promise.all([
     pem(connection.ca),
     pem(connection.clientCertificate),
     pem(connection.clientKey),
-    connection.tokenFile && !connection.token ? read(resolve(directory, connection.tokenFile)) : undefined,
+    connection.tokenFile ? read(connection.tokenFile) : undefined,
   ]);
-  const token = connection.token ?? fileToken?.trim();
-  const { tlsServerName: serverName, insecureSkipTlsVerify } = connection;
-  const credentials = { ca, cert, key, token, serverName, insecureSkipTlsVerify };
+  const token = fileToken?.trim() || connection.token;
+  const { tlsServerName: serverName, insecureSkipTlsVerify, impersonation } = connection;
+  const credentials = { ca, cert, key, token, impersonation, serverName, insecureSkipTlsVerify };
   return { connection, transport: createHttpsTransport(credentials), credentials };
 }
 
@@ -106,13 +121,30 @@ async function read(path: string): Promise<string> {
   }
 }
 
-/** Adds the path to errors, because a command may have picked the file from several candidates. */
-async function readKubeconfig(path: string, options: { readonly context?: string }): Promise<KubeconfigConnection> {
+export async function readKubeconfig(path: string): Promise<Kubeconfig> {
   const text = await read(path);
+  return withSource(path, () => parseKubeconfigDocument(text));
+}
+
+/** Resolves the file references of the kubeconfig at `path`, which are relative to its directory. */
+export function withAbsolutePaths(config: Kubeconfig, path: string): Kubeconfig {
+  const copy = structuredClone(config);
+  for (const entry of [...copy.clusters, ...copy.users]) {
+    const fields = entry.cluster ?? entry.user ?? {};
+    for (const name of ["certificate-authority", "client-certificate", "client-key", "tokenFile"]) {
+      const file = fields[name];
+      if (file && typeof file === "string") fields[name] = resolve(dirname(path), file);
+    }
+  }
+  return copy;
+}
+
+/** Adds the source to errors, because a command may have picked the file from several candidates. */
+function withSource<T>(source: string, parse: () => T): T {
   try {
-    return parseKubeconfig(text, options);
+    return parse();
   } catch (error) {
-    if (!(error instanceof KubeconfigError)) throw error;
-    throw new KubeconfigError(`${error.message} (${path})`, { cause: error });
+    if (error instanceof KubeconfigError) error.message += ` (${source})`;
+    throw error;
   }
 }

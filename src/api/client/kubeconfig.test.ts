@@ -2,8 +2,11 @@ import { describe, expect, test } from "bun:test";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { loadKubeconfig } from "./io.ts";
-import { parseKubeconfig } from "./kubeconfig.ts";
+import { connectionOf, type KubeconfigOverrides, parseKubeconfigDocument } from "./kubeconfig.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
+
+const parseKubeconfig = (source: string, overrides?: KubeconfigOverrides) =>
+  connectionOf(parseKubeconfigDocument(source), overrides);
 
 const text = `
 apiVersion: v1
@@ -18,7 +21,7 @@ contexts:
   context: {cluster: there, user: clever}
 clusters:
 - name: here
-  cluster: {server: "https://127.0.0.1:6443", certificate-authority-data: ${btoa("CA PEM")}, certificate-authority: ignored.crt}
+  cluster: {server: "https://127.0.0.1:6443", certificate-authority-data: ${btoa("CA PEM")}}
 - name: there
   cluster: {server: "https://there:6443", certificate-authority: ca.crt, tls-server-name: name}
 users:
@@ -56,7 +59,7 @@ describe("parseKubeconfig", () => {
     [text, "nowhere", 'context "nowhere" does not exist'],
     [text, "plugin", "credential plugin"],
     ["clusters: []", undefined, "current-context is not set"],
-    ["[]", undefined, "empty or not a mapping"],
+    ["[]", undefined, "not a mapping"],
     ["{", undefined, "not valid YAML"],
     [
       "current-context: a\ncontexts: [{name: a, context: {cluster: c}}]\nclusters: [{name: c}]",

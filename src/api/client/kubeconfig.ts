@@ -1,6 +1,7 @@
 /** Parses the server address and credentials from a kubeconfig. io.ts reads the files it references. */
 import { parseYamlDocuments } from "#api/index.ts";
 import { type ClusterExtension, clusterExtensionName } from "#api/kubun/index.ts";
+import { isJsonObject } from "#lib/base/index.ts";
 
 /** A certificate or key: either inline (decoded to PEM) or in a separate file. */
 export type PemSource =
@@ -15,64 +16,142 @@ export interface KubeconfigConnection {
   readonly clientKey?: PemSource;
   readonly token?: string;
   readonly tokenFile?: string;
+  readonly impersonation?: Impersonation;
   readonly insecureSkipTlsVerify: boolean;
   readonly tlsServerName?: string;
   /** Present if kubun wrote the entry. `servers` has the URLs of all entries with the same cluster ID. */
   readonly cluster?: ClusterExtension & { readonly servers: readonly string[] };
 }
 
+/** The `Impersonate-…` headers that every request must carry. */
+export type Impersonation = Readonly<Record<string, string>>;
+
 export class KubeconfigError extends Error {
   override readonly name = "KubeconfigError";
 }
 
-interface Named<K extends string, V> {
-  name?: string;
-  context?: K extends "context" ? V : never;
-  cluster?: K extends "cluster" ? V : never;
-  user?: K extends "user" ? V : never;
-}
+/** The kubeconfig is valid, but asks for something that this client cannot do. */
+export class UnsupportedKubeconfigError extends KubeconfigError {}
+
+export const kubeconfigEntryKinds = ["cluster", "context", "user"] as const;
+export type KubeconfigEntryKind = (typeof kubeconfigEntryKinds)[number];
+
 type Fields = Record<string, unknown>;
-interface Kubeconfig {
-  "current-context"?: string;
-  contexts?: Named<"context", Fields>[];
-  clusters?: Named<"cluster", Fields>[];
-  users?: Named<"user", Fields>[];
+
+/** An entry of `clusters` has its settings in `cluster`, and so on. */
+export type KubeconfigEntry = { name: string } & Partial<Record<KubeconfigEntryKind, Fields>>;
+
+export type Kubeconfig = { "current-context"?: string } & Record<`${KubeconfigEntryKind}s`, KubeconfigEntry[]>;
+
+/** Settings from the command line, which take precedence over the file. */
+export interface KubeconfigOverrides {
+  readonly context?: string;
+  readonly impersonatedUser?: string;
+  readonly impersonatedGroups?: readonly string[];
 }
 
+/** Ignoring one of these fields would send requests as another user, or on another route. */
+const unsupportedFields = {
+  cluster: { "proxy-url": "a proxy" },
+  user: {
+    exec: "a credential plugin",
+    "auth-provider": "a credential plugin",
+    username: "basic authentication",
+    password: "basic authentication",
+  },
+};
+
 /**
- * Reads the settings for `context`, which defaults to the current context. Paths are returned as written, relative to
- * the kubeconfig's directory.
+ * Reads the settings for a context, by default the current one. Every field that affects identity or routing is either
+ * returned or rejected with a KubeconfigError.
+ *
+ * @see https://kubernetes.io/docs/reference/config-api/kubeconfig.v1/
  */
-export function parseKubeconfig(text: string, options: { readonly context?: string } = {}): KubeconfigConnection {
-  const config = parseKubeconfigDocument(text);
-  const contextName = options.context ?? config["current-context"] ?? "";
-  if (contextName === "") throw new KubeconfigError("current-context is not set");
-  const context = find(config.contexts, "context", contextName);
+export function connectionOf(config: Kubeconfig, overrides: KubeconfigOverrides = {}): KubeconfigConnection {
+  const contextName = overrides.context || config["current-context"];
+  if (!contextName) throw new KubeconfigError("current-context is not set");
+
+  const context = findKubeconfigEntry(config, "context", contextName);
   const clusterName = string(context, "cluster") ?? "";
-  const cluster = find(config.clusters, "cluster", clusterName);
+  const cluster = findSupportedEntry(config, "cluster", clusterName);
   const userName = string(context, "user");
-  const user = userName ? find(config.users, "user", userName) : {};
+  const user = userName ? findSupportedEntry(config, "user", userName) : {};
+
   const server = string(cluster, "server");
   if (!server) throw new KubeconfigError(`cluster ${JSON.stringify(clusterName)} has no server`);
-  if (user["exec"] || user["auth-provider"]) {
-    throw new KubeconfigError(`user ${JSON.stringify(userName)} needs a credential plugin, which is not supported`);
-  }
+  const ca = pemSource(cluster, "certificate-authority");
+  const insecureSkipTlsVerify = cluster["insecure-skip-tls-verify"] === true;
+  if (ca && insecureSkipTlsVerify)
+    throw new KubeconfigError("certificate-authority and insecure-skip-tls-verify contradict each other; remove one");
+
+  // As in client-go, credentials are never sent without TLS.
+  const credentials = server.startsWith("http:") ? {} : user;
   return {
     context: contextName,
     server,
     namespace: string(context, "namespace"),
-    ca: pemSource(cluster, "certificate-authority"),
-    clientCertificate: pemSource(user, "client-certificate"),
-    clientKey: pemSource(user, "client-key"),
-    token: string(user, "token"),
-    tokenFile: string(user, "tokenFile"),
-    insecureSkipTlsVerify: cluster["insecure-skip-tls-verify"] === true,
+    ca,
+    clientCertificate: pemSource(credentials, "client-certificate"),
+    clientKey: pemSource(credentials, "client-key"),
+    token: string(credentials, "token"),
+    tokenFile: string(credentials, "tokenFile"),
+    impersonation: impersonationOf(user, overrides),
+    insecureSkipTlsVerify,
     tlsServerName: string(cluster, "tls-server-name"),
     cluster: clusterOf(config, cluster),
   };
 }
 
-function clusterOf({ clusters = [] }: Kubeconfig, chosen: Fields): KubeconfigConnection["cluster"] {
+function findSupportedEntry(config: Kubeconfig, kind: "cluster" | "user", name: string): Fields {
+  const fields = findKubeconfigEntry(config, kind, name);
+  for (const [field, feature] of Object.entries(unsupportedFields[kind])) {
+    if (fields[field])
+      throw new UnsupportedKubeconfigError(
+        `${kind} ${JSON.stringify(name)} needs ${feature} (${field}), which is not supported`,
+      );
+  }
+  return fields;
+}
+
+function impersonationOf(user: Fields, overrides: KubeconfigOverrides): Impersonation | undefined {
+  const extras = Object.entries(user["as-user-extra"] ?? {});
+  const wanted: readonly (readonly [string, unknown])[] = [
+    ["User", overrides.impersonatedUser || string(user, "as")],
+    ["Uid", string(user, "as-uid")],
+    ["Group", overrides.impersonatedGroups ?? user["as-groups"]],
+    ...extras.map(([key, values]) => [`Extra-${encodeURIComponent(key)}`, values] as const),
+  ];
+
+  const headers: Record<string, string> = {};
+  for (const [name, values] of wanted) {
+    const [value, ...others] = [values ?? []].flat();
+    if (value === undefined) continue;
+    // `fetch` joins repeated headers with commas, and does not encode them as UTF-8. Either would change the identity.
+    if (others.length > 0 || typeof value !== "string" || !/^[!-~]([ -~]*[!-~])?$/.test(value))
+      throw new UnsupportedKubeconfigError(`impersonation supports one ${name.toLowerCase()} value, in ASCII`);
+    headers[`Impersonate-${name}`] = value;
+  }
+
+  if (Object.keys(headers).length === 0) return undefined;
+  if ("Impersonate-User" in headers) return headers;
+  throw new KubeconfigError("impersonating a group, UID or extra needs a user; set it with --as");
+}
+
+/** Merges the files of $KUBECONFIG. The first file that defines an entry or the current context wins. */
+export function mergeKubeconfigs(configs: readonly Kubeconfig[]): Kubeconfig {
+  const merged = (kind: KubeconfigEntryKind) =>
+    configs
+      .flatMap((config) => config[`${kind}s`])
+      .filter((entry, index, all) => all.findIndex(({ name }) => name === entry.name) === index);
+  return {
+    "current-context": configs.map((config) => config["current-context"]).find(Boolean) ?? "",
+    clusters: merged("cluster"),
+    contexts: merged("context"),
+    users: merged("user"),
+  };
+}
+
+function clusterOf({ clusters }: Kubeconfig, chosen: Fields): KubeconfigConnection["cluster"] {
   const extension = extensionOf(chosen);
   const id = string(extension, "id");
   if (id === undefined) return undefined;
@@ -91,36 +170,47 @@ function extensionOf({ extensions }: Fields): Fields {
 export function parseKubeconfigDocument(text: string): Kubeconfig {
   let parsed: unknown;
   try {
-    [parsed] = parseYamlDocuments(text);
+    [parsed = {}] = parseYamlDocuments(text);
   } catch (error) {
     throw new KubeconfigError("kubeconfig is not valid YAML", { cause: error });
   }
-  if (typeof parsed !== "object" || parsed === null || Array.isArray(parsed)) {
-    throw new KubeconfigError("kubeconfig is empty or not a mapping");
-  }
-  return parsed as Kubeconfig;
+  if (!isJsonObject(parsed)) throw new KubeconfigError("kubeconfig is not a mapping");
+  return {
+    ...parsed,
+    clusters: entriesOf(parsed, "cluster"),
+    contexts: entriesOf(parsed, "context"),
+    users: entriesOf(parsed, "user"),
+  };
 }
 
-function find<K extends "context" | "cluster" | "user">(
-  entries: Named<K, Fields>[] | undefined,
-  kind: K,
-  name: string,
-): Fields {
-  const entry = entries?.find((each) => each.name === name);
+function entriesOf(document: Fields, kind: KubeconfigEntryKind): KubeconfigEntry[] {
+  const entries = document[`${kind}s`] ?? [];
+  const isEntry = (entry: unknown): entry is KubeconfigEntry => isJsonObject(entry) && isJsonObject(entry[kind] ?? {});
+  if (!Array.isArray(entries) || !entries.every(isEntry))
+    throw new KubeconfigError(`${kind}s is not a list of ${kind}s`);
+  if (new Set(entries.map(({ name }) => name)).size < entries.length)
+    throw new KubeconfigError(`two ${kind}s have the same name; rename one`);
+  return entries;
+}
+
+/** Returns the settings of a cluster, context or user. Throws a KubeconfigError if it does not exist. */
+export function findKubeconfigEntry(config: Kubeconfig, kind: KubeconfigEntryKind, name: string): Fields {
+  const entry = config[`${kind}s`].find((each) => each.name === name);
   if (!entry) throw new KubeconfigError(`${kind} ${JSON.stringify(name)} does not exist`);
-  return (entry[kind] as Fields | undefined) ?? {};
+  return entry[kind] ?? {};
 }
 
 function string(fields: Fields, name: string): string | undefined {
-  const value = fields[name];
-  return typeof value === "string" && value !== "" ? value : undefined;
+  const value = fields[name] ?? "";
+  if (typeof value !== "string") throw new KubeconfigError(`${name} is not a string; put its value in quotes`);
+  return value || undefined;
 }
 
-/** `<name>-data` (base64) has precedence over the file `<name>`, as in client-go. */
 function pemSource(fields: Fields, name: string): PemSource | undefined {
   const data = string(fields, `${name}-data`);
-  if (data) return { type: "inline", pem: decodeBase64(data, name) };
   const path = string(fields, name);
+  if (data && path) throw new KubeconfigError(`both ${name} and ${name}-data are set; remove one`);
+  if (data) return { type: "inline", pem: decodeBase64(data, name) };
   return path ? { type: "file", path } : undefined;
 }
 

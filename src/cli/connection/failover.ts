@@ -32,7 +32,7 @@ export class FailoverUpstream implements Upstream {
 
   constructor(endpoint: ClusterEndpoint, clock: Clock = systemClock) {
     const { server, credentials, cluster } = endpoint;
-    const { cert: _cert, key: _key, token: _token, ...trust } = credentials;
+    const { cert: _cert, key: _key, token: _token, impersonation: _impersonation, ...trust } = credentials;
     this.#endpoint = endpoint;
     this.#clusterId = cluster?.id;
     this.#asUser = createHttpsTransport(credentials, { sendsWritesOnce: true });

@@ -109,6 +109,7 @@ function requestHead(url: URL, { credentials, protocol }: WebSocketOptions, key:
     ["Sec-WebSocket-Version", "13"],
     ["Sec-WebSocket-Key", key],
     ["Sec-WebSocket-Protocol", protocol],
+    ...Object.entries(credentials.impersonation ?? {}),
   ];
   if (credentials.token) headers.push(["Authorization", `Bearer ${credentials.token}`]);
   return formatHead(`GET ${url.pathname}${url.search} HTTP/1.1`, headers);

@@ -61,6 +61,7 @@ export async function loadAuthWebhookConfig(path: string): Promise<ReviewServer>
   if (!connection.server.startsWith("https://")) {
     throw new ConfigError(`webhook kubeconfig ${path}: the server must be a URL with https://`);
   }
+  if (credentials.impersonation) throw new ConfigError(`webhook kubeconfig ${path}: "as" is not supported; remove it`);
   return {
     url: connection.server,
     trust: {

@@ -22,7 +22,8 @@ const tokenDays = 30;
 
 async function login(io: Io, options: Options): Promise<void> {
   const session = await openSession(io, options);
-  const { ca, cert, key } = session.credentials;
+  const { ca, cert, key, impersonation } = session.credentials;
+  if (impersonation) throw new UsageError('Docker cannot impersonate a user; use a kubeconfig without "as"');
   const { host } = new URL(session.server);
   await session.client.raw("/v2/");
   const isClusterWide = await session.client.list(clusterImages, { limit: 1 }).then(
