@@ -1,6 +1,13 @@
 import { createPrivateKey } from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, lstatSync, readFileSync } from "node:fs";
 import { dirname } from "node:path";
+import {
+  type Kubeconfig,
+  type KubeconfigEntry,
+  KubeconfigError,
+  mergeKubeconfigs,
+  parseKubeconfigDocument,
+} from "#api/client/index.ts";
 import { dumpYaml } from "#api/index.ts";
 import { type ApiEndpoints, type ClusterExtension, clusterExtensionName } from "#api/kubun/index.ts";
 import { joinHostPort } from "#lib/base/index.ts";
@@ -106,6 +113,37 @@ export const clusterExtensionOf = ({ clusterId, apiAddress }: NodeFileCluster): 
 /** Converts the key to SEC 1 (`BEGIN EC PRIVATE KEY`), because some Java clients cannot read EC keys in PKCS #8. */
 function sec1(key: string): string {
   return createPrivateKey(key).export({ type: "sec1", format: "pem" }).toString();
+}
+
+/**
+ * Returns `text` with the changes that the user made to the kubeconfig at `path`, such as a namespace or another current
+ * context. Reverting them would send the user's next command somewhere else. A file that is damaged, describes another
+ * cluster or belongs to another user is disregarded.
+ */
+export function withUserEdits(path: string, text: string, clusterId: string): string {
+  const stat = existsSync(path) ? lstatSync(path) : undefined;
+  if (!stat?.isFile() || stat.uid !== process.getuid?.()) return text;
+  const present = readFileSync(path, "utf8");
+  if (present === text || !present.includes(clusterId)) return text;
+  try {
+    return dumpYaml(mergeUserEdits(parseKubeconfigDocument(text), parseKubeconfigDocument(present), clusterId));
+  } catch (error) {
+    if (error instanceof KubeconfigError) return text;
+    throw error;
+  }
+}
+
+/** The node owns its cluster's addresses and the administrator's certificate. Everything else belongs to the user. */
+function mergeUserEdits(generated: Kubeconfig, edited: Kubeconfig, clusterId: string): Kubeconfig {
+  const find = (entries: readonly KubeconfigEntry[], name: unknown) => entries.find((entry) => entry.name === name);
+  const foreignClusters = edited.clusters.filter((entry) => !JSON.stringify(entry).includes(clusterId));
+  const merged = mergeKubeconfigs([generated, { ...edited, clusters: foreignClusters }]);
+
+  const users = merged.users.map(({ name, user }) => ({ name, user: { ...find(edited.users, name)?.user, ...user } }));
+  const usable = edited.contexts.filter(({ context }) => find(merged.clusters, context?.["cluster"]));
+  const contexts = merged.contexts.flatMap(({ name }) => find(usable, name) ?? find(generated.contexts, name) ?? []);
+  const current = find(contexts, edited["current-context"])?.name ?? generated["current-context"];
+  return { ...generated, clusters: merged.clusters, users, contexts, "current-context": current };
 }
 
 /** Atomically replaces the file if its content differs. Only the owner can read it. */

@@ -11,6 +11,7 @@ import {
   clusterExtensionOf,
   formatKubeconfig,
   serverUrl,
+  withUserEdits,
   writeKubeconfig,
 } from "../../config/data-directory/kubeconfig.ts";
 import { certificateRenewal } from "../certificates/certificate-renewal.host.ts";
@@ -45,7 +46,8 @@ export const nodeRecords = defineHostComponent({
         others: servers.map(({ name, address, port }) => ({ name, server: serverUrl(address, port) })),
         extension: clusterExtensionOf(identity.cluster),
       });
-      for (const path of new Set([paths.kubeconfig, config.kubeconfigPath])) writeKubeconfig(path, text);
+      for (const path of new Set([paths.kubeconfig, config.kubeconfigPath]))
+        writeKubeconfig(path, withUserEdits(path, text, identity.cluster.clusterId));
     };
     writeAdminKubeconfig();
     print("kubeconfig", config.kubeconfigPath);
