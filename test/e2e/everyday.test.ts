@@ -127,6 +127,22 @@ describe.skipIf(cannotRun(skipReason))("everyday commands", () => {
     expect(await transcript((args) => cli(...args))).toEqual(await transcript((args) => cluster.kubectl(args)));
   });
 
+  test.each(["-i", "-it"])("run %s prints a short command's output once, and returns its exit code", async (flag) => {
+    // The delays let the output fall before, into and after the moment of attaching.
+    for (const [index, seconds] of ["0", "0.02", "0.05", "0.1", "0.2", "1"].entries()) {
+      const pod = [`short${flag}${index}`, "--image", busyboxImage, "--restart=Never", "--rm", "-q", flag];
+      const { code, stdout, stderr } = await cli(
+        "run",
+        ...pod,
+        "--",
+        "sh",
+        "-c",
+        `echo one; sleep ${seconds}; printf two; exit 3`,
+      );
+      expect([code, stdout.replaceAll("\r", "").trim()], stderr).toEqual([3, "one\ntwo"]);
+    }
+  });
+
   test("edit sends a patch, and reopens the editor on error", async () => {
     await cluster.must(["create", "configmap", "edited", "--from-literal=color=red"]);
     // The first run makes a mistake, while another user changes the object. The second run corrects the mistake.

@@ -1,14 +1,16 @@
 /** Waits for a container that `agent run` or `agent debug` created, and connects the terminal to it. */
 import { resourceReferences } from "#api/client/index.ts";
+import { ApiError } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { watchObjectState } from "../../connection/follow.ts";
-import type { ConnectionOptions, Session } from "../../connection/session.ts";
+import { readLog } from "../../connection/read-log.ts";
+import type { Session } from "../../connection/session.ts";
 import { UsageError } from "../../errors.ts";
 import { oneLine } from "../../output/text.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
+import { ContainerOutput } from "./container-output.ts";
 import { type AttachOptions, attachToPodContainer } from "./container-streams.ts";
-import { printPodLogs } from "./logs.ts";
 
 /** Returns why one of the pod's containers cannot start, or undefined if waiting may help. */
 export type FindStartFailure = (pod: Pod) => Promise<string | undefined>;
@@ -23,7 +25,7 @@ export async function attachToNewContainer(
   io: Io,
   session: Session,
   target: NewContainer,
-  options: AttachOptions & ConnectionOptions,
+  options: AttachOptions,
   findStartFailure: FindStartFailure = findImageFailure,
 ): Promise<number> {
   const { container } = target;
@@ -32,12 +34,31 @@ export async function attachToNewContainer(
   const started = await withProgress(io, `starting ${container}`, () =>
     awaitState(({ isRunning, exitCode }) => isRunning || exitCode !== undefined),
   );
-  if (started.isRunning && options.stdin)
-    return attachToPodContainer(io, session, started.pod, { ...options, container });
-  // Use the log, which also includes earlier output. It ends when the container exits.
-  await printPodLogs(io, target.pod.metadata.name, undefined, { ...options, container, follow: true });
+
+  const output = new ContainerOutput(io, (query) =>
+    readLog(session.client, started.pod, new URLSearchParams({ ...query, container })),
+  );
+  if (started.isRunning && options.stdin) {
+    await output.printLog();
+    try {
+      const code = await attachToPodContainer({ ...io, write: output.printAttached }, session, started.pod, {
+        ...options,
+        container,
+      });
+      // A container without `stdinOnce` can outlive the session.
+      if (output.isAttached && (code !== 0 || !isOneSession(started.pod, container))) return code;
+    } catch (error) {
+      if (output.isAttached || !(error instanceof ApiError) || error.code === 403) throw error;
+      if (!options.quiet) io.error(`Could not attach, so showing the log instead: ${oneLine(error.message)}\n`);
+    }
+  }
+  // The followed log ends when the container exits.
+  if (!output.isAttached) await output.printLog({ follow: "true" });
   return started.exitCode ?? (await awaitState(({ exitCode }) => exitCode !== undefined)).exitCode!;
 }
+
+const isOneSession = (pod: Pod, container: string): boolean =>
+  pod.spec?.containers.some(({ name, stdinOnce }) => name === container && stdinOnce) ?? false;
 
 interface State {
   readonly pod: Pod;
