@@ -117,6 +117,7 @@ const objectCommands: readonly CommandEntry[] = [
   { name: "describe", load: async () => (await import("#cli/commands/objects/describe.ts")).describeCommand },
   { name: "delete", load: async () => (await import("#cli/commands/objects/delete.ts")).deleteCommand },
   { name: "scale", load: async () => (await import("#cli/commands/objects/scale.ts")).scaleCommand },
+  { name: "autoscale", load: async () => (await import("#cli/commands/objects/autoscale.ts")).autoscaleCommand },
   { name: "rollout", load: async () => (await import("#cli/commands/objects/rollout/index.ts")).rolloutCommand },
   { name: "wait", load: async () => (await import("#cli/commands/objects/wait.ts")).waitCommand },
 ];
@@ -124,6 +125,7 @@ const objectCommands: readonly CommandEntry[] = [
 const changeCommands: readonly CommandEntry[] = [
   { name: "diff", load: async () => (await import("#cli/commands/changes/diff.ts")).diffCommand },
   { name: "edit", load: async () => (await import("#cli/commands/changes/edit.ts")).editCommand },
+  { name: "replace", load: async () => (await import("#cli/commands/objects/replace.ts")).replaceCommand },
   { name: "patch", load: async () => (await import("#cli/commands/changes/patch.ts")).patchCommand },
   { name: "set", load: async () => (await import("#cli/commands/changes/set/index.ts")).setCommand },
   { name: "label", load: async () => (await import("#cli/commands/changes/label.ts")).labelCommand },
@@ -132,6 +134,7 @@ const changeCommands: readonly CommandEntry[] = [
   { name: "cordon", load: async () => (await import("#cli/commands/changes/cordon.ts")).cordonCommand },
   { name: "uncordon", load: async () => (await import("#cli/commands/changes/uncordon.ts")).uncordonCommand },
   { name: "drain", load: async () => (await import("#cli/commands/changes/drain.ts")).drainCommand },
+  { name: "certificate", load: async () => (await import("#cli/commands/changes/certificate.ts")).certificateCommand },
 ];
 
 const inspectionCommands: readonly CommandEntry[] = [
@@ -148,10 +151,19 @@ const inspectionCommands: readonly CommandEntry[] = [
     name: "port-forward",
     load: async () => (await import("#cli/commands/inspection/port-forward.ts")).portForwardCommand,
   },
+  { name: "proxy", load: async () => (await import("#cli/commands/inspection/proxy.ts")).proxyCommand },
+  {
+    name: "cluster-info",
+    load: async () => (await import("#cli/commands/inspection/cluster-info.ts")).clusterInfoCommand,
+  },
   { name: "explain", load: async () => (await import("#cli/commands/inspection/explain.ts")).explainCommand },
   {
     name: "api-resources",
     load: async () => (await import("#cli/commands/inspection/api-resources.ts")).apiResourcesCommand,
+  },
+  {
+    name: "api-versions",
+    load: async () => (await import("#cli/commands/inspection/api-versions.ts")).apiVersionsCommand,
   },
   { name: "auth", load: async () => (await import("#cli/commands/inspection/auth/index.ts")).authCommand },
   { name: "history", load: async () => (await import("#cli/commands/inspection/history/index.ts")).historyCommand },
@@ -159,7 +171,7 @@ const inspectionCommands: readonly CommandEntry[] = [
 ];
 
 const otherCommands: readonly CommandEntry[] = [
-  { name: "config", load: async () => (await import("#cli/commands/other/config.ts")).configCommand },
+  { name: "config", load: async () => (await import("#cli/commands/other/config/index.ts")).configCommand },
   { name: "hello", load: async () => (await import("#cli/commands/other/hello.ts")).helloCommand },
   defineCommand("bench", "run benchmarks on this machine")
     .experimental()

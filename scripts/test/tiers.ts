@@ -147,7 +147,12 @@ export const tierRules: readonly Row[] = [
   ["test/integration/monitoring/log-month", "full", "shared"],
   ["test/integration/controllers/{convergence,node-pools,resource-claims,slow-nodes}", "full", "shared"],
   ["test/integration/{kubelet/broken-mounts,custom-resources/missed-events}", "full", "shared"],
-  ["test/integration/{contributing,apiserver/{kubectl,built-in-kubectl}}", "full", "shared", "kubectl"],
+  [
+    "test/integration/{contributing,apiserver/{kubectl,built-in-kubectl,kubectl-transcripts}}",
+    "full",
+    "shared",
+    "kubectl",
+  ],
 
   // This file fills the heap, which would slow down other files in its process.
   ["test/attack/overload", "default", "shared"],

@@ -5,6 +5,9 @@ export class UsageError extends Error {
   override readonly name = "UsageError";
 }
 
+/** The user asked for something that kubectl may support, but `agent` does not. Throw it before changing anything. */
+export class UnsupportedError extends UsageError {}
+
 /** A server is unreachable, has stopped responding, or rejects the credentials. */
 export class ConnectionError extends Error {
   override readonly name = "ConnectionError";
@@ -30,6 +33,13 @@ export class AggregateCommandError extends Error {
 export function throwIfAnyErrors(errors: readonly unknown[]): void {
   if (errors.length === 1) throw errors[0];
   if (errors.length > 1) throw new AggregateCommandError(errors);
+}
+
+/** Runs `action` for each item in order, continues past failures, and throws all errors at the end. */
+export async function tryEach<T>(items: Iterable<T>, action: (item: T) => Promise<unknown>): Promise<void> {
+  const errors: unknown[] = [];
+  for (const item of items) await action(item).catch((error: unknown) => errors.push(error));
+  throwIfAnyErrors(errors);
 }
 
 /** The user's timeout expired. `object` is a name such as `pods/web-1`. */

@@ -57,7 +57,9 @@ describe.skipIf(cannotRun(skipReason))("autoscaling", () => {
       await becomeIdle();
       expect([address, await ask(address)]).toEqual([address, 200]);
     }
-    expect(await agent("top")).toMatch(/^NAME +CPU +MEMORY\n\S+ +\d+m +\d+Mi\n$/);
+    expect(await agent("top")).toMatch(
+      /^NAME +CPU\(cores\) +CPU\(%\) +MEMORY\(bytes\) +MEMORY\(%\)\n\S+ +\d+m +\d+% +\d+Mi +\d+%\n$/,
+    );
     expect(
       await cluster.must([
         "get",

@@ -8,12 +8,15 @@ type Step = (values: readonly unknown[]) => unknown[];
 
 export type JsonPath = (object: unknown) => readonly unknown[];
 
+/** Called for an index outside its list, which otherwise matches nothing. */
+type OnBadIndex = (index: number, length: number) => void;
+
 /** Returns undefined if the text is not a valid path. */
-export function parseJsonPath(text: string): JsonPath | undefined {
+export function parseJsonPath(text: string, onBadIndex?: OnBadIndex): JsonPath | undefined {
   const steps: Step[] = [];
   let rest = text;
   while (rest !== "") {
-    const found = readStep(rest);
+    const found = readStep(rest, onBadIndex);
     if (found === undefined) return undefined;
     steps.push(found.step);
     rest = rest.slice(found.length);
@@ -26,7 +29,7 @@ interface ReadStep {
   readonly length: number;
 }
 
-function readStep(text: string): ReadStep | undefined {
+function readStep(text: string, onBadIndex: OnBadIndex | undefined): ReadStep | undefined {
   const field = /^(\.{0,2})((?:\\.|[^.[\\\s])+)/.exec(text);
   if (field) {
     const name = field[2]!.replaceAll(/\\(.)/g, "$1");
@@ -35,7 +38,7 @@ function readStep(text: string): ReadStep | undefined {
   }
   const bracket = /^\.?\[((?:"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|[^\]"'])*)\]/.exec(text);
   if (bracket) {
-    const step = readBracket(bracket[1]!.trim());
+    const step = readBracket(bracket[1]!.trim() || "0", onBadIndex);
     return step && { step, length: bracket[0].length };
   }
   return text === "." ? { step: (values) => [...values], length: 1 } : undefined;
@@ -56,7 +59,7 @@ function deep(value: unknown): unknown[] {
   return [value, ...inside.flatMap(deep)];
 }
 
-function readBracket(text: string): Step | undefined {
+function readBracket(text: string, onBadIndex: OnBadIndex | undefined): Step | undefined {
   if (text === "*") return everything;
   const filter = /^\?\((.*)\)$/s.exec(text);
   if (filter) return readFilter(filter[1]!.trim());
@@ -77,13 +80,20 @@ function readBracket(text: string): Step | undefined {
         if (!Array.isArray(value)) return [];
         return names.flatMap((name) => {
           const found: unknown = value.at(Number(name));
+          if (found === undefined) onBadIndex?.(Number(name), value.length);
           return found === undefined ? [] : [found];
         });
       });
   }
   const keys = names.map(readQuoted);
   if (keys.some((key) => key === undefined)) return undefined;
-  return (values) => keys.flatMap((key) => fieldStep(key!)(values));
+  return (values) => keys.flatMap((key) => quotedStep(key!, values));
+}
+
+/** A quoted name is a key or, as in `['metadata.name']`, a path. */
+function quotedStep(name: string, values: readonly unknown[]): readonly unknown[] {
+  const found = fieldStep(name)(values);
+  return found.length > 0 ? found : name.split(".").reduce((inner, field) => fieldStep(field)(inner), values);
 }
 
 function readQuoted(text: string): string | undefined {

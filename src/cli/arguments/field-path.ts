@@ -1,5 +1,5 @@
 /** Selects and compares the fields of objects. */
-import { type JsonPath, parseJsonPath } from "#api/index.ts";
+import { compareQuantities, type JsonPath, parseJsonPath, tryParseQuantity } from "#api/index.ts";
 import { compareNumbers, isNumeric } from "#lib/base/index.ts";
 import { UsageError } from "../errors.ts";
 
@@ -23,10 +23,12 @@ export function readField(object: unknown, path: readonly (string | number)[]): 
 
 const collator = new Intl.Collator("en", { numeric: true });
 
-/** Sorts missing values first, and numbers numerically, including numbers inside strings. */
+/** Sorts missing values first, and numbers and quantities numerically, including numbers inside strings. */
 export function compareFields(a: unknown, b: unknown): number {
   if (a === undefined || b === undefined) return Number(a !== undefined) - Number(b !== undefined);
   if (isNumeric(a) && isNumeric(b)) return compareNumbers(a, b);
+  const [first, second] = [a, b].map((value) => (typeof value === "string" ? tryParseQuantity(value) : undefined));
+  if (first && second) return compareQuantities(first, second);
   return collator.compare(stringifyFieldValue(a), stringifyFieldValue(b));
 }
 

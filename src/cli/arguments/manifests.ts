@@ -1,12 +1,22 @@
 /** Reads objects from the files, directories and URLs given with `-f`. */
-import { type KubeObject, parseYamlDocuments } from "#api/index.ts";
+import type { DiscoveredResource } from "#api/client/index.ts";
+import { type KubeObject, parseLabelSelector, parseYamlDocuments, selectorMatches } from "#api/index.ts";
+import type { Session } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";
+import { defineFlags } from "../program/syntax.ts";
 import type { Io } from "../terminal/io.ts";
+import { parseList } from "./lists.ts";
+
+export const manifestFlags = defineFlags()
+  .repeatable("-f, --filename <file>", "file, directory, URL, or - for standard input; repeatable")
+  .option("-R, --recursive", "read directories recursively");
 
 export interface ManifestOptions {
   readonly filename: readonly string[];
   /** Also read subdirectories. */
   readonly recursive?: boolean;
+  /** Keeps only the objects whose labels match. */
+  readonly selector?: string;
 }
 
 /**
@@ -14,8 +24,9 @@ export interface ManifestOptions {
  * replaced by its items.
  */
 export async function readManifests(io: Io, options: ManifestOptions): Promise<readonly KubeObject[]> {
+  if (options.filename.length === 0) throw new UsageError("specify manifests: -f FILE, -f DIRECTORY, -f URL, or -f -");
   const objects: KubeObject[] = [];
-  for (const given of options.filename) {
+  for (const given of parseList(options.filename)) {
     if (given === "-") objects.push(...parseManifest("standard input", await io.readStdin()));
     else {
       for (const path of await io.files.manifestsAt(given, options.recursive === true))
@@ -27,7 +38,35 @@ export async function readManifests(io: Io, options: ManifestOptions): Promise<r
       `no objects in ${options.filename.join(", ")}; specify files that end in .yaml, .yml or .json`,
     );
   }
-  return objects;
+  const selector = parseLabelSelector(options.selector ?? "");
+  return objects.filter(({ metadata }) => selectorMatches(selector, metadata.labels));
+}
+
+/**
+ * Returns the manifest with the namespace that it belongs in, or without one if it is cluster-scoped. Throws if the
+ * manifest and `--namespace` disagree.
+ */
+export function placeManifest<T extends KubeObject>(
+  session: Session,
+  { namespaced }: DiscoveredResource,
+  manifest: T,
+): T {
+  const { namespace, ...metadata } = manifest.metadata;
+  if (!namespaced) return { ...manifest, metadata };
+  if (namespace && namespace !== session.namespace && session.isNamespaceExplicit) {
+    throw new UsageError(
+      `the manifest of ${manifest.kind} ${metadata.name} is for the namespace "${namespace}", not "${session.namespace}"; omit --namespace, or change the manifest`,
+    );
+  }
+  return { ...manifest, metadata: { ...metadata, namespace: namespace || session.namespace } };
+}
+
+/** Finds the resource and the name of the object that a manifest describes. */
+export async function locateManifest<T extends KubeObject>(session: Session, manifest: T) {
+  const resource = (await session.catalogue()).forKind(manifest.apiVersion ?? "", manifest.kind ?? "");
+  const object = placeManifest(session, resource, manifest);
+  const { name = "", namespace } = object.metadata;
+  return { resource, name: { name, namespace }, object };
 }
 
 export function parseManifest(source: string, text: string): readonly KubeObject[] {

@@ -13,6 +13,15 @@ import { targetObjectName, parseResourceTargets } from "./targets.ts";
  * standard error.
  */
 export async function resolveTargetPod(io: Io, session: Session, word: string | undefined): Promise<Pod> {
+  const pods = await listTargetPods(session, word);
+  const pod = pods.find((each) => podSummary(each).status === "Running") ?? pods[0];
+  if (!pod) throw new UsageError(`${word} has no pods; "agent describe ${word}" shows the reason`);
+  if (pods.length > 1) io.error(`Found ${pods.length} pods, using pod/${pod.metadata.name}\n`);
+  return pod;
+}
+
+/** Returns the pod that the argument names, or all pods of the workload or Service that it names. */
+export async function listTargetPods(session: Session, word: string | undefined): Promise<readonly Pod[]> {
   if (!word) throw new UsageError("specify a pod, or an object with pods such as deployment/web");
   const [target, ...more] = await parseResourceTargets(session, word.includes("/") ? [word] : ["pod", word]);
   if (!target?.name || more.length > 0) {
@@ -21,18 +30,14 @@ export async function resolveTargetPod(io: Io, session: Session, word: string | 
     );
   }
   const name = targetObjectName(session, { ...target, name: target.name });
-  if (target.resource.plural === "pods") return session.client.get(resourceReferences.pods, name);
+  if (target.resource.plural === "pods") return [await session.client.get(resourceReferences.pods, name)];
   const selector = selectorOf(await session.client.get(target.resource, name));
   if (selector === undefined) {
     throw new UsageError(
       `a ${target.resource.singular} has no pods; specify a pod, or an object such as deployment/web`,
     );
   }
-  const pods = await listPodsBySelector(session, selector);
-  const pod = pods.find((each) => podSummary(each).status === "Running") ?? pods[0];
-  if (!pod) throw new UsageError(`${word} has no pods; "agent describe ${word}" shows the reason`);
-  if (pods.length > 1) io.error(`Found ${pods.length} pods, using pod/${pod.metadata.name}\n`);
-  return pod;
+  return listPodsBySelector(session, selector);
 }
 
 export async function listPodsBySelector(session: Session, labelSelector: string): Promise<readonly Pod[]> {

@@ -8,6 +8,9 @@ import { bufferIo } from "../terminal/test-io.ts";
 import { parseManifest, readManifests } from "./manifests.ts";
 import { selectObjects, parseResourceTargets, targetApiPath } from "./targets.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
+import { bufferIo } from "../terminal/test-io.ts";
+
+const { io } = bufferIo();
 
 const base = { version: "v1", shortNames: [], categories: ["all"], verbs: ["get", "list", "delete"] };
 const pods: DiscoveredResource = { ...base, group: "", plural: "pods", singular: "pod", kind: "Pod", namespaced: true };
@@ -67,12 +70,12 @@ describe("resource arguments", () => {
 });
 
 test("all objects of a kind are selected only with --all or a selector", async () => {
-  await expect(selectObjects(session, ["pods"], {})).rejects.toThrow("pod/NAME");
-  await expect(selectObjects(session, ["pods", "a"], { all: true })).rejects.toThrow("do not use both");
-  expect(await selectObjects(session, ["pods"], { selector: "app=web" })).toEqual([
+  await expect(selectObjects(io, session, ["pods"], {})).rejects.toThrow("pod/NAME");
+  await expect(selectObjects(io, session, ["pods", "a"], { all: true })).rejects.toThrow("do not use both");
+  expect(await selectObjects(io, session, ["pods"], { selector: "app=web" })).toEqual([
     { resource: pods, name: { name: "a", namespace: "x" } },
   ]);
-  expect(await selectObjects(session, ["node/n"], {})).toEqual([{ resource: nodes, name: { name: "n" } }]);
+  expect(await selectObjects(io, session, ["node/n"], {})).toEqual([{ resource: nodes, name: { name: "n" } }]);
 });
 
 test("builds API paths for objects", () => {

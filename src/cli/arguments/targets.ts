@@ -4,16 +4,65 @@ import type { KubeObject } from "#api/index.ts";
 import { readJson } from "#lib/base/index.ts";
 import { resourceName, singularName } from "../connection/discovery.ts";
 import type { Session } from "../connection/session.ts";
-import { UsageError } from "../errors.ts";
+import { UnsupportedError, UsageError } from "../errors.ts";
+import type { Io } from "../terminal/io.ts";
+import { locateManifest, type ManifestOptions, readManifests } from "./manifests.ts";
 import { tryParsePastTime } from "./time.ts";
 
 export interface ResourceTarget {
   readonly resource: DiscoveredResource;
   /** If absent, the target is all objects of the kind. */
   readonly name?: string;
+  /** The namespace of a named object. Defaults to the session's namespace. */
+  readonly namespace?: string;
 }
 
-export type NamedResourceTarget = Required<ResourceTarget>;
+export type NamedResourceTarget = ResourceTarget & { readonly name: string };
+
+export type TargetOptions = SelectorOptions &
+  Partial<ManifestOptions> & {
+    /** Receives the error for a manifest of an unknown kind or another namespace, which is then skipped. */
+    readonly onBadManifest?: (error: unknown) => void;
+  };
+
+/** Returns the objects in the files of `-f`, or else the targets that the arguments name. */
+export async function resolveTargets(
+  io: Io,
+  session: Session,
+  words: readonly string[],
+  options: TargetOptions,
+): Promise<readonly ResourceTarget[]> {
+  const { filename = [] } = options;
+  if (filename.length === 0) {
+    const targets = await parseResourceTargets(session, words);
+    for (const target of targets) assertUnambiguous(target, options);
+    return targets;
+  }
+  if (words.length > 0) throw new UsageError("specify objects by name, or files with -f; do not use both");
+  if (options.fieldSelector) throw new UsageError("--field-selector does not apply to files; use -l");
+  const manifests = await readManifests(io, { ...options, filename });
+  const targets: ResourceTarget[] = [];
+  for (const manifest of manifests) {
+    // Without a name, the request would address the whole collection.
+    if (!manifest.metadata.name) throw new UsageError("a manifest has only generateName; specify its object by name");
+    try {
+      const { resource, name } = await locateManifest(session, manifest);
+      targets.push({ resource, ...name });
+    } catch (error) {
+      if (!options.onBadManifest) throw error;
+      options.onBadManifest(error);
+    }
+  }
+  return targets;
+}
+
+function assertUnambiguous({ resource, name }: ResourceTarget, selection: SelectorOptions): void {
+  if (name === undefined) return;
+  if (selection.selector || selection.fieldSelector || selection.all)
+    throw new UsageError("specify objects by name, or select them with -l, --field-selector or --all; do not use both");
+  if (selection.allNamespaces && resource.namespaced)
+    throw new UsageError("a name does not identify an object across all namespaces; use -n instead of -A");
+}
 
 export async function parseResourceTargets(
   session: Session,
@@ -44,6 +93,7 @@ export interface SelectorOptions {
   readonly allNamespaces?: boolean;
   /** Reads the objects as they were at this point in time. */
   readonly at?: string;
+  readonly subresource?: string;
 }
 
 export interface SelectedObject {
@@ -52,21 +102,17 @@ export interface SelectedObject {
 }
 
 /**
- * Returns the named objects, or those that match `-l` or `--all`. All objects of a kind are only selected by `--all`.
+ * Returns the objects that the arguments or `-f` name, or that match `-l` or `--all`. All objects of a kind are only selected by `--all`.
  */
 export async function selectObjects(
+  io: Io,
   session: Session,
   words: readonly string[],
-  selection: SelectorOptions,
+  selection: TargetOptions,
 ): Promise<readonly SelectedObject[]> {
   const chosen: SelectedObject[] = [];
-  for (const target of await parseResourceTargets(session, words)) {
+  for (const target of await resolveTargets(io, session, words, selection)) {
     if (target.name !== undefined) {
-      if (selection.selector || selection.fieldSelector || selection.all) {
-        throw new UsageError(
-          "specify objects by name, or select them with -l, --field-selector or --all; do not use both",
-        );
-      }
       chosen.push({ resource: target.resource, name: targetObjectName(session, { ...target, name: target.name }) });
       continue;
     }
@@ -75,7 +121,7 @@ export async function selectObjects(
       throw new UsageError(`specify an object such as ${singular}/NAME, or select several with -l or --all`);
     }
     if (!target.resource.verbs.includes("list")) continue;
-    for (const { metadata } of await fetchObjects(session, target, selection)) {
+    for (const { metadata } of await fetchObjects(session, target, { ...selection, subresource: undefined })) {
       const { name = "", namespace } = metadata;
       chosen.push({ resource: target.resource, name: namespace ? { name, namespace } : { name } });
     }
@@ -84,7 +130,9 @@ export async function selectObjects(
 }
 
 export function targetObjectName(session: Pick<Session, "namespace">, target: NamedResourceTarget): ObjectName {
-  return target.resource.namespaced ? { name: target.name, namespace: session.namespace } : { name: target.name };
+  return target.resource.namespaced
+    ? { name: target.name, namespace: target.namespace ?? session.namespace }
+    : { name: target.name };
 }
 
 /** Returns a name such as `pods/web-1`, for error messages. */
@@ -118,6 +166,8 @@ export function targetApiPath(
   parameters: Readonly<Record<string, string>> = {},
 ): string {
   const { resource, name } = target;
+  if (name === undefined && selection.subresource)
+    throw new UnsupportedError("--subresource needs the name of an object");
   const query = new URLSearchParams(parameters);
   if (selection.at !== undefined) query.set("at", pointInTime(selection.at));
   if (name === undefined && selection.selector) query.set("labelSelector", selection.selector);
@@ -125,7 +175,7 @@ export function targetApiPath(
   const path =
     name === undefined
       ? collectionPath(resource, selection.allNamespaces ? undefined : session.namespace)
-      : objectPath(resource, targetObjectName(session, { resource, name }));
+      : objectPath(resource, targetObjectName(session, { ...target, name }), selection.subresource);
   return query.size === 0 ? path : `${path}?${query}`;
 }
 

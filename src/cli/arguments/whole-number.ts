@@ -9,3 +9,6 @@ export function parseIntegerFlag(flag: string, text: string, { min = 0, max = Nu
 }
 
 export const parsePort = (flag: string, text: string): number => parseIntegerFlag(flag, text, { min: 1, max: 65_535 });
+
+/** Parses the value for a field that takes a number, or else a name or percentage. */
+export const parseIntOrString = (text: string): number | string => (/^\d+$/.test(text) ? Number(text) : text);

@@ -2,13 +2,26 @@
 import type { DiscoveredResource } from "#api/client/index.ts";
 import { isReason, type KubeObject, threeWayMerge, typeOfKind } from "#api/index.ts";
 import { cloneJson, parseJson } from "#lib/base/index.ts";
+import { placeManifest } from "../arguments/manifests.ts";
 import type { Session } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";
-import type { DryRun } from "../output/format.ts";
+import { type DryRun, formatGoJson } from "../output/format.ts";
+import { defineFlags, type OptionsOf } from "../program/syntax.ts";
 
 export const lastAppliedAnnotationKey = "kubectl.kubernetes.io/last-applied-configuration";
 
-export interface ApplySettings {
+export const validateFlag = defineFlags().choice(
+  "--validate [mode]",
+  "what to do about unknown fields: strict (default), warn or ignore",
+  ["strict", "true", "warn", "ignore", "false"],
+  "strict",
+);
+
+export function fieldValidationOf({ validate = "strict" }: OptionsOf<typeof validateFlag>) {
+  return ({ strict: "Strict", true: "Strict", warn: "Warn", ignore: "Ignore", false: "Ignore" } as const)[validate];
+}
+
+export interface ApplySettings extends OptionsOf<typeof validateFlag> {
   readonly dryRun?: DryRun;
   readonly serverSide?: boolean;
   readonly forceConflicts?: boolean;
@@ -25,22 +38,25 @@ export async function applyManifestObject(
   resource: DiscoveredResource,
   manifest: KubeObject,
   options: ApplySettings,
+  warn?: (text: string) => void,
 ): Promise<ApplyResult> {
   const { dryRun = "none" } = options;
+  if (options.forceConflicts && !options.serverSide) throw new UsageError("--force-conflicts needs --server-side");
   if (!manifest.metadata.name) {
     throw new UsageError(`apply needs metadata.name; a ${manifest.kind} has only generateName`);
   }
-  const modified = withLastApplied(session, resource, manifest);
+  const placed = placeManifest(session, resource, manifest);
+  const modified = withLastApplied(placed);
   const { name = "", namespace } = modified.metadata;
   const objectName = resource.namespaced && namespace ? { name, namespace } : { name };
   if (options.serverSide) {
     if (dryRun === "client") throw new UsageError("with --server-side, use --dry-run=server, not --dry-run=client");
-    const object = await session.client.patch(resource, objectName, manifest, {
+    const object = await session.client.patch(resource, objectName, placed, {
       type: "apply",
       dryRun: dryRun === "server",
       force: options.forceConflicts ?? false,
       fieldManager: options.fieldManager ?? "kubectl",
-      fieldValidation: "Strict",
+      fieldValidation: fieldValidationOf(options),
     });
     return { object, outcome: "serverside-applied" };
   }
@@ -51,7 +67,7 @@ export async function applyManifestObject(
   const write = {
     dryRun: dryRun === "server",
     fieldManager: options.fieldManager ?? "kubectl-client-side-apply",
-    fieldValidation: "Strict",
+    fieldValidation: fieldValidationOf(options),
   } as const;
   if (!current) {
     const object = dryRun === "client" ? modified : await session.client.create(resource, modified, write);
@@ -59,6 +75,12 @@ export async function applyManifestObject(
   }
 
   const previous = current.metadata.annotations?.[lastAppliedAnnotationKey];
+  if (!previous)
+    warn?.(
+      `resource ${resource.plural}/${name} is missing the ${lastAppliedAnnotationKey} annotation, so fields that the manifest omits are kept this time`,
+    );
+  if (current.metadata.deletionTimestamp)
+    warn?.(`Detected changes to resource ${name} which is currently being deleted.`);
   const original = previous ? (parseJson(previous) as KubeObject) : {};
   const { contentType, patch } = threeWayMerge({ original, modified, current }, typeOfKind(resource)?.name);
   if (Object.keys(patch).length === 0) return { object: current, outcome: "unchanged" };
@@ -69,12 +91,11 @@ export async function applyManifestObject(
   return { object, outcome: changed || dryRun === "server" ? "configured" : "unchanged" };
 }
 
-/** Sets the namespace and the last-applied annotation, which lets the next apply detect removed fields. */
-function withLastApplied(session: Session, resource: DiscoveredResource, manifest: KubeObject): KubeObject {
+/** Sets the last-applied annotation, which lets the next apply detect removed fields. */
+export function withLastApplied<T extends KubeObject>(manifest: T): T {
   const wanted = cloneJson(manifest);
-  if (resource.namespaced) wanted.metadata.namespace ??= session.namespace;
   const { [lastAppliedAnnotationKey]: _, ...annotations } = wanted.metadata.annotations ?? {};
   wanted.metadata.annotations = annotations;
-  wanted.metadata.annotations = { ...annotations, [lastAppliedAnnotationKey]: `${JSON.stringify(wanted)}\n` };
+  wanted.metadata.annotations = { ...annotations, [lastAppliedAnnotationKey]: `${formatGoJson(wanted)}\n` };
   return wanted;
 }

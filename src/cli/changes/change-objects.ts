@@ -5,19 +5,14 @@
 import { objectPath, type PatchType } from "#api/client/index.ts";
 import { applyPatch, isReason, type KubeObject, typeOfKind } from "#api/index.ts";
 import { readJson } from "#lib/base/index.ts";
-import { readManifests } from "../arguments/manifests.ts";
-import { type SelectedObject, selectObjects, type SelectorOptions, singularObjectName } from "../arguments/targets.ts";
+import { type SelectedObject, selectObjects, type TargetOptions } from "../arguments/targets.ts";
 import type { ConnectionOptions, Session } from "../connection/session.ts";
-import { throwIfAnyErrors, UsageError } from "../errors.ts";
-import { type DryRun, dryRunNote, formatObject, isDataFormat } from "../output/format.ts";
+import { tryEach } from "../errors.ts";
+import { createResultPrinter, type ResultOptions } from "../output/result-printer.ts";
 import type { Io } from "../terminal/io.ts";
 
-export interface PatchObjectsOptions extends ConnectionOptions, SelectorOptions {
-  readonly filename?: readonly string[];
-  readonly dryRun?: DryRun;
-  readonly output?: "json" | "yaml" | "name";
+export interface PatchObjectsOptions extends ConnectionOptions, TargetOptions, ResultOptions {
   readonly fieldManager?: string;
-  readonly subresource?: string;
 }
 
 export interface ObjectPatchPlan {
@@ -44,21 +39,11 @@ const attemptsMax = 5;
 
 /** Continues past objects that fail, and reports all errors at the end. */
 export async function patchSelectedObjects(io: Io, session: Session, request: PatchObjectsRequest): Promise<void> {
-  const { output, dryRun } = request.options;
-  const errors: unknown[] = [];
-  let separator = "";
-  for (const chosen of request.objects) {
-    try {
-      const { result, outcome } = await changeOne(session, chosen, request);
-      if (isDataFormat(output)) io.out(separator + formatObject(result, output));
-      else if (outcome !== undefined)
-        io.out(`${singularObjectName(chosen)}${output === "name" ? "" : ` ${outcome}${dryRunNote(dryRun)}`}\n`);
-      if (output === "yaml") separator = "---\n";
-    } catch (error) {
-      errors.push(error);
-    }
-  }
-  throwIfAnyErrors(errors);
+  const print = await createResultPrinter(io, request.options);
+  await tryEach(request.objects, async (chosen) => {
+    const { result, outcome } = await changeOne(session, chosen, request);
+    print(result, outcome);
+  });
 }
 
 async function changeOne(session: Session, chosen: SelectedObject, { options, manager, decide }: PatchObjectsRequest) {
@@ -95,24 +80,14 @@ export async function readObject(
   return (await readJson(await client.raw(objectPath(chosen.resource, chosen.name, subresource)))) as KubeObject;
 }
 
-/** Returns the objects from `-f`, or else those selected by the arguments and selectors. */
+/** Like `selectObjects`, but tells the user if nothing matches. */
 export async function objectsToPatch(
   io: Io,
   session: Session,
   words: readonly string[],
   options: PatchObjectsOptions,
 ): Promise<readonly SelectedObject[]> {
-  const { filename = [] } = options;
-  if (filename.length > 0) {
-    if (words.length > 0) throw new UsageError("specify objects by name, or files with -f; do not use both");
-    const catalogue = await session.catalogue();
-    return (await readManifests(io, { filename })).map(({ apiVersion = "", kind = "", metadata }) => {
-      const resource = catalogue.forKind(apiVersion, kind);
-      const { name = "", namespace = session.namespace } = metadata;
-      return { resource, name: resource.namespaced ? { name, namespace } : { name } };
-    });
-  }
-  const objects = await selectObjects(session, words, options);
+  const objects = await selectObjects(io, session, words, options);
   if (objects.length === 0) io.error("No resources found\n");
   return objects;
 }

@@ -20,7 +20,7 @@ export const podSpecOf = (object: KubeObject) => readField(object, podSpecPath(o
  */
 export function matchContainers(object: KubeObject, pattern: string): readonly Container[] {
   const { initContainers = [], containers = [] } = podSpecOf(object) ?? {};
-  const all = [...initContainers, ...containers];
+  const all = [...containers, ...initContainers];
   if (all.length === 0) throw new UsageError(`${kindAndNameOf(object)} has no containers; specify a workload`);
   const glob = new RegExp(`^${pattern.replaceAll(/[^\w*-]/g, "\\$&").replaceAll(/\*+/g, ".*")}$`);
   const matching = all.filter(({ name }) => glob.test(name));
@@ -41,6 +41,9 @@ export function changeContainers(
   const before = { containers, ...(initContainers && { initContainers }) };
   const after = Object.fromEntries(Object.entries(before).map(([field, list]) => [field, list.map(update)]));
   if (equalJson(before, after)) return { outcome: undefined };
-  const patch = podSpecPath(object).reduceRight<object>((inner, field) => ({ [field]: inner }), after);
-  return { patch, needsSameVersion: true, outcome };
+  return { patch: podSpecPatch(object, after), needsSameVersion: true, outcome };
 }
+
+/** Returns a merge patch for the object that sets these fields of its pod spec. */
+export const podSpecPatch = (object: KubeObject, fields: Partial<PodSpec>): object =>
+  podSpecPath(object).reduceRight<object>((inner, field) => ({ [field]: inner }), fields);

@@ -14,4 +14,4 @@ export {
 } from "./node/image/local-images.ts";
 export { rolloutProgressOf } from "./objects/rollout/workloads.ts";
 export { connectToUserDocker } from "../system/docker.ts";
-export { showCurrentUsage } from "./inspection/top.ts";
+export { showCurrentUsage, topFlags } from "./inspection/top.ts";

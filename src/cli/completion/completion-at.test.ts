@@ -25,7 +25,7 @@ describe("shell completion", () => {
       {
         source: {
           type: "words",
-          words: ["table", "wide", "json", "yaml", "name", "jsonpath=", "go-template=", "go-template"],
+          words: expect.arrayContaining(["wide", "json", "yaml", "name", "jsonpath=", "custom-columns="]),
         },
       },
     ],

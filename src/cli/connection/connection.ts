@@ -1,9 +1,8 @@
 /** A command's connection to a cluster. Its errors tell the user what to do. */
-import type { HttpsTransportOptions, Transport } from "#api/client/index.ts";
+import type { HttpsTransportOptions, KubeconfigOverrides, Transport } from "#api/client/index.ts";
 
-export interface ConnectionOptions {
+export interface ConnectionOptions extends KubeconfigOverrides {
   readonly kubeconfig?: string;
-  readonly context?: string;
   /** A data directory whose admin kubeconfig is used unless `kubeconfig` is given. */
   readonly dataDir?: string;
   readonly namespace?: string;

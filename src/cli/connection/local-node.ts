@@ -31,8 +31,14 @@ export function locateNode<Options extends LocalNodeOptions>(options: Options) {
 
 /** Returns the first existing file in $KUBECONFIG, or else its first entry. */
 export function kubeconfigFromEnv(): string | undefined {
+  return kubeconfigsFromEnv()[0];
+}
+
+/** Returns the existing files in $KUBECONFIG, or else its first entry. */
+export function kubeconfigsFromEnv(): readonly string[] {
   const listed = (process.env.KUBECONFIG ?? "").split(delimiter).filter((path) => path !== "");
-  return listed.find((path) => existsSync(path)) ?? listed[0];
+  const existing = listed.filter((path) => existsSync(path));
+  return existing.length > 0 ? existing : listed.slice(0, 1);
 }
 
 /** Returns the data directory of the node that wrote this admin kubeconfig. */

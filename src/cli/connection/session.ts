@@ -1,8 +1,9 @@
 /** A command's session with the cluster: kubeconfig, client and namespace. */
 import { type Client, createClient, type Transport } from "#api/client/index.ts";
+import { parseWarningHeader } from "#api/index.ts";
 import { readJson } from "#lib/base/index.ts";
 import type { Io } from "../terminal/io.ts";
-import { withProgress } from "../terminal/progress.ts";
+import { printWarning, withProgress } from "../terminal/progress.ts";
 import type { Connection, ConnectionOptions } from "./connection.ts";
 import { type RestMapper, discover } from "./discovery.ts";
 
@@ -11,13 +12,16 @@ export type { ConnectionOptions };
 export interface Session extends Pick<Connection, "server" | "kubeconfig" | "credentials" | "openSocket" | "upstream"> {
   readonly client: Client;
   readonly namespace: string;
+  /** Whether the namespace comes from the command line. */
+  readonly isNamespaceExplicit?: boolean;
   /** Returns the server's resources, cached until `forgetCatalogue` is called. */
   catalogue(): Promise<RestMapper>;
   forgetCatalogue(): void;
 }
 
 /**
- * Connects using the command's connection flags. All requests are aborted when `io.signal` aborts.
+ * Connects using the command's connection flags. All requests are aborted when `io.signal` aborts, and the server's
+ * warnings are printed to standard error.
  *
  * @example
  * ```ts
@@ -28,11 +32,14 @@ export interface Session extends Pick<Connection, "server" | "kubeconfig" | "cre
 export async function openSession(io: Io, options: ConnectionOptions): Promise<Session> {
   const connection = await io.connect(options);
   const { server, kubeconfig, credentials, openSocket, upstream, userAgent } = connection;
-  const transport: Transport = (request) => {
+  const warn = createWarningPrinter(io);
+  const transport: Transport = async (request) => {
     const signal = AbortSignal.any([request.signal, io.signal]);
-    return withProgress(io, `waiting for ${upstream?.current ?? server}`, () =>
+    const response = await withProgress(io, `waiting for ${upstream?.current ?? server}`, () =>
       connection.transport(new Request(request, { signal })),
     );
+    parseWarningHeader(response.headers.get("warning")).forEach(warn);
+    return response;
   };
   const client = createClient({ transport, baseUrl: server, userAgent });
   let catalogue: Promise<RestMapper> | undefined;
@@ -43,9 +50,22 @@ export async function openSession(io: Io, options: ConnectionOptions): Promise<S
     credentials,
     openSocket,
     upstream,
-    namespace: options.namespace ?? connection.namespace ?? "default",
+    namespace: options.namespace || connection.namespace || "default",
+    isNamespaceExplicit: Boolean(options.namespace),
     catalogue: () => (catalogue ??= withProgress(io, `querying ${server}`, () => discover(client))),
     forgetCatalogue: () => (catalogue = undefined),
+  };
+}
+
+const rememberedWarningsMax = 1000;
+
+/** Returns a function that prints each distinct warning once. */
+function createWarningPrinter(io: Io): (text: string) => void {
+  const printed = new Set<string>();
+  return (text) => {
+    if (printed.has(text)) return;
+    if (printed.size < rememberedWarningsMax) printed.add(text);
+    printWarning(io, text);
   };
 }
 

@@ -131,12 +131,46 @@ export function startLocalServer(options: LocalServerOptions): LocalServer {
   };
 }
 
-async function forward(transport: Transport, url: string, request: Request, signedOut?: AbortSignal) {
+/** The server for `agent proxy`. It forwards requests from local programs, but not from other sites in a browser. */
+export function startApiProxy({ server, upstream, port }: Pick<LocalServerOptions, "server" | "upstream" | "port">) {
+  const base = server.replace(/\/+$/, "");
+
+  async function respond(request: Request): Promise<Response> {
+    const { headers } = request;
+    const { origin, pathname, search } = new URL(request.url);
+    if (!ownHosts.test(headers.get("host") ?? "")) return refusal(badRequest("use the address 127.0.0.1"));
+    if ((headers.get("origin") ?? origin) !== origin || headers.get("sec-fetch-site")?.endsWith("-site"))
+      return refusal(badRequest("the proxy does not accept requests from other sites"));
+    if (headers.has("upgrade"))
+      return refusal(badRequest('the proxy does not forward WebSockets; use "agent port-forward"'));
+
+    const passed = [...headers.keys()].filter(
+      (name) => !["host", "expect", "accept-encoding", ...droppedHeaders].includes(name),
+    );
+    return forward((each) => upstream.fetch(each), base + pathname + search, request, undefined, passed);
+  }
+
+  return Bun.serve({
+    hostname: "127.0.0.1",
+    port,
+    idleTimeout: 0,
+    maxRequestBodySize: bodyBytesMax,
+    fetch: (request) => respond(request).catch((error: unknown) => failure(error, base)),
+  });
+}
+
+async function forward(
+  transport: Transport,
+  url: string,
+  request: Request,
+  signedOut?: AbortSignal,
+  passed = forwardedHeaders,
+) {
   const { method } = request;
   const answer = await transport(
     new Request(url, {
       method,
-      headers: [...request.headers].filter(([name]) => forwardedHeaders.includes(name)),
+      headers: [...request.headers].filter(([name]) => passed.includes(name)),
       body: method === "GET" || method === "HEAD" ? undefined : await request.bytes(),
       // A tenant's server behind `pods/proxy` could redirect anywhere, which would leak the credentials.
       redirect: "manual",

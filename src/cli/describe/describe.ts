@@ -9,7 +9,7 @@ import { renderDescription } from "./text.ts";
 export function describeObject(
   object: KubeObject,
   related: RelatedObjects,
-  events: readonly Event[],
+  events: readonly Event[] | undefined,
   nowMs: number,
 ): string {
   // `kind` determines the type of the object.
@@ -17,6 +17,6 @@ export function describeObject(
   return renderDescription([
     ...metadataLines(object, nowMs),
     ...describe(object, related, nowMs),
-    describeEventsSection(events, nowMs),
+    ...(events ? [describeEventsSection(events, nowMs)] : []),
   ]);
 }

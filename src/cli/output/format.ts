@@ -1,6 +1,6 @@
-import { dumpYaml, type KubeList, type KubeObject } from "#api/index.ts";
+import { canonicalJson, dumpYaml, type KubeList, type KubeObject } from "#api/index.ts";
+import { parseJson } from "#lib/base/index.ts";
 
-export type OutputFormat = "table" | "wide" | "json" | "yaml" | "name";
 export type DataFormat = "json" | "yaml";
 
 export function isDataFormat(format: string | undefined): format is DataFormat {
@@ -12,13 +12,23 @@ export function formatData(data: unknown, format: DataFormat): string {
   return format === "json" ? `${JSON.stringify(data, undefined, 4)}\n` : dumpYaml(data);
 }
 
+/** Returns a copy in kubectl's key order, on which scripts with `grep -A` rely. */
+export const withSortedKeys = (data: unknown): unknown => parseJson(canonicalJson(data));
+
+/** Returns the same text as Go's encoder, which sorts keys and escapes the characters that are special in HTML. */
+export const formatGoJson = (data: unknown): string =>
+  canonicalJson(data).replaceAll(
+    /[<>&\u2028\u2029]/g,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+
 export interface FormatObjectOptions {
   /** Defaults to false, because `managedFields` is long and rarely needed. */
   readonly showManagedFields?: boolean;
 }
 
 export const formatObject = (object: KubeObject, format: DataFormat, options: FormatObjectOptions = {}): string =>
-  formatData(shown(object, options), format);
+  formatData(withSortedKeys(shown(object, options)), format);
 
 /** Formats objects as a `List`, even if there are fewer than two. */
 export function formatList(
@@ -26,7 +36,7 @@ export function formatList(
   format: DataFormat,
   options: FormatObjectOptions = {},
 ): string {
-  return formatData(toKubeList(objects.map((object) => shown(object, options))), format);
+  return formatObject(toKubeList(objects), format, options);
 }
 
 export function toKubeList(objects: readonly KubeObject[]): KubeList {
@@ -34,7 +44,10 @@ export function toKubeList(objects: readonly KubeObject[]): KubeList {
 }
 
 function shown(object: KubeObject, { showManagedFields = false }: FormatObjectOptions): KubeObject {
-  if (showManagedFields || !object.metadata?.managedFields) return object;
+  if (showManagedFields) return object;
+  if (object.kind === "List")
+    return { ...object, items: (object as KubeList).items.map((item) => shown(item, {})) } as KubeList;
+  if (!object.metadata?.managedFields) return object;
   const { managedFields: _, ...metadata } = object.metadata;
   return { ...object, metadata };
 }

@@ -5,7 +5,7 @@
  * @see https://pkg.go.dev/text/template
  */
 import { getKey, isJsonObject } from "#lib/base/index.ts";
-import { UsageError } from "../errors.ts";
+import { UnsupportedError, UsageError } from "../errors.ts";
 
 /** `.` and the variables in scope, such as `$` and `$name`. */
 type Scope = ReadonlyMap<string, unknown>;
@@ -20,7 +20,7 @@ export function parseGoTemplate(text: string): (data: unknown) => string {
     .replaceAll(/ -\}\}\s*/g, "}}")
     .split(/\{\{(.*?)\}\}/s);
   if (parts.at(-1)!.includes("{{")) throw templateError("an action is not closed with }}");
-  const { block, closer } = parseBlock(parts.entries());
+  const { block, closer } = parseSupported(parts);
   if (closer !== undefined) throw templateError(`unexpected {{${closer}}}`);
   return (data) =>
     block(
@@ -29,6 +29,15 @@ export function parseGoTemplate(text: string): (data: unknown) => string {
         ["$", data],
       ]),
     );
+}
+
+/** A template that does not compile here may still be valid in Go. */
+function parseSupported(parts: readonly string[]): ReturnType<typeof parseBlock> {
+  try {
+    return parseBlock(parts.entries());
+  } catch (error) {
+    throw error instanceof UsageError ? new UnsupportedError(error.message) : error;
+  }
 }
 
 type Parts = Iterator<readonly [number, string]>;
@@ -45,7 +54,7 @@ function parseBlock(parts: Parts): { readonly block: Block; readonly closer: str
     else if (/^(range|if|with)\s/.test(action)) nodes.push(parseControl(action, parts));
     else {
       const expression = parseExpression(action);
-      nodes.push((scope) => formatValue(expression(scope)));
+      nodes.push((scope) => formatGoValue(expression(scope)));
     }
   }
   return { block, closer: undefined };
@@ -100,9 +109,7 @@ function parsePipeline(tokens: string[], piped: readonly Expression[] = []): Exp
   operands.push(...piped);
   const call = functions.get(name ?? "");
   if (name !== undefined && call === undefined)
-    throw templateError(
-      `the function ${name} is not supported; use one of ${[...functions.keys()].join(", ")}, or use kubectl`,
-    );
+    throw templateError(`the function ${name} is not supported; use one of ${[...functions.keys()].join(", ")}`);
   if (call === undefined && operands.length !== 1)
     throw templateError("expected one value, or a function with arguments");
   const command: Expression = call ? (scope) => call(...operands.map((operand) => operand(scope))) : operands[0]!;
@@ -160,7 +167,7 @@ function printf(format: string, values: unknown[]): string {
   return format.replaceAll(/%(-?)(\d{0,3})(.?)/g, (verb, left: string, width: string, letter: string) => {
     if (letter === "%") return "%";
     if (!/[svd]/.test(letter)) throw templateError(`printf supports %s, %v and %d, not ${verb}`);
-    return formatValue(values.shift())[left ? "padEnd" : "padStart"](Number(width));
+    return formatGoValue(values.shift())[left ? "padEnd" : "padStart"](Number(width));
   });
 }
 
@@ -176,18 +183,19 @@ function decodeBase64(value: unknown): string {
 function entriesOf(value: unknown): readonly (readonly [string | number, unknown])[] {
   if (Array.isArray(value)) return [...(value as unknown[]).entries()];
   if (isJsonObject(value)) return Object.entries(value).toSorted(([a], [b]) => (a < b ? -1 : 1));
-  throw templateError(`${formatValue(value)} is neither a list nor a map`);
+  throw templateError(`${formatGoValue(value)} is neither a list nor a map`);
 }
 
 const isTrue = (value: unknown): boolean =>
   typeof value === "object" && value !== null ? Object.keys(value).length > 0 : Boolean(value);
 
-function formatValue(value: unknown): string {
+/** Formats a value as Go's `%v` does. */
+export function formatGoValue(value: unknown): string {
   if (value === undefined || value === null) return "<no value>";
-  if (Array.isArray(value)) return `[${value.map(formatValue).join(" ")}]`;
+  if (Array.isArray(value)) return `[${value.map(formatGoValue).join(" ")}]`;
   if (!isJsonObject(value)) return String(value);
   return `map[${entriesOf(value)
-    .map(([key, item]) => `${key}:${formatValue(item)}`)
+    .map(([key, item]) => `${key}:${formatGoValue(item)}`)
     .join(" ")}]`;
 }
 

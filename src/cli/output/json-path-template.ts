@@ -4,8 +4,8 @@
  * @see https://kubernetes.io/docs/reference/kubectl/jsonpath/
  */
 import { type JsonPath, parseJsonPath } from "#api/index.ts";
-import { isJsonObject } from "#lib/base/index.ts";
-import { UsageError } from "../errors.ts";
+import { UnsupportedError, UsageError } from "../errors.ts";
+import { formatGoJson, withSortedKeys } from "./format.ts";
 
 type Template = (data: unknown) => string;
 
@@ -15,7 +15,8 @@ export function parseJsonPathTemplate(text: string): Template {
   const parts = text.split(/\{((?:"(?:[^"\\]|\\.)*"|'[^']*'|[^}"'])*)\}/);
   if (parts.at(-1)!.includes("{"))
     throw new UsageError("invalid JSONPath template: an expression is not closed with }");
-  return parseBlock(parts.entries(), false);
+  const template = parseBlock(parts.entries(), false);
+  return (data) => template(withSortedKeys(data));
 }
 
 function parseBlock(parts: Iterator<readonly [number, string]>, isInRange: boolean): Template {
@@ -36,22 +37,22 @@ function parseBlock(parts: Iterator<readonly [number, string]>, isInRange: boole
       nodes.push((data) => path(data).map(formatValue).join(" "));
     }
   }
-  if (isInRange) throw new UsageError("invalid JSONPath template: {end} is missing");
+  if (isInRange) throw new UnsupportedError("invalid JSONPath template: {end} is missing");
   return block;
 }
 
 function pathOf(expression: string): JsonPath {
-  const path = /^([$@.[]|$)/.test(expression) ? parseJsonPath(expression.replace(/^[$@]/, "")) : undefined;
-  if (path === undefined) throw new UsageError(`{${expression}} is not a JSONPath expression such as {.metadata.name}`);
+  const path = /^([$@.[]|$)/.test(expression) ? parseJsonPath(expression.replace(/^[$@]/, ""), rejectIndex) : undefined;
+  if (path === undefined)
+    throw new UnsupportedError(`{${expression}} is not a JSONPath expression such as {.metadata.name}`);
   return path;
+}
+
+function rejectIndex(index: number, length: number): never {
+  throw new UsageError(`array index out of bounds: index ${index}, length ${length}`);
 }
 
 const unescape = (text: string): string =>
   text.replaceAll(/\\(.)/g, (_, letter: string) => ({ n: "\n", t: "\t", r: "\r" })[letter] ?? letter);
 
-/** Objects are printed as JSON with sorted keys, as in kubectl. */
-function formatValue(value: unknown): string {
-  const sortKeys = (_: string, item: unknown) =>
-    isJsonObject(item) ? Object.fromEntries(Object.entries(item).toSorted(([a], [b]) => (a < b ? -1 : 1))) : item;
-  return typeof value === "object" ? JSON.stringify(value, sortKeys) : String(value);
-}
+const formatValue = (value: unknown): string => (typeof value === "object" ? formatGoJson(value) : String(value));

@@ -10,7 +10,7 @@ async function parse(line: string): Promise<{ readonly words: readonly string[];
   const program = await createProgram(io, argv);
   let seen: { words: readonly string[]; options: object } | undefined;
   for (const command of allCommands(program)) {
-    if (command.commands.length > 0) continue;
+    if (command === program) continue;
     command.action(() => {
       seen = { words: command.args, options: command.flags() };
     });
@@ -41,9 +41,9 @@ describe("kubectl-style arguments", () => {
     ["delete pod x --wait=false", { wait: false }],
     ["delete pod x --wait=true", { wait: true }],
     ["delete pod x --grace-period=-1", { gracePeriod: "-1" }],
-    ["delete --dry-run pod x", { dryRun: "server" }],
+    ["delete --dry-run pod x", { dryRun: "client" }],
     ["delete pod x --dry-run=client", { dryRun: "client" }],
-    ["apply -f a.yaml -f - --dry-run", { filename: ["a.yaml", "-"], dryRun: "server" }],
+    ["apply -f a.yaml -f - --dry-run", { filename: ["a.yaml", "-"], dryRun: "client" }],
     ["apply -f=a.yaml", { filename: ["a.yaml"] }],
     ["logs -f web-1 --tail=20", { follow: true, tail: "20" }],
     ["rollout status deploy/web -w=false", { watch: false }],
@@ -52,7 +52,13 @@ describe("kubectl-style arguments", () => {
   for (const [line, options] of cases) {
     test(`parses ${line}`, async () => {
       const seen = (await parse(line)).options;
-      const defaults: Record<string, unknown> = { filename: [], headers: true, wait: true, watch: true };
+      const defaults: Record<string, unknown> = {
+        filename: [],
+        labelColumns: [],
+        headers: true,
+        wait: true,
+        watch: true,
+      };
       const unsaid = Object.entries(defaults).filter(
         ([name, value]) => !(name in options) && JSON.stringify((seen as never)[name]) === JSON.stringify(value),
       );
@@ -73,7 +79,7 @@ describe("kubectl-style arguments", () => {
 
   test("the error for a wrong value lists the accepted ones", async () => {
     await expect(parse("get pods -o xml")).rejects.toThrow(
-      '-o takes one of table, wide, json, yaml, name, jsonpath=, go-template=, go-template, not "xml"',
+      /^-o takes one of table, wide, json, yaml, name, .*custom-columns=.*, not "xml"$/,
     );
     await expect(parse("delete pod x --dry-run=maybe")).rejects.toThrow("none, client, server");
   });

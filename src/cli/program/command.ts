@@ -1,6 +1,6 @@
 /** Extends commander with kubectl's flag syntax: `-o=json`, `--wait=false`, and `--dry-run` without a value. */
 import { Command, type Option } from "commander";
-import { UsageError } from "../errors.ts";
+import { UnsupportedError } from "../errors.ts";
 
 export class AgentCommand extends Command {
   /** On the root command, the exit code that the invoked action returned. */
@@ -37,12 +37,12 @@ export class AgentCommand extends Command {
 /** The accepted values for each option parser, for shell completion. */
 export const choicesByParser = new WeakMap<object, readonly string[]>();
 
-/** Returns a parser for the value of a flag, which throws a UsageError unless the value is among `words`. A word that ends in `=` accepts any text after it. */
+/** Returns a parser for the value of a flag, which throws an UnsupportedError unless the value is among `words`. A word that ends in `=` accepts any text after it. */
 export function oneOf(flags: string, words: readonly string[]): (value: string) => string {
   const parse = (value: string) => {
     if (words.some((word) => (word.endsWith("=") ? value.startsWith(word) : value === word))) return value;
     const flag = flags.split(/[ ,]/)[0];
-    throw new UsageError(`${flag} takes one of ${words.join(", ")}, not ${JSON.stringify(value)}`);
+    throw new UnsupportedError(`${flag} takes one of ${words.join(", ")}, not ${JSON.stringify(value)}`);
   };
   choicesByParser.set(parse, words);
   return parse;

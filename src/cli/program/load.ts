@@ -21,7 +21,7 @@ export async function addCommands(
   groups: readonly CommandGroup[],
   words: readonly string[] | undefined,
 ): Promise<void> {
-  const [name, ...rest] = operandsOf(parent, words ?? []);
+  const [name = "", ...rest] = operandsOf(parent, words ?? []);
   const invoked = groups.flatMap(({ commands }) => commands).find((entry) => entry.name === name);
   for (const { heading, commands } of groups) {
     if (heading !== undefined) parent.commandsGroup(heading);
@@ -30,7 +30,7 @@ export async function addCommands(
       const definition = "load" in entry ? await entry.load() : entry;
       const command = parent.command(definition.name, { hidden: "isHidden" in entry });
       definition.configure(command, io);
-      if (words !== undefined && invoked === undefined) continue;
+      if (words !== undefined && invoked === undefined && !command.aliases().includes(name)) continue;
       await addCommands(io, command, [{ commands: definition.subcommands }], words && rest);
     }
   }

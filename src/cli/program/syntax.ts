@@ -156,6 +156,11 @@ class Syntax<Args extends unknown[], Options> {
     return this.with(connectionFlags);
   }
 
+  /** Adds the connection flags of a command that mirrors kubectl, which can also impersonate a user. */
+  kubectlConnected(): Syntax<Args, Options & typeof connectionFlags.parsed> {
+    return this.connected().#then(addImpersonationFlags);
+  }
+
   /** Adds a set of flags that was declared with `defineFlags`. */
   with<More>(flags: Syntax<[], More>): Syntax<Args, Options & More> {
     return new Syntax(this.#name, [...this.#steps, ...flags.#steps]);
@@ -266,7 +271,17 @@ const connectionFlags = kubeconfigFlags.option(
 
 const dryRunFlag = defineFlags().choice(
   "--dry-run [mode]",
-  "none, client or server: validate without changing anything (server if no value is given)",
+  "none, client or server: validate without changing anything (client if no value is given)",
   ["none", "client", "server"],
-  "server",
+  "client",
 );
+
+/** The values are stored under the names of `ConnectionOptions`, because `--as` means a new name in other commands. */
+function addImpersonationFlags(command: AgentCommand): void {
+  const user = command.createOption("--as <user>", "user to impersonate");
+  user.attributeName = () => "impersonatedUser";
+  const groups = command.createOption("--as-group <group>", "with --as: group to impersonate");
+  groups.attributeName = () => "impersonatedGroups";
+  groups.argParser((group, before: readonly string[] = []) => [...before, group]);
+  command.addOption(user).addOption(groups);
+}

@@ -2,7 +2,7 @@
 import { accessSync, constants, existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { loadKubeconfig } from "#api/client/index.ts";
+import { loadKubeconfig, UnsupportedKubeconfigError } from "#api/client/index.ts";
 import { ApiError } from "#api/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
 import {
@@ -17,14 +17,16 @@ import {
 import { type Endpoint, unauthorizedErrorOf } from "../connection/connection-errors.ts";
 import type { Connection, ConnectionOptions } from "../connection/connection.ts";
 import { FailoverUpstream } from "../connection/failover.ts";
-import { kubeconfigFromEnv, findSingleRunningNode } from "../connection/local-node.ts";
+import { kubeconfigFromEnv, kubeconfigsFromEnv, findSingleRunningNode } from "../connection/local-node.ts";
 import { WebSocketUpgradeError } from "../connection/websocket.ts";
-import { UsageError } from "../errors.ts";
+import { UnsupportedError, UsageError } from "../errors.ts";
 
 export async function connectWithKubeconfig(options: ConnectionOptions): Promise<Connection> {
-  const kubeconfig = findKubeconfig(options.kubeconfig ?? kubeconfigIn(options.dataDir));
-  const loaded = await loadKubeconfig(kubeconfig, options.context ? { context: options.context } : {});
-  const { connection, credentials } = loaded;
+  const paths = findKubeconfigs(options.kubeconfig ?? kubeconfigIn(options.dataDir));
+  const [kubeconfig] = paths;
+  const { connection, credentials } = await loadKubeconfig(paths, options).catch((error: unknown) => {
+    throw error instanceof UnsupportedKubeconfigError ? new UnsupportedError(error.message) : error;
+  });
   const { server, namespace } = connection;
   if (!/^https?:\/\//.test(server) || !URL.canParse(server)) {
     throw new UsageError(
@@ -41,9 +43,9 @@ export async function connectWithKubeconfig(options: ConnectionOptions): Promise
     userAgent,
     async transport(request) {
       const response = await upstream.fetch(request);
-      if (response.status === 401 || (response.status === 403 && (await isAnonymous(response)))) {
+      const mayBeAnonymous = response.status === 403 && !credentials.impersonation;
+      if (response.status === 401 || (mayBeAnonymous && (await isAnonymous(response))))
         throw unauthorizedErrorOf(endpoint);
-      }
       return response;
     },
     openSocket: (path, protocol, signal) =>
@@ -98,6 +100,38 @@ export function findKubeconfig(explicit: string | undefined): string {
   const running = findSingleRunningNode();
   if (running && existsSync(dataPaths(running).kubeconfig)) return readable(dataPaths(running).kubeconfig);
   throw new UsageError(`no kubeconfig: neither ${candidates.join(" nor ")} exists; ${adviceWithoutKubeconfig()}`);
+}
+
+/** Like `findKubeconfig`, but also returns the other files in $KUBECONFIG. */
+export function findKubeconfigs(explicit: string | undefined): readonly [string, ...string[]] {
+  return [findKubeconfig(explicit), ...(explicit ? [] : kubeconfigsFromEnv().slice(1).map(readable))];
+}
+
+/** Returns the kubectl command line that reaches the same cluster as `agent` does with these words. */
+export function toKubectlCommand(words: readonly string[]): readonly string[] {
+  const { value: dataDirectory, rest } = takeFlag(words, "--data-dir");
+  const isChosen = takeFlag(words, "--kubeconfig").value ?? (dataDirectory ? undefined : kubeconfigFromEnv());
+  if (isChosen) return ["kubectl", ...rest];
+  try {
+    // kubectl does not look for a node's kubeconfig, and its default may be another cluster.
+    const kubeconfig = findKubeconfig(kubeconfigIn(dataDirectory));
+    return ["kubectl", `--kubeconfig=${kubeconfig}`, ...rest];
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    return ["kubectl", "--kubeconfig=FILE", ...rest];
+  }
+}
+
+/** Removes `FLAG VALUE` or `FLAG=VALUE` from the words before `--`. */
+function takeFlag(
+  words: readonly string[],
+  flag: string,
+): { readonly value?: string; readonly rest: readonly string[] } {
+  const at = words.findIndex((word) => word === "--" || word.split("=")[0] === flag);
+  const word = words[at] ?? "--";
+  if (word === "--") return { rest: words };
+  if (word === flag) return { value: words[at + 1], rest: words.toSpliced(at, 2) };
+  return { value: word.slice(flag.length + 1), rest: words.toSpliced(at, 1) };
 }
 
 function adviceWithoutKubeconfig(): string {

@@ -6,10 +6,11 @@ import { systemFiles } from "./files.ts";
 import { enterRawMode } from "./raw-mode.ts";
 
 /** The API client is loaded only by commands that connect. */
-export const systemIoDefaults: Pick<Io, "clock" | "files" | "connect"> = {
+export const systemIoDefaults: Pick<Io, "clock" | "files" | "connect" | "toKubectlCommand"> = {
   clock: systemClock,
   files: systemFiles,
   connect: async (options) => (await import("./kubeconfig.ts")).connectWithKubeconfig(options),
+  toKubectlCommand: async (words) => (await import("./kubeconfig.ts")).toKubectlCommand(words),
 };
 
 /** The exit code that shells report for a process killed by SIGPIPE. */

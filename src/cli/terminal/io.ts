@@ -35,6 +35,8 @@ export interface Io {
   readonly files: Files;
   /** Rejects with a UsageError if the options do not identify a cluster. */
   readonly connect: (options: ConnectionOptions) => Promise<Connection>;
+  /** Translates a command line for the real kubectl. Absent in the playground, which kubectl cannot reach. */
+  readonly toKubectlCommand?: (words: readonly string[]) => Promise<readonly string[]>;
 }
 
 /** All methods reject with a UsageError if the path does not exist. */

@@ -23,6 +23,12 @@ export interface Progress {
 /** The terminals that are showing a progress line, identified by their `error` function. */
 const busy = new WeakSet<Io["error"]>();
 
+/** Prints `Warning: TEXT` to standard error, in place of the progress line if there is one. */
+export function printWarning(io: Io, text: string): void {
+  if (busy.has(io.error)) writeStyled(io, "stderr", clearLine);
+  io.error(`Warning: ${oneLine(text)}\n`);
+}
+
 /** Shows `text` while `work` runs, if standard error is a terminal. Nested calls show no line of their own. */
 export async function withProgress<T>(io: Io, text: string, work: (progress: Progress) => Promise<T>): Promise<T> {
   if (!io.interactive || busy.has(io.error))

@@ -2,6 +2,9 @@
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { runProgram } from "#cli/program/root.ts";
+import { bufferIo } from "#cli/terminal/test-io.ts";
+import { createProgram } from "#cmd/agent/commands.ts";
 import { listenLocally, testPki } from "./certificates.ts";
 import type { TestServer } from "./harness.ts";
 
@@ -50,4 +53,20 @@ export async function openKubectl(api: TestServer): Promise<Kubectl> {
       rmSync(directory, { recursive: true });
     },
   };
+}
+
+/** Runs `agent` in this process, with a working directory and a value for $KUBECONFIG. Calls must not overlap. */
+export async function runAgentIn(directory: string, words: readonly string[], kubeconfig = "kubeconfig") {
+  const before = { directory: process.cwd(), kubeconfig: process.env.KUBECONFIG };
+  const { io, text, errors } = bufferIo();
+  process.chdir(directory);
+  process.env.KUBECONFIG = kubeconfig;
+  try {
+    const code = await runProgram(io, await createProgram(io, words), words);
+    return { code, stdout: text(), stderr: errors() };
+  } finally {
+    process.chdir(before.directory);
+    if (before.kubeconfig === undefined) delete process.env.KUBECONFIG;
+    else process.env.KUBECONFIG = before.kubeconfig;
+  }
 }

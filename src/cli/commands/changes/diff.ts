@@ -9,10 +9,10 @@ import { undefinedIfNotFound } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
-import { readManifests } from "../../arguments/manifests.ts";
+import { manifestFlags, readManifests } from "../../arguments/manifests.ts";
 import { applyManifestObject, type ApplySettings, lastAppliedAnnotationKey } from "../../changes/apply-object.ts";
 import { openSession } from "../../connection/session.ts";
-import { describeError, UsageError } from "../../errors.ts";
+import { describeError } from "../../errors.ts";
 import { formatObject } from "../../output/format.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
@@ -23,15 +23,14 @@ const syntax = defineCommand(
   "Show what apply would change. Exits with 0 if there are no differences, 1 if there are, and more on an error. " +
     "Set $KUBECTL_EXTERNAL_DIFF to use a command other than diff -u -N.",
 )
-  .repeatable("-f, --filename <file>", "file, directory, URL, or - for standard input; repeatable")
-  .option("-R, --recursive", "read directories recursively")
+  .with(manifestFlags)
   .option("--server-side", "use server-side apply")
   .option("--force-conflicts", "with --server-side: take over fields that other managers own")
   .option("--field-manager <name>", "name of the field manager")
-  .connected()
+  .kubectlConnected()
   .examples("agent diff -f examples/web.yaml");
 
-type Options = OptionsOf<typeof syntax, keyof Omit<ApplySettings, "dryRun"> | "recursive">;
+type Options = OptionsOf<typeof syntax, keyof Omit<ApplySettings, "dryRun" | "validate"> | "recursive">;
 
 export const diffCommand = syntax.runs(diff);
 
@@ -52,8 +51,6 @@ async function diff(io: Io, options: Options): Promise<number> {
 }
 
 async function writeVersions(io: Io, directory: string, options: Options): Promise<void> {
-  if (options.filename.length === 0)
-    throw new UsageError("specify what to compare: -f FILE, -f DIRECTORY, -f URL, or -f -");
   const manifests = await readManifests(io, options);
   const session = await openSession(io, options);
   const catalogue = await session.catalogue();

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isReason, keyOf, type KubeObject, twoWayMerge, typeOfKind } from "#api/index.ts";
-import { parseManifest } from "../../arguments/manifests.ts";
+import { manifestFlags, parseManifest } from "../../arguments/manifests.ts";
 import { type SelectedObject, singularObjectName } from "../../arguments/targets.ts";
 import { objectsToPatch, readObject } from "../../changes/change-objects.ts";
 import { openSession, type Session } from "../../connection/session.ts";
@@ -17,12 +17,12 @@ const syntax = defineCommand(
   "edit objects in an editor",
   "Edit objects in $KUBE_EDITOR, $EDITOR or vi.",
 )
-  .repeatable("-f, --filename <file>", "file that identifies the objects; repeatable")
+  .with(manifestFlags)
   .option("-l, --selector <selector>", "edit the objects that match this label selector, one at a time")
   .choice("--subresource <name>", "status, scale or resize", ["status", "scale", "resize"])
   .option("--field-manager <name>", "name of the field manager")
   .outputs("yaml", "json")
-  .connected()
+  .kubectlConnected()
   .examples("agent edit deploy/web", "EDITOR=nano agent edit configmap web");
 
 type Options = OptionsOf<typeof syntax, "selector" | "filename">;

@@ -7,13 +7,14 @@ import { UsageError } from "../../errors.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
 import { mutationOutputFlags } from "./flags.ts";
+import { manifestFlags } from "../../arguments/manifests.ts";
 
 const syntax = defineCommand("patch [resource...]", "update individual fields of objects")
   .option("-p, --patch <patch>", "the patch, as JSON or YAML")
   .option("--patch-file <file>", "a file with the patch")
   .choice("--type <type>", "strategic, merge or json (default: strategic)", ["strategic", "merge", "json"])
   .choice("--subresource <name>", "status, scale or resize", ["status", "scale", "resize"])
-  .repeatable("-f, --filename <file>", "file that identifies the objects; repeatable")
+  .with(manifestFlags)
   .with(mutationOutputFlags)
   .examples(
     `agent patch deploy/web -p '{"spec":{"minReadySeconds":5}}'`,

@@ -9,6 +9,7 @@ import { oneLine } from "../../output/text.ts";
 import { defineFlags, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
 import { mutationOutputFlags } from "./flags.ts";
+import { manifestFlags } from "../../arguments/manifests.ts";
 
 export const metadataFlags = (field: MetadataField) =>
   defineFlags()
@@ -16,7 +17,7 @@ export const metadataFlags = (field: MetadataField) =>
     .option("--overwrite", "overwrite existing values")
     .option("--list", `print the ${field}`)
     .option("--resource-version <version>", "only update if the object has this resource version")
-    .repeatable("-f, --filename <file>", "file that identifies the objects; repeatable")
+    .with(manifestFlags)
     .option("--field-selector <selector>", "select objects by field")
     .option("--all", "select all objects of the kind in the namespace")
     .option("-A, --all-namespaces", "in all namespaces, with --all or a selector")

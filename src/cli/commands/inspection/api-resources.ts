@@ -16,7 +16,7 @@ const syntax = defineCommand("api-resources", "list the resource types that the 
   .choice("--sort-by <column>", "name or kind (default: group, then name)", ["name", "kind"])
   .option("--no-headers", "do not print column headers")
   .outputs("wide", "json", "yaml", "name")
-  .connected()
+  .kubectlConnected()
   .examples("agent api-resources --api-group apps", "agent api-resources --namespaced=false -o name");
 
 type Options = OptionsOf<typeof syntax>;

@@ -9,7 +9,7 @@ const syntax = defineCommand("attach <pod>", "attach to a running container")
   .option("-i, --stdin", "pass standard input to the container")
   .option("-t, --tty", "allocate a TTY")
   .option("-q, --quiet", "print only the container's output")
-  .connected()
+  .kubectlConnected()
   .examples("agent attach web-1", "agent attach -it web-1 -c debugger");
 
 type Options = OptionsOf<typeof syntax, keyof AttachOptions>;

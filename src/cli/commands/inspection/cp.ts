@@ -14,7 +14,7 @@ const syntax = defineCommand(
 )
   .option("-c, --container <name>", "container (default: the first)")
   .option("--no-preserve", "do not preserve local permissions and ownership in the container")
-  .connected()
+  .kubectlConnected()
   .examples("agent cp web-1:/var/log/app logs", "agent cp site/. shop/web-1:/srv/www");
 
 type Options = OptionsOf<typeof syntax>;

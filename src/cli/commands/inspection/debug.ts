@@ -39,7 +39,7 @@ const syntax = defineCommand(
   .option("--share-processes", "share one process namespace between the copy's containers (default)")
   .option("--no-share-processes", "do not share a process namespace")
   .option("-q, --quiet", "print only the container's output")
-  .connected()
+  .kubectlConnected()
   .examples(
     "agent debug -it web-1 --image busybox --target web",
     "agent debug -it web-1 --copy-to web-copy -c web -- sh",

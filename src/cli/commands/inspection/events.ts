@@ -18,7 +18,7 @@ const syntax = defineCommand("events", "list events, oldest first")
   .option("-w, --watch", "print new events until interrupted")
   .option("--no-headers", "do not print column headers")
   .outputs("table", "json", "yaml")
-  .connected()
+  .kubectlConnected()
   .examples("agent events --types Warning", "agent events --for pod/web-1 -w");
 
 type Options = OptionsOf<typeof syntax>;

@@ -15,7 +15,8 @@ const syntax = defineCommand(
   .option("-c, --container <name>", "container (default: the first)")
   .option("-i, --stdin", "pass standard input to the command")
   .option("-t, --tty", "allocate a TTY")
-  .connected()
+  .hiddenOption("-q, --quiet")
+  .kubectlConnected()
   .examples(
     "agent exec web-1 -- cat /etc/hosts",
     "agent exec -it deploy/web -- sh",

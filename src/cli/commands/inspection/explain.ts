@@ -12,7 +12,7 @@ const syntax = defineCommand("explain <type>", "describe the fields of a resourc
   .option("--recursive", "list all nested fields, without descriptions")
   .option("--api-version <version>", "API version to describe, such as autoscaling/v1")
   .outputs("json", "yaml")
-  .connected()
+  .kubectlConnected()
   .examples("agent explain pod.spec.containers", "agent explain deployment.spec.strategy --recursive");
 
 export const explainCommand = syntax.runs(explain);

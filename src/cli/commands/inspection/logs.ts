@@ -1,11 +1,17 @@
 /** `kubectl logs`: logs of one or several containers. The monitoring feature adds the history. */
 import type { Pod } from "#api/types/core.v1.ts";
 import { parseDuration } from "../../arguments/duration.ts";
-import { chooseContainer, containersOf, resolveTargetPod, listPodsBySelector } from "../../arguments/pod-target.ts";
+import {
+  chooseContainer,
+  containersOf,
+  resolveTargetPod,
+  listPodsBySelector,
+  listTargetPods,
+} from "../../arguments/pod-target.ts";
 import { parseIntegerFlag } from "../../arguments/whole-number.ts";
 import { readLog } from "../../connection/read-log.ts";
 import { openSession, type Session } from "../../connection/session.ts";
-import { throwIfAnyErrors, UsageError } from "../../errors.ts";
+import { throwIfAnyErrors, tryEach, UsageError } from "../../errors.ts";
 import { LinePrefixer } from "../../output/lines.ts";
 import { defineCommand, defineFlags, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
@@ -15,17 +21,19 @@ export const logFlags = defineFlags()
   .option("-c, --container <name>", "container (default: the first)")
   .option("--all-containers", "print the logs of all containers")
   .option("-l, --selector <selector>", "print the logs of all pods that match this label selector")
+  .option("--all-pods", "print the logs of all of a workload's pods, with --prefix")
   .option("--prefix", "prefix each line with its pod and container")
   .option("-p, --previous", "print the logs of the container's previous run")
   .option("--tail <lines>", "number of recent lines to print (default: all, or 10 with -l)")
   .option("--since <duration>", "only lines newer than this, e.g. 5m")
+  .option("--since-time <time>", "only lines after this time, e.g. 2026-01-02T15:04:05Z")
   .option("--timestamps", "prefix each line with its time");
 
 const syntax = defineCommand("logs [pod] [container]", "print the logs of containers")
   .with(logFlags)
   // Problems suggest this flag, also in the playground.
   .hiddenOption("--history")
-  .connected()
+  .kubectlConnected()
   .examples("agent logs web-1", "agent logs -f deploy/web --tail 20", "agent logs -l app=web --prefix -f");
 
 type Options = OptionsOf<typeof syntax>;
@@ -42,7 +50,7 @@ interface LogSource {
   readonly container: string;
 }
 
-type LogQueryOptions = Pick<Options, "follow" | "previous" | "timestamps" | "tail" | "since">;
+type LogQueryOptions = Pick<Options, "follow" | "previous" | "timestamps" | "tail" | "since" | "sinceTime">;
 
 export async function printPodLogs(
   io: Io,
@@ -58,7 +66,9 @@ export async function printPodLogs(
   const asked = options.container ?? container;
   const pods = options.selector
     ? await listPodsBySelector(session, options.selector)
-    : [await resolveTargetPod(io, session, target)];
+    : options.allPods
+      ? await listTargetPods(session, target)
+      : [await resolveTargetPod(io, session, target)];
   if (pods.length === 0) {
     io.error(`No resources found in ${session.namespace} namespace.\n`);
     return;
@@ -72,8 +82,11 @@ export async function printPodLogs(
     throw new UsageError(`${sources.length} containers match; select at most ${streamsMax}`);
   }
   if (options.selector && options.tail === undefined) query.set("tailLines", selectorTailLines);
-  const streams = sources.map((source) => () => stream(io, session, source, query, options.prefix === true));
-  throwIfAnyErrors(options.follow ? await allAtOnce(streams) : await oneByOne(streams));
+  const streams = sources.map(
+    (source) => () => stream(io, session, source, query, Boolean(options.prefix ?? options.allPods)),
+  );
+  if (options.follow) throwIfAnyErrors(await allAtOnce(streams));
+  else await tryEach(streams, (start) => start());
 }
 
 /** Returns the parameters of `pods/log`. */
@@ -85,6 +98,7 @@ export function logQueryOf(options: LogQueryOptions): URLSearchParams {
   if (options.tail !== undefined && options.tail !== "-1")
     query.set("tailLines", `${parseIntegerFlag("--tail", options.tail)}`);
   if (options.since !== undefined) query.set("sinceSeconds", parseSince(options.since));
+  if (options.sinceTime !== undefined) query.set("sinceTime", options.sinceTime);
   return query;
 }
 
@@ -97,12 +111,6 @@ function parseSince(text: string): string {
 async function allAtOnce(streams: readonly (() => Promise<void>)[]): Promise<readonly unknown[]> {
   const results = await Promise.allSettled(streams.map((start) => start()));
   return results.flatMap((result) => (result.status === "rejected" ? [result.reason as unknown] : []));
-}
-
-async function oneByOne(streams: readonly (() => Promise<void>)[]): Promise<readonly unknown[]> {
-  const errors: unknown[] = [];
-  for (const start of streams) await start().catch((error: unknown) => errors.push(error));
-  return errors;
 }
 
 async function stream(

@@ -19,7 +19,7 @@ import type { Io } from "../../terminal/io.ts";
 const syntax = defineCommand("port-forward <pod> [ports...]", "forward local ports to a pod")
   .usage("[flags] POD|TYPE/NAME [LOCAL:]REMOTE...")
   .option("--address <list>", "comma-separated local addresses to listen on (default: localhost)")
-  .connected()
+  .kubectlConnected()
   .examples(
     "agent port-forward web-1 8080",
     "agent port-forward svc/web 8080:80",

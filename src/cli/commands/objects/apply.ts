@@ -4,61 +4,63 @@
  */
 import type { DiscoveredResource } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
-import { readManifests } from "../../arguments/manifests.ts";
-import { applyManifestObject, type ApplySettings } from "../../changes/apply-object.ts";
+import { manifestFlags, readManifests } from "../../arguments/manifests.ts";
+import { applyManifestObject, type ApplySettings, validateFlag } from "../../changes/apply-object.ts";
 import { watchObjectState, withOptionalTimeout } from "../../connection/follow.ts";
 import { openSession, type Session } from "../../connection/session.ts";
-import { throwIfAnyErrors, UsageError } from "../../errors.ts";
-import { dryRunNote, formatList, formatObject, isDataFormat, kindAndNameOf } from "../../output/format.ts";
+import { tryEach, UsageError } from "../../errors.ts";
+import { toKubeList } from "../../output/format.ts";
+import { createResultPrinter, resultOutputFlag } from "../../output/result-printer.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
+import { printWarning } from "../../terminal/progress.ts";
+import { viewLastAppliedCommand } from "./view-last-applied.ts";
 import { type WaitForCondition, isWaitConditionMet } from "./wait.ts";
 
 const syntax = defineCommand("apply", "create or update objects from files")
-  .repeatable("-f, --filename <file>", "file, directory, URL, or - for standard input; repeatable")
-  .option("-R, --recursive", "read directories recursively")
+  .with(manifestFlags)
+  .option("-l, --selector <selector>", "apply only the objects with these labels")
+  .with(validateFlag)
   .dryRuns()
   .option("--server-side", "use server-side apply, which detects field ownership conflicts")
   .option("--force-conflicts", "with --server-side: take over fields that other managers own")
   .option("--field-manager <name>", "name of the field manager")
-  .outputs("json", "yaml", "name")
-  .connected()
-  .examples("agent apply -f examples/web.yaml", "cat web.yaml | agent apply -f - --dry-run");
+  .with(resultOutputFlag)
+  .kubectlConnected()
+  .examples("agent apply -f examples/web.yaml", "cat web.yaml | agent apply -f - --dry-run=server");
 
 type Options = OptionsOf<typeof syntax, keyof ApplySettings | "recursive">;
 
-export const applyCommand = syntax.runs(apply);
+export const applyCommand = syntax.runs(apply, [viewLastAppliedCommand]);
 
 const definitions = "customresourcedefinitions";
 const servedWithinMs = 10_000;
 
 /** Continues past objects that fail, and reports all errors at the end. */
 async function apply(io: Io, options: Options): Promise<void> {
-  if (options.filename.length === 0)
-    throw new UsageError("specify what to apply: -f FILE, -f DIRECTORY, -f URL, or -f -");
   const manifests = await readManifests(io, options);
+  if (manifests.length === 0)
+    throw new UsageError(`no manifest has the labels ${options.selector}; check the selector`);
+  const print = await createResultPrinter(io, options);
   const session = await openSession(io, options);
   const kinds = new Kinds(io, session);
-  const results: KubeObject[] = [];
-  const errors: unknown[] = [];
-  for (const manifest of manifests) {
-    try {
+  const warn = (text: string) => printWarning(io, text);
+
+  // Formats that show data print all objects as one list.
+  const listed: KubeObject[] = [];
+  try {
+    await tryEach(manifests, async (manifest) => {
       const resource = await kinds.resourceOf(manifest);
-      const { object, outcome } = await applyManifestObject(session, resource, manifest, options);
+      const { object, outcome } = await applyManifestObject(session, resource, manifest, options, warn);
       if (resource.plural === definitions) kinds.isDefined(resource, object.metadata.name ?? "");
-      results.push({ ...object, apiVersion: manifest.apiVersion ?? "", kind: manifest.kind ?? "" });
-      const name = kindAndNameOf({ ...manifest, metadata: object.metadata });
-      if (options.output === "name") io.out(`${name}\n`);
-      else if (!isDataFormat(options.output)) io.out(`${name} ${outcome}${dryRunNote(options.dryRun)}\n`);
-    } catch (error) {
-      errors.push(error);
-    }
+      const result = { ...object, apiVersion: manifest.apiVersion, kind: manifest.kind };
+      if ((options.output ?? "name") === "name") print(result, outcome);
+      else listed.push(result);
+    });
+  } finally {
+    const [first, second] = listed;
+    if (first) print(second ? { ...toKubeList(listed), metadata: {} } : first, undefined);
   }
-  if (isDataFormat(options.output) && results.length > 0) {
-    const [only, ...more] = results;
-    io.out(only && more.length === 0 ? formatObject(only, options.output) : formatList(results, options.output));
-  }
-  throwIfAnyErrors(errors);
 }
 
 /** Maps kinds to resources, including kinds whose CRD is in the same set of files. */

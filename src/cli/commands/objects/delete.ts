@@ -1,7 +1,7 @@
 /** `agent delete`: deletes objects, prints them as kubectl does, and waits until they are gone. */
 import { isReason } from "#api/index.ts";
 import { parseDuration } from "../../arguments/duration.ts";
-import { readManifests } from "../../arguments/manifests.ts";
+import { manifestFlags } from "../../arguments/manifests.ts";
 import { selectObjects, type SelectedObject, pluralObjectName, singularObjectName } from "../../arguments/targets.ts";
 import { parseIntegerFlag } from "../../arguments/whole-number.ts";
 import { singularName } from "../../connection/discovery.ts";
@@ -11,20 +11,20 @@ import { throwIfAnyErrors, TimeoutError, UsageError } from "../../errors.ts";
 import { dryRunNote } from "../../output/format.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
-import { withProgress } from "../../terminal/progress.ts";
+import { printWarning, withProgress } from "../../terminal/progress.ts";
 
 const syntax = defineCommand("delete [resource...]", "delete objects, and wait until they are gone")
-  .repeatable("-f, --filename <file>", "file, directory or URL with the objects, or - for standard input; repeatable")
-  .option("-R, --recursive", "read directories recursively")
+  .with(manifestFlags)
   .option("-l, --selector <selector>", "select objects by label")
   .option("--field-selector <selector>", "select objects by field")
   .option("--all", "select all objects of the kind in the namespace")
   .option("-A, --all-namespaces", "in all namespaces, with --all or a selector")
-  .choice("--cascade <mode>", "what happens to dependents: background, foreground or orphan", [
+  .choice(
+    "--cascade [mode]",
+    "what happens to dependents: background, foreground or orphan",
+    ["background", "foreground", "orphan", "true", "false"],
     "background",
-    "foreground",
-    "orphan",
-  ])
+  )
   .dryRuns()
   .option("--grace-period <seconds>", "time to terminate gracefully (default: the object's own setting)")
   .option("--now", "use a grace period of one second")
@@ -33,34 +33,55 @@ const syntax = defineCommand("delete [resource...]", "delete objects, and wait u
   .option("--no-wait", "do not wait until the objects are gone")
   .option("--timeout <duration>", "how long to wait before giving up, such as 1m")
   .outputs("name")
-  .connected()
+  .kubectlConnected()
   .examples("agent delete pod web-1", "agent delete -f examples/web.yaml", "agent delete pods -l app=web --now");
 
-type Options = OptionsOf<typeof syntax, "selector" | "fieldSelector" | "all" | "allNamespaces" | "recursive">;
+type Options = Partial<OptionsOf<typeof syntax, "selector" | "fieldSelector" | "all" | "allNamespaces" | "recursive">>;
 
-export const deleteCommand = syntax.runs(deleteObjects);
+export const deleteCommand = syntax.runs(async (io, words, options) => {
+  const session = await openSession(io, options);
+  // The rest of a file must remain deletable after its CRDs are gone.
+  const errors: unknown[] = [];
+  const selected = await selectObjects(io, session, words, {
+    ...options,
+    onBadManifest: (error) => errors.push(error),
+  });
+  const chosen = selected.filter(({ resource }) => resource.verbs.includes("delete"));
+  if (graceOf(options) === 0 && options.dryRun !== "client")
+    printWarning(
+      io,
+      "Immediate deletion does not wait until the containers have terminated. They may continue to run.",
+    );
+  if (session.isNamespaceExplicit && chosen.some(({ resource }) => !resource.namespaced))
+    printWarning(io, "deleting cluster-scoped resources, not scoped to the provided namespace");
 
-const propagation = { background: "Background", foreground: "Foreground", orphan: "Orphan" } as const;
+  if (chosen.length === 0 && errors.length === 0) io.out("No resources found\n");
+  await deleteObjects(io, session, chosen, options).catch((error: unknown) => errors.push(error));
+  throwIfAnyErrors(errors);
+});
+
+const propagation = {
+  background: "Background",
+  foreground: "Foreground",
+  orphan: "Orphan",
+  true: "Background",
+  false: "Orphan",
+} as const;
 
 interface DeletedObject extends SelectedObject {
   /** Distinguishes the object from a replacement with the same name. */
   readonly uid: string;
 }
 
-async function deleteObjects(io: Io, words: readonly string[], options: Options): Promise<void> {
+/** Continues past objects that fail, and reports all errors at the end. */
+export async function deleteObjects(
+  io: Io,
+  session: Session,
+  chosen: readonly SelectedObject[],
+  options: Options,
+): Promise<void> {
   const graceSeconds = graceOf(options);
   const timeoutMs = options.timeout === undefined ? 0 : parseDuration(options.timeout);
-  const session = await openSession(io, options);
-  const chosen = await choose(io, session, words, options);
-  if (chosen.length === 0) {
-    io.error("No resources found\n");
-    return;
-  }
-  if (graceSeconds === 0 && options.dryRun !== "client") {
-    io.error(
-      "Warning: Immediate deletion does not wait until the containers have terminated. They may continue to run.\n",
-    );
-  }
   const waiting: DeletedObject[] = [];
   const errors: unknown[] = [];
   for (const object of chosen) {
@@ -69,7 +90,9 @@ async function deleteObjects(io: Io, words: readonly string[], options: Options)
       io.out(options.output === "name" ? `${singularObjectName(object)}\n` : outcomeLine(object, options));
       if (uid !== undefined) waiting.push({ ...object, uid });
     } catch (error) {
-      const ignored = (options.ignoreNotFound || options.all) && isReason(error, "NotFound");
+      const ignored =
+        (options.ignoreNotFound || options.all || options.selector || options.fieldSelector) &&
+        isReason(error, "NotFound");
       if (!ignored) errors.push(error);
     }
   }
@@ -79,26 +102,6 @@ async function deleteObjects(io: Io, words: readonly string[], options: Options)
     errors.push(...results.flatMap((result) => (result.status === "rejected" ? [result.reason as unknown] : [])));
   }
   throwIfAnyErrors(errors);
-}
-
-async function choose(
-  io: Io,
-  session: Session,
-  words: readonly string[],
-  options: Options,
-): Promise<readonly SelectedObject[]> {
-  if (options.filename.length === 0) {
-    const chosen = await selectObjects(session, words, options);
-    return chosen.filter(({ resource }) => resource.verbs.includes("delete"));
-  }
-  if (words.length > 0) throw new UsageError("specify objects by name, or files with -f; do not use both");
-  const manifests = await readManifests(io, options);
-  const catalogue = await session.catalogue();
-  return manifests.map(({ apiVersion = "", kind = "", metadata }) => {
-    const resource = catalogue.forKind(apiVersion, kind);
-    const { name = "", namespace = session.namespace } = metadata;
-    return { resource, name: resource.namespaced ? { name, namespace } : { name } };
-  });
 }
 
 /** Returns the UID of the deleted object, or undefined for a client-side dry run. */
@@ -121,7 +124,7 @@ async function deleteOne(
 }
 
 function outcomeLine({ resource, name }: SelectedObject, options: Options): string {
-  const verb = options.force ? "force deleted" : "deleted";
+  const verb = graceOf(options) === 0 ? "force deleted" : "deleted";
   const where = name.namespace ? ` from ${name.namespace} namespace` : "";
   return `${singularName(resource)} ${JSON.stringify(name.name)} ${verb}${where}${dryRunNote(options.dryRun)}\n`;
 }
@@ -153,12 +156,11 @@ async function goneOf(session: Session, each: DeletedObject, signal: AbortSignal
 }
 
 function graceOf(options: Options): number | undefined {
+  if (options.now && options.gracePeriod !== undefined) throw new UsageError("specify either --now or --grace-period");
   if (options.now) return 1;
   if (options.gracePeriod === undefined) return options.force ? 0 : undefined;
   const seconds = parseIntegerFlag("--grace-period", options.gracePeriod, { min: -1 });
-  if (seconds === 0 && !options.force)
-    throw new UsageError(
-      "--grace-period=0 needs --force; add it to delete the object without waiting for its containers",
-    );
+  // As in kubectl, only --force skips the wait for the containers.
+  if (seconds === 0 && !options.force) return 1;
   return seconds === -1 ? undefined : seconds;
 }

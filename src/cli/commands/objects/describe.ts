@@ -3,7 +3,8 @@ import { resourceReferences } from "#api/client/index.ts";
 import { formatLabelSelector, isReason, type KubeObject } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Event } from "#api/types/core.v1.ts";
-import { fetchObjects, parseResourceTargets } from "../../arguments/targets.ts";
+import { manifestFlags } from "../../arguments/manifests.ts";
+import { fetchObjects, resolveTargets, type ResourceTarget } from "../../arguments/targets.ts";
 import { openSession, type Session } from "../../connection/session.ts";
 import { describeObject } from "../../describe/describe.ts";
 import type { RelatedObjects } from "../../describe/describer.ts";
@@ -14,7 +15,9 @@ import type { Io } from "../../terminal/io.ts";
 const syntax = defineCommand("describe [resource...]", "show all details of objects, with their events")
   .option("-l, --selector <selector>", "label selector")
   .option("-A, --all-namespaces", "describe objects in all namespaces")
-  .connected()
+  .option("--no-show-events", "omit the events")
+  .with(manifestFlags)
+  .kubectlConnected()
   .examples("agent describe pod web-1", "agent describe deploy/web svc/web", "agent describe pods -l app=web");
 
 type Options = OptionsOf<typeof syntax, "selector" | "allNamespaces">;
@@ -25,10 +28,13 @@ async function describe(io: Io, words: readonly string[], options: Options): Pro
   const session = await openSession(io, options);
   const errors: unknown[] = [];
   let printed = 0;
-  for (const target of await parseResourceTargets(session, words)) {
+  for (const target of await resolveTargets(io, session, words, options)) {
     try {
-      for (const object of await fetchObjects(session, target, options)) {
-        const [events, related] = await Promise.all([eventsOf(session, object), relatedTo(session, object)]);
+      for (const object of await fetchByPrefix(session, target, options)) {
+        const [events, related] = await Promise.all([
+          options.showEvents ? eventsOf(session, object) : undefined,
+          relatedTo(session, object),
+        ]);
         io.out(`${printed > 0 ? "\n\n" : ""}${describeObject(object, related, events, io.clock.now())}`);
         printed += 1;
       }
@@ -41,6 +47,24 @@ async function describe(io: Io, words: readonly string[], options: Options): Pro
     io.error(
       options.allNamespaces ? "No resources found\n" : `No resources found in ${session.namespace} namespace.\n`,
     );
+  }
+}
+
+/** If no object has the name, returns the objects whose names start with it. */
+async function fetchByPrefix(
+  session: Session,
+  target: ResourceTarget,
+  options: Options,
+): Promise<readonly KubeObject[]> {
+  try {
+    return await fetchObjects(session, target, options);
+  } catch (error) {
+    const { resource, name } = target;
+    if (name === undefined || options.filename.length > 0 || !isReason(error, "NotFound")) throw error;
+    const all = await fetchObjects(session, { resource }, options);
+    const matching = all.filter(({ metadata }) => metadata.name?.startsWith(name));
+    if (matching.length === 0) throw error;
+    return matching;
   }
 }
 

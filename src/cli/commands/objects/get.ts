@@ -2,40 +2,43 @@
 import { createWatchDecoder, type DiscoveredResource } from "#api/client/index.ts";
 import { formatAge, isReason, type JsonPath, keyOf, type KubeObject } from "#api/index.ts";
 import type { Table, TableRow } from "#api/types/meta.v1.ts";
-import { readJson } from "#lib/base/index.ts";
+import { getKey, readJson } from "#lib/base/index.ts";
 import { compareFields, parseFieldPath } from "../../arguments/field-path.ts";
-import { fetchObjects, parseResourceTargets, type ResourceTarget, targetApiPath } from "../../arguments/targets.ts";
+import { parseList } from "../../arguments/lists.ts";
+import { manifestFlags } from "../../arguments/manifests.ts";
+import { fetchObjects, resolveTargets, type ResourceTarget, targetApiPath } from "../../arguments/targets.ts";
 import { singularName } from "../../connection/discovery.ts";
 import { openSession, type Session } from "../../connection/session.ts";
-import { throwIfAnyErrors, UsageError } from "../../errors.ts";
-import {
-  formatList,
-  formatObject,
-  isDataFormat,
-  toKubeList,
-  kindAndNameOf,
-  type OutputFormat,
-} from "../../output/format.ts";
-import { parseGoTemplate } from "../../output/go-template.ts";
-import { parseJsonPathTemplate } from "../../output/json-path-template.ts";
+import { throwIfAnyErrors, UnsupportedError, UsageError } from "../../errors.ts";
+import { formatObject, isDataFormat, toKubeList, kindAndNameOf } from "../../output/format.ts";
 import { TablePrinter } from "../../output/table.ts";
+import { customColumnsOf, templateOf } from "../../output/template.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
 import { LiveView } from "../../terminal/live-view.ts";
 import { writeStyled } from "../../terminal/styled.ts";
 
 const syntax = defineCommand("get [resource...]", "list objects, or show one of them")
-  .outputs<OutputFormat | `jsonpath=${string}` | `go-template${string}`>(
+  .choice("-o, --output <format>", "wide, json, yaml, name, jsonpath=…, go-template=… or custom-columns=…", [
     "table",
     "wide",
     "json",
     "yaml",
     "name",
+    "jsonpath",
     "jsonpath=",
-    "go-template=",
+    "jsonpath-file=",
+    "jsonpath-as-json=",
     "go-template",
-  )
-  .option("--template <text>", "the template for -o go-template")
+    "go-template=",
+    "go-template-file=",
+    "template",
+    "template=",
+    "custom-columns=",
+    "custom-columns-file=",
+  ])
+  .option("--template <text>", "the template for -o go-template or -o jsonpath")
+  .with(manifestFlags)
   .option("-A, --all-namespaces", "list objects in all namespaces")
   .option("-l, --selector <selector>", "label selector: app=web, 'tier in (a,b)'")
   .option("--field-selector <selector>", "field selector: status.phase=Running")
@@ -45,11 +48,16 @@ const syntax = defineCommand("get [resource...]", "list objects, or show one of 
   .option("--at <moment>", "show the state at an earlier point: a revision, a time, or an age such as 10m")
   .option("--sort-by <path>", "sort by a field, such as .metadata.creationTimestamp")
   .option("--show-labels", "add a column with the labels")
+  .repeatable("-L, --label-columns <keys>", "add a column for each of these labels")
+  .option("--show-kind", "put the kind before each name")
+  .choice("--subresource <name>", "status, scale or resize", ["status", "scale", "resize"])
+  // Lists are read in one request, which does not change the output.
+  .hiddenOption("--chunk-size <count>")
   .option("--show-managed-fields", "include managedFields in JSON and YAML")
   .option("--no-headers", "do not print column headers")
   .option("--ignore-not-found", "succeed when there is no such object")
   .option("--raw <path>", "print the server's raw response for a path such as /readyz")
-  .connected()
+  .kubectlConnected()
   .examples(
     "agent get pods -o wide",
     "agent get deployments,services -A",
@@ -64,21 +72,36 @@ type Options = OptionsOf<typeof syntax, "selector" | "fieldSelector" | "allNames
 export const getCommand = syntax.runs(get);
 
 async function get(io: Io, words: readonly string[], options: Options): Promise<void> {
-  if (options.template !== undefined && options.output !== "go-template")
-    throw new UsageError("--template needs -o go-template");
+  const format = await objectFormatOf(io, options);
   const session = await openSession(io, options);
   if (options.raw !== undefined) return printRaw(io, session, options.raw);
   const sortBy = options.sortBy === undefined ? undefined : parseFieldPath(options.sortBy);
-  const targets = await parseResourceTargets(session, words);
+  const targets = await resolveTargets(io, session, words, options);
   if (options.watch || options.watchOnly) {
     const [target, ...others] = targets;
     if (options.at !== undefined) throw new UsageError("use --watch without --at: earlier versions do not change");
     if (!target || others.length > 0) throw new UsageError("--watch takes one resource type, or one object");
-    return watchTarget(io, session, target, options);
+    return watchTarget(io, { ...session, namespace: target.namespace ?? session.namespace }, target, options, format);
   }
-  const format = options.output ?? "table";
-  if (format === "table" || format === "wide") await printTables(io, session, targets, { ...options, sortBy });
-  else await printObjects(io, session, targets, { ...options, sortBy });
+  if (format) await printObjects(io, session, targets, { ...options, sortBy }, format);
+  else await printTables(io, session, targets, { ...options, sortBy });
+}
+
+/** Formats one object, or a list. */
+type ObjectFormat = (result: KubeObject | KubeObject[]) => string;
+
+/** Returns undefined for the tables that the server formats. */
+async function objectFormatOf(io: Io, options: Options): Promise<ObjectFormat | undefined> {
+  const { output } = options;
+  const documentOf = (result: KubeObject | KubeObject[]) => (Array.isArray(result) ? toKubeList(result) : result);
+  const template = await templateOf(io, options);
+  if (template) return (result) => template(documentOf(result));
+  if (isDataFormat(output)) return (result) => formatObject(documentOf(result), output, options);
+
+  const formatNames = (objects: readonly KubeObject[]) =>
+    objects.map((object) => `${kindAndNameOf(object)}\n`).join("");
+  const formatRows = output === "name" ? formatNames : await customColumnsOf(io, options);
+  return formatRows && ((result) => formatRows([result].flat()));
 }
 
 async function printRaw(io: Io, session: Session, path: string): Promise<void> {
@@ -94,25 +117,14 @@ async function printObjects(
   session: Session,
   targets: readonly ResourceTarget[],
   options: SortedOptions,
+  format: ObjectFormat,
 ): Promise<void> {
-  const template = templateOf(options);
   const { found, errors } = await settle(targets, options, (target) => fetchObjects(session, target, options));
   const objects = sorted(found.flat(), options.sortBy, (object) => object);
-  const [only] = objects;
   const isSingle = targets.length === 1 && targets[0]?.name !== undefined;
-  if (template) io.out(isSingle ? objects.map(template).join("") : template(toKubeList(objects)));
-  else if (!isDataFormat(options.output)) io.out(objects.map((object) => `${kindAndNameOf(object)}\n`).join(""));
-  else if (isSingle) io.out(only ? formatObject(only, options.output, options) : "");
-  else io.out(formatList(objects, options.output, options));
+  if (isSingle) io.out(objects.map(format).join(""));
+  else if (objects.length > 0 || !options.ignoreNotFound) io.out(format([...objects]));
   throwIfAnyErrors(errors);
-}
-
-/** Compiles the template for `-o jsonpath` or `-o go-template`. Returns undefined for other formats. */
-function templateOf({ output = "table", template }: Pick<Options, "output" | "template">) {
-  const [, language, text = template] = /^(jsonpath|go-template)(?:=(.*))?$/s.exec(output) ?? [];
-  if (language === undefined) return undefined;
-  if (!text) throw new UsageError(`specify a template, as in -o ${language}=TEMPLATE`);
-  return language === "jsonpath" ? parseJsonPathTemplate(text) : parseGoTemplate(text);
 }
 
 /** Prints one table for each kind, as kubectl does. */
@@ -158,6 +170,8 @@ async function settle<T>(
 
 function sorted<T>(items: readonly T[], path: JsonPath | undefined, objectOf: (item: T) => unknown): readonly T[] {
   if (!path) return items;
+  if (items.length > 1 && items.every((item) => path(objectOf(item)).length === 0))
+    throw new UsageError("no object has the field of --sort-by; check its spelling");
   return items.toSorted((a, b) => compareFields(path(objectOf(a))[0], path(objectOf(b))[0]));
 }
 
@@ -171,7 +185,7 @@ async function fetchTable(session: Session, target: ResourceTarget, options: Sor
 
 interface ColumnOptions extends Pick<
   Options,
-  "allNamespaces" | "headers" | "outputWatchEvents" | "output" | "showLabels"
+  "allNamespaces" | "headers" | "outputWatchEvents" | "output" | "showLabels" | "showKind" | "labelColumns"
 > {
   readonly severalKinds?: boolean;
 }
@@ -193,10 +207,11 @@ class Columns {
       ...(options.outputWatchEvents ? ["EVENT"] : []),
       ...(options.allNamespaces && resource.namespaced ? ["NAMESPACE"] : []),
       ...shown.map(({ column }) => column.name.toUpperCase()),
+      ...parseList(options.labelColumns).map((key) => key.replace(/.*\//, "").toUpperCase()),
       ...(options.showLabels ? ["LABELS"] : []),
     ];
     this.#options = options;
-    this.#prefix = options.severalKinds ? `${singularName(resource)}/` : "";
+    this.#prefix = options.severalKinds || options.showKind ? `${singularName(resource)}/` : "";
     this.#showHead = options.headers !== false;
   }
 
@@ -215,6 +230,7 @@ class Columns {
       ...(this.#options.outputWatchEvents ? [eventType] : []),
       ...(this.#head.includes("NAMESPACE") ? [metadata?.namespace ?? ""] : []),
       ...cells,
+      ...parseList(this.#options.labelColumns).map((key) => getKey(metadata?.labels, key) ?? ""),
       ...(this.#options.showLabels ? [formatLabels(metadata?.labels)] : []),
     ];
   }
@@ -226,12 +242,17 @@ function formatLabels(labels: Readonly<Record<string, string>> | undefined): str
 }
 
 /** Prints the current objects and then every change, until Ctrl-C. */
-async function watchTarget(io: Io, session: Session, target: ResourceTarget, options: Options): Promise<void> {
+async function watchTarget(
+  io: Io,
+  session: Session,
+  target: ResourceTarget,
+  options: Options,
+  format: ObjectFormat | undefined,
+): Promise<void> {
   const { name, resource } = target;
   if (name !== undefined) await fetchObjects(session, target, {}); // throws NotFound if the object does not exist
-  const { output = "table" } = options;
   const watched = name === undefined ? options : { ...options, fieldSelector: `metadata.name=${name}` };
-  if (output !== "table" && output !== "wide") await watchObjects(io, session, resource, watched);
+  if (format) await watchObjects(io, session, resource, watched, format);
   else if (io.screen && !options.watchOnly && !options.outputWatchEvents)
     await watchLive(io, session, { resource }, watched);
   else await watchTable(io, session, { resource }, watched);
@@ -256,11 +277,8 @@ async function watchLive(io: Io, session: Session, target: ResourceTarget, optio
   const view = new LiveView((text) => writeStyled(io, "stdout", text));
   const draw = () => {
     const size = io.screen!();
-    const all = sorted(
-      [...rows.keys()].sort().map((key) => rows.get(key)!),
-      sortBy,
-      objectOf,
-    );
+    const all = [...rows.keys()].sort().map((key) => rows.get(key)!);
+    if (sortBy) all.sort((a, b) => compareFields(sortBy(a.object)[0], sortBy(b.object)[0]));
     const text = new Columns(table, target.resource, options).format(all.slice(0, size.rows).map(withAge));
     view.draw(text.split("\n").slice(0, -1), size, Math.max(0, all.length - size.rows));
   };
@@ -311,17 +329,21 @@ function versionOf(table: KubeObject, rows: readonly TableRow[]): string | undef
   return metadata?.resourceVersion || undefined;
 }
 
-async function watchObjects(io: Io, session: Session, resource: DiscoveredResource, options: Options): Promise<void> {
+async function watchObjects(
+  io: Io,
+  session: Session,
+  resource: DiscoveredResource,
+  options: Options,
+  format: ObjectFormat,
+): Promise<void> {
+  if (options.outputWatchEvents || options.subresource)
+    throw new UnsupportedError("--output-watch-events and --subresource cannot be watched in this output format");
   const selection = {
     ...(options.allNamespaces ? {} : { namespace: session.namespace }),
     ...(options.selector ? { labelSelector: options.selector } : {}),
     ...(options.fieldSelector ? { fieldSelector: options.fieldSelector } : {}),
   };
-  const template = templateOf(options);
-  const print = (object: KubeObject) => {
-    if (isDataFormat(options.output)) io.out(formatDocument(object, options.output, options));
-    else io.out(template ? template(object) : `${kindAndNameOf(object)}\n`);
-  };
+  const print = (object: KubeObject) => io.out(`${options.output === "yaml" ? "---\n" : ""}${format(object)}`);
   const list = await session.client.list(resource, selection);
   if (!options.watchOnly) list.items.forEach(print);
 
@@ -333,9 +355,4 @@ async function watchObjects(io: Io, session: Session, resource: DiscoveredResour
       if (type !== "BOOKMARK") print(object);
     }
   }
-}
-
-/** Formats an object as one document of a stream. In YAML, a line `---` separates documents. */
-function formatDocument(object: KubeObject, format: "json" | "yaml", options: Options): string {
-  return `${format === "yaml" ? "---\n" : ""}${formatObject(object, format, options)}`;
 }

@@ -2,22 +2,24 @@
 import { isReason, type JsonPath, type KubeObject } from "#api/index.ts";
 import { parseDuration } from "../../arguments/duration.ts";
 import { parseFieldPath, stringifyFieldValue } from "../../arguments/field-path.ts";
+import { manifestFlags } from "../../arguments/manifests.ts";
 import { selectObjects, type SelectedObject, pluralObjectName, singularObjectName } from "../../arguments/targets.ts";
 import { watchObjectState, withOptionalTimeout } from "../../connection/follow.ts";
 import { openSession, type Session } from "../../connection/session.ts";
-import { throwIfAnyErrors, TimeoutError, UsageError } from "../../errors.ts";
+import { tryEach, TimeoutError, UnsupportedError, UsageError } from "../../errors.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
 
 const syntax = defineCommand("wait [resource...]", "wait until a condition holds")
-  .option("--for <goal>", "condition=NAME[=VALUE], delete, create, or jsonpath={.PATH}=VALUE")
+  .repeatable("--for <goal>", "condition=NAME[=VALUE], delete, create, or jsonpath={.PATH}=VALUE; repeatable")
+  .with(manifestFlags)
   .option("--timeout <duration>", "how long to wait; a negative value means one week (default: 30s)")
   .option("-l, --selector <selector>", "select objects by label")
   .option("--field-selector <selector>", "select objects by field")
   .option("--all", "select all objects of the kind in the namespace")
   .option("-A, --all-namespaces", "in all namespaces, with --all or a selector")
-  .connected()
+  .kubectlConnected()
   .examples(
     "agent wait pod/web-1 --for condition=Ready",
     "agent wait pods -l app=web --for delete --timeout 1m",
@@ -39,24 +41,33 @@ const defaultTimeout = "30s";
 const weekMs = 7 * 24 * 3_600_000;
 
 async function wait(io: Io, words: readonly string[], options: Options): Promise<void> {
-  if (options.for === undefined) {
+  if (options.for.length === 0) {
     throw new UsageError(
       "add what to wait for: --for=condition=Ready, --for=delete or --for=jsonpath={.status.phase}=Running",
     );
   }
-  const goal = parseWaitCondition(options.for);
+  // The object must exist before any other goal can be checked.
+  const goals = options.for
+    .map(parseWaitCondition)
+    .toSorted((a, b) => Number(b.type === "create") - Number(a.type === "create"));
   const timeoutMs = parseDuration(options.timeout ?? defaultTimeout);
   const session = await openSession(io, options);
-  const objects = await selectObjects(session, words, options);
+  const objects = await selectObjects(io, session, words, options);
   if (objects.length === 0) {
-    if (goal.type === "delete") return;
+    if (goals[0]?.type === "create") throw new UnsupportedError("--for=create needs the name of an object");
+    if (goals.every(({ type }) => type === "delete")) return;
     throw new UsageError("no matching resources found; check the namespace and the selector");
   }
   const signal = withOptionalTimeout(io.signal, timeoutMs < 0 ? weekMs : timeoutMs);
-  const results = await withProgress(io, `waiting for ${options.for}`, ({ out }) =>
-    Promise.allSettled(objects.map((object) => waitFor(out, session, object, goal, signal))),
-  );
-  throwIfAnyErrors(results.flatMap((result) => (result.status === "rejected" ? [result.reason as unknown] : [])));
+  await withProgress(io, `waiting for ${options.for.join(", ")}`, async ({ out }) => {
+    // All waits run at once, but their results are printed in order.
+    const waits = objects.map(async (object) => {
+      for (const goal of goals) await waitFor(session, object, goal, signal);
+      return singularObjectName(object);
+    });
+    void Promise.allSettled(waits);
+    await tryEach(waits, async (met) => out(`${await met} condition met\n`));
+  });
 }
 
 /** Parses `condition=Ready`, `condition=Ready=false`, `delete`, `create` or `jsonpath={.status.phase}=Running`. */
@@ -121,7 +132,6 @@ function hasCondition(object: KubeObject, type: string, value: string): boolean 
 }
 
 async function waitFor(
-  out: Io["out"],
   session: Session,
   object: SelectedObject,
   goal: WaitForCondition,
@@ -131,10 +141,7 @@ async function waitFor(
   const uid = await uidOf(session, object, goal);
   for await (const state of watchObjectState(session, resource, name, signal)) {
     const replaced = goal.type === "delete" && state !== undefined && state.metadata.uid !== uid;
-    if (isWaitConditionMet(goal, replaced ? undefined : state)) {
-      out(`${singularObjectName(object)} condition met\n`);
-      return;
-    }
+    if (isWaitConditionMet(goal, replaced ? undefined : state)) return;
     if (state === undefined && goal.type !== "create") throw new UsageError(`${pluralObjectName(object)} was deleted`);
   }
   throw new TimeoutError(pluralObjectName(object));

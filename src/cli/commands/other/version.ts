@@ -5,6 +5,11 @@ import type { Io } from "../../terminal/io.ts";
 
 const syntax = defineCommand("version", "print version information (same as --version)")
   .outputs("json", "yaml")
+  // The command never connects, but courses and shell aliases pass these flags.
+  .hiddenOption("--client")
+  .hiddenOption("--kubeconfig <file>")
+  .hiddenOption("--context <name>")
+  .hiddenOption("-n, --namespace <name>")
   .examples("agent version -o json");
 
 type Options = OptionsOf<typeof syntax>;

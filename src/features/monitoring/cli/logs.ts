@@ -6,7 +6,7 @@ import { historyFlags, printLogHistory } from "./log-history.ts";
 const syntax = defineCommand("logs [pod] [container]", "print the logs of containers")
   .with(logFlags)
   .with(historyFlags)
-  .connected()
+  .kubectlConnected()
   .examples(
     "agent logs web-1",
     "agent logs -f deploy/web --tail 20",
@@ -18,7 +18,12 @@ const syntax = defineCommand("logs [pod] [container]", "print the logs of contai
 export const logsCommand = syntax.runs(logs);
 
 function logs(io: Io, target: string | undefined, container: string | undefined, options: OptionsOf<typeof syntax>) {
-  if (options.history) return printLogHistory(io, target, { ...options, container: options.container ?? container });
+  if (options.history)
+    return printLogHistory(io, target, {
+      ...options,
+      container: options.container ?? container,
+      since: options.since ?? options.sinceTime,
+    });
   const misplaced = (["until", "grep", "output"] as const).find((name) => options[name] !== undefined);
   if (misplaced) throw new UsageError(`--${misplaced} works only with --history`);
   return printPodLogs(io, target, container, options);

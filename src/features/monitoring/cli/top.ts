@@ -2,18 +2,16 @@
 import { openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, parseDuration, UsageError, withProgress } from "#cli/index.ts";
 import { formatData, formatTable, isDataFormat } from "#cli/output/index.ts";
-import { showCurrentUsage } from "#cli/commands/index.ts";
+import { showCurrentUsage, topFlags } from "#cli/commands/index.ts";
 import { escapeControls, formatBinaryBytes, formatDuration } from "#lib/base/index.ts";
 import { type MetricName, type MetricsHistory, metricsHistoryPath } from "../api/index.ts";
 
-const syntax = defineCommand("top [nodes|pods|volumes|routes]", "show CPU, memory, disk usage and requests")
-  .option("-A, --all-namespaces", "show all namespaces")
+const syntax = defineCommand("top [nodes|pods|volumes|routes] [name]", "show CPU, memory, disk usage and requests")
   .option(
     "--since <duration>",
     "show this period, up to 168h, with pods grouped by workload (default for volumes and routes: 1h)",
   )
-  .outputs("table", "json", "yaml")
-  .connected()
+  .with(topFlags)
   .examples("agent top", "agent top pods -A --since 24h", "agent top routes -n shop");
 
 export const topCommand = syntax.runs(top);
@@ -68,10 +66,18 @@ const routes: View = {
 
 const sparklineWidth = 24;
 
-async function top(io: Io, given: string | undefined, options: OptionsOf<typeof syntax>): Promise<void> {
+async function top(
+  io: Io,
+  given: string | undefined,
+  name: string | undefined,
+  options: OptionsOf<typeof syntax>,
+): Promise<void> {
   const view = [nodes, pods, volumes, routes].find(({ names }) => names.includes(given ?? "nodes"));
   if (view === undefined) throw new UsageError(`top shows nodes, pods, volumes or routes, not ${given}`);
-  if (options.since === undefined && (view === nodes || view === pods)) return showCurrentUsage(io, given, options);
+  if (options.since === undefined && (view === nodes || view === pods))
+    return showCurrentUsage(io, given, name, options);
+  if (name || options.selector || options.containers || options.sortBy)
+    throw new UsageError("a name, -l, --containers and --sort-by apply only to the current usage of nodes and pods");
   const sinceMs = Math.max(0, io.clock.now() - parseDuration(options.since ?? "1h"));
   const session = await openSession(io, options);
   const namespace = view === nodes || options.allNamespaces ? undefined : session.namespace;
@@ -100,7 +106,9 @@ async function top(io: Io, given: string | undefined, options: OptionsOf<typeof 
     ...view.columns.map(([, metric, format]) => (values[metric] ? format(values[metric]) : "-")),
   ]);
   io.out(
-    formatTable([...(hasNamespaces ? ["NAMESPACE"] : []), "NAME", ...view.columns.map(([heading]) => heading)], rows),
+    formatTable([...(hasNamespaces ? ["NAMESPACE"] : []), "NAME", ...view.columns.map(([heading]) => heading)], rows, {
+      showHead: options.headers,
+    }),
   );
   io.error(`Each bar covers ${formatDuration(history.stepMs)}, and the last one is the present.\n`);
 }

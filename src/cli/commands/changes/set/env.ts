@@ -11,7 +11,7 @@ import { oneLine } from "#cli/output/text.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { getKey } from "#lib/base/index.ts";
-import { mutationOutputFlags } from "../flags.ts";
+import { setFlags } from "../flags.ts";
 
 const syntax = defineCommand("env [resource...]", "set, remove or list environment variables")
   .usage("TYPE NAME NAME=VALUE... NAME-... [flags]")
@@ -21,8 +21,7 @@ const syntax = defineCommand("env [resource...]", "set, remove or list environme
   .repeatable("--keys <keys>", "with --from: use only these comma-separated keys")
   .option("--prefix <text>", "prefix for the names of the added variables")
   .option("--list", "print the variables")
-  .option("--all", "select all objects of the kind in the namespace")
-  .with(mutationOutputFlags)
+  .with(setFlags)
   .examples(
     "agent set env deploy/web COLOR=blue DEBUG-",
     "agent set env deploy/web --from secret/database --prefix DB_",
@@ -75,7 +74,7 @@ function updated({ env: before = [], ...container }: Container, updates: Updates
 }
 
 async function referencesTo(io: Io, session: Session, source: string, options: Options): Promise<EnvVar[]> {
-  const [chosen] = await selectObjects(session, [source], {});
+  const [chosen] = await selectObjects(io, session, [source], {});
   const field = getKey({ ConfigMap: "configMapKeyRef", Secret: "secretKeyRef" }, chosen!.resource.kind);
   if (field === undefined) throw new UsageError("--from takes configmap/NAME or secret/NAME");
   const { metadata, data = {} } = (await readObject(session, chosen!)) as ConfigMap;

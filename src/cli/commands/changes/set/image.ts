@@ -6,12 +6,11 @@ import { openSession } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { mutationOutputFlags } from "../flags.ts";
+import { setFlags } from "../flags.ts";
 
 const syntax = defineCommand("image [resource...]", "change container images")
   .usage("TYPE NAME CONTAINER=IMAGE... [flags]")
-  .option("--all", "select all objects of the kind in the namespace")
-  .with(mutationOutputFlags)
+  .with(setFlags)
   .examples("agent set image deploy/web nginx=nginx:1.29", "agent set image deploy/web '*=nginx:1.29'");
 
 export const setImageCommand = syntax.runs(setImage);

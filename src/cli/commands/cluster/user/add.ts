@@ -40,7 +40,9 @@ async function addUser(io: Io, name: string, options: Options): Promise<void> {
   for (const other of issued.roles.filter((each) => each.role !== role || each.namespace !== (namespace ?? ""))) {
     io.error(`Warning: ${name} also has the role ${formatRole(other)}, from the existing binding ${other.binding}.\n`);
   }
-  await warnAboutRoot(io, session.client, { name, role, namespace });
+  // `warnAboutRoot` words Pod Security's warnings itself.
+  const { client } = await openSession({ ...io, error: () => undefined }, options);
+  await warnAboutRoot(io, client, { name, role, namespace });
 }
 
 const enforceLabel = "pod-security.kubernetes.io/enforce";

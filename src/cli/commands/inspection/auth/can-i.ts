@@ -12,7 +12,9 @@ import { formatTable } from "#cli/output/table.ts";
 import { oneLine } from "#cli/output/text.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
+import { printWarning } from "#cli/terminal/progress.ts";
 import { readJson } from "#lib/base/index.ts";
+import { resourceVerbs } from "../../objects/create/role.ts";
 
 const syntax = defineCommand(
   "can-i [verb] [resource]",
@@ -23,11 +25,9 @@ const syntax = defineCommand(
   .option("--subresource <name>", "subresource, such as log or scale")
   .option("-A, --all-namespaces", "check the action in all namespaces")
   .option("--list", "list all allowed actions in the namespace")
-  .option("--as <user>", "check for this user, such as system:serviceaccount:default:ci")
-  .option("--as-group <group>", "with --as: check for a member of this group")
   .option("-q, --quiet", "print nothing")
   .outputs("json", "yaml")
-  .connected()
+  .kubectlConnected()
   .examples("agent auth can-i create deployments", "agent auth can-i --list --as system:serviceaccount:default:ci");
 
 type Options = OptionsOf<typeof syntax>;
@@ -41,7 +41,7 @@ async function canI(io: Io, verb: string | undefined, target: string | undefined
   const { output } = options;
   if (verb === undefined || target === undefined) {
     const spec = { namespace: session.namespace };
-    const status = await review<SubjectRulesReviewStatus>(session, "SelfSubjectRulesReview", spec, options);
+    const status = await review<SubjectRulesReviewStatus>(session, "SelfSubjectRulesReview", spec);
     if (status.incomplete) io.error(`Warning: the list may be incomplete: ${oneLine(status.evaluationError ?? "")}\n`);
     io.out(output ? formatData(status, output) : formatRules(status));
     return 0;
@@ -49,7 +49,7 @@ async function canI(io: Io, verb: string | undefined, target: string | undefined
   const spec = target.startsWith("/")
     ? { nonResourceAttributes: { verb, path: target } }
     : await resourceSpecOf(io, session, verb, target, options);
-  const status = await review<SubjectAccessReviewStatus>(session, "SelfSubjectAccessReview", spec, options);
+  const status = await review<SubjectAccessReviewStatus>(session, "SelfSubjectAccessReview", spec);
   const denial = ["no", status.reason, status.evaluationError].filter(Boolean).join(" - ");
   if (!options.quiet) io.out(output ? formatData(status, output) : `${status.allowed ? "yes" : oneLine(denial)}\n`);
   return status.allowed ? 0 : 1;
@@ -67,6 +67,9 @@ async function resourceSpecOf(
   // RBAC rules can name resources that discovery does not list, such as users.
   if (known === undefined) io.error(`Warning: the server doesn't have a resource type '${oneLine(type)}'\n`);
   const { group = "", plural: resource = type, namespaced = true } = known ?? {};
+  if (!namespaced && !allNamespaces)
+    printWarning(io, `resource '${resource}' is not namespace scoped${group && ` in group '${group}'`}`);
+  if (!resourceVerbs.has(verb)) printWarning(io, `verb '${verb}' is not a known verb`);
   const namespace = allNamespaces || !namespaced ? undefined : session.namespace;
   return { resourceAttributes: { verb, group, resource, subresource, name, namespace } };
 }
@@ -80,13 +83,9 @@ function find(catalogue: RestMapper, type: string) {
   }
 }
 
-async function review<Status>({ client }: Session, kind: string, spec: object, options: Options): Promise<Status> {
+async function review<Status>({ client }: Session, kind: string, spec: object): Promise<Status> {
   const apiVersion = "authorization.k8s.io/v1";
-  const headers = {
-    "Content-Type": "application/json",
-    ...(options.as !== undefined && { "Impersonate-User": options.as }),
-    ...(options.asGroup !== undefined && { "Impersonate-Group": options.asGroup }),
-  };
+  const headers = { "Content-Type": "application/json" };
   const body = JSON.stringify({ apiVersion, kind, spec });
   const response = await client.raw(`/apis/${apiVersion}/${kind.toLowerCase()}s`, { method: "POST", headers, body });
   return ((await readJson(response)) as { status: Status }).status;

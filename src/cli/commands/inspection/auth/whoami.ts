@@ -6,7 +6,7 @@ import { defineCommand } from "#cli/program/syntax.ts";
 
 export const whoAmICommand = defineCommand("whoami", "show your user name and groups")
   .outputs("json", "yaml")
-  .connected()
+  .kubectlConnected()
   .examples("agent auth whoami")
   .runs(async (io, options) => {
     const review = await reviewCurrentUser((await openSession(io, options)).client);

@@ -2,26 +2,31 @@
  * `agent create`. The generated objects include the empty fields that kubectl prints, such as `resources: {}`, so that
  * `--dry-run=client -o yaml` matches what tutorials show.
  */
-import { readManifests } from "#cli/arguments/manifests.ts";
+import { locateManifest, manifestFlags, readManifests } from "#cli/arguments/manifests.ts";
 import { createFlags, createObject } from "#cli/changes/create-object.ts";
 import { openSession } from "#cli/connection/session.ts";
-import { throwIfAnyErrors, UsageError } from "#cli/errors.ts";
+import { tryEach, UsageError } from "#cli/errors.ts";
+import { createResultPrinter } from "#cli/output/result-printer.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { createConfigMapCommand } from "./configmap.ts";
 import { createDeploymentCommand } from "./deployment.ts";
+import { createIngressCommand } from "./ingress.ts";
 import { createCronJobCommand, createJobCommand } from "./job.ts";
 import { createNamespaceCommand } from "./namespace.ts";
+import { createPodDisruptionBudgetCommand } from "./poddisruptionbudget.ts";
+import { createPriorityClassCommand } from "./priorityclass.ts";
+import { createQuotaCommand } from "./quota.ts";
 import { createRoleCommand } from "./role.ts";
 import { createRoleBindingCommand } from "./rolebinding.ts";
 import { createSecretCommand } from "./secret.ts";
+import { createServiceCommand } from "./service.ts";
 import { createServiceAccountCommand } from "./serviceaccount.ts";
 import { createTokenCommand } from "./token.ts";
 
 const syntax = defineCommand("create [kind...]", "create objects from flags or files")
   .usage("KIND NAME [flags] | -f FILE")
-  .repeatable("-f, --filename <file>", "file, directory, URL, or - for standard input; repeatable")
-  .option("-R, --recursive", "read directories recursively")
+  .with(manifestFlags)
   .with(createFlags)
   .examples(
     "agent create namespace shop",
@@ -36,6 +41,8 @@ const generators = [
   createDeploymentCommand,
   createJobCommand,
   createCronJobCommand,
+  createServiceCommand,
+  createIngressCommand,
   createConfigMapCommand,
   createSecretCommand,
   createServiceAccountCommand,
@@ -44,6 +51,9 @@ const generators = [
   createRoleCommand("ClusterRole"),
   createRoleBindingCommand("RoleBinding"),
   createRoleBindingCommand("ClusterRoleBinding"),
+  createQuotaCommand,
+  createPodDisruptionBudgetCommand,
+  createPriorityClassCommand,
 ];
 
 export const createCommand = syntax.runs(createFromFiles, generators);
@@ -57,10 +67,9 @@ async function createFromFiles(io: Io, [kind]: readonly string[], options: Optio
   }
   const manifests = await readManifests(io, options);
   const session = await openSession(io, options);
-  const errors: unknown[] = [];
-  for (const [index, object] of manifests.entries()) {
-    if (index > 0 && options.output === "yaml") io.out("---\n");
-    await createObject(io, options, { object, session }).catch((error: unknown) => errors.push(error));
-  }
-  throwIfAnyErrors(errors);
+  const print = await createResultPrinter(io, options);
+  await tryEach(manifests, async (manifest) => {
+    const { object } = await locateManifest(session, manifest);
+    await createObject(io, { ...options, namespace: undefined }, { object, session, print });
+  });
 }

@@ -6,11 +6,19 @@ import type { RestMapper } from "#cli/connection/discovery.ts";
 import { openSession } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
 import { type CommandDefinition, defineCommand, defineFlags, type OptionsOf } from "#cli/program/syntax.ts";
+import { printWarning } from "#cli/terminal/progress.ts";
 
 const ruleFlags = defineFlags()
   .repeatable("--verb <verbs>", "allowed verbs, such as get,list,watch")
   .repeatable("--resource <resources>", "resources, such as pods,deployments.apps,pods/log")
   .repeatable("--resource-name <name>", "allow only the object with this name; repeatable");
+
+/** RBAC accepts any verb, so only a warning can reveal a typo. */
+export const resourceVerbs: ReadonlySet<string> = new Set(
+  "* get list watch create update patch delete deletecollection proxy use bind escalate impersonate approve sign attest".split(
+    " ",
+  ),
+);
 
 export function createRoleCommand(kind: "Role" | "ClusterRole"): CommandDefinition {
   const command = kind.toLowerCase() as Lowercase<typeof kind>;
@@ -21,6 +29,8 @@ export function createRoleCommand(kind: "Role" | "ClusterRole"): CommandDefiniti
     .runs(async (io, name, options) => {
       if (options.verb.length === 0 || options.resource.length === 0)
         throw new UsageError("specify both --verb and --resource, as in --verb get,list --resource pods");
+      for (const verb of parseList(options.verb))
+        if (!resourceVerbs.has(verb)) printWarning(io, `'${verb}' is not a standard resource verb`);
       const session = await openSession(io, options);
       const rules = rulesOf(await session.catalogue(), options);
       const object: Role = { apiVersion: "rbac.authorization.k8s.io/v1", kind, metadata: { name }, rules };

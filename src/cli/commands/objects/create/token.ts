@@ -13,7 +13,7 @@ export const createTokenCommand = defineCommand(
   .option("--duration <time>", "how long the token is valid (default: 1h)")
   .repeatable("--audience <name>", "who accepts the token (default: the API server); repeatable")
   .outputs("json", "yaml")
-  .connected()
+  .kubectlConnected()
   .examples("agent create token reader --duration 8h")
   .runs(async (io, name, options) => {
     const expirationSeconds = Math.ceil(parseDuration(options.duration ?? "0s") / 1000) || undefined;

@@ -6,7 +6,7 @@ import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { findRevision, forEachWorkload, listRevisions, workloadFlags } from "./workloads.ts";
 
-const syntax = defineCommand("history <workload...>", "list revisions")
+const syntax = defineCommand("history [workload...]", "list revisions")
   .with(workloadFlags)
   .option("--revision <number>", "show the pod template of this revision")
   .examples("agent rollout history deploy/web", "agent rollout history deploy/web --revision 2");

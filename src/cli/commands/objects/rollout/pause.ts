@@ -2,7 +2,7 @@ import { defineCommand } from "#cli/program/syntax.ts";
 import { workloadFlags, setPaused } from "./workloads.ts";
 
 export const rolloutPauseCommand = defineCommand(
-  "pause <deployment...>",
+  "pause [deployment...]",
   "stop rolling out changes to the pod template",
 )
   .with(workloadFlags)

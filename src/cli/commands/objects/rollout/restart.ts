@@ -2,7 +2,7 @@ import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { forEachWorkload, throwIfPaused, workloadFlags } from "./workloads.ts";
 
-const syntax = defineCommand("restart <workload...>", "replace all pods, a few at a time")
+const syntax = defineCommand("restart [workload...]", "replace all pods, a few at a time")
   .with(workloadFlags)
   .examples("agent rollout restart deploy/web");
 
@@ -15,7 +15,7 @@ async function rolloutRestart(io: Io, words: readonly string[], options: Options
     throwIfPaused(await session.client.get(resource, name));
     const annotations = { "kubectl.kubernetes.io/restartedAt": new Date(io.clock.now()).toISOString() };
     const patch = { spec: { template: { metadata: { annotations } } } };
-    await session.client.patch(resource, name, patch, { type: "strategic" });
+    await session.client.patch(resource, name, patch, { type: "strategic", fieldManager: "kubectl-rollout" });
     io.out(`${kind}.apps/${name.name} restarted\n`);
   });
 }

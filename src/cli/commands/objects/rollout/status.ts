@@ -6,7 +6,7 @@ import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
 import { workloadFlags, forEachWorkload, rolloutProgressOf } from "./workloads.ts";
 
-const syntax = defineCommand("status <workload...>", "wait until the rollout is complete")
+const syntax = defineCommand("status [workload...]", "wait until the rollout is complete")
   .with(workloadFlags)
   .option("--timeout <duration>", "how long to wait before giving up, such as 2m")
   .option("-w, --watch", "wait (default)")

@@ -1,13 +1,15 @@
 import { findDeletedPodDependencies, type PodDependency } from "#api/index.ts";
 import { parseIntegerFlag } from "#cli/arguments/whole-number.ts";
+import { lastAppliedAnnotationKey } from "#cli/changes/apply-object.ts";
 import { UsageError } from "#cli/errors.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
+import { printWarning } from "#cli/terminal/progress.ts";
 import { cloneJson } from "#lib/base/index.ts";
 import { changeCauseAnnotation } from "#api/application/index.ts";
 import { findRevision, forEachWorkload, listRevisions, throwIfPaused, workloadFlags } from "./workloads.ts";
 
-const syntax = defineCommand("undo <workload...>", "roll back to the previous revision")
+const syntax = defineCommand("undo [workload...]", "roll back to the previous revision")
   .with(workloadFlags)
   .option("--to-revision <number>", "roll back to this revision instead")
   .examples("agent rollout undo deploy/web", "agent rollout undo deploy/web --to-revision 1");
@@ -20,6 +22,11 @@ async function rolloutUndo(io: Io, words: readonly string[], options: Options): 
   const wanted = options.toRevision === undefined ? 0 : parseIntegerFlag("--to-revision", options.toRevision);
   await forEachWorkload(io, words, options, async (session, { resource, name, kind }) => {
     const workload = await session.client.get(resource, name);
+    if (workload.metadata.annotations?.[lastAppliedAnnotationKey])
+      printWarning(
+        io,
+        `resource ${resource.plural}/${name.name} was previously managed with apply; also revert its manifest, or the next apply undoes this rollback`,
+      );
     throwIfPaused(workload);
     const revisions = await listRevisions(session.client, workload);
     const present = revisions.at(-1)?.revision;
@@ -48,7 +55,7 @@ async function rolloutUndo(io: Io, words: readonly string[], options: Options): 
       { op: "replace", path: "/spec/template", value: template },
       { op: "add", path: "/metadata/annotations", value: annotations },
     ];
-    await session.client.patch(resource, name, patch, { type: "json" });
+    await session.client.patch(resource, name, patch, { type: "json", fieldManager: "kubectl" });
     io.out(`${kind}.apps/${name.name} rolled back\n`);
   });
 }

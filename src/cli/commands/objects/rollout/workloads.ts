@@ -2,9 +2,10 @@
 import { type Client, type ObjectName, type ResourceReference, resourceReferences } from "#api/client/index.ts";
 import { controllerOf } from "#api/index.ts";
 import type { ControllerRevision, DaemonSet, Deployment, ReplicaSet, StatefulSet } from "#api/types/apps.v1.ts";
-import { fetchObjects, targetObjectName, parseResourceTargets } from "#cli/arguments/targets.ts";
+import { manifestFlags } from "#cli/arguments/manifests.ts";
+import { fetchObjects, resolveTargets, targetObjectName } from "#cli/arguments/targets.ts";
 import { openSession, type Session } from "#cli/connection/session.ts";
-import { throwIfAnyErrors, UsageError } from "#cli/errors.ts";
+import { tryEach, UsageError } from "#cli/errors.ts";
 import { defineFlags, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import type { PodTemplateSpec } from "#api/types/core.v1.ts";
@@ -21,7 +22,10 @@ interface WorkloadTarget {
   readonly kind: string;
 }
 
-export const workloadFlags = defineFlags().option("-l, --selector <selector>", "select workloads by label").connected();
+export const workloadFlags = defineFlags()
+  .option("-l, --selector <selector>", "select workloads by label")
+  .with(manifestFlags)
+  .kubectlConnected();
 
 type WorkloadOptions = OptionsOf<typeof workloadFlags, "selector">;
 
@@ -38,7 +42,7 @@ export async function forEachWorkload(
 ): Promise<void> {
   const session = await openSession(io, options);
   const targets: WorkloadTarget[] = [];
-  for (const target of await parseResourceTargets(session, words)) {
+  for (const target of await resolveTargets(io, session, words, options)) {
     const resource = [deployments, daemonSets, statefulSets].find(({ plural }) => plural === target.resource.plural);
     if (resource === undefined) {
       throw new UsageError(
@@ -52,9 +56,7 @@ export async function forEachWorkload(
         add({ name: metadata.name ?? "", namespace: metadata.namespace ?? "" });
   }
   if (targets.length === 0) io.error(`No resources found in ${session.namespace} namespace.\n`);
-  const errors: unknown[] = [];
-  for (const target of targets) await action(session, target).catch((error: unknown) => errors.push(error));
-  throwIfAnyErrors(errors);
+  await tryEach(targets, (target) => action(session, target));
 }
 
 interface RolloutProgress {
@@ -141,7 +143,12 @@ export async function setPaused(
     if ((spec?.paused ?? false) === paused) {
       throw new UsageError(`deployments.apps ${JSON.stringify(name.name)} is ${paused ? "already" : "not"} paused`);
     }
-    await session.client.patch(deployments, name, { spec: { paused } }, { type: "strategic" });
+    await session.client.patch(
+      deployments,
+      name,
+      { spec: { paused } },
+      { type: "strategic", fieldManager: "kubectl-rollout" },
+    );
     io.out(`deployment.apps/${name.name} ${paused ? "paused" : "resumed"}\n`);
   });
 }
