@@ -4,8 +4,8 @@ import type { KubeObject } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import { lookupTable } from "#lib/base/index.ts";
 
-/** Field managers of the built-in kubectl, the dashboard and `cluster.apply`. */
-const ownManagers = /^(kubectl.*|kubun|kubun-dashboard)$/;
+/** Field managers of the built-in kubectl, curl, the dashboard and `cluster.apply`. */
+const ownManagers = /^(kubectl.*|curl|kubun|kubun-dashboard)$/;
 /** Other objects depend on these kinds, so they come first. */
 const firstKinds = ["CustomResourceDefinition", "Namespace", "Node", "ServiceAccount"];
 

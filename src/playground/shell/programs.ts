@@ -1,5 +1,6 @@
 /** The commands in every simulated shell. They support the few flags that lessons and common manifests use. */
 import { getKey, lookupTable, parseDuration } from "#lib/base/index.ts";
+import { curl, wget } from "./http-clients.ts";
 import type { ShellInvocation, ShellProgram } from "./system.ts";
 
 const sequenceMax = 10_000;
@@ -61,8 +62,8 @@ export const shellPrograms = lookupTable<ShellProgram>({
     out(address ? `Name:    ${name}\nAddress: ${address}\n` : `** server can't find ${name}: NXDOMAIN\n`);
     return address ? 0 : 1;
   },
-  curl: (call) => download(call, call.args.includes("-f")),
-  wget: (call) => download(call, true),
+  curl,
+  wget,
 });
 
 const operators = new Map<string, (a: bigint, b: bigint) => bigint>([
@@ -113,22 +114,4 @@ function holds(call: ShellInvocation, [first = "", second = "", ...rest]: readon
   if (["!=", "-ne"].includes(second)) return first !== rest[0];
   if (second === "") return first !== "";
   throw new Error(`this simulated shell does not support "${second}"`);
-}
-
-const flagsWithValue = ["-H", "-X", "-d", "-o", "-O", "-m", "-T", "--max-time", "--timeout", "--connect-timeout"];
-
-/** The body always goes to standard output. */
-async function download({ args, out, system }: ShellInvocation, needsSuccess: boolean): Promise<void> {
-  const valuesOf = (flag: string) => args.filter((_, index) => args[index - 1] === flag);
-  const target = args.find((each, index) => !each.startsWith("-") && !flagsWithValue.includes(args[index - 1]!));
-  if (target === undefined) throw new Error("specify a URL, such as http://web");
-  const url = new URL(/^https?:\/\//.test(target) ? target : `http://${target}`);
-  const headers = new Headers(valuesOf("-H").map((each) => each.split(/: *(.*)/, 2) as [string, string]));
-  const [body] = valuesOf("-d");
-  const [method = body === undefined ? "GET" : "POST"] = valuesOf("-X");
-  const response = await system.fetch(url, { method, headers, body });
-  const text = await response.text();
-  if (needsSuccess && !response.ok) throw new Error(`the server returned status ${response.status}`);
-  if (args.includes("-i")) out(`HTTP/1.1 ${response.status}\n\n`);
-  out(text);
 }

@@ -9,7 +9,8 @@ async function run(script: string, sleepsMax = Infinity) {
     programs: shellPrograms,
     env: { HOSTNAME: "web-1", LIST: " a  b " },
     signal: ending.signal,
-    fetch: async (url, init) => new Response(`${init?.method} ${String(url)}\n`),
+    fetch: async (url, init) =>
+      new Response(`${init?.method} ${String(url)}\n${(init?.body as string | undefined) ?? ""}`),
     lookup: (name) => (name === "web" ? "10.43.0.7" : undefined),
     now: () => new Date(0),
     readFile: (path) => files.get(path),
@@ -39,6 +40,11 @@ test.each([
   ["cat /a | grep t | tail -n 1", "three\n"],
   ["echo -n 한 | base64 | base64 -d", "한"],
   ["wget -q -O - web:80/a; curl -X PUT http://web", "GET http://web/a\nPUT http://web/\n"],
+  ["curl -sXPUT --data-binary @/a web", "PUT http://web/\none\ntwo\nthree\n"],
+  ["cat /a | curl --data @- web", "POST http://web/\nonetwothree"],
+  ["curl -so /dev/null -w '%{http_code}' web", "200"],
+  ["wget --timeout=2 -qO /b web; echo saved; cat /b", "saved\nGET http://web/\n"],
+  ["curl -v web", "Warning: -v is not simulated, and is ignored\nGET http://web/\n"],
 ])("%j prints %j", async (script, text) => {
   expect(await run(script)).toEqual({ code: 0, text });
 });
