@@ -44,7 +44,8 @@ export function checkNodeOptions(options: NodeOptions): void {
 }
 
 function checkImages({ images, defaultImage = "missing" }: ClusterOptions): void {
-  for (const [name, image] of Object.entries({ ...images, defaultImage })) {
+  const listed = typeof images === "function" ? {} : images;
+  for (const [name, image] of Object.entries({ ...listed, defaultImage })) {
     if (typeof image !== "function" && image !== "missing")
       throw new TypeError(`the image ${name} must be a function, or "missing"`);
   }

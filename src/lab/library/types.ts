@@ -1,6 +1,7 @@
 /** The public API of the `@kubun/cluster` package. See docs/guides/library.md. */
 import type { Client } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 
 /** A number of milliseconds, or a string in kubectl's format: `500ms`, `90s`, `1h30m`. */
 export type Duration = number | string;
@@ -10,8 +11,12 @@ export interface ClusterOptions {
   readonly nodes?: number | readonly NodeOptions[];
   /** How many of the first nodes are servers, which run Raft and the API server as well as pods. Defaults to 1. */
   readonly servers?: number;
-  /** Images by reference, as written in pod specs. A key without a tag matches all tags. Pulling a `missing` image fails. */
-  readonly images?: Readonly<Record<string, Image | "missing">>;
+  /**
+   * Images by reference, as written in pod specs, or a function that looks them up. A key without a tag matches all tags.
+   * Pulling a `missing` image fails.
+   */
+  readonly images?:
+    Readonly<Record<string, Image | "missing">> | ((reference: string) => Image | "missing" | undefined);
   /**
    * How to treat images not listed in `images`. By default they run a stub that responds on every port until it is
    * stopped. In an init container or a pod that does not restart, the stub succeeds after one second. With `missing`, the
@@ -48,6 +53,10 @@ export interface Message {
   readonly name: string;
   /** Only set for watch events. */
   readonly resourceVersion?: string | undefined;
+  /** Only set when a pod is written to the store. */
+  readonly pod?: Pod | undefined;
+  /** The chosen node. Only set for the scheduler's `pods/binding` request. */
+  readonly targetNode?: string | undefined;
 }
 
 export interface Participant {
@@ -208,6 +217,8 @@ export interface Container {
   listFiles(path: string): readonly string[];
   /** Throws if the volume is read-only. */
   writeFile(path: string, text: string): void;
+  /** Ignores a missing file. Throws if the volume is read-only. */
+  removeFile(path: string): void;
   /** Sets the usage reported to metrics and autoscalers. A container that exceeds its memory limit is killed. */
   use(usage: { readonly cpus?: number; readonly memoryBytes?: number }): void;
   exit(code: number): void;

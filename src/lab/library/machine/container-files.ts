@@ -8,7 +8,7 @@ import type { Container } from "../types.ts";
 export function containerFiles(
   host: InMemoryKubeletHost,
   config: ContainerConfig,
-): Pick<Container, "readFile" | "listFiles" | "writeFile"> {
+): Pick<Container, "readFile" | "listFiles" | "writeFile" | "removeFile"> {
   const own = new Map<string, string>();
   const mounts = config.mounts
     .map((mount) => ({ ...mount, containerPath: resolve("/", mount.containerPath) }))
@@ -17,6 +17,14 @@ export function containerFiles(
     const path = resolve("/", config.workingDirectory, given);
     const mount = mounts.find(({ containerPath }) => isWithin(path, containerPath));
     return { mount, path: mount ? mount.hostPath + path.slice(mount.containerPath.length) : path };
+  };
+  const put = (given: string, text: string | undefined) => {
+    const { mount, path } = locate(given);
+    if (mount ? mount.readOnly : config.security.readOnlyRootFilesystem)
+      throw new Error(`${given}: read-only file system`);
+    if (mount) host.put(path, text);
+    else if (text === undefined) own.delete(path);
+    else own.set(path, text);
   };
   return {
     readFile(given) {
@@ -36,13 +44,8 @@ export function containerFiles(
         .map((each) => each.slice(prefix.length).split("/")[0]!);
       return [...new Set(names)].sort();
     },
-    writeFile(given, text) {
-      const { mount, path } = locate(given);
-      if (mount ? mount.readOnly : config.security.readOnlyRootFilesystem)
-        throw new Error(`${given}: read-only file system`);
-      if (mount) host.put(path, text);
-      else own.set(path, text);
-    },
+    writeFile: put,
+    removeFile: (given) => put(given, undefined),
   };
 }
 

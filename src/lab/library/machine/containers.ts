@@ -57,7 +57,9 @@ export class SimulatedContainers {
       world: options.world,
       podCidr: options.podCidr,
       registry: (reference) =>
-        this.#imageOf(reference) ? stubScripts.registry() : { error: `${reference}: not found` },
+        this.#imageOf(reference)
+          ? stubScripts.registry()
+          : { error: `${reference}: not found in the simulated registry` },
       script: (config, sandbox) => this.#scriptOf(config, sandbox),
     });
   }
@@ -84,10 +86,11 @@ export class SimulatedContainers {
   #imageOf(reference: string): Image | undefined {
     const { images = {}, defaultImage = this.#standIn } = this.#options;
     const name = reference.replace(/(:[^/@]*)?(@.*)?$/, "");
-    const found = (getKey(images, reference) ??
-      getKey(images, reference.split("@")[0]!) ??
-      getKey(images, name) ??
-      defaultImage) as Image | "missing";
+    const listed =
+      typeof images === "function"
+        ? images(reference)
+        : (getKey(images, reference) ?? getKey(images, reference.split("@")[0]!) ?? getKey(images, name));
+    const found = (listed ?? defaultImage) as Image | "missing";
     return found === "missing" ? undefined : found;
   }
 
@@ -169,6 +172,7 @@ export class SimulatedContainers {
       listFiles: files.listFiles,
       lookup: (name) => this.#options.routing()?.resolve(name, sandbox.dns.searches),
       writeFile: whileAlive(files.writeFile),
+      removeFile: whileAlive(files.removeFile),
       now: () => new Date(world.clock.now()),
       exit: (code) => process.exit(code),
       onExec(handler) {

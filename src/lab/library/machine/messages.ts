@@ -1,6 +1,7 @@
 /** Reports messages between components to `onMessage`, and delays each message until that callback resolves. */
 import type { Transport } from "#api/client/index.ts";
 import { type InProcessWatchEvent, resources } from "#api/index.ts";
+import type { Binding, Pod } from "#api/types/core.v1.ts";
 import { registryPrefix, requestInfo } from "#apiserver/index.ts";
 import type { Op, Storage } from "#store/mvcc/index.ts";
 import type { ClusterOptions, Message, Participant } from "../types.ts";
@@ -25,7 +26,9 @@ export function observeRequests(
     const resource = subresource ? `${info.resource}/${subresource}` : info.resource;
     const server: Participant = { component: "apiserver", node: serverName() };
     if (verb !== "watch") {
-      await onMessage({ from: client, to: server, verb, resource, namespace, name });
+      const isBinding = client.component === "scheduler" && subresource === "binding";
+      const targetNode = isBinding ? ((await request.clone().json()) as Binding).target.name : undefined;
+      await onMessage({ from: client, to: server, verb, resource, namespace, name, targetNode });
       return send(request);
     }
     const response = await send(request);
@@ -70,13 +73,16 @@ export function observeWrites(storage: Storage, node: string, onMessage: OnMessa
 }
 
 /** Keys have the form `/registry/[GROUP/]RESOURCE/[NAMESPACE/]NAME`. */
-function writesOf(operation: Op): Pick<Message, "verb" | "resource" | "namespace" | "name">[] {
+function writesOf(operation: Op): Omit<Message, "from" | "to">[] {
   if (operation.type === "txn") return operation.success.flatMap(writesOf);
   if (operation.type === "range" || !operation.key.startsWith(registryPrefix)) return [];
   const segments = operation.key.slice(registryPrefix.length).split("/");
   if (isGroup(segments[0]!)) segments.shift();
   const verb = operation.type === "put" ? "put" : "remove";
-  return [{ verb, resource: segments[0]!, namespace: segments.length > 2 ? segments[1]! : "", name: segments.at(-1)! }];
+  const resource = segments[0]!;
+  const isPod = operation.type === "put" && operation.key.startsWith(`${registryPrefix}pods/`);
+  const pod = isPod ? (JSON.parse(new TextDecoder().decode(operation.value)) as Pod) : undefined;
+  return [{ verb, resource, namespace: segments.length > 2 ? segments[1]! : "", name: segments.at(-1)!, pod }];
 }
 
 const isGroup = (segment: string): boolean => segment.includes(".") || resources.some(({ group }) => group === segment);
