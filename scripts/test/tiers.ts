@@ -142,7 +142,7 @@ export const tierRules: readonly Row[] = [
   ["test/sim/cluster-mutations-found", "full", "shared"],
   ["test/{sim/{scenarios,cluster-life},integration/certificates/ten-years,integration/bench/bench}", "full", "shared"],
   ["test/{fuzz/{api,front,inherited/objects},attack/cache-flood,conformance/kinds/lifecycle}", "full", "shared"],
-  ["test/{playground/{basics,lessons,session},library/*}", "full", "shared"],
+  ["test/{playground/{basics,lessons,mistakes,session},library/*}", "full", "shared"],
   ["test/{scheduler/differential,autoscaler/day,integration/hollow/*}", "full", "shared"],
   ["test/integration/monitoring/log-month", "full", "shared"],
   ["test/integration/controllers/{convergence,node-pools,resource-claims,slow-nodes}", "full", "shared"],

@@ -80,7 +80,7 @@ test.each(["volumes", "config", "rbac", "workloads", "controller", "service"])(
     await first.press("skipMinute");
     const shared = await first.session.share();
     await using second = await HeadlessLearner.open({ lesson, ...shared });
-    expect(second.output).toBe("");
+    expect(second.output.replace(/^Warning: .*\n/gm, "")).toBe("");
     const namesOf = ({ objects }: typeof shared) =>
       objects!.map((each) =>
         JSON.stringify(each)

@@ -5,11 +5,12 @@ import type { Cluster, ClusterOptions, Fetch } from "#lab/library/public.ts";
 import { type Cancel, type Clock, errorMessage, quietWorld, repeat, type World } from "#lib/base/index.ts";
 import { GoalContext, type Lesson, lessonById } from "../lessons/index.ts";
 import { type EditorFiles, playgroundLimits, type Scenario } from "../scenario.ts";
-import { servedByHeader, playgroundImages, type ShellStreams } from "../shell/index.ts";
+import { findImage, servedByHeader, type ShellStreams } from "../shell/index.ts";
 import { type ApiClient, PlaygroundApiBridge } from "./playground-api-bridge.ts";
 import { exportUserObjects } from "./user-objects.ts";
 import { type ClusterState, type ClusterDiagram, clusterDiagramOf } from "./diagram.ts";
 import { sandboxSourceOf, UserScript } from "./script.ts";
+import { simulationWarner } from "./simulation-warnings.ts";
 import { SlowMotion, type SlowMotionSteps } from "./slow-motion.ts";
 import { podLimit, pruneEvents } from "./tab-limits.ts";
 import { Terminal } from "./terminal.ts";
@@ -79,6 +80,7 @@ export class PlaygroundSession {
     const lesson = lessonById(scenario.lesson);
     const { servers = 1 } = lesson;
     const limitPods = podLimit();
+    const warnAbout = simulationWarner((text) => page.print(text, "error"));
     const slowMotion = new SlowMotion(
       () => cluster.clock,
       (steps) => page.showSteps(steps),
@@ -86,9 +88,10 @@ export class PlaygroundSession {
     const cluster: Cluster = await startCluster({
       nodes: Math.max(scenario.nodeCount ?? 3, servers),
       servers,
-      images: playgroundImages,
+      images: findImage,
       onMessage(message) {
         limitPods(message);
+        if (message.pod) warnAbout(message.pod);
         return slowMotion.onMessage(message);
       },
       onLog: ({ node, message }) => node === "" && page.print(`${message}\n`, "error"),

@@ -1,7 +1,8 @@
 /** The commands in every simulated shell. They support the few flags that lessons and common manifests use. */
+import { basename, dirname } from "node:path/posix";
 import { getKey, lookupTable, parseDuration } from "#lib/base/index.ts";
 import { curl, wget } from "./http-clients.ts";
-import type { ShellInvocation, ShellProgram } from "./system.ts";
+import type { ShellHost, ShellInvocation, ShellProgram } from "./system.ts";
 
 const sequenceMax = 10_000;
 
@@ -17,7 +18,21 @@ export const shellPrograms = lookupTable<ShellProgram>({
   env: printVariables,
   printenv: printVariables,
   cat: (call) => call.out(textOf(call, operands(call.args))),
-  ls: ({ args, out, system }) => out(lines(system.listFiles(operands(args)[0] ?? "."))),
+  ls({ args, out, system }) {
+    const [path = "."] = operands(args);
+    if (!pathExists(system, path)) throw new Error(`${path}: No such file or directory`);
+    out(lines(system.readFile(path) === undefined ? system.listFiles(path) : [path]));
+  },
+  rm({ args, system }) {
+    if (system.removeFile === undefined) throw new Error("the editor's files cannot be removed");
+    const isForced = args.some((each) => /^-\w*f/.test(each));
+    for (const path of operands(args)) {
+      if (path.includes("*") || system.listFiles(path).length > 0)
+        throw new Error("this simulated shell removes only single files");
+      if (!isForced && !pathExists(system, path)) throw new Error(`${path}: No such file or directory`);
+      system.removeFile(path);
+    }
+  },
   touch({ args, system: { readFile, writeFile } }) {
     for (const path of operands(args)) writeFile(path, readFile(path) ?? "");
   },
@@ -65,6 +80,12 @@ export const shellPrograms = lookupTable<ShellProgram>({
   curl,
   wget,
 });
+
+/** Directories that every image has, although the simulation puts no files in them. */
+const standardDirectories = /^(\.|\/(bin|dev|etc|home|proc|root|tmp|usr|var)?)\/?$/;
+
+export const pathExists = ({ listFiles }: Pick<ShellHost, "listFiles">, path: string): boolean =>
+  standardDirectories.test(path) || listFiles(dirname(path)).includes(basename(path));
 
 const operators = new Map<string, (a: bigint, b: bigint) => bigint>([
   ["+", (a, b) => a + b],

@@ -6,6 +6,8 @@ export interface ShellHost extends Pick<
   "env" | "signal" | "fetch" | "lookup" | "now" | "readFile" | "listFiles" | "writeFile"
 > {
   readonly programs: Readonly<Record<string, ShellProgram>>;
+  /** Absent in the terminal, whose files belong to the editor. */
+  readonly removeFile?: Container["removeFile"];
   readonly sleep: (ms: number) => Promise<void>;
 }
 

@@ -40,7 +40,7 @@ export const volumesLesson: Lesson = {
     en: `
 A container’s files disappear with it. A **volume** is a directory that lasts longer. An \`emptyDir\` lasts as long as its pod. For persistent data, you request storage with a **PersistentVolumeClaim**. The cluster then provisions a **PersistentVolume**, which outlives every pod.
 
-The web server \`notes\` keeps its page in an \`emptyDir\`. Write a note, delete the pod, and the note is gone:
+The web server \`notes\` keeps its page in an \`emptyDir\`. Write a note, delete the pod, and the note is gone. Without a page, nginx answers “403 Forbidden”.
 
 $ kubectl exec deployment/notes -- sh -c 'echo Buy milk > /usr/share/nginx/html/index.html'
 $ kubectl exec deployment/notes -- curl localhost
@@ -52,7 +52,7 @@ $ kubectl get persistentvolumeclaims`,
     ko: `
 컨테이너의 파일은 컨테이너와 함께 사라집니다. **볼륨**은 그보다 오래 남는 디렉터리입니다. \`emptyDir\`은 파드가 있는 동안만 유지됩니다. 꼭 남겨야 하는 데이터라면 **퍼시스턴트볼륨클레임**으로 저장 공간을 요청합니다. 그러면 클러스터가 어떤 파드보다도 오래 남는 **퍼시스턴트볼륨**을 만들어 줍니다.
 
-웹 서버 \`notes\`는 페이지를 \`emptyDir\`에 보관합니다. 메모를 쓰고 파드를 삭제하면 메모도 사라집니다.
+웹 서버 \`notes\`는 페이지를 \`emptyDir\`에 보관합니다. 메모를 쓰고 파드를 삭제하면 메모도 사라집니다. 페이지가 없으면 nginx는 “403 Forbidden”으로 응답합니다.
 
 $ kubectl exec deployment/notes -- sh -c 'echo Buy milk > /usr/share/nginx/html/index.html'
 $ kubectl exec deployment/notes -- curl localhost

@@ -32,7 +32,7 @@ $ kubectl get persistentvolumeclaims
 $ kubectl logs job/report`,
   },
   files: {
-    "daemonset.yaml": deployment("collector", { image: "fluent-bit:4" })
+    "daemonset.yaml": deployment("collector", { image: "fluent/fluent-bit:4.0" })
       .replace("Deployment", "DaemonSet")
       .replace("  replicas: 1\n", ""),
     "statefulset.yaml": deployment("db", {

@@ -14,7 +14,7 @@ $ kubectl drain node-2 --ignore-daemonsets
 $ kubectl --help
 $ help
 
-\`nginx\` serves pages, and \`busybox\` runs simple shell commands. Every other image gets a stand-in that responds on all ports.
+\`nginx\` serves pages, and \`busybox\` runs simple shell commands. A misspelled name or tag of a popular image fails to pull. If the playground cannot simulate an image, it runs a stub, and the terminal warns you.
 
 “Share” puts your files and objects into a link.`,
     ko: `
@@ -26,7 +26,7 @@ $ kubectl drain node-2 --ignore-daemonsets
 $ kubectl --help
 $ help
 
-\`nginx\`는 페이지를 제공하고 \`busybox\`는 간단한 셸 명령을 실행합니다. 그 밖의 이미지는 모든 포트에 응답하는 가짜 프로그램이 대신합니다.
+\`nginx\`는 페이지를 제공하고 \`busybox\`는 간단한 셸 명령을 실행합니다. 널리 쓰는 이미지의 이름이나 태그를 잘못 적으면 이미지를 가져오지 못합니다. 시뮬레이션할 수 없는 이미지는 가짜 프로그램이 대신하고, 터미널에 경고가 나옵니다.
 
 “공유”를 누르면 파일과 오브젝트가 링크 하나에 담깁니다.`,
   },
