@@ -1,9 +1,11 @@
 /** The page's texts in each language. Lesson texts are in `lessons/pages`. */
+import { podSummary } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import type { Language } from "#dashboard/model/index.ts";
 import type { Message, Participant } from "#lab/library/public.ts";
 import { lookupTable } from "#lib/base/index.ts";
 
-/** Describes a message, given the names of its sender, receiver and object. */
+/** Describes a message, given the names of its sender, receiver and object. A binding's `to` is the chosen node. */
 type Sentence = (from: string, to: string, object: string) => string;
 
 const english = {
@@ -81,7 +83,7 @@ const english = {
     create: (from, _, object) => `${from}: please create a new ${object}.`,
     change: (from, _, object) => `${from}: please record this ${object}.`,
     delete: (from, _, object) => `${from}: please delete ${object}.`,
-    bind: (from, _, object) => `${from}: I have chosen a node. Please create the binding of ${object}.`,
+    bind: (from, to, object) => `${from}: I have chosen ${to}. Please create the binding of ${object}.`,
     status: (from, _, object) => `${from}: this is the current state of ${object}.`,
     put: (_, __, object) => `The API server has validated the request, and writes ${object} to the store.`,
     remove: (_, __, object) => `The API server removes ${object} from the store.`,
@@ -92,6 +94,13 @@ const english = {
     start: (from, _, object) => `${from} starts a container in ${object}.`,
     stop: (from, _, object) => `${from} stops a container in ${object}.`,
   } satisfies Record<string, Sentence> as Record<string, Sentence>,
+  podStored: (object: string, state: string) => `The API server stores the state of ${object}: ${state}.`,
+  podStates: {
+    requested: "requested, without a node",
+    assigned: (node: string) => `assigned to ${node}`,
+    creating: "its containers are being created",
+    running: (ready: string) => `running, ${ready} ready`,
+  },
 };
 
 const korean: Texts = {
@@ -169,7 +178,7 @@ const korean: Texts = {
     create: (from, _, object) => `${from}: ${object} 생성을 요청합니다.`,
     change: (from, _, object) => `${from}: ${object} 내용을 기록해 주세요.`,
     delete: (from, _, object) => `${from}: ${object} 삭제를 요청합니다.`,
-    bind: (from, _, object) => `${from}: 노드를 골랐습니다. ${object}의 바인딩을 만들어 주세요.`,
+    bind: (from, to, object) => `${from}: ${to} 노드를 골랐습니다. ${object}의 바인딩을 만들어 주세요.`,
     status: (from, _, object) => `${from}: ${object}의 현재 상태를 보고합니다.`,
     put: (_, __, object) => `API 서버가 요청을 검사하고 ${object} 내용을 저장소에 씁니다.`,
     remove: (_, __, object) => `API 서버가 저장소에서 ${object} 항목을 지웁니다.`,
@@ -179,6 +188,13 @@ const korean: Texts = {
     DELETED: (_, to, object) => `${to}에 알림: ${object} 항목이 사라졌습니다.`,
     start: (from, _, object) => `${from}: ${object}의 컨테이너를 시작합니다.`,
     stop: (from, _, object) => `${from}: ${object}의 컨테이너를 멈춥니다.`,
+  },
+  podStored: (object, state) => `API 서버가 ${object}의 상태를 저장합니다: ${state}.`,
+  podStates: {
+    requested: "생성 요청됨, 아직 노드 없음",
+    assigned: (node) => `${node} 노드에 할당됨`,
+    creating: "컨테이너 생성 중",
+    running: (ready) => `실행 중, ${ready} 준비됨`,
   },
 };
 
@@ -205,9 +221,11 @@ const sentenceNames = lookupTable<string>({
 
 /** Describes a message in one sentence. */
 export function describeClusterMessage(
-  { from, to, verb, resource, name }: Message,
-  { parties, sentences }: Texts,
+  { from, to, verb, resource, name, pod, targetNode }: Message,
+  { parties, sentences, podStored, podStates }: Texts,
 ): string {
+  if (pod && verb === "put") return podStored(`Pod ${name}`, describePodState(pod, podStates));
+
   const [plural = "", subresource = ""] = resource.split("/");
   const nameOf = ({ component, node, username }: Participant) => {
     const controller = /:([\w-]+-controller)$/.exec(username ?? "")?.[1];
@@ -216,5 +234,14 @@ export function describeClusterMessage(
     );
   };
   const sentence = sentences[sentenceNames[subresource] ?? sentenceNames[verb] ?? verb] ?? sentences["change"]!;
-  return sentence(nameOf(from), nameOf(to), `${kinds[plural] ?? plural} ${name}`.trim());
+  return sentence(nameOf(from), targetNode ?? nameOf(to), `${kinds[plural] ?? plural} ${name}`.trim());
+}
+
+/** Other states keep the name that `kubectl get pods` shows, such as `CrashLoopBackOff`. */
+function describePodState(pod: Pod, states: Texts["podStates"]): string {
+  const { status, ready } = podSummary(pod);
+  const node = pod.spec?.nodeName;
+  if (status === "Pending") return node ? states.assigned(node) : states.requested;
+  if (status === "ContainerCreating") return states.creating;
+  return status === "Running" ? states.running(ready) : status;
 }

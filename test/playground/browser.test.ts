@@ -70,7 +70,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {
         "deployment-controller: please create a new ReplicaSet.",
         "replicaset-controller: please create a new Pod.",
         "Update for Scheduler: there is a new Pod hello-….",
-        "Scheduler: I have chosen a node. Please create the binding of Pod hello-….",
+        "Scheduler: I have chosen node. Please create the binding of Pod hello-….",
         "Update for Kubelet (node): there is a new Pod hello-….",
         "Kubelet (node) starts a container in Pod hello-….",
       ];

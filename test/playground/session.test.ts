@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { resources, startCluster } from "#cmd/library/node.ts";
 import { pruneEvents } from "#playground/engine/tab-limits.ts";
 import { playgroundLimits } from "#playground/scenario.ts";
+import { describeClusterMessage, texts } from "#playground/texts.ts";
 import { eventually, until } from "../support/eventually.ts";
 import { HeadlessLearner } from "./headless.ts";
 
@@ -91,3 +92,17 @@ test.each(["volumes", "config", "rbac", "workloads", "controller", "service"])(
     expect(shared.objects!.length).toBeWithin(2, 8);
   },
 );
+
+test("slow motion names each state of a new pod, and the node that the scheduler chose", async () => {
+  await using learner = await HeadlessLearner.open({ lesson: "parts" });
+  await learner.type("kubectl cordon node-1 node-2");
+  await learner.press("slowMotion");
+  const applied = learner.type("kubectl run web --image nginx");
+  const story = () => learner.steps.passed.map(({ message }) => describeClusterMessage(message, texts.en)).join("\n");
+  while (!story().includes("1/1")) {
+    await until(() => learner.steps.current !== undefined);
+    await learner.session.act({ type: "step" });
+  }
+  await applied;
+  expect(story()).toMatch(/requested.*I have chosen node-3.*assigned to node-3.*being created.*running, 1\/1 ready/s);
+});

@@ -16,7 +16,7 @@ No part of Kubernetes gives orders to another. Each watches the desired state, a
 
 Every node has a **kubelet**, which starts the containers of its pods, and a **proxy**, which forwards requests to pods. Here the control plane runs on one of the nodes.
 
-In slow motion, each real message between these parts waits for you.
+In slow motion, each real message between these parts waits for you. Watch the pod’s state change: it is requested, then assigned to a node, and finally running.
 
 $ kubectl apply -f hello.yaml`,
     ko: `
@@ -29,7 +29,7 @@ $ kubectl apply -f hello.yaml`,
 
 모든 노드에는 파드의 컨테이너를 시작하는 **kubelet**과, 요청을 파드로 전달하는 **프록시**가 있습니다. 여기서는 컨트롤 플레인이 노드 중 하나에서 실행됩니다.
 
-슬로 모션에서는 구성 요소 사이를 오가는 실제 메시지가 하나씩 여러분을 기다립니다.
+슬로 모션에서는 구성 요소 사이를 오가는 실제 메시지가 하나씩 여러분을 기다립니다. 파드의 상태가 생성 요청, 노드 할당, 실행 중으로 바뀌는 것을 지켜보세요.
 
 $ kubectl apply -f hello.yaml`,
   },
