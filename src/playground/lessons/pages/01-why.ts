@@ -25,7 +25,9 @@ The picture shows three nodes. Each small box is a **pod**, which holds a contai
 
 $ kubectl get pods -o wide
 
-Click the command to run it. Then break something, and see which pods come back.`,
+Click the command to run it. Then break something, and see which pods come back.
+
+After its node is off, the command still lists \`lonely\` as \`Running\`. That is only the node’s last report. After five minutes, the cluster gives up on the pod, and nothing replaces it.`,
     ko: `
 **컨테이너**는 프로그램과 그 프로그램에 필요한 모든 것을 하나로 묶어, 어느 머신에서나 똑같이 실행되게 합니다. 머신 한 대에 컨테이너 하나를 띄우는 일은 쉽습니다. 하지만 머신은 고장 나고, 그것도 주로 한밤중에 고장 납니다. 그러면 사람이 다른 곳에서 모든 것을 다시 띄워야 합니다.
 
@@ -35,7 +37,9 @@ Click the command to run it. Then break something, and see which pods come back.
 
 $ kubectl get pods -o wide
 
-명령을 누르면 실행됩니다. 그런 다음 고장을 내고, 어떤 파드가 돌아오는지 살펴보세요.`,
+명령을 누르면 실행됩니다. 그런 다음 고장을 내고, 어떤 파드가 돌아오는지 살펴보세요.
+
+노드를 끈 뒤에도 이 명령은 \`lonely\`를 \`Running\`으로 표시합니다. 노드가 마지막으로 보고한 상태일 뿐입니다. 5분이 지나면 클러스터는 이 파드를 포기하며, 새 파드로 대체하지 않습니다.`,
   },
   setup: joinYamlDocuments(deployment("shop", { replicas: 3 }), lonely),
   goals: [

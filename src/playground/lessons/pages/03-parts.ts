@@ -7,7 +7,7 @@ export const controlPlaneLesson: Lesson = {
   title: { en: "Control plane and nodes", ko: "컨트롤 플레인과 노드" },
   text: {
     en: `
-No part of Kubernetes gives orders to another. Each watches the desired state, and does its own small job. The **control plane** has four parts:
+No part of Kubernetes gives orders to another. Each watches the desired state, and does its own small job. The **control plane**, which older courses call the “Master”, has four parts:
 
 - The **API server** is the front door. Every other part talks to it, and so do you.
 - The **store** holds every object. In most clusters, this is etcd.
@@ -20,10 +20,10 @@ In slow motion, each real message between these parts waits for you. Watch the p
 
 $ kubectl apply -f hello.yaml`,
     ko: `
-쿠버네티스의 구성 요소는 서로에게 명령하지 않습니다. 저마다 원하는 상태를 지켜보며 자기 몫의 작은 일만 합니다. **컨트롤 플레인**은 네 부분으로 이루어집니다.
+쿠버네티스의 구성 요소는 서로에게 명령하지 않습니다. 저마다 원하는 상태를 지켜보며 자기 몫의 작은 일만 합니다. 예전 자료에서 “마스터(Master)”라고 부르는 **컨트롤 플레인**은 네 부분으로 이루어집니다.
 
 - **API 서버**는 하나뿐인 출입문입니다. 다른 구성 요소도, 여러분도 이곳과 대화합니다.
-- **저장소**는 모든 오브젝트를 기억합니다. 다른 곳에서는 etcd가 이 일을 합니다.
+- **저장소**는 모든 오브젝트를 기억합니다. 대부분의 클러스터에서는 etcd가 이 일을 합니다.
 - **컨트롤러**는 빠진 것을 알아채고 만들어 냅니다.
 - **스케줄러**는 새 파드를 실행할 노드를 고릅니다.
 
