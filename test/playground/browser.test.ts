@@ -243,6 +243,18 @@ describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {
   );
 
   test(
+    "on a phone, applying a file in slow motion leads to the Next button",
+    async () => {
+      await using tab = await open("#parts", { viewport: { width: 390, height: 800 } });
+      for (const name of ["cluster", "slowMotion", "editor", "apply"] as const) await tab.button(tab.t[name]).click();
+      await tab.button(tab.t.step).waitFor();
+      await tab.button(tab.t.terminal).click();
+      await tab.page.getByText(tab.t.paused).waitFor();
+    },
+    timeoutMs,
+  );
+
+  test(
     "the cluster keeps running without timers or animation frames, as in a background tab",
     async () => {
       await using tab = await open("#leader");

@@ -33,6 +33,13 @@ export function App({ visit, dashboardDocument, onRestart }: AppProps) {
     document.title = title;
   }, [title]);
   useEffect(() => setView("lesson"), [visit]);
+
+  // A phone shows one view, and a command seems to hang if "Next" is in another.
+  const isPaused = visit.steps.value?.current !== undefined;
+  useEffect(() => {
+    if (isPaused && view === "terminal") setView("cluster");
+  }, [isPaused]);
+
   const run = (line: string) => {
     setView("terminal");
     void visit.run(line);

@@ -3,7 +3,7 @@
  * IMEs.
  */
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { Button } from "#dashboard/browser/index.ts";
+import { Button, Notice } from "#dashboard/browser/index.ts";
 import type { LessonSession } from "../lesson-session.ts";
 import { localizedTexts } from "../words.ts";
 
@@ -40,6 +40,7 @@ export function TerminalView({ visit }: { readonly visit: LessonSession }) {
           <pre class={type}>{text}</pre>
         ))}
       </div>
+      {visit.isBusy.value && visit.steps.value?.current && <Notice tone="busy">{t.paused}</Notice>}
       <form onSubmit={submit}>
         <span aria-hidden="true">$</span>
         <input
