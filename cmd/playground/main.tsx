@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 import { render } from "preact";
 import { translations } from "#cmd/dashboard/translations.ts";
 import { initLanguage, showToast } from "#dashboard/browser/index.ts";
-import { lastLesson } from "#playground/browser/progress.ts";
+import { discardSavedFiles, lastLesson } from "#playground/browser/progress.ts";
 import { App } from "#playground/browser/views/app.tsx";
 import { LessonSession } from "#playground/browser/lesson-session.ts";
 import { localizedTexts } from "#playground/browser/words.ts";
@@ -32,7 +32,11 @@ function begin(scenario: Scenario): void {
 }
 
 addEventListener("hashchange", () => begin(scenarioOfAddress()));
-const restart = () => begin(current.value.scenario);
+
+function restart(): void {
+  discardSavedFiles(current.value.lesson.id);
+  begin(current.value.scenario);
+}
 
 const Page = () => <App visit={current.value} dashboardDocument={dashboardDocument} onRestart={restart} />;
 void languageReady.then(() => render(<Page />, root));

@@ -200,6 +200,25 @@ describe.skipIf(cannotRun(noTool("chromium")))("the playground", () => {
   );
 
   test(
+    "a reload keeps edited files, a link does not replace them, and starting again discards them",
+    async () => {
+      await using tab = await open("#pod");
+      const editorShows = (text: string) => tab.page.locator(".cm-content", { hasText: text }).waitFor();
+      await tab.write("pod.yaml", "# mine");
+      await tab.page.goto(server.url + scenarioToFragment({ lesson: "pod", files: { "pod.yaml": "# theirs" } })!);
+      await editorShows("# theirs");
+      await tab.write("pod.yaml", "# ours");
+      await tab.page.reload();
+      await editorShows("# ours");
+      await tab.page.goto(`${server.url}#pod`);
+      await editorShows("# mine");
+      await tab.button(tab.t.restart).click();
+      await editorShows("kind: Pod");
+    },
+    timeoutMs,
+  );
+
+  test(
     "a lesson can be solved with only the keyboard",
     async () => {
       await using tab = await open("#why");

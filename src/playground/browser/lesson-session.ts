@@ -13,9 +13,10 @@ import { type Lesson, lessonById } from "../lessons/index.ts";
 import type { EditorFiles, Scenario } from "../scenario.ts";
 import { type TranscriptEntry, appendToTranscript } from "../transcript.ts";
 import { openPortChannel } from "../port-channel.ts";
-import { markSolved, saveLastLesson } from "./progress.ts";
+import { markSolved, savedFiles, saveFiles, saveLastLesson } from "./progress.ts";
 import { openSandbox, type Sandbox } from "./sandbox.ts";
 import { simulatedHost } from "./simulated-host.tsx";
+import { localizedTexts } from "./words.ts";
 
 export class LessonSession {
   readonly scenario: Scenario;
@@ -38,12 +39,13 @@ export class LessonSession {
   readonly #engine;
   #sandbox: Sandbox | undefined;
   #commandCount = 0;
+  #isSaved = true;
 
   constructor(scenario: Scenario, workerUrl: string) {
     this.scenario = scenario;
     this.lesson = lessonById(scenario.lesson);
     saveLastLesson(this.lesson.id);
-    this.files.value = scenario.files ?? this.lesson.files ?? {};
+    this.files.value = savedFiles(this.lesson.id) ?? scenario.files ?? this.lesson.files ?? {};
     this.#worker = new Worker(workerUrl, { type: "module" });
     this.#worker.addEventListener(
       "error",
@@ -83,6 +85,10 @@ export class LessonSession {
 
   writeFile(name: string, text: string): void {
     this.files.value = { ...this.files.value, [name]: text };
+
+    const wasSaved = this.#isSaved;
+    this.#isSaved = saveFiles(this.lesson.id, this.files.value);
+    if (wasSaved && !this.#isSaved) showToast(localizedTexts().notSaved, "bad");
   }
 
   async share(): Promise<Scenario> {

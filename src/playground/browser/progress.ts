@@ -1,5 +1,6 @@
-/** The learner's progress, kept in the browser: the solved lessons, and the lesson that was open last. */
+/** The learner's progress, kept in the browser: the solved lessons, the lesson that was open last, and edited files. */
 import { signal } from "@preact/signals";
+import { type EditorFiles, scenarioFromFragment, scenarioToFragment } from "../scenario.ts";
 
 const solvedKey = "kubun.playground.solved";
 const lastKey = "kubun.playground.lesson";
@@ -18,7 +19,26 @@ export function markSolved(id: string): void {
 /** Returns an empty string on the first visit. */
 export const lastLesson = (): string => read(lastKey);
 
-export const saveLastLesson = (id: string): void => write(lastKey, id);
+export const saveLastLesson = (id: string): void => void write(lastKey, id);
+
+/** Returns the files that the learner edited at the current address. */
+export function savedFiles(lesson: string): EditorFiles | undefined {
+  const [link, fragment = ""] = read(filesKeyOf(lesson)).split(" ");
+  return link === sharedLink() ? scenarioFromFragment(fragment)?.files : undefined;
+}
+
+/** Uses the format and the size limits of a link. Returns false if the files were not saved. */
+export function saveFiles(lesson: string, files: EditorFiles): boolean {
+  const fragment = scenarioToFragment({ lesson, files });
+  return fragment !== undefined && write(filesKeyOf(lesson), `${sharedLink()} ${fragment}`);
+}
+
+export const discardSavedFiles = (lesson: string): void => void write(filesKeyOf(lesson), "");
+
+const sharedLink = (): string => (location.hash.startsWith("#shared=") ? location.hash : "");
+
+/** All shared links use one key, so that a link never replaces the learner's own work on a lesson. */
+const filesKeyOf = (lesson: string): string => `kubun.playground.files.${sharedLink() ? "shared" : lesson}`;
 
 function read(key: string): string {
   try {
@@ -28,10 +48,12 @@ function read(key: string): string {
   }
 }
 
-function write(key: string, value: string): void {
+function write(key: string, value: string): boolean {
   try {
     localStorage.setItem(key, value);
+    return true;
   } catch {
     // Storage is blocked or full, so progress lasts only as long as the page.
+    return false;
   }
 }
