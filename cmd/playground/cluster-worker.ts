@@ -2,7 +2,9 @@
  * Entry point of the worker that runs one cluster. It keeps the page responsive, and its timers are not throttled in a
  * hidden tab.
  */
+import { problemCatalog } from "#cmd/agent/problems.ts";
 import { startCluster } from "#cmd/library/browser.ts";
+import { problemReporter } from "#features/health/cli/problem-report.ts";
 import { webPlatformDefaults } from "#lab/library/platforms/web-parts.ts";
 import {
   type ApiClient,
@@ -17,7 +19,13 @@ const started = Promise.withResolvers<PlaygroundSession>();
 const engine: PlaygroundEngine = {
   async start(scenario) {
     started.resolve(
-      await PlaygroundSession.start({ startCluster, realClock: webPlatformDefaults.realClock, scenario, page }),
+      await PlaygroundSession.start({
+        startCluster,
+        reportProblems: problemReporter(problemCatalog),
+        realClock: webPlatformDefaults.realClock,
+        scenario,
+        page,
+      }),
     );
   },
   run: async (line, files) => (await started.promise).run(line, files),

@@ -1,6 +1,8 @@
 /** A session of the playground without a browser. */
 import { expect } from "bun:test";
+import { problemCatalog } from "#cmd/agent/problems.ts";
 import { startCluster } from "#cmd/library/node.ts";
+import { problemReporter } from "#features/health/cli/problem-report.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { type ClusterDiagram, PlaygroundSession, type SlowMotionSteps } from "#playground/engine/index.ts";
 import { lessonById } from "#playground/lessons/index.ts";
@@ -23,6 +25,7 @@ export class HeadlessLearner implements Learner {
     self.files = { ...(scenario.files ?? lessonById(scenario.lesson).files) };
     self.session = await PlaygroundSession.start({
       startCluster,
+      reportProblems: problemReporter(problemCatalog),
       realClock: systemClock,
       scenario,
       page: {

@@ -106,3 +106,15 @@ test("slow motion names each state of a new pod, and the node that the scheduler
   await applied;
   expect(story()).toMatch(/requested.*I have chosen node-3.*assigned to node-3.*being created.*running, 1\/1 ready/s);
 });
+
+test("agent status reports the cluster's problems", async () => {
+  await using learner = await HeadlessLearner.open({ lesson: "pod" });
+  expect(await learner.type("agent status")).toBe("No problems.\n");
+  await learner.submit("pod.yaml");
+  await learner.press("skipMinute");
+  await expect(learner.type("agent status")).rejects.toThrow(/Pod default\/web.*nginx:9\.99.*To do/s);
+  expect(await learner.type("agent status -n kube-system")).toBe("No problems.\n");
+  await expect(learner.type("agent status --history")).rejects.toThrow("supports only");
+  await learner.pressPower("node-1");
+  await expect(learner.type("agent status")).rejects.toThrow("switch on a control plane node");
+});

@@ -13,7 +13,7 @@ import { sandboxSourceOf, UserScript } from "./script.ts";
 import { simulationWarner } from "./simulation-warnings.ts";
 import { SlowMotion, type SlowMotionSteps } from "./slow-motion.ts";
 import { podLimit, pruneEvents } from "./tab-limits.ts";
-import { Terminal } from "./terminal.ts";
+import { type ProblemReporter, Terminal } from "./terminal.ts";
 
 /** The updates that a session sends to its page. */
 export interface SessionListener {
@@ -39,6 +39,7 @@ export interface PlaygroundEngine extends Pick<PlaygroundSession, "run" | "act" 
 
 export interface PlaygroundSessionOptions {
   readonly startCluster: (options: ClusterOptions) => Promise<Cluster>;
+  readonly reportProblems: ProblemReporter;
   readonly realClock: Clock;
   readonly page: SessionListener;
   readonly scenario: Scenario;
@@ -61,6 +62,7 @@ const pruneMs = 30_000;
 export class PlaygroundSession {
   readonly #cluster: Cluster;
   readonly #page: SessionListener;
+  readonly #reportProblems: ProblemReporter;
   readonly #world: World;
   readonly #slowMotion: SlowMotion;
   readonly #evidence: GoalContext;
@@ -102,12 +104,13 @@ export class PlaygroundSession {
   }
 
   private constructor(
-    { realClock, page, scenario }: PlaygroundSessionOptions,
+    { reportProblems, realClock, page, scenario }: PlaygroundSessionOptions,
     cluster: Cluster,
     slowMotion: SlowMotion,
   ) {
     this.#cluster = cluster;
     this.#page = page;
+    this.#reportProblems = reportProblems;
     this.#slowMotion = slowMotion;
     this.#goals = lessonById(scenario.lesson).goals;
     this.#world = quietWorld({ ...realClock, now: () => cluster.clock.now().getTime() });
@@ -196,6 +199,7 @@ export class PlaygroundSession {
     this.#command?.abort();
     const { signal } = (this.#command = new AbortController());
     return this.#terminal.run(line, {
+      reportProblems: this.#reportProblems,
       cluster: this.#cluster,
       clock: this.#world.clock,
       visit: this.#visitFromOutside,

@@ -13,7 +13,15 @@ import {
 } from "../shell/index.ts";
 import { openPodShell, type PodShell } from "./pod-shell.ts";
 
+/** Returns the text of each problem that `agent status` shows. */
+export type ProblemReporter = (
+  client: Cluster["client"],
+  request: { readonly namespace: string | undefined; readonly signal: AbortSignal },
+  nowMs: number,
+) => Promise<readonly string[]>;
+
 export interface TerminalLineOptions {
+  readonly reportProblems: ProblemReporter;
   readonly cluster: Cluster;
   /** Reports the cluster's time, but waits in real time. */
   readonly clock: Clock;
@@ -66,7 +74,7 @@ export class Terminal {
       programs: {
         ...shellPrograms,
         kubectl: runKubectlCommand,
-        agent: runKubectlCommand,
+        agent: (call) => (call.args[0] === "status" ? showStatus(call, options) : runKubectlCommand(call)),
         minikube({ args: [command], out }) {
           if (command !== "ip")
             throw new Error('the playground already runs a cluster, and supports only "minikube ip"');
@@ -124,6 +132,17 @@ export class Terminal {
     }
     return 0;
   }
+}
+
+async function showStatus({ args, out }: ShellInvocation, options: TerminalLineOptions): Promise<number> {
+  const { reportProblems, cluster, clock, signal } = options;
+  const [line, namespace] = /^status(?: (?:-n|--namespace)[ =](\S+))?$/.exec(args.join(" ")) ?? [];
+  if (line === undefined) throw new Error('the playground supports only "agent status [-n NAMESPACE]"');
+
+  const report = reportProblems(cluster.client, { namespace, signal }, clock.now());
+  const problems = await untilAborted(report, signal).catch(explain);
+  out(problems.join("\n") || "No problems.\n");
+  return problems.length > 0 ? 1 : 0;
 }
 
 const kubectl = (call: ShellInvocation, options: TerminalLineOptions): Promise<number> =>
