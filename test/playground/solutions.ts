@@ -1,4 +1,6 @@
 /** How a learner solves each lesson, and how one fails. The same steps run without a browser, and in Chromium. */
+import { expect } from "bun:test";
+import { lessonById } from "#playground/lessons/index.ts";
 
 export interface Learner {
   /** Runs a command in the terminal, and returns its output. */
@@ -88,6 +90,16 @@ export const solutions: Readonly<Record<string, (learner: Learner) => Promise<vo
     await learner.edit("service.yaml", "NodePort", "LoadBalancer");
     await change(learner, "service.yaml", "- port: 80", "- port: 8080");
   },
+  async probes(learner) {
+    await change(learner, "web.yaml", "/ready", "/healthz");
+    await learner.stayAt(0);
+    await change(learner, "web.yaml", "/healthz", "/");
+    await learner.reach(1, true);
+    await change(learner, "shop.yaml", "livenessProbe", "startupProbe");
+    await learner.stayAt(1);
+    await learner.edit("shop.yaml", "startupProbe", "livenessProbe");
+    await change(learner, "shop.yaml", "8080", "80");
+  },
   async dns(learner) {
     const [address] = /10\.43\.\S+/.exec(await learner.type("kubectl get service api -n backend"))!;
     await change(learner, "client.yaml", "http://api", `http://${address}`);
@@ -164,6 +176,21 @@ export const solutions: Readonly<Record<string, (learner: Learner) => Promise<vo
     await learner.reach(2);
     await learner.pressPower(leader);
     await learner.reach(3, true);
+  },
+  async api(learner) {
+    const commands = lessonById("api").text.en.match(/(?<=^\$ ).*/gm)!;
+    const run = (word: string) => learner.type(commands.find((line) => line.includes(word))!);
+    await run("proxy");
+    expect(await run("POST")).toMatch(/apps\/v1.*"code": ?400/s);
+    await learner.stayAt(0);
+    await learner.edit("web.yaml", "v1", "apps/v1");
+    await run("POST");
+    await learner.stayAt(1);
+    await learner.edit("web.yaml", "replicas: 1", "replicas: 3");
+    await run("PUT");
+    await learner.reach(2, true);
+    expect(await run("GET")).toContain("readyReplicas: 3");
+    await run("DELETE");
   },
   async controller(learner) {
     await learner.submit("website.yaml");

@@ -7,17 +7,19 @@ import { replicaSetLesson } from "./pages/05-replicaset.ts";
 import { deploymentLesson } from "./pages/06-deployment.ts";
 import { schedulingLesson } from "./pages/07-scheduling.ts";
 import { serviceLesson } from "./pages/08-service.ts";
-import { dnsLesson } from "./pages/09-dns.ts";
-import { ingressLesson } from "./pages/10-ingress.ts";
-import { volumesLesson } from "./pages/11-volumes.ts";
-import { configLesson } from "./pages/12-config.ts";
-import { rbacLesson } from "./pages/13-rbac.ts";
-import { workloadsLesson } from "./pages/14-workloads.ts";
-import { autoscalingLesson } from "./pages/15-autoscaling.ts";
-import { leaderLesson } from "./pages/16-leader.ts";
-import { controllerLesson } from "./pages/17-controller.ts";
-import { realClusterLesson } from "./pages/18-real-cluster.ts";
-import { freePlayLesson } from "./pages/19-free-play.ts";
+import { probesLesson } from "./pages/09-probes.ts";
+import { dnsLesson } from "./pages/10-dns.ts";
+import { ingressLesson } from "./pages/11-ingress.ts";
+import { volumesLesson } from "./pages/12-volumes.ts";
+import { configLesson } from "./pages/13-config.ts";
+import { rbacLesson } from "./pages/14-rbac.ts";
+import { workloadsLesson } from "./pages/15-workloads.ts";
+import { autoscalingLesson } from "./pages/16-autoscaling.ts";
+import { leaderLesson } from "./pages/17-leader.ts";
+import { apiLesson } from "./pages/18-api.ts";
+import { controllerLesson } from "./pages/19-controller.ts";
+import { realClusterLesson } from "./pages/20-real-cluster.ts";
+import { freePlayLesson } from "./pages/21-free-play.ts";
 
 export { GoalContext } from "./goal-context.ts";
 export type { Lesson, LocalizedText } from "./lesson.ts";
@@ -32,6 +34,7 @@ export const lessons: readonly Lesson[] = [
   deploymentLesson,
   schedulingLesson,
   serviceLesson,
+  probesLesson,
   dnsLesson,
   ingressLesson,
   volumesLesson,
@@ -40,6 +43,7 @@ export const lessons: readonly Lesson[] = [
   workloadsLesson,
   autoscalingLesson,
   leaderLesson,
+  apiLesson,
   controllerLesson,
   realClusterLesson,
   freePlayLesson,
