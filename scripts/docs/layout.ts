@@ -1,15 +1,15 @@
 /** The layout around each page's text: header, navigation, table of contents and search. */
-import {
-  pageUrlOf,
-  decisionsFile,
-  type NavigationEntry,
-  homeFile,
-  type NavigationSection,
-  siteRoot,
-} from "./navigation.ts";
+import { pagePathOf, decisionsFile, type NavigationEntry, homeFile, type NavigationSection } from "./navigation.ts";
 import type { RenderedPage } from "./page.ts";
 
-export interface PageLayoutOptions {
+export interface SiteLocation {
+  /** The URL path of the home page, with a trailing slash. */
+  readonly root: string;
+  /** The application that is served next to the documentation. */
+  readonly headerLink: { readonly title: string; readonly address: string };
+}
+
+export interface PageLayoutOptions extends SiteLocation {
   readonly navigation: readonly NavigationSection[];
   readonly version: string;
   readonly assets: Readonly<Record<"style" | "script" | "search" | "icon", string>>;
@@ -20,7 +20,7 @@ const escape = Bun.escapeHTML;
 export function renderPageLayout(
   file: string,
   page: RenderedPage,
-  { navigation, version, assets }: PageLayoutOptions,
+  { root, headerLink, navigation, version, assets }: PageLayoutOptions,
 ): string {
   const listed = file.startsWith("docs/decisions/") ? decisionsFile : file;
   const section = navigation.find(({ entries }) => entries.some((entry) => entry.file === listed));
@@ -39,17 +39,17 @@ export function renderPageLayout(
 <header>
 <a class="skip" href="#page-text">Skip to the text</a>
 <button id="open-menu" popovertarget="page-menu" aria-label="Pages">${icon("M4 7h16M4 12h16M4 17h16")}</button>
-<a class="brand" href="${siteRoot}"><img src="${assets.icon}" alt="" width="26" height="26">kubun <span>docs ${escape(version)}</span></a>
+<a class="brand" href="${root}"><img src="${assets.icon}" alt="" width="26" height="26">kubun <span>docs ${escape(version)}</span></a>
 <button id="open-search" aria-label="Search" aria-keyshortcuts="/">${icon("M4 11a7 7 0 1 0 14 0 7 7 0 1 0-14 0m12 5 4.5 4.5")}<span>Search</span><kbd aria-hidden="true">/</kbd></button>
-<a class="dashboard" href="/ui/">Dashboard</a>
+<a class="dashboard" href="${headerLink.address}">${headerLink.title}</a>
 <button id="switch-theme" aria-label="Switch between light and dark">${icon("M20 14.5A8.5 8.5 0 1 1 9.5 4a7 7 0 0 0 10.5 10.5Z")}</button>
 </header>
 <div class="columns">
-<nav id="page-menu" popover aria-label="Pages">${navigation.map((each) => menuSection(each, listed, each === (section ?? navigation[0]))).join("")}</nav>
+<nav id="page-menu" popover aria-label="Pages">${navigation.map((each) => menuSection(root, each, listed, each === (section ?? navigation[0]))).join("")}</nav>
 <main id="page-text">
 ${section ? `<p class="section">${escape(section.title)}</p>` : ""}
 ${page.html}
-${neighbours(file, navigation)}
+${neighbours(root, file, navigation)}
 </main>
 ${isHome ? "" : outline(page)}
 </div>
@@ -66,9 +66,9 @@ ${isHome ? "" : outline(page)}
 const icon = (path: string): string =>
   `<svg viewBox="0 0 24 24" width="20" height="20" aria-hidden="true"><path d="${path}"/></svg>`;
 
-function menuSection({ title, entries }: NavigationSection, current: string, isOpen: boolean): string {
+function menuSection(root: string, { title, entries }: NavigationSection, current: string, isOpen: boolean): string {
   const item = ({ file, title: name }: NavigationEntry) =>
-    `<li><a href="${pageUrlOf(file)}"${file === current ? ' aria-current="page"' : ""}>${escape(name)}</a></li>`;
+    `<li><a href="${root}${pagePathOf(file)}"${file === current ? ' aria-current="page"' : ""}>${escape(name)}</a></li>`;
   return `<details${isOpen ? " open" : ""}><summary>${escape(title)}</summary><ul>${entries.map(item).join("")}</ul></details>`;
 }
 
@@ -80,12 +80,14 @@ function outline({ parts }: RenderedPage): string {
   return `<nav class="outline" aria-label="On this page"><p>On this page</p><ul>${items.join("")}</ul></nav>`;
 }
 
-function neighbours(file: string, navigation: readonly NavigationSection[]): string {
+function neighbours(root: string, file: string, navigation: readonly NavigationSection[]): string {
   const entries = navigation.flatMap((section) => section.entries);
   const index = entries.findIndex((entry) => entry.file === file);
   if (index < 0) return "";
   const link = (entry: NavigationEntry | undefined, relation: string, label: string) =>
-    entry ? `<a rel="${relation}" href="${pageUrlOf(entry.file)}"><span>${label}</span>${escape(entry.title)}</a>` : "";
+    entry
+      ? `<a rel="${relation}" href="${root}${pagePathOf(entry.file)}"><span>${label}</span>${escape(entry.title)}</a>`
+      : "";
   const links = link(entries[index - 1], "prev", "Previous") + link(entries[index + 1], "next", "Next");
   return `<nav class="neighbours" aria-label="Previous and next page">${links}</nav>`;
 }

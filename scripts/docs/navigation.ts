@@ -16,7 +16,6 @@ export interface NavigationSection {
 export const homeFile = "docs/README.md";
 /** Index of the decision records, which are on the site but not in the navigation. */
 export const decisionsFile = "docs/decisions/README.md";
-export const siteRoot = "/docs/";
 
 export function readNavigation(): readonly NavigationSection[] {
   const [, ...sections] = readFileSync(homeFile, "utf8").split(/^## /m);
@@ -34,9 +33,8 @@ export function pageFiles(navigation: readonly NavigationSection[]): readonly st
   return [homeFile, ...navigation.flatMap(({ entries }) => entries.map(({ file }) => file)), ...decisions];
 }
 
-/** `docs/guides/ingress.md` → `/docs/guides/ingress/`, `docs/README.md` → `/docs/`, `bench/RESULTS.md` → `/docs/bench/results/`. */
-export const pageUrlOf = (file: string): string =>
-  siteRoot +
+/** `docs/guides/ingress.md` → `guides/ingress/`, `docs/README.md` → the empty path, `bench/RESULTS.md` → `bench/results/`. */
+export const pagePathOf = (file: string): string =>
   file
     .replace(/^docs\//, "")
     .replace(/README\.md$/, "")

@@ -4,8 +4,8 @@ import { posix } from "node:path";
 import { logoSvg } from "#dashboard/model/logo.ts";
 import type { WebAssets } from "#lib/web-assets/index.ts";
 import { version } from "../../package.json";
-import { type PageLayoutOptions, renderPageLayout } from "./layout.ts";
-import { pageUrlOf, homeFile, pageFiles, readNavigation, siteRoot } from "./navigation.ts";
+import { type PageLayoutOptions, renderPageLayout, type SiteLocation } from "./layout.ts";
+import { pagePathOf, homeFile, pageFiles, readNavigation } from "./navigation.ts";
 import { type LinkResolver, type RenderedPage, renderPage } from "./page.ts";
 
 /** SVG images contain style elements, and some browsers apply the policy to them. */
@@ -18,28 +18,31 @@ const browserDirectory = "scripts/docs/browser";
 
 type Files = Map<string, string | Uint8Array>;
 
-export async function buildDocs(): Promise<WebAssets> {
+const onNode: SiteLocation = { root: "/docs/", headerLink: { title: "Dashboard", address: "/ui/" } };
+
+export async function buildDocs({ root, headerLink } = onNode): Promise<WebAssets> {
   const files: Files = new Map();
   const navigation = readNavigation();
   const sources = new Map(pageFiles(navigation).map((file) => [file, readFileSync(file, "utf8")]));
   for (const file of new Bun.Glob("examples/*.yaml").scanSync()) sources.set(file, examplePage(file));
-  const render = (file: string, markdown: string) => renderPage(markdown, addressesFrom(file, sources, files));
+  const render = (file: string, markdown: string) => renderPage(markdown, addressesFrom(root, file, sources, files));
   const pages = new Map([...sources].map(([file, markdown]) => [file, render(file, markdown)]));
 
-  const asset = (name: string) => addAsset(files, name, readFileSync(`${browserDirectory}/${name}`));
-  const search = await bundleSearch(addAsset(files, "parts.json", searchParts(pages)));
+  const asset = (name: string) => root + addAsset(files, name, readFileSync(`${browserDirectory}/${name}`));
+  const search = await bundleSearch(root + addAsset(files, "parts.json", searchParts(root, pages)));
   const frame: PageLayoutOptions = {
+    root,
+    headerLink,
     navigation,
     version,
     assets: {
       style: asset("style.css"),
       script: asset("page.js"),
-      icon: addAsset(files, "icon.svg", logoSvg),
-      search: addAsset(files, "search.js", search),
+      icon: root + addAsset(files, "icon.svg", logoSvg),
+      search: root + addAsset(files, "search.js", search),
     },
   };
-  for (const [file, page] of pages)
-    files.set(`${pageUrlOf(file).slice(siteRoot.length)}index.html`, renderPageLayout(file, page, frame));
+  for (const [file, page] of pages) files.set(`${pagePathOf(file)}index.html`, renderPageLayout(file, page, frame));
   files.set("404.html", renderPageLayout("", render(homeFile, notFound), frame));
   return { files, contentSecurityPolicy, fallback: { file: "404.html", status: 404 } };
 }
@@ -47,16 +50,16 @@ export async function buildDocs(): Promise<WebAssets> {
 const examplePage = (file: string): string =>
   `# ${file}\n\n\`\`\`yaml file=${posix.basename(file)}\n${readFileSync(file, "utf8")}\`\`\`\n`;
 
-function addressesFrom(file: string, sources: ReadonlyMap<string, string>, files: Files): LinkResolver {
+function addressesFrom(root: string, file: string, sources: ReadonlyMap<string, string>, files: Files): LinkResolver {
   const pathOf = (target: string) => posix.join(posix.dirname(file), target);
-  const addPicture = (path: string) => addAsset(files, posix.basename(path), readFileSync(path));
+  const addPicture = (path: string) => root + addAsset(files, posix.basename(path), readFileSync(path));
   return {
     link(target) {
       if (/^(\w+:|#)/.test(target)) return { address: target };
       const [name = "", anchor] = target.split("#");
       const path = pathOf(name);
       const page = [path, posix.join(path, "README.md")].find((each) => sources.has(each));
-      return page ? { address: pageUrlOf(page) + (anchor ? `#${anchor}` : "") } : { source: path };
+      return page ? { address: root + pagePathOf(page) + (anchor ? `#${anchor}` : "") } : { source: path };
     },
     picture(target) {
       const dark = pathOf(target.replace(/\.\w+$/, "-dark$&"));
@@ -65,20 +68,20 @@ function addressesFrom(file: string, sources: ReadonlyMap<string, string>, files
   };
 }
 
-/** Adds an asset and returns its URL, which includes a content hash. */
+/** Adds an asset and returns its path, which includes a content hash. */
 function addAsset(files: Files, name: string, content: string | Uint8Array): string {
   const path = `assets/${name.replace(/\.\w+$/, `-${Bun.SHA256.hash(content, "hex").slice(0, 10)}$&`)}`;
   files.set(path, content);
-  return siteRoot + path;
+  return path;
 }
 
 /** The search index as JSON. Guides rank above the reference, and pages for contributors rank last. */
-function searchParts(pages: ReadonlyMap<string, RenderedPage>): string {
+function searchParts(root: string, pages: ReadonlyMap<string, RenderedPage>): string {
   const parts = [...pages]
     .filter(([file]) => file !== homeFile)
     .flatMap(([file, { title, parts: own }]) =>
       own.map(({ level, anchor, heading, text }) => ({
-        address: pageUrlOf(file) + (level === 1 ? "" : `#${anchor}`),
+        address: root + pagePathOf(file) + (level === 1 ? "" : `#${anchor}`),
         page: title,
         heading,
         text,

@@ -79,3 +79,11 @@ test("pages escape code and hide test-only markup", () => {
     ["d-1", ""],
   ]);
 });
+
+test("a site under another path links to nothing outside that path", async () => {
+  const site = await buildDocs({ root: "/kubun/", headerLink: { title: "Playground", address: "/kubun/play/" } });
+  const prefixes = [...site.files.values()]
+    .filter((content) => typeof content === "string")
+    .flatMap((text) => text.match(/(?<=(href=|src=|data-search=|"address":|fetch\()")\/\w*/g) ?? []);
+  expect(new Set(prefixes)).toEqual(new Set(["/kubun"]));
+});
