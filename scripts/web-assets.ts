@@ -6,7 +6,6 @@
  * bun scripts/web-assets.ts [names]
  * ```
  */
-import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { WebAssets } from "#lib/web-assets/index.ts";
 import { writeWebAssets } from "#lib/web-assets/io.ts";
@@ -22,23 +21,14 @@ const builders: Readonly<Record<string, () => Promise<WebAssets>>> = {
 };
 
 export const webAssetsDir = "dist/sites";
-/** Any static web server can serve this directory. */
-const playgroundDirectory = "dist/playground";
 
 export async function buildWebAssets(names: readonly string[] = Object.keys(builders)): Promise<void> {
   for (const name of names) {
     const build = builders[name];
     if (!build) throw new Error(`there is no site ${name}; there are ${Object.keys(builders).join(", ")}`);
-    const assets = await build();
-    await writeWebAssets(join(webAssetsDir, name), assets);
-    if (name === "play") await writePlainFiles(playgroundDirectory, assets);
+    await writeWebAssets(join(webAssetsDir, name), await build());
   }
   await Bun.write(join(webAssetsDir, "names.json"), JSON.stringify(Object.keys(builders)));
-}
-
-async function writePlainFiles(directory: string, { files }: WebAssets): Promise<void> {
-  rmSync(directory, { recursive: true, force: true });
-  for (const [path, content] of files) await Bun.write(join(directory, path), content);
 }
 
 if (import.meta.main) await buildWebAssets(process.argv.length > 2 ? process.argv.slice(2) : undefined);

@@ -78,7 +78,7 @@ const withoutSystem: BunPlugin = {
   name: "without a system",
   setup(build) {
     build.onResolve({ filter: /^node:(child_process|fs|process|util)$/ }, ({ importer }) =>
-      importer.includes("/commander/") ? { path: join(import.meta.dir, "no-system.js") } : undefined,
+      /[\\/]commander[\\/]/.test(importer) ? { path: join(import.meta.dir, "no-system.js") } : undefined,
     );
   },
 };

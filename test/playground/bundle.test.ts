@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { serveOnLoopback } from "#scripts/playground/server.ts";
 import { buildPlayground, compressedScriptBytes } from "#scripts/playground/site.ts";
 
 const site = await buildPlayground();
@@ -21,4 +22,14 @@ test("no script imports a system module, and no content security policy allows a
   expect(imports.filter((path) => !site.files.has(path.replace("./", "assets/")))).toEqual([]);
   expect(site.contentSecurityPolicy).toStartWith("default-src 'none'");
   expect(site.contentSecurityPolicy).not.toContain("connect-src");
+});
+
+test("the local server serves only the playground, on loopback, and avoids a port that is in use", async () => {
+  await using first = serveOnLoopback(site, 0);
+  await using second = serveOnLoopback(site, first.port!);
+  expect(second.port).not.toBe(first.port);
+  expect(second.hostname).toBe("127.0.0.1");
+  const [, script] = /<script type="module" src="(.*?)"/.exec(await (await fetch(second.url)).text())!;
+  expect((await fetch(second.url.href + script!)).headers.get("content-type")).toStartWith("text/javascript");
+  expect((await fetch(`${second.url.href}package.json`)).status).toBe(404);
 });
