@@ -6,23 +6,23 @@ const number = (count: number) => count.toLocaleString("ko");
 
 export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, ProblemText>> = {
   ComponentStarting: {
-    what: '{name} 노드가 아직 시작 중입니다. "{component}" 구성 요소가 대기하고 있습니다.',
+    what: '{name} 노드가 아직 시작 중입니다. "{component}" 컴포넌트가 대기하고 있습니다.',
     remedy: "기다리는 대상을 제공하세요. 그러면 노드가 시작을 계속합니다.",
   },
   HealthUnknown: {
-    what: '{name} 노드의 "{component}" 구성 요소 상태를 확인할 수 없습니다.',
+    what: '{name} 노드의 "{component}" 컴포넌트 상태를 확인할 수 없습니다.',
     remedy:
       '"agent status"를 다시 실행하세요. 문제가 계속되면 {name}의 에이전트 로그를 확인하고 에이전트를 다시 시작하세요.',
   },
   NodeRemoved: {
     what: "클러스터가 {name} 노드를 더 이상 받아들이지 않습니다.",
     remedy:
-      '볼륨을 유지한 채 다시 참여하려면 에이전트를 중지하고 그 노드에서 "agent join SERVER --token-file FILE"을 실행하세요. 서비스라면 "agent install --join SERVER --token-file FILE"을 실행하세요.',
+      '볼륨을 유지한 채 다시 조인하려면 에이전트를 중지하고 그 노드에서 "agent join SERVER --token-file FILE"을 실행하세요. 서비스라면 "agent install --join SERVER --token-file FILE"을 실행하세요.',
   },
   NodeCloned: {
     what: "두 머신이 자신을 {name} 노드라고 주장합니다. 디스크가 복제된 것으로 보입니다.",
     remedy:
-      '복제본의 에이전트를 중지하세요. 별도의 노드로 만들려면 그 머신에서 "agent reset"을 실행하고 다른 --node-name으로 참여시키세요.',
+      '복제본의 에이전트를 중지하세요. 별도의 노드로 만들려면 그 머신에서 "agent reset"을 실행하고 다른 --node-name으로 조인시키세요.',
   },
   NodeUpdateFailed: {
     what: "{name} 노드가 상태를 게시할 수 없어 클러스터가 오래된 정보로 동작합니다.",
@@ -48,20 +48,20 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
   DataFilesMissing: {
     what: "{name} 노드가 실행 중인 동안 파일이 삭제되었습니다. 이 파일 없이는 다시 시작할 수 없습니다.",
     remedy:
-      '아직 에이전트를 다시 시작하지 마세요. 파일을 되돌려 놓거나 디스크를 다시 마운트하세요. 파일을 잃었다면 서버에서 "agent snapshot save FILE"을 실행한 뒤 노드를 다시 참여시키거나, 유일한 서버라면 그 스냅샷에서 복원하세요.',
+      '아직 에이전트를 다시 시작하지 마세요. 파일을 되돌려 놓거나 디스크를 다시 마운트하세요. 파일을 잃었다면 서버에서 "agent snapshot save FILE"을 실행한 뒤 노드를 다시 조인시키거나, 유일한 서버라면 그 스냅샷에서 복원하세요.',
   },
   SecretsUnreadable: {
-    what: "암호화 키가 없어 저장소의 객체를 복호화할 수 없습니다. 이 객체가 필요한 파드는 시작되지 않습니다.",
+    what: "암호화 키가 없어 저장소의 오브젝트를 복호화할 수 없습니다. 이 오브젝트가 필요한 파드는 시작되지 않습니다.",
     remedy:
-      '"agent encryption import FILE"로 encryption.keys의 사본을 추가하세요. 키를 잃었다면 객체를 삭제하고 다시 만드세요. "agent encryption status"로 목록을 볼 수 있습니다.',
+      '"agent encryption import FILE"로 encryption.keys의 사본을 추가하세요. 키를 잃었다면 오브젝트를 삭제하고 다시 만드세요. "agent encryption status"로 목록을 볼 수 있습니다.',
   },
   StoreDiskFull: {
     what: "{name} 서버의 디스크가 가득 차서 저장소가 쓰기를 거부합니다.",
     remedy: "데이터 디렉터리가 있는 디스크의 공간을 확보하세요.",
   },
   StoreNearlyFull: {
-    what: "{name} 서버의 저장소가 크기 한도에 가깝습니다. 한도에 이르면 새 객체를 거부합니다.",
-    remedy: "객체를 삭제하거나 모든 서버를 더 큰 --store-quota로 시작하세요.",
+    what: "{name} 서버의 저장소가 크기 한도에 가깝습니다. 한도에 이르면 새 오브젝트를 거부합니다.",
+    remedy: "오브젝트를 삭제하거나 모든 서버를 더 큰 --store-quota로 시작하세요.",
   },
   ServerPortBlocked: {
     what: "{name} 노드가 서버에 새 연결을 열 수 없습니다.",
@@ -82,7 +82,7 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
       '서버에서 "agent rotate-credentials"를 실행하세요. 디스크를 지웠거나 안전하게 보관 중이라면 "agent rotate-credentials --dismiss"를 실행하세요.',
   },
   CredentialRotationIncomplete: {
-    what: "클러스터의 자격 증명 교체가 끝나지 않았습니다. 교체하는 동안 이전 자격 증명이 제한될 수 있고, 백업은 대기하며, 노드가 합류할 수 없습니다.",
+    what: "클러스터의 자격 증명 교체가 끝나지 않았습니다. 교체하는 동안 이전 자격 증명이 제한될 수 있고, 백업은 대기하며, 노드가 조인할 수 없습니다.",
     remedy: '"agent rotate-credentials"가 실행 중이 아니라면 서버에서 다시 실행하세요.',
   },
   AccessConfigInvalid: {
@@ -234,7 +234,7 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
       '{name}에서 "agent image pull IMAGE"를 실행하거나 이미지를 다시 로드하세요. 그런 다음 해당 파드를 재시작하세요.',
   },
   StoreLostWrites: {
-    what: "{name} 서버의 저장소가 이미 확인한 쓰기를 잃어 객체가 없거나 오래된 상태입니다.",
+    what: "{name} 서버의 저장소가 이미 확인한 쓰기를 잃어 오브젝트가 없거나 오래된 상태입니다.",
     remedy:
       '메시지에 나온 보고서를 읽고 해당 변경을 다시 적용하세요. 디스크와 쓰기 캐시를 점검하세요. 그런 다음 {name}에서 "agent recover --accept-loss"를 실행하세요.',
   },
@@ -251,7 +251,7 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
   HistoryNotRecorded: {
     what: "{name} 서버에서 오브젝트 기록을 저장할 수 없습니다. 현재 오브젝트에는 영향이 없습니다.",
     remedy:
-      "디스크 부족 등 메시지에 나온 원인을 해결하세요. 파일이 손상되었다면(malformed) 그 서버의 데이터 디렉터리에서 history 폴더를 삭제하세요. 서버는 1분마다 다시 시도합니다.",
+      "디스크 부족 등 메시지에 나온 원인을 해결하세요. 파일이 손상되었다면(malformed) 그 서버의 데이터 디렉터리에서 history 디렉터리를 삭제하세요. 서버는 1분마다 다시 시도합니다.",
   },
   HistoryLost: {
     what: "{name} 서버의 오브젝트 기록을 읽을 수 없어 새로 시작했습니다. 현재 오브젝트에는 영향이 없습니다.",
@@ -384,9 +384,9 @@ export const coreKorean: typeof coreEnglish = {
     database: "데이터베이스",
     service: "{service} 서비스",
     noReadyPod: "{subject}에 준비된 파드가 없습니다",
-    unreachable: "{subject}가 있는 {node} 노드가 {time}에 응답을 멈췄습니다",
-    shutDown: "{subject}가 있는 {node} 노드가 {time}에 종료되었습니다",
-    notReady: "{subject}가 있는 {node} 노드가 {time}부터 준비되지 않은 상태입니다",
+    unreachable: "{subject}의 {node} 노드가 {time}에 응답을 멈췄습니다",
+    shutDown: "{subject}의 {node} 노드가 {time}에 종료되었습니다",
+    notReady: "{subject}의 {node} 노드가 {time}부터 준비되지 않은 상태입니다",
     others: "함께 영향을 받는 애플리케이션: {applications}.",
   },
   consequences: "이로 인한 문제",
@@ -507,7 +507,7 @@ export const coreKorean: typeof coreEnglish = {
   // Changes
   create: "만들기",
   delete: "삭제",
-  deletePrompt: (kind, name) => `${kind} ${name}을(를) 삭제할까요?`,
+  deletePrompt: (kind, name) => `${kind} ${name} 오브젝트를 삭제할까요?`,
   deleteWarning: "여기에 속한 모든 항목도 함께 삭제됩니다.",
   deleted: (name) => `${name} 삭제를 시작했습니다.`,
   changed: (name) => `${name} 변경을 완료했습니다.`,
@@ -516,7 +516,7 @@ export const coreKorean: typeof coreEnglish = {
   scalePrompt: (name) => `${name} 스케일`,
   scaled: (name, count) => `${name}의 파드를 ${number(count)}개로 조정했습니다.`,
   restart: "재시작",
-  restartPrompt: (name) => `${name}을(를) 재시작할까요?`,
+  restartPrompt: (name) => `${name} 워크로드를 재시작할까요?`,
   restartText: "롤아웃과 같은 방식으로 파드를 교체합니다.",
   rolloutStarted: (name) => `${name}의 롤아웃을 시작했습니다.`,
   setImage: "이미지 변경",
@@ -526,7 +526,7 @@ export const coreKorean: typeof coreEnglish = {
   revisions: "롤아웃",
   current: "현재",
   rollBack: "롤백",
-  rollbackPrompt: (name, revision) => `${name}을(를) ${revision}번 리비전으로 롤백할까요?`,
+  rollbackPrompt: (name, revision) => `${name} 워크로드를 ${revision}번 리비전으로 롤백할까요?`,
   noEarlierRevision: (name) => `${name}에는 이전 리비전이 없습니다.`,
   revisionLacks: (objects) =>
     `이 리비전에 필요한 오브젝트(${objects})가 삭제되어 롤백할 수 없습니다. 이전 설정으로 다시 배포하세요.`,
@@ -628,7 +628,7 @@ export const coreKorean: typeof coreEnglish = {
 
   // Members
   role: "역할",
-  roles: { leader: "리더", voter: "투표 멤버", learner: "러너", joining: "합류 중", worker: "워커" },
+  roles: { leader: "리더", voter: "투표 멤버", learner: "러너", joining: "조인 중", worker: "워커" },
   silent: "응답 없음",
   zone: "영역",
   behind: "뒤처진 항목",

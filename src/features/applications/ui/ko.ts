@@ -36,7 +36,7 @@ export const applicationKorean: typeof applicationEnglish = {
   },
   start: "시작",
   stop: "중지",
-  stopPrompt: (name) => `${name}을(를) 중지할까요?`,
+  stopPrompt: (name) => `${name} 애플리케이션을 중지할까요?`,
   stopText: "다시 시작할 때까지 중지된 상태로 남습니다. 볼륨은 유지됩니다.",
   operationProgress: {
     restart: (name) => `${name} 재시작 중…`,
@@ -46,10 +46,10 @@ export const applicationKorean: typeof applicationEnglish = {
     rollback: (name) => `${name} 롤백 중입니다. 이 브라우저 탭을 닫지 마세요…`,
   },
   operationDone: {
-    rollback: (name) => `${name}을(를) 롤백했습니다.`,
-    restart: (name) => `${name}을(를) 재시작했습니다.`,
-    stop: (name) => `${name}을(를) 중지했습니다.`,
-    start: (name) => `${name}을(를) 시작했습니다.`,
+    rollback: (name) => `${name} 애플리케이션을 롤백했습니다.`,
+    restart: (name) => `${name} 애플리케이션을 재시작했습니다.`,
+    stop: (name) => `${name} 애플리케이션을 중지했습니다.`,
+    start: (name) => `${name} 애플리케이션을 시작했습니다.`,
     scale: (name) => `${name}의 스케일을 조정했습니다.`,
   },
   releases: "릴리스",
@@ -67,8 +67,8 @@ export const applicationKorean: typeof applicationEnglish = {
   releaseUnproven: "배포 당시 성공하지 못한 릴리스입니다.",
   changeActions: { create: "추가", update: "변경", delete: "삭제", restart: "재시작" },
   rollbackOf: (number) => `${number}번으로 롤백`,
-  releaseRollbackPrompt: (name, number) => `${name}을(를) ${number}번 릴리스로 롤백할까요?`,
-  rollbackLimits: (names) => `볼륨은 변경하지 않습니다. 마이그레이션${names}은 다시 실행하거나 되돌리지 않습니다.`,
+  releaseRollbackPrompt: (name, number) => `${name} 애플리케이션을 ${number}번 릴리스로 롤백할까요?`,
+  rollbackLimits: (names) => `볼륨은 변경하지 않습니다. 마이그레이션${names}도 다시 실행하거나 되돌리지 않습니다.`,
   rollbackRisks: {
     secret: (name, items) =>
       `${name}의 ${items} 값을 되돌립니다. 이전 비밀번호나 키는 더 이상 유효하지 않을 수 있습니다.`,
@@ -76,7 +76,7 @@ export const applicationKorean: typeof applicationEnglish = {
     volume: (name, items) => `${name}의 ${items}에서 현재 데이터의 마운트를 해제합니다. 데이터는 유지됩니다.`,
   },
   remove: "제거",
-  removePrompt: (name) => `${name}을(를) 제거할까요?`,
+  removePrompt: (name) => `${name} 애플리케이션을 제거할까요?`,
   removeText: "서비스, 릴리스, 설정(붙여 넣은 파일 포함)이 삭제됩니다. 볼륨은 유지됩니다.",
-  removed: (name) => `${name}을(를) 제거했습니다.`,
+  removed: (name) => `${name} 애플리케이션을 제거했습니다.`,
 };

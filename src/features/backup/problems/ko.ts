@@ -4,13 +4,13 @@ import type { backupProblemDefinitions } from "./definitions.ts";
 
 export const backupProblemsKorean: Readonly<Record<keyof typeof backupProblemDefinitions, ProblemText>> = {
   BackupPasswordMissing: {
-    what: "{location}의 암호가 담긴 시크릿 kube-system/{secret}이(가) 없습니다. 그곳에서 백업을 만들거나 복원할 수 없습니다.",
+    what: "{location}의 암호가 담긴 kube-system/{secret} 시크릿이 없습니다. 그곳에서 백업을 만들거나 복원할 수 없습니다.",
     remedy: '보관해 둔 암호를 전달하세요: "agent backup create --to {location} --password-file FILE".',
   },
   BackupFailed: {
     what: "{location}에 대한 마지막 백업이 실패했습니다.",
     remedy:
-      '원인을 없애고 "agent backup create"를 실행하세요. 일정이 있으면 15분 안에 자동으로 다시 시도합니다. 이 위치를 포기하려면 "agent backup delete {name}"을 실행하세요.',
+      '원인을 없애고 "agent backup create"를 실행하세요. 일정이 있으면 15분 안에 자동으로 다시 시도합니다. 이 위치를 포기하려면 "agent backup delete {name}" 명령을 실행하세요.',
   },
   BackupIncomplete: {
     what: "{location}에 대한 마지막 백업에 일부가 빠져 있습니다.",
@@ -57,7 +57,7 @@ export const backupProblemsKorean: Readonly<Record<keyof typeof backupProblemDef
   BackupNotDeleted: {
     what: "오래된 {name} 백업의 데이터를 삭제할 수 없습니다.",
     remedy:
-      '원인을 없애면 클러스터가 1분 안에 다시 시도합니다. "agent delete backup.kubun.dev {name}"은 데이터를 그대로 둡니다.',
+      '원인을 없애면 클러스터가 1분 안에 다시 시도합니다. "agent delete backup.kubun.dev {name}" 명령은 데이터를 그대로 둡니다.',
   },
   BackupScheduleInvalid: {
     what: "{name} 일정의 시각을 읽을 수 없어 백업이 만들어지지 않습니다.",
@@ -65,7 +65,7 @@ export const backupProblemsKorean: Readonly<Record<keyof typeof backupProblemDef
   },
   BackupScheduleSuspended: {
     what: "클러스터가 복원되어 {name} 일정이 백업을 만들지 않습니다.",
-    remedy: '연습이 아니고 이전 클러스터가 없어졌다면 "agent backup schedule --name {name}"을 실행하세요.',
+    remedy: '연습이 아니고 이전 클러스터가 없어졌다면 "agent backup schedule --name {name}" 명령을 실행하세요.',
   },
   VolumeNotInBackup: {
     what: "파드가 쓸 수 있는 {source} 볼륨이 백업에 포함되지 않습니다.",
@@ -77,7 +77,8 @@ export const backupProblemsKorean: Readonly<Record<keyof typeof backupProblemDef
   },
   RestoreFailing: {
     what: "{backup} 백업의 복원이 진행되지 않습니다.",
-    remedy: '원인을 없애면 자동으로 계속됩니다. "agent delete restore.kubun.dev {name}"을 실행하면 복원을 포기합니다.',
+    remedy:
+      '원인을 없애면 자동으로 계속됩니다. "agent delete restore.kubun.dev {name}" 명령을 실행하면 복원을 포기합니다.',
   },
   RestoreSkippedData: {
     what: "{backup} 백업의 복원에서 일부가 빠졌습니다.",
@@ -86,7 +87,8 @@ export const backupProblemsKorean: Readonly<Record<keyof typeof backupProblemDef
   },
   RestoreFailed: {
     what: "{backup} 백업의 복원이 실패했습니다. 교체된 파일은 없습니다.",
-    remedy: '원인을 없애고 다시 복원하세요. "agent delete restore.kubun.dev {name}"을 실행하면 이 문제가 사라집니다.',
+    remedy:
+      '원인을 없애고 다시 복원하세요. "agent delete restore.kubun.dev {name}" 명령을 실행하면 이 문제가 사라집니다.',
   },
   FailoverNotPossible: {
     what: "이 클레임은 장애 조치를 요청하지만, 노드를 잃어도 장애 조치가 일어나지 않습니다.",

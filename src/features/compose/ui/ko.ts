@@ -6,7 +6,8 @@ export const composeKorean: typeof composeEnglish = {
   composeFileHint: "파일과 변수는 시크릿에 저장됩니다. 로컬 파일이나 build가 필요하면 “agent compose up”을 사용하세요.",
   composeName: "프로젝트 이름",
   composeNameHint: "네임스페이스 이름으로도 쓰입니다. 비워 두면 파일 최상위의 “name”을 사용합니다.",
-  composeVariablesHint: ".env 파일처럼 파일 안의 ${NAME}을 대체합니다. “agent compose env”로 저장한 값이 우선합니다.",
+  composeVariablesHint:
+    ".env 파일처럼 파일 안의 ${NAME} 변수를 대체합니다. “agent compose env”로 저장한 값이 우선합니다.",
   composeWorking: "처리 중… 이 탭을 닫지 마세요.",
   composeRuns: (project) => `${project} 프로젝트가 실행 중입니다.`,
   composeOpen: "애플리케이션 열기",

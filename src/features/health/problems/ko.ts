@@ -35,7 +35,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   MemberDown: {
     what: "{name} 서버가 리더에 응답하지 않습니다. 저장소는 장애를 {spare}건 더 견딜 수 있습니다.",
     remedy:
-      '{name}에서 에이전트를 시작하세요. 이미 실행 중이라면 그곳에서 "agent status"를 실행하세요. 머신을 복구할 수 없다면 "agent member remove {name}"을 실행하세요.',
+      '{name}에서 에이전트를 시작하세요. 이미 실행 중이라면 그곳에서 "agent status"를 실행하세요. 머신을 복구할 수 없다면 "agent member remove {name}" 명령을 실행하세요.',
   },
   MemberLostWrites: {
     what: "{name}의 디스크에서 이미 완료된 쓰기 {entries}건이 유실되었습니다.",
@@ -43,7 +43,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
       "디스크를 점검하고, 정전 시 보존되지 않는 쓰기 캐시를 끄세요. 모든 서버의 에이전트를 하나씩 다시 시작하면 이 알림이 사라집니다.",
   },
   ServersUnreachable: {
-    what: "워커 {name}이(가) 서버의 API를 사용할 수 없습니다. 실행 중인 파드는 계속 실행됩니다.",
+    what: "{name} 워커가 서버의 API를 사용할 수 없습니다. 실행 중인 파드는 계속 실행됩니다.",
     remedy: '이 머신과 서버 사이의 네트워크를 확인하고, 서버에서 "agent status"를 실행하세요.',
   },
   NodeNotReporting: {
@@ -83,16 +83,16 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
     remedy: '두 머신 모두에서 NTP를 켜세요. 예: "timedatectl set-ntp true".',
   },
   WorkloadWaitsForNode: {
-    what: "{kind} {name}이(가) 노드 {node}을(를) 기다립니다. 그 노드에서 파드가 아직 실행 중이거나 볼륨에 쓰고 있을 수 있습니다.",
+    what: "{kind} {name} 워크로드가 {node} 노드를 기다립니다. 그 노드에서 파드가 아직 실행 중이거나 볼륨에 쓰고 있을 수 있습니다.",
     remedy:
-      "{node}을(를) 복구하거나, 머신이 꺼져 있는지 확인한 뒤 노드를 해제하세요. 아직 실행 중인 머신을 해제하면 데이터가 손상될 수 있습니다.",
+      "{node} 노드를 복구하거나, 머신이 꺼져 있는지 확인한 뒤 노드를 해제하세요. 아직 실행 중인 머신을 해제하면 데이터가 손상될 수 있습니다.",
   },
   VolumeNotFenceable: {
-    what: "{kind} {name}이(가) 펜스가 있는데도 노드 {node}을(를) 기다립니다. 볼륨 {volume}이(가) 그 노드에 아직 마운트되어 있을 수 있으며, 두 번 마운트하면 {fileSystem} 파일 시스템이 손상됩니다.",
-    remedy: "{node}을(를) 복구하거나, 머신이 꺼져 있는지 확인한 뒤 노드를 해제하세요.",
+    what: "{kind} {name} 워크로드가 펜스가 있는데도 {node} 노드를 기다립니다. {volume} 볼륨이 그 노드에 아직 마운트되어 있을 수 있으며, 두 번 마운트하면 {fileSystem} 파일 시스템이 손상됩니다.",
+    remedy: "{node} 노드를 복구하거나, 머신이 꺼져 있는지 확인한 뒤 노드를 해제하세요.",
   },
   NodeOutOfService: {
-    what: "노드 {name}이(가) 돌아왔지만 아직 서비스 중단으로 표시되어 있어 파드를 실행하지 않습니다.",
+    what: "{name} 노드가 돌아왔지만 아직 서비스 중단으로 표시되어 있어 파드를 실행하지 않습니다.",
     remedy: "테인트를 제거하세요.",
   },
   NodeMemoryPressure: {
@@ -125,7 +125,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
     remedy: '"agent certs rotate --ca"로 교체하세요.',
   },
   ScheduledSnapshotFailed: {
-    what: "서버 {node}이(가) 저장소의 예약된 스냅샷을 만들지 못합니다.",
+    what: "{node} 서버가 저장소의 예약된 스냅샷을 만들지 못합니다.",
     remedy:
       "대상을 고치거나, 다른 --snapshot-target 또는 다른 키로 서버를 시작하세요. 리더는 15분 안에, 그리고 시작할 때 바로 다시 시도합니다.",
   },
@@ -139,7 +139,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
       "스냅샷을 삭제하는 원인을 없애거나 디스크를 다시 마운트하세요. 리더가 2분 안에 새로 만듭니다. 새 스냅샷도 사라지면 리더의 에이전트를 재시작하세요.",
   },
   OldSnapshotsNotDeleted: {
-    what: "서버 {node}이(가) 예약된 스냅샷을 만들지만 오래된 스냅샷을 삭제하지 못합니다.",
+    what: "{node} 서버가 예약된 스냅샷을 만들지만 오래된 스냅샷을 삭제하지 못합니다.",
     remedy: "대상의 파일을 나열하고 삭제할 권한을 주세요. 다음 스냅샷 뒤에 다시 시도합니다.",
   },
   ImagesRestoring: {
@@ -147,17 +147,18 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
     remedy: "기다리세요. 이미지가 돌아오면 파드가 시작됩니다.",
   },
   ImageNotCopied: {
-    what: "불러온 이미지 {image}을(를) 노드 {node}만 제공할 수 있습니다. 이 노드가 고장 나면 이미지를 잃습니다.",
+    what: "불러온 {image} 이미지를 노드 {node}만 제공할 수 있습니다. 이 노드가 고장 나면 이미지를 잃습니다.",
     remedy: '원인을 없애면 두 번째 노드가 스스로 복사합니다. 그동안 "agent image save"로 파일에 저장할 수 있습니다.',
   },
   ImageUnavailable: {
-    what: "불러온 이미지 {image}을(를) 가진 준비된 노드가 없어 새 파드를 시작할 수 없습니다.",
+    what: "불러온 {image} 이미지를 가진 준비된 노드가 없어 새 파드를 시작할 수 없습니다.",
     remedy:
       '이미지를 가진 노드를 시작하거나 "agent image load"로 다시 불러오세요. 더 필요하지 않으면 "agent delete clusterimage {name}" 다음에 "agent image prune"을 실행하세요.',
   },
   WebhookUnavailable: {
     what: "어드미션 웹훅 {webhook}의 서비스 {service} 뒤에 준비된 파드가 없어, 이 웹훅이 검사해야 하는 모든 요청을 API가 거부합니다.",
-    remedy: '웹훅의 파드를 복구하세요. 애플리케이션을 이미 제거했다면 "agent delete {resource} {name}"을 실행하세요.',
+    remedy:
+      '웹훅의 파드를 복구하세요. 애플리케이션을 이미 제거했다면 "agent delete {resource} {name}" 명령을 실행하세요.',
   },
   ExtensionUnavailable: {
     what: "{name}의 확장 서버가 응답하지 않습니다. 그동안 네임스페이스를 삭제할 수 없습니다.",
@@ -198,7 +199,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   PodNodeMissing: {
     what: "이 파드는 {node} 노드에서만 실행할 수 있지만 그 노드가 클러스터에 없습니다. 그 노드에만 있는 파일이 필요할 수 있습니다.",
     remedy:
-      '머신을 {node}(으)로 참여시키세요. 또는 호스트 경로의 파일을 다른 노드에 복사한 뒤 노드 셀렉터를 바꾸세요. Compose 프로젝트라면 그 노드에서 "agent compose up"을 실행하세요.',
+      '머신을 {node} 노드로 조인시키세요. 또는 호스트 경로의 파일을 다른 노드에 복사한 뒤 노드 셀렉터를 바꾸세요. Compose 프로젝트라면 그 노드에서 "agent compose up"을 실행하세요.',
   },
   ImageNotPulled: {
     what: "{image} 이미지를 가져올 수 없습니다.",
@@ -219,7 +220,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
       '없어진 ConfigMap이나 Secret을 다시 만드세요. 마지막 버전은 "agent history list"에서 볼 수 있습니다. 이 문제는 3분 안에 사라집니다.',
   },
   HostPathMissing: {
-    what: "파드가 마운트하는 {path}이(가) {node} 노드에 없습니다.",
+    what: "파드가 마운트하는 {path} 경로가 {node} 노드에 없습니다.",
     remedy:
       '다시 가져다 놓거나 백업에서 복원하세요: "agent volume restore {node}:{path}". 새 파드는 빈 디렉터리로 시작될 수 있습니다.',
   },

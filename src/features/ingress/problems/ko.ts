@@ -26,16 +26,16 @@ export const ingressProblemsKorean: Readonly<Record<keyof typeof ingressProblemD
     remedy: "클래스를 kubun으로 지정하세요.",
   },
   RouteAnnotationRejected: {
-    what: "kubun이 {subject} 어노테이션을 적용할 수 없어서 {kind}이(가) 503으로 응답합니다.",
+    what: "kubun이 {subject} 어노테이션을 적용할 수 없어서 {kind} 오브젝트가 503으로 응답합니다.",
     remedy: "어노테이션을 고치세요. 없어도 경로가 안전할 때만 제거하세요.",
   },
   RouteReferenceInvalid: {
-    what: "{subject}을(를) 사용할 수 없어서 {kind}이(가) 503으로 응답합니다.",
+    what: "{subject} 오브젝트를 사용할 수 없어서 {kind} 오브젝트가 503으로 응답합니다.",
     remedy: "해당 오브젝트를 만들거나 고치세요. 또는 어노테이션에 다른 오브젝트를 지정하세요.",
   },
   RoutePortConflict: {
-    what: "{subject} 로드 밸런서가 차지한 포트에서는 {kind}이(가) 요청을 받지 못합니다.",
-    remedy: "둘 중 하나에 다른 포트를 지정하거나, 로드 밸런서 뒤의 프로그램이 {kind}을(를) 처리하게 하세요.",
+    what: "{subject} 로드 밸런서가 차지한 포트에서는 {kind} 오브젝트가 요청을 받지 못합니다.",
+    remedy: "둘 중 하나에 다른 포트를 지정하거나, 로드 밸런서 뒤의 프로그램이 {kind} 오브젝트를 처리하게 하세요.",
   },
   RouteIncomplete: {
     what: "{kind}의 일부가 처리되지 않습니다.",

@@ -10,12 +10,12 @@ export const volumeProblemsKorean: Readonly<Record<keyof typeof volumeProblemDef
   VolumeMissingWithBackup: {
     what: "{node} 노드에서 볼륨의 파일이 사라졌습니다. 이 클레임을 쓰는 파드는 시작되지 않습니다. 최신 백업은 {age} 전의 것입니다.",
     remedy:
-      '디스크를 다시 연결하거나 "agent volume restore {claim}"으로 백업을 복원하세요. --empty를 붙이면 빈 볼륨으로 시작합니다.',
+      '디스크를 다시 연결하거나 "agent volume restore {claim}" 명령으로 백업을 복원하세요. --empty를 붙이면 빈 볼륨으로 시작합니다.',
   },
   VolumeNodeLostWithBackup: {
     what: "볼륨이 있는 {node} 노드가 준비되지 않았거나 삭제되었습니다. 최신 백업은 {age} 전의 것입니다.",
     remedy:
-      '노드를 되살리세요. 또는 "agent volume restore {claim}"으로 백업에서 파드를 다른 노드에 시작하세요. 백업 이후에 쓴 내용은 없습니다.',
+      '노드를 되살리세요. 또는 "agent volume restore {claim}" 명령으로 백업에서 파드를 다른 노드에 시작하세요. 백업 이후에 쓴 내용은 없습니다.',
   },
   VolumeMissing: {
     what: "{usedSince}부터 {node} 노드에 있던 볼륨의 파일이 사라졌습니다. 이 클레임을 쓰는 파드는 시작되지 않습니다.",
@@ -25,12 +25,12 @@ export const volumeProblemsKorean: Readonly<Record<keyof typeof volumeProblemDef
   VolumeNodeLost: {
     what: "볼륨이 있는 {node} 노드가 준비되지 않았거나 삭제되었습니다. 클러스터에 다른 사본은 없습니다.",
     remedy:
-      '노드를 되살리거나, 기존 데이터 디렉터리로 다시 합류시키세요. 디스크를 완전히 잃었다면 "agent volume restore {claim} --empty --node NODE"로 다른 노드에서 빈 볼륨으로 시작하세요.',
+      '노드를 되살리거나, 기존 데이터 디렉터리로 다시 조인시키세요. 디스크를 완전히 잃었다면 "agent volume restore {claim} --empty --node NODE"로 다른 노드에서 빈 볼륨으로 시작하세요.',
   },
   VolumeUnknown: {
-    what: "{directory} 폴더에 클러스터가 모르는 볼륨의 파일이 있습니다. 마지막 클레임은 {claim}입니다.",
+    what: "{directory} 디렉터리에 클러스터가 모르는 볼륨의 파일이 있습니다. 마지막 클레임은 {claim}입니다.",
     remedy:
-      '"agent volume restore CLAIM --directory {directory}"로 클레임에 연결하거나, "agent volume delete {directory}"로 삭제하세요.',
+      '"agent volume restore CLAIM --directory {directory}" 명령으로 클레임에 연결하거나, "agent volume delete {directory}" 명령으로 삭제하세요.',
   },
   SnapshotMissing: {
     what: "{node} 노드에서 스냅샷의 파일이 사라져 복원할 수 없습니다.",
@@ -38,11 +38,12 @@ export const volumeProblemsKorean: Readonly<Record<keyof typeof volumeProblemDef
       '스냅샷을 삭제하고 새로 만드세요. 정책이 Retain이면 "agent delete volumesnapshotcontent {content}" 명령도 실행하세요.',
   },
   SnapshotUnknown: {
-    what: "{directory} 폴더에 클러스터가 모르는 볼륨 스냅샷이 있습니다.",
-    remedy: '노드의 kubelet/snapshots에서 필요한 파일을 복사한 뒤 "agent volume delete {directory}"로 삭제하세요.',
+    what: "{directory} 디렉터리에 클러스터가 모르는 볼륨 스냅샷이 있습니다.",
+    remedy:
+      '노드의 kubelet/snapshots에서 필요한 파일을 복사한 뒤 "agent volume delete {directory}" 명령으로 삭제하세요.',
   },
   VolumeMoveFailed: {
     what: "{volume} 볼륨을 옮기지 못했습니다. 파일은 {node} 노드에 그대로 있습니다.",
-    remedy: '원인을 없애고 다시 옮기세요. "agent delete volumemove {name}"을 실행하면 이 문제가 사라집니다.',
+    remedy: '원인을 없애고 다시 옮기세요. "agent delete volumemove {name}" 명령을 실행하면 이 문제가 사라집니다.',
   },
 };

@@ -4,7 +4,7 @@ import type { volumeEnglish } from "./en.ts";
 export const volumeKorean: typeof volumeEnglish = {
   claim: "클레임",
   capacity: "용량",
-  directory: "폴더",
+  directory: "디렉터리",
   volumeStates: {
     Present: "정상",
     New: "아직 사용 안 함",
