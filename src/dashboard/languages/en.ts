@@ -48,6 +48,7 @@ export const coreEnglish = {
   localVolumes: "Local volumes",
   allKinds: "All kinds",
   documentation: "Documentation",
+  problemReference: (code: string) => code,
   playground: "Playground",
   allNamespaces: "All namespaces",
   language: "Language",

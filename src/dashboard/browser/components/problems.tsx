@@ -119,8 +119,8 @@ function ProblemCodeLink({ code }: { readonly code: string }) {
   if (dashboardHost.documentationUrl === undefined) return null;
   const href = `${dashboardHost.documentationUrl}reference/problems/#${code.toLowerCase()}`;
   return (
-    <a class="problem-code" href={href} target="_blank" rel="noopener" title={t.documentation} lang="en">
-      {code}
+    <a class="problem-code" href={href} target="_blank" rel="noopener" title={t.documentation} hreflang="en">
+      {t.problemReference(code)}
     </a>
   );
 }
