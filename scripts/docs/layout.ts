@@ -46,7 +46,7 @@ export function renderPageLayout(
 </header>
 <div class="columns">
 <nav id="page-menu" popover aria-label="Pages">${navigation.map((each) => menuSection(root, each, listed, each === (section ?? navigation[0]))).join("")}</nav>
-<main id="page-text">
+<main id="page-text"${file.endsWith(".ko.md") ? ' lang="ko"' : ""}>
 ${section ? `<p class="section">${escape(section.title)}</p>` : ""}
 ${page.html}
 ${neighbours(root, file, navigation)}

@@ -13,6 +13,8 @@ export const pages: readonly TestedPage[] = [
   "README.md",
   ...new Bun.Glob("docs/{getting-started,guides,reference,internals}/*.md").scanSync(),
 ]
+  // korean.test.ts checks that translations have the same commands.
+  .filter((file) => !file.endsWith(".ko.md"))
   .sort()
   .map((file) => {
     const markdown = readFileSync(file, "utf8");
