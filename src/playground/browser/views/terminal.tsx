@@ -7,6 +7,9 @@ import { Button, Notice } from "#dashboard/browser/index.ts";
 import type { LessonSession } from "../lesson-session.ts";
 import { localizedTexts } from "../words.ts";
 
+/** Tables scroll sideways to keep their columns. All other output wraps. */
+const tableHeader = /^[A-Z][A-Z -]*? {2}[A-Z]{2}/m;
+
 export function TerminalView({ visit }: { readonly visit: LessonSession }) {
   const t = localizedTexts();
   const transcript = visit.transcript.value;
@@ -37,7 +40,9 @@ export function TerminalView({ visit }: { readonly visit: LessonSession }) {
     <section class="console" aria-label={t.terminal} data-busy={visit.isBusy.value}>
       <div ref={log} role="log" lang="en" tabIndex={0}>
         {transcript.map(({ type, text }) => (
-          <pre class={type}>{text}</pre>
+          <pre class={type} data-table={tableHeader.test(text)}>
+            {text}
+          </pre>
         ))}
       </div>
       {visit.isBusy.value && visit.steps.value?.current && <Notice tone="busy">{t.paused}</Notice>}
