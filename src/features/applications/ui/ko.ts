@@ -36,7 +36,7 @@ export const applicationKorean: typeof applicationEnglish = {
   },
   start: "시작",
   stop: "중지",
-  stopPrompt: (name) => `${name} 애플리케이션을 중지할까요?`,
+  stopPrompt: (name) => `${name} 워크로드를 중지할까요?`,
   stopText: "다시 시작할 때까지 중지된 상태로 남습니다. 볼륨은 유지됩니다.",
   operationProgress: {
     restart: (name) => `${name} 재시작 중…`,
@@ -46,10 +46,10 @@ export const applicationKorean: typeof applicationEnglish = {
     rollback: (name) => `${name} 롤백 중입니다. 이 브라우저 탭을 닫지 마세요…`,
   },
   operationDone: {
-    rollback: (name) => `${name} 애플리케이션을 롤백했습니다.`,
-    restart: (name) => `${name} 애플리케이션을 재시작했습니다.`,
-    stop: (name) => `${name} 애플리케이션을 중지했습니다.`,
-    start: (name) => `${name} 애플리케이션을 시작했습니다.`,
+    rollback: (name) => `${name} 워크로드를 롤백했습니다.`,
+    restart: (name) => `${name} 워크로드를 재시작했습니다.`,
+    stop: (name) => `${name} 워크로드를 중지했습니다.`,
+    start: (name) => `${name} 워크로드를 시작했습니다.`,
     scale: (name) => `${name}의 스케일을 조정했습니다.`,
   },
   releases: "릴리스",
