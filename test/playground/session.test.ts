@@ -118,3 +118,11 @@ test("agent status reports the cluster's problems", async () => {
   await learner.pressPower("node-1");
   await expect(learner.type("agent status")).rejects.toThrow("switch on a control plane node");
 });
+
+test("curl prints each event of a watch until it is interrupted", async () => {
+  await using learner = await HeadlessLearner.open({ lesson: "why" });
+  const watch = learner.run("kubectl proxy; curl 'localhost:8001/api/v1/pods?watch=true'");
+  await until(() => learner.output.includes('"ADDED"'));
+  await learner.session.act({ type: "interrupt" });
+  expect((await watch).code).toBe(130);
+});
