@@ -181,6 +181,7 @@ export const solutions: Readonly<Record<string, (learner: Learner) => Promise<vo
     const commands = lessonById("api").text.en.match(/(?<=^\$ ).*/gm)!;
     const run = (word: string) => learner.type(commands.find((line) => line.includes(word))!);
     await run("proxy");
+    await run("URL=");
     expect(await run("POST")).toMatch(/apps\/v1.*"code": ?400/s);
     await learner.stayAt(0);
     await learner.edit("web.yaml", "v1", "apps/v1");

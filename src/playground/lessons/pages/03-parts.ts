@@ -38,8 +38,8 @@ $ kubectl apply -f hello.yaml`,
   },
   goals: [
     {
-      en: "Switch on “Slow motion”, apply `hello.yaml`, and press “Next” until the container starts.",
-      ko: "“슬로 모션”을 켜고 `hello.yaml`을 적용한 뒤, 컨테이너가 시작될 때까지 “다음”을 누르세요.",
+      en: "Switch on “Slow motion”, apply `hello.yaml`, and press “Next” until the pod is running.",
+      ko: "“슬로 모션”을 켜고 `hello.yaml`을 적용한 뒤, 파드가 실행될 때까지 “다음”을 누르세요.",
       isMet: ({ hasWatchedStart }) => hasWatchedStart,
     },
     {

@@ -4,7 +4,8 @@ import { deployment } from "../manifests.ts";
 
 const sendYaml = "-H 'Content-Type: application/yaml' --data-binary @web.yaml";
 
-const connect = "$ kubectl proxy; URL=localhost:8001/apis/apps/v1/namespaces/default/deployments";
+const connect = `$ kubectl proxy
+$ URL=localhost:8001/apis/apps/v1/namespaces/default/deployments`;
 
 const requests = `$ curl -X POST $URL ${sendYaml}
 $ curl -X GET $URL/web -H 'Accept: application/yaml'
@@ -75,8 +76,8 @@ ${requests}`,
   ],
   hint: {
     en: `
-Run the first command before the others. Deployments belong to the group \`apps\`, so the file needs \`apiVersion: apps/v1\`. Before you send PUT, change the file to \`replicas: 3\`.`,
+Run the first two commands before the others. Deployments belong to the group \`apps\`, so the file needs \`apiVersion: apps/v1\`. Before you send PUT, change the file to \`replicas: 3\`.`,
     ko: `
-첫 번째 명령부터 실행하세요. 디플로이먼트는 \`apps\` 그룹에 속하므로 파일에 \`apiVersion: apps/v1\`이라고 적어야 합니다. PUT을 보내기 전에 파일을 \`replicas: 3\`으로 고치세요.`,
+처음 두 명령부터 실행하세요. 디플로이먼트는 \`apps\` 그룹에 속하므로 파일에 \`apiVersion: apps/v1\`이라고 적어야 합니다. PUT을 보내기 전에 파일을 \`replicas: 3\`으로 고치세요.`,
   },
 };
