@@ -4,20 +4,21 @@ import { decodeYamlText } from "#lib/yaml/index.ts";
 import { DecodeError } from "../codec/errors.ts";
 import { countKeys } from "../codec/json-scan.ts";
 import { countKeysOf } from "../codec/read-object.ts";
-import { parseYaml } from "../codec/yaml.ts";
+import { parseYaml, type YamlDocument } from "../codec/yaml.ts";
 import { badRequest } from "../meta/status.ts";
 
 export interface ParsedApplyConfiguration {
   readonly object: JsonObject;
   /** Describes the first duplicate key, which only strict field validation rejects. */
   readonly problem: string | undefined;
+  readonly warning: YamlDocument["warning"];
 }
 
 /** Throws a 400 error if the body is not a YAML or JSON object. */
 export function parseApplyConfiguration(bytes: Uint8Array): ParsedApplyConfiguration {
   const text = decodeYamlText(bytes);
   try {
-    const { value, problems } = parseAsJson(text) ?? parseYaml(text);
+    const { value, problems, warning } = parseAsJson(text) ?? parseYaml(text);
     const object = value ?? {};
     if (!isJsonObject(object)) {
       const found = Array.isArray(object) ? "array" : typeof object === "boolean" ? "bool" : typeof object;
@@ -26,7 +27,7 @@ export function parseApplyConfiguration(bytes: Uint8Array): ParsedApplyConfigura
       );
     }
     countKeysOf(object); // rejects excessive nesting
-    return { object, problem: problems[0] && `error converting YAML to JSON: ${problems[0]}` };
+    return { object, warning, problem: problems[0] && `error converting YAML to JSON: ${problems[0]}` };
   } catch (error) {
     if (error instanceof DecodeError) throw badRequest(`error decoding YAML: ${error.message}`);
     throw error;
@@ -37,7 +38,7 @@ export function parseApplyConfiguration(bytes: Uint8Array): ParsedApplyConfigura
  * Fast path for JSON, which most programmatic clients send. Returns undefined on syntax errors and duplicate keys, so
  * that the YAML parser reports them.
  */
-function parseAsJson(text: string): { readonly value: unknown; readonly problems: readonly string[] } | undefined {
+function parseAsJson(text: string): YamlDocument | undefined {
   if (!text.startsWith("{")) return undefined;
   try {
     const value = parseJson(text);

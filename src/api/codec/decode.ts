@@ -41,6 +41,8 @@ export interface DecodeResult<T extends object = KubeObject> {
    * "spec.x"`.
    */
   readonly problems: readonly string[];
+  /** Unlike a problem, a warning never fails the request. */
+  readonly warning?: string | undefined;
 }
 
 export const jsonMediaType = "application/json";
@@ -56,7 +58,7 @@ export function decodeBody<T extends object = KubeObject>(options: DecodeOptions
     case jsonMediaType:
       return finish(options, parseJsonBody(options)) as DecodeResult<T>;
     case yamlMediaType:
-      return finish(options, parseYamlBody(options)) as DecodeResult<T>;
+      return decodeYaml(options) as DecodeResult<T>;
     case protobufMediaType:
       return decodeProtobuf(options) as DecodeResult<T>;
     default:
@@ -91,8 +93,10 @@ function parseJsonBody(options: DecodeOptions): ParsedBody {
   }
 }
 
-const parseYamlBody = (options: DecodeOptions): ParsedBody =>
-  orBadRequest(options, () => parseYaml(decodeYamlText(options.bytes)));
+function decodeYaml(options: DecodeOptions): DecodeResult<object> {
+  const document = orBadRequest(options, () => parseYaml(decodeYamlText(options.bytes)));
+  return { ...finish(options, document), warning: document.warning };
+}
 
 function decodeProtobuf(options: DecodeOptions): DecodeResult<object> {
   const { apiVersion, kind, raw } = orBadRequest(options, () => readEnvelope(options.bytes));

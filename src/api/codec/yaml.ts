@@ -16,6 +16,8 @@ export interface YamlDocument {
   readonly value: unknown;
   /** The first duplicate key, with upstream's message. The last duplicate wins. */
   readonly problems: readonly string[];
+  /** Set if a later document has content, which is ignored. */
+  readonly warning?: string | undefined;
 }
 
 /** Reads the first document of `text`, as the API server does. Throws DecodeError. */
@@ -25,10 +27,16 @@ export function parseYaml(text: string): YamlDocument {
     problems[0] ??= `yaml: unmarshal errors:\n  line ${lineAt(text, offset)}: key ${JSON.stringify(key)} already set in map`;
   };
   return orDecodeError(text, () => {
-    const [root] = parseWithinLimits(text);
-    return { value: root && toJsonValue(root, { dialect: "v2", onDuplicateKey }), problems };
+    const [root, ...ignored] = parseWithinLimits(text);
+    const warning = ignored.every(isEmptyDocument) ? undefined : ignoredDocumentsWarning;
+    return { value: root && toJsonValue(root, { dialect: "v2", onDuplicateKey }), problems, warning };
   });
 }
+
+const ignoredDocumentsWarning =
+  "only the first YAML document in the request body was read; send each object in its own request";
+
+const isEmptyDocument = (root: YamlNode): boolean => root.type === "scalar" && root.text === "";
 
 /** Reads all documents that are not empty, as kubectl does. The last of several equal keys wins. Throws DecodeError. */
 export const parseYamlDocuments = (text: string): unknown[] =>

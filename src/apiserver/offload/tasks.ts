@@ -38,12 +38,11 @@ interface OfResource {
 export type ValidationKind = "create" | "update" | "status";
 
 type PlainWrite = Omit<FieldWrite, "warn">;
-type PlainConfiguration = Pick<ParsedApplyConfiguration, "object" | "problem">;
 
 export interface OffloadTasks {
   decode(task: OfResource & { readonly bytes: Uint8Array; readonly contentType: string | null }): DecodeResult;
   patch(task: OfResource & Pick<PatchRequest, "patch" | "contentType" | "original">): DecodeResult;
-  readConfiguration(task: { readonly bytes: Uint8Array }): PlainConfiguration;
+  readConfiguration(task: { readonly bytes: Uint8Array }): ParsedApplyConfiguration;
   /** Returns the new managedFields. */
   own(
     task: OfResource & {

@@ -43,9 +43,10 @@ export async function readApplyBody(request: ResourceRequest): Promise<ApplyBody
   const force = checkPatchOptions(context);
   const write = { ...writeRequest(request, isDryRun(context)), force };
   const bytes = await readAuditedBody(context);
-  const { object, problem } = offloader.isLarge(bytes.length, definition)
+  const { object, problem, warning } = offloader.isLarge(bytes.length, definition)
     ? await offloader.run("readConfiguration", definition, { bytes })
     : parseApplyConfiguration(bytes);
+  if (warning !== undefined) addWarning(context, warning);
   return {
     configuration: object,
     write,

@@ -14,7 +14,7 @@ import {
 } from "#api/index.ts";
 import { concatBytes, readJson } from "#lib/base/index.ts";
 import type { RequestTimeout } from "../../request-timeout.ts";
-import { type BatchItem, readBody, type RequestContext } from "../../context.ts";
+import { addWarning, type BatchItem, readBody, type RequestContext } from "../../context.ts";
 import { isLongRunning, requestInfo, type RequestInfo, type ResourceRequestInfo } from "../../request-info.ts";
 import { contentTypes } from "../response/negotiate.ts";
 import { encodeText } from "../../registry/stored.ts";
@@ -120,7 +120,8 @@ interface SentBatch {
 async function readBatch(context: RequestContext): Promise<SentBatch> {
   const bytes = await readBody(context);
   const contentType = context.request.headers.get("content-type");
-  const { object, problems } = decodeBody<SentBatch>({ bytes, contentType });
+  const { object, problems, warning } = decodeBody<SentBatch>({ bytes, contentType });
+  if (warning !== undefined) addWarning(context, warning);
   if (problems.length > 0) throw badRequest(`strict decoding error: ${problems.join(", ")}`);
   return object;
 }

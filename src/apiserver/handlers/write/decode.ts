@@ -57,7 +57,8 @@ export async function decodeKind<T extends KubeObject>(
   type: TypeReference,
   definition?: ResourceDefinition,
 ): Promise<T> {
-  const { object, problems } = await readObject<T>(context, type, definition);
+  const { object, problems, warning } = await readObject<T>(context, type, definition);
+  if (warning !== undefined) addWarning(context, warning);
   reportFieldValidation(context, problems);
   object.metadata ??= {};
   context.audit?.noteObject(object.metadata);
