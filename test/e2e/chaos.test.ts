@@ -31,6 +31,9 @@ async function chaosRun(faults: readonly string[], flags: readonly string[]): Pr
   if (stdout === "") throw new Error(stderr);
   const report = JSON.parse(stdout) as ChaosReport;
   expect({ code, violations: report.violations }).toEqual({ code: 0, violations: [] });
+
+  const byFault = report.faults.reduce((sum, { failedRequests }) => sum + failedRequests, report.failedBeforeFaults);
+  expect(Object.values(report.requests).reduce((sum, { failed }) => sum + failed, 0)).toBe(byFault);
   return report;
 }
 

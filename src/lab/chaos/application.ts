@@ -20,9 +20,10 @@ import {
 
 export type RequestKind = keyof PodRequestResults | "Ingress" | "node port";
 
-export interface RequestCounts {
-  sent: number;
-  failed: number;
+export interface RequestOutcome {
+  readonly kind: RequestKind;
+  /** Absent if the request succeeded. */
+  readonly error?: string;
 }
 
 export interface ReadyPod {
@@ -49,7 +50,6 @@ const replicas = 3;
 const nodePort = 30080;
 
 export class ChaosApplication {
-  readonly requests: Partial<Record<RequestKind, RequestCounts>> = {};
   /** Whether the volume's write counter has ever gone backwards. */
   hasLostWrites = false;
   readonly #agents: readonly Agent[];
@@ -75,8 +75,8 @@ export class ChaosApplication {
     await this.#agents[0]!.run(["apply", "-f", path]);
   }
 
-  /** Makes one request of each kind at each powered machine, and returns a message per failure. */
-  async tryRound(): Promise<readonly string[]> {
+  /** Makes one request of each kind at each powered machine. */
+  async tryRound(): Promise<readonly RequestOutcome[]> {
     const machines = this.#agents.filter(({ hasPower }) => hasPower);
     return (await Promise.all(machines.map((agent) => this.#tryAt(agent)))).flat();
   }
@@ -95,7 +95,7 @@ export class ChaosApplication {
     return { ready, lacksReplicas: count("web") < replicas, isComplete: hasAll && ready.length === living.length };
   }
 
-  async #tryAt({ name, machine }: Agent): Promise<readonly string[]> {
+  async #tryAt({ name, machine }: Agent): Promise<readonly RequestOutcome[]> {
     const writesBefore = this.#writes;
     const [inside, ingress, port] = await Promise.all([
       this.#askClient(name),
@@ -106,12 +106,10 @@ export class ChaosApplication {
     if (writes !== undefined && writes <= writesBefore) this.hasLostWrites = true;
     this.#writes = Math.max(this.#writes, writes ?? 0);
     const outcomes: Record<RequestKind, ChaosRequestResult> = { ...inside, Ingress: ingress, "node port": port };
-    return Object.entries(outcomes).flatMap(([kind, { error }]) => {
-      const counts = (this.requests[kind as RequestKind] ??= { sent: 0, failed: 0 });
-      counts.sent++;
-      if (error === undefined) return [];
-      counts.failed++;
-      return [`${kind} ${kind in inside ? "from the pod on" : "from outside at"} ${name}: ${error}`];
+    return (Object.keys(outcomes) as RequestKind[]).map((kind) => {
+      const { error } = outcomes[kind];
+      const origin = kind in inside ? "from the pod on" : "from outside at";
+      return error === undefined ? { kind } : { kind, error: `${kind} ${origin} ${name}: ${error}` };
     });
   }
 

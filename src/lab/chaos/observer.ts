@@ -1,7 +1,7 @@
 /** Continuously exercises the application, polls `agent status` on every node, and records the timeline. */
 import { linesOf, repeat, sleep, type World } from "#lib/base/index.ts";
 import type { Agent } from "./agent.ts";
-import type { ChaosApplication, PodReadinessSummary } from "./application.ts";
+import type { ChaosApplication, PodReadinessSummary, RequestKind, RequestOutcome } from "./application.ts";
 import { outageGapMs } from "./status-accuracy.ts";
 import {
   recordStatusSample,
@@ -23,7 +23,7 @@ export interface StatusLine {
 export interface ChaosMonitorOptions {
   readonly world: Pick<World, "clock">;
   readonly agents: readonly Agent[];
-  readonly application: ChaosApplication;
+  readonly application: Pick<ChaosApplication, "tryRound" | "pods">;
   /** Returns a command that prints a StatusLine as a line of JSON every few seconds. */
   readonly statusCommand: (dataDirectory: string) => readonly string[];
 }
@@ -39,6 +39,8 @@ const lineLengthMax = 10_000;
 
 export class ChaosMonitor implements Disposable {
   readonly faults: FaultSpan[] = [];
+  /** Covers the same rounds as the timeline. Requests that fail while the application starts do not count. */
+  readonly requests: Partial<Record<RequestKind, { sent: number; failed: number }>> = {};
   leaderChanges = 0;
   /** The node under fault. Pods are listed through another agent. */
   victim: Agent | undefined;
@@ -132,13 +134,25 @@ export class ChaosMonitor implements Disposable {
   async #tryRound(): Promise<void> {
     const round = { atMs: this.#clockMs() };
     this.#openRounds.add(round);
-    const errors = await this.#options.application.tryRound();
+    const outcomes = await this.#options.application.tryRound();
     this.#openRounds.delete(round);
+
+    const atMs = this.#timeOf(round.atMs);
+    if (atMs !== undefined) this.#count(outcomes);
+
+    const errors = outcomes.flatMap(({ error }) => error ?? []);
     const [error] = errors;
     if (error === undefined) return;
     if (round.atMs > this.#lastFailure.atMs) this.#lastFailure = { atMs: round.atMs, value: error };
-    const atMs = this.#timeOf(round.atMs);
     if (atMs !== undefined) this.#failedRounds.push({ atMs, failed: errors.length, error });
+  }
+
+  #count(outcomes: readonly RequestOutcome[]): void {
+    for (const { kind, error } of outcomes) {
+      const counts = (this.requests[kind] ??= { sent: 0, failed: 0 });
+      counts.sent++;
+      if (error !== undefined) counts.failed++;
+    }
   }
 
   async #readPods(): Promise<void> {

@@ -19,6 +19,7 @@ import { ChaosMonitor, type ChaosMonitorOptions } from "./observer.ts";
 import { hasExecutable } from "./programs.ts";
 import { NetworkSegment } from "./segment.ts";
 import {
+  countFailuresBeforeFaults,
   type FaultImpact,
   faultImpactOf,
   formatMinutesSeconds,
@@ -60,7 +61,9 @@ export interface ChaosReport {
   readonly faults: readonly FaultReport[];
   readonly leftOut: readonly SkippedFault[];
   readonly leaderChanges: number;
-  readonly requests: ChaosApplication["requests"];
+  readonly requests: ChaosMonitor["requests"];
+  /** The failed requests that belong to no fault. */
+  readonly failedBeforeFaults: number;
   readonly store: {
     readonly operations: number;
     readonly acknowledgedWrites: number;
@@ -285,6 +288,7 @@ class Run {
     const { world, agents, application, observer, seed, nodes, historyFile, logDirectory } = this.#options;
     this.#say("checking");
     const timeline = structuredClone(observer.timeline);
+    const requests = structuredClone(observer.requests);
     const store = this.#store;
     const api = this.#api;
     const stopped = Promise.all([store.stop(), api.stop()]).then(() => []);
@@ -334,7 +338,8 @@ class Run {
       seconds: Math.round(timeline.endMs / 1000),
       faults: timeline.faults.map((fault) => ({ ...fault, ...faultImpactOf(fault, timeline) })),
       leaderChanges: observer.leaderChanges,
-      requests: structuredClone(application.requests),
+      requests,
+      failedBeforeFaults: countFailuresBeforeFaults(timeline),
       store: {
         operations: operations.length,
         acknowledgedWrites,

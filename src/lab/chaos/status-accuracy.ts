@@ -56,6 +56,11 @@ export function faultImpactOf({ fromMs }: FaultSpan, timeline: ChaosTimeline): F
   };
 }
 
+export function countFailuresBeforeFaults({ faults, failedRounds }: ChaosTimeline): number {
+  const firstFaultMs = faults[0]?.fromMs ?? Infinity;
+  return failedRounds.filter(({ atMs }) => atMs < firstFaultMs).reduce((sum, { failed }) => sum + failed, 0);
+}
+
 function outagesOf({ failedRounds }: Pick<ChaosTimeline, "failedRounds">): readonly Outage[] {
   const outages: Outage[] = [];
   // A round that waits for a timeout is recorded after later ones.

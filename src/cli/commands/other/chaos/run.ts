@@ -96,16 +96,20 @@ async function printStatusLines(io: Io, dataDir: string, readStatusLine: ReadSta
 }
 
 function formatReport(report: ChaosReport): string {
-  const { seed, nodes, seconds, store, api, leaderChanges, leftOut, checks, violations } = report;
+  const { seed, nodes, seconds, store, api, leaderChanges, leftOut, checks, violations, failedBeforeFaults } = report;
   const requests = Object.entries(report.requests).map(([kind, { sent, failed }]) => `${kind} ${failed} of ${sent}`);
+  const failedTotal = Object.values(report.requests).reduce((sum, { failed }) => sum + failed, 0);
+  const rows = report.faults.map(formatFault);
+  if (failedBeforeFaults > 0) rows.unshift(["0:00", "(none yet)", "-", "-", String(failedBeforeFaults), "-", "-"]);
+
   const meanings = new Map(report.faults.map(({ name, what }) => [name, what]));
   const head = ["AT", "FAULT", "NODE", "LASTED", "FAILED REQUESTS", "PODS BACK AFTER", "IN THE STATUS AFTER"];
   return [
     `seed ${seed}, ${nodes} nodes, ${seconds} s, ${report.faults.length} faults, ${leaderChanges} changes of leader\n`,
-    formatTable(head, report.faults.map(formatFault)),
+    formatTable(head, rows),
     formatTable(["FAULT", "WHAT HAPPENS"], [...meanings]),
     ...leftOut.map(({ name, why }) => `left out      "${name}", because ${why}`),
-    `failed        ${requests.join(", ")}`,
+    `failed        ${failedTotal} in total: ${requests.join(", ")}`,
     `store         ${store.operations} operations, ${store.acknowledgedWrites} writes acknowledged, ${store.refused} rejected, ` +
       `${store.unknown} without an answer; longest gap ${store.longestGapMs} ms`,
     `watches       ${store.watches}, over ${store.revisions} revisions`,
