@@ -18,6 +18,8 @@ const options = new Command("npm run build --")
   .opts<{ bytecode?: true; for?: string; release?: true }>();
 
 const isBytecode = options.bytecode ?? process.env.KUBUN_BUILD === "bytecode";
+// Tests, benchmarks and the demo also build, and need no next steps.
+const showsNextSteps = process.env.npm_lifecycle_event === "build";
 await prepareAssets();
 if (options.release) {
   emptyReleaseDirectory(releaseDirectory);
@@ -27,10 +29,15 @@ if (options.release) {
 } else if (options.for !== undefined) {
   const platform = platforms.find(({ name }) => name === options.for)!;
   await compile(`dist/${binaryNameOf(platform)}`, { platform, isBytecode });
-} else {
+} else if (process.platform !== "linux") {
   await compile(process.platform === "win32" ? "dist/agent.exe" : "dist/agent", { isBytecode });
-  // Tests, benchmarks and the demo also build, and need no next steps.
-  if (process.env.npm_lifecycle_event === "build" && process.platform === "linux") {
+  // `agent local create` builds the node image from this binary.
+  const platform = linuxPlatforms.find(({ cpu }) => cpu === process.arch)!;
+  await compile(`dist/${binaryNameOf(platform)}`, { platform, isBytecode });
+  if (showsNextSteps) console.log("\nNext:\n  dist/agent local create    # starts a cluster in Docker");
+} else {
+  await compile("dist/agent", { isBytecode });
+  if (showsNextSteps) {
     console.log("\nNext:\n  sudo dist/agent install    # starts a cluster as a service");
     console.log("  sudo dist/agent up         # or in this terminal, without installing anything");
   }

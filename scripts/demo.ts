@@ -4,7 +4,6 @@
  */
 import { readFileSync } from "node:fs";
 import { Command } from "commander";
-import { architecture } from "#app/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import type { AgentCli, DemoCluster } from "./demo/cluster.ts";
 import { killOneContainer } from "./demo/containers.ts";
@@ -18,13 +17,9 @@ import { run } from "./run.ts";
 const options = new Command("npm run demo --")
   .option("--keep", "leave the cluster running", false)
   .option("--simulated", "simulate the containers, even as root", false)
-  .option(
-    "--base-image <name>",
-    "in Docker, glibc base image for the nodes (default on non-Linux hosts: debian:stable-slim)",
-  )
   .option("--no-build", "use dist/agent as it is")
   .parse()
-  .opts<{ keep: boolean; simulated: boolean; baseImage?: string; build: boolean }>();
+  .opts<{ keep: boolean; simulated: boolean; build: boolean }>();
 
 const mode = chooseDemoMode({
   platform: process.platform,
@@ -40,11 +35,7 @@ const isInDocker = mode.type === "docker";
 /** NodePort of the Service in examples/web.yaml. */
 const nodePort = 30080;
 const url = `http://127.0.0.1:${nodePort}/`;
-const isLinux = process.platform === "linux";
-const nodePlatform = `linux-${architecture}`;
-const base = options.baseImage ?? (isLinux ? undefined : "debian:stable-slim");
-const image = base === undefined ? undefined : { base, binary: isLinux ? "dist/agent" : `dist/agent-${nodePlatform}` };
-const cluster: DemoCluster = isInDocker ? new DockerCluster({ nodePort, image }) : new ProcessCluster({ isReal });
+const cluster: DemoCluster = isInDocker ? new DockerCluster(nodePort) : new ProcessCluster({ isReal });
 
 let building: Bun.Subprocess | undefined;
 let isEnding = false;
@@ -69,10 +60,8 @@ try {
 
 async function build(): Promise<void> {
   printStepTitle("Build dist/agent, the only file that a node needs");
-  for (const flags of isLinux ? [[]] : [[], ["--for", nodePlatform]]) {
-    building = Bun.spawn([process.execPath, "scripts/build.ts", ...flags], { stdio: ["ignore", "inherit", "inherit"] });
-    if ((await building.exited) !== 0) throw new Error("the build failed");
-  }
+  building = Bun.spawn([process.execPath, "scripts/build.ts"], { stdio: ["ignore", "inherit", "inherit"] });
+  if ((await building.exited) !== 0) throw new Error("the build failed");
 }
 
 async function runApplication(agent: AgentCli): Promise<void> {

@@ -7,13 +7,6 @@ import { mustRun, run } from "../run.ts";
 import { agentPath, AgentCli, type DemoCluster, type DemoNode, type KeptCluster } from "./cluster.ts";
 import { waitFor } from "./terminal.ts";
 
-export interface DockerClusterOptions {
-  /** NodePort to publish on the host. */
-  readonly nodePort: number;
-  /** On non-Linux hosts, the node image is built from the `base` image and the Linux binary `binary`. */
-  readonly image?: { readonly base: string; readonly binary: string } | undefined;
-}
-
 export class DockerCluster implements DemoCluster {
   readonly httpsPort = freePort();
   /** Unique, so that cleanup never removes a cluster that an earlier demo left running. */
@@ -22,37 +15,27 @@ export class DockerCluster implements DemoCluster {
   readonly #kubeconfig = join(this.#directory, "kubeconfig");
   readonly #removal = new AbortController();
   readonly nodes = [1, 2, 3].map((number) => nodeIn(`kubun-${this.#name}-${number}`, this.#removal.signal));
-  readonly #options: DockerClusterOptions;
+  readonly #nodePort: number;
 
-  constructor(options: DockerClusterOptions) {
-    this.#options = options;
+  /** `nodePort` is published on the host. */
+  constructor(nodePort: number) {
+    this.#nodePort = nodePort;
   }
 
   async up(): Promise<AgentCli> {
-    const { nodePort, image } = this.#options;
-    const ports = { "api-port": freePort(), "http-port": freePort(), "https-port": this.httpsPort, port: nodePort };
-    const flags = [
-      ...Object.entries(ports).map(([flag, port]) => `--${flag}=${port}`),
-      ...(image ? ["--image", await this.#buildImage(image)] : []),
-    ];
+    const ports = {
+      "api-port": freePort(),
+      "http-port": freePort(),
+      "https-port": this.httpsPort,
+      port: this.#nodePort,
+    };
+    const flags = Object.entries(ports).map(([flag, port]) => `--${flag}=${port}`);
     const agent = new AgentCli(
       (words) => [agentPath, ...words, "--kubeconfig", this.#kubeconfig],
       this.#removal.signal,
     );
     await agent.show(["local", "create", this.#name, "--nodes", "3", ...flags]);
     return agent;
-  }
-
-  async #buildImage({ base, binary }: NonNullable<DockerClusterOptions["image"]>): Promise<string> {
-    const name = "kubun.local/demo";
-    console.log(`making the image ${name} from ${base}`);
-    await Bun.write(join(this.#directory, "agent"), Bun.file(binary));
-    await Bun.write(
-      join(this.#directory, "Dockerfile"),
-      `FROM ${base}\nCOPY agent /usr/bin/\nRUN chmod 755 /usr/bin/agent\n`,
-    );
-    await mustRun(["docker", "build", "--tag", name, this.#directory]);
-    return name;
   }
 
   /** Does nothing, because `up` starts all three nodes. */

@@ -138,12 +138,25 @@ describe.skipIf(cannotRun(skipReason, !Bun.which("dockerd") && "dockerd is not i
     expect(await mustRun(["sh", "-ec", nextStep], { env: job })).toMatch(/kubun-local-1 +Ready/);
   });
 
-  test("the demo uses Docker where it has no privileges, also with an image as on a Mac", async () => {
-    const temporary = testDirectory();
-    // The earlier clusters' image has glibc. Add a shell for the Dockerfile.
+  test("on macOS, create builds the node image from the Linux binary next to the client", async () => {
+    // The earlier clusters' image has glibc. Its binary is overwritten, so that only the new one can start a node.
     const [own] = (await must("docker images --format '{{.Repository}}:{{.Tag}}' kubun.local/node")).split("\n");
-    await must(`printf 'FROM ${own}\\nCOPY --from=busybox:1 /bin/ /usr/bin/' | docker build --tag base -`);
-    const demo = [process.execPath, "scripts/demo.ts", "--no-build", "--base-image", "base"];
+    await must(
+      `printf 'FROM ${own}\\nCOPY --from=busybox:1 /bin/busybox /usr/bin/agent' | docker build --tag debian:stable-slim -`,
+    );
+    const client = [process.execPath, "--preload", resolve("test/support/as-macos.ts"), "cmd/agent/main.ts"];
+    const options = { env: { ...env, KUBECONFIG: join(directory, "macos.kubeconfig") }, timeoutMs: 300_000 };
+    expect((await run([...client, "local", "create"], options)).stderr).toContain("npm run build -- --for linux-");
+
+    copyFileSync(agentPath, join(home, `agent-linux-${architecture}`));
+    await mustRun([...client, "local", "create"], options);
+    expect(await mustRun([...client, "get", "nodes"], options)).toMatch(/kubun-local-1 +Ready/);
+    await must("agent local delete --yes");
+  });
+
+  test("the demo uses Docker where it has no privileges", async () => {
+    const temporary = testDirectory();
+    const demo = [process.execPath, "scripts/demo.ts", "--no-build"];
     const stdout = await mustRun(["setpriv", "--bounding-set=-all", "--inh-caps=-all", ...demo], {
       env: { ...env, TMPDIR: temporary },
     });

@@ -2,7 +2,6 @@ import { statSync } from "node:fs";
 import { resolve } from "node:path";
 import { resourceReferences } from "#api/client/index.ts";
 import { checkDns1123Label } from "#api/index.ts";
-import { releaseMetadata } from "#app/index.ts";
 import { openSession } from "#cli/connection/index.ts";
 import {
   defineCommand,
@@ -25,6 +24,7 @@ import {
   kubeconfigPathOf,
   readKubeconfig,
 } from "./kubeconfig.ts";
+import { ensureNodeImage } from "./node-image.ts";
 import { firstNodePatch, prefixedClusterName, type LocalCluster, parseKubeconfig, withCluster } from "./plan.ts";
 
 const syntax = defineCommand(
@@ -33,7 +33,7 @@ const syntax = defineCommand(
   "Start a cluster whose nodes are containers, and make it the current context.",
 )
   .option("--nodes <number>", "number of nodes (default: 1)")
-  .option("--image <name>", "node image (default: built from this binary on Linux, otherwise this release's image)")
+  .option("--image <name>", "node image (default: built or pulled to match this binary)")
   .option("--api-port <port>", "API server port on 127.0.0.1 (default: 6443)")
   .option("--http-port <port>", "Ingress HTTP port (default: 80)")
   .option("--https-port <port>", "Ingress HTTPS port (default: 443)")
@@ -55,7 +55,6 @@ async function createLocal(io: Io, given: string | undefined, options: Options):
     throw new UsageError("a cluster name may contain only a-z, 0-9 and -");
   const nodes = parseIntegerFlag("--nodes", options.nodes ?? "1", { min: 1, max: nodesMax });
   const settings = { name, ...portsOf(options), sharedDirectories: options.share.map(existingDirectory) };
-  const named = options.image ?? usualImage();
   const path = kubeconfigPathOf(options);
   readKubeconfig(path);
   const docker = await DockerHost.connect();
@@ -64,8 +63,8 @@ async function createLocal(io: Io, given: string | undefined, options: Options):
       `the cluster ${name} exists; choose another name, or run "${formatUserCommand(`agent local delete ${name}`)}"`,
     );
   }
-  await withProgress(io, named ? `pulling ${named}` : "building the node image", async (progress) => {
-    const image = await (named ? docker.ensureImage(named) : docker.ensureOwnImage());
+  await withProgress(io, `creating ${name}`, async (progress) => {
+    const image = await ensureNodeImage(docker, options.image, progress);
     const subnet = await docker.createNetwork(name);
     await start(io, { docker, cluster: { ...settings, image, subnet }, nodes, path, progress }).catch(
       async (error: unknown) => {
@@ -81,13 +80,6 @@ async function createLocal(io: Io, given: string | undefined, options: Options):
   io.out(`The cluster ${name} is ready. ${prefixedClusterName(name)} is the current context of ${path}. Next:\n\n`);
   io.out(`  ${formatUserCommand("agent compose up")}    # in a directory with a compose.yaml\n`);
   io.out(`  ${formatUserCommand("agent deploy shop --image nginx --port 80")}    # serves ${url}\n`);
-}
-
-/** Returns undefined on Linux, where the image is built from this binary. */
-function usualImage(): string | undefined {
-  if (process.platform === "linux") return undefined;
-  if (releaseMetadata.image !== undefined) return releaseMetadata.image;
-  throw new UsageError("this binary is not a release build, so it has no default node image; specify one with --image");
 }
 
 interface Start {

@@ -1,11 +1,9 @@
 /** The Docker operations behind `agent local`. */
-import { statSync } from "node:fs";
-import { Writable } from "node:stream";
+import { Readable, Writable } from "node:stream";
 import type Docker from "dockerode";
 import { UsageError } from "#cli/index.ts";
 import { untilAborted } from "#lib/base/index.ts";
 import {
-  agentRootfsTar,
   awaitProgress,
   dockerErrorMessage,
   ignoreStatusCodes,
@@ -48,17 +46,17 @@ export class DockerHost {
     return { containers, volumes: Volumes ?? [], networks };
   }
 
-  /** Returns the name of an image that contains this binary and its libraries. */
-  async ensureOwnImage(): Promise<string> {
-    const { size, mtimeMs } = statSync(process.execPath);
-    const image = `kubun.local/node:${Bun.hash(`${size} ${mtimeMs}`).toString(36)}`;
-    if (!(await this.#hasImage(image))) await importImage(this.#api, image, agentRootfsTar(process.execPath));
-    return image;
+  importImage(image: string, rootfsTar: AsyncIterable<Uint8Array>): Promise<void> {
+    return importImage(this.#api, image, rootfsTar);
+  }
+
+  async buildImage(image: string, contextTar: AsyncIterable<Uint8Array>): Promise<void> {
+    await awaitProgress(this.#api, await this.#api.buildImage(Readable.from(contextTar), { t: image }));
   }
 
   /** Pulls the image unless it is present. Throws UsageError on failure. */
   async ensureImage(image: string): Promise<string> {
-    if (await this.#hasImage(image)) return image;
+    if (await this.hasImage(image)) return image;
     try {
       await awaitProgress(this.#api, await this.#api.pull(image));
     } catch (error) {
@@ -70,7 +68,7 @@ export class DockerHost {
     return image;
   }
 
-  async #hasImage(image: string): Promise<boolean> {
+  async hasImage(image: string): Promise<boolean> {
     return (await ignoreStatusCodes([404], this.#api.getImage(image).inspect())) !== undefined;
   }
 
