@@ -91,6 +91,41 @@ describe.skipIf(cannotRun(skipReason, !Bun.which("dockerd") && "dockerd is not i
     );
   });
 
+  test("stop and start keep volumes, pods and the kubeconfig, and can be repeated", async () => {
+    const script = "trap 'echo stopped >>/data/log; exit' TERM; echo started >>/data/log; sleep 1d & wait";
+    const writer = { image: "busybox:1", restart: "always", command: ["sh", "-c", script], volumes: ["data:/data"] };
+    writeFileSync(
+      join(home, "writer.yaml"),
+      JSON.stringify({ name: "writer", services: { writer }, volumes: { data: {} } }),
+    );
+    await must("agent compose -f writer.yaml up --wait");
+    const readLog = () => must("agent compose -f writer.yaml exec -T writer cat /data/log");
+    await eventually("the first line", readLog);
+    const kubeconfig = await must("cat .kube/config");
+
+    for (const round of [1, 2]) {
+      await must("agent local stop; agent local stop");
+      expect(await must("agent local list")).toContain("0/3");
+
+      await must("agent local start; agent get nodes; agent local start");
+      const expected = `started\n${"stopped\nstarted\n".repeat(round)}`;
+      await eventually(expected, async () => (await readLog()) === expected, 120_000);
+      expect(await eventually("the page", page, 120_000)).toBe("from the laptop\n");
+    }
+
+    expect(await must("cat .kube/config")).toBe(kubeconfig);
+  });
+
+  test("start reports an unknown cluster and a taken port, and selects the context once it succeeds", async () => {
+    expect((await attempt("agent local start second")).stderr).toContain("there is no cluster second");
+
+    await must("agent local stop; agent local create second");
+    expect((await attempt("agent local start")).stderr).toContain("stop the cluster or program that uses this port");
+
+    await must("agent local delete second --yes; agent local start");
+    expect(await must("agent get nodes")).toContain("kubun-local-3");
+  });
+
   test("the cluster survives a restart of Docker", async () => {
     await stopDocker();
     await startDocker();

@@ -16,7 +16,7 @@ import { formatUserCommand } from "#cli/output/index.ts";
 import { publishLocalRegistryHosting } from "#features/registry/cli/announce-registry.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { dockerErrorMessage } from "#node/runtime/docker/io.ts";
-import { DockerHost } from "./docker-host.ts";
+import { DockerHost, isPortConflict, withDeadline } from "./docker-host.ts";
 import {
   defaultLocalClusterName,
   removeFromKubeconfig,
@@ -47,7 +47,6 @@ type Options = OptionsOf<typeof syntax>;
 export const localCreateCommand = syntax.runs(createLocal);
 
 const nodesMax = 9;
-const startMsMax = 5 * 60_000;
 
 async function createLocal(io: Io, given: string | undefined, options: Options): Promise<void> {
   const name = given ?? defaultLocalClusterName;
@@ -60,7 +59,8 @@ async function createLocal(io: Io, given: string | undefined, options: Options):
   const docker = await DockerHost.connect();
   if (await docker.has(name)) {
     throw new UsageError(
-      `the cluster ${name} exists; choose another name, or run "${formatUserCommand(`agent local delete ${name}`)}"`,
+      `the cluster ${name} exists; choose another name, start it with "${formatUserCommand(`agent local start ${name}`)}", ` +
+        `or run "${formatUserCommand(`agent local delete ${name}`)}"`,
     );
   }
   await withProgress(io, `creating ${name}`, async (progress) => {
@@ -92,7 +92,7 @@ interface Start {
 
 async function start(io: Io, { docker, cluster, nodes, path, progress }: Start): Promise<void> {
   const { name, apiPort } = cluster;
-  const signal = AbortSignal.any([io.signal, AbortSignal.timeout(startMsMax)]);
+  const signal = withDeadline(io.signal);
   progress.update("starting node 1");
   await docker.startNode(cluster, 1, { signal });
   const own = parseKubeconfig("the kubeconfig of the node", await docker.ask(name, ["kubeconfig"], signal));
@@ -132,6 +132,6 @@ function existingDirectory(path: string): string {
 }
 
 const explain = (message: string): string =>
-  /already (allocated|in use)/.test(message) && /bind/i.test(message)
+  isPortConflict(message)
     ? `a port is taken; choose others with --api-port, --http-port and --https-port. Docker says: ${message}`
     : `the cluster failed to start and was removed: ${message}`;

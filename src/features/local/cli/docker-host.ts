@@ -2,6 +2,7 @@
 import { Readable, Writable } from "node:stream";
 import type Docker from "dockerode";
 import { UsageError } from "#cli/index.ts";
+import { formatUserCommand } from "#cli/output/index.ts";
 import { untilAborted } from "#lib/base/index.ts";
 import {
   awaitProgress,
@@ -11,7 +12,19 @@ import {
   openStream,
 } from "#node/runtime/docker/io.ts";
 import { connectToUserDocker } from "#cli/commands/index.ts";
-import { clusterLabel, type LocalCluster, nodeContainerOptions, prefixedClusterName } from "./plan.ts";
+import {
+  clusterLabel,
+  type LocalCluster,
+  nodeContainerOptions,
+  nodeRestartPolicy,
+  prefixedClusterName,
+} from "./plan.ts";
+
+/** Docker's status code for a container that is already in the requested state. */
+const notModified = 304;
+const operationMsMax = 5 * 60_000;
+
+type AwaitReady = (signal: AbortSignal) => Promise<void>;
 
 export class DockerHost {
   readonly #api: Docker;
@@ -93,20 +106,72 @@ export class DockerHost {
     { token, signal }: { token?: string; signal: AbortSignal },
   ): Promise<void> {
     const container = await this.#api.createContainer(nodeContainerOptions(cluster, number, token));
-    await container.start();
-    const logs = await openStream(this.#api, `/containers/${container.id}/logs?`, {
-      follow: true,
-      stdout: true,
-      stderr: true,
-    });
-    const output = await this.#read(logs, { signal, isEnough: (text) => text.includes(" is ready after ") });
-    if (!output.includes(" is ready after ")) throw new UsageError(`node ${number} failed to start:\n${output.trim()}`);
+    const awaitReady = await this.#launch(container);
+    await awaitReady(signal);
+  }
+
+  /** Starts the stopped nodes, and waits until they are ready. */
+  async start(name: string, interrupt: AbortSignal): Promise<void> {
+    const signal = withDeadline(interrupt);
+    const waits: AwaitReady[] = [];
+    for (const { Id, State } of await this.#requireNodes(name)) {
+      const container = this.#api.getContainer(Id);
+      if (State !== "running") waits.push(await this.#launch(container));
+      await container.update({ RestartPolicy: nodeRestartPolicy });
+    }
+
+    // A server needs a quorum to become ready, so wait only after all nodes have started.
+    for (const awaitReady of waits) await awaitReady(signal);
+  }
+
+  /** Stops the pods gracefully, and then the nodes. */
+  async stop(name: string, interrupt: AbortSignal): Promise<void> {
+    const signal = withDeadline(interrupt);
+    const nodes = await this.#requireNodes(name);
+    await Promise.all(nodes.map((node) => this.#stopNode(node, signal)));
+  }
+
+  async #stopNode({ Id, State }: Docker.ContainerInfo, signal: AbortSignal): Promise<void> {
+    const container = this.#api.getContainer(Id);
+    if (State === "running") {
+      // Docker would restart the container when the agent exits.
+      await container.update({ RestartPolicy: { Name: "no" } });
+      // This command dies with the container, so its exit code means nothing.
+      const exec = await container.exec(agentExecOptions(["stop"]));
+      await this.#read(await exec.start({}), { signal });
+    }
+    await ignoreStatusCodes([notModified], container.stop());
+  }
+
+  /** Node 1 comes first, so that a port conflict starts no other node. Throws UsageError if there are no nodes. */
+  async #requireNodes(name: string): Promise<Docker.ContainerInfo[]> {
+    const nodes = await this.nodes(name);
+    if (nodes.length > 0) return nodes.sort((a, b) => a.Names.join().localeCompare(b.Names.join()));
+    throw new UsageError(
+      `there is no cluster ${name}; "${formatUserCommand("agent local list")}" shows those that exist, ` +
+        `and "${formatUserCommand("agent local create")}" creates one`,
+    );
+  }
+
+  async #launch(container: Docker.Container): Promise<AwaitReady> {
+    // Skip the log of earlier runs. For a new container, FinishedAt is in the year 1.
+    const { Config, State } = await container.inspect();
+    const since = (Math.max(0, Date.parse(State.FinishedAt)) / 1000).toFixed(3);
+    await ignoreStatusCodes([notModified], container.start());
+
+    return async (signal) => {
+      const options = { since, follow: true, stdout: true, stderr: true };
+      const logs = await openStream(this.#api, `/containers/${container.id}/logs?`, options);
+
+      const isReady = (text: string) => text.includes(" is ready after ");
+      const output = await this.#read(logs, { signal, isEnough: isReady });
+      if (!isReady(output)) throw new UsageError(`the node ${Config.Hostname} failed to start:\n${output.trim()}`);
+    };
   }
 
   /** Runs `agent` in the first node and returns its output. */
   async ask(name: string, words: readonly string[], signal: AbortSignal): Promise<string> {
-    const options = { Cmd: ["/usr/bin/agent", ...words], AttachStdout: true, AttachStderr: true };
-    const exec = await this.#api.getContainer(`${prefixedClusterName(name)}-1`).exec(options);
+    const exec = await this.#api.getContainer(`${prefixedClusterName(name)}-1`).exec(agentExecOptions(words));
     let errors = "";
     const output = await this.#read(await exec.start({}), { signal, onError: (text) => (errors += text) });
     if ((await exec.inspect()).ExitCode)
@@ -153,6 +218,19 @@ export class DockerHost {
     ]);
   }
 }
+
+/** Limits the time to start or stop a cluster. */
+export const withDeadline = (signal: AbortSignal): AbortSignal =>
+  AbortSignal.any([signal, AbortSignal.timeout(operationMsMax)]);
+
+export const isPortConflict = (message: string): boolean =>
+  /already (allocated|in use)/.test(message) && /bind/i.test(message);
+
+const agentExecOptions = (words: readonly string[]) => ({
+  Cmd: ["/usr/bin/agent", ...words],
+  AttachStdout: true,
+  AttachStderr: true,
+});
 
 const filtersOf = (name: string | undefined) => ({
   label: [name === undefined ? clusterLabel : `${clusterLabel}=${name}`],

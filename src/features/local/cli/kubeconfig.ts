@@ -2,10 +2,11 @@
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
+import { dumpYaml } from "#api/index.ts";
 import { kubeconfigFromEnv } from "#cli/connection/index.ts";
 import { defineFlags, type OptionsOf } from "#cli/index.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
-import { parseKubeconfig, withoutCluster } from "./plan.ts";
+import { parseKubeconfig, prefixedClusterName, withoutCluster } from "./plan.ts";
 
 export const kubeconfigFlag = defineFlags().option(
   "--kubeconfig <file>",
@@ -22,6 +23,16 @@ export function kubeconfigPathOf({ kubeconfig }: OptionsOf<typeof kubeconfigFlag
 
 export const readKubeconfig = (path: string) =>
   parseKubeconfig(path, existsSync(path) ? readFileSync(path, "utf8") : "");
+
+/** Makes the cluster the current context. Returns false if the file has no context for it. */
+export function selectContext(path: string, name: string): boolean {
+  const config = readKubeconfig(path);
+  const context = prefixedClusterName(name);
+  if (!config.contexts?.some((each) => each["name"] === context)) return false;
+
+  if (config["current-context"] !== context) replaceFileSync(path, dumpYaml({ ...config, "current-context": context }));
+  return true;
+}
 
 export function removeFromKubeconfig(path: string, name: string): void {
   const text = withoutCluster(readKubeconfig(path), name);

@@ -30,6 +30,8 @@ export function localNodeAddress({ subnet }: Pick<LocalCluster, "subnet">, numbe
   return subnet.replace(/(\d+)\/\d+$/, (_, last: string) => String(Number(last) + 1 + number));
 }
 
+export const nodeRestartPolicy = { Name: "unless-stopped" };
+
 /** Missing from dockerode's types. */
 const ownCgroups = { CgroupnsMode: "private" };
 
@@ -57,7 +59,7 @@ export function nodeContainerOptions(cluster: LocalCluster, number: number, toke
       Privileged: true,
       Init: true,
       ...ownCgroups,
-      RestartPolicy: { Name: "unless-stopped" },
+      RestartPolicy: nodeRestartPolicy,
       LogConfig: { Type: "json-file", Config: { "max-size": "10m", "max-file": "2" } },
       // Makes a container restart behave like a reboot.
       Tmpfs: { "/run": "exec,dev,suid" },
