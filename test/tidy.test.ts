@@ -244,7 +244,7 @@ const featureImports: Record<string, readonly string[]> = {
   health: ["backup", "volumes", "ingress", "monitoring"],
   rotation: ["backup", "ingress"],
   deploy: ["health", "ingress", "releases"],
-  local: ["compose", "registry"],
+  local: ["compose", "ingress", "registry"],
   applications: ["backup", "compose", "deploy", "monitoring", "releases"],
 };
 

@@ -16,6 +16,7 @@ import { formatUserCommand } from "#cli/output/index.ts";
 import { publishLocalRegistryHosting } from "#features/registry/cli/announce-registry.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { dockerErrorMessage } from "#node/runtime/docker/io.ts";
+import { createCompatibleClasses } from "./classes.ts";
 import { DockerHost, isPortConflict, withDeadline } from "./docker-host.ts";
 import {
   defaultLocalClusterName,
@@ -106,6 +107,7 @@ async function start(io: Io, { docker, cluster, nodes, path, progress }: Start):
   replaceFileSync(path, withCluster(readKubeconfig(path), own, cluster));
   const session = await openSession(io, { kubeconfig: path, context: prefixedClusterName(name) });
   await publishLocalRegistryHosting(session, `127.0.0.1:${apiPort}`);
+  await createCompatibleClasses(session);
   await session.client.patch(
     resourceReferences.nodes,
     { name: `${prefixedClusterName(name)}-1` },
