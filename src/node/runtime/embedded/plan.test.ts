@@ -5,7 +5,7 @@ import { cpuWeight, detectCgroups, cgroupUpdateSettings, cgroupV1Settings, cgrou
 import { decodeExitStatus } from "./exit-status.ts";
 import { describeFailure } from "./execve-plan.ts";
 import { type ContainerPlan, planContainer, planExec } from "./plan.ts";
-import { findUnmetRequirements, type HostInfo } from "./agent/preflight.ts";
+import { checkHost, findUnmetRequirements, type HostInfo } from "./agent/preflight.ts";
 import { resolveProcess } from "./process-spec.ts";
 import { resolveUser } from "./users.ts";
 
@@ -255,6 +255,7 @@ test("reports every unmet host requirement", () => {
     "no cgroups are mounted: run `mount -t cgroup2 none /sys/fs/cgroup`",
   ]);
   expect(findUnmetRequirements({ ...good, platform: "darwin" })).toEqual(["it needs Linux, this is darwin"]);
+  expect(() => checkHost({ ...good, uid: 1000 })).toThrow(/sudo.*agent local create.*--runtime simulated/);
 });
 
 describe("users", () => {

@@ -35,7 +35,10 @@ export function readHostInfo(hasControlGroups: boolean): HostInfo {
 export function checkHost(input: HostInfo): void {
   const missing = findUnmetRequirements(input);
   if (missing.length === 0) return;
-  const instead = "or choose another runtime with --runtime docker";
+  const instead =
+    input.uid === 0
+      ? "or choose another runtime with --runtime docker"
+      : 'without root, run "agent local create" for a cluster in Docker, or pass --runtime simulated to simulate containers';
   throw new RuntimeError("Unsupported", `the embedded runtime cannot run here: ${missing.join("; ")}; ${instead}`);
 }
 
