@@ -106,6 +106,7 @@ describe.skipIf(cannotRun(skipReason, !Bun.which("dockerd") && "dockerd is not i
     for (const round of [1, 2]) {
       await must("agent local stop; agent local stop");
       expect(await must("agent local list")).toContain("0/3");
+      expect((await attempt("agent get pods")).stderr).toContain("agent local start");
 
       await must("agent local start; agent get nodes; agent local start");
       const expected = `started\n${"stopped\nstarted\n".repeat(round)}`;

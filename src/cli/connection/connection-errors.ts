@@ -31,7 +31,7 @@ function unreachableReason(code: string, endpoint: Endpoint): string | undefined
   switch (code) {
     case "ECONNREFUSED":
     case "ConnectionRefused":
-      return `nothing listens on ${server} (from ${kubeconfig}); ${startAdviceFor(kubeconfig)}`;
+      return `nothing listens on ${server} (from ${kubeconfig}); ${startAdviceFor(endpoint)}`;
     case "ENOTFOUND":
     case "EAI_AGAIN":
       return `the host name in ${server} (from ${kubeconfig}) cannot be resolved; check its spelling and the DNS settings`;
@@ -106,9 +106,12 @@ function parseCertificate(pem: string): X509Certificate | undefined {
 }
 
 /** On any other machine than the server's, `agent up` would create a second cluster. */
-function startAdviceFor(kubeconfig: string): string {
+function startAdviceFor({ server, kubeconfig }: Endpoint): string {
   const dataDirectory = kubeconfigDataDirectory(kubeconfig);
-  return dataDirectory === undefined
-    ? 'run "agent status" on that machine, or get a new kubeconfig if that server has left the cluster'
-    : `start the node with "${startCommandOf(dataDirectory)}"`;
+  if (dataDirectory !== undefined) return `start the node with "${startCommandOf(dataDirectory)}"`;
+
+  const advice = 'run "agent status" on that machine, or get a new kubeconfig if that server has left the cluster';
+  return server.startsWith("https://127.0.0.1:")
+    ? `${advice}; for a cluster in Docker, run "agent local start"`
+    : advice;
 }
