@@ -71,7 +71,8 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
       // Ignore the host check results that follow, which depend on the test machine.
       const lines = cluster.output.split(/^(?:WARNING|FAILED) /m)[0]!.split("\n");
       expect(lines.length).toBeLessThan(24);
-      expect(cluster.output).toContain(`export KUBECONFIG=${cluster.kubeconfig}\n  kubectl get nodes`);
+      const kubeconfig = process.env["SUDO_USER"] ? "~/kubun.yaml" : cluster.kubeconfig;
+      expect(cluster.output).toContain(`export KUBECONFIG=${kubeconfig}\n  kubectl get nodes`);
       expect(cluster.output).not.toMatch(/ (WARN|ERROR) /);
     });
 

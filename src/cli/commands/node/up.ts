@@ -194,7 +194,12 @@ async function reportMachine(io: Io, { dataDirectory }: NodeConfig, signal: Abor
 
 function next(role: "server" | "worker", { dataDirectory, kubeconfigPath, isApiOnly }: NodeConfig): string {
   if (role === "worker") return `  agent status --data-dir ${dataDirectory}\n`;
-  const kubectl = `  export KUBECONFIG=${kubeconfigPath}\n  kubectl get ${isApiOnly ? "namespaces" : "nodes"}\n`;
+
+  // The user who ran sudo cannot read root's kubeconfig.
+  const access = process.env["SUDO_USER"]
+    ? `sudo install -m 600 -o $USER ${kubeconfigPath} ~/kubun.yaml\n  export KUBECONFIG=~/kubun.yaml`
+    : `export KUBECONFIG=${kubeconfigPath}`;
+  const kubectl = `  ${access}\n  kubectl get ${isApiOnly ? "namespaces" : "nodes"}\n`;
   if (isApiOnly) return kubectl;
   return `${kubectl}\nTo run an image of your own, in another terminal:\n\n  ${formatUserCommand("docker save IMAGE | agent image load -")}\n`;
 }
