@@ -19,6 +19,8 @@ for path in /etc /usr/local; do
 done
 export HOME=/mnt/home PATH=/mnt/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 cd
+mkdir dist
+ln -s /mnt/bin/agent dist/agent
 busybox hostname m1
 # Old versions of curl do not know that these names mean this machine.
 echo 127.0.0.1 localhost m1 shop.localhost hello.localhost >/etc/hosts
@@ -41,10 +43,11 @@ run_web() {
   load_image nginx:alpine && agent apply -f web.yaml && agent rollout status deploy/web
 }
 
-# Docker, with the stand-in as nginx:alpine.
+# Docker, with the stand-in as nginx:alpine. Its containers have a network only with --network.
 start_docker() {
-  dockerd --bridge=none --iptables=false --ip6tables=false --ip-forward=false --ip-masq=false \
-    --exec-opt native.cgroupdriver=cgroupfs >/mnt/dockerd.log 2>&1 &
+  local flags=(--bridge=none --iptables=false --ip6tables=false --ip-forward=false --ip-masq=false)
+  [ "$1" != --network ] || flags=()
+  dockerd "${flags[@]}" --exec-opt native.cgroupdriver=cgroupfs >/mnt/dockerd.log 2>&1 &
   until docker version >/dev/null 2>&1; do
     kill -0 $! || { cat /mnt/dockerd.log; return 1; }
     sleep 0.1
@@ -52,10 +55,10 @@ start_docker() {
   docker import "${stand_in[@]}" /mnt/stand-in.tar nginx:alpine
 }
 
-# Ctrl-C for `agent up`.
+# Ctrl-C for `agent up` and `agent join`.
 stop_node() {
-  [ -z "$node" ] || { kill -INT -- "-$node"; wait "$node"; } 2>/dev/null
-  node=
+  for node in $nodes; do { kill -INT -- "-$node"; wait "$node"; } 2>/dev/null; done
+  nodes=
 }
 
 # Each line is a command. The answer is a line with its exit code.

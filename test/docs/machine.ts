@@ -20,7 +20,7 @@ export interface ShellResult {
   readonly output: string;
 }
 
-const commandMsMax = 120_000;
+const commandMsMax = 300_000;
 
 export class Machine {
   readonly #directory = mkdtempSync(join(tmpdir(), "kubun-machine-"));
@@ -65,8 +65,13 @@ export class Machine {
    */
   async startNode(command: string): Promise<ShellResult> {
     await this.#ask("stop_node");
+    return this.addNode(command);
+  }
+
+  /** Like `startNode`, but leaves the other nodes running. */
+  async addNode(command: string): Promise<ShellResult> {
     const { line, readOutput } = this.#prepare(command);
-    await this.#ask(`${line} & node=$!`);
+    await this.#ask(`${line} & node=$! nodes="$! $nodes"`);
     const probe = async () => {
       if (readOutput().includes("is ready")) return { code: 0 };
       return (await this.#ask("kill -0 $node 2>/dev/null")) !== 0 && { code: 1 };

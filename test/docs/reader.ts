@@ -60,13 +60,19 @@ async function followStep(
   location: string,
 ): Promise<void> {
   const attempt = async () => {
-    const outcome = await (startsNode(command) ? machine.startNode(command) : machine.run(command));
+    const outcome = await execute(machine, command);
     if (isAsShown(shown, outcome)) return true;
     const expected = shown.trim() === "" ? "" : `\n── the page shows:\n${shown}`;
     throw new Error(`${location}: ${command}\n── exit code ${outcome.code}, output:\n${outcome.output}${expected}`);
   };
   // The cluster converges shortly after a change, and a reader would rerun the command.
   await (onlyLooks(command, shown) ? eventually(`${location}: ${command}`, attempt, timeoutMs, 200) : attempt());
+}
+
+function execute(machine: Machine, command: string): Promise<ShellResult> {
+  if (startsNode(command)) return machine.startNode(command);
+  const joins = invocationsOf(command).some(([program, verb]) => program === "agent" && verb === "join");
+  return joins ? machine.addNode(command) : machine.run(command);
 }
 
 const timeoutMs = Number(process.env.KUBUN_DOCS_PATIENCE_MS ?? 90_000);

@@ -4,6 +4,8 @@
 const varying: readonly (readonly [pattern: RegExp, name: string])[] = [
   [/\b(\d{4}-\d\d-\d\d(T[\d:.]+Z)?|\d{8}T\d{6}Z|\d\d:\d\d:\d\d)\b/g, "<time>"],
   [/\b\d+\.\d+\.\d+\.\d+\b/g, "<address>"],
+  // Thousands separators.
+  [/(?<=\d),(?=\d{3}\b)/g, ""],
   // The alphabet of generated names has no vowels.
   [/(-[bcdfghj-np-tv-xz24-9]{2,10})?-[bcdfghj-np-tv-xz24-9]{5}\b/g, "-<suffix>"],
   [/\b[\da-f]{8,}(-[\da-f]{4,})*\b/g, "<number>"],

@@ -2,6 +2,7 @@
  * Runs the commands in the documentation, and sends its manifests to an API server. See CONTRIBUTING.md for the rules.
  */
 import { beforeAll, describe, expect, test } from "bun:test";
+import { join } from "node:path";
 import { cachedTool } from "#scripts/tools.ts";
 import { Semaphore } from "#lib/base/index.ts";
 import { kernelSupportsFamily } from "#lib/netlink/index.ts";
@@ -9,8 +10,10 @@ import { Machine, type MachineOptions } from "../docs/machine.ts";
 import { manifestsOf } from "../docs/manifests.ts";
 import { hasCommands, invocationsOf, isRunnableBlock, pages, shellCommandsOf, type TestedPage } from "../docs/pages.ts";
 import { runPageCommands } from "../docs/reader.ts";
+import { writeRunc } from "../support/docker.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun, noIpv6 } from "../support/skip.ts";
+import { testDirectory } from "../support/test-directory.ts";
 import { agentPath, kubectlPath, skipReason } from "./harness.ts";
 import { busyboxTar } from "./images.ts";
 
@@ -27,9 +30,16 @@ const machines = new Semaphore(3);
 const timeoutMs = 3_000_000;
 
 describe.skipIf(cannotRun(skipReason))("the documentation", () => {
+  const wrappers = testDirectory();
   let options: MachineOptions;
   beforeAll(async () => {
-    const programs = { agent: agentPath, kubectl: kubectlPath!, busybox: cachedTool("busybox")! };
+    await writeRunc(wrappers);
+    const programs = {
+      runc: join(wrappers, "runc"),
+      agent: agentPath,
+      kubectl: kubectlPath!,
+      busybox: cachedTool("busybox")!,
+    };
     const standIn = await busyboxTar({ "usr/share/nginx/html/index.html": "<title>Welcome to nginx!</title>\n" });
     options = { programs: { ...programs, ...(etcdctl ? { etcdctl } : {}) }, standIn };
     const shown = pages
