@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { writeDocument } from "../recording/io.ts";
 import { replaceSection } from "../recording/sections.ts";
+import { koreanTitles } from "./ko.ts";
 import { benchmarks } from "./list.ts";
 import {
   type BenchmarkRecord,
@@ -26,10 +27,12 @@ export function generatedDocuments(): Readonly<Record<string, string>> {
     chart && recordings[name] ? [[chart.path, chart.draw(recordings[name].results)] as const] : [],
   );
   const recordedRows = readmeRows.filter(({ benchmark }) => benchmark in recordings);
+  const koreanRows = recordedRows.map((row) => ({ ...row, title: koreanTitles[row.title] ?? row.title }));
   return {
     ...Object.fromEntries(charts),
     [resultsMarkdownPath]: formatResults(benchmarks, summaryRows, recordings),
     ...withSection("README.md", formatReadmeTable(recordedRows, recordings)),
+    ...withSection("README.ko.md", formatReadmeTable(koreanRows, recordings)),
   };
 }
 

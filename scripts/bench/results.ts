@@ -83,10 +83,10 @@ function formatSummary(
 
 /** Returns the README's table, rounded to two significant digits. */
 export function formatReadmeTable(rows: readonly SummaryRow[], recordings: BenchmarkRecords): string {
-  const peers = [...new Set(rows.map(({ other }) => other!.name))];
+  const peers = [...new Set(rows.flatMap(({ other }) => other?.name ?? []))];
   const cells = rows.map(({ title, benchmark, unit, metric, other }) => {
     const cell = (path: ResultPath) => formatCell(recordings[benchmark], path, unit, 2);
-    return [title, cell(metric), ...peers.map((peer) => (peer === other!.name ? cell(other!.metric) : ""))];
+    return [title, cell(metric), ...peers.map((peer) => (peer === other?.name ? cell(other.metric) : ""))];
   });
   return markdownTable([["", "kubun", ...peers], ...cells]);
 }

@@ -53,6 +53,20 @@ const swarmRows = [
   versusSwarm("Scaling to 50 containers", "scale to 50 containers, s", " s"),
 ];
 
+const scheduling: SummaryRow = {
+  title: "Scheduling throughput on 5,000 nodes",
+  benchmark: "agent-scheduler",
+  unit: " pods/s",
+  metric: [{ workload: "SchedulingBasic" }, "podsPerSecond"],
+};
+
+const reconciling: SummaryRow = {
+  title: "Reconcile latency, from scaling a Deployment until its simulated pod is ready",
+  benchmark: "agent-reconcile",
+  unit: " ms",
+  metric: ["change1SettledP50Ms"],
+};
+
 export const summaryRows: readonly SummaryRow[] = [
   ...inUseRows,
   versusUpstream("Idle memory of a single-node cluster", "idleMemory", " MB"),
@@ -68,18 +82,8 @@ export const summaryRows: readonly SummaryRow[] = [
   versusUpstream("Pod startup, median", "serialPodP50", " ms"),
   versusUpstream("Rolling update of 100 pods", "rollout", " s"),
   versusUpstream("API writes (ConfigMap creates), 32 at a time", "ConfigMap create rate", "/s"),
-  {
-    title: "Scheduling throughput on 5,000 nodes",
-    benchmark: "agent-scheduler",
-    unit: " pods/s",
-    metric: [{ workload: "SchedulingBasic" }, "podsPerSecond"],
-  },
-  {
-    title: "Reconcile latency, from scaling a Deployment until its simulated pod is ready",
-    benchmark: "agent-reconcile",
-    unit: " ms",
-    metric: ["change1SettledP50Ms"],
-  },
+  scheduling,
+  reconciling,
   ...swarmRows,
   {
     title: "Store failover after the leader is killed, median",
@@ -117,6 +121,8 @@ export const readmeRows: readonly SummaryRow[] = [
   versusUpstream("Cold start to the first running pod", "firstPod", " s"),
   versusUpstream("Rolling update of 100 pods", "rollout", " s"),
   versusUpstream("API writes per second, 32 clients", "ConfigMap create rate", ""),
+  scheduling,
+  { ...reconciling, title: "Reconcile latency, scaling to a ready pod" },
   ...inUseRows,
   ...swarmRows,
 ];
