@@ -10,6 +10,7 @@ export * from "./metrics-components.ts";
 export * from "./node-health.ts";
 export * from "./node-shutdown.ts";
 export * from "./nodes.ts";
+export * from "./pod-causes.ts";
 export * from "./pod-paths.ts";
 export * from "./ports.ts";
 export * from "./server-paths.ts";

@@ -28,3 +28,34 @@ test("a pod that was marked unready while its kubelet was down must pass its pro
   await t.restart();
   await t.until("p", (each) => containerStatusByName(each, "app")?.ready === false, { seconds: 5 });
 });
+
+test.each(["livenessProbe", "startupProbe"])("a kill by the %s stays in the status after a restart", async (kind) => {
+  await using t = await startKubelet();
+  t.host.onHttp = () => ({ status: 404, body: "" });
+  await t.createPod("p", {
+    containers: [container("app", { [kind]: { httpGet, failureThreshold: 1 }, readinessProbe: { httpGet } })],
+  });
+  await t.until("p", (pod) => containerStatusByName(pod, "app")?.restartCount === 1);
+
+  await t.kubelet.stop();
+  t.host.onHttp = () => ({ status: 200, body: "" });
+  await t.restart();
+  const pod = await t.until("p", isReady);
+
+  expect(containerStatusByName(pod, "app")?.lastState?.terminated?.message).toBe(
+    `The kubelet stopped the container because its ${kind} failed: HTTP probe failed with statuscode: 404`,
+  );
+});
+
+test("a container's status names the volume that it waits for", async () => {
+  await using t = await startKubelet();
+  await t.createPod("p", {
+    containers: [container("app", { volumeMounts: [{ name: "v", mountPath: "/v" }] })],
+    volumes: [{ name: "v", configMap: { name: "absent" } }],
+  });
+  const pod = await t.until("p", (each) => !!containerStatusByName(each, "app")?.state?.waiting?.message);
+  expect(containerStatusByName(pod, "app")?.state?.waiting).toEqual({
+    reason: "ContainerCreating",
+    message: 'MountVolume.SetUp failed for volume "v" : configmap "absent" not found',
+  });
+});

@@ -4,6 +4,7 @@
  * @see k8s.io/kubernetes/pkg/kubelet
  */
 import { formatTime } from "#api/index.ts";
+import { killCauseOf } from "#api/kubun/index.ts";
 import type {
   Container,
   ContainerState,
@@ -35,6 +36,8 @@ export interface ContainerStatusInput {
   readonly features: Pick<RuntimeVersion, "recursiveReadOnlyMounts">;
   /** Keyed by container ID. */
   readonly terminationMessages: ReadonlyMap<string, string>;
+  readonly killMessageOf?: (containerId: string) => string | undefined;
+  readonly volumeFailure?: string | undefined;
   /** Returns the health of a container's devices, given its name. */
   readonly deviceHealth?: (container: string) => ResourceStatus[];
 }
@@ -159,7 +162,8 @@ function waitingState(input: ContainerStatusInput, name: string): ContainerState
     ({ container, role }) => container.name === name && (role === "init" || role === "sidecar"),
   );
   const isInitialized = hasInitialized(input.view);
-  return { waiting: { reason: hasInit && (isInit || !isInitialized) ? "PodInitializing" : "ContainerCreating" } };
+  const reason = hasInit && (isInit || !isInitialized) ? "PodInitializing" : "ContainerCreating";
+  return { waiting: { reason, ...(input.volumeFailure && { message: input.volumeFailure }) } };
 }
 
 function stateOf(input: ContainerStatusInput, container: ContainerStatus): ContainerState {
@@ -175,7 +179,7 @@ function stateOf(input: ContainerStatusInput, container: ContainerStatus): Conta
 }
 
 function terminatedState(input: ContainerStatusInput, container: ContainerStatus): ContainerStateTerminated {
-  const message = [container.message, input.terminationMessages.get(container.id)].filter(Boolean).join(": ");
+  const message = terminationMessageOf(input, container);
   return {
     exitCode: container.exitCode,
     ...(container.signal ? { signal: container.signal } : {}),
@@ -185,4 +189,13 @@ function terminatedState(input: ContainerStatusInput, container: ContainerStatus
     finishedAt: formatTime(container.finishedAtMs),
     containerID: `${input.runtimeName}://${container.id}`,
   };
+}
+
+function terminationMessageOf(input: ContainerStatusInput, { id, name, message }: ContainerStatus): string | undefined {
+  // After the kubelet has restarted, only the reported status knows why it stopped the container.
+  const { state, lastState } = reportedStatus(input.view.pod, name) ?? {};
+  const reported = [state?.terminated, lastState?.terminated].find((each) => each?.containerID?.endsWith(`//${id}`));
+  if (reported && killCauseOf(reported)) return reported.message;
+
+  return [input.killMessageOf?.(id), message, input.terminationMessages.get(id)].filter(Boolean).join(": ");
 }

@@ -5,6 +5,7 @@
  * @see k8s.io/kubernetes/pkg/kubelet/kuberuntime
  */
 import { gracePeriodOverrideOf } from "#api/index.ts";
+import { formatKillMessage, type KillCause } from "#api/kubun/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { errorMessage, exactBackoffMs, sleep, timerMsMax } from "#lib/base/index.ts";
 import type { KubeletEvents } from "../events.ts";
@@ -16,6 +17,7 @@ import { failedCallBackoff } from "./restart-backoff.ts";
 export interface ContainerStopperOptions extends HandlerDependencies {
   readonly events: KubeletEvents;
   readonly podIp: () => Promise<string>;
+  readonly probeOutputOf: (containerId: string) => string | undefined;
 }
 
 /** The Killing Event's message for each stop reason. */
@@ -31,6 +33,12 @@ const killingMessage: Readonly<Record<StopReason, (name: string) => string>> = {
   PodTerminating: (name) => `Stopping container ${name}`,
 };
 
+const killCauses: Readonly<Partial<Record<StopReason, KillCause>>> = {
+  PostStartHookFailed: "postStart hook",
+  StartupProbeFailed: "startupProbe",
+  LivenessProbeFailed: "livenessProbe",
+};
+
 /** A longer grace period would overflow the runtimes' timers, which round it up to whole seconds. */
 export const graceMsMax = timerMsMax - 1000;
 
@@ -38,6 +46,7 @@ interface Stop {
   deadlineMs: number;
   /** Resolves when the preStop hook has ended or timed out. */
   readonly hook: Promise<void>;
+  readonly killMessage: string | undefined;
   isInProgress: boolean;
   attempts: number;
 }
@@ -60,7 +69,14 @@ export class ContainerStopper {
     const hook = this.#runPreStop(pod, request).catch((error: unknown) =>
       world.log.warn("failed to run a preStop hook", { container: name, error }),
     );
-    this.#stops.set(containerId, { deadlineMs, hook, isInProgress: false, attempts: 0 });
+    const cause = killCauses[reason];
+    const killMessage = cause && formatKillMessage(cause, this.#options.probeOutputOf(containerId));
+    this.#stops.set(containerId, { deadlineMs, hook, killMessage, isInProgress: false, attempts: 0 });
+  }
+
+  /** Returns undefined unless the container was stopped because a probe or hook failed. */
+  killMessageOf(containerId: string): string | undefined {
+    return this.#stops.get(containerId)?.killMessage;
   }
 
   /**

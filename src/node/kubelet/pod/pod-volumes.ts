@@ -34,6 +34,7 @@ export class PodVolumes {
   #retryTearDown: () => void = () => undefined;
   #isStopped = false;
   #failures = 0;
+  #failure: string | undefined;
   /** A source has changed since the last setup began. */
   #isChanged = false;
   /** A new container uses a volume that the last setup did not include. */
@@ -52,6 +53,11 @@ export class PodVolumes {
     return this.#state;
   }
 
+  /** The error that keeps the pod's containers from starting. */
+  get failure(): string | undefined {
+    return this.#state.type === "failed" ? this.#failure : undefined;
+  }
+
   /** Never rejects: a failure is recorded as an Event and retried later. Returns a refusal if the pod must fail. */
   async setUp(pod: Pod, input: DownwardApiInput, signal: AbortSignal): Promise<PodRejection | undefined> {
     const { world, volumes, devices } = this.#options;
@@ -62,6 +68,7 @@ export class PodVolumes {
       const { refreshAtMs } = await volumes.setUp(pod, input, signal);
       await devices.prepare(pod);
       this.#failures = 0;
+      this.#failure = undefined;
       this.#state = {
         type: "mounted",
         isStale: this.#isChanged,
@@ -92,6 +99,7 @@ export class PodVolumes {
     const isBinding = error instanceof VolumeError && error.cause instanceof ClaimNotBoundError;
     if (isBinding && this.#failures < quietBindingAttempts) return;
     const message = errorMessage(error);
+    this.#failure = message;
     const isDevices = error instanceof DevicesError;
     events.pod(pod, "Warning", isDevices ? error.reason : "FailedMount", message);
     if (!isDevices && !(error instanceof VolumeError))

@@ -185,7 +185,8 @@ export class PodWorker {
     this.#volumes = new PodVolumes({ world, events, volumes: volumes.volumes, devices: volumes.devices }, pod);
     this.#messages = new TerminationMessages(base);
     const podIp = async () => this.#podIps(await runtimeCache.pod(this.#uid))[0] ?? "";
-    this.#stops = new ContainerStopper({ world, runtime, host, events, podIp });
+    const probeOutputOf = (id: string) => parts.probes.fatalOutputOf(id);
+    this.#stops = new ContainerStopper({ world, runtime, host, events, podIp, probeOutputOf });
     if (runtime.updateSandboxDns && usesHostNameservers(pod, containers.names))
       this.#cancelResolvers = repeat(world.clock, resolversMs, () => this.#followResolvers());
   }
@@ -476,6 +477,8 @@ export class PodWorker {
       hostIps: this.#parts.node.downwardApi.hostIps,
       acceptedAtMs: this.#acceptedAtMs,
       terminationMessages: this.#messages.byContainer,
+      killMessageOf: (id) => this.#stops.killMessageOf(id),
+      volumeFailure: this.#volumes.failure,
       deviceHealth: (name) => this.#parts.volumes.devices.allocations.healthOf(this.#pod.metadata.uid!, name),
       ...(this.#failure ? { failure: this.#failure } : {}),
     });

@@ -63,6 +63,8 @@ export interface ProbeManager {
   /** Sets which of the pod's containers are probed. Cheap if nothing has changed. */
   watch(podUid: string, targets: readonly ProbeTarget[]): void;
   resultOf(containerId: string): ProbeResult;
+  /** Returns the output of the startup or liveness probe whose failure requires a restart. */
+  fatalOutputOf(containerId: string): string | undefined;
   stop(): void;
 }
 
@@ -76,6 +78,7 @@ interface Prober {
   isStopped: boolean;
   /** On the monotonic clock. */
   firstRunMs?: number;
+  fatalOutput?: string;
 }
 
 const kinds: readonly ProbeKind[] = ["startup", "liveness", "readiness"];
@@ -154,6 +157,8 @@ export function createProbeManager(options: ProbeManagerOptions): ProbeManager {
     const before = prober.states.get(kind)!;
     const after = !ok && isPremature ? before : stepProbe(before, ok, probe);
     prober.states.set(kind, after);
+    const isFatal = after.failed && kind !== "readiness";
+    if (isFatal) prober.fatalOutput = output;
     if (isHealthcheck) prober.wasReady ||= ok;
     const ageMs = world.clock.now() - target.startedAtMs;
     const isStarting = isHealthcheck && !prober.wasReady && ageMs < target.healthcheck.startingMsMax;
@@ -163,7 +168,7 @@ export function createProbeManager(options: ProbeManagerOptions): ProbeManager {
     if (before.passing !== after.passing || before.failed !== after.failed) options.onChange(podUid);
     if (kind === "startup" && after.passing) return scheduleFirst(prober);
     // The container will be restarted, and the new instance gets its own probes.
-    if (after.failed && kind !== "readiness") return;
+    if (isFatal) return;
     const tookMs = world.clock.monotonicMs() - beganMs;
     const pauseMs = Math.max(0, probePeriodMsOf(probe) - tookMs);
     const watchedMs = beganMs - (prober.firstRunMs ??= beganMs);
@@ -200,6 +205,7 @@ export function createProbeManager(options: ProbeManagerOptions): ProbeManager {
       const started = isPassing("startup");
       return { started, ready: started && isPassing("readiness"), ...(failed ? { failed } : {}) };
     },
+    fatalOutputOf: (containerId) => probers.get(containerId)?.fatalOutput,
     stop() {
       for (const id of [...probers.keys()]) end(id);
     },
