@@ -4,12 +4,12 @@
  *
  * @see k8s.io/kubernetes/pkg/controller/volume/{pvcprotection,pvprotection,vacprotection,ephemeral}
  */
-import { isControlledBy, keyOf, type KubeObject } from "#api/index.ts";
+import { isControlledBy, keyOf, type KubeObject, pvcKeysOf } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import { ignoreAlreadyExists, resourceReferences } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
-import { byPvcKey, pvcKeysOf, isPodTerminal } from "../shared/pods.ts";
+import { byPvcKey, isPodTerminal } from "../shared/pods.ts";
 import { addFinalizer, removeFinalizer } from "../shared/writes.ts";
 
 const {

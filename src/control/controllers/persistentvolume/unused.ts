@@ -4,10 +4,10 @@
  *
  * @see k8s.io/kubernetes/pkg/controller/volume/pvcprotection
  */
-import { formatTime, setCondition } from "#api/index.ts";
+import { formatTime, setCondition, pvcKeysOf } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
-import { byPvcKey, pvcKeysOf, isPodTerminal } from "../shared/pods.ts";
+import { byPvcKey, isPodTerminal } from "../shared/pods.ts";
 import { writeStatus } from "../shared/writes.ts";
 
 const { persistentVolumeClaims: claimResource, pods: podResource } = resourceReferences;

@@ -89,15 +89,3 @@ export function indexPods(pods: Informer<Pod>): Informer<Pod> {
 
 /** Name of the pod index built with `pvcKeysOf`. */
 export const byPvcKey = "claim";
-
-const none: readonly string[] = [];
-
-/** Returns the `namespace/name` of each of the pod's PersistentVolumeClaims. */
-export function pvcKeysOf({ metadata, spec }: Pod): readonly string[] {
-  // Fast path: this runs for every pod, and most pods have no PVCs.
-  if (!spec?.volumes?.some((each) => each.persistentVolumeClaim ?? each.ephemeral)) return none;
-  return spec.volumes.flatMap(({ name, persistentVolumeClaim, ephemeral }) => {
-    const claim = persistentVolumeClaim?.claimName ?? (ephemeral ? `${metadata.name}-${name}` : undefined);
-    return claim ? [`${metadata.namespace}/${claim}`] : [];
-  });
-}

@@ -15,6 +15,7 @@ import {
   needsAttachment,
   semanticallyEqual,
   uniqueVolumeName,
+  pvcKeysOf,
 } from "#api/index.ts";
 import { createWriteTracker, type InformerSet, resourceReferences } from "#api/client/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
@@ -29,7 +30,7 @@ import {
   watch,
   watchChanges,
 } from "../controller.ts";
-import { byPvcKey, pvcKeysOf } from "../shared/pods.ts";
+import { byPvcKey } from "../shared/pods.ts";
 import { deleteObject, undefinedIfNotFound } from "../shared/writes.ts";
 import { type DetachInput, isMultiAttachForbidden, canDetachVolume, needsVolumes, planAttachments } from "./plan.ts";
 

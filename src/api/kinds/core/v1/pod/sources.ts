@@ -1,6 +1,6 @@
 /** The Secrets, ConfigMaps and PersistentVolumeClaims that a pod's environment and volumes come from. */
 import { isReason } from "#api/meta/status.ts";
-import type { Container, EnvVar, PodSpec, Volume } from "#api/types/core.v1.ts";
+import type { Container, EnvVar, Pod, PodSpec, Volume } from "#api/types/core.v1.ts";
 
 export interface PodDependency {
   readonly kind: "Secret" | "ConfigMap" | "PersistentVolumeClaim";
@@ -24,6 +24,18 @@ export const volumeDependencyOf = ({ secret, configMap, persistentVolumeClaim }:
   sourceOf("Secret", { name: secret?.secretName, optional: secret?.optional }) ??
   sourceOf("ConfigMap", configMap) ??
   sourceOf("PersistentVolumeClaim", { name: persistentVolumeClaim?.claimName });
+
+const none: readonly string[] = [];
+
+/** Returns the `namespace/name` of each of the pod's PersistentVolumeClaims. */
+export function pvcKeysOf({ metadata, spec }: Pod): readonly string[] {
+  // Fast path: this runs for every pod, and most pods have no PVCs.
+  if (!spec?.volumes?.some((each) => each.persistentVolumeClaim ?? each.ephemeral)) return none;
+  return spec.volumes.flatMap(({ name, persistentVolumeClaim, ephemeral }) => {
+    const claim = persistentVolumeClaim?.claimName ?? (ephemeral ? `${metadata.name}-${name}` : undefined);
+    return claim ? [`${metadata.namespace}/${claim}`] : [];
+  });
+}
 
 /** Returns the objects without which the pod cannot start, each once. */
 export function requiredPodDependencies({
