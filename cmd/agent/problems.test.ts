@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { volumeNodeAffinityFor, localVolumeDriver, resources, snapshotCrds } from "#api/index.ts";
+import { formatKillMessage, type KillCause } from "#api/kubun/index.ts";
 import { planComponentConditions } from "#api/kubun/node-health.ts";
 import { type ComponentProblemCode, componentProblemDefinitions } from "#api/problems/component-definitions.ts";
 import type { ProblemDefinition } from "#api/problems/definition.ts";
@@ -50,6 +51,32 @@ const ended = (exitCode: number, reason: string, secondsAgo = 5) => ({
   restartCount: 4,
 });
 const crashing = { ...waiting("CrashLoopBackOff"), ...ended(1, "Error") };
+const blocked = (reason: string, message: string, spec: object = {}) => ({
+  pods: [pod("a", { state: { waiting: { reason, message } } }, { phase: "Pending", spec })],
+});
+const withApp = (fields: object) => ({ containers: [{ name: "app", ...fields }] });
+function unscheduled(reasons: string) {
+  const message = `0/2 nodes are available: ${reasons}. preemption: 0/2 nodes are available: 2 Insufficient cpu.`;
+  const status = { phase: "Pending", conditions: [condition("PodScheduled", "False", { message })] };
+  return { pods: [{ ...pod("a", {}, { spec: { nodeName: undefined } }), status }] };
+}
+const tainted = (key: string) => ({
+  ...unscheduled("2 node(s) had untolerated taint(s)"),
+  nodes: [{ ...node(condition("Ready", "True")), spec: { taints: [{ key, effect: "NoSchedule" }] } }],
+});
+/** The container ran for 30 s, and exited with 0 when the kubelet stopped it. */
+function killed(cause: KillCause, secondsAgo = 5) {
+  const finishedAt = ago(secondsAgo);
+  const terminated = { exitCode: 0, message: formatKillMessage(cause), startedAt: ago(secondsAgo + 30), finishedAt };
+  const status = { state: { running: { startedAt: finishedAt } }, lastState: { terminated }, restartCount: 1 };
+  return { pods: [pod("a", status, { ready: true })], events: [event("a", "BackOff")] };
+}
+const rejected = (message: string) => ({ deployments: [deployment(condition("ReplicaFailure", "True", { message }))] });
+const hpa = (type: string, reason: string, message = "") => ({
+  horizontalPodAutoscalers: [
+    { ...meta("web"), status: { conditions: [condition(type, "False", { reason, message })] } },
+  ],
+});
 const node = (...conditions: object[]) => ({ metadata: { name: "n1" }, status: { conditions } });
 const pool = (...conditions: object[]) => ({ metadata: { name: "small" }, status: { conditions } });
 const event = (uid: string, reason: string, secondsAgo = 5, type = "Warning") => ({
@@ -373,7 +400,67 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   },
   ImageNotPulled: { pods: [pod("a", waiting("ImagePullBackOff"))] },
   ContainerConfigInvalid: { pods: [pod("a", waiting("CreateContainerConfigError"))] },
-  ContainerNotStarted: { pods: [pod("a", { ...crashing, ...ended(128, "StartError") })] },
+  StorageClassMissing: { persistentVolumeClaims: [claim("Pending", { storageClassName: "x" })], storageClasses: [] },
+  NoMatchingVolume: { persistentVolumeClaims: [claim("Pending", { storageClassName: "" })] },
+  VolumeNotProvisioned: {
+    persistentVolumeClaims: [
+      {
+        ...claim("Pending", { storageClassName: "x" }),
+        ...meta("data", { annotations: { "volume.kubernetes.io/storage-provisioner": "ebs.csi.aws.com" } }),
+      },
+    ],
+  },
+  ClaimMissing: unscheduled('persistentvolumeclaim "data" not found'),
+  PodWaitsForClaim: unscheduled("pod has unbound immediate PersistentVolumeClaims"),
+  ResourcesInsufficient: unscheduled("1 Insufficient memory, 1 node(s) didn't match Pod's node affinity/selector"),
+  NodeSelectorUnmatched: unscheduled("2 node(s) didn't match Pod's node affinity/selector"),
+  HostPortInUse: unscheduled("2 node(s) didn't have free ports for the requested pod ports"),
+  PodAffinityUnsatisfied: unscheduled("2 node(s) didn't match pod anti-affinity rules"),
+  TaintNotTolerated: tainted("dedicated"),
+  SchedulerMissing: { pods: [pod("a", {}, { spec: { nodeName: undefined, schedulerName: "mine" } })] },
+  ServiceAccountMissing: rejected('serviceaccount "app" not found'),
+  QuotaExceeded: rejected("exceeded quota: small, requested: pods=1"),
+  QuotaNeedsResources: rejected("failed quota: small: must specify cpu for: app"),
+  LimitRangeViolated: rejected("maximum cpu usage per Container is 1"),
+  PodSecurityViolated: rejected('violates PodSecurity "baseline:latest": privileged'),
+  ImageNotPresent: blocked("ErrImageNeverPull", ""),
+  ImageNameInvalid: blocked("InvalidImageName", ""),
+  ConfigMapMissing: blocked("ContainerCreating", 'MountVolume.SetUp failed for volume "v" : configmap "x" not found'),
+  SecretMissing: blocked("CreateContainerConfigError", 'secret "x" not found'),
+  ConfigKeyMissing: blocked("CreateContainerConfigError", "couldn't find key k in Secret shop/x"),
+  ContainerMayRunAsRoot: blocked("CreateContainerConfigError", "container has runAsNonRoot and image will run as root"),
+  MemoryUnitWrong: blocked(
+    "RunContainerError",
+    "exec /x: ENOMEM",
+    withApp({ resources: { limits: { memory: "128m" } } }),
+  ),
+  CommandMalformed: blocked("RunContainerError", 'exec: "sleep 60": executable file not found in $PATH'),
+  CommandInVolume: blocked(
+    "RunContainerError",
+    'exec: "/v/run": permission denied',
+    withApp({ volumeMounts: [{ name: "v", mountPath: "/v" }] }),
+  ),
+  MountPathConflict: blocked("RunContainerError", 'error mounting "/a" to rootfs at "/b": not a directory'),
+  ContainerKilledByProbe: killed("livenessProbe"),
+  PostStartHookFailed: killed("postStart hook"),
+  ProbeFailing: { pods: [pod("a", running, { spec: withApp({ readinessProbe: { tcpSocket: { port: 80 } } }) })] },
+  InitContainerRunning: {
+    pods: [{ ...healthy("a"), status: { initContainerStatuses: [{ name: "wait", ...running }] } }],
+  },
+  PodStoppedByKubelet: { pods: [{ ...meta("a"), status: { phase: "Failed", reason: "Evicted" } }] },
+  JobRetrying: { jobs: [{ ...meta("once"), status: { failed: 2 } }] },
+  JobDeadlineExceeded: {
+    jobs: [{ ...meta("once"), status: { conditions: [condition("Failed", "True", { reason: "DeadlineExceeded" })] } }],
+  },
+  HpaTargetMissing: hpa("AbleToScale", "FailedGetScale"),
+  HpaRequestMissing: hpa(
+    "ScalingActive",
+    "FailedGetResourceMetric",
+    "missing request for cpu in container app of Pod a",
+  ),
+  HpaInactive: hpa("ScalingActive", "FailedGetExternalMetric"),
+  ContainerNotStarted: blocked("RunContainerError", 'exec: "bash": executable file not found in $PATH'),
+  ContainerNotCreated: { pods: [pod("a", { ...crashing, ...ended(128, "StartError") })] },
   PodVolumeStale: { pods: [healthy("a")], events: [{ ...event("a", "FailedMount"), firstTimestamp: ago(60) }] },
   HostPathMissing: {
     pods: [
@@ -587,6 +674,12 @@ describe("no problem is reported for", () => {
       "an image on two nodes": imageOn([holding, {}, holding]),
       "an image that was just loaded again": imageOn([{}, {}], { loadedAt: ago(5) }),
       "a large image that is being copied": imageOn([holding, { copyingSince: ago(300) }], { sizeBytes: 1e9 }),
+      "a probe kill that the next run has outlived": killed("livenessProbe", 90),
+      "an autoscaler that waits for its pods' metrics": hpa("ScalingActive", "FailedGetResourceMetric"),
+      "a Service whose pod has completed": {
+        services: [service({ selector: { app: "web" } })],
+        pods: [pod("a", {}, { phase: "Succeeded" })],
+      },
       "an old crash": { pods: [pod("a", { ...running, ...ended(1, "Error", 700) }, { ready: true })] },
       "a mount that has stopped failing": {
         pods: [healthy("a")],
@@ -663,11 +756,39 @@ test("a crash loop dates from its first backoff, even if the pod was ready after
   expect([sinceWith("sidecar", 200), sinceWith("app", 2000)]).toEqual([ago(5), ago(5)]);
 });
 
-test("critical problems sort first, and the newest Warning event supplies the detail", () => {
-  const events = [event("a", "Unhealthy", 5), event("a", "FailedMount", 50), event("a", "Started", 1, "Normal")];
-  expect(find({ ...examples.NodeDiskPressure, ...examples.PodNotReady, events })).toMatchObject([
-    { code: "PodNotReady", detail: "Unhealthy of a" },
+test("critical problems sort first, and only the failing probe's Event supplies the detail", () => {
+  const unhealthy = (container: string, probe: string, secondsAgo: number) => ({
+    ...event("a", "Unhealthy", secondsAgo),
+    involvedObject: { uid: "a", fieldPath: `spec.containers{${container}}` },
+    message: `${probe} probe failed: ${container}`,
+  });
+  const events = [
+    unhealthy("app", "Readiness", 9),
+    unhealthy("app", "Liveness", 5),
+    unhealthy("other", "Readiness", 5),
+    event("a", "FailedMount", 1),
+  ];
+  const pods = [pod("a", { state: { running: { startedAt: old } } }, { spec: withApp({ readinessProbe: {} }) })];
+  expect(find({ ...examples.NodeDiskPressure, pods, events })).toMatchObject([
+    { code: "ProbeFailing", detail: "Readiness probe failed: app" },
     { code: "NodeDiskPressure" },
+  ]);
+});
+
+test.each([
+  ["an unhealthy node's taint", tainted("node.kubernetes.io/disk-pressure")],
+  ["a cordoned node", unscheduled("1 Insufficient cpu, 1 node(s) were unschedulable")],
+  [
+    "a selector that may match a tainted node",
+    unscheduled("1 node(s) didn't match Pod's node affinity/selector, 1 node(s) had untolerated taint(s)"),
+  ],
+])("a pod's spec is not blamed for %s", (_, state) => {
+  expect(find(state)).toMatchObject([{ code: "PodUnschedulable" }]);
+});
+
+test("a stuck rollout is listed under the problem of its pods", () => {
+  expect(problemCatalog.groupByCause(find({ ...examples.RolloutStuck, ...examples.SecretMissing }))).toMatchObject([
+    { code: "SecretMissing", consequences: [{ code: "RolloutStuck" }] },
   ]);
 });
 
@@ -689,13 +810,12 @@ test.each([
 
 test("a pod that reruns its init containers after a reboot is not reported as a probe or node failure", () => {
   const rebooted = pod("a", waiting("PodInitializing"));
-  const message = "init container migrate is still running";
   rebooted.status.conditions.push(condition("Initialized", "True"));
   Object.assign(rebooted.status, {
     initContainerStatuses: [{ name: "migrate", restartCount: 1, state: { running: {} } }],
   });
   expect(find({ pods: [rebooted], events: [event("a", "NodeNotReady")] })).toMatchObject([
-    { code: "PodNotStarted", detail: message },
+    { code: "InitContainerRunning", parameters: { container: "migrate" } },
   ]);
 });
 
@@ -787,7 +907,7 @@ test("the browser bundle is small", async () => {
     minify: true,
     plugins: [treeShakingPlugin],
   });
-  expect(outputs[0]!.size).toBeLessThan(116_000);
+  expect(outputs[0]!.size).toBeLessThan(136_000);
 });
 
 test.each(["jobs", "daemonSets"])("a Service for %s is not reported when no pod is running", (kind) => {

@@ -73,6 +73,7 @@ const rules: readonly ProblemRule<ClusterState, ProblemCode>[] = [
   health.rolloutProblems,
   health.jobProblems,
   health.blockedCronJobProblems,
+  health.hpaProblems,
   health.serviceProblems,
   health.podAnnotationProblems,
   health.networkPolicyProblems,

@@ -13,5 +13,5 @@ export function formatKillMessage(cause: KillCause, output = ""): string {
   return `The kubelet stopped the container because its ${cause} failed${excerpt && `: ${excerpt}`}`;
 }
 
-export const killCauseOf = ({ message }: ContainerStateTerminated): KillCause | undefined =>
+export const killCauseOf = ({ message }: Pick<ContainerStateTerminated, "message">): KillCause | undefined =>
   killCauses.find((cause) => message?.startsWith(formatKillMessage(cause)));

@@ -17,7 +17,15 @@ export function groupByRootCause(
   definitions: Readonly<Record<string, ProblemDefinition>>,
 ): readonly RootCauseProblem[] {
   const byNode = Map.groupBy(problems, nodeOf);
+  const isSymptom = ({ code }: Problem) => getKey(definitions, code)?.isSymptom;
+  const causesByObject = Map.groupBy(
+    problems.filter((each) => !isSymptom(each)),
+    objectKeyOf,
+  );
   const rootOf = (problem: Problem): Problem => {
+    const explanation = isSymptom(problem) && causesByObject.get(objectKeyOf(problem))?.[0];
+    if (explanation) return rootOf(explanation);
+
     const dependsOn = getKey(definitions, problem.code)?.dependsOn ?? [];
     const node = nodeOf(problem);
     if (node === undefined || dependsOn.length === 0) return problem;
@@ -34,3 +42,5 @@ export function groupByRootCause(
 
 const nodeOf = ({ node, object }: Problem): string | undefined =>
   node ?? (object.kind === "Node" ? object.name : undefined);
+
+const objectKeyOf = ({ object }: Problem): string => `${object.kind}/${object.namespace}/${object.name}`;

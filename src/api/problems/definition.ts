@@ -18,6 +18,8 @@ export interface ProblemDefinition extends ProblemText {
    * Codes of the problems that can cause this one. If the same node has such a problem, this one is listed under it.
    */
   readonly dependsOn?: readonly string[];
+  /** This problem names no cause, so it is listed under another problem of the same object, if there is one. */
+  readonly isSymptom?: boolean;
 }
 
 /** Codes of the problems that prevent a node from running pods. */

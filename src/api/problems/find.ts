@@ -71,6 +71,6 @@ function contextOf(
     ageMs,
     isOverdue: (time) => ageMs(time) >= graceMs,
     warningsOf,
-    warningOf: (of) => warningsOf(of)[0],
+    warningOf: (of, reasons) => warningsOf(of).find(({ reason = "" }) => reasons.includes(reason)),
   };
 }

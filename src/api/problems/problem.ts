@@ -68,8 +68,8 @@ export interface RuleContext {
   ageMs(time: string | undefined): number;
   /** Returns true if a state that began at `time` has lasted too long to be an ordinary delay. */
   isOverdue(time: string | undefined): boolean;
-  /** Returns the newest Warning Event for an object. */
-  warningOf(metadata: ObjectMeta): Event | undefined;
+  /** Returns the newest Warning Event for an object that has one of these reasons. */
+  warningOf(metadata: ObjectMeta, reasons: readonly string[]): Event | undefined;
   /** Returns all Warning Events for an object, newest first. */
   warningsOf(metadata: ObjectMeta): readonly Event[];
 }

@@ -6,6 +6,7 @@ import type {
 } from "../types/admissionregistration.v1.ts";
 import type { APIService } from "../types/apiregistration.v1.ts";
 import type { DaemonSet, Deployment, StatefulSet } from "../types/apps.v1.ts";
+import type { HorizontalPodAutoscaler } from "../types/autoscaling.v2.ts";
 import type { CronJob, Job } from "../types/batch.v1.ts";
 import type { Lease } from "../types/coordination.v1.ts";
 import type {
@@ -33,11 +34,13 @@ export interface CoreClusterState {
   readonly daemonSets?: readonly DaemonSet[];
   readonly jobs?: readonly Job[];
   readonly cronJobs?: readonly CronJob[];
+  readonly horizontalPodAutoscalers?: readonly HorizontalPodAutoscaler[];
   readonly services?: readonly Service[];
   readonly ingresses?: readonly Ingress[];
   readonly networkPolicies?: readonly { readonly metadata: ObjectMeta }[];
   readonly persistentVolumeClaims?: readonly PersistentVolumeClaim[];
   readonly persistentVolumes?: readonly PersistentVolume[];
+  readonly storageClasses?: readonly { readonly metadata: ObjectMeta }[];
   readonly localVolumeInventories?: readonly LocalVolumeInventory[];
   readonly volumeMoves?: readonly VolumeMove[];
   readonly volumeSnapshotContents?: readonly VolumeSnapshotContent[];
@@ -129,11 +132,13 @@ export const coreProblemSources: Readonly<Record<keyof CoreClusterState, Problem
   daemonSets: namespacedProblemSource("/apis/apps/v1/daemonsets"),
   jobs: namespacedProblemSource("/apis/batch/v1/jobs"),
   cronJobs: namespacedProblemSource("/apis/batch/v1/cronjobs"),
+  horizontalPodAutoscalers: namespacedProblemSource("/apis/autoscaling/v2/horizontalpodautoscalers"),
   services: namespacedProblemSource("/api/v1/services"),
   ingresses: namespacedProblemSource("/apis/networking.k8s.io/v1/ingresses"),
   networkPolicies: { ...namespacedProblemSource("/apis/networking.k8s.io/v1/networkpolicies"), metadataOnly: true },
   persistentVolumeClaims: namespacedProblemSource("/api/v1/persistentvolumeclaims"),
   persistentVolumes: problemListSource("/api/v1/persistentvolumes"),
+  storageClasses: problemListSource("/apis/storage.k8s.io/v1/storageclasses"),
   localVolumeInventories: problemListSource("/apis/kubun.dev/v1alpha1/localvolumeinventories"),
   volumeMoves: problemListSource("/apis/kubun.dev/v1alpha1/volumemoves"),
   volumeSnapshotContents: problemListSource("/apis/snapshot.storage.k8s.io/v1/volumesnapshotcontents"),

@@ -18,6 +18,9 @@ const explainedByLogs: readonly string[] = [
   "PodFailed",
   "PodNotReady",
   "HealthCheckFailing",
+  "ProbeFailing",
+  "ContainerKilledByProbe",
+  "InitContainerRunning",
   "JobFailed",
 ];
 
@@ -92,7 +95,7 @@ function ProblemItem({
                 {t.tabs.logs}
               </Button>
             )}
-            {pod && code === "PodUnschedulable" && (
+            {pod && (code === "PodUnschedulable" || command?.startsWith("agent plan ")) && (
               <Button icon="nodes" href={hrefOf(pod)}>
                 {t.nodeByNode}
               </Button>

@@ -26,6 +26,8 @@ const graceMs = 15_000;
 const curedByWaiting: ReadonlySet<string> = new Set<keyof typeof healthProblemDefinitions>([
   "PodNotStarted",
   "PodNotReady",
+  "InitContainerRunning",
+  "ProbeFailing",
   "HealthCheckFailing",
 ]);
 

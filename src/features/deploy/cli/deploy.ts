@@ -209,10 +209,11 @@ async function ingressProblems({ io, catalog, session, name }: Run): Promise<rea
 }
 
 const logLinesMax = 15;
+const explainedByLogs = ["PodCrashing", "PodExiting", "ContainerKilledByProbe"];
 
 async function explainFailure(run: Run, { isDone, readyPods, problems }: RolloutOutcome): Promise<string> {
   const { name } = run.application;
-  const crashed = problems.find(({ code }) => code === "PodCrashing" || code === "PodExiting")?.pods?.names[0];
+  const crashed = problems.find(({ code }) => explainedByLogs.includes(code))?.pods?.names[0];
   const lines = crashed === undefined ? [] : await lastLogLines(run, crashed);
   const meanwhile = !isDone && readyPods > 0 ? " The previous version is still serving." : "";
   return [

@@ -5,6 +5,7 @@
  * 2. Remove every occurrence of those values from messages and logs.
  * 3. Remove anything that looks like a credential from all text.
  */
+import { formatKillMessage, killCauseOf } from "#api/kubun/index.ts";
 import { isJsonObject } from "#lib/base/index.ts";
 
 const removed = "[removed]";
@@ -105,6 +106,8 @@ export class Redactor {
     if (key !== "message") return text;
     // Termination messages and the output of probes and hooks are written by containers.
     const { reason } = parent;
+    const killCause = killCauseOf({ message: text });
+    if (killCause) return formatKillMessage(killCause);
     if ((field === "terminated" && reason !== "StartError") || /Hook|ProbeWarning/.test(String(reason))) return removed;
     if (reason !== "Unhealthy") return text;
     return (

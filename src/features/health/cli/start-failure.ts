@@ -6,11 +6,26 @@ const startFailures: ReadonlySet<string> = new Set<keyof typeof healthProblemDef
   "ImageNotPulled",
   "ContainerConfigInvalid",
   "ContainerNotStarted",
+  "ContainerNotCreated",
+  "ImageNotPresent",
+  "ImageNameInvalid",
+  "ConfigMapMissing",
+  "SecretMissing",
+  "ConfigKeyMissing",
+  "ContainerMayRunAsRoot",
+  "CommandMalformed",
+  "CommandInVolume",
+  "MountPathConflict",
+  "MemoryUnitWrong",
+  "PodOutOfMemory",
 ]);
 
 /** Returns the reason why a container of the pod cannot start, or undefined if waiting may help. */
 export function findStartFailure(catalog: ProblemCatalog, pod: Pod): string | undefined {
   const problems = catalog.find({ pods: [pod] }, { nowMs: Date.now(), graceMs: Infinity });
   const problem = problems.find(({ code }) => startFailures.has(code));
-  return problem && `${catalog.explain(problem).what} ${problem.detail ?? ""}`;
+  if (problem === undefined) return undefined;
+
+  const { what, remedy } = catalog.explain(problem);
+  return [what, problem.detail && `${problem.detail}.`, remedy].filter(Boolean).join(" ");
 }

@@ -8,6 +8,7 @@ import {
   type ProblemDefinition,
   type ProblemReport,
 } from "#api/problems/index.ts";
+import { manifestProblemDefinitions } from "./manifest-definitions.ts";
 
 export type HealthFinding = ProblemReport<keyof typeof healthProblemDefinitions | ComponentProblemCode>;
 
@@ -229,7 +230,7 @@ export const healthProblemDefinitions = {
   ClaimNotBound: {
     severity: "warning",
     what: "The claim is not bound to a volume.",
-    remedy: "Check that its StorageClass exists and offers this size and access mode.",
+    remedy: "Fix the cause in the message. If there is none, the cause is unknown.",
   },
   VolumeNotDeleted: {
     severity: "warning",
@@ -245,7 +246,7 @@ export const healthProblemDefinitions = {
   PodsNotCreated: {
     severity: "critical",
     what: "The API server rejects its pods.",
-    remedy: "Change the pod template, or the quota or policy named in the message.",
+    remedy: "Fix the cause in the message. The controller then retries.",
   },
   PodUnschedulable: {
     severity: "critical",
@@ -258,7 +259,7 @@ export const healthProblemDefinitions = {
       "NodeOutOfService",
     ],
     what: "The pod cannot be scheduled on any node.",
-    remedy: "Lower its requests, loosen its node selector or affinity, or add a node.",
+    remedy: 'The message has the scheduler\'s reasons. "agent plan" shows what each node lacks.',
   },
   PodNodeDown: {
     severity: "critical",
@@ -281,19 +282,19 @@ export const healthProblemDefinitions = {
     severity: "critical",
     what: "The pod can run only on node {node}, which is not in the cluster. It may need files that exist only there.",
     remedy:
-      'Join a machine as {node}. Or copy the files of its host paths to another node, and then change its node selector; for a Compose project, run "agent compose up" on that node.',
+      'Correct the name if it is wrong. Otherwise join a machine as {node}. Or copy the files of its host paths to another node, and then change its node selector; for a Compose project, run "agent compose up" on that node.',
   },
   ImageNotPulled: {
     severity: "critical",
     dependsOn: ["DiskNotWritable"],
     what: "The image {image} cannot be pulled.",
     remedy:
-      'Check its name and tag. Load a local image with "docker save IMAGE | agent image load -". A private registry needs imagePullSecrets.',
+      'Check its name and tag, and that the node can reach the registry. Load a local image with "docker save IMAGE | agent image load -". A private registry needs imagePullSecrets.',
   },
   ContainerConfigInvalid: {
     severity: "critical",
     what: "Container {container} cannot be configured.",
-    remedy: "Create the ConfigMap, Secret or key named in the message, or correct the pod template.",
+    remedy: "Correct the part of the pod template that the message names.",
   },
   ContainerNotStarted: {
     severity: "critical",
@@ -327,7 +328,7 @@ export const healthProblemDefinitions = {
   PodExiting: {
     severity: "critical",
     what: "Container {container} keeps exiting without an error and being restarted (restarts: {restarts}).",
-    remedy: "A server must stay in the foreground. Use a Job for a program that is meant to exit.",
+    remedy: "Give it a command that keeps running in the foreground. Use a Job for a program that is meant to exit.",
   },
   PodFailed: {
     severity: "warning",
@@ -363,29 +364,30 @@ export const healthProblemDefinitions = {
     ],
     what: "The pod is scheduled, but its containers have not started.",
     remedy:
-      "Its Events show what it is waiting for, such as an image, a volume or an init container. Create any ConfigMap or Secret that is missing.",
+      "Fix the cause in the message. If there is none, no error was recorded, and the pod's Events show its progress.",
   },
   PodNotReady: {
     severity: "critical",
     what: "The pod is running but not ready, so it receives no requests.",
-    remedy:
-      "If its readiness probe fails, check that the program listens on that port, on 0.0.0.0 and not only on localhost.",
+    remedy: "Fix the cause in the message. If there is none, the cause is unknown.",
   },
   HealthCheckFailing: {
     severity: "critical",
     what: "The health check of container {container} fails, so the pod receives no requests.",
-    remedy:
-      'The message shows the output of its command. Check that the command exists in the image, and try it with "agent exec".',
+    remedy: 'Its command must exit with 0. The message shows its output, and you can try it with "agent exec".',
   },
+  ...manifestProblemDefinitions,
   RolloutStuck: {
     severity: "critical",
+    isSymptom: true,
     what: "The rollout is not progressing: {updated} of {desired} pods are updated, {available} are available.",
     remedy: "Fix the new pods, or roll back to the previous version.",
   },
   JobFailed: {
     severity: "warning",
+    isSymptom: true,
     what: "The Job {job} has failed.",
-    remedy: "Read its pods' logs. Delete the Job after you fix the cause.",
+    remedy: "If no cause is reported, read its pods' logs. Delete the Job after you fix the cause.",
   },
   CronJobBlocked: {
     severity: "warning",
@@ -396,7 +398,8 @@ export const healthProblemDefinitions = {
   ServiceWithoutEndpoints: {
     severity: "warning",
     what: "The Service has no endpoints, because no pod has the labels {selector}.",
-    remedy: "Make its selector match the labels of the pods, or delete it.",
+    remedy:
+      "Make its selector match the labels of the pods, or delete it. A Service selects pods only in its own namespace.",
   },
   ServiceBehindNat: {
     severity: "warning",
@@ -412,7 +415,8 @@ export const healthProblemDefinitions = {
   ServiceWithoutAddress: {
     severity: "warning",
     what: "The load balancer has no address.",
-    remedy: "Check that no other Service uses its ports, and that its address pool has a free address.",
+    remedy:
+      "If the message names a port or an address, choose another or free it. Without a message, no load balancer has handled the Service.",
   },
   LoadBalancerDegraded: {
     severity: "warning",

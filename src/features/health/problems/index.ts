@@ -1,5 +1,6 @@
 export * from "./definitions.ts";
 export * from "./effects.ts";
+export * from "./rules/autoscalers.ts";
 export * from "./rules/clocks.ts";
 export * from "./rules/cluster.ts";
 export * from "./rules/cni.ts";

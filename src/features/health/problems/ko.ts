@@ -166,7 +166,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   },
   ClaimNotBound: {
     what: "클레임에 볼륨이 없습니다.",
-    remedy: "StorageClass가 존재하고 이 크기와 접근 모드를 지원하는지 확인하세요.",
+    remedy: "메시지에 나온 원인을 해결하세요. 메시지가 없다면 원인을 알 수 없습니다.",
   },
   VolumeNotDeleted: {
     what: "볼륨 {name}에 더 이상 클레임이 없지만 파일을 삭제할 수 없습니다.",
@@ -178,11 +178,11 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   },
   PodsNotCreated: {
     what: "API가 파드 생성을 거부합니다.",
-    remedy: "파드 템플릿을 고치거나, 메시지에 나온 쿼터 또는 정책을 변경하세요.",
+    remedy: "메시지에 나온 원인을 해결하세요. 컨트롤러가 다시 시도합니다.",
   },
   PodUnschedulable: {
     what: "파드를 배치할 수 있는 노드가 없습니다.",
-    remedy: "리소스 요청을 낮추거나, 노드 셀렉터와 어피니티를 완화하거나, 노드를 추가하세요.",
+    remedy: '메시지에 스케줄러가 기록한 이유가 있습니다. "agent plan"은 노드마다 무엇이 부족한지 보여 줍니다.',
   },
   PodNodeDown: {
     what: "파드가 중단된 {node} 노드에 있고, 준비된 다른 레플리카가 없습니다.",
@@ -199,16 +199,16 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   PodNodeMissing: {
     what: "이 파드는 {node} 노드에서만 실행할 수 있지만 그 노드가 클러스터에 없습니다. 그 노드에만 있는 파일이 필요할 수 있습니다.",
     remedy:
-      '머신을 {node} 노드로 조인시키세요. 또는 호스트 경로의 파일을 다른 노드에 복사한 뒤 노드 셀렉터를 바꾸세요. Compose 프로젝트라면 그 노드에서 "agent compose up"을 실행하세요.',
+      '이름이 틀렸다면 고치세요. 아니라면 머신을 {node} 노드로 조인시키세요. 또는 호스트 경로의 파일을 다른 노드에 복사한 뒤 노드 셀렉터를 바꾸세요. Compose 프로젝트라면 그 노드에서 "agent compose up"을 실행하세요.',
   },
   ImageNotPulled: {
     what: "{image} 이미지를 가져올 수 없습니다.",
     remedy:
-      '이름과 태그를 확인하세요. 직접 만든 이미지는 "docker save IMAGE | agent image load -"로 올리세요. 비공개 레지스트리에는 imagePullSecrets가 필요합니다.',
+      '이름과 태그, 그리고 노드가 레지스트리에 접속할 수 있는지 확인하세요. 직접 만든 이미지는 "docker save IMAGE | agent image load -"로 올리세요. 비공개 레지스트리에는 imagePullSecrets가 필요합니다.',
   },
   ContainerConfigInvalid: {
     what: "{container} 컨테이너를 구성할 수 없습니다.",
-    remedy: "메시지에 나온 컨피그맵, 시크릿 또는 키를 만들거나 파드 템플릿을 고치세요.",
+    remedy: "파드 템플릿에서 메시지에 나온 부분을 고치세요.",
   },
   ContainerNotStarted: {
     what: "{container} 컨테이너의 명령을 시작할 수 없습니다.",
@@ -234,7 +234,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   },
   PodExiting: {
     what: "{container} 컨테이너가 오류 없이 종료된 뒤 다시 시작됩니다(재시작: {restarts}회).",
-    remedy: "서버는 포그라운드에서 계속 실행되어야 합니다. 끝나는 프로그램에는 잡을 사용하세요.",
+    remedy: "포그라운드에서 계속 실행되는 명령을 지정하세요. 끝나는 프로그램에는 잡을 사용하세요.",
   },
   PodFailed: { what: "파드가 실패했으며 다시 시작되지 않습니다.", remedy: "로그를 확인한 뒤 삭제하세요." },
   PodAnnotationIgnored: {
@@ -252,22 +252,184 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   PodNotStarted: {
     what: "파드에 노드가 배정되었지만 컨테이너가 시작되지 않았습니다.",
     remedy:
-      "이미지, 볼륨, 초기화 컨테이너 등 무엇을 기다리는지 이벤트에서 확인하세요. 없는 ConfigMap이나 Secret은 만드세요.",
+      "메시지에 나온 원인을 해결하세요. 메시지가 없다면 기록된 오류가 없는 것이며, 진행 상황은 파드의 이벤트에서 볼 수 있습니다.",
   },
   PodNotReady: {
     what: "파드가 실행 중이지만 준비되지 않아 요청을 받지 못합니다.",
-    remedy: "준비성 프로브가 실패한다면, 프로그램이 해당 포트에서 localhost가 아닌 0.0.0.0으로 수신하는지 확인하세요.",
+    remedy: "메시지에 나온 원인을 해결하세요. 메시지가 없다면 원인을 알 수 없습니다.",
   },
   HealthCheckFailing: {
     what: "{container} 컨테이너의 헬스 체크가 실패해 파드가 요청을 받지 못합니다.",
+    remedy: '헬스 체크 명령은 0으로 종료해야 합니다. 메시지에 출력이 있으며 "agent exec"로 직접 실행해 볼 수 있습니다.',
+  },
+  StorageClassMissing: {
+    what: "클레임이 요청한 {storageClass} 스토리지클래스가 없습니다. 이 클레임을 쓰는 파드는 시작할 수 없습니다.",
     remedy:
-      '메시지에 헬스 체크 명령의 출력이 있습니다. 그 명령이 이미지에 있는지 확인하고 "agent exec"로 실행해 보세요.',
+      '내장 클래스 "local"처럼 존재하는 클래스로 클레임을 다시 만들거나, storageClassName을 빼서 기본 클래스를 사용하세요. 스테이트풀셋은 volumeClaimTemplates를 고쳐 함께 다시 만드세요.',
+  },
+  NoMatchingVolume: {
+    what: "클레임에 맞는 사용 가능한 퍼시스턴트볼륨이 없고, 자동으로 생성되지도 않습니다.",
+    remedy:
+      '"agent get pv" 결과와 클레임을 비교하세요. 볼륨은 Available 상태이고 크기가 충분하며 클래스, 접근 모드, 셀렉터가 맞아야 합니다. 새 볼륨을 받으려면 storageClassName과 volumeName 없이 클레임을 다시 만드세요.',
+  },
+  VolumeNotProvisioned: {
+    what: "{provisioner} 프로비저너가 클레임의 볼륨을 만들지 않았습니다.",
+    remedy: '프로비저너가 설치되어 실행 중인지 확인하거나, 내장 클래스 "local"로 클레임을 다시 만드세요.',
+  },
+  ClaimMissing: {
+    what: "파드가 사용하는 {claim} 퍼시스턴트볼륨클레임이 같은 네임스페이스에 없습니다.",
+    remedy: "클레임을 만들거나 claimName을 고치세요.",
+  },
+  PodWaitsForClaim: {
+    what: "파드가 퍼시스턴트볼륨클레임의 바인딩을 기다리고 있습니다.",
+    remedy: '"agent describe pvc -n {namespace}" 명령으로 이유를 확인하세요.',
+  },
+  ServiceAccountMissing: {
+    what: "{serviceAccount} 서비스어카운트가 같은 네임스페이스에 없어 파드가 거부됩니다.",
+    remedy: "서비스어카운트를 만들거나 serviceAccountName을 고치세요.",
+  },
+  QuotaExceeded: {
+    what: "{quota} 리소스쿼터를 초과하므로 파드가 거부됩니다.",
+    remedy: "메시지에 나온 리소스를 덜 쓰거나 쿼터를 늘리세요.",
+  },
+  QuotaNeedsResources: {
+    what: "{quota} 리소스쿼터가 요구하는 requests 또는 limits가 없어 파드가 거부됩니다.",
+    remedy: "메시지에 나온 리소스를 모든 컨테이너에 지정하거나 LimitRange로 기본값을 정하세요.",
+  },
+  LimitRangeViolated: {
+    what: "네임스페이스의 LimitRange가 파드를 거부합니다.",
+    remedy: "requests와 limits를 메시지에 나온 범위에 맞추거나 LimitRange를 바꾸세요.",
+  },
+  PodSecurityViolated: {
+    what: "네임스페이스가 파드 시큐리티 {level} 수준을 강제하므로 파드가 거부됩니다.",
+    remedy: "파드 템플릿에서 메시지에 나온 필드를 고치세요.",
+  },
+  ResourcesInsufficient: {
+    what: "파드의 요청만큼 {resource} 여유가 있는 노드가 없습니다.",
+    remedy:
+      '요청을 낮추거나, 다른 파드를 줄이거나, 이 리소스가 있는 노드를 추가하세요. 요청 없이 제한만 지정하면 그 값이 요청이 됩니다. 단위도 확인하세요. "cpu: 500"은 500코어, "500m"은 0.5코어입니다.',
+  },
+  NodeSelectorUnmatched: {
+    what: "파드의 nodeSelector 또는 노드 어피니티가 요구하는 레이블을 가진 노드가 없습니다.",
+    remedy:
+      '셀렉터나 어피니티를 고치거나 노드에 레이블을 붙이세요. "agent get nodes --show-labels" 명령으로 레이블을 볼 수 있습니다.',
+  },
+  TaintNotTolerated: {
+    what: "모든 노드에 파드가 허용하지 않는 테인트가 있습니다.",
+    remedy: "테인트의 키, 값, 효과에 맞는 톨러레이션을 파드에 추가하거나 테인트를 제거하세요.",
+  },
+  HostPortInUse: {
+    what: "파드를 실행할 수 있는 노드에서 다른 파드가 이미 같은 호스트 포트를 쓰고 있습니다.",
+    remedy: "hostPort나 hostNetwork 대신 서비스를 쓰거나, 다른 포트를 고르거나, 노드마다 파드를 하나만 실행하세요.",
+  },
+  PodAffinityUnsatisfied: {
+    what: "파드 어피니티, 안티 어피니티 또는 토폴로지 분배 규칙을 만족하는 노드가 없습니다.",
+    remedy:
+      "규칙의 labelSelector와 topologyKey를 확인하거나 선호 규칙으로 바꾸세요. 필수 안티 어피니티에는 파드마다 별도의 노드나 영역이 필요합니다.",
+  },
+  SchedulerMissing: {
+    what: "파드가 지정한 {scheduler} 스케줄러가 이 파드를 처리하지 않았습니다.",
+    remedy: "schedulerName을 제거하거나 그 스케줄러를 시작하세요.",
+  },
+  ImageNotPresent: {
+    what: "{image} 이미지가 노드에 없고 imagePullPolicy가 Never입니다.",
+    remedy:
+      '이름과 태그를 확인하세요. "docker save IMAGE | agent image load -"로 올리거나 imagePullPolicy를 제거하세요.',
+  },
+  ImageNameInvalid: {
+    what: "{image} 이미지 이름이 올바르지 않습니다.",
+    remedy: '[REGISTRY/]NAME[:TAG] 형식으로 쓰세요. 이름은 소문자여야 하며 공백, 변수, "https://"는 쓸 수 없습니다.',
+  },
+  ConfigMapMissing: {
+    what: "파드에 필요한 {configMap} 컨피그맵이 같은 네임스페이스에 없습니다.",
+    remedy: "{namespace} 네임스페이스에 컨피그맵을 만들거나 파드 템플릿에서 이름을 고치세요.",
+  },
+  SecretMissing: {
+    what: "파드에 필요한 {secret} 시크릿이 같은 네임스페이스에 없습니다.",
+    remedy: "{namespace} 네임스페이스에 시크릿을 만들거나 파드 템플릿에서 이름을 고치세요.",
+  },
+  ConfigKeyMissing: {
+    what: "파드에 필요한 {key} 키가 컨피그맵 또는 시크릿에 없습니다.",
+    remedy: "키를 추가하거나 파드 템플릿에서 고치세요. 키는 대소문자를 구분합니다.",
+  },
+  ContainerMayRunAsRoot: {
+    what: "컨테이너에 runAsNonRoot가 설정되었지만 사용자가 root이거나 숫자가 아닙니다.",
+    remedy:
+      "securityContext.runAsUser에 0이 아닌 사용자 ID를 지정하세요. 이미지가 그 사용자로 실행될 수 있어야 합니다.",
+  },
+  MemoryUnitWrong: {
+    what: '{container} 컨테이너의 {field}에 있는 "memory: {amount}" 값은 1메가바이트보다 작습니다.',
+    remedy: '{suggestion}처럼 Mi나 Gi 단위를 쓰세요. 숫자만 쓰면 바이트이고 "m"은 1000분의 1바이트입니다.',
+  },
+  CommandMalformed: {
+    what: '{container} 컨테이너가 "{command}" 전체를 프로그램 이름으로 실행하려고 합니다.',
+    remedy:
+      'command의 첫 항목에 프로그램을 쓰고 인수는 ["sleep", "60"]처럼 각각 별도 항목으로 쓰세요. 셸 명령줄은 ["sh", "-c", "LINE"] 형식으로 쓰세요.',
+  },
+  CommandInVolume: {
+    what: "{volume} 볼륨에서 {container} 컨테이너의 명령을 시작할 수 없습니다.",
+    remedy:
+      '볼륨은 mountPath 아래의 이미지 파일을 가리므로, 명령이 이미지에 있다면 다른 곳에 마운트하세요. 컨피그맵이나 시크릿의 스크립트에는 "defaultMode: 0755" 설정과 이미지의 셸을 가리키는 "#!" 줄이 필요합니다.',
+  },
+  MountPathConflict: {
+    what: "{container} 컨테이너가 파일 위에 디렉터리를, 또는 디렉터리 위에 파일을 마운트합니다.",
+    remedy:
+      "파일 하나를 마운트하려면 mountPath에 파일의 전체 경로를, subPath에 볼륨 안의 정확한 키나 이름을 지정하세요. 존재하지 않는 subPath는 디렉터리가 됩니다.",
+  },
+  ContainerNotCreated: {
+    what: "컨테이너 런타임이 {container} 컨테이너를 준비할 수 없습니다.",
+    remedy: "메시지는 런타임의 오류입니다. 원인에 대해 그 이상은 알 수 없습니다.",
+  },
+  ContainerKilledByProbe: {
+    what: "{probe} 실패로 {container} 컨테이너가 중지되었습니다(재시작: {restarts}회).",
+    remedy:
+      "프로브의 포트, 경로 또는 명령이 프로그램과 맞는지 확인하세요. 시작이나 응답이 느리다면 프로브의 initialDelaySeconds, failureThreshold 또는 timeoutSeconds를 늘리세요.",
+  },
+  PostStartHookFailed: {
+    what: "postStart 훅이 실패해 {container} 컨테이너가 중지되었습니다.",
+    remedy: "lifecycle.postStart를 고치거나 제거하세요. 훅의 출력은 파드가 있는 노드의 에이전트 로그에 있습니다.",
+  },
+  ProbeFailing: {
+    what: "{container} 컨테이너가 {probe} 검사를 통과하지 못해 파드가 요청을 받지 못합니다.",
+    remedy:
+      "프로브의 포트와 경로가 프로그램과 맞는지 확인하세요. 포트가 맞는데도 연결이 거부되면 프로그램이 아직 시작 중이거나 0.0.0.0 대신 localhost에서 수신하는 것입니다.",
+  },
+  InitContainerRunning: {
+    what: "{container} 초기화 컨테이너가 끝나지 않아 파드의 다른 컨테이너를 시작할 수 없습니다.",
+    remedy: '무엇을 기다리는지 로그에서 확인하세요. 계속 실행되어야 한다면 "restartPolicy: Always"를 지정하세요.',
+  },
+  PodStoppedByKubelet: {
+    what: "kubelet이 파드를 거부했거나 중지했으며({reason}) 다시 시작하지 않습니다.",
+    remedy: "메시지에 나온 원인을 해결한 뒤 파드를 다시 만드세요.",
+  },
+  JobRetrying: {
+    what: "{job} 잡의 파드가 계속 실패합니다.",
+    remedy: "보고된 원인이 없다면 파드의 로그를 확인하세요. 원인을 해결한 뒤 잡을 다시 만드세요.",
+  },
+  JobDeadlineExceeded: {
+    what: "{job} 잡이 activeDeadlineSeconds 안에 끝나지 않아 실패했습니다.",
+    remedy: "어디까지 진행했는지 파드의 로그에서 확인하세요. 시간이 더 필요하면 기한을 늘려 다시 만드세요.",
+  },
+  HpaTargetMissing: {
+    what: "오토스케일러가 대상({target})을 찾거나 읽을 수 없습니다.",
+    remedy: "scaleTargetRef의 apiVersion, kind, name을 같은 네임스페이스의 스케일 가능한 워크로드에 맞추세요.",
+  },
+  HpaRequestMissing: {
+    what: "{container} 컨테이너에 {resource} 요청이 없어 오토스케일러가 사용률을 계산할 수 없습니다.",
+    remedy: "대상의 모든 컨테이너에 resources.requests.{resource} 값을 지정하세요.",
+  },
+  HpaInactive: {
+    what: "오토스케일러가 대상을 스케일할 수 없습니다.",
+    remedy: "메시지에 나온 원인을 해결하세요.",
   },
   RolloutStuck: {
     what: "롤아웃이 진행되지 않습니다. 파드 {desired}개 중 {updated}개가 새 버전이고 {available}개가 사용 가능합니다.",
     remedy: "새 파드를 고치거나 이전 버전으로 롤백하세요.",
   },
-  JobFailed: { what: "{job} 잡이 실패했습니다.", remedy: "파드의 로그를 확인하고, 원인을 해결한 뒤 잡을 삭제하세요." },
+  JobFailed: {
+    what: "{job} 잡이 실패했습니다.",
+    remedy: "보고된 원인이 없다면 파드의 로그를 확인하세요. 원인을 해결한 뒤 잡을 삭제하세요.",
+  },
   CronJobBlocked: {
     what: "{job} 잡이 평소보다 훨씬 오래 실행되고 있어 크론잡이 실행을 건너뛰고 있습니다.",
     remedy:
@@ -275,7 +437,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   },
   ServiceWithoutEndpoints: {
     what: "{selector} 레이블을 가진 파드가 없어 서비스에 엔드포인트가 없습니다.",
-    remedy: "셀렉터를 파드의 레이블에 맞추거나 서비스를 삭제하세요.",
+    remedy: "셀렉터를 파드의 레이블에 맞추거나 서비스를 삭제하세요. 서비스는 같은 네임스페이스의 파드만 선택합니다.",
   },
   ServiceBehindNat: {
     what: "이 서비스의 {pod} 파드가 NAT 뒤에 있는 {node} 노드의 주소를 사용하므로, 다른 사이트에서 접근할 수 없습니다.",
@@ -288,7 +450,8 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   },
   ServiceWithoutAddress: {
     what: "로드 밸런서에 주소가 없습니다.",
-    remedy: "다른 서비스가 같은 포트를 쓰고 있지 않은지, 주소 풀에 남은 주소가 있는지 확인하세요.",
+    remedy:
+      "메시지에 포트나 주소가 나오면 다른 것을 고르거나 비워 주세요. 메시지가 없다면 이 서비스를 처리한 로드 밸런서가 없는 것입니다.",
   },
   LoadBalancerDegraded: {
     what: "로드 밸런서에 주소는 있지만 일부 또는 모든 클라이언트가 접속할 수 없습니다.",

@@ -11,8 +11,7 @@ type Labels = Readonly<Record<string, string>>;
 export function* serviceProblems(state: CoreClusterState, context: RuleContext): Iterable<HealthFinding> {
   const { services = [], pods, deployments = [], statefulSets = [], daemonSets = [], jobs = [] } = state;
   if (services.length === 0) return;
-  const live = (pods ?? []).filter(({ status }) => status?.phase !== "Succeeded" && status?.phase !== "Failed");
-  const selectPods = labelIndex(live, ({ metadata }) => metadata.labels);
+  const selectPods = labelIndex(pods ?? [], ({ metadata }) => metadata.labels);
   const scheduled = (state.cronJobs ?? []).map(({ metadata, spec }) => ({ metadata, spec: spec?.jobTemplate?.spec }));
   // A workload without pods is stopped, has completed, is not due, or is reported separately.
   const workloads = [...deployments, ...statefulSets, ...daemonSets, ...jobs, ...scheduled];
@@ -31,7 +30,8 @@ export function* serviceProblems(state: CoreClusterState, context: RuleContext):
     if (metadata.deletionTimestamp || spec.type === "ExternalName" || !isDue) continue;
     const common = withDescribeCommand("Service", metadata);
     if (spec.type === "LoadBalancer" && !status?.loadBalancer?.ingress?.length) {
-      const detail = balancer?.message ?? context.warningOf(metadata)?.message;
+      // Other load balancer implementations report only in Events, each with its own reasons.
+      const detail = balancer?.message ?? context.warningsOf(metadata)[0]?.message;
       yield { code: "ServiceWithoutAddress", ...common, since, detail };
     }
     if (!context.isOverdue(since)) continue;
@@ -39,8 +39,9 @@ export function* serviceProblems(state: CoreClusterState, context: RuleContext):
     const pairs = Object.entries(spec.selector ?? {});
     // The endpoints of a component metrics Service are nodes, not pods.
     if (pods === undefined || pairs.length === 0 || scrapeTargetOf(service)) continue;
-    const selected = selectPods(metadata.namespace, pairs);
-    if (selected.length === 0 && selectWorkloads(metadata.namespace, pairs).length === 0) {
+    const matching = selectPods(metadata.namespace, pairs);
+    const selected = matching.filter(({ status: pod }) => pod?.phase !== "Succeeded" && pod?.phase !== "Failed");
+    if (matching.length === 0 && selectWorkloads(metadata.namespace, pairs).length === 0) {
       const selector = pairs.map((pair) => pair.join("=")).join(",");
       yield { code: "ServiceWithoutEndpoints", ...common, parameters: { selector } };
     }

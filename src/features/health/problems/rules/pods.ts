@@ -3,18 +3,19 @@
  * problem.
  */
 import {
-  abbreviateByteQuantity,
   containerOptionsOf,
   controllerOf,
   findCondition,
   imageInspectedReason,
   isConditionTrue,
+  keyOf,
   pinnedByAnnotation,
   preventsRestart,
+  pvcKeysOf,
   usesVolume,
   volumesMountedReason,
 } from "#api/index.ts";
-import { hasKeepPodsLabel, isShutDown, isSuspended, shutdownReason } from "#api/kubun/index.ts";
+import { hasKeepPodsLabel, isShutDown, isSuspended } from "#api/kubun/index.ts";
 import {
   agentCommandFor,
   eventLastSeen,
@@ -26,27 +27,31 @@ import type { ContainerStatus, Node, Pod } from "#api/types/core.v1.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
 import { unavailableVolumes } from "#features/volumes/problems/rules.ts";
 import type { HealthFinding } from "../definitions.ts";
+import { type Cause, statusesOf, unreadySince } from "./cause.ts";
+import { containerCause, memoryUnitCause, mustKeepRunning, recordedFailureOf } from "./containers.ts";
 import { findBlockedPods } from "./dead-nodes.ts";
 import { imageRestoreOf } from "./images.ts";
-import { deletionMsMax } from "./storage.ts";
-import { hasAllWorkloads, problemObjectKeyOf, workloadOf } from "./workloads.ts";
+import { unreadyCause } from "./readiness.ts";
+import { hostnameLabel, pinnedNodeOf, schedulingCause } from "./scheduling.ts";
+import { deletionMsMax, pvcProblems } from "./storage.ts";
+import { cronJobsByJob, hasAllWorkloads, problemObjectKeyOf, workloadOf } from "./workloads.ts";
 import { mayBeRebooting } from "./cluster.ts";
 
-/** `next` is the suggested command, without the leading `agent`. It defaults to describing the pod. */
-type Cause = Pick<HealthFinding, "code" | "since" | "parameters" | "detail" | "part" | "node" | "severity"> & {
-  readonly next?: string;
-};
-
 const namesMax = 5;
-/**
- * How long a restarted container counts as crashing after its last exit. The kubelet resets its backoff after the same
- * period.
- */
-const recentMs = 600_000;
-/** The kubelet's maximum restart backoff. */
-const backOffMsMax = 300_000;
-/** A running container with fewer restarts is not considered to be in a crash loop. */
-const loopRestarts = 3;
+
+type Codes = readonly Cause["code"][];
+
+/** Problems that an unavailable volume can cause, before and after the pod has started. */
+const notStartedCodes: Codes = ["PodNotStarted", "ContainerNotCreated", "ContainerNotStarted", "CommandInVolume"];
+const degradedCodes: Codes = [
+  "PodNotReady",
+  "ProbeFailing",
+  "HealthCheckFailing",
+  "InitContainerRunning",
+  "PodVolumeStale",
+];
+/** Problems that an unbound claim explains. */
+const claimCodes: Codes = ["PodWaitsForClaim", "NoMatchingVolume", "PodNotStarted"];
 
 export function* podProblems(state: BackupState, context: RuleContext): Iterable<HealthFinding> {
   const { pods = [], nodes = [] } = state;
@@ -60,6 +65,8 @@ export function* podProblems(state: BackupState, context: RuleContext): Iterable
   const areImagesRestoring = imageRestoreOf(state) !== undefined;
   const nodeNames = new Set(nodes.flatMap(({ metadata }) => [metadata.name, metadata.labels?.[hostnameLabel]]));
   const pins = pinsOf(state);
+  const cronJobs = cronJobsByJob(state);
+  const brokenClaims = new Set(Array.from(pvcProblems(state, context), ({ object }) => keyOf({ metadata: object })));
   /** One ready pod per owner. */
   const ready = new Map<string | Pod, Pod>();
   const groups = new Map<string, { object: ProblemObject; members: { name: string; cause: Cause }[] }>();
@@ -69,23 +76,24 @@ export function* podProblems(state: BackupState, context: RuleContext): Iterable
     const downNode = downNodes.get(pod.spec?.nodeName);
     if (!downNode && isConditionTrue(pod.status?.conditions, "Ready")) ready.set(controllerOf(pod)?.uid ?? pod, pod);
     let cause =
-      pinned ?? (downNode ? nodeDownCause(pod, downNode, context) : (hiddenCause(pod, state) ?? causeOf(pod, context)));
+      pinned ??
+      (downNode ? nodeDownCause(pod, downNode, context) : (hiddenCause(pod, state) ?? causeOf(pod, state, context)));
     if (cause === undefined) continue;
     // A caller that checks a single object has not tried to read the nodes.
     if (cause.code === "CauseHidden" && !hasAllWorkloads(state)) continue;
+    const isUnscheduled = !pod.spec?.nodeName && !pinned && !pod.metadata.deletionTimestamp;
     // A pod that waits for an unavailable volume is covered by the volume problem.
-    const isWaiting = ["PodUnschedulable", "PodNotStarted", "ContainerNotStarted"].includes(cause.code);
-    const mayLackVolume = isWaiting || ["PodNotReady", "HealthCheckFailing", "PodVolumeStale"].includes(cause.code);
+    const isWaiting = isUnscheduled || notStartedCodes.includes(cause.code);
+    const mayLackVolume = isWaiting || degradedCodes.includes(cause.code);
     if (mayLackVolume && unavailable.some((volume) => usesVolume(pod, volume))) continue;
     if ((isWaiting || cause.code === "PodNodeDown") && waitingForNodes.has(pod)) continue;
-    if (cause.code === "ImageNotPulled" && areImagesRestoring) continue;
-    if (cause.code === "PodUnschedulable" && cause.node !== undefined && state.nodes && !nodeNames.has(cause.node))
-      cause = { ...cause, code: "PodNodeMissing", parameters: { node: cause.node }, detail: pin };
-    if (cause.code === "PodUnschedulable" && nodes.length === 1) {
-      const { metadata, spec } = nodes[0]!;
-      cause = { ...cause, node: metadata.name, ...(spec?.unschedulable && { next: `uncordon ${metadata.name}` }) };
-    }
-    const object = workloadOf(pod);
+    if (claimCodes.includes(cause.code) && pvcKeysOf(pod).some((key) => brokenClaims.has(key))) continue;
+    if (["ImageNotPulled", "ImageNotPresent"].includes(cause.code) && areImagesRestoring) continue;
+    const node = isWaiting && !pod.status?.startTime ? pod.spec?.nodeName || pinnedNodeOf(pod) : undefined;
+    if (node !== undefined && state.nodes && !nodeNames.has(node))
+      cause = { ...cause, code: "PodNodeMissing", node, parameters: { node }, detail: pin };
+    const workload = workloadOf(pod);
+    const object = cronJobs.get(problemObjectKeyOf(workload)) ?? workload;
     const key = `${problemObjectKeyOf(object)}/${cause.code}/${cause.part ?? ""}`;
     const group = groups.get(key) ?? { object, members: [] };
     group.members.push({ name: pod.metadata.name ?? "", cause: { node: pod.spec?.nodeName, ...cause } });
@@ -162,7 +170,7 @@ function isWithdrawnWithNode(pod: Pod): boolean {
   return passesChecks || isSuspended(pod);
 }
 
-function causeOf(pod: Pod, context: RuleContext): Cause | undefined {
+function causeOf(pod: Pod, { nodes }: BackupState, context: RuleContext): Cause | undefined {
   const { metadata, spec, status } = pod;
   if (metadata.deletionTimestamp) {
     if (context.ageMs(metadata.deletionTimestamp) < deletionMsMax) return undefined;
@@ -171,45 +179,24 @@ function causeOf(pod: Pod, context: RuleContext): Cause | undefined {
   }
   if (status?.phase === "Succeeded") return undefined;
   if (status?.phase === "Failed") return controllerOf(pod) ? undefined : failureOf(pod);
-  if (!spec?.nodeName) {
-    const scheduled = findCondition(status?.conditions, "PodScheduled");
-    const since = metadata.creationTimestamp;
-    if (scheduled?.reason === "SchedulingGated" || !context.isOverdue(since)) return undefined;
-    return {
-      code: "PodUnschedulable",
-      since,
-      node: pinnedNodeOf(pod),
-      detail: scheduled?.message,
-      next: `plan pod/${metadata.name}`,
-    };
-  }
+  if (!spec?.nodeName) return schedulingCause(pod, nodes, context);
   if (
     [imageInspectedReason, volumesMountedReason].includes(status?.containerStatuses?.[0]?.state?.waiting?.reason ?? "")
   )
     return undefined;
   if (isKeptDown(pod))
     return status!.containerStatuses!.some(({ state }) => state?.terminated?.exitCode) ? failureOf(pod) : undefined;
-  for (const container of [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]) {
-    const cause = waitingCause(pod, container) ?? restartCause(pod, container, context);
-    if (cause) return missingHostPathCause(pod, cause) ?? cause;
-  }
-  if (isConditionTrue(status?.conditions, "Ready")) return staleVolumeCause(pod, context);
+
+  const cause = memoryUnitCause(pod, "limits") ?? containerCause(pod, context);
+  if (cause) return cause;
+  if (isConditionTrue(status?.conditions, "Ready"))
+    return staleVolumeCause(pod, context) ?? memoryUnitCause(pod, "requests");
+
   const since = unreadySince(pod);
   if (!context.isOverdue(since) || isPartlyCompleted(pod)) return undefined;
-  // After a reboot, the phase stays Running while the sandbox fails, init containers run again, or a volume is missing.
-  const lacksSandbox = findCondition(status?.conditions, "PodReadyToStartContainers")?.status === "False";
-  const reasons = new Set(status?.containerStatuses?.map(({ state }) => state?.waiting?.reason));
-  const isInitializing = reasons.has("PodInitializing");
-  const hasStarted =
-    status?.phase === "Running" && !lacksSandbox && !isInitializing && !reasons.has("ContainerCreating");
-  const code = hasStarted ? "PodNotReady" : "PodNotStarted";
-  if (hasStarted && isWithdrawnWithNode(pod))
-    return { code, since, detail: `waiting for node ${spec.nodeName} to report the pod's status` };
-  // Ignore stale NodeNotReady Events: pods on unready nodes never get this far.
-  const warning = context.warningsOf(metadata).find(({ reason }) => reason !== "NodeNotReady");
-  const detail = warning?.message ?? (isInitializing ? describeInitialization(pod) : undefined);
-  const container = code === "PodNotReady" ? checkedByCommand(pod) : undefined;
-  return container ? { code: "HealthCheckFailing", since, detail, parameters: { container } } : { code, since, detail };
+  const unready = { ...unreadyCause(pod, context), since };
+  if (unready.code === "PodNotStarted" || !isWithdrawnWithNode(pod)) return unready;
+  return { code: "PodNotReady", since, detail: `waiting for node ${spec.nodeName} to report the pod's status` };
 }
 
 /**
@@ -223,25 +210,6 @@ function isPartlyCompleted(pod: Pod): boolean {
   );
 }
 
-/** The `Initialized` condition stays true after a reboot, and then has no message. */
-function describeInitialization({ status }: Pod): string | undefined {
-  const current = status?.initContainerStatuses?.findLast(({ state, ready }) => state?.running && !ready);
-  return (
-    findCondition(status?.conditions, "Initialized")?.message ??
-    (current && `init container ${current.name} is still running`)
-  );
-}
-
-/** Returns the name of a running container that is waiting for a command, rather than a port, to report it ready. */
-function checkedByCommand(pod: Pod): string | undefined {
-  const isWaiting = (status: ContainerStatus) => {
-    const probe = specOf(pod, status)?.readinessProbe;
-    const isCommand = probe ? probe.exec : containerOptionsOf(pod, status.name)?.healthcheck?.fromImage;
-    return isCommand && status.state?.running && status.started !== false && !status.ready;
-  };
-  return pod.status?.containerStatuses?.find(isWaiting)?.name;
-}
-
 /** The kubelet retries a failing volume, and repeats its Event, well within this period. */
 const mountFailureMsMax = 180_000;
 
@@ -250,38 +218,12 @@ const mountFailureMsMax = 180_000;
  * keeps its files and stays ready, so only the Event shows that the pod could not start again.
  */
 function staleVolumeCause(pod: Pod, context: RuleContext): Cause | undefined {
-  const failure = context.warningsOf(pod.metadata).find(({ reason }) => reason === "FailedMount");
+  const failure = context.warningOf(pod.metadata, ["FailedMount"]);
   if (failure === undefined) return undefined;
   const ageMs = context.ageMs(eventLastSeen(failure));
   const readyForMs = context.ageMs(findCondition(pod.status?.conditions, "Ready")?.lastTransitionTime);
   if (ageMs > mountFailureMsMax || ageMs >= readyForMs || !context.isOverdue(failure.firstTimestamp)) return undefined;
   return { code: "PodVolumeStale", since: failure.firstTimestamp, detail: failure.message };
-}
-
-/** Detects a host path that disappeared under a running pod. The runtime reports this only in its error message. */
-function missingHostPathCause({ spec }: Pod, cause: Cause): Cause | undefined {
-  if (cause.code !== "ContainerNotStarted") return undefined;
-  const path = (spec?.volumes ?? [])
-    .map(({ hostPath }) => hostPath?.path)
-    // Accept only plain paths, because the path appears in a command that an administrator may paste into a shell.
-    .find((each) => each && /^[\w./-]+$/.test(each) && cause.detail?.includes(`${each}: no such file`));
-  return path
-    ? { ...cause, code: "HostPathMissing", part: path, parameters: { path, node: spec!.nodeName! } }
-    : undefined;
-}
-
-const hostnameLabel = "kubernetes.io/hostname";
-
-/** Returns the only node that the pod's node selector or required affinity allows by name. */
-function pinnedNodeOf({ spec }: Pod): string | undefined {
-  const terms = spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? [];
-  const requirements =
-    terms.length === 1 ? [...(terms[0]!.matchExpressions ?? []), ...(terms[0]!.matchFields ?? [])] : [];
-  const byName = requirements.find(
-    ({ key, operator, values }) =>
-      (key === hostnameLabel || key === "metadata.name") && operator === "In" && values?.length === 1,
-  );
-  return spec?.nodeSelector?.[hostnameLabel] ?? byName?.values![0];
 }
 
 /** Reports whether all containers have exited and their restart options keep them stopped. */
@@ -294,95 +236,13 @@ function isKeptDown(pod: Pod): boolean {
   return containerStatuses.length > 0 && containerStatuses.every(isDown);
 }
 
-function unreadySince({ metadata, status }: Pod): string | undefined {
-  return findCondition(status?.conditions, "Ready")?.lastTransitionTime ?? metadata.creationTimestamp;
-}
-
 function failureOf(pod: Pod): Cause {
-  const { message, containerStatuses = [] } = pod.status ?? {};
-  const ended = containerStatuses.map(({ state }) => state?.terminated).find((each) => each?.exitCode);
-  const detail = message ?? (ended && `${ended.reason ?? "Error"}, exit code ${ended.exitCode}`);
-  return { code: "PodFailed", since: ended?.finishedAt ?? unreadySince(pod), detail };
-}
+  const failed = statusesOf(pod).find(({ state }) => state?.terminated?.exitCode);
+  const ended = failed?.state?.terminated;
+  const since = ended?.finishedAt ?? unreadySince(pod);
+  const recorded = recordedFailureOf(pod);
+  if (recorded) return { ...recorded, since, severity: "warning" };
 
-function specOf({ spec }: Pod, { name }: ContainerStatus) {
-  return [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])].find((each) => each.name === name);
-}
-
-function waitingCause(pod: Pod, status: ContainerStatus): Cause | undefined {
-  const { name: container = "", state } = status;
-  if (!state?.waiting) return undefined;
-  const common = { since: unreadySince(pod), detail: state.waiting.message, part: container };
-  switch (state.waiting.reason) {
-    case "ErrImagePull":
-    case "ImagePullBackOff":
-    case "ErrImageNeverPull":
-    case "InvalidImageName": {
-      const image = specOf(pod, status)?.image ?? status.image ?? "";
-      return { code: "ImageNotPulled", ...common, part: image, parameters: { image } };
-    }
-    case "CreateContainerConfigError":
-      return { code: "ContainerConfigInvalid", ...common, parameters: { container } };
-    case "CreateContainerError":
-    case "RunContainerError":
-      return { code: "ContainerNotStarted", ...common, parameters: { container } };
-    default:
-      return undefined;
-  }
-}
-
-function restartCause(pod: Pod, status: ContainerStatus, context: RuleContext): Cause | undefined {
-  const { name: container = "", state, lastState, restartCount: restarts = 0 } = status;
-  const ended = state?.terminated ?? lastState?.terminated;
-  if (ended === undefined) return undefined;
-  const { exitCode = 0, reason, message: detail } = ended;
-  const isBackingOff = state?.waiting?.reason === "CrashLoopBackOff";
-  // The container stopped with its machine, or its record was lost with a disk. Both count as restarts.
-  if (["Unknown", "ContainerStatusUnknown", shutdownReason].includes(reason ?? "") && !isBackingOff) return undefined;
-  // Fencing stopped the container, which is reported as a node problem.
-  if (reason === "Fenced") return undefined;
-  // Init containers and Job containers are expected to exit.
-  if (state?.terminated && exitCode === 0 && !mustKeepRunning(pod, status)) return undefined;
-  // The time of an exit is optional, but a container that runs again exited before it started.
-  const endedAt = ended.finishedAt ?? state?.running?.startedAt;
-  if (!isBackingOff && !state?.terminated && context.ageMs(endedAt) >= recentMs) return undefined;
-  const [since] = [status.ready ? endedAt : unreadySince(pod), ...backOffsSince(pod, container, context)].sort(
-    (a, b) => context.ageMs(b) - context.ageMs(a),
-  );
-  const next = `logs ${pod.metadata.name} -c ${container} --history`;
-  const common = { since, detail, part: container };
-  if (reason === "OOMKilled") {
-    const limit = specOf(pod, status)?.resources?.limits?.memory ?? "-";
-    return {
-      code: "PodOutOfMemory",
-      ...common,
-      parameters: { container, limit: abbreviateByteQuantity(limit), restarts },
-    };
-  }
-  if (reason === "StartError" && !state?.running) {
-    return { code: "ContainerNotStarted", ...common, parameters: { container } };
-  }
-  if (!isBackingOff && restarts < (state?.running ? loopRestarts : 1)) return undefined;
-  // A container killed by a failed liveness probe can exit with any code.
-  const { livenessProbe, startupProbe } = specOf(pod, status) ?? {};
-  const warning = (livenessProbe ?? startupProbe) && context.warningOf(pod.metadata);
-  const probe = warning?.reason === "Unhealthy" ? warning.message : undefined;
-  const code = exitCode === 0 && probe === undefined ? "PodExiting" : "PodCrashing";
-  return { code, ...common, detail: detail ?? probe, parameters: { container, exitCode, restarts }, next };
-}
-
-/** A pod can become ready after each restart, so only Events show when a crash loop began. */
-function backOffsSince({ metadata }: Pod, container: string, context: RuleContext): readonly (string | undefined)[] {
-  return context
-    .warningsOf(metadata)
-    .filter(
-      ({ reason, involvedObject }) => reason === "BackOff" && involvedObject?.fieldPath?.endsWith(`{${container}}`),
-    )
-    .filter((event) => context.ageMs(eventLastSeen(event)) < backOffMsMax + recentMs)
-    .map(({ firstTimestamp, eventTime }) => firstTimestamp ?? eventTime);
-}
-
-function mustKeepRunning({ spec }: Pod, { name }: ContainerStatus): boolean {
-  const isMain = spec?.containers?.some((each) => each.name === name) ?? false;
-  return isMain && (spec?.restartPolicy ?? "Always") === "Always";
+  const detail = pod.status?.message ?? (ended && `${ended.reason ?? "Error"}, exit code ${ended.exitCode}`);
+  return { code: "PodFailed", since, detail, ...(failed && { next: `logs ${pod.metadata.name} -c ${failed.name}` }) };
 }

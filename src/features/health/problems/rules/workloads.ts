@@ -3,6 +3,8 @@ import { workloadOfPod, controllerOf, findCondition } from "#api/index.ts";
 import {
   agentCommandFor,
   type CoreClusterState,
+  eventLastSeen,
+  namespacedUidOf,
   withDescribeCommand,
   problemObjectOf,
   type ProblemObject,
@@ -12,6 +14,19 @@ import type { Job } from "#api/types/batch.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
+import { classify, type MessagePatterns } from "./cause.ts";
+import { recordedFailureOf } from "./containers.ts";
+
+const admissionErrors: MessagePatterns = [
+  [/serviceaccount "(?<serviceAccount>[^"]+)" not found/, "ServiceAccountMissing"],
+  [/exceeded quota: (?<quota>[\w.-]+)/, "QuotaExceeded"],
+  [/failed quota: (?<quota>[\w.-]+): must specify/, "QuotaNeedsResources"],
+  [/violates PodSecurity "(?<level>\w+)/, "PodSecurityViolated"],
+  [/m(ax|in)imum \S+ usage per/, "LimitRangeViolated"],
+];
+
+const rejectionOf = (detail: string | undefined) =>
+  ({ code: "PodsNotCreated", detail, ...classify(detail, admissionErrors) }) as const;
 
 /**
  * A Deployment reports rejected pods in a condition. The other workload kinds report them only in an Event, which
@@ -24,15 +39,18 @@ export function* podCreationProblems(state: CoreClusterState, context: RuleConte
     if (failure?.status !== "True") continue;
     const { lastTransitionTime: since, message: detail } = failure;
     const severity = status?.availableReplicas ? "warning" : "critical";
-    yield { code: "PodsNotCreated", severity, ...withDescribeCommand("Deployment", metadata), since, detail };
+    yield { ...rejectionOf(detail), severity, ...withDescribeCommand("Deployment", metadata), since };
   }
+  const podsOf = podsByOwner(state);
   const refused = (kind: string, metadata: ObjectMeta, present: number, wanted: number): HealthFinding[] => {
-    const event = context.warningOf(metadata);
-    if (present >= wanted || event?.reason !== "FailedCreate") return [];
+    const event = context.warningOf(metadata, ["FailedCreate"]);
+    if (present >= wanted || event === undefined) return [];
+    // A pod that was created after the rejection shows that its cause is gone.
+    const rejectedMsAgo = context.ageMs(eventLastSeen(event));
+    if (podsOf(metadata).some((pod) => context.ageMs(pod.metadata.creationTimestamp) < rejectedMsAgo)) return [];
     const since = event.firstTimestamp ?? event.eventTime;
-    const detail = event.message;
     const severity = present > 0 ? "warning" : "critical";
-    return [{ code: "PodsNotCreated", severity, ...withDescribeCommand(kind, metadata), since, detail }];
+    return [{ ...rejectionOf(event.message), severity, ...withDescribeCommand(kind, metadata), since }];
   };
   for (const { metadata, spec, status } of statefulSets) {
     yield* refused("StatefulSet", metadata, status?.replicas ?? 0, spec?.replicas ?? 1);
@@ -63,7 +81,9 @@ export function* rolloutProblems({ deployments = [] }: CoreClusterState): Iterab
 }
 
 /** For a CronJob, only the most recently finished Job counts. */
-export function* jobProblems({ jobs = [] }: CoreClusterState, context: RuleContext): Iterable<HealthFinding> {
+export function* jobProblems(state: CoreClusterState, context: RuleContext): Iterable<HealthFinding> {
+  const { jobs = [] } = state;
+  const podsOf = podsByOwner(state);
   const latest = new Map<string, Job>();
   const endedMsAgo = (job: Job) => context.ageMs(endOf(job)?.lastTransitionTime);
   for (const job of jobs.filter(endOf)) {
@@ -71,15 +91,58 @@ export function* jobProblems({ jobs = [] }: CoreClusterState, context: RuleConte
     const known = latest.get(key);
     if (!known || endedMsAgo(job) < endedMsAgo(known)) latest.set(key, job);
   }
-  for (const job of latest.values()) {
-    const { type, lastTransitionTime: since, message: detail } = endOf(job)!;
-    if (type !== "Failed") continue;
+
+  const failed = [...latest.values()].filter((job) => endOf(job)?.type === "Failed");
+  for (const job of [...jobs.filter(isRetrying), ...failed]) {
+    const end = endOf(job);
     const own = problemObjectOf("Job", job.metadata);
-    const cronJob = cronJobOf(job);
-    const object = cronJob === undefined ? own : { ...own, kind: "CronJob", name: cronJob };
+    const common = { object: reportedObjectOf(job), since: end?.lastTransitionTime ?? job.status?.startTime };
+
+    const [lastPod] = podsOf(job.metadata)
+      .filter(({ status }) => status?.phase === "Failed")
+      .sort((a, b) => context.ageMs(a.metadata.creationTimestamp) - context.ageMs(b.metadata.creationTimestamp));
+    const cause = lastPod && recordedFailureOf(lastPod);
+    if (cause) yield { ...cause, ...withDescribeCommand("Pod", lastPod.metadata), ...common, severity: "warning" };
+
+    const endCode = end?.reason === "DeadlineExceeded" ? "JobDeadlineExceeded" : "JobFailed";
     const command = agentCommandFor(own, `logs job/${own.name} --history`);
-    yield { code: "JobFailed", object, since, detail, parameters: { job: own.name }, command };
+    yield {
+      code: end ? endCode : "JobRetrying",
+      ...common,
+      detail: end?.message,
+      parameters: { job: own.name },
+      command,
+    };
   }
+}
+
+/** With the default backoff, a Job that can never succeed takes over ten minutes to fail. */
+function isRetrying(job: Job): boolean {
+  const { failed = 0, succeeded, ready } = job.status ?? {};
+  return failed >= 2 && !succeeded && !ready && !endOf(job) && !job.spec?.suspend;
+}
+
+/** Builds its index on first use, because a healthy cluster never needs it. */
+function podsByOwner({ pods = [] }: CoreClusterState): (owner: ObjectMeta) => readonly Pod[] {
+  let index: ReadonlyMap<string, readonly Pod[]> | undefined;
+  return (owner) => {
+    index ??= Map.groupBy(pods, (pod) => namespacedUidOf({ ...pod.metadata, uid: controllerOf(pod)?.uid }));
+    return index.get(namespacedUidOf(owner)) ?? [];
+  };
+}
+
+/** Maps the keys of Jobs to their CronJobs, so that all runs with the same cause are one problem. */
+export const cronJobsByJob = ({ jobs = [] }: CoreClusterState): ReadonlyMap<string, ProblemObject> =>
+  new Map(
+    jobs
+      .filter(cronJobOf)
+      .map((job) => [problemObjectKeyOf(problemObjectOf("Job", job.metadata)), reportedObjectOf(job)]),
+  );
+
+function reportedObjectOf(job: Job): ProblemObject {
+  const own = problemObjectOf("Job", job.metadata);
+  const cronJob = cronJobOf(job);
+  return cronJob === undefined ? own : { ...own, kind: "CronJob", name: cronJob };
 }
 
 /** The CronJob controller decides when a Job is stuck, because it knows the schedule. Its Event names the Job. */
