@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { volumeNodeAffinityFor, localVolumeDriver, resources, snapshotCrds } from "#api/index.ts";
-import { formatKillMessage, type KillCause } from "#api/kubun/index.ts";
+import { closedPortsCondition, formatClosedPorts, formatKillMessage, type KillCause } from "#api/kubun/index.ts";
 import { planComponentConditions } from "#api/kubun/node-health.ts";
 import { type ComponentProblemCode, componentProblemDefinitions } from "#api/problems/component-definitions.ts";
 import type { ProblemDefinition } from "#api/problems/definition.ts";
@@ -70,6 +70,13 @@ function killed(cause: KillCause, secondsAgo = 5) {
   const terminated = { exitCode: 0, message: formatKillMessage(cause), startedAt: ago(secondsAgo + 30), finishedAt };
   const status = { state: { running: { startedAt: finishedAt } }, lastState: { terminated }, restartCount: 1 };
   return { pods: [pod("a", status, { ready: true })], events: [event("a", "BackOff")] };
+}
+/** The pod declares port 80, but refuses connections there. */
+function refusing(listener: string, targetPorts = [80], ...others: object[]) {
+  const own = pod("a", running, { ready: true, spec: withApp({ ports: [{ containerPort: 80 }] }) });
+  own.status.conditions.push(condition(closedPortsCondition, "True", { message: formatClosedPorts([80], [listener]) }));
+  const ports = targetPorts.map((targetPort) => ({ targetPort }));
+  return { pods: [own, ...others], services: [service({ selector: { app: "web" }, ports })] };
 }
 const rejected = (message: string) => ({ deployments: [deployment(condition("ReplicaFailure", "True", { message }))] });
 const hpa = (type: string, reason: string, message = "") => ({
@@ -452,6 +459,8 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   JobDeadlineExceeded: {
     jobs: [{ ...meta("once"), status: { conditions: [condition("Failed", "True", { reason: "DeadlineExceeded" })] } }],
   },
+  ServicePortClosed: refusing("127.0.0.1:8080"),
+  ServicePortOnLoopback: refusing("[::1]:80"),
   HpaTargetMissing: hpa("AbleToScale", "FailedGetScale"),
   HpaRequestMissing: hpa(
     "ScalingActive",
@@ -680,6 +689,9 @@ describe("no problem is reported for", () => {
         services: [service({ selector: { app: "web" } })],
         pods: [pod("a", {}, { phase: "Succeeded" })],
       },
+      "a target port that is open but not declared": refusing("[::]:8080", [8080]),
+      "an unused port of a Service that works": refusing("[::]:8080", [80, 8080]),
+      "a port that only some replicas open": refusing("[::]:8080", [80], healthy("b")),
       "an old crash": { pods: [pod("a", { ...running, ...ended(1, "Error", 700) }, { ready: true })] },
       "a mount that has stopped failing": {
         pods: [healthy("a")],

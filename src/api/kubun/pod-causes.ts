@@ -1,5 +1,6 @@
 /** Causes that the kubelet records in a pod's status, and from which problems are diagnosed (decision 0230). */
-import type { ContainerStateTerminated } from "../types/core.v1.ts";
+import { allPortsAnnotation } from "../kinds/core/v1/service/annotations.ts";
+import type { ContainerPort, ContainerStateTerminated, Pod, Service } from "../types/core.v1.ts";
 
 const killCauses = ["livenessProbe", "startupProbe", "postStart hook"] as const;
 
@@ -15,3 +16,34 @@ export function formatKillMessage(cause: KillCause, output = ""): string {
 
 export const killCauseOf = ({ message }: Pick<ContainerStateTerminated, "message">): KillCause | undefined =>
   killCauses.find((cause) => message?.startsWith(formatKillMessage(cause)));
+
+/** A pod has this condition only while it refuses connections on a port that a Service targets. */
+export const closedPortsCondition = "kubun.dev/ServicePortsClosed";
+
+export const formatClosedPorts = (ports: readonly number[], listeners: readonly string[]): string =>
+  `The pod refuses connections on port ${ports.join(", ")}. It listens on ${listeners.join(", ") || "no TCP port"}.`;
+
+export function closedPortsOf({ status }: Pod) {
+  const condition = status?.conditions?.find(({ type }) => type === closedPortsCondition);
+  if (condition === undefined) return undefined;
+
+  const { message = "", lastTransitionTime: since } = condition;
+  const ports = /on port ([\d, ]+)/.exec(message)?.[1]?.split(", ").map(Number) ?? [];
+  const loopbackPorts = Array.from(message.matchAll(/(?:127\.0\.0\.1|\[::1)\]?:(\d+)/g), ([, port]) => Number(port));
+  return { ports, loopbackPorts, message, since };
+}
+
+/** Returns the pod's TCP ports to which the Service forwards connections. A headless Service forwards none. */
+export function tcpTargetPortsOf({ metadata, spec }: Service, pod: Pod): readonly number[] {
+  if (spec?.clusterIP === "None" || spec?.type === "ExternalName" || metadata.annotations?.[allPortsAnnotation])
+    return [];
+
+  return (spec?.ports ?? []).flatMap(({ protocol = "TCP", port, targetPort = port }) => {
+    if (protocol !== "TCP") return [];
+    if (typeof targetPort === "number") return targetPort;
+    return declaredPortsOf(pod).find(({ name }) => name === targetPort)?.containerPort ?? [];
+  });
+}
+
+export const declaredPortsOf = ({ spec }: Pod): readonly ContainerPort[] =>
+  [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])].flatMap(({ ports = [] }) => ports);

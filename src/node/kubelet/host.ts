@@ -64,6 +64,8 @@ export interface KubeletHost {
   fileSystem(path: string): Promise<FileSystemUsage>;
   /** Guards connections to addresses specified by pods. Optional only for hosts that make no real connections. */
   readonly egress?: Pick<EgressGuard, "checkFor" | "resolve">;
+  /** Returns the listening TCP sockets of a container's network namespace, or undefined if they cannot be read. */
+  listeners?(podUid: string, containerId: string): Promise<readonly Listener[] | undefined>;
   httpGet(request: HttpProbeRequest): Promise<HttpProbeResponse>;
   /** Rejects with a Go-style message: `dial tcp 10.42.0.5:80: connect: connection refused`. */
   connectTcp(target: { readonly host: string; readonly port: number; readonly timeoutMs: number }): Promise<void>;
@@ -74,6 +76,11 @@ export interface KubeletHost {
     readonly service: string;
     readonly timeoutMs: number;
   }): Promise<number>;
+}
+
+export interface Listener {
+  readonly address: string;
+  readonly port: number;
 }
 
 export interface DeletedFile {

@@ -22,6 +22,7 @@ export const createSimulatedKubeletHost = (host: KubeletHost, directory: string)
   checkGrpc: async () => grpcServing,
   writeVolume: (path, files) => host.writeVolume(path, files, {}),
   writtenBytes: async () => 0,
+  listeners: undefined,
   deletedFileUsage: async () => [],
   setGroup: nothing,
   mountTmpfs: async () => false,

@@ -410,6 +410,15 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
     what: "{job} 잡이 activeDeadlineSeconds 안에 끝나지 않아 실패했습니다.",
     remedy: "어디까지 진행했는지 파드의 로그에서 확인하세요. 시간이 더 필요하면 기한을 늘려 다시 만드세요.",
   },
+  ServicePortClosed: {
+    what: "서비스가 {port} 포트로 연결을 보내지만 그 포트에서 수신하는 파드가 없습니다.",
+    remedy:
+      "targetPort 또는 그 이름이 가리키는 containerPort를 프로그램이 수신하는 포트에 맞추세요. 파드가 어떤 포트에서도 수신하지 않는다면 명령과 로그, 서비스의 셀렉터를 확인하세요.",
+  },
+  ServicePortOnLoopback: {
+    what: "파드가 localhost에서만 수신하므로 서비스가 {port} 포트에 연결할 수 없습니다.",
+    remedy: "프로그램이 0.0.0.0에서 수신하게 하세요.",
+  },
   HpaTargetMissing: {
     what: "오토스케일러가 대상({target})을 찾거나 읽을 수 없습니다.",
     remedy: "scaleTargetRef의 apiVersion, kind, name을 같은 네임스페이스의 스케일 가능한 워크로드에 맞추세요.",

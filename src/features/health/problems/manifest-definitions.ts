@@ -186,6 +186,17 @@ export const manifestProblemDefinitions = {
     what: "The Job {job} has failed, because it did not finish within its activeDeadlineSeconds.",
     remedy: "Read its pods' logs to see how far it got. If it needs more time, recreate it with a longer deadline.",
   },
+  ServicePortClosed: {
+    severity: "critical",
+    what: "The Service sends connections to port {port}, where none of its pods listens.",
+    remedy:
+      "Make targetPort, or the containerPort that it names, match the port that the program listens on. If the pods listen on no port, check their command and log, and the Service's selector.",
+  },
+  ServicePortOnLoopback: {
+    severity: "critical",
+    what: "The Service cannot reach port {port}, because its pods listen there only on localhost.",
+    remedy: "Make the program listen on 0.0.0.0.",
+  },
   HpaTargetMissing: {
     severity: "warning",
     what: "The autoscaler cannot find or read its target, {target}.",

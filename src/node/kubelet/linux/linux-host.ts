@@ -22,6 +22,7 @@ import { makeDirectorySync, replaceFile } from "#lib/base/io.ts";
 import type { KubeletHost, MachineInfo } from "../host.ts";
 import { writeAtomicVolume } from "./atomic-volume.ts";
 import { findDeletedFiles } from "./deleted-files.ts";
+import { readListeners } from "./listeners.ts";
 import { readWrittenBytes } from "./written-bytes.ts";
 import { checkGrpc, connectTcp, httpGet } from "./dial.ts";
 import { readMachineUsage } from "./machine-usage.ts";
@@ -96,6 +97,7 @@ export function createLinuxHost(options: {
       await removeTree(path);
     },
     diskUsage: measureDiskUsage,
+    listeners: readListeners,
     writtenBytes: readWrittenBytes,
     deletedFileUsage: (podUid, pace) => findDeletedFiles(options.directory, podUid, pace),
     async mountTmpfs(path, { sizeBytes, pageBytes }) {

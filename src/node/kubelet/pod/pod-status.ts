@@ -11,6 +11,7 @@ import {
   hasResourceClaims,
   podResourceAmounts,
 } from "#api/index.ts";
+import { closedPortsCondition } from "#api/kubun/index.ts";
 import type { ContainerStatus as ApiContainerStatus, Pod, PodCondition, PodStatus } from "#api/types/core.v1.ts";
 import { type ContainerStatusInput, containerStatusOf, unknownTerminatedState } from "./container-status.ts";
 import { hasInitialized, isContainerLive, type PodView } from "./plan.ts";
@@ -21,6 +22,8 @@ export interface PodStatusInput extends ContainerStatusInput {
   readonly hostIps: readonly string[];
   /** Used as the start time if the status has none yet. */
   readonly acceptedAtMs: number;
+  /** The message of `closedPortsCondition`. */
+  readonly closedPorts?: string | undefined;
   /** Set if the kubelet has failed the pod. */
   readonly failure?: { readonly reason: string; readonly message: string; readonly isDisruption?: boolean };
 }
@@ -144,7 +147,7 @@ interface OwnCondition {
 }
 
 /** The kubelet removes these conditions when they no longer hold. */
-export const transientConditions: readonly string[] = ["PodResizePending", "PodResizeInProgress"];
+export const transientConditions: readonly string[] = ["PodResizePending", "PodResizeInProgress", closedPortsCondition];
 
 /**
  * Returns the kubelet's own conditions. The status writer merges in other clients' conditions, and preserves transition
@@ -162,6 +165,7 @@ function conditionsOf(input: PodStatusInput, { phase, ofRole }: { phase: string;
     ...resizeConditions(input),
     ...restartingCondition(input, phase),
     { type: "PodScheduled", isTrue: true },
+    ...(containersReady.isTrue ? portsCondition(input) : []),
   ];
   return conditions.map(({ type, isTrue, reason, message, generation = pod.metadata.generation }) => ({
     type,
@@ -172,6 +176,9 @@ function conditionsOf(input: PodStatusInput, { phase, ofRole }: { phase: string;
     ...(message ? { message } : {}),
   }));
 }
+
+const portsCondition = ({ closedPorts: message }: PodStatusInput): readonly OwnCondition[] =>
+  message ? [{ type: closedPortsCondition, isTrue: true, reason: "ConnectionRefused", message }] : [];
 
 /** Controllers and pod failure policies rely on this condition. */
 function disruptionCondition({ failure }: PodStatusInput): readonly OwnCondition[] {

@@ -33,6 +33,7 @@ import type { NodeSubsystem } from "../node/subsystem.ts";
 import type { KubeletOptions } from "../options.ts";
 import { healthcheckOf } from "../probes/healthcheck.ts";
 import type { ProbeManager, ProbeTarget } from "../probes/probe-manager.ts";
+import type { ServicePortMonitor } from "../probes/service-ports.ts";
 import { PodResize, type ResizeRejection, type AllocationCheckpoint } from "../resize/pod-resize.ts";
 import type { InterruptedContainers } from "../shutdown/interruptions.ts";
 import { isMarkedForRescheduling, type PodShutdown, shutdownFailure } from "../shutdown/plan.ts";
@@ -77,6 +78,7 @@ export interface PodWorkerDependencies {
   readonly containers: ContainerSubsystem;
   readonly runtimeCache: RuntimeCache;
   readonly probes: ProbeManager;
+  readonly servicePorts: Pick<ServicePortMonitor, "messageOf">;
   readonly fences: Pick<PodFencing, "extend" | "holds">;
   readonly interruptions: Pick<InterruptedContainers, "applyTo">;
   /** Returns whether the pod comes from the offline cache, and so may be older than its containers. */
@@ -479,6 +481,7 @@ export class PodWorker {
       terminationMessages: this.#messages.byContainer,
       killMessageOf: (id) => this.#stops.killMessageOf(id),
       volumeFailure: this.#volumes.failure,
+      closedPorts: this.#parts.servicePorts.messageOf(this.#uid),
       deviceHealth: (name) => this.#parts.volumes.devices.allocations.healthOf(this.#pod.metadata.uid!, name),
       ...(this.#failure ? { failure: this.#failure } : {}),
     });

@@ -8,6 +8,7 @@ import type { HostInfo } from "../node/host-info.ts";
 import type { NodeSubsystem } from "../node/subsystem.ts";
 import type { KubeletOptions } from "../options.ts";
 import { createProbeManager, type ProbeManager } from "../probes/probe-manager.ts";
+import { ServicePortMonitor } from "../probes/service-ports.ts";
 import { PodsApi } from "../server/pods-api.ts";
 import { InterruptedContainers } from "../shutdown/interruptions.ts";
 import { MirrorPods } from "../static/mirror-pods.ts";
@@ -87,6 +88,14 @@ export function createPodSubsystem(base: KubeletDependencies, options: PodSubsys
       else events.container(pod, container, "Warning", "Unhealthy", `${probe} ${result}: ${output}`);
     },
   });
+  const servicePorts: ServicePortMonitor = new ServicePortMonitor({
+    world,
+    host,
+    // Use the kubelet's own statuses, because others can write any address into the status in the API.
+    pods: () => workers.pods.map((pod) => ({ ...pod, status: workers.get(pod.metadata.uid)?.status })),
+    services: () => containers.services.list(),
+    onChange: (podUid) => workers.get(podUid)?.wake(),
+  });
   const onWritten = (pod: Pod) => workers.get(pod.metadata.uid) && workers.accept(pod);
   const statuses = createStatusWriter({ world, client, onWritten });
   const fences: PodFencing = new PodFencing({
@@ -100,7 +109,10 @@ export function createPodSubsystem(base: KubeletDependencies, options: PodSubsys
     statuses,
     podsApi,
     terminations,
-    onStatus: (pod, status) => offline?.observe(pod, status),
+    onStatus(pod, status) {
+      offline?.observe(pod, status);
+      servicePorts.changed();
+    },
     recordEnd: async (uid) => cache?.end(uid),
     staticPods: {
       report: (pod, status) => staticPods?.report(pod, status),
@@ -116,6 +128,7 @@ export function createPodSubsystem(base: KubeletDependencies, options: PodSubsys
     containers,
     runtimeCache,
     probes,
+    servicePorts,
     fences,
     interruptions,
     isStale,
@@ -156,7 +169,9 @@ export function createPodSubsystem(base: KubeletDependencies, options: PodSubsys
   );
 
   const stack = new DisposableStack();
-  for (const each of [mirrors, staticPods, probes, reporter, workers, watchdog]) stack.defer(() => each?.stop());
+  for (const each of [mirrors, staticPods, probes, servicePorts, reporter, workers, watchdog])
+    stack.defer(() => each?.stop());
+  stack.defer(containers.services.subscribe(() => servicePorts.changed()));
   stack.defer(
     runtime.onChange((sandboxId) => {
       if (sandboxId === "") node.refresh();

@@ -1,8 +1,14 @@
 /** Rules for Services. A Service whose pods are unready is not reported, because the pod problem covers it. */
-import { backendsOf } from "#api/index.ts";
-import { scrapeTargetOf, uncheckedServerPathsOf } from "#api/kubun/index.ts";
+import { backendsOf, isConditionTrue } from "#api/index.ts";
+import {
+  closedPortsOf,
+  declaredPortsOf,
+  scrapeTargetOf,
+  tcpTargetPortsOf,
+  uncheckedServerPathsOf,
+} from "#api/kubun/index.ts";
 import { type CoreClusterState, withDescribeCommand, type RuleContext } from "#api/problems/index.ts";
-import type { Node, Pod } from "#api/types/core.v1.ts";
+import type { Node, Pod, Service } from "#api/types/core.v1.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
 
@@ -18,7 +24,7 @@ export function* serviceProblems(state: CoreClusterState, context: RuleContext):
   const selectWorkloads = labelIndex(workloads, ({ spec }) => spec?.template?.metadata?.labels);
   const behindNat = nodesBehindNat(state.nodes ?? []);
   const ofIngresses = new Set(
-    (behindNat.size === 0 ? [] : (state.ingresses ?? [])).flatMap((ingress) =>
+    (state.ingresses ?? []).flatMap((ingress) =>
       Array.from(backendsOf(ingress), ({ name }) => `${ingress.metadata.namespace}/${name}`),
     ),
   );
@@ -60,6 +66,33 @@ export function* serviceProblems(state: CoreClusterState, context: RuleContext):
       if (typeof port !== "string" || selected.some((pod) => hasPort(pod, port))) continue;
       yield { code: "ServicePortUnknown", ...common, part: port, parameters: { port } };
     }
+    // The HTTP proxy reports its own backends.
+    if (!ofIngresses.has(keyOf(service))) yield* closedPortProblems(service, selected, context);
+  }
+}
+
+/** Reports the target ports that every ready pod refuses, as observed by the kubelets. */
+function* closedPortProblems(service: Service, pods: readonly Pod[], context: RuleContext): Iterable<HealthFinding> {
+  const ready = pods.filter(({ status }) => isConditionTrue(status?.conditions, "Ready"));
+  const pod = ready.find((each) => context.isOverdue(closedPortsOf(each)?.since));
+  const observed = pod && closedPortsOf(pod);
+  if (!pod || !observed) return;
+
+  const targets = tcpTargetPortsOf(service, pod);
+  const closed = targets.filter((port) => ready.every((each) => closedPortsOf(each)?.ports.includes(port)));
+  const isPartlyOpen = closed.length < targets.length;
+  for (const port of closed) {
+    // Charts often declare optional ports, such as one for TLS, in both the pod and the Service.
+    if (isPartlyOpen && declaredPortsOf(pod).some(({ containerPort }) => containerPort === port)) continue;
+    yield {
+      code: observed.loopbackPorts.includes(port) ? "ServicePortOnLoopback" : "ServicePortClosed",
+      ...withDescribeCommand("Service", service.metadata),
+      severity: isPartlyOpen ? "warning" : "critical",
+      since: observed.since,
+      detail: observed.message,
+      part: String(port),
+      parameters: { port },
+    };
   }
 }
 
@@ -84,10 +117,7 @@ function nodesBehindNat(nodes: readonly Node[]): ReadonlyMap<string | undefined,
   return new Map(names.map((name) => [name, { sharesAddress: (byAddress.get(addresses.get(name))?.length ?? 0) > 1 }]));
 }
 
-function hasPort({ spec }: Pod, name: string): boolean {
-  const containers = [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])];
-  return containers.some(({ ports }) => ports?.some((port) => port.name === name));
-}
+const hasPort = (pod: Pod, name: string): boolean => declaredPortsOf(pod).some((port) => port.name === name);
 
 /** Returns a function that finds the objects of a namespace with all given labels. It starts from the rarest label. */
 export function labelIndex<T extends { readonly metadata: ObjectMeta }>(
