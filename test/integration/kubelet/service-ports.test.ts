@@ -6,7 +6,9 @@ import { isReady } from "./pods.ts";
 
 test("a refused target port is recorded until it opens, and is not checked afterwards", async () => {
   await using t = await startKubelet();
-  const [open, redirected, closed] = [8080, 443, 80];
+  const open = 8080;
+  const redirected = 443;
+  const closed = 80;
   const listeners = [{ address: "::", port: open }];
   const dialed = new Set<number>();
   let reads = 0;

@@ -3,6 +3,7 @@ import { abbreviateByteQuantity } from "#api/index.ts";
 import { killCauseOf, shutdownReason } from "#api/kubun/index.ts";
 import { eventLastSeen, type RuleContext } from "#api/problems/index.ts";
 import type { ContainerStateTerminated, ContainerStatus, Pod } from "#api/types/core.v1.ts";
+import { lookupTable } from "#lib/base/index.ts";
 import { type Cause, classify, containersOf, type MessagePatterns, specOf, statusesOf, unreadySince } from "./cause.ts";
 
 /**
@@ -47,7 +48,7 @@ export function recordedFailureOf(pod: Pod): Cause | undefined {
   return memoryUnitCause(pod, "limits") ?? exits.find((each) => each !== undefined);
 }
 
-const smallUnits: Readonly<Record<string, number>> = { m: 0.001, k: 1000, Ki: 1024 };
+const smallUnits = lookupTable<number>({ m: 0.001, k: 1000, Ki: 1024 });
 const plausibleBytesMin = 1_000_000;
 
 /** Detects amounts such as `128m`, which is 0.128 bytes. Runtimes fail on such a limit in many different ways. */
