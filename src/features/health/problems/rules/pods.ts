@@ -87,7 +87,9 @@ export function* podProblems(state: BackupState, context: RuleContext): Iterable
     const mayLackVolume = isWaiting || degradedCodes.includes(cause.code);
     if (mayLackVolume && unavailable.some((volume) => usesVolume(pod, volume))) continue;
     if ((isWaiting || cause.code === "PodNodeDown") && waitingForNodes.has(pod)) continue;
-    if (claimCodes.includes(cause.code) && pvcKeysOf(pod).some((key) => brokenClaims.has(key))) continue;
+    // The scheduler records nothing while it waits for a claim to be provisioned.
+    const mayLackClaim = claimCodes.includes(cause.code) || (cause.code === "PodUnschedulable" && !cause.detail);
+    if (mayLackClaim && pvcKeysOf(pod).some((key) => brokenClaims.has(key))) continue;
     if (["ImageNotPulled", "ImageNotPresent"].includes(cause.code) && areImagesRestoring) continue;
     const node = isWaiting && !pod.status?.startTime ? pod.spec?.nodeName || pinnedNodeOf(pod) : undefined;
     if (node !== undefined && state.nodes && !nodeNames.has(node))

@@ -1,5 +1,5 @@
 /** Diagnoses a pod without a node from the scheduler's message in its PodScheduled condition. */
-import { findCondition, pvcKeysOf } from "#api/index.ts";
+import { findCondition } from "#api/index.ts";
 import type { RuleContext } from "#api/problems/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { type Cause, classify, type MessagePatterns } from "./cause.ts";
@@ -25,9 +25,6 @@ export function schedulingCause(pod: Pod, nodes: readonly Node[] | undefined, co
   const scheduler = pod.spec?.schedulerName ?? "default-scheduler";
   if (scheduled === undefined && scheduler !== "default-scheduler")
     return { code: "SchedulerMissing", since, parameters: { scheduler } };
-
-  // The scheduler records nothing while it waits for a claim to be provisioned.
-  if (scheduled === undefined && pvcKeysOf(pod).length > 0) return { code: "PodWaitsForClaim", since };
 
   const onlyNode = nodes?.length === 1 ? nodes[0] : undefined;
   const node = onlyNode?.metadata.name ?? pinnedNodeOf(pod);
