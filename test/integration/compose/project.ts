@@ -1,4 +1,5 @@
 /** A Compose project on a simulated node. Each project has its own namespace. */
+import { diagnosePods } from "#features/compose/cli/diagnose.ts";
 import { afterAll, beforeAll } from "bun:test";
 import { createClient, resourceReferences } from "#api/client/index.ts";
 import { type Cluster, startCluster } from "#cmd/library/node.ts";
@@ -72,6 +73,7 @@ export class Project {
       namespace: this.namespace,
       signal: new AbortController().signal,
       report: (subject, text) => void this.steps.push(`${subject} ${text}`),
+      diagnose: diagnosePods,
       warn: (text) => void this.warnings.push(text),
     };
   }

@@ -140,6 +140,11 @@ describe("up", () => {
     expect(await project.objects()).not.toContainAnyValues(old);
   });
 
+  test("explains a failure as agent status does", async () => {
+    const app = { deploy: { resources: { reservations: { cpus: "500" } } } };
+    await expect(new Project().up({ app }, { waits: true })).rejects.toThrow("No eligible node has enough free cpu");
+  });
+
   test("applies a protected route before an open route, and deletes it afterwards", async () => {
     const open = { expose: [80], "x-kubun": { host: "shop.localhost" } };
     const labels = {

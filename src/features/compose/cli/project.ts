@@ -22,6 +22,7 @@ import {
   toDnsLabel,
   UnknownServiceError,
 } from "../api/index.ts";
+import { diagnosePods } from "./diagnose.ts";
 import { projectFlags } from "./flags.ts";
 import { projectFiles } from "./local-files.ts";
 import { withNamespaceHint } from "./namespace-hint.ts";
@@ -181,6 +182,7 @@ function connectionOf(
     project,
     namespace,
     signal: io.signal,
+    diagnose: diagnosePods,
     ...progressReporters(io, output),
   });
   const isQuiet = options.progress === "quiet";

@@ -17,6 +17,8 @@ export interface ProjectHandle {
   /** Reports a step, such as `web` and `Started`. */
   readonly report: (subject: string, text: string) => void;
   readonly warn: (text: string) => void;
+  /** Returns the cause and remedy of each problem of a failed service's pods. */
+  readonly diagnose?: (pods: readonly Pod[], nowMs: number) => readonly string[];
 }
 
 export interface ProjectSnapshot {

@@ -3,7 +3,6 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import type { Workload } from "../convert/workload.ts";
 import { ComposeError } from "../diagnostics.ts";
-import { composeServiceOf } from "../names.ts";
 import { type ConditionResult, isUpToDate, revisionOf } from "./conditions.ts";
 import { podContainerState, type ProjectHandle, type ProjectSnapshot, servicePodsOf } from "./observer.ts";
 import { type ComposeOperation, workloadsOf } from "./workloads.ts";
@@ -32,19 +31,19 @@ export async function waitForService(
     return found && ([found, now] as const);
   });
   if (result === "met") return snapshot;
-  const pod = workloadsOf(snapshot, [service])
-    .flatMap((workload) => failedPodsOf(snapshot, workload))
-    .at(-1);
-  const log = pod ? await readLogTail(handle, pod) : [];
-  throw new ComposeError([`${service}: ${result.failure}`, ...log.map((line) => `  ${service} | ${line}`)].join("\n"));
-}
 
-const failedPodsOf = (snapshot: ProjectSnapshot, workload: Workload): readonly Pod[] =>
-  servicePodsOf(snapshot, composeServiceOf(workload)!).filter(
-    (pod) =>
-      isUpToDate(pod, workload) &&
-      ["exited", "restarting", "unhealthy"].includes(podContainerState(snapshot, pod).type),
+  const pods = workloadsOf(snapshot, [service]).flatMap((workload) =>
+    servicePodsOf(snapshot, service).filter((pod) => isUpToDate(pod, workload)),
   );
+  const failed = pods.findLast((pod) =>
+    ["exited", "restarting", "unhealthy"].includes(podContainerState(snapshot, pod).type),
+  );
+  const log = failed ? await readLogTail(handle, failed) : [];
+  const advice = handle.diagnose?.(pods, snapshot.nowMs) ?? [];
+  throw new ComposeError(
+    [`${service}: ${result.failure}`, ...log.map((line) => `  ${service} | ${line}`), ...advice].join("\n"),
+  );
+}
 
 async function readLogTail({ client, namespace }: ProjectHandle, { metadata }: Pod): Promise<readonly string[]> {
   const path = `/api/v1/namespaces/${namespace}/pods/${metadata.name}/log?tailLines=${logLinesMax}&limitBytes=16384`;
