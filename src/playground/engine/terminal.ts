@@ -36,12 +36,9 @@ export interface TerminalLineOptions {
 const apiServer = "https://kubernetes.default.svc";
 const proxyOrigin = /^http:\/\/(localhost|127\.0\.0\.1):8001(?=\/)/;
 
-const writeManifest = 'Write the object in the editor, and run "kubectl apply -f FILE".';
-
 /** kubectl commands that tutorials use but that are not built in, with what to do instead. */
 const missingCommands = new Map([
-  ["autoscale", writeManifest],
-  ["edit", writeManifest],
+  ["edit", 'Write the object in the editor, and run "kubectl apply -f FILE".'],
   ["port-forward", 'Click the Service in the picture, or run "kubectl exec POD -- curl localhost".'],
 ]);
 
@@ -116,7 +113,6 @@ export class Terminal {
     const advice = missingCommands.get(command);
     if (advice) throw new Error(`this small kubectl has no "${command}". ${advice}`);
     if (command === "version") out(`Client Version: ${kubernetesTag}\nServer Version: ${kubernetesTag}\n`);
-    else if (command === "cluster-info") out(`Kubernetes control plane is running at ${apiServer}\n`);
     else if (command === "proxy") {
       this.#isProxying = true;
       out("Starting to serve on 127.0.0.1:8001\nThe proxy runs in the background, so you need no second terminal.\n");
