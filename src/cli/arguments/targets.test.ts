@@ -8,7 +8,6 @@ import { bufferIo } from "../terminal/test-io.ts";
 import { parseManifest, readManifests } from "./manifests.ts";
 import { selectObjects, parseResourceTargets, targetApiPath } from "./targets.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
-import { bufferIo } from "../terminal/test-io.ts";
 
 const { io } = bufferIo();
 
