@@ -65,12 +65,17 @@ const setCredentials = defineCommand("set-credentials <name>", "create or change
   .option("--client-key <file>", "PEM file with its private key")
   .option("--embed-certs", "copy the files' content into the kubeconfig")
   .option("--token <token>", "bearer token")
+  .option("--username <name>", "user name for basic authentication, which only other clients use")
+  .option("--password <password>", "its password")
   .with(kubeconfigFlags)
   .examples("agent config set-credentials ann --client-certificate ann.crt --client-key ann.key")
   .runs(async (io, name, options) => {
+    const { token, username, password } = options;
+    if (token && (username || password)) throw new UsageError("specify either --token, or --username and --password");
     setFields(await readOrStartFiles(options.kubeconfig), "user", name, (file) => ({
-      token: options.token,
-      ...(options.token && { username: "", password: "" }),
+      token: username || password ? "" : token,
+      username: token ? "" : username,
+      password: token ? "" : password,
       ...pemFields(file, "client-certificate", options.clientCertificate, options),
       ...pemFields(file, "client-key", options.clientKey, options),
     }));
