@@ -289,9 +289,9 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
     const pod = await must(["describe", "pod", "box"]);
     for (const words of ["Status:", "Running (2/2 ready, 0 restarts)", "main:", "Running since", "Scheduled"])
       expect(pod).toContain(words);
-    expect(await must(["describe", "node"])).toMatch(/RESOURCE +CAPACITY +ALLOCATABLE +REQUESTED\n +cpu/);
+    expect(await must(["describe", "node"])).toMatch(/Resource +Requests +Limits\n +cpu/);
     expect(await must(["describe", "svc/web"])).toMatch(/10\.42\.0\.\d+ +8080\/TCP +yes +pod\/web-/);
-    expect(await must(["describe", "deploy/web"])).toMatch(/web-\S+ +1 \(current\) +3\/3/);
+    expect(await must(["describe", "deploy/web"])).toMatch(/NewReplicaSet: +web-\S+ \(3\/3 /);
     await must(
       ["apply", "-f", "-"],
       '{"apiVersion":"v1","kind":"Secret","metadata":{"name":"s"},"stringData":{"key":"hidden"}}',
@@ -386,7 +386,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
       expect(await must(["events"])).toMatch(/^LAST SEEN +TYPE +REASON +OBJECT +MESSAGE\n/);
       const own = await must(["events", "--for", "pod/box", "--types=Normal"]);
       expect(own).toContain("Scheduled");
-      expect(own).not.toContain("pod/web-");
+      expect(own).not.toContain("Pod/web-");
     });
   });
 

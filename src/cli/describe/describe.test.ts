@@ -107,34 +107,36 @@ test("describes a pod", () => {
     source: { component: "kubelet" },
     message: "Back-off restarting\n",
   };
-  expect(update(pod, {}, [event])).toBe(`Name:             web
-Namespace:        default
-Labels:           app=web
-Annotations:      <none>
-Created:          2026-01-01T00:00:00Z (10m ago)
-Status:           Running (1/1 ready, 1 restart)
-Node:             n1 (10.0.0.1)
-IP:               10.42.0.2
-Service Account:  default
-QoS Class:        Burstable
+  expect(update(pod, {}, [event])).toBe(`Name:               web
+Namespace:          default
+Labels:             app=web
+Annotations:        <none>
+CreationTimestamp:  2026-01-01T00:00:00Z (10m ago)
+Status:             Running (1/1 ready, 1 restart)
+Node:               n1 (10.0.0.1)
+IP:                 10.42.0.2
+Service Account:    default
+QoS Class:          Burstable
 Containers:
   main:
     Image:          example.com/web:1
-    Ports:          80/TCP (http)
+    Port:           80/TCP (http)
     State:          Running since 2026-01-01T00:08:00Z (2m ago)
-    Last State:     Terminated: OOMKilled, exit code 137
+    Last State:     Terminated
+                    Reason: OOMKilled
+                    Exit Code: 137
                     finished 2026-01-01T00:07:59Z (2m1s ago), ran 479s
     Ready:          True
     Restart Count:  1
     Requests:       cpu: 10m
-    Environment:    A=1
-                    B=<key k of secret s>
-Volumes:          <none>
+    Environment:    A: 1
+                    B: <key k of secret s>
+Volumes:            <none>
 Conditions:
   TYPE    STATUS   SINCE   REASON   MESSAGE
   Ready   True     60s
-Node-Selectors:   <none>
-Tolerations:      <none>
+Node-Selectors:     <none>
+Tolerations:        <none>
 Events:
   TYPE      REASON    AGE                FROM      MESSAGE
   Warning   BackOff   30s (x3 over 5m)   kubelet   Back-off restarting
@@ -175,14 +177,14 @@ test("a node shows its resources and the requests of its pods", () => {
   };
   const pod = (name: string, phase: string) => ({
     metadata: { ...metadata, name },
-    spec: { containers: [{ name: "c", resources: { requests: { cpu: "500m" } } }] },
+    spec: { containers: [{ name: "c", resources: { requests: { cpu: "500m" }, limits: { cpu: "1" } } }] },
     status: { phase },
   });
   const text = update(node, { pods: [pod("a", "Running"), pod("done", "Succeeded")] });
   expect(text).toMatch(/Roles: +control-plane/);
   expect(text).toMatch(/Taints: +k=v:NoSchedule/);
-  expect(text).toMatch(/Unschedulable: +yes/);
-  expect(text).toMatch(/cpu +2 +2 +500m \(25%\)\n +pods +10 +10 +1 \(10%\)/);
+  expect(text).toMatch(/Unschedulable: +true/);
+  expect(text).toMatch(/Requests +Limits\n +cpu +500m \(25%\) +1 \(50%\)/);
   expect(text).not.toContain("done");
 });
 
@@ -206,6 +208,7 @@ test("a Service names the pods of its endpoints", () => {
     metadata,
     spec: { type: "NodePort", clusterIP: "10.43.0.5", ports: [{ port: 80, targetPort: "http", nodePort: 30_080 }] },
   };
+  expect(update(service, { endpointSlices: [slice] })).toMatch(/^Endpoints: +10\.42\.0\.9:8080$/m);
   expect(update(service, { endpointSlices: [slice] })).toMatch(
     /10\.42\.0\.9 +8080\/TCP +yes +pod\/a +<none>\n +10\.42\.0\.10 +8080\/TCP +no +pod\/b +n1\n/,
   );
@@ -221,16 +224,22 @@ test("other kinds are described by their fields", () => {
   expect(text).toContain("Spec:\n  Size Cm:  3\n  Parts:\n    1:\n      Name:  a\n  Tags:     x\n            y\n");
 });
 
+test("label keys keep their spelling, and an empty selector is shown", () => {
+  const spec = { podSelector: {}, selector: { matchLabels: { "job-name": "a" } } };
+  expect(update({ kind: "Widget", metadata, spec })).toMatch(/Pod Selector: +\{\}[^]*Match Labels: +job-name=a/);
+});
+
 describe("container states", () => {
   test("shows a waiting container's reason", () => {
     expect(containerStateLines({ waiting: { reason: "ErrImagePull", message: "no such image\n" } }, nowMs)).toEqual([
-      "Waiting: ErrImagePull",
+      "Waiting",
+      "Reason: ErrImagePull",
       "no such image",
     ]);
   });
   test("describes a container killed by a signal", () => {
     const terminated = { exitCode: 143, signal: 15, reason: "Error", startedAt: created, finishedAt: created };
-    expect(containerStateLines({ terminated }, nowMs)[0]).toBe("Terminated: Error, signal 15");
+    expect(containerStateLines({ terminated }, nowMs)).toContain("Exit Code: 143 (signal 15)");
   });
   test("describes an empty container state", () =>
     expect(containerStateLines({}, nowMs)).toEqual(["Waiting: not started yet"]));

@@ -3,7 +3,8 @@ import type { KubeObject } from "#api/index.ts";
 import type { Event } from "#api/types/core.v1.ts";
 import type { Describer, RelatedObjects } from "./describer.ts";
 import { describeEventsSection } from "./events.ts";
-import { describeGeneric, describers, metadataLines } from "./kinds.ts";
+import { describeGeneric } from "./generic.ts";
+import { describers, metadataLines } from "./kinds.ts";
 import { renderDescription } from "./text.ts";
 
 export function describeObject(

@@ -1,11 +1,10 @@
 import {
   addQuantities,
-  aggregateRequests,
   formatAge,
   formatQuantity,
   parseQuantity,
+  podResourceAmounts,
   type Quantity,
-  quantityFromValue,
   quantityMilliValue,
   zeroQuantity,
 } from "#api/index.ts";
@@ -25,34 +24,33 @@ export const describeNode: Describer<Node> = (node, { lease, pods = [] }, nowMs)
   return [
     ["Roles", roles.map((key) => key.slice(rolePrefix.length))],
     ["Taints", taints],
-    ["Unschedulable", spec?.unschedulable ? "yes: no new pods are scheduled here" : "no"],
-    ["Lease", lease?.spec?.renewTime && `renewed ${formatAge(lease.spec.renewTime, nowMs)} ago`],
-    ["Addresses", (status?.addresses ?? []).map((each) => `${each.address} (${each.type})`)],
-    ["Pod CIDR", spec?.podCIDRs?.length ? spec.podCIDRs : spec?.podCIDR],
+    ["Unschedulable", String(spec?.unschedulable ?? false)],
+    ["Lease", lease?.spec?.renewTime ? `renewed ${formatAge(lease.spec.renewTime, nowMs)} ago` : "<unknown>"],
+    ["Addresses", fieldsBlock(...(status?.addresses ?? []).map(({ type, address }): DescribeLine => [type, address]))],
+    ["PodCIDR", spec?.podCIDR],
+    ["PodCIDRs", spec?.podCIDRs?.join(",")],
     ["Conditions", conditionTable(status?.conditions, nowMs)],
-    ["System", fieldsBlock(...system.map(([key, value]): DescribeLine => [fieldNameToTitle(key), String(value)]))],
-    ["Resources", resourceTable(node, live)],
-    ["Pods", podTable(live, nowMs)],
+    ["Capacity", fieldsBlock(...Object.entries(status?.capacity ?? {}))],
+    ["Allocatable", fieldsBlock(...Object.entries(status?.allocatable ?? {}))],
+    ["System Info", fieldsBlock(...system.map(([key, value]): DescribeLine => [fieldNameToTitle(key), String(value)]))],
+    ["Non-terminated Pods", podTable(node, live, nowMs)],
+    ["Allocated resources", resourceTable(node, live)],
   ];
 };
 
-/** Returns the capacity and allocatable resources of the node, and the sum of its pods' requests. */
 function resourceTable(node: Node, pods: readonly Pod[]): DescribeValue {
-  const { allocatable = {}, capacity = {} } = node.status ?? {};
-  const requests = pods.map(requestsOf);
-  const rows = Object.keys(capacity).map((name) => {
-    const asked =
-      name === "pods"
-        ? quantityFromValue(pods.length)
-        : requests.reduce((sum, each) => addQuantities(sum, each.get(name) ?? zeroQuantity), zeroQuantity);
-    return [
-      name,
-      getKey(capacity, name) ?? "",
-      getKey(allocatable, name) ?? "",
-      share(asked, parseQuantity(getKey(allocatable, name) ?? "0")),
-    ];
+  const names = Object.keys(node.status?.allocatable ?? {}).filter((name) => name !== "pods");
+  const rows = [...new Set(["cpu", "memory", ...names])].map((name) => [name, ...allocationOf(node, pods, name)]);
+  return { type: "table", head: ["Resource", "Requests", "Limits"], rows };
+}
+
+/** Returns the sum of the pods' requests for a resource, and the sum of their limits. */
+function allocationOf({ status }: Node, pods: readonly Pod[], resource: string): readonly string[] {
+  const available = parseQuantity(getKey(status?.allocatable, resource) ?? "0");
+  return (["requests", "limits"] as const).map((kind) => {
+    const amounts = pods.map((pod) => podResourceAmounts(pod, kind).get(resource) ?? zeroQuantity);
+    return share(amounts.reduce(addQuantities, zeroQuantity), available);
   });
-  return { type: "table", head: ["RESOURCE", "CAPACITY", "ALLOCATABLE", "REQUESTED"], rows };
 }
 
 /** Returns a text such as `250m (12%)`. */
@@ -62,20 +60,14 @@ function share(asked: Quantity, available: Quantity): string {
   return `${formatQuantity(asked)} (${(quantityMilliValue(asked) * 100n) / whole}%)`;
 }
 
-function podTable(pods: readonly Pod[], nowMs: number): DescribeValue {
-  const rows = pods.map((pod) => {
-    const requests = requestsOf(pod);
-    return [
-      pod.metadata.namespace ?? "",
-      pod.metadata.name ?? "",
-      formatQuantity(requests.get("cpu") ?? zeroQuantity),
-      formatQuantity(requests.get("memory") ?? zeroQuantity),
-      formatAge(pod.metadata.creationTimestamp, nowMs),
-    ];
-  });
-  return { type: "table", head: ["NAMESPACE", "NAME", "CPU REQUEST", "MEMORY REQUEST", "AGE"], rows };
-}
-
-function requestsOf(pod: Pod): ReadonlyMap<string, Quantity> {
-  return aggregateRequests(pod.spec ?? { containers: [] });
+function podTable(node: Node, pods: readonly Pod[], nowMs: number): DescribeValue {
+  const rows = pods.map((pod) => [
+    pod.metadata.namespace ?? "",
+    pod.metadata.name ?? "",
+    ...allocationOf(node, [pod], "cpu"),
+    ...allocationOf(node, [pod], "memory"),
+    formatAge(pod.metadata.creationTimestamp, nowMs),
+  ]);
+  const head = ["Namespace", "Name", "CPU Requests", "CPU Limits", "Memory Requests", "Memory Limits", "Age"];
+  return { type: "table", head, rows };
 }

@@ -38,6 +38,7 @@ export function podTemplateLines(template: PodTemplateSpec | undefined): readonl
 interface StatusesOf {
   readonly init?: readonly ContainerStatus[];
   readonly main?: readonly ContainerStatus[];
+  readonly ephemeral?: readonly ContainerStatus[];
   readonly nowMs: number;
 }
 
@@ -54,6 +55,7 @@ export function podSpecLines(spec: PodSpec, statuses?: StatusesOf): readonly Des
   return [
     ["Init Containers", initContainers.length > 0 ? blocks(initContainers, statuses?.init) : undefined],
     ["Containers", blocks(containers, statuses?.main)],
+    ["Ephemeral Containers", spec.ephemeralContainers && blocks(spec.ephemeralContainers, statuses?.ephemeral)],
     [
       "Volumes",
       fieldsBlock(...volumes.map((volume): DescribeLine => [volume.name, fieldsBlock(...volumeLines(volume))])),
@@ -76,7 +78,7 @@ function containerLines(
     ["Container ID", status?.containerID || undefined],
     ["Image", container.image],
     ["Image ID", status?.imageID || undefined],
-    ["Ports", some(ports)],
+    [ports.length > 1 ? "Ports" : "Port", some(ports)],
     ["Command", some(container.command ?? [])],
     ["Args", some(container.args ?? [])],
     ...(status && nowMs !== undefined ? statusLines(status, nowMs) : []),
@@ -85,7 +87,7 @@ function containerLines(
     ["Liveness", container.livenessProbe && formatProbe(container.livenessProbe)],
     ["Readiness", container.readinessProbe && formatProbe(container.readinessProbe)],
     ["Startup", container.startupProbe && formatProbe(container.startupProbe)],
-    ["Environment From", some((container.envFrom ?? []).map(formatEnvFrom))],
+    ["Environment Variables from", some((container.envFrom ?? []).map(formatEnvFrom))],
     ["Environment", some((container.env ?? []).map(formatEnv))],
     [
       "Mounts",
@@ -120,16 +122,21 @@ export function containerStateLines(state: ContainerState, nowMs: number): reado
   if (running) return [`Running since ${formatTimeWithAge(running.startedAt, nowMs) ?? "just now"}`];
   if (terminated) {
     const { exitCode, finishedAt, message, reason, signal, startedAt } = terminated;
-    const how = signal ? `signal ${signal}` : `exit code ${exitCode}`;
     const ranMs = (parseTime(finishedAt) ?? 0) - (parseTime(startedAt) ?? 0);
     return [
-      `Terminated: ${reason ?? "unknown reason"}, ${how}`,
+      "Terminated",
+      `Reason: ${reason ?? "unknown"}`,
+      `Exit Code: ${exitCode}${signal ? ` (signal ${signal})` : ""}`,
       `finished ${formatTimeWithAge(finishedAt, nowMs) ?? "at an unknown time"}${startedAt ? `, ran ${Math.round(ranMs / 1000)}s` : ""}`,
       ...(message ? message.trim().split("\n") : []),
     ];
   }
   if (waiting) {
-    return [`Waiting: ${waiting.reason ?? "not started yet"}`, ...(waiting.message ? [waiting.message.trim()] : [])];
+    return [
+      "Waiting",
+      `Reason: ${waiting.reason ?? "not started yet"}`,
+      ...(waiting.message ? [waiting.message.trim()] : []),
+    ];
   }
   return ["Waiting: not started yet"];
 }
@@ -162,14 +169,14 @@ function probeTarget({ exec, grpc, httpGet, tcpSocket }: Probe): string {
 }
 
 function formatEnv({ name, value, valueFrom }: EnvVar): string {
-  if (!valueFrom) return `${name}=${value ?? ""}`;
+  if (!valueFrom) return `${name}: ${value ?? ""}`;
   const { configMapKeyRef, fieldRef, resourceFieldRef, secretKeyRef } = valueFrom;
   const optional = (configMapKeyRef ?? secretKeyRef)?.optional ? ", if there is one" : "";
-  if (configMapKeyRef) return `${name}=<key ${configMapKeyRef.key} of configmap ${configMapKeyRef.name}${optional}>`;
-  if (secretKeyRef) return `${name}=<key ${secretKeyRef.key} of secret ${secretKeyRef.name}${optional}>`;
-  if (fieldRef) return `${name}=<${fieldRef.fieldPath}>`;
-  if (resourceFieldRef) return `${name}=<${resourceFieldRef.resource} of the container>`;
-  return `${name}=<unknown source>`;
+  if (configMapKeyRef) return `${name}: <key ${configMapKeyRef.key} of configmap ${configMapKeyRef.name}${optional}>`;
+  if (secretKeyRef) return `${name}: <key ${secretKeyRef.key} of secret ${secretKeyRef.name}${optional}>`;
+  if (fieldRef) return `${name}: <${fieldRef.fieldPath}>`;
+  if (resourceFieldRef) return `${name}: <${resourceFieldRef.resource} of the container>`;
+  return `${name}: <unknown source>`;
 }
 
 function formatEnvFrom({ configMapRef, prefix, secretRef }: EnvFromSource): string {
@@ -184,11 +191,15 @@ function volumeLines(volume: Volume): readonly DescribeLine[] {
   const details = Object.entries((source ?? {}) as Record<string, unknown>)
     .filter(([, value]) => typeof value !== "object")
     .map(([key, value]): DescribeLine => [
-      fieldNameToTitle(key),
+      fieldNameToTitle(key).replaceAll(" ", ""),
       /mode$/i.test(key) ? octal(Number(value)) : String(value),
     ]);
   const projected = volume.projected?.sources?.map(formatProjection);
-  return [["Type", fieldNameToTitle(type)], ...details, ...(projected ? ([["Sources", projected]] as const) : [])];
+  return [
+    ["Type", fieldNameToTitle(type).replaceAll(" ", "")],
+    ...details,
+    ...(projected ? ([["Sources", projected]] as const) : []),
+  ];
 }
 
 /** Formats file modes as octal numbers: 420 becomes 0644. */

@@ -91,7 +91,7 @@ export function formatTimeWithAge(time: string | undefined, nowMs: number): stri
 
 /** `minReadySeconds` → `Min Ready Seconds` */
 export function fieldNameToTitle(field: string): string {
-  const words = field.replaceAll(/([a-z0-9])([A-Z])/g, "$1 $2");
+  const words = field.replaceAll(/([a-z0-9])([A-Z])/g, "$1 $2").replace(/^os /, "OS ");
   return words.charAt(0).toUpperCase() + words.slice(1);
 }
 
@@ -112,4 +112,8 @@ export function conditionTable(conditions: readonly ConditionLike[] | undefined,
     each.message ?? "",
   ]);
   return { type: "table", head: ["TYPE", "STATUS", "SINCE", "REASON", "MESSAGE"], rows };
+}
+
+export function textValue(text: string): DescribeValue {
+  return text.includes("\n") ? { type: "text", text } : text;
 }

@@ -86,6 +86,10 @@ async function openClient(stack: AsyncDisposableStack, runIn: typeof runAgentIn,
   };
 }
 
+/** Returns the top-level fields of a description that have a value. Courses search for these names with grep. */
+const fieldNamesOf = (text: unknown): readonly string[] =>
+  String(text).match(/^[A-Z][\w -]*:(?=\n | (?!<none>|<unset>))/gm) ?? [];
+
 /** Each client words these warnings itself, so only their beginning is compared. */
 const shorten = (warning: string): string =>
   /^Warning: (Immediate deletion|resource \S+ (is missing|was previously managed))/.exec(warning)?.[0] ?? warning;
@@ -113,6 +117,8 @@ describe.skipIf(cannotRun(kubectls.length === 0 && "kubectl is not downloaded"))
       expect(actual.code, `agent: ${actual.stderr}`).toBe(expected.code);
       expect(actual.stderr).not.toMatch(/bug in kubun|with kubectl instead/);
       if (mark !== "~") expect(actual.stdout).toEqual(expected.stdout);
+      if (command.startsWith("describe"))
+        expect(fieldNamesOf(expected.stdout).filter((field) => !String(actual.stdout).includes(field))).toEqual([]);
       expect(actual.warnings.map(shorten)).toEqual(expected.warnings.map(shorten));
       expect(actual.changes).toEqual(expected.changes);
     });

@@ -88,7 +88,7 @@ class EventPrinter {
         formatHumanDuration(nowMs - eventTimeMs(event)) + times,
         event.type ?? "",
         event.reason ?? "",
-        `${kind.toLowerCase()}/${name}`,
+        `${kind}/${name}`,
         (event.message ?? "").trim(),
       ];
     });

@@ -49,7 +49,8 @@ export async function attachToNewContainer(
       if (output.isAttached && (code !== 0 || !isOneSession(started.pod, container))) return code;
     } catch (error) {
       if (output.isAttached || !(error instanceof ApiError) || error.code === 403) throw error;
-      if (!options.quiet) io.error(`Could not attach, so showing the log instead: ${oneLine(error.message)}\n`);
+      if (!options.quiet)
+        io.error(`Could not attach, so no input was sent, and the output is from the log: ${oneLine(error.message)}\n`);
     }
   }
   // The followed log ends when the container exits.

@@ -1,6 +1,6 @@
 /** `agent describe`: fetches an object and its related objects. The formatting is in `src/cli/describe`. */
 import { resourceReferences } from "#api/client/index.ts";
-import { formatLabelSelector, isReason, type KubeObject } from "#api/index.ts";
+import { formatLabelSelector, isReason, type KubeObject, typeOfKind } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Event } from "#api/types/core.v1.ts";
 import { manifestFlags } from "../../arguments/manifests.ts";
@@ -8,6 +8,7 @@ import { fetchObjects, resolveTargets, type ResourceTarget } from "../../argumen
 import { openSession, type Session } from "../../connection/session.ts";
 import { describeObject } from "../../describe/describe.ts";
 import type { RelatedObjects } from "../../describe/describer.ts";
+import { describers } from "../../describe/kinds.ts";
 import { throwIfAnyErrors } from "../../errors.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
@@ -38,6 +39,9 @@ async function describe(io: Io, words: readonly string[], options: Options): Pro
         io.out(`${printed > 0 ? "\n\n" : ""}${describeObject(object, related, events, io.clock.now())}`);
         printed += 1;
       }
+      const { kind } = target.resource;
+      if (printed > 0 && !describers[kind] && typeOfKind(target.resource))
+        io.error(`These are the ${kind}'s own fields. "kubectl describe" may summarize them under other names.\n`);
     } catch (error) {
       errors.push(error);
     }
@@ -101,6 +105,13 @@ async function relatedTo(session: Session, object: KubeObject): Promise<RelatedO
       const labelSelector = `kubernetes.io/service-name=${name}`;
       const { items } = await client.list(resourceReferences.endpointSlices, { namespace, labelSelector });
       return { endpointSlices: items };
+    }
+    case "PersistentVolumeClaim":
+      return { pods: (await client.list(resourceReferences.pods, { namespace })).items };
+    case "Namespace": {
+      const quotas = await client.list(resourceReferences.resourceQuotas, { namespace: name });
+      const limitRanges = await client.list(resourceReferences.limitRanges, { namespace: name });
+      return { quotas: quotas.items, limitRanges: limitRanges.items };
     }
     case "Node": {
       const [pods, lease] = await Promise.all([

@@ -6,6 +6,7 @@ import type {
 } from "#api/types/authorization.v1.ts";
 import type { RestMapper } from "#cli/connection/discovery.ts";
 import { openSession, type Session } from "#cli/connection/session.ts";
+import { withGroup } from "#cli/describe/policies.ts";
 import { UsageError } from "#cli/errors.ts";
 import { formatData } from "#cli/output/format.ts";
 import { formatTable } from "#cli/output/table.ts";
@@ -97,7 +98,7 @@ function formatRules({ resourceRules, nonResourceRules }: SubjectRulesReviewStat
     ...resourceRules.flatMap(({ apiGroups = [], resources = [], resourceNames = [], verbs }) =>
       apiGroups.flatMap((group) =>
         resources.flatMap((resource) => {
-          const type = group === "" ? resource : resource.replace(/(?=\/)|$/, `.${group}`);
+          const type = withGroup(resource, group);
           const names = resourceNames.length > 0 ? resourceNames : [""];
           return names.map((name) => ({ cells: [type, "[]", `[${name}]`], verbs }));
         }),
