@@ -455,6 +455,10 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
     pods: [{ ...healthy("a"), status: { initContainerStatuses: [{ name: "wait", ...running }] } }],
   },
   PodStoppedByKubelet: { pods: [{ ...meta("a"), status: { phase: "Failed", reason: "Evicted" } }] },
+  StatefulSetPodOutdated: {
+    statefulSets: [{ ...meta("db"), status: { replicas: 1, updateRevision: "db-2" } }],
+    pods: [pod("db-0", {}, { phase: "Failed", metadata: { ownerReferences: [{ uid: "db", controller: true }] } })],
+  },
   JobRetrying: { jobs: [{ ...meta("once"), status: { failed: 2 } }] },
   JobDeadlineExceeded: {
     jobs: [{ ...meta("once"), status: { conditions: [condition("Failed", "True", { reason: "DeadlineExceeded" })] } }],
@@ -919,7 +923,7 @@ test("the browser bundle is small", async () => {
     minify: true,
     plugins: [treeShakingPlugin],
   });
-  expect(outputs[0]!.size).toBeLessThan(136_000);
+  expect(outputs[0]!.size).toBeLessThan(138_000);
 });
 
 test.each(["jobs", "daemonSets"])("a Service for %s is not reported when no pod is running", (kind) => {

@@ -71,6 +71,7 @@ const rules: readonly ProblemRule<ClusterState, ProblemCode>[] = [
   health.podCreationProblems,
   health.podProblems,
   health.rolloutProblems,
+  health.outdatedPodProblems,
   health.jobProblems,
   health.blockedCronJobProblems,
   health.hpaProblems,

@@ -392,7 +392,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   ProbeFailing: {
     what: "{container} 컨테이너가 {probe} 검사를 통과하지 못해 파드가 요청을 받지 못합니다.",
     remedy:
-      "프로브의 포트와 경로가 프로그램과 맞는지 확인하세요. 포트가 맞는데도 연결이 거부되면 프로그램이 아직 시작 중이거나 0.0.0.0 대신 localhost에서 수신하는 것입니다.",
+      "프로브의 포트와 경로가 프로그램과 맞는지 확인하세요. 맞다면 프로그램의 로그를 읽고, localhost가 아닌 0.0.0.0에서 수신하는지 확인하세요.",
   },
   InitContainerRunning: {
     what: "{container} 초기화 컨테이너가 끝나지 않아 파드의 다른 컨테이너를 시작할 수 없습니다.",
@@ -401,6 +401,10 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   PodStoppedByKubelet: {
     what: "kubelet이 파드를 거부했거나 중지했으며({reason}) 다시 시작하지 않습니다.",
     remedy: "메시지에 나온 원인을 해결한 뒤 파드를 다시 만드세요.",
+  },
+  StatefulSetPodOutdated: {
+    what: "{pod} 파드는 아직 이전 템플릿을 쓰고 있으며, 스테이트풀셋은 준비되지 않은 파드를 교체하지 않습니다.",
+    remedy: '현재 템플릿에서 문제를 고쳤다면 "agent delete pod {pod} -n {namespace}" 명령을 실행하세요.',
   },
   JobRetrying: {
     what: "{job} 잡의 파드가 계속 실패합니다.",

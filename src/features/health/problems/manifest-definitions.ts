@@ -162,7 +162,7 @@ export const manifestProblemDefinitions = {
     severity: "critical",
     what: "The {probe} of container {container} does not pass, so the pod receives no requests.",
     remedy:
-      "Check that the probe's port and path match the program. If the right port refuses connections, the program is still starting, or listens on localhost instead of 0.0.0.0.",
+      "Check that the probe's port and path match the program. If they do, read the program's log, and check that it listens on 0.0.0.0 and not only on localhost.",
   },
   InitContainerRunning: {
     severity: "critical",
@@ -174,6 +174,12 @@ export const manifestProblemDefinitions = {
     severity: "warning",
     what: "The kubelet rejected or stopped the pod ({reason}), and will not restart it.",
     remedy: "Fix the cause in the message, then recreate the pod.",
+  },
+  StatefulSetPodOutdated: {
+    severity: "warning",
+    isSymptom: true,
+    what: "The pod {pod} still has an earlier template, and the StatefulSet does not replace it while it is not ready.",
+    remedy: 'If the current template fixes the pod, run "agent delete pod {pod} -n {namespace}".',
   },
   JobRetrying: {
     severity: "warning",

@@ -1,5 +1,5 @@
 /** Rules for workload problems that are not visible in their pods. */
-import { workloadOfPod, controllerOf, findCondition } from "#api/index.ts";
+import { workloadOfPod, controllerOf, findCondition, isConditionTrue } from "#api/index.ts";
 import {
   agentCommandFor,
   type CoreClusterState,
@@ -14,7 +14,7 @@ import type { Job } from "#api/types/batch.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
-import { classify, type MessagePatterns } from "./cause.ts";
+import { classify, type MessagePatterns, unreadySince } from "./cause.ts";
 import { recordedFailureOf } from "./containers.ts";
 
 const admissionErrors: MessagePatterns = [
@@ -76,6 +76,31 @@ export function* rolloutProblems({ deployments = [] }: CoreClusterState): Iterab
       since: progress.lastTransitionTime,
       parameters: { updated: status?.updatedReplicas ?? 0, desired: spec?.replicas ?? 1, available },
       command: agentCommandFor(object, `rollout undo deployment/${object.name}`),
+    };
+  }
+}
+
+/** A StatefulSet waits for a broken pod to become ready even after its template has been corrected. */
+export function* outdatedPodProblems(state: CoreClusterState, context: RuleContext): Iterable<HealthFinding> {
+  const podsOf = podsByOwner(state);
+  for (const { metadata, spec, status } of state.statefulSets ?? []) {
+    const { type, rollingUpdate } = spec?.updateStrategy ?? {};
+    if (type === "OnDelete" || rollingUpdate?.partition || !status?.updateRevision) continue;
+    if (status.updatedReplicas === status.replicas) continue;
+
+    const stuck = podsOf(metadata)
+      .filter(
+        ({ metadata: pod }) =>
+          !pod.deletionTimestamp && pod.labels?.["controller-revision-hash"] !== status.updateRevision,
+      )
+      .find(
+        (pod) => !isConditionTrue(pod.status?.conditions, "ContainersReady") && context.isOverdue(unreadySince(pod)),
+      );
+    if (stuck?.metadata.name === undefined) continue;
+    yield {
+      code: "StatefulSetPodOutdated",
+      object: problemObjectOf("StatefulSet", metadata),
+      parameters: { pod: stuck.metadata.name },
     };
   }
 }
