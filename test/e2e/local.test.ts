@@ -127,6 +127,14 @@ describe.skipIf(cannotRun(skipReason, !Bun.which("dockerd") && "dockerd is not i
     expect(await must("agent get nodes")).toContain("kubun-local-3");
   });
 
+  test("start warns if the kubeconfig of an earlier node hides the cluster", async () => {
+    await must("mkdir -p .local/share/kubun; touch .local/share/kubun/admin.kubeconfig");
+    const { stderr } = await attempt("agent local start");
+    const nodes = await attempt(`${/export .*/.exec(stderr)?.[0]}; agent get nodes`);
+    await must("rm -r .local/share/kubun");
+    expect(nodes.stdout).toContain("kubun-local-3");
+  });
+
   test("the cluster survives a restart of Docker", async () => {
     await stopDocker();
     await startDocker();

@@ -24,6 +24,7 @@ import {
   kubeconfigFlag,
   kubeconfigPathOf,
   readKubeconfig,
+  warnIfShadowed,
 } from "./kubeconfig.ts";
 import { ensureNodeImage } from "./node-image.ts";
 import { firstNodePatch, prefixedClusterName, type LocalCluster, parseKubeconfig, withCluster } from "./plan.ts";
@@ -77,6 +78,7 @@ async function createLocal(io: Io, given: string | undefined, options: Options):
       },
     );
   });
+  warnIfShadowed(io, options);
   const url = `https://shop.localhost${settings.httpsPort === 443 ? "" : `:${settings.httpsPort}`}/`;
   io.out(`The cluster ${name} is ready. ${prefixedClusterName(name)} is the current context of ${path}. Next:\n\n`);
   io.out(`  ${formatUserCommand("agent compose up")}    # in a directory with a compose.yaml\n`);

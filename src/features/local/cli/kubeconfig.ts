@@ -3,8 +3,8 @@ import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { dumpYaml } from "#api/index.ts";
-import { kubeconfigFromEnv } from "#cli/connection/index.ts";
-import { defineFlags, type OptionsOf } from "#cli/index.ts";
+import { findKubeconfig, kubeconfigFromEnv } from "#cli/connection/index.ts";
+import { defineFlags, type Io, type OptionsOf } from "#cli/index.ts";
 import { replaceFileSync } from "#lib/base/io.ts";
 import { parseKubeconfig, prefixedClusterName, withoutCluster } from "./plan.ts";
 
@@ -32,6 +32,15 @@ export function selectContext(path: string, name: string): boolean {
 
   if (config["current-context"] !== context) replaceFileSync(path, dumpYaml({ ...config, "current-context": context }));
   return true;
+}
+
+/** `agent` prefers the kubeconfig of a node on this machine to ~/.kube/config, even if that node is stopped. */
+export function warnIfShadowed(io: Io, options: OptionsOf<typeof kubeconfigFlag>): void {
+  const path = kubeconfigPathOf(options);
+  if (!existsSync(path)) return;
+  const used = findKubeconfig(options.kubeconfig);
+  if (realpathSync(used) !== path)
+    io.error(`Warning: agent uses the cluster in ${used} until you run: export KUBECONFIG=${path}\n`);
 }
 
 export function removeFromKubeconfig(path: string, name: string): void {

@@ -1,7 +1,13 @@
 import { defineCommand, type Io, type OptionsOf, UsageError, withProgress } from "#cli/index.ts";
 import { dockerErrorMessage } from "#node/runtime/docker/io.ts";
 import { DockerHost, isPortConflict } from "./docker-host.ts";
-import { defaultLocalClusterName, kubeconfigFlag, kubeconfigPathOf, selectContext } from "./kubeconfig.ts";
+import {
+  defaultLocalClusterName,
+  kubeconfigFlag,
+  kubeconfigPathOf,
+  selectContext,
+  warnIfShadowed,
+} from "./kubeconfig.ts";
 import { prefixedClusterName } from "./plan.ts";
 
 const syntax = defineCommand("start [name]", "start a stopped cluster, and make it the current context")
@@ -29,5 +35,6 @@ async function startLocal(io: Io, given: string | undefined, options: OptionsOf<
   const access = selectContext(path, name)
     ? `${context} is the current context of ${path}`
     : `${path} has no context ${context}, so use the kubeconfig that the cluster was created with`;
+  warnIfShadowed(io, options);
   io.out(`The cluster ${name} is ready. ${access}.\n`);
 }
