@@ -5,7 +5,7 @@ import type {
   ValidatingWebhookConfiguration,
 } from "../types/admissionregistration.v1.ts";
 import type { APIService } from "../types/apiregistration.v1.ts";
-import type { DaemonSet, Deployment, StatefulSet } from "../types/apps.v1.ts";
+import type { DaemonSet, Deployment, ReplicaSet, StatefulSet } from "../types/apps.v1.ts";
 import type { HorizontalPodAutoscaler } from "../types/autoscaling.v2.ts";
 import type { CronJob, Job } from "../types/batch.v1.ts";
 import type { Lease } from "../types/coordination.v1.ts";
@@ -30,6 +30,8 @@ export interface CoreClusterState {
   readonly nodeLeases?: readonly Lease[];
   readonly pods?: readonly Pod[];
   readonly deployments?: readonly Deployment[];
+  /** Only those that no Deployment has created. */
+  readonly replicaSets?: readonly ReplicaSet[];
   readonly statefulSets?: readonly StatefulSet[];
   readonly daemonSets?: readonly DaemonSet[];
   readonly jobs?: readonly Job[];
@@ -128,6 +130,7 @@ export const coreProblemSources: Readonly<Record<keyof CoreClusterState, Problem
   ),
   pods: namespacedProblemSource("/api/v1/pods"),
   deployments: namespacedProblemSource("/apis/apps/v1/deployments"),
+  replicaSets: namespacedProblemSource("/apis/apps/v1/replicasets?labelSelector=%21pod-template-hash"),
   statefulSets: namespacedProblemSource("/apis/apps/v1/statefulsets"),
   daemonSets: namespacedProblemSource("/apis/apps/v1/daemonsets"),
   jobs: namespacedProblemSource("/apis/batch/v1/jobs"),

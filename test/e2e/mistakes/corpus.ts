@@ -290,6 +290,12 @@ export const mistakes: Readonly<Record<string, Mistake>> = {
     web({}, { serviceAccountName: "robot" }),
     object("v1", "ServiceAccount", "robot"),
   ),
+  "replica-set-account": mistake(
+    "ServiceAccountMissing",
+    "robot",
+    [workload("ReplicaSet", { template: template({}, { serviceAccountName: "robot" }) }), service(8080)],
+    object("v1", "ServiceAccount", "robot"),
+  ),
   "quota-full": mistake("QuotaExceeded", "small", [quota({ pods: 1 }), web({}, {}, 2)], web()),
   "quota-needs-requests": mistake(
     "QuotaNeedsResources",

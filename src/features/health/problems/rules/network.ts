@@ -20,7 +20,14 @@ export function* serviceProblems(state: CoreClusterState, context: RuleContext):
   const selectPods = labelIndex(pods ?? [], ({ metadata }) => metadata.labels);
   const scheduled = (state.cronJobs ?? []).map(({ metadata, spec }) => ({ metadata, spec: spec?.jobTemplate?.spec }));
   // A workload without pods is stopped, has completed, is not due, or is reported separately.
-  const workloads = [...deployments, ...statefulSets, ...daemonSets, ...jobs, ...scheduled];
+  const workloads = [
+    ...deployments,
+    ...(state.replicaSets ?? []),
+    ...statefulSets,
+    ...daemonSets,
+    ...jobs,
+    ...scheduled,
+  ];
   const selectWorkloads = labelIndex(workloads, ({ spec }) => spec?.template?.metadata?.labels);
   const behindNat = nodesBehindNat(state.nodes ?? []);
   const ofIngresses = new Set(

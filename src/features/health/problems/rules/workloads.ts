@@ -29,18 +29,21 @@ const rejectionOf = (detail: string | undefined) =>
   ({ code: "PodsNotCreated", detail, ...classify(detail, admissionErrors) }) as const;
 
 /**
- * A Deployment reports rejected pods in a condition. The other workload kinds report them only in an Event, which
+ * A Deployment or ReplicaSet reports rejected pods in a condition. The other workload kinds report them only in an Event, which
  * remains after the cause is fixed.
  */
 export function* podCreationProblems(state: CoreClusterState, context: RuleContext): Iterable<HealthFinding> {
-  const { deployments = [], statefulSets = [], daemonSets = [], jobs = [] } = state;
-  for (const { metadata, status } of deployments) {
-    const failure = findCondition(status?.conditions, "ReplicaFailure");
-    if (failure?.status !== "True") continue;
-    const { lastTransitionTime: since, message: detail } = failure;
-    const severity = status?.availableReplicas ? "warning" : "critical";
-    yield { ...rejectionOf(detail), severity, ...withDescribeCommand("Deployment", metadata), since };
+  const { deployments = [], replicaSets = [], statefulSets = [], daemonSets = [], jobs = [] } = state;
+  for (const [kind, workloads] of Object.entries({ Deployment: deployments, ReplicaSet: replicaSets })) {
+    for (const { metadata, status } of workloads) {
+      const failure = findCondition(status?.conditions, "ReplicaFailure");
+      if (failure?.status !== "True") continue;
+      const { lastTransitionTime: since, message: detail } = failure;
+      const severity = status?.availableReplicas ? "warning" : "critical";
+      yield { ...rejectionOf(detail), severity, ...withDescribeCommand(kind, metadata), since };
+    }
   }
+
   const podsOf = podsByOwner(state);
   const refused = (kind: string, metadata: ObjectMeta, present: number, wanted: number): HealthFinding[] => {
     const event = context.warningOf(metadata, ["FailedCreate"]);
