@@ -442,6 +442,14 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
     withApp({ resources: { limits: { memory: "128m" } } }),
   ),
   CommandMalformed: blocked("RunContainerError", 'exec: "sleep 60": executable file not found in $PATH'),
+  CommandNotInPath: blocked(
+    "RunContainerError",
+    'exec: "sh": executable file not found in $PATH',
+    withApp({ env: [{ name: "PATH", value: "/app" }] }),
+  ),
+  ProbeHostSet: {
+    pods: [pod("a", running, { spec: withApp({ readinessProbe: { tcpSocket: { host: "localhost", port: 80 } } }) })],
+  },
   CommandInVolume: blocked(
     "RunContainerError",
     'exec: "/v/run": permission denied',
@@ -923,7 +931,7 @@ test("the browser bundle is small", async () => {
     minify: true,
     plugins: [treeShakingPlugin],
   });
-  expect(outputs[0]!.size).toBeLessThan(138_000);
+  expect(outputs[0]!.size).toBeLessThan(142_000);
 });
 
 test.each(["jobs", "daemonSets"])("a Service for %s is not reported when no pod is running", (kind) => {

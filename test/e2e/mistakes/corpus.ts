@@ -127,6 +127,13 @@ export const mistakes: Readonly<Record<string, Mistake>> = {
 
   // Commands
   "command-missing": mistake("ContainerNotStarted", "bash", web({ command: ["bash"] }), web()),
+  "path-replaced": mistake("CommandNotInPath", "PATH", web({ env: [{ name: "PATH", value: "$PATH:/app" }] }), web()),
+  "probe-host": mistake(
+    "ProbeHostSet",
+    "readinessProbe",
+    web({ readinessProbe: { tcpSocket: { host: "localhost", port: 8080 } } }),
+    web({ readinessProbe: { tcpSocket: { port: 8080 } } }),
+  ),
   "command-in-one-string": mistake(
     "CommandMalformed",
     "separate list item",

@@ -15,6 +15,7 @@ const startFailures: ReadonlySet<string> = new Set<keyof typeof healthProblemDef
   "ContainerMayRunAsRoot",
   "CommandMalformed",
   "CommandInVolume",
+  "CommandNotInPath",
   "MountPathConflict",
   "MemoryUnitWrong",
   "PodOutOfMemory",

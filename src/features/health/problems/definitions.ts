@@ -300,7 +300,8 @@ export const healthProblemDefinitions = {
     severity: "critical",
     dependsOn: ["DiskNotWritable"],
     what: "The command of container {container} cannot be started.",
-    remedy: "Check that the command exists in the image, is executable, and is built for the node's CPU architecture.",
+    remedy:
+      "If it was not found, check its spelling, that the image has it and its interpreter, and that a relative path starts at workingDir. If permission was denied, make it executable. A format error means another CPU architecture, or a script without a #! line.",
   },
   PodVolumeStale: {
     severity: "warning",

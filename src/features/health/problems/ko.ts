@@ -212,7 +212,8 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   },
   ContainerNotStarted: {
     what: "{container} 컨테이너의 명령을 시작할 수 없습니다.",
-    remedy: "명령이 이미지에 있고, 실행 가능하며, 노드의 프로세서용으로 빌드되었는지 확인하세요.",
+    remedy:
+      "명령을 찾지 못했다면 철자, 이미지에 명령과 인터프리터가 있는지, 상대 경로가 workingDir 기준인지 확인하세요. 권한이 거부되었다면 실행 권한을 주세요. 형식 오류는 CPU 아키텍처가 다르거나 스크립트에 #! 줄이 없다는 뜻입니다.",
   },
   PodVolumeStale: {
     what: "파드는 실행 중이지만 볼륨 하나를 더 이상 갱신할 수 없습니다. 새 파드는 시작되지 않습니다.",
@@ -366,6 +367,11 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
     remedy:
       'command의 첫 항목에 프로그램을 쓰고 인수는 ["sleep", "60"]처럼 각각 별도 항목으로 쓰세요. 셸 명령줄은 ["sh", "-c", "LINE"] 형식으로 쓰세요.',
   },
+  CommandNotInPath: {
+    what: "{container} 컨테이너의 명령이 env에 설정한 PATH에 없습니다. 이 값은 이미지의 PATH를 대체합니다.",
+    remedy:
+      '변수를 지우거나, 모든 디렉터리를 나열하거나, 명령의 전체 경로를 적으세요. 여기서 "$PATH"는 치환되지 않습니다.',
+  },
   CommandInVolume: {
     what: "{volume} 볼륨에서 {container} 컨테이너의 명령을 시작할 수 없습니다.",
     remedy:
@@ -383,16 +389,21 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   ContainerKilledByProbe: {
     what: "{probe} 실패로 {container} 컨테이너가 중지되었습니다(재시작: {restarts}회).",
     remedy:
-      "프로브의 포트, 경로 또는 명령이 프로그램과 맞는지 확인하세요. 시작이나 응답이 느리다면 프로브의 initialDelaySeconds, failureThreshold 또는 timeoutSeconds를 늘리세요.",
+      "메시지에 프로브의 오류가 있습니다. 프로브의 포트, scheme, 경로 또는 명령이 프로그램과 맞는지 확인하세요. 시작이나 응답이 느리다면 프로브의 initialDelaySeconds, failureThreshold 또는 timeoutSeconds를 늘리세요.",
   },
   PostStartHookFailed: {
     what: "postStart 훅이 실패해 {container} 컨테이너가 중지되었습니다.",
     remedy: "lifecycle.postStart를 고치거나 제거하세요. 훅의 출력은 파드가 있는 노드의 에이전트 로그에 있습니다.",
   },
+  ProbeHostSet: {
+    what: "{container} 컨테이너의 {probe} 검사가 파드가 아닌 host 필드의 주소로 연결하며, 실패합니다.",
+    remedy:
+      "프로브의 host 필드를 지우세요. 프로브는 노드가 실행하므로 localhost나 서비스 이름으로는 파드에 닿지 않습니다.",
+  },
   ProbeFailing: {
     what: "{container} 컨테이너가 {probe} 검사를 통과하지 못해 파드가 요청을 받지 못합니다.",
     remedy:
-      "프로브의 포트와 경로가 프로그램과 맞는지 확인하세요. 맞다면 프로그램의 로그를 읽고, localhost가 아닌 0.0.0.0에서 수신하는지 확인하세요.",
+      "메시지에 프로브의 오류가 있습니다. 연결이 거부되면 포트와, 프로그램이 0.0.0.0에서 수신하는지 확인하세요. HTTP 상태 코드라면 경로와 프로그램의 로그를, 프로토콜 오류라면 scheme을 확인하세요. 시간이 초과되면 timeoutSeconds를 늘리세요.",
   },
   InitContainerRunning: {
     what: "{container} 초기화 컨테이너가 끝나지 않아 파드의 다른 컨테이너를 시작할 수 없습니다.",

@@ -129,6 +129,12 @@ export const manifestProblemDefinitions = {
     remedy:
       'Begin command with the program, and make each argument a separate list item: ["sleep", "60"]. For a shell command line, use ["sh", "-c", "LINE"].',
   },
+  CommandNotInPath: {
+    severity: "critical",
+    what: "The command of container {container} is not in the PATH that its env sets, which replaces the image's PATH.",
+    remedy:
+      'Remove the variable, list every directory in it, or give the full path of the command. "$PATH" is not expanded there.',
+  },
   CommandInVolume: {
     severity: "critical",
     what: "The command of container {container} cannot be started from the volume {volume}.",
@@ -151,18 +157,24 @@ export const manifestProblemDefinitions = {
     severity: "critical",
     what: "Container {container} was stopped because its {probe} failed (restarts: {restarts}).",
     remedy:
-      "Check that the probe's port, path or command matches the program. If the program starts or answers slowly, raise the probe's initialDelaySeconds, failureThreshold or timeoutSeconds.",
+      "The message has the probe's error. Check that its port, scheme, path or command matches the program. If the program starts or answers slowly, raise the probe's initialDelaySeconds, failureThreshold or timeoutSeconds.",
   },
   PostStartHookFailed: {
     severity: "critical",
     what: "Container {container} was stopped because its postStart hook failed.",
     remedy: "Correct or remove lifecycle.postStart. The hook's output is in the agent's log on the pod's node.",
   },
+  ProbeHostSet: {
+    severity: "critical",
+    what: "The {probe} of container {container} fails, and connects to its host field instead of to the pod.",
+    remedy:
+      "Remove the probe's host field. The node runs the probe, so localhost and Service names do not lead to the pod.",
+  },
   ProbeFailing: {
     severity: "critical",
     what: "The {probe} of container {container} does not pass, so the pod receives no requests.",
     remedy:
-      "Check that the probe's port and path match the program. If they do, read the program's log, and check that it listens on 0.0.0.0 and not only on localhost.",
+      "The message has the probe's error. For a refused connection, check the port, and that the program listens on 0.0.0.0. For an HTTP status, check the path and the program's log. For a protocol error, check the scheme. For a timeout, raise timeoutSeconds.",
   },
   InitContainerRunning: {
     severity: "critical",

@@ -40,3 +40,14 @@ export const statusesOf = ({ status }: Pod): readonly ContainerStatus[] => [
 
 export const specOf = (pod: Pod, { name }: ContainerStatus): Container | undefined =>
   containersOf(pod).find((each) => each.name === name);
+
+/** Explains a failing probe that is not aimed at its own pod. With `hostNetwork`, a host such as localhost is right. */
+export function probeHostCause(
+  pod: Pod,
+  status: ContainerStatus,
+  probe: `${"startup" | "liveness" | "readiness"}Probe`,
+): Cause | undefined {
+  const { httpGet, tcpSocket } = specOf(pod, status)?.[probe] ?? {};
+  if (!(httpGet ?? tcpSocket)?.host || pod.spec?.hostNetwork) return undefined;
+  return { code: "ProbeHostSet", parameters: { container: status.name, probe } };
+}

@@ -4,7 +4,16 @@ import { killCauseOf, shutdownReason } from "#api/kubun/index.ts";
 import { eventLastSeen, type RuleContext } from "#api/problems/index.ts";
 import type { ContainerStateTerminated, ContainerStatus, Pod } from "#api/types/core.v1.ts";
 import { lookupTable } from "#lib/base/index.ts";
-import { type Cause, classify, containersOf, type MessagePatterns, specOf, statusesOf, unreadySince } from "./cause.ts";
+import {
+  type Cause,
+  classify,
+  containersOf,
+  type MessagePatterns,
+  probeHostCause,
+  specOf,
+  statusesOf,
+  unreadySince,
+} from "./cause.ts";
 
 /**
  * How long a restarted container counts as crashing after its last exit. The kubelet resets its backoff after the same
@@ -111,6 +120,10 @@ function startErrorCause(pod: Pod, status: ContainerStatus, message = ""): Cause
   );
   if (code === "ContainerNotStarted" && mount)
     return { code: "CommandInVolume", parameters: { container, volume: mount.name } };
+
+  const setsPath = specOf(pod, status)?.env?.some(({ name }) => name === "PATH");
+  if (code === "ContainerNotStarted" && setsPath && message.includes("not found in $PATH"))
+    return { code: "CommandNotInPath", parameters: { container } };
   return { code, parameters: { ...parameters, container } };
 }
 
@@ -137,7 +150,12 @@ function exitCause(pod: Pod, status: ContainerStatus, ended: ContainerStateTermi
   const killCause = killCauseOf(ended);
   if (killCause === undefined) return undefined;
   if (killCause === "postStart hook") return { ...common, code: "PostStartHookFailed", parameters: { container } };
-  return { ...common, code: "ContainerKilledByProbe", parameters: { container, probe: killCause, restarts } };
+  return {
+    ...common,
+    code: "ContainerKilledByProbe",
+    parameters: { container, probe: killCause, restarts },
+    ...probeHostCause(pod, status, killCause),
+  };
 }
 
 function restartCause(pod: Pod, status: ContainerStatus, context: RuleContext): Cause | undefined {

@@ -5,7 +5,7 @@
 import { containerOptionsOf, findCondition, isSidecar } from "#api/index.ts";
 import { eventLastSeen, type RuleContext } from "#api/problems/index.ts";
 import type { ContainerStatus, Pod } from "#api/types/core.v1.ts";
-import { type Cause, classify, specOf, statusesOf } from "./cause.ts";
+import { type Cause, classify, probeHostCause, specOf, statusesOf } from "./cause.ts";
 import { configErrors } from "./containers.ts";
 
 export function unreadyCause(pod: Pod, context: RuleContext): Cause {
@@ -52,7 +52,13 @@ function runningCause(pod: Pod, status: ContainerStatus, context: RuleContext): 
 
   const isCommand = probe ? probe.exec : containerOptionsOf(pod, container)?.healthcheck?.fromImage;
   if (isCommand) return { code: "HealthCheckFailing", detail, parameters: { container } };
-  return probe ? { code: "ProbeFailing", detail, parameters: { container, probe: field } } : { code: "PodNotReady" };
+  if (!probe) return { code: "PodNotReady" };
+  return {
+    code: "ProbeFailing",
+    detail,
+    parameters: { container, probe: field },
+    ...probeHostCause(pod, status, field),
+  };
 }
 
 /** Ignores the Events of other containers, other probes and earlier runs. */
