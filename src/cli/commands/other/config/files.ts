@@ -55,8 +55,9 @@ export function requireCurrentContext(files: KubeconfigFiles): string {
 
 /** Keeps the file's mode and owner, and a symlink that leads to it. */
 export function writeFile({ path, config }: KubeconfigFile): void {
-  const text = dumpYaml({ apiVersion: "v1", kind: "Config", ...config });
-  if (!existsSync(path)) return replaceFileSync(path, text);
+  const fields = Object.entries(config).filter(([, value]) => !Array.isArray(value) || value.length > 0);
+  const text = dumpYaml(Object.fromEntries(fields));
+  if (!existsSync(path)) return replaceFileSync(path, `apiVersion: v1\nkind: Config\n${text}`);
 
   const target = realpathSync(path);
   const { mode, uid, gid } = statSync(target);
