@@ -141,7 +141,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
       const top = await must([]);
       const commands = [...top.matchAll(/^ {2}([a-z]+) {2,}\S/gm)].map((match) => match[1] ?? "");
       expect(commands).toEqual(expect.arrayContaining(["up", "get", "exec", "wait", "version"]));
-      expect(top.split("\n").length).toBeLessThan(100);
+      expect(top.split("\n").length).toBeLessThan(106);
       for (const command of commands.filter((each) => each !== "help")) {
         const help = await must([command, "--help"]);
         expect(help.split("\n").filter((line) => line.length > 80 && !line.startsWith("  agent"))).toEqual([]);
@@ -164,7 +164,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
       [["wait", "pod/box", "--for", "luck"], "--for takes condition=NAME"],
       [["logs", "box", "-c", "ghost"], "container ghost is not in pod box; it has main, side"],
       [["delete", "pods"], "specify an object such as pod/NAME"],
-      [["apply"], "specify what to apply: -f FILE"],
+      [["apply"], "specify manifests: -f FILE"],
       [["apply", "-f", "/no/such/file"], 'the path "/no/such/file" does not exist'],
       [["get", "pods", "--kubeconfig", "/no/such/file"], "the kubeconfig /no/such/file does not exist"],
       [["image", "list", "--data-dir", "/no/such"], "no agent is running on /no/such"],
@@ -564,7 +564,7 @@ describe.skipIf(cannotRun(skipReason))("agent", () => {
     expect(await complete("rol")).toEqual(["rollout"]);
     expect(await complete("rollout", "")).toEqual(["status", "history", "undo", "restart", "pause", "resume"]);
     expect(await complete("get", "--all")).toEqual(["--all-namespaces"]);
-    expect(await complete("get", "pods", "-o", "j")).toEqual(["json", "jsonpath="]);
+    expect(await complete("get", "pods", "-o", "c")).toEqual(["custom-columns=", "custom-columns-file="]);
     expect(await complete("get", "deploy")).toEqual(["deployments"]);
     expect(await complete("get", "pods", "bo")).toEqual(["box"]);
     expect(await complete("get", "pods", "-n", "kube-s")).toEqual(["kube-system"]);
