@@ -450,9 +450,12 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   ProbeHostSet: {
     pods: [pod("a", running, { spec: withApp({ readinessProbe: { tcpSocket: { host: "localhost", port: 80 } } }) })],
   },
+  CommandNotExecutable: blocked("RunContainerError", 'exec: "/run": permission denied'),
+  InterpreterMissing: blocked("RunContainerError", "exec /run: no such file or directory"),
+  CommandFormatUnknown: blocked("RunContainerError", "exec /run: exec format error"),
   CommandInVolume: blocked(
     "RunContainerError",
-    'exec: "/v/run": permission denied',
+    'exec: "/v/run": stat /v/run: no such file or directory',
     withApp({ volumeMounts: [{ name: "v", mountPath: "/v" }] }),
   ),
   MountPathConflict: blocked("RunContainerError", 'error mounting "/a" to rootfs at "/b": not a directory'),

@@ -149,10 +149,22 @@ export const mistakes: Readonly<Record<string, Mistake>> = {
     mounting({ emptyDir: {} }),
   ),
   "script-not-executable": mistake(
-    "CommandInVolume",
+    "CommandNotExecutable",
     "defaultMode",
     [configMap({ "run.sh": `#!/bin/sh\n${serve()}` }), script(0o644)],
     script(0o755),
+  ),
+  "script-with-crlf": mistake(
+    "InterpreterMissing",
+    "CRLF",
+    [configMap({ "run.sh": `#!/bin/sh\r\n${serve()}` }), script(0o755)],
+    configMap({ "run.sh": `#!/bin/sh\n${serve()}` }),
+  ),
+  "script-without-shebang": mistake(
+    "CommandFormatUnknown",
+    "#!",
+    [configMap({ "run.sh": serve() }), script(0o755)],
+    configMap({ "run.sh": `#!/bin/sh\n${serve()}` }),
   ),
   "read-only-root": mistake(
     "PodCrashing",

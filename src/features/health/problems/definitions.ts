@@ -300,8 +300,7 @@ export const healthProblemDefinitions = {
     severity: "critical",
     dependsOn: ["DiskNotWritable"],
     what: "The command of container {container} cannot be started.",
-    remedy:
-      "If it was not found, check its spelling, that the image has it and its interpreter, and that a relative path starts at workingDir. If permission was denied, make it executable. A format error means another CPU architecture, or a script without a #! line.",
+    remedy: "Check its spelling, that the image has it, and that a relative path starts at workingDir.",
   },
   PodVolumeStale: {
     severity: "warning",

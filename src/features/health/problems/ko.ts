@@ -212,8 +212,7 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   },
   ContainerNotStarted: {
     what: "{container} 컨테이너의 명령을 시작할 수 없습니다.",
-    remedy:
-      "명령을 찾지 못했다면 철자, 이미지에 명령과 인터프리터가 있는지, 상대 경로가 workingDir 기준인지 확인하세요. 권한이 거부되었다면 실행 권한을 주세요. 형식 오류는 CPU 아키텍처가 다르거나 스크립트에 #! 줄이 없다는 뜻입니다.",
+    remedy: "철자, 이미지에 명령이 있는지, 상대 경로가 workingDir 기준인지 확인하세요.",
   },
   PodVolumeStale: {
     what: "파드는 실행 중이지만 볼륨 하나를 더 이상 갱신할 수 없습니다. 새 파드는 시작되지 않습니다.",
@@ -375,7 +374,21 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   CommandInVolume: {
     what: "{volume} 볼륨에서 {container} 컨테이너의 명령을 시작할 수 없습니다.",
     remedy:
-      '볼륨은 mountPath 아래의 이미지 파일을 가리므로, 명령이 이미지에 있다면 다른 곳에 마운트하세요. 컨피그맵이나 시크릿의 스크립트에는 "defaultMode: 0755" 설정과 이미지의 셸을 가리키는 "#!" 줄이 필요합니다.',
+      "볼륨은 mountPath 아래의 이미지 파일을 가리므로, 명령이 이미지에 있다면 다른 곳에 마운트하세요. 명령이 볼륨에 있다면 파일 이름이나 키를 확인하세요.",
+  },
+  CommandNotExecutable: {
+    what: "{container} 컨테이너의 사용자에게 명령을 실행할 권한이 없습니다.",
+    remedy:
+      '파일이 컨피그맵이나 시크릿 볼륨에 있다면 "defaultMode: 0755"를 설정하세요. 이미지에 있다면 빌드할 때 "chmod 755"를 실행하세요.',
+  },
+  CommandFormatUnknown: {
+    what: "{container} 컨테이너의 명령은 노드가 실행할 수 없는 형식입니다.",
+    remedy: '스크립트는 "#!/bin/sh" 같은 줄로 시작하세요. 바이너리는 노드의 CPU 아키텍처에 맞게 빌드하세요.',
+  },
+  InterpreterMissing: {
+    what: "{container} 컨테이너의 명령은 있지만 인터프리터가 없습니다.",
+    remedy:
+      '스크립트는 줄 끝을 CRLF가 아닌 LF로 저장하고, "#!" 줄에는 이미지에 있는 셸을 적으세요. 바이너리에는 빌드할 때 사용한 C 라이브러리가 필요합니다.',
   },
   MountPathConflict: {
     what: "{container} 컨테이너가 파일 위에 디렉터리를, 또는 디렉터리 위에 파일을 마운트합니다.",

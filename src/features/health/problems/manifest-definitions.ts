@@ -127,7 +127,7 @@ export const manifestProblemDefinitions = {
     severity: "critical",
     what: 'Container {container} tries to run "{command}" as if it were the name of a program.',
     remedy:
-      'Begin command with the program, and make each argument a separate list item: ["sleep", "60"]. For a shell command line, use ["sh", "-c", "LINE"].',
+      'Begin command (or args, which replaces the image\'s CMD) with the program, and make each argument a separate list item: ["sleep", "60"]. For a shell command line, use ["sh", "-c", "LINE"].',
   },
   CommandNotInPath: {
     severity: "critical",
@@ -139,7 +139,24 @@ export const manifestProblemDefinitions = {
     severity: "critical",
     what: "The command of container {container} cannot be started from the volume {volume}.",
     remedy:
-      'A volume hides the image\'s files under its mountPath, so mount it elsewhere if the command is in the image. A script in a ConfigMap or Secret needs "defaultMode: 0755" and a "#!" line that names a shell in the image.',
+      "A volume hides the image's files under its mountPath, so mount it elsewhere if the command is in the image. If the command is in the volume, check its file name or key.",
+  },
+  CommandNotExecutable: {
+    severity: "critical",
+    what: "The user of container {container} is not permitted to execute its command.",
+    remedy:
+      'Set "defaultMode: 0755" if the file is in a ConfigMap or Secret volume, or run "chmod 755" on it when you build the image.',
+  },
+  CommandFormatUnknown: {
+    severity: "critical",
+    what: "The command of container {container} has a format that the node cannot execute.",
+    remedy: 'Begin a script with a line such as "#!/bin/sh". Build a binary for the node\'s CPU architecture.',
+  },
+  InterpreterMissing: {
+    severity: "critical",
+    what: "The command of container {container} exists, but its interpreter does not.",
+    remedy:
+      'Save a script with LF line endings, not CRLF, and name a shell that the image has in its "#!" line. A binary needs the C library that it was built for.',
   },
   MountPathConflict: {
     severity: "critical",

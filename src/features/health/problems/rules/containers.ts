@@ -36,6 +36,10 @@ export const configErrors: MessagePatterns = [
 /** The messages of the embedded runtime and of runc. */
 const startErrors: MessagePatterns = [
   [/exec: "(?<command>-[^"]*|[^"\s]*\s.*?)": /s, "CommandMalformed"],
+  [/\bexec:? \S+: (stat \S+ )?permission denied/, "CommandNotExecutable"],
+  [/exec format error/, "CommandFormatUnknown"],
+  // Without quotes, the error is from execve, so the runtime has already found the file itself.
+  [/\bexec [./]\S*: no such file/, "InterpreterMissing"],
   [/\bexec(: "| (?=[./]))(?<command>[^":]*)/, "ContainerNotStarted"],
   [/mount.*(not|is) a directory/i, "MountPathConflict"],
 ];
