@@ -79,8 +79,9 @@ export function nodeDebugPod(
 }
 
 /**
- * The copy has no labels, so Services send it no traffic, and no probes, so it survives being paused by a debugger.
- * `container` is added, or merged into the container with the same name.
+ * `container` is added, or merged into the container with the same name. The copy then has no labels, so Services send
+ * it no traffic, and no probes, so it survives being paused by a debugger. As in kubectl, a copy without `container`
+ * differs only in its images.
  */
 export function debugCopyOfPod(pod: Pod, name: string, container: Container | undefined, flags: DebugFlags): Pod {
   const { ephemeralContainers: _, nodeName, containers: originals = [], ...spec } = cloneJson(pod.spec!);
@@ -90,17 +91,19 @@ export function debugCopyOfPod(pod: Pod, name: string, container: Container | un
   const containers = originals.map((original): Container => {
     const { livenessProbe: _live, readinessProbe: _ready, startupProbe: _started, ...each } = original;
     const image = images.get(each.name) ?? images.get("*") ?? each.image;
-    if (each.name !== container?.name) return { ...each, image };
+    if (container === undefined) return { ...original, image };
+    if (each.name !== container.name) return { ...each, image };
     const securityContext = { ...each.securityContext, ...container.securityContext };
-    return { ...each, image, ...container, env: [...(each.env ?? []), ...(container.env ?? [])], securityContext };
+    return { ...each, image, ...container, securityContext };
   });
   if (container && !originals.some((each) => each.name === container.name)) containers.push(container);
+  const { namespace, labels, annotations } = pod.metadata;
   return {
-    metadata: { name, namespace: pod.metadata.namespace },
+    metadata: { name, namespace, ...(!container && { labels, annotations }) },
     spec: {
       ...spec,
       containers,
-      shareProcessNamespace: flags.shareProcesses !== false && !spec.hostPID,
+      shareProcessNamespace: flags.shareProcesses ?? spec.shareProcessNamespace ?? (container && !spec.hostPID),
       ...(flags.sameNode && { nodeName }),
     },
   };

@@ -33,7 +33,7 @@ const syntax = defineCommand(
     "netadmin",
     "sysadmin",
   ])
-  .option("--copy-to <name>", "create a copy of the pod, without labels and probes")
+  .option("--copy-to <name>", "create a copy of the pod; with --image or -c, it has no labels and probes")
   .repeatable("--set-image <container=image>", "change a container's image in the copy; * for all containers")
   .option("--same-node", "run the copy on the same node as the pod")
   .option("--share-processes", "share one process namespace between the copy's containers (default)")
@@ -53,6 +53,7 @@ export function debugCommand(findStartFailure?: FindStartFailure): CommandDefini
 }
 
 const { pods, nodes } = resourceReferences;
+const write = { fieldManager: "kubectl" };
 
 interface Started {
   readonly pod: Pod;
@@ -107,7 +108,7 @@ async function startInPod(
   if (container !== options.container && !options.quiet) io.error(`Defaulting debug container name to ${container}.\n`);
   const added = container === undefined ? undefined : debugContainer(container, command, options);
   if (copyTo !== undefined)
-    return { pod: await client.create(pods, debugCopyOfPod(pod, copyTo, added, options)), container };
+    return { pod: await client.create(pods, debugCopyOfPod(pod, copyTo, added, options), write), container };
   if (containersOf(pod).some((each) => each.name === container)) {
     throw new UsageError(`pod ${name} has a container ${container} already; use "agent attach" to connect to it`);
   }
@@ -132,5 +133,5 @@ async function startOnNode(
   };
   if (!options.quiet) io.out(`Creating debugging pod ${metadata.name} with container ${container} on node ${node}.\n`);
   const pod = nodeDebugPod(node, metadata, debugContainer(container, command, options), options);
-  return { pod: await session.client.create(pods, pod), container };
+  return { pod: await session.client.create(pods, pod, write), container };
 }
