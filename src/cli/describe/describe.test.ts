@@ -188,7 +188,7 @@ test("a node shows its resources and the requests of its pods", () => {
   expect(text).not.toContain("done");
 });
 
-test("a Service names the pods of its endpoints", () => {
+test("a Service and its Ingress show the endpoints", () => {
   const slice = {
     metadata: {},
     ports: [{ port: 8080, protocol: "TCP" }],
@@ -208,6 +208,12 @@ test("a Service names the pods of its endpoints", () => {
     metadata,
     spec: { type: "NodePort", clusterIP: "10.43.0.5", ports: [{ port: 80, targetPort: "http", nodePort: 30_080 }] },
   };
+  const defaultBackend = { service: { name: "web", port: { number: 80 } } };
+  const related = {
+    services: [service],
+    endpointSlices: [{ ...slice, metadata: { labels: { "kubernetes.io/service-name": "web" } } }],
+  };
+  expect(update({ kind: "Ingress", metadata, spec: { defaultBackend } }, related)).toContain("web:80 (10.42.0.9:8080)");
   expect(update(service, { endpointSlices: [slice] })).toMatch(/^Endpoints: +10\.42\.0\.9:8080$/m);
   expect(update(service, { endpointSlices: [slice] })).toMatch(
     /10\.42\.0\.9 +8080\/TCP +yes +pod\/a +<none>\n +10\.42\.0\.10 +8080\/TCP +no +pod\/b +n1\n/,

@@ -10,10 +10,14 @@ import {
   textValue,
 } from "./text.ts";
 
-/** Shows all fields of the object except its metadata. */
+/** Shows the fields of the object that `metadataLines` does not. */
 export const describeGeneric: Describer<KubeObject> = (object) => {
-  const { apiVersion: _, kind: _kind, metadata: _metadata, ...rest } = object as KubeObject & Record<string, unknown>;
-  return genericLines(rest);
+  const { apiVersion, kind, metadata, ...rest } = object as KubeObject & Record<string, unknown>;
+  const { generation, resourceVersion, uid } = metadata;
+  return [
+    ["API Version", apiVersion],
+    ...genericLines({ kind, metadata: { generation, resourceVersion, UID: uid }, ...rest }),
+  ];
 };
 
 /** The keys of these maps are the user's data, and keep their spelling. */

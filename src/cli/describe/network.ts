@@ -1,8 +1,9 @@
+import { serviceNameLabel } from "#api/index.ts";
 import type { Service, ServicePort } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Ingress, IngressBackend } from "#api/types/networking.v1.ts";
 import { joinHostPort } from "#lib/base/index.ts";
-import type { Describer } from "./describer.ts";
+import type { Describer, RelatedObjects } from "./describer.ts";
 import { type DescribeLine, type DescribeValue, keyValueLines } from "./text.ts";
 
 export const describeService: Describer<Service> = ({ spec = {}, status }, { endpointSlices = [] }) => [
@@ -27,18 +28,23 @@ function portLines(
   { name = "", port, targetPort = port, nodePort, protocol = "TCP" }: ServicePort,
   slices: readonly EndpointSlice[],
 ): readonly DescribeLine[] {
-  const ready = slices.flatMap(({ ports, endpoints }) => {
-    const number = ports?.find((each) => (each.name ?? "") === name)?.port;
-    if (number === undefined) return [];
-    const addresses = (endpoints ?? []).flatMap((each) => (each.conditions?.ready === false ? [] : each.addresses));
-    return addresses.map((address) => joinHostPort(address, number));
-  });
   return [
     ["Port", `${name || "<unset>"}  ${port}/${protocol}`],
     ["TargetPort", `${targetPort}/${protocol}`],
     ["NodePort", nodePort ? `${name || "<unset>"}  ${nodePort}/${protocol}` : undefined],
-    ["Endpoints", ready.join(",") || []],
+    ["Endpoints", formatEndpoints(slices, name)],
   ];
+}
+
+/** Returns the ready endpoints of the Service port with this name. */
+function formatEndpoints(slices: readonly EndpointSlice[], portName: string): string {
+  const ready = slices.flatMap(({ ports, endpoints }) => {
+    const number = ports?.find(({ name = "" }) => name === portName)?.port;
+    if (number === undefined) return [];
+    const addresses = (endpoints ?? []).flatMap((each) => (each.conditions?.ready === false ? [] : each.addresses));
+    return addresses.map((address) => joinHostPort(address, number));
+  });
+  return ready.join(",") || "<none>";
 }
 
 function endpointTable(slices: readonly EndpointSlice[]): DescribeValue {
@@ -64,18 +70,35 @@ export const describeEndpointSlice: Describer<EndpointSlice> = (slice) => [
   ["Endpoints", endpointTable([slice])],
 ];
 
-export const describeIngress: Describer<Ingress> = ({ spec = {}, status }) => {
+export const describeIngress: Describer<Ingress> = ({ spec = {}, status }, related) => {
   const rows = (spec.rules ?? []).flatMap(({ host = "*", http }) =>
-    (http?.paths ?? []).map(({ path = "", pathType, backend }) => [host, path, pathType, formatBackend(backend)]),
+    (http?.paths ?? []).map(({ path = "", pathType, backend }) => [
+      host,
+      path,
+      pathType,
+      formatBackend(backend, related),
+    ]),
   );
   return [
     ["Address", (status?.loadBalancer?.ingress ?? []).map(({ ip, hostname }) => ip ?? hostname).join(",")],
     ["Ingress Class", spec.ingressClassName ?? []],
-    ["Default backend", spec.defaultBackend ? formatBackend(spec.defaultBackend) : "<default>"],
+    ["Default backend", spec.defaultBackend ? formatBackend(spec.defaultBackend, related) : "<default>"],
     ["TLS", spec.tls?.map(({ secretName = "<default>", hosts = [] }) => `${secretName} terminates ${hosts.join(",")}`)],
     ["Rules", { type: "table", head: ["Host", "Path", "Path Type", "Backends"], rows }],
   ];
 };
 
-const formatBackend = ({ service, resource }: IngressBackend): string =>
-  service ? `${service.name}:${service.port?.number ?? service.port?.name}` : `${resource?.kind}/${resource?.name}`;
+function formatBackend(
+  { service: backend, resource }: IngressBackend,
+  { services, endpointSlices = [] }: RelatedObjects,
+): string {
+  if (backend === undefined) return `${resource?.kind}/${resource?.name}`;
+  const wanted = backend.port?.number ?? backend.port?.name;
+  if (services === undefined) return `${backend.name}:${wanted}`;
+  const service = services.find(({ metadata }) => metadata.name === backend.name);
+  if (service === undefined) return `${backend.name}:${wanted} (<error: services "${backend.name}" not found>)`;
+
+  const port = service.spec?.ports?.find((each) => each.port === wanted || each.name === wanted);
+  const slices = endpointSlices.filter(({ metadata }) => metadata.labels?.[serviceNameLabel] === backend.name);
+  return `${backend.name}:${wanted} (${port ? formatEndpoints(slices, port.name ?? "") : "<error: no such port>"})`;
+}

@@ -121,6 +121,17 @@ test("the server's warnings are printed once", async () => {
   expect(stderr).toBe('Warning: unknown field "dta"\n');
 });
 
+test("describe shows an object to a user who may not read its events, and says what is missing", async () => {
+  await runHarmless("create role reader --verb get --resource configmaps");
+  await runHarmless("create rolebinding reader --role reader --user reader");
+  const { code, stdout, stderr } = await runHarmless("describe cm marker --as reader");
+  expect([code, stdout, stderr]).toEqual([
+    0,
+    expect.stringContaining("marker"),
+    expect.stringContaining("incomplete: events"),
+  ]);
+});
+
 test("the proxy serves local programs, but not other sites", async () => {
   const { server, upstream } = await connectWithKubeconfig({ kubeconfig: join(directory, "kubeconfig") });
   using proxy = startApiProxy({ server, upstream: upstream!, port: 0 });

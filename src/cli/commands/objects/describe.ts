@@ -12,6 +12,7 @@ import { describers } from "../../describe/kinds.ts";
 import { throwIfAnyErrors } from "../../errors.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
+import { printWarning } from "../../terminal/progress.ts";
 
 const syntax = defineCommand("describe [resource...]", "show all details of objects, with their events")
   .option("-l, --selector <selector>", "label selector")
@@ -28,13 +29,17 @@ export const describeCommand = syntax.runs(describe);
 async function describe(io: Io, words: readonly string[], options: Options): Promise<void> {
   const session = await openSession(io, options);
   const errors: unknown[] = [];
+  const skipIfForbidden = (error: unknown): undefined => {
+    if (!isReason(error, "Forbidden")) throw error;
+    printWarning(io, `the description is incomplete: ${error.message}`);
+  };
   let printed = 0;
   for (const target of await resolveTargets(io, session, words, options)) {
     try {
       for (const object of await fetchByPrefix(session, target, options)) {
-        const [events, related] = await Promise.all([
-          options.showEvents ? eventsOf(session, object) : undefined,
-          relatedTo(session, object),
+        const [events, related = {}] = await Promise.all([
+          options.showEvents ? eventsOf(session, object).catch(skipIfForbidden) : undefined,
+          relatedTo(session, object).catch(skipIfForbidden),
         ]);
         io.out(`${printed > 0 ? "\n\n" : ""}${describeObject(object, related, events, io.clock.now())}`);
         printed += 1;
@@ -105,6 +110,11 @@ async function relatedTo(session: Session, object: KubeObject): Promise<RelatedO
       const labelSelector = `kubernetes.io/service-name=${name}`;
       const { items } = await client.list(resourceReferences.endpointSlices, { namespace, labelSelector });
       return { endpointSlices: items };
+    }
+    case "Ingress": {
+      const services = await client.list(resourceReferences.services, { namespace });
+      const slices = await client.list(resourceReferences.endpointSlices, { namespace });
+      return { services: services.items, endpointSlices: slices.items };
     }
     case "PersistentVolumeClaim":
       return { pods: (await client.list(resourceReferences.pods, { namespace })).items };
