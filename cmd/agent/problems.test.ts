@@ -475,6 +475,10 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
     jobs: [{ ...meta("once"), status: { conditions: [condition("Failed", "True", { reason: "DeadlineExceeded" })] } }],
   },
   ServicePortClosed: refusing("127.0.0.1:8080"),
+  ServicePortPartlyClosed: refusing("[::]:8080", [80], {
+    ...healthy("b"),
+    metadata: { ...healthy("b").metadata, ownerReferences: [] },
+  }),
   ServicePortOnLoopback: refusing("[::1]:80"),
   HpaTargetMissing: hpa("AbleToScale", "FailedGetScale"),
   HpaRequestMissing: hpa(

@@ -37,6 +37,7 @@ const web = (app: object = {}, spec: object = {}, replicas = 1) =>
 const once = (app: object, spec: object = {}) =>
   template({ command: ["true"], ...app }, { restartPolicy: "Never", ...spec });
 const pod = (app: object, spec: object = {}) => object("v1", "Pod", "once", { spec: once(app, spec).spec });
+const worker = (own: object) => ({ ...pod({ command: ["sleep", "9999"] }), metadata: { name: "worker", labels: own } });
 const job = (app: object, spec: object = {}) =>
   object("batch/v1", "Job", "once", { spec: { backoffLimit: 0, template: once(app), ...spec } });
 const cronJob = (app: object) =>
@@ -405,6 +406,12 @@ export const mistakes: Readonly<Record<string, Mistake>> = {
     "app=wbe",
     [web(), service(8080, { app: "wbe" })],
     service(8080),
+  ),
+  "selector-too-broad": mistake(
+    "ServicePortPartlyClosed",
+    "worker",
+    [web(), service(8080), worker(labels)],
+    worker({ app: "worker" }),
   ),
   "target-port": mistake(
     "ServicePortClosed",

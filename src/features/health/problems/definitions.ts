@@ -327,8 +327,9 @@ export const healthProblemDefinitions = {
   },
   PodExiting: {
     severity: "critical",
-    what: "Container {container} keeps exiting without an error and being restarted (restarts: {restarts}).",
-    remedy: "Give it a command that keeps running in the foreground. Use a Job for a program that is meant to exit.",
+    what: "Container {container} keeps exiting with code 0 and being restarted (restarts: {restarts}).",
+    remedy:
+      'Read the log of its last run, because a script can hide an error. If the command simply finished, make it stay in the foreground, or use a Job. "sh -c" runs only the one argument that follows it.',
   },
   PodFailed: {
     severity: "warning",

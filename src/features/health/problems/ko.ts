@@ -233,8 +233,9 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
     remedy: "마지막 실행의 로그를 확인하세요.",
   },
   PodExiting: {
-    what: "{container} 컨테이너가 오류 없이 종료된 뒤 다시 시작됩니다(재시작: {restarts}회).",
-    remedy: "포그라운드에서 계속 실행되는 명령을 지정하세요. 끝나는 프로그램에는 잡을 사용하세요.",
+    what: "{container} 컨테이너가 코드 0으로 종료된 뒤 재시작되기를 반복합니다(재시작: {restarts}회).",
+    remedy:
+      '스크립트가 오류를 숨길 수 있으므로 마지막 실행의 로그를 읽으세요. 명령이 그냥 끝난 것이라면 포그라운드에서 계속 실행되게 하거나 잡을 사용하세요. "sh -c"는 바로 뒤의 인자 하나만 실행합니다.',
   },
   PodFailed: { what: "파드가 실패했으며 다시 시작되지 않습니다.", remedy: "로그를 확인한 뒤 삭제하세요." },
   PodAnnotationIgnored: {
@@ -442,6 +443,11 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
     what: "서비스가 {port} 포트로 연결을 보내지만 그 포트에서 수신하는 파드가 없습니다.",
     remedy:
       "targetPort 또는 그 이름이 가리키는 containerPort를 프로그램이 수신하는 포트에 맞추세요. 파드가 어떤 포트에서도 수신하지 않는다면 명령과 로그, 서비스의 셀렉터를 확인하세요.",
+  },
+  ServicePortPartlyClosed: {
+    what: "서비스가 선택한 {pod} 파드가 {port} 포트의 연결을 거부해 일부 요청이 실패합니다.",
+    remedy:
+      "이 파드가 요청을 받으면 안 된다면 레이블이나 서비스의 셀렉터를 바꾸세요. 받아야 한다면 로그를 읽고 readinessProbe를 추가하세요.",
   },
   ServicePortOnLoopback: {
     what: "파드가 localhost에서만 수신하므로 서비스가 {port} 포트에 연결할 수 없습니다.",

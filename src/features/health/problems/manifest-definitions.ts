@@ -227,6 +227,12 @@ export const manifestProblemDefinitions = {
     remedy:
       "Make targetPort, or the containerPort that it names, match the port that the program listens on. If the pods listen on no port, check their command and log, and the Service's selector.",
   },
+  ServicePortPartlyClosed: {
+    severity: "warning",
+    what: "Some connections fail, because the Service selects the pod {pod}, which refuses them on port {port}.",
+    remedy:
+      "If that pod should get no requests, change its labels or the Service's selector. Otherwise read its log, and give it a readinessProbe.",
+  },
   ServicePortOnLoopback: {
     severity: "critical",
     what: "The Service cannot reach port {port}, because its pods listen there only on localhost.",

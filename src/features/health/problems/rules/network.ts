@@ -11,6 +11,7 @@ import { type CoreClusterState, withDescribeCommand, type RuleContext } from "#a
 import type { Node, Pod, Service } from "#api/types/core.v1.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
+import { problemObjectKeyOf, workloadOf } from "./workloads.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -78,7 +79,7 @@ export function* serviceProblems(state: CoreClusterState, context: RuleContext):
   }
 }
 
-/** Reports the target ports that every ready pod refuses, as observed by the kubelets. */
+/** Reports the target ports that ready pods refuse, as observed by the kubelets. */
 function* closedPortProblems(service: Service, pods: readonly Pod[], context: RuleContext): Iterable<HealthFinding> {
   const ready = pods.filter(({ status }) => isConditionTrue(status?.conditions, "Ready"));
   const pod = ready.find((each) => context.isOverdue(closedPortsOf(each)?.since));
@@ -86,19 +87,26 @@ function* closedPortProblems(service: Service, pods: readonly Pod[], context: Ru
   if (!pod || !observed) return;
 
   const targets = tcpTargetPortsOf(service, pod);
-  const closed = targets.filter((port) => ready.every((each) => closedPortsOf(each)?.ports.includes(port)));
+  const closed = targets.filter((port) => observed.ports.includes(port));
   const isPartlyOpen = closed.length < targets.length;
   for (const port of closed) {
     // Charts often declare optional ports, such as one for TLS, in both the pod and the Service.
     if (isPartlyOpen && declaredPortsOf(pod).some(({ containerPort }) => containerPort === port)) continue;
+
+    // Standby replicas may keep a port closed on purpose.
+    const serving = ready.filter((each) => !closedPortsOf(each)?.ports.includes(port));
+    if (serving.some((each) => workloadKeyOf(each) === workloadKeyOf(pod))) continue;
+
+    const isOnAllPods = serving.length === 0;
+    const code = observed.loopbackPorts.includes(port) ? "ServicePortOnLoopback" : "ServicePortClosed";
     yield {
-      code: observed.loopbackPorts.includes(port) ? "ServicePortOnLoopback" : "ServicePortClosed",
+      code: isOnAllPods ? code : "ServicePortPartlyClosed",
       ...withDescribeCommand("Service", service.metadata),
-      severity: isPartlyOpen ? "warning" : "critical",
+      severity: isPartlyOpen || !isOnAllPods ? "warning" : "critical",
       since: observed.since,
       detail: observed.message,
       part: String(port),
-      parameters: { port },
+      parameters: { port, pod: pod.metadata.name ?? "" },
     };
   }
 }
@@ -123,6 +131,8 @@ function nodesBehindNat(nodes: readonly Node[]): ReadonlyMap<string | undefined,
   const byAddress = Map.groupBy(nodes, addressOf);
   return new Map(names.map((name) => [name, { sharesAddress: (byAddress.get(addresses.get(name))?.length ?? 0) > 1 }]));
 }
+
+const workloadKeyOf = (pod: Pod): string => problemObjectKeyOf(workloadOf(pod));
 
 const hasPort = (pod: Pod, name: string): boolean => declaredPortsOf(pod).some((port) => port.name === name);
 
