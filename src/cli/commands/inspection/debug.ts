@@ -53,7 +53,7 @@ export function debugCommand(findStartFailure?: FindStartFailure): CommandDefini
 }
 
 const { pods, nodes } = resourceReferences;
-const write = { fieldManager: "kubectl" };
+const asKubectl = { fieldManager: "kubectl" };
 
 interface Started {
   readonly pod: Pod;
@@ -108,7 +108,7 @@ async function startInPod(
   if (container !== options.container && !options.quiet) io.error(`Defaulting debug container name to ${container}.\n`);
   const added = container === undefined ? undefined : debugContainer(container, command, options);
   if (copyTo !== undefined)
-    return { pod: await client.create(pods, debugCopyOfPod(pod, copyTo, added, options), write), container };
+    return { pod: await client.create(pods, debugCopyOfPod(pod, copyTo, added, options), asKubectl), container };
   if (containersOf(pod).some((each) => each.name === container)) {
     throw new UsageError(`pod ${name} has a container ${container} already; use "agent attach" to connect to it`);
   }
@@ -133,5 +133,5 @@ async function startOnNode(
   };
   if (!options.quiet) io.out(`Creating debugging pod ${metadata.name} with container ${container} on node ${node}.\n`);
   const pod = nodeDebugPod(node, metadata, debugContainer(container, command, options), options);
-  return { pod: await session.client.create(pods, pod, write), container };
+  return { pod: await session.client.create(pods, pod, asKubectl), container };
 }
