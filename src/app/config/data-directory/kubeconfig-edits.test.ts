@@ -47,6 +47,7 @@ test.each([
   ["has no edits", generate("old", ["m1", "m2"])],
   ["selects a server that has left", generate("old", ["m2"])],
   ["describes another cluster", generate("old", ["other"], "id-2")],
+  ["names a missing administrator", renewed.replace("user: admin", "user: admim")],
   ["is damaged", "id-1: ["],
 ])("a kubeconfig that %s is replaced", (_, present) => {
   expect(rewrite(present)).toBe(renewed);

@@ -140,7 +140,10 @@ function mergeUserEdits(generated: Kubeconfig, edited: Kubeconfig, clusterId: st
   const merged = mergeKubeconfigs([generated, { ...edited, clusters: foreignClusters }]);
 
   const users = merged.users.map(({ name, user }) => ({ name, user: { ...find(edited.users, name)?.user, ...user } }));
-  const usable = edited.contexts.filter(({ context }) => find(merged.clusters, context?.["cluster"]));
+  const usable = edited.contexts
+    .filter(({ context }) => find(merged.clusters, context?.["cluster"]))
+    // The node's own commands depend on its own contexts, so a broken one is repaired.
+    .filter(({ name, context }) => find(users, context?.["user"]) ?? !find(generated.contexts, name));
   const contexts = merged.contexts.flatMap(({ name }) => find(usable, name) ?? find(generated.contexts, name) ?? []);
   const current = find(contexts, edited["current-context"])?.name ?? generated["current-context"];
   return { ...generated, clusters: merged.clusters, users, contexts, "current-context": current };
