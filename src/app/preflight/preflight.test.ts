@@ -90,6 +90,15 @@ describe("a successful preflight check", () => {
       expect(statSync(directory).mode & 0o777).toBe(0o775);
     },
   );
+  test("accepts the disk probe of a start that was killed, but not a user's file of that name", async () => {
+    const directory = testDirectory();
+    for (const bytes of [0, 4096]) {
+      writeFileSync(join(directory, ".probe"), new Uint8Array(bytes));
+      await check(directory);
+    }
+    writeFileSync(join(directory, ".probe"), "notes");
+    await expect(check(directory)).rejects.toThrow("which a node would overwrite");
+  });
   test.each(["key", "key.new"])("accepts kubelet-server.%s, the first file of an interrupted join", async (suffix) => {
     const directory = testDirectory();
     mkdirSync(join(directory, "pki"));

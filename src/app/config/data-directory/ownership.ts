@@ -4,7 +4,7 @@
  *
  * @see docs/decisions/0155-delete-by-ownership.md
  */
-import { existsSync, lstatSync, readdirSync, rmdirSync } from "node:fs";
+import { existsSync, lstatSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { isWithin } from "#lib/base/index.ts";
 import { removeTreeExceptMounts } from "#lib/linux/io.ts";
@@ -106,9 +106,17 @@ function holdsFiles(path: string): boolean {
   return info.isDirectory() ? readdirSync(path).some((name) => name !== "lost+found") : !info.isSocket();
 }
 
+/** The disk probe is one page of zeros. It is a node's first file, so a start that is killed may leave nothing else. */
+function isLeftoverProbe(root: string, path: string): boolean {
+  if (path !== dataPaths(root).probe) return false;
+  const info = lstatSync(path);
+  return info.isFile() && info.size <= 4096 && readFileSync(path).every((byte) => byte === 0);
+}
+
 /** Throws ConfigError if a new node in `root` would take over files that are not kubun's. */
 export function assertNoFileCollisions(root: string): void {
-  const collisions = hasNodeStateFiles(root) ? [] : scanDataDirectory(root).state.filter(holdsFiles);
+  if (hasNodeStateFiles(root)) return;
+  const collisions = scanDataDirectory(root).state.filter((path) => holdsFiles(path) && !isLeftoverProbe(root, path));
   if (collisions.length === 0) return;
   throw new ConfigError(
     `${root} contains ${summarizePaths(root, collisions)}, which a node would overwrite; move these files away, or give kubun ` +
