@@ -64,5 +64,7 @@ test("a run on a dead node does not block later runs", async () => {
   await setCordon(false);
   worker.kill();
   await cluster.clock.advance("4m");
+  expect(await project.pods()).toEqual([lost!]); // a short outage must not discard the run
+  await cluster.clock.advance("5m");
   expect(await project.pods()).toEqual([expect.not.stringContaining(lost!)]);
 });
