@@ -10,7 +10,7 @@ import {
 } from "./kubeconfig.ts";
 import { prefixedClusterName } from "./plan.ts";
 
-const syntax = defineCommand("start [name]", "start a stopped cluster, and make it the current context")
+const syntax = defineCommand("start [name]", "start a stopped cluster, and switch to its context")
   .with(kubeconfigFlag)
   .examples("agent local start");
 
