@@ -129,6 +129,12 @@ export const mistakes: Readonly<Record<string, Mistake>> = {
   // Commands
   "command-missing": mistake("ContainerNotStarted", "bash", web({ command: ["bash"] }), web()),
   "path-replaced": mistake("CommandNotInPath", "PATH", web({ env: [{ name: "PATH", value: "$PATH:/app" }] }), web()),
+  "probe-too-slow": mistake(
+    "HealthCheckFailing",
+    "timeoutSeconds",
+    web({ readinessProbe: { exec: { command: ["sleep", "2"] } } }),
+    web({ readinessProbe: { exec: { command: ["sleep", "2"] }, timeoutSeconds: 30 } }),
+  ),
   "probe-host": mistake(
     "ProbeHostSet",
     "readinessProbe",

@@ -375,7 +375,8 @@ export const healthProblemDefinitions = {
   HealthCheckFailing: {
     severity: "critical",
     what: "The health check of container {container} fails, so the pod receives no requests.",
-    remedy: 'Its command must exit with 0. The message shows its output, and you can try it with "agent exec".',
+    remedy:
+      'If it timed out, raise timeoutSeconds (in Compose, timeout). Otherwise, its command must exit with 0. The message shows its output, and you can try it with "agent exec".',
   },
   ...manifestProblemDefinitions,
   RolloutStuck: {

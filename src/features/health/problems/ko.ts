@@ -261,7 +261,8 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   },
   HealthCheckFailing: {
     what: "{container} 컨테이너의 헬스 체크가 실패해 파드가 요청을 받지 못합니다.",
-    remedy: '헬스 체크 명령은 0으로 종료해야 합니다. 메시지에 출력이 있으며 "agent exec"로 직접 실행해 볼 수 있습니다.',
+    remedy:
+      '시간이 초과되었다면 timeoutSeconds(Compose에서는 timeout)를 늘리세요. 그 밖의 경우, 헬스 체크 명령은 0으로 종료해야 합니다. 메시지에 출력이 있으며 "agent exec"로 직접 실행해 볼 수 있습니다.',
   },
   StorageClassMissing: {
     what: "클레임이 요청한 {storageClass} 스토리지클래스가 없습니다. 이 클레임을 쓰는 파드는 시작할 수 없습니다.",
