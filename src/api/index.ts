@@ -130,3 +130,4 @@ export {
 } from "./kinds/apiextensions/v1/placeholder.ts";
 export { tokenKeyIdOf } from "./meta/token-key-id.ts";
 export { parseWarningHeader } from "./meta/warnings.ts";
+export { formatAccessModes } from "./kinds/core/v1/claim.ts";

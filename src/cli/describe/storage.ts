@@ -1,4 +1,4 @@
-import { keyOf, pvcKeysOf } from "#api/index.ts";
+import { formatAccessModes, keyOf, pvcKeysOf } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import type { Describer } from "./describer.ts";
 import { genericLines } from "./generic.ts";
@@ -45,7 +45,3 @@ export const describeVolume: Describer<PersistentVolume> = ({ spec = {}, status 
     ["Source", fieldsBlock(...genericLines(source))],
   ];
 };
-
-/** Returns abbreviations such as `RWO,ROX`. */
-const formatAccessModes = (modes: readonly string[] = []): string =>
-  modes.map((mode) => mode.replace("Many", "X").replaceAll(/[a-z]/g, "")).join(",");
