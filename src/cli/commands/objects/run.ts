@@ -4,7 +4,7 @@ import type { Container, Pod } from "#api/types/core.v1.ts";
 import { parseLabels, parseKeyValueFlag } from "../../arguments/lists.ts";
 import { parsePort } from "../../arguments/whole-number.ts";
 import { createFlags, createObject, overridesFlag, withOverrides } from "../../changes/create-object.ts";
-import { openSession } from "../../connection/session.ts";
+import { openSession, type Session } from "../../connection/session.ts";
 import { UsageError } from "../../errors.ts";
 import { createResultPrinter } from "../../output/result-printer.ts";
 import { type CommandDefinition, defineCommand, type OptionsOf } from "../../program/syntax.ts";
@@ -53,7 +53,7 @@ async function run(io: Io, object: Pod, options: Options, findStartFailure?: Fin
   }
   if ((options.dryRun ?? "none") !== "none") throw new UsageError("--dry-run cannot be used with -i or --attach");
   const session = await openSession(io, options);
-  const pod = await createObjects({ ...io, out: () => undefined }, object, options);
+  const pod = await createObjects({ ...io, out: () => undefined }, object, options, session);
   const { name = "", namespace } = pod.metadata;
   try {
     return await attachToNewContainer(
@@ -77,10 +77,10 @@ async function run(io: Io, object: Pod, options: Options, findStartFailure?: Fin
 const cleanupMs = 10_000;
 
 /** Creates the pod, and its Service for `--expose`. */
-async function createObjects(io: Io, object: Pod, options: Options): Promise<Pod> {
+async function createObjects(io: Io, object: Pod, options: Options, session?: Session): Promise<Pod> {
   const { expose, port, labels } = options;
   if (expose && port === undefined) throw new UsageError("--expose needs --port");
-  const creation = { command: "run", print: await createResultPrinter(io, options) };
+  const creation = { command: "run", session, print: await createResultPrinter(io, options) };
   const pod = await createObject(io, options, { ...creation, object });
   if (expose) {
     const service = serviceFor(object, { port });
