@@ -27,7 +27,8 @@ const collator = new Intl.Collator("en", { numeric: true });
 export function compareFields(a: unknown, b: unknown): number {
   if (a === undefined || b === undefined) return Number(a !== undefined) - Number(b !== undefined);
   if (isNumeric(a) && isNumeric(b)) return compareNumbers(a, b);
-  const [first, second] = [a, b].map((value) => (typeof value === "string" ? tryParseQuantity(value) : undefined));
+  const first = typeof a === "string" && tryParseQuantity(a);
+  const second = typeof b === "string" && tryParseQuantity(b);
   if (first && second) return compareQuantities(first, second);
   return collator.compare(stringifyFieldValue(a), stringifyFieldValue(b));
 }
