@@ -79,7 +79,7 @@ describe("kubectl-style arguments", () => {
 
   test("the error for a wrong value lists the accepted ones", async () => {
     await expect(parse("get pods -o xml")).rejects.toThrow(
-      /^-o takes one of table, wide, json, yaml, name, .*custom-columns=.*, not "xml"$/,
+      '-o takes one of table, wide, json, yaml, name, jsonpath, jsonpath=, jsonpath-file=, jsonpath-as-json=, go-template, go-template=, go-template-file=, template, template=, custom-columns=, custom-columns-file=, not "xml"',
     );
     await expect(parse("delete pod x --dry-run=maybe")).rejects.toThrow("none, client, server");
   });
