@@ -65,7 +65,6 @@ async function startCluster(machine: SegmentMachine, { isMonitored }: { readonly
 }
 
 function writeWeek(directory: string, namespaceUid: string): void {
-  const database = new MetricsDatabase(directory);
   const below = (max: number) => Math.floor(Math.random() * max);
   const rowAt = (startMs: number) => {
     const latency = Object.fromEntries(Array.from({ length: 12 }, (_, index) => [20 + index, below(50)]));
@@ -80,7 +79,9 @@ function writeWeek(directory: string, namespaceUid: string): void {
     };
   };
   const nowMs = intervalStartMs(Date.now(), minuteMs);
-  for (let startMs = nowMs - 8 * dayMs; startMs < nowMs; startMs += 60 * minuteMs)
+  let startMs = nowMs - 8 * dayMs;
+  const database = new MetricsDatabase({ monotonicMs: () => startMs }, directory);
+  for (; startMs < nowMs; startMs += 60 * minuteMs)
     database.append(
       Array.from({ length: 60 }, (_, minute) => rowAt(startMs + minute * minuteMs)),
       undefined,

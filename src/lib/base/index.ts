@@ -77,6 +77,7 @@ export { isWithin } from "./os/paths.ts";
 export * from "./os/process-usage.ts";
 export { coalescedDelayMs, untilNextPeriodMs } from "./time/alignment.ts";
 export { watchClockJumps, isFutureTimestamp } from "./time/clock-steps.ts";
+export { Retention } from "./time/retention.ts";
 export {
   durationUnits,
   formatDuration,

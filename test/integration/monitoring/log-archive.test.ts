@@ -126,10 +126,12 @@ describe("retention", () => {
     expect(await t.search()).toEqual([lowOnSpace]);
   });
 
-  test("a clock that jumps ahead does not erase the archive", async () => {
+  test("a clock that jumps ahead does not erase the archive, although it restarts the kubelet", async () => {
     const t = createTestArchive();
     await t.add(web, ["kept"]);
     spyOn(t.world.clock, "now").mockReturnValue(Date.now() + 365 * dayMs);
+    await t.archive.prune(() => undefined);
+    t.reopen({});
     await t.archive.prune(() => undefined);
     expect(await t.search()).toContain("kept");
   });

@@ -53,7 +53,7 @@ class TestNode {
     const disk = () => ({ device: "sda", usedBytes: this.diskBytes(), availableBytes: 1000 - this.diskBytes() });
     const cpuNs = () => (world.clock.now() - 50 - startMs) * 1e5;
     const memory = { workingSetBytes: 1000 };
-    this.store = new MetricsStore(world, new Database(this.directory));
+    this.store = new MetricsStore(world, new Database(this.world.clock, this.directory));
     this.recorder = new MetricsRecorder({
       world,
       nodeName: "m1",
@@ -250,25 +250,30 @@ describe("the metrics database", () => {
   const rowAt = (timeMs: number) => ({ startMs: timeMs, namespaceUid: "", objects: { "Node/m1": { cpuMs: 1 } } });
   const countsOf = (database: MetricsDatabase) =>
     Object.values(resolutions).map(({ stepMs }) => database.read({ stepMs, sinceMs: 0, untilMs: 2 * startMs }).length);
+  let uptimeMs = 0;
+  const clock = { monotonicMs: () => uptimeMs };
   const fill = (database: MetricsDatabase, days: number) => {
-    for (let day = 0; day < days; day++)
+    for (let day = 0; day < days; day++) {
+      uptimeMs += dayMs;
       database.append(
         Array.from({ length: 1440 }, (_, minute) => rowAt(startMs + day * dayMs + minute * minuteMs)),
         undefined,
       );
+    }
   };
 
   test("keeps two days of minutes and eight days of ten minutes, even if the clock jumps ahead", async () => {
-    const database = new MetricsDatabase(testDirectory());
+    const database = new MetricsDatabase(clock, testDirectory());
     fill(database, 9);
+    expect(countsOf(database)).toEqual([2 * 1440, 8 * 144]);
     database.append([rowAt(startMs + 1000 * dayMs)], undefined);
     await database.sync();
-    expect(countsOf(database)).toEqual([2 * 1440, 8 * 144]);
+    expect(countsOf(database)).toEqual([2 * 1440 + 1, 8 * 144 + 1]);
     database.close();
   });
 
   test("intervals from a clock that was ahead do not displace the present", () => {
-    const database = new MetricsDatabase(testDirectory());
+    const database = new MetricsDatabase(clock, testDirectory());
     fill(database, 2);
     database.append([rowAt(startMs - dayMs)], undefined);
     expect(database.read({ stepMs: minuteMs, sinceMs: 0, untilMs: startMs })).toHaveLength(1);
@@ -276,7 +281,7 @@ describe("the metrics database", () => {
   });
 
   test("the namespace that fills the file loses its own history", () => {
-    const database = new MetricsDatabase(testDirectory(), 128 * 1024);
+    const database = new MetricsDatabase(clock, testDirectory(), 128 * 1024);
     const objects = Object.fromEntries(Array.from({ length: 200 }, () => [`Ingress/${crypto.randomUUID()}`, {}]));
     for (let minute = 0; minute < 60; minute++) {
       const row = rowAt(startMs + minute * minuteMs);
@@ -287,7 +292,7 @@ describe("the metrics database", () => {
   });
 
   test("gives up the fine intervals first to stay within its size", () => {
-    const database = new MetricsDatabase(testDirectory(), 128 * 1024);
+    const database = new MetricsDatabase(clock, testDirectory(), 128 * 1024);
     fill(database, 4);
     const [fine, coarse] = countsOf(database);
     database.close();

@@ -26,7 +26,7 @@ export function metricsHistoryKubeletExtension({ config, paths, namespaces }: Ku
   const volumes = { directory: join(paths.kubelet, "volumes"), bytes: 0 };
   return {
     start(kubelet) {
-      store = new MetricsStore(kubelet.world, new MetricsDatabase(paths.metrics));
+      store = new MetricsStore(kubelet.world, new MetricsDatabase(kubelet.world.clock, paths.metrics));
       recorder = new MetricsRecorder({
         ...kubelet,
         store,

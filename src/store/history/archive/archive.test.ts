@@ -163,3 +163,12 @@ test("a large object's version list is truncated at 16 MiB", () => {
   const versions = archive.versions({ key: "/a", limit: 1_000 });
   expect([versions.length, versions[0]!.revision]).toEqual([17, 30]);
 });
+
+test("a clock that is a year ahead erases no version", () => {
+  const dayMs = 86_400_000;
+  const archive = openNew({ ...forever, ageMsMax: dayMs });
+  for (const revision of [1, 2, 3]) archive.append([change("a", revision, `v${revision}`)], moments(revision));
+  while (archive.maintain(365 * dayMs));
+  expect(archive.oldest?.revision).toBe(1);
+  archive.close();
+});

@@ -6,7 +6,7 @@
  * change therefore costs a few dozen bytes, and the oldest versions can be pruned without rewriting the rest.
  */
 import { Database } from "bun:sqlite";
-import { formatVersions } from "#lib/base/index.ts";
+import { formatVersions, Retention } from "#lib/base/index.ts";
 import type {
   TimestampedRevision,
   HistoryKeyValue,
@@ -84,6 +84,7 @@ export class HistoryArchive {
   readonly #db: Database;
   readonly #cluster: string;
   readonly #limits: ArchiveLimits;
+  readonly #retention: Retention;
   /** ID of the last key that `maintain` has pruned. Undefined once the sweep is complete. */
   #sweptKey: number | undefined = 0;
 
@@ -94,6 +95,7 @@ export class HistoryArchive {
   constructor(path: string, cluster: string, limits: ArchiveLimits) {
     this.#cluster = cluster;
     this.#limits = limits;
+    this.#retention = new Retention({ monotonicMs: () => performance.now() }, limits.ageMsMax);
     this.#db = new Database(path);
     try {
       this.#prepare();
@@ -342,7 +344,8 @@ export class HistoryArchive {
     if (!oldest || !newest) return undefined;
     const byAge = this.#moment(
       "SELECT * FROM moments WHERE timeMs <= ? ORDER BY timeMs DESC LIMIT 1",
-      nowMs - this.#limits.ageMsMax,
+      // A state ages from the time at which the next one replaced it.
+      this.#retention.cutoffMs(nowMs, this.#timeOf(oldest.revision + 1)),
     );
     if (byAge && byAge.revision > oldest.revision) return byAge.revision;
     if (this.bytes <= this.#limits.bytesMax) return undefined;

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { formatTime } from "#api/index.ts";
 import type { Problem } from "#api/problems/index.ts";
 import type { TimelineEntry } from "../../api/timeline.ts";
-import { Journal, journalBytesMax } from "./journal.ts";
+import { Journal, journalBytesMax, retentionMs } from "./journal.ts";
 
 const msAt = (minute: number) => Date.UTC(2026, 0, 1) + minute * 60_000;
 const at = (minute: number) => formatTime(msAt(minute));
@@ -84,9 +84,9 @@ test("entries are kept for more than a week after they end", () => {
   const { journal, observe, entries } = setUp();
   observe(0, [problem("web")]);
   journal.addOccurrence("crash", crash(0));
-  journal.prune(msAt(7.5 * 24 * 60));
+  journal.prune(msAt(7.5 * 24 * 60) - retentionMs);
   expect(entries()).toHaveLength(2);
-  journal.prune(msAt(9 * 24 * 60));
+  journal.prune(msAt(9 * 24 * 60) - retentionMs);
   expect(entries()).toMatchObject([{ type: "problem" }]);
 });
 

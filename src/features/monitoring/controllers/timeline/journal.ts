@@ -51,6 +51,11 @@ export class Journal {
     return [...this.#records.values()].flat();
   }
 
+  /** Infinity if no entry has ended. */
+  get oldestEndMs(): number {
+    return Math.min(...this.records.map(({ entry }) => entryEndMs(entry)));
+  }
+
   latest(subject: string, namespace: string | undefined): TimelineEntry | undefined {
     return this.#about(subject, namespace).at(-1)?.entry;
   }
@@ -108,12 +113,11 @@ export class Journal {
     }
   }
 
-  /** Deletes expired entries, and the entries of deleted namespaces. */
-  prune(nowMs: number): void {
+  /** Deletes the entries that ended by `cutoffMs`, and the entries of deleted namespaces. */
+  prune(cutoffMs: number): void {
     const { records } = this;
     const kept = records.filter(
-      ({ entry, namespaceUid }) =>
-        entryEndMs(entry) > nowMs - retentionMs && namespaceUid === this.#uidOf(entry.object.namespace),
+      ({ entry, namespaceUid }) => entryEndMs(entry) > cutoffMs && namespaceUid === this.#uidOf(entry.object.namespace),
     );
     if (kept.length < records.length) this.#keep(kept);
   }

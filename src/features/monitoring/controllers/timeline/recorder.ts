@@ -19,8 +19,7 @@ import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { ConfigMap, Namespace, Pod } from "#api/types/core.v1.ts";
 import { listLockedApplications } from "#features/releases/api/lock.ts";
-import type { World } from "#lib/base/index.ts";
-import { createExpiryClock } from "../../api/expiry-clock.ts";
+import { Retention, type World } from "#lib/base/index.ts";
 import { entryEndMs, type NodeRecord, type TimelineRecord } from "../../api/timeline-record.ts";
 import type { TimelineEntry } from "../../api/timeline.ts";
 import type { ProblemScan, ProblemScanner } from "../problem-scanner.ts";
@@ -61,7 +60,7 @@ const lastSeenLookupsMax = 16;
 export class TimelineRecorder {
   readonly #options: TimelineRecorderOptions;
   readonly #journal: Journal;
-  readonly #expiryNow: () => number;
+  readonly #retention: Retention;
   readonly #informers = new DisposableStack();
   readonly #namespaces: Informer<Namespace>;
   #nodes: TimelineState["nodes"];
@@ -94,7 +93,7 @@ export class TimelineRecorder {
 
   private constructor(options: TimelineRecorderOptions, { records, nodes }: TimelineState, recordedUntilMs: number) {
     this.#options = options;
-    this.#expiryNow = createExpiryClock(options.world.clock);
+    this.#retention = new Retention(options.world.clock, retentionMs);
     this.#nodes = nodes;
     this.#scannedMs = recordedUntilMs - 1;
     this.#takeoverMs = recordedUntilMs - detectionMsMax;
@@ -111,8 +110,9 @@ export class TimelineRecorder {
   async runRound(): Promise<void> {
     const scan = await this.#options.scanner.scan();
     if (scan.timeMs !== this.#scannedMs) {
-      this.#journal.prune(this.#expiryNow());
-      this.#recordNodes(scan, await this.#findLastSeenTimes(scan));
+      const cutoffMs = this.#retention.cutoffMs(scan.timeMs, this.#journal.oldestEndMs);
+      this.#journal.prune(cutoffMs);
+      this.#recordNodes(scan, await this.#findLastSeenTimes(scan), cutoffMs);
       this.#recordProblems(scan);
       this.#scannedMs = scan.timeMs;
       await this.#endAbandonedReleases();
@@ -232,7 +232,11 @@ export class TimelineRecorder {
     return times;
   }
 
-  #recordNodes({ state: { nodes, pods = [] }, timeMs }: ProblemScan, lastSeenTimes: ReadonlyMap<string, string>): void {
+  #recordNodes(
+    { state: { nodes, pods = [] }, timeMs }: ProblemScan,
+    lastSeenTimes: ReadonlyMap<string, string>,
+    cutoffMs: number,
+  ): void {
     if (nodes === undefined) return;
     let podsByNode: ReadonlyMap<string | undefined, readonly Pod[]> | undefined;
     const reports = nodes.map(({ metadata, status }) => {
@@ -263,7 +267,7 @@ export class TimelineRecorder {
     });
     const present = new Map<string, NodeRecord>(reports);
     const removed = [...this.#nodes]
-      .filter(([uid, { removedMs = timeMs }]) => !present.has(uid) && removedMs > this.#expiryNow() - retentionMs)
+      .filter(([uid, { removedMs = timeMs }]) => !present.has(uid) && removedMs > cutoffMs)
       .map(([uid, node]) => [uid, node.removedMs ? node : { ...node, removedMs: timeMs }] as const)
       .sort(([, a], [, b]) => b.removedMs! - a.removedMs!);
     this.#nodes = new Map([...present, ...removed.slice(0, removedNodesMax)]);

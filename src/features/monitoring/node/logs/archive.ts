@@ -6,10 +6,9 @@ import { constants, existsSync } from "node:fs";
 import { open, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import * as v from "valibot";
-import { Semaphore, type World } from "#lib/base/index.ts";
+import { Retention, Semaphore, type World } from "#lib/base/index.ts";
 import { makeDirectory, readJsonFile, replaceFile, syncDirectory, syncFile } from "#lib/base/io.ts";
 import { removeTreeExceptMounts } from "#lib/linux/io.ts";
-import { createExpiryClock } from "../../api/expiry-clock.ts";
 import { type Chunk, chunksOf, type RunLog } from "./chunks.ts";
 import { blockBytes, CrashLoops, diskBytesOf, nextToDiscard, type Segment, spanOf, withGap } from "./retention.ts";
 import { anythingUntil, type Gap } from "./run.ts";
@@ -39,7 +38,7 @@ const lowOnSpace = "discarded because the node was low on disk space";
 export class LogArchive {
   readonly #world: World;
   readonly #options: LogArchiveOptions;
-  readonly #expiryNow: () => number;
+  readonly #retention: Retention;
   readonly #lock = new Semaphore(1);
   readonly #crashLoops = new CrashLoops();
   #isLoaded = false;
@@ -54,7 +53,7 @@ export class LogArchive {
   constructor(world: World, options: LogArchiveOptions) {
     this.#world = world;
     this.#options = options;
-    this.#expiryNow = createExpiryClock(world.clock);
+    this.#retention = new Retention(world.clock, options.retentionMs);
   }
 
   /** Resolves once the log is on disk, or is recorded as a gap for lack of space. */
@@ -94,12 +93,13 @@ export class LogArchive {
   prune(existingUids: () => ReadonlySet<string> | undefined): Promise<void> {
     return this.#exclusively(async () => {
       const { retentionMs } = this.#options;
-      const oldestMs = this.#expiryNow() - retentionMs;
-      for (const segment of this.#segments) if (segment.modifiedMs < oldestMs) await this.#remove(segment);
+      const oldestMs = this.#segments.reduce((min, { modifiedMs }) => Math.min(min, modifiedMs), Infinity);
+      const cutoffMs = this.#retention.cutoffMs(this.#world.clock.now(), oldestMs);
+      for (const segment of this.#segments) if (segment.modifiedMs < cutoffMs) await this.#remove(segment);
       const existing = existingUids();
       const used = new Set(this.#segments.map((each) => each.namespaceUid));
       for (const [uid, gaps] of this.#gaps) {
-        const recent = gaps.filter(({ endTime }) => Date.parse(endTime) >= oldestMs);
+        const recent = gaps.filter(({ endTime }) => Date.parse(endTime) >= cutoffMs);
         this.#gaps.set(uid, recent);
         if (retentionMs > 0 && existing?.has(uid) !== false && (used.has(uid) || recent.length > 0)) continue;
         await removeTreeExceptMounts(this.#directoryOf(uid));

@@ -6,7 +6,7 @@ import { Database } from "bun:sqlite";
 import { mkdirSync, rmSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
-import { formatVersions } from "#lib/base/index.ts";
+import { type Clock, formatVersions, Retention } from "#lib/base/index.ts";
 import { type MeasurementQuery, type MeasurementRow, resolutions } from "../../api/measurement.ts";
 import { limitCardinality, RowBuilder } from "./rows.ts";
 
@@ -26,12 +26,17 @@ export class DamagedHistoryError extends Error {
 export class MetricsDatabase {
   readonly #directory: string;
   readonly #bytesMax: number;
+  readonly #resolutions: readonly { readonly stepMs: number; readonly retention: Retention }[];
   #db: Database | undefined;
 
   /** Beyond `bytesMax`, the largest namespace loses its oldest intervals, starting with the fine ones. */
-  constructor(directory: string, bytesMax = 64 * 1024 * 1024) {
+  constructor(clock: Pick<Clock, "monotonicMs">, directory: string, bytesMax = 64 * 1024 * 1024) {
     this.#directory = directory;
     this.#bytesMax = bytesMax;
+    this.#resolutions = Object.values(resolutions).map(({ stepMs, retentionMs }) => ({
+      stepMs,
+      retention: new Retention(clock, retentionMs),
+    }));
   }
 
   get path(): string {
@@ -57,11 +62,11 @@ export class MetricsDatabase {
     this.#use((db) => {
       // After an error, closing the connection rolls back.
       db.run("BEGIN");
-      for (const { stepMs, retentionMs } of Object.values(resolutions)) {
+      for (const { stepMs, retention } of this.#resolutions) {
         const builder = new RowBuilder(stepMs);
         for (const row of rows) builder.add(row);
         for (const row of builder.rows) this.#merge(db, stepMs, row);
-        keepNewest(db, stepMs, retentionMs / stepMs, rows.at(-1)?.startMs ?? 0);
+        expire(db, stepMs, retention, rows.at(-1)?.startMs ?? 0);
       }
       if (namespaceUids !== undefined) {
         db.query(
@@ -126,13 +131,10 @@ export class MetricsDatabase {
   }
 }
 
-/** Counts intervals instead of comparing times, so that a clock that jumps ahead does not erase the history. */
-function keepNewest(db: Database, stepMs: number, count: number, presentMs: number): void {
-  db.query(
-    `DELETE FROM intervals WHERE stepMs = ?1 AND startMs <=
-     (SELECT DISTINCT startMs FROM intervals WHERE stepMs = ?1 AND startMs <= ?3
-      ORDER BY startMs DESC LIMIT 1 OFFSET ?2)`,
-  ).run(stepMs, count, presentMs);
+function expire(db: Database, stepMs: number, retention: Retention, nowMs: number): void {
+  const oldest = db.query<{ ms: number | null }, [number]>("SELECT min(startMs) AS ms FROM intervals WHERE stepMs = ?");
+  const cutoffMs = retention.cutoffMs(nowMs, oldest.get(stepMs)?.ms ?? Infinity);
+  db.query("DELETE FROM intervals WHERE stepMs = ? AND startMs <= ?").run(stepMs, cutoffMs);
 }
 
 function shrink(db: Database, bytesMax: number): void {
