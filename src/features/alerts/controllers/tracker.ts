@@ -8,6 +8,7 @@
  * A problem that returns soon after being resolved must stay absent much longer the next time, so flapping produces one
  * alert.
  */
+import { isFlapping } from "#features/monitoring/api/flapping.ts";
 import type { SentAlert } from "../api/alert-receiver.ts";
 
 export interface Alert extends SentAlert {
@@ -28,7 +29,7 @@ const beginMs = 20_000;
 const endMs = 30_000;
 /** After a restart, nodes need time to report their problems again. */
 const firstEndMs = 60_000;
-const flapping = { withinMs: 60 * 60_000, endMs: 15 * 60_000 } as const;
+const flappingEndMs = 15 * 60_000;
 /** Namespaced problems have a separate limit, so that a tenant cannot crowd out cluster problems. */
 const alertsPerScopeMax = 50;
 /** An alert with this many consequences gets no further updates. */
@@ -40,8 +41,8 @@ export class AlertTracker {
   #sent: ReadonlyMap<string, SentAlert>;
   #present: ReadonlyMap<string, Alert> = new Map();
   readonly #seen = new Map<string, { readonly firstMs: number; readonly lastMs: number }>();
+  /** When each alert was last resolved. Kept only while its return flaps, or would. */
   readonly #endedMs = new Map<string, number>();
-  readonly #flapping = new Set<string>();
   /** The last time that part of the cluster state could not be read. */
   #unknownMs = -Infinity;
 
@@ -62,7 +63,8 @@ export class AlertTracker {
       this.#seen.set(id, { firstMs: this.#seen.get(id)?.firstMs ?? nowMs, lastMs: nowMs });
     for (const [id, { lastMs }] of this.#seen)
       if (!this.#sent.has(id) && nowMs - lastMs >= endMs) this.#seen.delete(id);
-    for (const [id, atMs] of this.#endedMs) if (nowMs - atMs >= flapping.withinMs) this.#endedMs.delete(id);
+    for (const [id, atMs] of this.#endedMs)
+      if (!this.#sent.has(id) && !isFlapping([{ endMs: atMs }], nowMs, 1)) this.#endedMs.delete(id);
   }
 
   changes(nowMs: number): AlertChanges {
@@ -86,19 +88,17 @@ export class AlertTracker {
   }
 
   /** Records that the receiver has accepted the changes. */
-  commit({ begun, ended, firing }: AlertChanges, nowMs: number): void {
+  commit({ ended, firing }: AlertChanges, nowMs: number): void {
     this.#sent = byId(firing.map(withoutDescription));
-    for (const { id } of begun) if (this.#endedMs.has(id)) this.#flapping.add(id);
     for (const { id } of ended) {
       this.#seen.delete(id);
-      this.#flapping.delete(id);
       this.#endedMs.set(id, nowMs);
     }
   }
 
   #hasEnded(id: string, nowMs: number): boolean {
     if (this.#present.has(id) || nowMs - this.#startMs < firstEndMs || nowMs - this.#unknownMs < endMs) return false;
-    return nowMs - (this.#seen.get(id)?.lastMs ?? this.#startMs) >= (this.#flapping.has(id) ? flapping.endMs : endMs);
+    return nowMs - (this.#seen.get(id)?.lastMs ?? this.#startMs) >= (this.#endedMs.has(id) ? flappingEndMs : endMs);
   }
 
   /**

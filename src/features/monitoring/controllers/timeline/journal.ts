@@ -2,6 +2,7 @@
 import { formatTime, parseTime } from "#api/index.ts";
 import { effectRankOf, type Problem } from "#api/problems/index.ts";
 import { equalJson } from "#lib/base/index.ts";
+import { isFlapping } from "../../api/flapping.ts";
 import { entryEndMs, type TimelineRecord } from "../../api/timeline-record.ts";
 import type { TimelineEntry } from "../../api/timeline.ts";
 
@@ -27,7 +28,8 @@ const continuationMs = 90_000;
 const crashLoopMs = 15 * minuteMs;
 /** A little more than the time between two scans. */
 const transientMs = 15_000;
-const flapping = { entries: 3, withinMs: 60 * minuteMs } as const;
+/** Further occurrences of a flapping problem are merged into its last entry. */
+const flappingEntriesMax = 3;
 /** The end of a discarded range is rounded up to this, so that an overflow does not cause a write per scan. */
 const discardStepMs = 10 * minuteMs;
 const discardedRangesMax = 100;
@@ -231,10 +233,8 @@ function withLatest(entry: ProblemEntry, latest: Problem, now: string): ProblemE
 
 /** Reports whether an occurrence belongs to the last entry, because it follows within `pauseMs` or its subject flaps. */
 function isRepetition(earlier: readonly TimelineRecord[], timeMs: number, pauseMs: number): boolean {
-  const recent = earlier.filter(({ entry }) => timeMs - entryEndMs(entry) < flapping.withinMs);
-  const last = recent.at(-1)?.entry;
-  if (last === undefined) return false;
-  return timeMs - entryEndMs(last) < pauseMs || Math.max(recent.length, last.count ?? 1) >= flapping.entries;
+  const episodes = earlier.map(({ entry }) => ({ endMs: entryEndMs(entry), count: entry.count }));
+  return timeMs - (episodes.at(-1)?.endMs ?? -Infinity) < pauseMs || isFlapping(episodes, timeMs, flappingEntriesMax);
 }
 
 /** Orders records so that every prefix of the result is shared equally between the groups, by bytes. */
