@@ -151,7 +151,7 @@ async function expectAfter(ms: number, streams: readonly TestStream[], expected:
 }
 
 async function allowImpersonation(name: string, resourceNames: readonly string[]): Promise<void> {
-  const rules = [{ apiGroups: [""], resources: ["users"], verbs: ["impersonate"], resourceNames }];
+  const rules = [{ apiGroups: [""], resources: ["users", "groups"], verbs: ["impersonate"], resourceNames }];
   await api.call("POST", `${rbac}/clusterroles`, { metadata: { name }, rules });
   await api.call("POST", `${rbac}/clusterrolebindings`, {
     metadata: { name },
@@ -186,6 +186,18 @@ describe("issuing credentials", () => {
     await expect(add("intern", { namespace: "" })).rejects.toThrow(/^400 invalid namespace/);
     expect(await listed("intern")).toEqual([]);
     expect(await codeFor(await add("intern", {}, lead))).toBe(200);
+  });
+
+  test("every group of a credential needs the permission to impersonate it", async () => {
+    await add("coach", { role: "admin" });
+    await allowImpersonation("coach", ["trainee", "dev", "ops"]);
+    const addTrainee = (groups: string[]) => add("trainee", { groups }, as("coach"));
+    for (const position of [0, 1, 2])
+      await expect(addTrainee(["dev", "ops"].toSpliced(position, 0, "system:masters"))).rejects.toThrow(
+        /^403 groups "system:masters"/,
+      );
+    expect(await listed("trainee")).toEqual([]);
+    for (const groups of [[], ["dev"], ["dev", "ops"]]) expect(await codeFor(await addTrainee(groups))).toBe(200);
   });
 
   test("requests carry the credential ID, and only the first one writes", async () => {
