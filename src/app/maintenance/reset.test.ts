@@ -225,3 +225,13 @@ test("a first start that fails before it has joined leaves nothing behind", asyn
 test("the size of user data is measured", async () => {
   expect(await userDataSizeBytes({ type: "volume", path: dataDirectoryWith(["table"]) })).toBeGreaterThan(0);
 });
+
+test.each([
+  ["\0\0", []],
+  ["the user's text", [".probe"]],
+])("a lone .probe file with %j is removed only if a killed start has left it", async (content, remaining) => {
+  const dataDirectory = dataDirectoryWith([".probe"]);
+  writeFileSync(join(dataDirectory, ".probe"), content);
+  await resetNode({ dataDirectory, keepData: false });
+  expect(existsSync(dataDirectory) ? filesIn(dataDirectory) : []).toEqual(remaining);
+});

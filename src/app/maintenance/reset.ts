@@ -19,6 +19,7 @@ import { type NodeFile, readNodeFile } from "../config/data-directory/node-file.
 import {
   type PriorDirectoryState,
   hasNodeStateFiles,
+  isLeftoverProbe,
   removeIfEmpty,
   removeNewState,
   scanDataDirectory,
@@ -80,8 +81,11 @@ export async function resetNode(options: ResetOptions): Promise<ResetOutcome> {
   options.onStep?.("data");
   if (hadNode && !options.deleteVolumes) keepKeysOfBackups(paths);
   const { state, data, shared, foreign } = scanDataDirectory(paths.root);
-  const doomed = [...(options.deleteVolumes ? data : []), ...(hadNode ? state : [])];
-  const left = [...foreign, ...(hadNode ? [] : state)].map((path): PreservedPath => ({ type: "foreign", path }));
+  const { owned = [], alien = [] } = Object.groupBy(state, (path) =>
+    hadNode || isLeftoverProbe(paths.root, path) ? "owned" : "alien",
+  );
+  const doomed = [...(options.deleteVolumes ? data : []), ...owned];
+  const left = [...foreign, ...alien].map((path): PreservedPath => ({ type: "foreign", path }));
   // Delete node.json last, so that an interrupted reset can be repeated.
   for (const path of doomed.filter((each) => each !== paths.node)) left.push(...(await removeOwned(path)));
   const wasRecorded = removeInstalledNodeRecord(paths.root);

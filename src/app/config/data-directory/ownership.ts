@@ -107,7 +107,7 @@ function holdsFiles(path: string): boolean {
 }
 
 /** The disk probe is one page of zeros. It is a node's first file, so a start that is killed may leave nothing else. */
-function isLeftoverProbe(root: string, path: string): boolean {
+export function isLeftoverProbe(root: string, path: string): boolean {
   if (path !== dataPaths(root).probe) return false;
   const info = lstatSync(path);
   return info.isFile() && info.size <= 4096 && readFileSync(path).every((byte) => byte === 0);
