@@ -47,7 +47,7 @@ export const tierRules: readonly Row[] = [
 
   // End-to-end tests of the promises in the README and the threat model.
   ["test/attack/agent/thief", "default", "binary", "restic"],
-  ["test/e2e/{backup/{hostile,one-node},power/commands}", "default", "binary", "restic"],
+  ["test/e2e/{backup/{hostile,one-node},{destructive,power}/commands}", "default", "binary", "restic"],
   ["test/e2e/backup/new-machine", "default", "binary", "restic", "faketime"],
   ["test/e2e/join", "default", "binary", "etcdctl"],
   ["test/e2e/{upgrade-one-node,leave,nodes,workload,compose,ingress,pods,crash,reset,snapshot}", "default", "binary"],

@@ -106,6 +106,11 @@ export async function acceptLostWrites(dataDirectory: string) {
   return losses && { losses, evidence: paths.lostWrites };
 }
 
+/** Throws ConfigError if an agent is running in this data directory. */
+export async function assertNodeIsStopped(dataDirectory: string): Promise<void> {
+  return (await import("./maintenance/reset.ts")).assertNodeIsStopped(dataDirectory);
+}
+
 export async function resetNode(options: ResetOptions): Promise<ResetOutcome> {
   return (await import("./maintenance/reset.ts")).resetNode(options);
 }

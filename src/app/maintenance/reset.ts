@@ -94,6 +94,9 @@ export async function resetNode(options: ResetOptions): Promise<ResetOutcome> {
   return { hadNode, isChanged: hadNode || doomed.length > 0 || wasRecorded, left };
 }
 
+export const assertNodeIsStopped = (dataDirectory: string): Promise<void> =>
+  assertAgentNotRunning(dataPaths(dataDirectory));
+
 /** A copy that remains after a move names the same containers, devices and sockets as the node that now uses them. */
 function isLeftoverCopy({ root }: DataPaths, { lastDataDir = root, nodeName, cluster }: NodeFile): boolean {
   if (isSameDirectory(root, defaultDataDirectory())) return false;

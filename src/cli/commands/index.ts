@@ -15,3 +15,4 @@ export {
 export { rolloutProgressOf } from "./objects/rollout/workloads.ts";
 export { connectToUserDocker } from "../system/docker.ts";
 export { showCurrentUsage, topFlags } from "./inspection/top.ts";
+export { executePlan } from "../program/plan.ts";

@@ -13,7 +13,7 @@ import { fileCompletionMarker } from "./scripts.ts";
 export function completeCommand(
   createProgram: (io: Io, words: readonly string[]) => Promise<Command>,
 ): CommandDefinition {
-  return defineCommand("__complete [words...]", "", "").runs(async (io, words) => {
+  return defineCommand("__complete [words...]", "", "").runs("non-destructive", async (io, words) => {
     // The last word is still being typed, so it selects no command.
     await complete(io, await createProgram(io, words.slice(0, -1)), words);
   });

@@ -2,7 +2,13 @@
 import { Command, type Option } from "commander";
 import { UnsupportedError } from "../errors.ts";
 
+/** A command is destructive if it can delete or overwrite objects or files, or revoke access. */
+export type Effect = "destructive" | "non-destructive";
+
 export class AgentCommand extends Command {
+  /** Undefined for a command group. */
+  effect: Effect | undefined;
+  returnsPlan = false;
   /** On the root command, the exit code that the invoked action returned. */
   exitCode = 0;
   /** Subcommands inherit this. */

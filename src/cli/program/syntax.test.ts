@@ -13,7 +13,7 @@ type Options = OptionsOf<typeof syntax>;
 
 test("an action receives its arguments and flags with the declared types, and returns the exit code", async () => {
   const received: unknown[] = [];
-  const command = syntax.runs((_io, claim, node, more, options) => {
+  const command = syntax.runs("non-destructive", (_io, claim, node, more, options) => {
     expectTypeOf([claim, node, more] as const).toEqualTypeOf<readonly [string, string | undefined, string[]]>();
     expectTypeOf(options.gracePeriod).toEqualTypeOf<string | undefined>();
     expectTypeOf(options.wait).toEqualTypeOf<boolean>();

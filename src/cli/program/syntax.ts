@@ -3,21 +3,22 @@
  * renamed or missing flag does not compile.
  *
  * @example
- * const syntax = defineCommand("remove <name>", "remove a receiver")
- *   .option("-y, --yes", "do not ask")
- *   .examples("agent alert remove phone");
+ * const syntax = defineCommand("test <name>", "send a test message")
+ *   .option("--quiet", "print nothing")
+ *   .examples("agent alert test phone");
  *
- * type Options = OptionsOf<typeof syntax>; // { readonly yes?: true }
+ * type Options = OptionsOf<typeof syntax>; // { readonly quiet?: true }
  *
- * export const removeCommand = syntax.runs(remove);
+ * export const testCommand = syntax.runs("non-destructive", sendTest);
  *
- * async function remove(io: Io, name: string, options: Options): Promise<void> { … }
+ * async function sendTest(io: Io, name: string, options: Options): Promise<void> { … }
  */
 import type { InferCommandArguments, InferOptions } from "@commander-js/extra-typings";
 import { UsageError } from "../errors.ts";
 import type { Io } from "../terminal/io.ts";
-import { type AgentCommand, oneOf } from "./command.ts";
+import { type AgentCommand, type Effect, oneOf } from "./command.ts";
 import { markExperimental } from "./help.ts";
+import type { Consent, Plan } from "./plan.ts";
 
 export interface CommandDefinition {
   readonly name: string;
@@ -216,21 +217,43 @@ class Syntax<Args extends unknown[], Options> {
   /**
    * Completes a command declaration. The action receives the arguments and then the flags, including flags given before
    * the command name. It may return an exit code. It does not run if the first argument is one of `subcommands`.
+   *
+   * @param effect `destructive` only if the command follows the conventions of kubectl or Docker; otherwise use `plans`
    */
   runs(
+    effect: Effect,
     action: (io: Io, ...input: [...Args, Options]) => Promise<number | void> | number | void,
     subcommands: readonly CommandEntry[] = [],
   ): CommandDefinition {
     const configure = (command: AgentCommand, io: Io): void => {
       this.#applyTo(command);
+      command.effect = effect;
       command.action(async () => {
-        // commander has parsed the command line with the same declarations from which these types are inferred.
-        const input = [...command.processedArgs, command.flags()] as [...Args, Options];
-        const code = await action(io, ...input);
+        const code = await action(io, ...this.#inputOf(command));
         if (typeof code === "number") command.root().exitCode = code;
       });
     };
     return { name: this.#name, configure, subcommands };
+  }
+
+  /**
+   * Completes the declaration of a destructive command, and adds `--dry-run`, `--yes` and `-o`. `makePlan` receives the
+   * same input as the action of `runs`, but must change nothing.
+   */
+  plans(makePlan: (io: Io, ...input: [...Args, Options & Consent]) => Plan | Promise<Plan>): CommandDefinition {
+    const syntax = this.with(planFlags).#retyped<Options & Consent>();
+    const configure = (command: AgentCommand, io: Io): void => {
+      syntax.#applyTo(command);
+      command.effect = "destructive";
+      command.returnsPlan = true;
+      command.action(async () => {
+        // Every run of `agent` loads this file, and should not pay for the YAML printer.
+        const { executePlan } = await import("./plan.ts");
+        const input = syntax.#inputOf(command);
+        command.root().exitCode = await executePlan(io, command.flags(), (own) => makePlan(own, ...input));
+      });
+    };
+    return { name: this.#name, configure, subcommands: [] };
   }
 
   /** Completes the declaration of a command group, such as `agent token`. Help lists the subcommands in this order. */
@@ -240,6 +263,11 @@ class Syntax<Args extends unknown[], Options> {
       command.helpCommand(false);
     };
     return { name: this.#name, configure, subcommands };
+  }
+
+  /** commander has parsed the command line with the same declarations from which these types are inferred. */
+  #inputOf(command: AgentCommand): [...Args, Options] {
+    return [...command.processedArgs, command.flags()] as [...Args, Options];
   }
 
   #applyTo(command: AgentCommand): void {
@@ -268,6 +296,11 @@ const connectionFlags = kubeconfigFlags.option(
   "--data-dir <dir>",
   "data directory of the node (default: the node that wrote the kubeconfig)",
 );
+
+const planFlags = defineFlags()
+  .option("--dry-run", "only show what would change")
+  .option("-y, --yes", "do not ask for confirmation")
+  .outputs("table", "json", "yaml");
 
 const dryRunFlag = defineFlags().choice(
   "--dry-run [mode]",

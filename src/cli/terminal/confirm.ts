@@ -6,8 +6,12 @@ export async function isConfirmed(io: Io, question: string): Promise<boolean> {
     io.error(`${question}\nNothing was changed, because there is no terminal to ask on. To continue, add --yes.\n`);
     return false;
   }
-  const answer = await io.ask(`${question} [y/N] `);
-  if (/^y(es)?$/i.test(answer.trim())) return true;
+  if (await askYesOrNo(io, question)) return true;
   io.error("Nothing was changed.\n");
   return false;
+}
+
+/** Needs `io.canAsk`. Only "y" and "yes" count as yes. */
+export async function askYesOrNo(io: Io, question: string): Promise<boolean> {
+  return /^y(es)?$/i.test((await io.ask(`${question} [y/N] `)).trim());
 }

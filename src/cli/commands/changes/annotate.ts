@@ -4,4 +4,4 @@ import { metadataFlags, setMetadata } from "./set-metadata.ts";
 export const annotateCommand = defineCommand("annotate [resource...]", "set and remove annotations")
   .with(metadataFlags("annotations"))
   .examples("agent annotate pod web-1 tier=front", "agent annotate pods --all tier-")
-  .runs((io, words, options) => setMetadata(io, "annotations", words, options));
+  .runs("destructive", (io, words, options) => setMetadata(io, "annotations", words, options));

@@ -15,7 +15,7 @@ const decisionCommand = (verb: keyof typeof decisions) =>
     .with(resultOutputFlag)
     .kubectlConnected()
     .examples(`agent certificate ${verb} ann`)
-    .runs(async (io, words, options) => {
+    .runs("non-destructive", async (io, words, options) => {
       const { type, reason, opposite } = decisions[verb];
       const outcome = type.toLowerCase();
       const condition = {

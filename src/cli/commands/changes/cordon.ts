@@ -5,4 +5,4 @@ import { cordon } from "./unschedulable.ts";
 export const cordonCommand = defineCommand("cordon [node...]", "mark a node as unschedulable")
   .with(mutationFlags)
   .examples("agent cordon n1")
-  .runs((io, words, options) => cordon(io, words, options, true));
+  .runs("non-destructive", (io, words, options) => cordon(io, words, options, true));

@@ -32,7 +32,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax, keyof Omit<ApplySettings, "dryRun" | "validate"> | "recursive">;
 
-export const diffCommand = syntax.runs(diff);
+export const diffCommand = syntax.runs("non-destructive", diff);
 
 /** Returns the exit code: 0 for no differences, 1 for differences, 2 for an error. */
 async function diff(io: Io, options: Options): Promise<number> {

@@ -47,7 +47,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax, keyof DrainOverrides>;
 
-export const drainCommand = syntax.runs(drain);
+export const drainCommand = syntax.runs("destructive", drain);
 
 /** All nodes are checked, and then all are cordoned, so that no pod moves twice. */
 async function drain(io: Io, words: readonly string[], options: Options): Promise<void> {

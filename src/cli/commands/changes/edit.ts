@@ -27,7 +27,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax, "selector" | "filename">;
 
-export const editCommand = syntax.runs(edit);
+export const editCommand = syntax.runs("destructive", edit);
 
 const advice = "Edit the object, save the file, and close the editor. An unchanged or empty file cancels the edit.";
 

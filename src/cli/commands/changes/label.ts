@@ -4,4 +4,4 @@ import { metadataFlags, setMetadata } from "./set-metadata.ts";
 export const labelCommand = defineCommand("label [resource...]", "set and remove labels")
   .with(metadataFlags("labels"))
   .examples("agent label pod web-1 tier=front", "agent label pods --all tier-")
-  .runs((io, words, options) => setMetadata(io, "labels", words, options));
+  .runs("destructive", (io, words, options) => setMetadata(io, "labels", words, options));

@@ -23,7 +23,7 @@ const syntax = defineCommand("patch [resource...]", "update individual fields of
 
 type Options = OptionsOf<typeof syntax, "filename" | "subresource">;
 
-export const patchCommand = syntax.runs(patchObjects);
+export const patchCommand = syntax.runs("destructive", patchObjects);
 
 async function patchObjects(io: Io, words: readonly string[], options: Options): Promise<void> {
   const patch = await readPatch(io, options);

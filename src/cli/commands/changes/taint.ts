@@ -15,7 +15,7 @@ const syntax = defineCommand("taint [resource...]", "add and remove node taints"
 
 type Options = OptionsOf<typeof syntax, "all">;
 
-export const taintCommand = syntax.runs(taint);
+export const taintCommand = syntax.runs("destructive", taint);
 
 async function taint(io: Io, words: readonly string[], options: Options): Promise<void> {
   const { targets, ...changes } = parseTaints(words);

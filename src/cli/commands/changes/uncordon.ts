@@ -5,4 +5,4 @@ import { cordon } from "./unschedulable.ts";
 export const uncordonCommand = defineCommand("uncordon [node...]", "mark a node as schedulable")
   .with(mutationFlags)
   .examples("agent uncordon n1")
-  .runs((io, words, options) => cordon(io, words, options, false));
+  .runs("non-destructive", (io, words, options) => cordon(io, words, options, false));

@@ -1,15 +1,22 @@
 import { expect, test } from "bun:test";
 import type { MissingNodePolicy } from "#app/index.ts";
-import type { Io } from "../../terminal/io.ts";
+import { bufferIo } from "../../terminal/test-io.ts";
 import { promptForMissingNodes } from "./other-nodes.ts";
 
-test.each<[string[], MissingNodePolicy | undefined]>([
+function prompt(answers: string[]) {
+  const { io } = bufferIo({ canAsk: true, ask: async () => answers.shift()! });
+  const nodes = ["m2", "m3"].map((name) => ({ name, role: "worker", isExcluded: false }) as const);
+  return promptForMissingNodes(io, { nodes, isDecided: false });
+}
+
+test.each<[string[], MissingNodePolicy]>([
   [["none"], { missingNodes: "keep" }],
   [[" all "], { missingNodes: "remove" }],
   [["m2, m4", "m2, m3"], { exclude: ["m2", "m3"] }],
-  [[""], undefined],
 ])("the prompt answers %p about missing nodes are parsed as %j", async (answers, choice) => {
-  const io = { error() {}, ask: async () => answers.shift()! } as Partial<Io> as Io;
-  const nodes = ["m2", "m3"].map((name) => ({ name, role: "worker", isExcluded: false }) as const);
-  expect(await promptForMissingNodes(io, nodes)).toEqual(choice);
+  expect(await prompt(answers)).toEqual(choice);
+});
+
+test("an empty answer cancels the command", async () => {
+  await expect(prompt([""])).rejects.toThrow("Nothing was changed");
 });

@@ -1,5 +1,6 @@
 /** Prompts and messages about the old cluster's other nodes, for `agent snapshot restore` and `agent recover`. */
-import type { MissingNodePolicy, PreviousNode } from "#app/index.ts";
+import type { MissingNodePolicy, PreviousNode, PreviousNodesPlan } from "#app/index.ts";
+import { UsageError } from "../../errors.ts";
 import { formatTable } from "../../output/table.ts";
 import { defineFlags } from "../../program/syntax.ts";
 import type { Io } from "../../terminal/io.ts";
@@ -13,20 +14,26 @@ export const missingNodeFlags = defineFlags()
   )
   .repeatable("--exclude <node>", "lock out this node and replace its pods, and wait for the others; repeatable");
 
-/** Asks which nodes will not return. On an empty answer, prints that nothing was changed and returns undefined. */
+/**
+ * Asks which nodes will not return, unless the flags have said so. Without a terminal, it only lists the nodes.
+ *
+ * @throws UsageError on an empty answer
+ */
 export async function promptForMissingNodes(
   io: Io,
-  nodes: readonly PreviousNode[],
-): Promise<MissingNodePolicy | undefined> {
+  { nodes, isDecided }: PreviousNodesPlan,
+): Promise<MissingNodePolicy> {
+  if (isDecided) return {};
+  if (!io.canAsk) {
+    io.error(formatNodes(nodes));
+    return {};
+  }
   io.error(
     `${formatNodes(nodes)}\nThe cluster can wait for these nodes, or lock out some and replace their pods. No volume is deleted.\n`,
   );
   for (;;) {
     const words = (await io.ask('Which nodes will not return? Type their names, "all" or "none": ')).match(/[^\s,]+/g);
-    if (words === null) {
-      io.error("Nothing was changed.\n");
-      return undefined;
-    }
+    if (words === null) throw new UsageError("no node was named. Nothing was changed.");
     if (words.join() === "none") return { missingNodes: "keep" };
     if (words.join() === "all") return { missingNodes: "remove" };
     const unknown = words.find((word) => !nodes.some(({ name }) => name === word));

@@ -1,18 +1,10 @@
 /** `agent recover`: creates a new cluster from one server after a permanent loss of quorum or damage to its store. */
 import { resolve } from "node:path";
-import {
-  acceptLostWrites,
-  defaultDataDirectory,
-  type MissingNodePolicy,
-  type PreviousNodesPlan,
-  recoverNode,
-  startCommandOf,
-} from "#app/index.ts";
+import { acceptLostWrites, defaultDataDirectory, recoverNode, startCommandOf } from "#app/index.ts";
 import { findDataDirectory } from "../../connection/local-node.ts";
 import { UsageError } from "../../errors.ts";
-import { formatData, isDataFormat } from "../../output/format.ts";
+import type { Consent, Plan } from "../../program/plan.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
-import { isConfirmed } from "../../terminal/confirm.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
 import { restoredAccessWarning } from "./exposure-warnings.ts";
@@ -28,58 +20,56 @@ const syntax = defineCommand(
   .option("--data-dir <dir>", "data directory of the server")
   .with(missingNodeFlags)
   .option("--accept-loss", "only clear the StoreLostWrites problem; you do not need to stop the agent")
-  .option("-y, --yes", "do not ask for confirmation")
-  .outputs("table", "json", "yaml")
   .examples("sudo agent recover", "sudo agent recover --yes --exclude m2 --exclude m3");
 
 type Options = OptionsOf<typeof syntax>;
 
-export const recoverCommand = syntax.runs(recover);
+export const recoverCommand = syntax.plans(planRecovery);
 
 const objectsShownMax = 20;
 
-/** Without --yes, asks for confirmation or only prints what would happen. Returns the exit code. */
-async function recover(io: Io, options: Options): Promise<number> {
-  if (options.acceptLoss) return acceptLoss(io, options);
+type Recovery = Awaited<ReturnType<typeof recoverNode>>;
+
+async function planRecovery(io: Io, options: Options & Consent): Promise<Plan> {
+  if (options.acceptLoss) return planAcceptingLoss(findDataDirectory(options));
   const dataDirectory = resolve(options.dataDir ?? defaultDataDirectory());
   const given = { dataDirectory, missingNodes: options.missingNodes, exclude: options.exclude };
   const found = await withProgress(io, "reading the log", () => recoverNode({ ...given, isDry: true }));
-  const { revision, keys, members, uncertainEntries, nodeName } = found;
-  if (found.damage && (!isDataFormat(options.output) || !options.yes)) io.error(describeDamage(found));
-  else if (!isDataFormat(options.output)) {
-    io.error(
-      `${nodeName} has ${keys} keys, up to revision ${revision}; its cluster had ${members} members.\n` +
-        "Writes that did not reach this server are lost.\n" +
-        (uncertainEntries > 0
-          ? `Its last ${uncertainEntries} log entries may never have been committed; they are kept.\n`
-          : "") +
-        "If a majority of the servers can still be restarted, do that instead.\n",
-    );
-  }
-  const choice = options.yes ? {} : await confirm(io, found);
-  if (choice === undefined) return 1;
-  const { isDecided: _, ...report } = await withProgress(io, "writing a new log", () =>
-    recoverNode({ ...given, ...choice, isDry: false }),
-  );
-  if (report.damage?.snapshot) io.error(restoredAccessWarning);
-  if (isDataFormat(options.output)) io.out(formatData(report, options.output));
-  else {
-    io.out(
-      `${nodeName} is now the only server of the new cluster ${report.clusterId}; the old log is in ${report.kept}. Next:\n\n` +
-        `  ${startCommandOf(dataDirectory)}\n${describeNodes(report.nodes)}`,
-    );
-  }
-  return 0;
+  const asksForNodes = io.canAsk && !options.yes && !found.isDecided;
+  return {
+    interaction: "confirm",
+    describe() {
+      const { isDecided: _, ...data } = found;
+      const nodes =
+        asksForNodes || found.nodes.length === 0
+          ? ""
+          : `${formatNodes(found.nodes)}Pass --exclude NODE for each node that will not return.\n`;
+      const state = found.damage ? describeDamage(found) : describeLostQuorum(found);
+      return { text: `${state}${nodes}This creates a new cluster from this server.\n`, data };
+    },
+    async apply(print) {
+      const choice = asksForNodes ? await promptForMissingNodes(io, found) : {};
+      const { isDecided: _, ...data } = await withProgress(io, "writing a new log", () =>
+        recoverNode({ ...given, ...choice, isDry: false }),
+      );
+      if (data.damage?.snapshot) io.error(restoredAccessWarning);
+      const text =
+        `${data.nodeName} is now the only server of the new cluster ${data.clusterId}; the old log is in ${data.kept}. Next:\n\n` +
+        `  ${startCommandOf(dataDirectory)}\n${describeNodes(data.nodes)}`;
+      print({ text, data });
+    },
+  };
 }
 
-function describeDamage({
-  nodeName,
-  keys,
-  revision,
-  members,
-  kept,
-  damage,
-}: Awaited<ReturnType<typeof recoverNode>>): string {
+const describeLostQuorum = ({ nodeName, keys, revision, members, uncertainEntries }: Recovery): string =>
+  `${nodeName} has ${keys} keys, up to revision ${revision}; its cluster had ${members} members.\n` +
+  "Writes that did not reach this server are lost.\n" +
+  (uncertainEntries > 0
+    ? `Its last ${uncertainEntries} log entries may never have been committed; they are kept.\n`
+    : "") +
+  "If a majority of the servers can still be restarted, do that instead.\n";
+
+function describeDamage({ nodeName, keys, revision, members, kept, damage }: Recovery): string {
   const { findings, snapshot, acknowledgedRevision, unreadableEntries, lostObjects } = damage!;
   const source = snapshot ? `the snapshot ${snapshot.path} of ${snapshot.time}` : "the intact part of the log";
   const losses = [
@@ -107,32 +97,20 @@ function formatObjects(objects: readonly string[]): string {
   return `The last changes of these objects are lost:\n${lines.join("")}`;
 }
 
-async function acceptLoss(io: Io, { dataDir, output }: Options): Promise<number> {
-  const dataDirectory = findDataDirectory({ dataDir });
-  const accepted = await acceptLostWrites(dataDirectory);
-  if (accepted === undefined) {
-    throw new UsageError(
-      `${dataDirectory} has no report of lost writes; run this as root on the server that "agent status" reports`,
-    );
-  }
-  if (isDataFormat(output)) io.out(formatData(accepted, output));
-  else {
-    const objects = formatObjects(accepted.losses.flatMap((loss) => loss.objects));
-    io.out(`${objects}Accepted the loss. The evidence is kept in ${accepted.evidence} until the next loss.\n`);
-  }
-  return 0;
-}
-
-/** Returns the user's additional choices, or undefined if the user declined. */
-async function confirm(io: Io, { nodes, isDecided }: PreviousNodesPlan): Promise<MissingNodePolicy | undefined> {
-  const asks = io.canAsk && !isDecided;
-  if (!asks && nodes.length > 0) io.error(formatNodes(nodes));
-  if (!io.canAsk) {
-    io.error(
-      "Nothing was changed. To continue: agent recover --yes, with --exclude NODE for each node that will not return\n",
-    );
-    return undefined;
-  }
-  const choice = asks ? await promptForMissingNodes(io, nodes) : {};
-  return choice && (await isConfirmed(io, "Create a new cluster from this server?")) ? choice : undefined;
+function planAcceptingLoss(dataDirectory: string): Plan {
+  return {
+    interaction: "quiet",
+    describe: () => ({ text: `This clears any report of lost writes in ${dataDirectory}.\n`, data: { dataDirectory } }),
+    async apply(print) {
+      const accepted = await acceptLostWrites(dataDirectory);
+      if (accepted === undefined) {
+        throw new UsageError(
+          `${dataDirectory} has no report of lost writes; run this as root on the server that "agent status" reports`,
+        );
+      }
+      const objects = formatObjects(accepted.losses.flatMap((loss) => loss.objects));
+      const text = `${objects}Accepted the loss. The evidence is kept in ${accepted.evidence} until the next loss.\n`;
+      print({ text, data: accepted });
+    },
+  };
 }

@@ -13,8 +13,8 @@ import { type LocalBinary, readRelease } from "../../arguments/release.ts";
 import { openSession } from "../../connection/session.ts";
 import { UsageError } from "../../errors.ts";
 import { formatTable } from "../../output/table.ts";
+import type { Plan, PrintReport } from "../../program/plan.ts";
 import { defineCommand, type OptionsOf } from "../../program/syntax.ts";
-import { isConfirmed } from "../../terminal/confirm.ts";
 import type { Io } from "../../terminal/io.ts";
 import { type Progress, withProgress } from "../../terminal/progress.ts";
 
@@ -27,14 +27,12 @@ const syntax = defineCommand(
 )
   .option("--public-key <key>", "Ed25519 key that signed the release (default: the key of this binary's release)")
   .option("--sha256 <checksum>", "checksum of the binary or of SHA256SUMS, to verify instead of a signature")
-  .option("--dry-run", "run the checks and show the node order, without upgrading")
   .repeatable("--without <node>", "skip this node and ignore its health; repeatable")
   .option("--timeout <time>", "time allowed for each node to become healthy (default: 40s)")
   .option("--min-healthy-time <time>", "how long each node must stay healthy (default: 10s)")
   .option("--no-wait", "return as soon as the upgrade has started")
   .option("--status", "follow the upgrade in progress, or show the last one")
   .option("--abort", "roll back the upgrade in progress")
-  .option("-y, --yes", "do not ask for confirmation")
   .connected()
   .examples(
     "sudo agent upgrade dist/release --dry-run",
@@ -44,43 +42,9 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const upgradeCommand = syntax.runs(upgrade);
+export const upgradeCommand = syntax.plans(planUpgrade);
 
 const upgradePath = "/kubun/v1/upgrade";
-
-/** Returns the exit code: 0 if the cluster did what was requested. */
-async function upgrade(io: Io, release: string | undefined, options: Options): Promise<number> {
-  if ([release, options.status, options.abort].filter(Boolean).length !== 1) {
-    throw new UsageError("specify a release, as in agent upgrade dist/release, or pass --status or --abort");
-  }
-  if (release === undefined && options.dryRun) throw new UsageError("--dry-run needs a release");
-  const { client } = await openSession(io, options);
-  const status = await readStatus(client);
-  if (options.abort) {
-    await client.raw(upgradePath, { method: "DELETE" });
-  } else if (release !== undefined) {
-    const outcome = await start({ io, client, options }, release, status);
-    if (outcome !== "started") return outcome === "checked" ? 0 : 1;
-  } else {
-    io.out(formatNodes(status));
-    if (status.upgrade === undefined) io.out("This cluster was never upgraded.\n");
-    else io.out(`${status.upgrade.user} started the last upgrade at ${status.upgrade.started}.\n`);
-    if (status.upgrade === undefined || !options.wait) return 0;
-  }
-  if (!options.wait) {
-    io.out('The upgrade continues in the background; follow it with "agent upgrade --status".\n');
-    return 0;
-  }
-  const { phase, cause, message } = await withProgress(io, "upgrading", (progress) => follow(io, client, progress));
-  if (phase === "succeeded") io.out(`The upgrade is complete: ${message}.\n`);
-  else io.error(`The upgrade ${phase === "failed" ? "has failed" : "was rolled back"}: ${message}.\n`);
-  if (cause !== undefined) io.error(`The cause: ${cause}\n`);
-  return phase === "succeeded" || (options.abort && (phase === "rolledBack" || cause === undefined)) ? 0 : 1;
-}
-
-async function readStatus(client: Client): Promise<UpgradeStatus> {
-  return (await (await client.raw(upgradePath, { signal: AbortSignal.timeout(20_000) })).json()) as UpgradeStatus;
-}
 
 interface Command {
   readonly io: Io;
@@ -88,7 +52,19 @@ interface Command {
   readonly options: Options;
 }
 
-async function start({ io, client, options }: Command, release: string, status: UpgradeStatus) {
+async function planUpgrade(io: Io, release: string | undefined, options: Options): Promise<Plan> {
+  if ([release, options.status, options.abort].filter(Boolean).length !== 1) {
+    throw new UsageError("specify a release, as in agent upgrade dist/release, or pass --status or --abort");
+  }
+  const { client } = await openSession(io, options);
+  const command = { io, client, options };
+  const status = await readStatus(client);
+  if (release !== undefined) return planStart(command, release, status);
+  return options.abort ? planAbort(command, status) : planStatus(command, status);
+}
+
+async function planStart(command: Command, release: string, status: UpgradeStatus): Promise<Plan> {
+  const { io, client, options } = command;
   const { without, sha256, publicKey, timeout = "40s", minHealthyTime = "10s" } = options;
   const times = {
     timeoutMs: Math.round(parseDuration(timeout)),
@@ -97,40 +73,98 @@ async function start({ io, client, options }: Command, release: string, status: 
   const nodes = status.nodes.filter(({ name }) => !without.includes(name));
   const known = nodes.flatMap((node) => node.architecture ?? []);
   const architectures = known.length === nodes.length ? new Set(known) : undefined;
+
+  await using resources = new AsyncDisposableStack();
   const directory = mkdtempSync(join(tmpdir(), "kubun-upgrade-"));
-  try {
-    const trust = { sha256, publicKey, ownKey: ownRelease.publicKey };
-    const { binaries: local, signedBy } = await withProgress(io, `reading ${release}`, ({ update }) =>
-      readRelease(release, { ...trust, architectures, directory, signal: io.signal, onProgress: update }),
-    );
-    const binaries = local.map((binary) => ({ ...binary, path: undefined }));
-    const running = isUpgradeInProgress(status.upgrade) && !options.dryRun ? status.upgrade : undefined;
-    if (running && binaries.every((own) => running.binaries.some((each) => each.sha256 === own.sha256))) {
-      io.out(`${running.user} started the upgrade to this release at ${running.started}.\n`);
-      return "started";
-    }
-    const body = JSON.stringify({ binaries, without, ...times });
-    const checked = await client.raw(`${upgradePath}?dryRun=All`, { method: "POST", body });
-    const { server } = (await checked.json()) as UpgradeStatus;
-    for (const binary of local) io.out(`${await describeBinary(binary, server)}\n`);
-    if (signedBy !== undefined) io.out(`The release is signed by the key ${signedBy}.\n`);
-    else if (sha256 === undefined)
-      io.out("No signature was verified, so make sure that you trust the source of these files.\n");
-    io.out(`The nodes, in upgrade order:\n${formatNodes({ nodes })}`);
-    if (nodes.filter(({ role }) => role !== "worker").length < 3) {
-      io.out("With fewer than three servers, the API pauses while a server restarts. Pods keep running.\n");
-    }
-    if (options.dryRun) {
-      io.out("The upgrade can begin. This was a dry run: nothing was changed.\n");
-      return "checked";
-    }
-    if (!options.yes && !(await isConfirmed(io, "Upgrade these nodes?"))) return "declined";
-    for (const binary of local) await withProgress(io, "sending", (progress) => upload(client, binary, progress));
-    await client.raw(upgradePath, { method: "POST", body });
-    return "started";
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
+  resources.defer(() => rmSync(directory, { recursive: true, force: true }));
+  const trust = { sha256, publicKey, ownKey: ownRelease.publicKey };
+  const { binaries: local, signedBy } = await withProgress(io, `reading ${release}`, ({ update }) =>
+    readRelease(release, { ...trust, architectures, directory, signal: io.signal, onProgress: update }),
+  );
+  const binaries = local.map((binary) => ({ ...binary, path: undefined }));
+
+  const running = isUpgradeInProgress(status.upgrade) ? status.upgrade : undefined;
+  if (running && binaries.every((own) => running.binaries.some((each) => each.sha256 === own.sha256))) {
+    const text = `${running.user} started the upgrade to this release at ${running.started}.\n`;
+    return {
+      interaction: "announce",
+      describe: () => ({ text, data: status }),
+      apply: (print) => awaitUpgrade(command, print),
+    };
   }
+
+  const body = JSON.stringify({ binaries, without, ...times });
+  const checked = await client.raw(`${upgradePath}?dryRun=All`, { method: "POST", body });
+  const { server } = (await checked.json()) as UpgradeStatus;
+  let text = "";
+  for (const binary of local) text += `${await describeBinary(binary, server)}\n`;
+  if (signedBy !== undefined) text += `The release is signed by the key ${signedBy}.\n`;
+  else if (sha256 === undefined)
+    text += "No signature was verified, so make sure that you trust the source of these files.\n";
+  text += `The nodes, in upgrade order:\n${formatNodes({ nodes })}`;
+  if (nodes.filter(({ role }) => role !== "worker").length < 3)
+    text += "With fewer than three servers, the API pauses while a server restarts. Pods keep running.\n";
+
+  return {
+    interaction: "confirm",
+    resources: resources.move(),
+    describe: () => ({ text: `${text}The upgrade can begin.\n`, data: { binaries, signedBy, nodes } }),
+    async apply(print) {
+      for (const binary of local) await withProgress(io, "sending", (progress) => upload(client, binary, progress));
+      await client.raw(upgradePath, { method: "POST", body });
+      return awaitUpgrade(command, print);
+    },
+  };
+}
+
+function planAbort(command: Command, status: UpgradeStatus): Plan {
+  const text = isUpgradeInProgress(status.upgrade)
+    ? "This rolls back the upgrade in progress.\n"
+    : "No upgrade is in progress.\n";
+  return {
+    interaction: "quiet",
+    describe: () => ({ text, data: status }),
+    async apply(print) {
+      await command.client.raw(upgradePath, { method: "DELETE" });
+      return awaitUpgrade(command, print);
+    },
+  };
+}
+
+function planStatus(command: Command, status: UpgradeStatus): Plan {
+  const { upgrade } = status;
+  const last = upgrade
+    ? `${upgrade.user} started the last upgrade at ${upgrade.started}.`
+    : "This cluster was never upgraded.";
+  const report = { text: `${formatNodes(status)}${last}\n`, data: status };
+  return {
+    interaction: "quiet",
+    describe: () => report,
+    async apply(print) {
+      if (upgrade === undefined || !command.options.wait) return print(report);
+      command.io.out(report.text);
+      return awaitUpgrade(command, print);
+    },
+  };
+}
+
+/** Returns the exit code: 0 if the cluster did what was requested. */
+async function awaitUpgrade({ io, client, options }: Command, print: PrintReport): Promise<number> {
+  if (!options.wait) {
+    print({ text: 'The upgrade continues in the background; follow it with "agent upgrade --status".\n', data: {} });
+    return 0;
+  }
+  const upgrade = await withProgress(io, "upgrading", (progress) => follow(io, client, progress));
+  const { phase, cause, message } = upgrade;
+  print({ text: phase === "succeeded" ? `The upgrade is complete: ${message}.\n` : "", data: { upgrade } });
+  if (phase !== "succeeded")
+    io.error(`The upgrade ${phase === "failed" ? "has failed" : "was rolled back"}: ${message}.\n`);
+  if (cause !== undefined) io.error(`The cause: ${cause}\n`);
+  return phase === "succeeded" || (options.abort && (phase === "rolledBack" || cause === undefined)) ? 0 : 1;
+}
+
+async function readStatus(client: Client): Promise<UpgradeStatus> {
+  return (await (await client.raw(upgradePath, { signal: AbortSignal.timeout(20_000) })).json()) as UpgradeStatus;
 }
 
 /**

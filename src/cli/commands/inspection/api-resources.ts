@@ -21,7 +21,7 @@ const syntax = defineCommand("api-resources", "list the resource types that the 
 
 type Options = OptionsOf<typeof syntax>;
 
-export const apiResourcesCommand = syntax.runs(listResources);
+export const apiResourcesCommand = syntax.runs("non-destructive", listResources);
 
 async function listResources(io: Io, options: Options): Promise<void> {
   const { entries } = await (await openSession(io, options)).catalogue();

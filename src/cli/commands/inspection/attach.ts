@@ -14,7 +14,7 @@ const syntax = defineCommand("attach <pod>", "attach to a running container")
 
 type Options = OptionsOf<typeof syntax, keyof AttachOptions>;
 
-export const attachCommand = syntax.runs(attach);
+export const attachCommand = syntax.runs("non-destructive", attach);
 
 async function attach(io: Io, target: string, options: Options): Promise<number> {
   const session = await openSession(io, options);

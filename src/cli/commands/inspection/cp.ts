@@ -19,7 +19,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const cpCommand = syntax.runs(copy);
+export const cpCommand = syntax.runs("destructive", copy);
 
 async function copy(io: Io, source: string, destination: string, options: Options) {
   const from = remoteOf(source);

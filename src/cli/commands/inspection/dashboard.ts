@@ -25,7 +25,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const dashboardCommand = syntax.runs(dashboard);
+export const dashboardCommand = syntax.runs("non-destructive", dashboard);
 
 async function dashboard(io: Io, options: Options): Promise<void> {
   const port = Number(options.port ?? 0);

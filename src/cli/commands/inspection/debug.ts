@@ -49,7 +49,9 @@ const syntax = defineCommand(
 type Options = OptionsOf<typeof syntax, keyof DebugFlags>;
 
 export function debugCommand(findStartFailure?: FindStartFailure): CommandDefinition {
-  return syntax.runs((io, target, command, options) => debug(io, target, command, options, findStartFailure));
+  return syntax.runs("non-destructive", (io, target, command, options) =>
+    debug(io, target, command, options, findStartFailure),
+  );
 }
 
 const { pods, nodes } = resourceReferences;

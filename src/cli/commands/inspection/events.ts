@@ -23,7 +23,7 @@ const syntax = defineCommand("events", "list events, oldest first")
 
 type Options = OptionsOf<typeof syntax>;
 
-export const eventsCommand = syntax.runs(events);
+export const eventsCommand = syntax.runs("non-destructive", events);
 
 async function events(io: Io, options: Options): Promise<void> {
   const session = await openSession(io, options);

@@ -26,7 +26,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax, "tty">;
 
-export const execCommand = syntax.runs(exec);
+export const execCommand = syntax.runs("non-destructive", exec);
 
 /** Returns the exit code of the remote process. */
 async function exec(io: Io, target: string, command: readonly string[], options: Options): Promise<number> {

@@ -15,7 +15,7 @@ const syntax = defineCommand("explain <type>", "describe the fields of a resourc
   .kubectlConnected()
   .examples("agent explain pod.spec.containers", "agent explain deployment.spec.strategy --recursive");
 
-export const explainCommand = syntax.runs(explain);
+export const explainCommand = syntax.runs("non-destructive", explain);
 
 async function explain(io: Io, argument: string, options: OptionsOf<typeof syntax>): Promise<void> {
   const [type = "", ...path] = argument.replace(/\.$/, "").split(".");

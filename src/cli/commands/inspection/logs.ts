@@ -38,7 +38,7 @@ const syntax = defineCommand("logs [pod] [container]", "print the logs of contai
 
 type Options = OptionsOf<typeof syntax>;
 
-export const logsCommand = syntax.runs(printPodLogs);
+export const logsCommand = syntax.runs("non-destructive", printPodLogs);
 
 /** Maximum number of containers, each of which needs its own connection. */
 const streamsMax = 50;

@@ -42,7 +42,7 @@ const syntax = defineCommand(
 type Options = OptionsOf<typeof syntax>;
 
 export function planCommand(planScale?: PlanScale): CommandDefinition {
-  return syntax.runs((io, word, options) => plan(io, word, options, planScale));
+  return syntax.runs("non-destructive", (io, word, options) => plan(io, word, options, planScale));
 }
 
 /** Prints what the node autoscaler would do, for `--scale`. */

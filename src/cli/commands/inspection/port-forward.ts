@@ -28,7 +28,7 @@ const syntax = defineCommand("port-forward <pod> [ports...]", "forward local por
 
 type Options = OptionsOf<typeof syntax>;
 
-export const portForwardCommand = syntax.runs(portForward);
+export const portForwardCommand = syntax.runs("non-destructive", portForward);
 
 interface Target {
   readonly pod: Pod;

@@ -13,7 +13,7 @@ export const proxyCommand = defineCommand(
   .optionWithDefault("-p, --port <number>", "local port, or 0 for a free one (default: 8001)", "8001")
   .kubectlConnected()
   .examples("agent proxy --port 8080")
-  .runs(async (io, options) => {
+  .runs("non-destructive", async (io, options) => {
     const port = parseIntegerFlag("--port", options.port, { max: 65_535 });
     const { server, upstream } = await openSession(io, options);
     const listener = startApiProxy({ server, upstream: upstream!, port });

@@ -25,7 +25,7 @@ type Options = OptionsOf<typeof topFlags>;
 export const topCommand = defineCommand("top [nodes|pods] [name]", "show CPU and memory usage")
   .with(topFlags)
   .examples("agent top", "agent top pods -A")
-  .runs(showCurrentUsage);
+  .runs("non-destructive", showCurrentUsage);
 
 interface Usage {
   /** `NAMESPACE/NAME` for a pod. */

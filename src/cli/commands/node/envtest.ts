@@ -14,7 +14,7 @@ export const envtestCommand = defineCommand(
 )
   .examples("KUBEBUILDER_ASSETS=$(agent envtest) go test ./...")
   .needsLinux()
-  .runs(writeAssets);
+  .runs("non-destructive", writeAssets);
 
 const binaries = ["etcd", "kube-apiserver", "kubectl"];
 

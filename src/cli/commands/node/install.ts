@@ -29,7 +29,7 @@ const syntax = defineCommand(
   .needsLinux();
 
 export function installCommand(composition: NodeComposition, isMachineFit?: IsMachineFit): CommandDefinition {
-  return syntax.runs((io, options) =>
+  return syntax.runs("non-destructive", (io, options) =>
     installNode(io, composition, {
       settings: nodeSettingsOf(options),
       peer: options.join,

@@ -22,7 +22,7 @@ const syntax = defineCommand(
   .needsLinux();
 
 export const joinCommand = (composition: NodeComposition): CommandDefinition =>
-  syntax.runs((io, peer, options) => join(io, composition, peer, nodeSettingsOf(options)));
+  syntax.runs("non-destructive", (io, peer, options) => join(io, composition, peer, nodeSettingsOf(options)));
 
 /** A first start needs the peer and a token. A restart uses them only if the node is no longer a member. */
 async function join(

@@ -21,7 +21,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const kubeconfigCommand = syntax.runs(kubeconfig);
+export const kubeconfigCommand = syntax.runs("non-destructive", kubeconfig);
 
 const adminUser = "kubernetes-admin";
 const adminGroup = "system:masters";

@@ -16,12 +16,12 @@ import { parseDuration } from "../../arguments/duration.ts";
 import { waitForVolumeMoves } from "../../changes/follow-moves.ts";
 import { UsageError } from "../../errors.ts";
 import { oneLine } from "../../output/text.ts";
+import type { Plan, Report } from "../../program/plan.ts";
 import { type CommandDefinition, dataDirFlag, defineCommand, type OptionsOf } from "../../program/syntax.ts";
-import { isConfirmed } from "../../terminal/confirm.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
 import { keysOnDiskWarning } from "../cluster/exposure-warnings.ts";
-import { printDeletionWarning, reportPreservedData, reportPreservedPaths } from "./user-data.ts";
+import { describeDeletedData, describeKeptData, describeUntouchedPaths, measureUserData } from "./user-data.ts";
 
 const syntax = defineCommand(
   "leave",
@@ -35,14 +35,13 @@ const syntax = defineCommand(
   .option("--keep-volumes", "leave the volumes on this machine instead of moving them")
   .option("--delete-volumes", "reset the node and delete its volumes and backups instead of moving them")
   .option("--force", "leave behind whatever cannot move, such as backups and host paths")
-  .option("-y, --yes", "do not ask for confirmation")
   .examples("sudo agent leave", "sudo agent leave --timeout 30m --yes")
   .needsLinux();
 
 type Options = OptionsOf<typeof syntax>;
 
 export const leaveCommand = (composition: NodeComposition): CommandDefinition =>
-  syntax.runs((io, ...input) => leave(io, composition, ...input));
+  syntax.plans((io, ...input) => planLeave(io, composition, ...input));
 
 interface Leaving extends Options {
   readonly dataDirectory: string;
@@ -52,57 +51,79 @@ interface Leaving extends Options {
 
 const pollMs = 500;
 
-/** Returns the exit code. */
-async function leave(io: Io, { cleanup }: NodeComposition, options: Options): Promise<number> {
+async function planLeave(io: Io, composition: NodeComposition, options: Options): Promise<Plan> {
   const { keepVolumes, deleteVolumes } = options;
   if (keepVolumes && deleteVolumes)
     throw new UsageError("--keep-volumes and --delete-volumes contradict each other; use only one");
   const dataDirectory = resolve(options.dataDir ?? defaultDataDirectory());
   const timeoutMs = parseDuration(options.timeout ?? "5m");
   const leaving = { ...options, dataDirectory, timeoutMs, movesVolumes: !keepVolumes && !deleteVolumes };
-  const { isNodeRemoved, recordRemoval } = await loadRemovalModule();
-  // A removed node's requests fail, whether an earlier run removed it or the last response of this run was lost.
-  const unlessRemoved = (state: string) => async (error: unknown) => {
+  // Undefined if an earlier run has removed the node.
+  const departure = await checkPreconditions(io, leaving).catch(
+    unlessRemoved(io, leaving, "The node has not left. Nothing was changed."),
+  );
+  return {
+    interaction: "confirm",
+    async describe() {
+      const deleted = deleteVolumes ? await measureUserData(io, dataDirectory) : [];
+      const text =
+        (departure ? describePlan(departure, leaving) : "") +
+        describeDeletedData(deleted) +
+        `This removes the node in ${dataDirectory} from its cluster permanently.\n`;
+      return { text, data: { dataDirectory, ...departure, deleted } };
+    },
+    async apply(print) {
+      if (departure) await leaveCluster(io, leaving);
+      print(await retireNode(io, composition, leaving));
+    },
+  };
+}
+
+async function leaveCluster(io: Io, leaving: Leaving): Promise<void> {
+  const { dataDirectory, deleteVolumes = false } = leaving;
+  const cordoned =
+    'The node has not left, and stays cordoned. Run "agent leave" again, or keep the node with "agent uncordon".';
+  await vacate(io, leaving).catch(unlessRemoved(io, leaving, cordoned));
+
+  // From here on, Ctrl-C does not stop the agent from leaving, so the command waits for the result.
+  const drained = 'The node is drained, but its removal is not confirmed. Run "agent leave" again.';
+  await withProgress(io, "removing the node", () =>
+    callAdminSocket({ dataDirectory }, "leave", { willWipe: deleteVolumes }),
+  ).catch(unlessRemoved(io, leaving, drained));
+}
+
+async function retireNode(io: Io, { cleanup }: NodeComposition, leaving: Leaving): Promise<Report> {
+  const { dataDirectory, deleteVolumes } = leaving;
+  // The pods of DaemonSets are still running.
+  const { stopNode } = await loadStopModule();
+  await withProgress(io, "stopping the node", ({ update }) => stopNode(dataDirectory, update));
+  (await loadRemovalModule()).recordRemoval(dataDirectory);
+  io.out("The node has left its cluster.\n");
+
+  const uninstall = "  agent uninstall    # is enough if the node is a service\n";
+  if (deleteVolumes) {
+    const reset = () => resetNode({ dataDirectory, keepData: false, deleteVolumes, cleanup });
+    const { left } = await withProgress(io, "deleting its volumes", reset);
+    return { text: `${describeUntouchedPaths(left)}Next:\n\n${uninstall}`, data: { dataDirectory, untouched: left } };
+  }
+  if (readNodeFile(dataPaths(dataDirectory).node)?.cluster.role === "server") io.error(keysOnDiskWarning);
+  const kept = await measureUserData(io, dataDirectory);
+  const next = `Next:\n\n  agent reset --data-dir ${dataDirectory}\n${uninstall}`;
+  return { text: describeKeptData(kept, dataDirectory) + next, data: { dataDirectory, kept } };
+}
+
+/**
+ * Returns an error handler that adds `state` to the error, or ignores it if the node has been removed. A removed node's
+ * requests fail, whether an earlier run removed it or the last response of this run was lost.
+ */
+function unlessRemoved(io: Io, { dataDirectory }: Leaving, state: string) {
+  return async (error: unknown): Promise<undefined> => {
+    const { isNodeRemoved } = await loadRemovalModule();
     // After Ctrl-C, no error is printed.
     if (io.signal.aborted) io.error(`${state}\n`);
     else if (!(error instanceof UsageError) && (await isNodeRemoved(dataDirectory))) return undefined;
     throw new UsageError(`${errorMessage(error)}\n${state}`);
   };
-
-  const plan = await checkPreconditions(io, leaving).catch(
-    unlessRemoved("The node has not left. Nothing was changed."),
-  );
-  if (plan) io.error(describePlan(plan, leaving));
-  if (deleteVolumes) await printDeletionWarning(io, dataDirectory);
-  const question = `This removes the node in ${dataDirectory} from its cluster permanently. Continue?`;
-  if (!options.yes && !(await isConfirmed(io, question))) return 1;
-  if (plan) {
-    await vacate(io, leaving).catch(
-      unlessRemoved(
-        'The node has not left, and stays cordoned. Run "agent leave" again, or keep the node with "agent uncordon".',
-      ),
-    );
-    // From here on, Ctrl-C does not stop the agent from leaving, so the command waits for the result.
-    await withProgress(io, "removing the node", () =>
-      callAdminSocket({ dataDirectory }, "leave", { willWipe: deleteVolumes === true }),
-    ).catch(unlessRemoved('The node is drained, but its removal is not confirmed. Run "agent leave" again.'));
-  }
-  // The pods of DaemonSets are still running.
-  const { stopNode } = await loadStopModule();
-  await withProgress(io, "stopping the node", ({ update }) => stopNode(dataDirectory, update));
-  recordRemoval(dataDirectory);
-  io.out("The node has left its cluster.\n");
-
-  if (deleteVolumes) {
-    const reset = () => resetNode({ dataDirectory, keepData: false, deleteVolumes, cleanup });
-    reportPreservedPaths(io, (await withProgress(io, "deleting its volumes", reset)).left);
-  } else {
-    await reportPreservedData(io, dataDirectory);
-    if (readNodeFile(dataPaths(dataDirectory).node)?.cluster.role === "server") io.error(keysOnDiskWarning);
-  }
-  const reset = deleteVolumes ? "" : `  agent reset --data-dir ${dataDirectory}\n`;
-  io.out(`Next:\n\n${reset}  agent uninstall    # is enough if the node is a service\n`);
-  return 0;
 }
 
 /** Waits for transient blockers. Throws if a blocker remains that the flags do not waive. */

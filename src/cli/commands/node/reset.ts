@@ -1,13 +1,13 @@
 /** `agent reset`: stops the node's containers and removes its mounts, devices, rules and state. */
 import { existsSync } from "node:fs";
 import { relative, resolve } from "node:path";
-import { defaultDataDirectory, type NodeComposition, resetNode } from "#app/index.ts";
+import { assertNodeIsStopped, defaultDataDirectory, type NodeComposition, resetNode } from "#app/index.ts";
 import { UsageError } from "../../errors.ts";
+import type { Plan, Report } from "../../program/plan.ts";
 import { type CommandDefinition, dataDirFlag, defineCommand, type OptionsOf } from "../../program/syntax.ts";
-import { isConfirmed } from "../../terminal/confirm.ts";
 import type { Io } from "../../terminal/io.ts";
 import { withProgress } from "../../terminal/progress.ts";
-import { printDeletionWarning, reportPreservedData, reportPreservedPaths } from "./user-data.ts";
+import { describeDeletedData, describeKeptData, describeUntouchedPaths, measureUserData } from "./user-data.ts";
 
 const syntax = defineCommand(
   "reset",
@@ -18,26 +18,45 @@ const syntax = defineCommand(
   .with(dataDirFlag)
   .option("--keep-data", "keep the whole data directory")
   .option("--delete-volumes", "also delete this node's volumes, volume snapshots and backups")
-  .option("-y, --yes", "do not ask for confirmation")
   .examples("sudo agent reset --yes")
   .needsLinux();
 
 type Options = OptionsOf<typeof syntax, keyof RemovalOptions>;
 
 export const resetCommand = (composition: NodeComposition): CommandDefinition =>
-  syntax.runs((io, ...input) => reset(io, composition, ...input));
+  syntax.plans((io, ...input) => planReset(io, composition, ...input));
 
 export interface RemovalOptions {
   readonly keepData?: boolean;
   readonly deleteVolumes?: boolean;
-  readonly yes?: boolean;
 }
 
-/** Returns the exit code. */
-async function reset(io: Io, { cleanup }: NodeComposition, options: Options): Promise<number> {
+async function planReset(io: Io, composition: NodeComposition, options: Options): Promise<Plan> {
   const dataDirectory = resolve(options.dataDir ?? defaultDataDirectory());
+  await assertNodeIsStopped(dataDirectory);
+  return {
+    interaction: existsSync(dataDirectory) ? "confirm" : "quiet",
+    describe: () => describeReset(io, dataDirectory, options),
+    apply: async (print) => print(await reset(io, composition, dataDirectory, options)),
+  };
+}
+
+/** Describes what `reset` or `uninstall` will delete. */
+export async function describeReset(io: Io, dataDirectory: string, options: RemovalOptions): Promise<Report> {
+  const { keepData = false, deleteVolumes } = options;
+  if (keepData && deleteVolumes)
+    throw new UsageError("--keep-data and --delete-volumes contradict each other; use only one");
+  const deleted = deleteVolumes ? await measureUserData(io, dataDirectory) : [];
+  const state = keepData ? "" : ", and deletes its images, its keys and its copy of the cluster's state";
+  const volumes = deleteVolumes || keepData ? "" : " Volumes and backups are kept.";
+  const summary = existsSync(dataDirectory)
+    ? `This stops all containers of the node in ${dataDirectory}${state}.${volumes}\n`
+    : `${dataDirectory} does not exist.\n`;
+  return { text: describeDeletedData(deleted) + summary, data: { dataDirectory, keepData, deleted } };
+}
+
+async function reset(io: Io, { cleanup }: NodeComposition, dataDirectory: string, options: Options): Promise<Report> {
   const { keepData = false, deleteVolumes = false } = options;
-  if (existsSync(dataDirectory) && !(await isRemovalConfirmed(io, dataDirectory, options))) return 1;
   const { hadNode, isChanged, left } = await withProgress(io, `removing the node in ${dataDirectory}`, ({ update }) =>
     resetNode({
       dataDirectory,
@@ -57,27 +76,9 @@ async function reset(io: Io, { cleanup }: NodeComposition, options: Options): Pr
   else if (isChanged) io.out(`${dataDirectory} held no node; the leftovers of a former node were removed\n`);
   else
     io.out(`${dataDirectory} ${existsSync(dataDirectory) ? "holds no node" : "does not exist"}: nothing to remove\n`);
-  if (!keepData) await reportPreservedData(io, dataDirectory);
-  reportPreservedPaths(io, left);
-  return 0;
-}
-
-/** Describes what `reset` or `uninstall` will delete, and asks for confirmation. */
-export async function isRemovalConfirmed(
-  io: Io,
-  dataDirectory: string,
-  { keepData, deleteVolumes, yes }: RemovalOptions,
-): Promise<boolean> {
-  if (keepData && deleteVolumes)
-    throw new UsageError("--keep-data and --delete-volumes contradict each other; use only one");
-  if (deleteVolumes) await printDeletionWarning(io, dataDirectory);
-  const state = ", and deletes its images, its keys and its copy of the cluster's state";
-  const volumes = deleteVolumes || keepData ? "" : " Volumes and backups are kept.";
-  return (
-    yes === true ||
-    isConfirmed(
-      io,
-      `This stops all containers of the node in ${dataDirectory}${keepData ? "" : state}.${volumes} Continue?`,
-    )
-  );
+  const kept = keepData ? [] : await measureUserData(io, dataDirectory);
+  return {
+    text: describeKeptData(kept, dataDirectory) + describeUntouchedPaths(left),
+    data: { dataDirectory, hadNode, kept, untouched: left },
+  };
 }

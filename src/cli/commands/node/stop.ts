@@ -13,7 +13,7 @@ export const stopCommand = defineCommand(
   .with(dataDirFlag)
   .examples("sudo agent stop")
   .needsLinux()
-  .runs(async (io, options) => {
+  .runs("non-destructive", async (io, options) => {
     const { stopNode } = await loadStopModule();
     const dataDirectory = findDataDirectory(options);
     const nodeName = await withProgress(io, "stopping", ({ update }) => stopNode(dataDirectory, update));

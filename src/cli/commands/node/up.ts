@@ -49,7 +49,7 @@ const syntax = defineCommand(
   .needsLinux();
 
 export const upCommand = (composition: NodeComposition): CommandDefinition =>
-  syntax.runs((io, options) => up(io, composition, nodeSettingsOf(options)));
+  syntax.runs("non-destructive", (io, options) => up(io, composition, nodeSettingsOf(options)));
 
 /** Returns the exit code once the node has stopped. `peer` is the argument of `agent join`. */
 export async function up(io: Io, composition: NodeComposition, settings: NodeSettings, peer?: string): Promise<number> {

@@ -31,7 +31,7 @@ const syntax = defineCommand("apply", "create or update objects from files")
 
 type Options = OptionsOf<typeof syntax, keyof ApplySettings | "recursive">;
 
-export const applyCommand = syntax.runs(apply, [viewLastAppliedCommand]);
+export const applyCommand = syntax.runs("destructive", apply, [viewLastAppliedCommand]);
 
 const definitions = "customresourcedefinitions";
 const servedWithinMs = 10_000;

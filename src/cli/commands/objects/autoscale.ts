@@ -27,7 +27,7 @@ const syntax = defineCommand("autoscale [resource...]", "scale a workload with i
 
 type Options = OptionsOf<typeof syntax>;
 
-export const autoscaleCommand = syntax.runs(autoscale);
+export const autoscaleCommand = syntax.runs("non-destructive", autoscale);
 
 async function autoscale(io: Io, words: readonly string[], options: Options): Promise<void> {
   const settings = settingsOf(options);

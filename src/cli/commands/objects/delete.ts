@@ -38,7 +38,7 @@ const syntax = defineCommand("delete [resource...]", "delete objects, and wait u
 
 type Options = Partial<OptionsOf<typeof syntax, "selector" | "fieldSelector" | "all" | "allNamespaces" | "recursive">>;
 
-export const deleteCommand = syntax.runs(async (io, words, options) => {
+export const deleteCommand = syntax.runs("destructive", async (io, words, options) => {
   const session = await openSession(io, options);
   // The rest of a file must remain deletable after its CRDs are gone.
   const errors: unknown[] = [];

@@ -24,7 +24,7 @@ const syntax = defineCommand("describe [resource...]", "show all details of obje
 
 type Options = OptionsOf<typeof syntax, "selector" | "allNamespaces">;
 
-export const describeCommand = syntax.runs(describe);
+export const describeCommand = syntax.runs("non-destructive", describe);
 
 async function describe(io: Io, words: readonly string[], options: Options): Promise<void> {
   const session = await openSession(io, options);

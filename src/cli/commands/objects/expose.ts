@@ -35,7 +35,7 @@ const syntax = defineCommand("expose [resource...]", "create a Service for a wor
 
 type Options = OptionsOf<typeof syntax>;
 
-export const exposeCommand = syntax.runs(expose);
+export const exposeCommand = syntax.runs("non-destructive", expose);
 
 async function expose(io: Io, words: readonly string[], options: Options): Promise<void> {
   const session = await openSession(io, options);

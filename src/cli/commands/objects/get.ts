@@ -69,7 +69,7 @@ const syntax = defineCommand("get [resource...]", "list objects, or show one of 
 
 type Options = OptionsOf<typeof syntax, "selector" | "fieldSelector" | "allNamespaces" | "at" | "showManagedFields">;
 
-export const getCommand = syntax.runs(get);
+export const getCommand = syntax.runs("non-destructive", get);
 
 async function get(io: Io, words: readonly string[], options: Options): Promise<void> {
   const format = await objectFormatOf(io, options);

@@ -20,7 +20,7 @@ const syntax = defineCommand("replace", "overwrite objects with the content of f
 
 type Options = OptionsOf<typeof syntax>;
 
-export const replaceCommand = syntax.runs(replace);
+export const replaceCommand = syntax.runs("destructive", replace);
 
 async function replace(io: Io, options: Options): Promise<void> {
   const { force, dryRun = "none", fieldManager = "kubectl-replace" } = options;

@@ -37,7 +37,7 @@ const syntax = defineCommand("run <name> [arguments...]", "run an image in a sin
 type Options = OptionsOf<typeof syntax, "tty" | "quiet">;
 
 export function runCommand(findStartFailure?: FindStartFailure): CommandDefinition {
-  return syntax.runs((io, name, words, options) =>
+  return syntax.runs("non-destructive", (io, name, words, options) =>
     run(io, withOverrides(podOf(name, words, options), options), options, findStartFailure),
   );
 }

@@ -24,7 +24,7 @@ const syntax = defineCommand("scale [resource...]", "set the number of replicas"
 
 type Options = OptionsOf<typeof syntax, "selector" | "all">;
 
-export const scaleCommand = syntax.runs(scale);
+export const scaleCommand = syntax.runs("destructive", scale);
 
 async function scale(io: Io, words: readonly string[], options: Options): Promise<void> {
   if (options.replicas === undefined) throw new UsageError("add the number of replicas: --replicas 3");

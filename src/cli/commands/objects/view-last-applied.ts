@@ -16,7 +16,7 @@ export const viewLastAppliedCommand = defineCommand(
   .outputs("yaml", "json")
   .kubectlConnected()
   .examples("agent apply view-last-applied deploy/web")
-  .runs(async (io, words, options) => {
+  .runs("non-destructive", async (io, words, options) => {
     const session = await openSession(io, options);
     for (const chosen of await selectObjects(io, session, words, options)) {
       const applied = (await readObject(session, chosen)).metadata.annotations?.[lastAppliedAnnotationKey];

@@ -28,7 +28,7 @@ const syntax = defineCommand("wait [resource...]", "wait until a condition holds
 
 type Options = OptionsOf<typeof syntax, "selector" | "fieldSelector" | "all" | "allNamespaces">;
 
-export const waitCommand = syntax.runs(wait);
+export const waitCommand = syntax.runs("non-destructive", wait);
 
 export type WaitForCondition =
   | { readonly type: "create" }

@@ -9,7 +9,7 @@ export const completionCommand = defineCommand("completion <shell>", "print comp
     "agent completion zsh > ~/.zsh/completions/_agent",
     "agent completion fish > ~/.config/fish/completions/agent.fish",
   )
-  .runs(completion);
+  .runs("non-destructive", completion);
 
 async function completion(io: Io, shell: string): Promise<void> {
   const script = completionScripts[shell];

@@ -20,7 +20,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const helloCommand = syntax.runs(hello);
+export const helloCommand = syntax.runs("non-destructive", hello);
 
 const slowMsMax = 60_000;
 

@@ -14,7 +14,7 @@ const syntax = defineCommand("version", "print version information (same as --ve
 
 type Options = OptionsOf<typeof syntax>;
 
-export const versionCommand = syntax.runs(printVersion);
+export const versionCommand = syntax.runs("non-destructive", printVersion);
 
 /** The JSON output is read by `agent upgrade` in other versions, so keep it compatible. */
 async function printVersion(io: Io, options: Options): Promise<void> {

@@ -1,6 +1,6 @@
 import { undefinedIfNotFound } from "#api/client/index.ts";
 import { openSession } from "#cli/connection/index.ts";
-import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
+import { defineCommand, type Io, type OptionsOf, type Plan, UsageError } from "#cli/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import { alertReceivers } from "../api/alert-receiver.ts";
@@ -31,9 +31,9 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const alertAddCommand = syntax.runs(addReceiver);
+export const alertAddCommand = syntax.plans(planReceiver);
 
-async function addReceiver(io: Io, name: string, word: string | undefined, options: Options): Promise<number> {
+async function planReceiver(io: Io, name: string, word: string | undefined, options: Options): Promise<Plan> {
   const url = await readUrl(word, options.urlFile);
   const { client } = await openSession(io, options);
   const present = await undefinedIfNotFound(client.get(alertReceivers, { name }));
@@ -49,10 +49,17 @@ async function addReceiver(io: Io, name: string, word: string | undefined, optio
     });
     return (await response.json()) as KubeObject;
   };
-  const testRequest = new Date().toISOString();
-  const receiver = await saveReceiver(send, { name, url, format, minSeverity, testRequest }, present);
-  io.out(`receiver ${name} ${present ? "changed" : "added"}\n`);
-  return awaitTestAlert(io, client, receiver);
+  const data = { receiver: name, format, replaces: present !== undefined };
+  return {
+    interaction: "quiet",
+    describe: () => ({ text: `This ${present ? "replaces the URL of" : "adds"} the receiver ${name}.\n`, data }),
+    async apply(print) {
+      const testRequest = new Date().toISOString();
+      const receiver = await saveReceiver(send, { name, url, format, minSeverity, testRequest }, present);
+      print({ text: `receiver ${name} ${present ? "changed" : "added"}\n`, data });
+      return awaitTestAlert(io, client, receiver);
+    },
+  };
 }
 
 async function readUrl(word: string | undefined, file: string | undefined): Promise<URL> {

@@ -11,7 +11,7 @@ const syntax = defineCommand("list", "list the receivers, without their URLs")
 
 type Options = OptionsOf<typeof syntax>;
 
-export const alertListCommand = syntax.runs(listReceivers);
+export const alertListCommand = syntax.runs("non-destructive", listReceivers);
 
 async function listReceivers(io: Io, options: Options): Promise<void> {
   const { client } = await openSession(io, options);

@@ -9,7 +9,7 @@ const syntax = defineCommand("test <name>", "send a test message from the cluste
 
 type Options = OptionsOf<typeof syntax>;
 
-export const alertTestCommand = syntax.runs(testReceiver);
+export const alertTestCommand = syntax.runs("non-destructive", testReceiver);
 
 async function testReceiver(io: Io, name: string, options: Options): Promise<number> {
   const { client } = await openSession(io, options);

@@ -28,7 +28,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const backupCreateCommand = syntax.runs(createBackup);
+export const backupCreateCommand = syntax.runs("non-destructive", createBackup);
 
 /** Returns the exit code. */
 async function createBackup(io: Io, options: Options): Promise<number> {

@@ -25,7 +25,7 @@ const syntax = defineCommand("list", "list backups and schedules")
 
 type Options = OptionsOf<typeof syntax>;
 
-export const backupListCommand = syntax.runs(listBackups);
+export const backupListCommand = syntax.runs("non-destructive", listBackups);
 
 async function listBackups(io: Io, options: Options): Promise<void> {
   if (options.from !== undefined) return listStoredBackups(io, options.from, options);

@@ -7,11 +7,12 @@ import {
   type Io,
   kubeconfigFlags,
   type OptionsOf,
+  type Plan,
   UsageError,
 } from "#cli/index.ts";
-import { restoreClaim } from "./restore/claim.ts";
-import { type ClusterRestoreOptions, restoreCluster } from "./restore/cluster.ts";
-import { restoreNamespace } from "./restore/namespace.ts";
+import { planClaimRestore } from "./restore/claim.ts";
+import { type ClusterRestoreOptions, planClusterRestore } from "./restore/cluster.ts";
+import { planNamespaceRestore } from "./restore/namespace.ts";
 import { credentialFlags } from "./target.ts";
 
 const syntax = defineCommand(
@@ -30,9 +31,7 @@ const syntax = defineCommand(
   .option("--as <name>", "restore the namespace or claim under another name ([NAMESPACE/]NAME)")
   .option("--node <node>", "node to restore the claim to (default: its current node, or one where the pods fit)")
   .option("--force", "also delete pods that have no controller to recreate them")
-  .option("-y, --yes", "skip the confirmation prompt")
   .with(credentialFlags)
-  .outputs("table", "json", "yaml")
   .with(kubeconfigFlags)
   .with(
     nodeFlags(["node", "addresses", "resources", "pods", "store", "access", "audit"], ({ flag }) =>
@@ -46,18 +45,18 @@ const syntax = defineCommand(
     "agent backup restore --claim data-db-0 --as old-data",
   );
 
-type Options = OptionsOf<typeof syntax, keyof ClusterRestoreOptions | "node" | "force" | "yes">;
+type Options = OptionsOf<typeof syntax, keyof ClusterRestoreOptions | "node" | "force">;
 
 export const backupRestoreCommand = (composition: NodeComposition): CommandDefinition =>
-  syntax.runs((io, ...input) => restore(io, composition, ...input));
+  syntax.plans((io, ...input) => planRestore(io, composition, ...input));
 
-/** Restores a whole cluster, a claim or a namespace, depending on the flags. Returns the exit code. */
-async function restore(
+/** Restores a whole cluster, a claim or a namespace, depending on the flags. */
+async function planRestore(
   io: Io,
   composition: NodeComposition,
   name: string | undefined,
   options: Options,
-): Promise<number> {
+): Promise<Plan> {
   const { from, claim, namespace } = options;
   if (from !== undefined) {
     if ((claim ?? namespace ?? options.as) !== undefined) {
@@ -65,10 +64,10 @@ async function restore(
         "--from restores a whole cluster; omit it to restore a namespace or a claim into the running cluster",
       );
     }
-    return restoreCluster(io, composition, name, { ...options, from }, nodeSettingsOf(options));
+    return planClusterRestore(io, composition, name, { ...options, from }, nodeSettingsOf(options));
   }
-  if (claim !== undefined) return restoreClaim(io, claim, name, options);
-  if (namespace !== undefined) return restoreNamespace(io, name, { ...options, namespace });
+  if (claim !== undefined) return planClaimRestore(io, claim, name, options);
+  if (namespace !== undefined) return planNamespaceRestore(io, name, { ...options, namespace });
   throw new UsageError(
     "specify what to restore: -n NAMESPACE, --claim NAME, or --from TARGET for the whole cluster on an empty machine",
   );

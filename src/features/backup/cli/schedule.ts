@@ -1,8 +1,7 @@
 import { undefinedIfNotFound } from "#api/client/index.ts";
 import { nextScheduleTimeMs, parseSchedule } from "#api/index.ts";
 import { openSession } from "#cli/connection/index.ts";
-import { defineCommand, type Io, type OptionsOf, parseIntegerFlag, UsageError } from "#cli/index.ts";
-import { formatData, isDataFormat } from "#cli/output/index.ts";
+import { defineCommand, type Io, type OptionsOf, parseIntegerFlag, type Plan, UsageError } from "#cli/index.ts";
 import { suspendedByRestoreAnnotation } from "../api/backups.ts";
 import { backupSchedules } from "../api/kinds/backup.ts";
 import { formatSchedules } from "./backups.ts";
@@ -16,7 +15,6 @@ const syntax = defineCommand(
     "a suspended schedule.",
 )
   .with(targetFlags)
-  .outputs("table", "json", "yaml")
   .connected()
   .optionWithDefault("--name <name>", "schedule name", "default")
   .option("--keep-last <n>", "number of most recent backups to keep (default: 3)")
@@ -32,14 +30,14 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const backupScheduleCommand = syntax.runs(scheduleBackups);
+export const backupScheduleCommand = syntax.plans(planSchedule);
 
 const merge = { type: "merge" } as const;
 
 const nightly = "0 3 * * *";
 
 /** Changes only the settings given as flags. Without `--suspend`, a suspended schedule resumes. */
-async function scheduleBackups(io: Io, cron: string | undefined, options: Options): Promise<void> {
+async function planSchedule(io: Io, cron: string | undefined, options: Options): Promise<Plan> {
   const parsed = parseSchedule(cron ?? nightly);
   if (typeof parsed === "string" || nextScheduleTimeMs(parsed, undefined, Date.now()) === undefined) {
     throw new UsageError(
@@ -56,18 +54,36 @@ async function scheduleBackups(io: Io, cron: string | undefined, options: Option
   );
   const { client } = await openSession(io, options);
   const before = await undefinedIfNotFound(client.get(backupSchedules, { name }));
-  const target = await prepareBackupTarget(io, client, options, before?.spec.target);
-  const spec = { schedule: cron ?? before?.spec.schedule ?? nightly, target, keep, suspend };
-  const schedule = before
-    ? await client.patch(
-        backupSchedules,
-        { name },
-        { metadata: { annotations: { [suspendedByRestoreAnnotation]: null } }, spec },
-        merge,
-      )
-    : await client.create(backupSchedules, { metadata: { name }, spec });
-  if (isDataFormat(options.output)) return io.out(formatData(schedule, options.output));
-  io.out(`backupschedule/${name} ${before ? "configured" : "created"}\n${formatSchedules([schedule])}`);
-  if (!before && !suspend)
-    io.out('The first backup starts now. "agent backup list" shows it, and "agent status" reports any failure.\n');
+  const settings = { schedule: cron ?? before?.spec.schedule ?? nightly, keep, suspend };
+  return {
+    interaction: "quiet",
+    describe() {
+      const retention = Object.entries(keep)
+        .map(([period, count]) => `--keep-${period} ${count}`)
+        .join(" ");
+      const effect = suspend
+        ? "It is suspended"
+        : `It runs at "${settings.schedule}", and deletes the backups outside its retention${retention && ` (now ${retention})`}`;
+      return {
+        text: `This ${before ? "changes" : "creates"} the schedule ${name}. ${effect}.\n`,
+        data: { name, ...settings },
+      };
+    },
+    async apply(print) {
+      const target = await prepareBackupTarget(io, client, options, before?.spec.target);
+      const spec = { ...settings, target };
+      const schedule = before
+        ? await client.patch(
+            backupSchedules,
+            { name },
+            { metadata: { annotations: { [suspendedByRestoreAnnotation]: null } }, spec },
+            merge,
+          )
+        : await client.create(backupSchedules, { metadata: { name }, spec });
+      const text = `backupschedule/${name} ${before ? "configured" : "created"}\n${formatSchedules([schedule])}`;
+      print({ text, data: schedule });
+      if (!before && !suspend)
+        io.out('The first backup starts now. "agent backup list" shows it, and "agent status" reports any failure.\n');
+    },
+  };
 }

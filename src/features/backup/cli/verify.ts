@@ -16,7 +16,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const backupVerifyCommand = syntax.runs(verifyBackup);
+export const backupVerifyCommand = syntax.runs("non-destructive", verifyBackup);
 
 const merge = { type: "merge" } as const;
 

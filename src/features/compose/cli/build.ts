@@ -25,7 +25,7 @@ const syntax = defineCommand("build [service...]", "build images with Docker or 
 
 type Options = OptionsOf<typeof syntax, keyof BuildFlags>;
 
-export const composeBuildCommand = syntax.runs(composeBuild);
+export const composeBuildCommand = syntax.runs("non-destructive", composeBuild);
 
 async function composeBuild(io: Io, args: readonly string[], options: Options): Promise<void> {
   const loaded = await readProject(io, options, args);

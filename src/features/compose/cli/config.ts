@@ -27,7 +27,7 @@ const syntax = defineCommand("config [service...]", "print the merged project wi
 
 type Options = OptionsOf<typeof syntax>;
 
-export const composeConfigCommand = syntax.runs(composeConfig);
+export const composeConfigCommand = syntax.runs("non-destructive", composeConfig);
 
 async function composeConfig(io: Io, args: readonly string[], options: Options): Promise<void> {
   const { project: whole, warnings } = await readProjectToPrint(io, options, args);

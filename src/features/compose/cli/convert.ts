@@ -14,7 +14,7 @@ const syntax = defineCommand("convert [service...]", "print the Kubernetes objec
 
 type Options = OptionsOf<typeof syntax>;
 
-export const composeConvertCommand = syntax.runs(composeConvert);
+export const composeConvertCommand = syntax.runs("non-destructive", composeConvert);
 
 /** Does not need a cluster. */
 async function composeConvert(io: Io, args: readonly string[], options: Options): Promise<void> {

@@ -26,7 +26,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const composeCpCommand = syntax.runs(composeCp);
+export const composeCpCommand = syntax.runs("destructive", composeCp);
 
 async function composeCp(io: Io, source: string, destination: string, options: Options): Promise<void> {
   const from = remoteOf(source);

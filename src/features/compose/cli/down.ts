@@ -27,7 +27,7 @@ const syntax = defineCommand("down [service...]", "remove the services, but keep
 
 type Options = OptionsOf<typeof syntax>;
 
-export const composeDownCommand = syntax.runs(composeDown);
+export const composeDownCommand = syntax.runs("destructive", composeDown);
 
 async function composeDown(io: Io, args: readonly string[], options: Options): Promise<void> {
   if (options.volumes && args.length > 0) {

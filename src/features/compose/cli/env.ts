@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
+import { defineCommand, type Io, type OptionsOf, type Plan, UsageError } from "#cli/index.ts";
 import { formatUserCommand } from "#cli/output/index.ts";
 import { hiddenValue } from "#features/releases/api/index.ts";
 import { changeStoredVariables, readEnvFile, readStoredVariables, selectsProject } from "../api/index.ts";
@@ -35,13 +35,13 @@ const listSyntax = defineCommand("list", "list the stored variables")
   .with(listingFlags)
   .examples("agent compose env list", "agent compose -p staging env list --show-values -o json");
 
-export const composeEnvSetCommand = setSyntax.runs(composeEnvSet);
-export const composeEnvUnsetCommand = unsetSyntax.runs(composeEnvUnset);
-export const composeEnvListCommand = listSyntax.runs(composeEnvList);
+export const composeEnvSetCommand = setSyntax.plans(composeEnvSet);
+export const composeEnvUnsetCommand = unsetSyntax.plans(composeEnvUnset);
+export const composeEnvListCommand = listSyntax.runs("non-destructive", composeEnvList);
 
 const nextStep = () => `To apply the change, run "${formatUserCommand("agent compose up -d")}".\n`;
 
-async function composeEnvSet(io: Io, args: readonly string[], options: OptionsOf<typeof setSyntax>): Promise<void> {
+async function composeEnvSet(io: Io, args: readonly string[], options: OptionsOf<typeof setSyntax>): Promise<Plan> {
   const { fromEnvFile } = options;
   if (!io.canAsk && args.filter((each) => !each.includes("=")).length + Number(fromEnvFile === "-") > 1)
     throw new UsageError("standard input can provide only one value; write the other variables as NAME=VALUE");
@@ -60,8 +60,16 @@ async function composeEnvSet(io: Io, args: readonly string[], options: OptionsOf
   }
   if (values.size === 0)
     throw new UsageError("there is nothing to store; pass NAME=VALUE, or a file with --from-env-file");
-  await changeStoredVariables(connection.handle, Object.fromEntries(values));
-  io.error(`Stored ${[...values.keys()].join(", ")} for ${describeTarget(connection)}.\n${nextStep()}`);
+  const variables = [...values.keys()];
+  const subject = `${variables.join(", ")} for ${describeTarget(connection)}`;
+  return {
+    interaction: "quiet",
+    describe: () => ({ text: `This stores ${subject}, replacing any earlier value.\n`, data: { variables } }),
+    async apply(print) {
+      await changeStoredVariables(connection.handle, Object.fromEntries(values));
+      print({ text: `Stored ${subject}.\n${nextStep()}`, data: { variables } });
+    },
+  };
 }
 
 async function readValue(io: Io, name: string): Promise<string> {
@@ -77,15 +85,23 @@ async function composeEnvUnset(
   io: Io,
   names: readonly string[],
   options: OptionsOf<typeof unsetSyntax>,
-): Promise<void> {
+): Promise<Plan> {
   const connection = await connectToProject(io, options, projectNameOf(options));
   const { handle } = connection;
   const stored = await readStoredVariables(handle);
-  const { found, missing } = Object.groupBy(names, (name) => (Object.hasOwn(stored, name) ? "found" : "missing"));
+  const { found = [], missing } = Object.groupBy(names, (name) => (Object.hasOwn(stored, name) ? "found" : "missing"));
   if (missing) handle.warn(`the project ${handle.project} has no stored variable ${missing.join(", ")}`);
-  if (found === undefined) return;
-  await changeStoredVariables(handle, Object.fromEntries(found.map((name) => [name, null])));
-  io.error(`Removed ${found.join(", ")} from ${describeTarget(connection)}.\n${nextStep()}`);
+  const subject = `${found.join(", ") || "nothing"} from ${describeTarget(connection)}`;
+  const data = { variables: found };
+  return {
+    interaction: "quiet",
+    describe: () => ({ text: `This removes ${subject}.\n`, data }),
+    async apply(print) {
+      if (found.length === 0) return print({ text: "", data });
+      await changeStoredVariables(handle, Object.fromEntries(found.map((name) => [name, null])));
+      print({ text: `Removed ${subject}.\n${nextStep()}`, data });
+    },
+  };
 }
 
 async function composeEnvList(io: Io, options: OptionsOf<typeof listSyntax>): Promise<void> {

@@ -23,7 +23,7 @@ const syntax = defineCommand("exec <service> <command...>", "run a command in a 
 
 type Options = OptionsOf<typeof syntax>;
 
-export const composeExecCommand = syntax.runs(composeExec);
+export const composeExecCommand = syntax.runs("non-destructive", composeExec);
 
 async function composeExec(io: Io, service: string, args: readonly string[], options: Options): Promise<number> {
   const { session, handle } = await connectToProject(io, options, projectNameOf(options, [service]));

@@ -19,7 +19,7 @@ const syntax = defineCommand("history [release]", "list the releases, or show wh
   .outputs("table", "json", "yaml")
   .examples("agent compose history", "agent compose -p shop history 3");
 
-export const composeHistoryCommand = syntax.runs(composeHistory);
+export const composeHistoryCommand = syntax.runs("non-destructive", composeHistory);
 
 async function composeHistory(io: Io, text: string | undefined, options: OptionsOf<typeof syntax>): Promise<void> {
   const number = text === undefined ? undefined : parseIntegerFlag("RELEASE", text);

@@ -23,7 +23,7 @@ const syntax = defineCommand("images [service...]", "list the images of the cont
 
 type Options = OptionsOf<typeof syntax>;
 
-export const composeImagesCommand = syntax.runs(composeImages);
+export const composeImagesCommand = syntax.runs("non-destructive", composeImages);
 
 async function composeImages(io: Io, args: readonly string[], options: Options): Promise<void> {
   const { handle } = await connectToProject(io, options, projectNameOf(options, args));

@@ -14,7 +14,7 @@ const syntax = defineCommand("kill [service...]", "kill the containers, or send 
 
 type Options = OptionsOf<typeof syntax>;
 
-export const composeKillCommand = syntax.runs(composeKill);
+export const composeKillCommand = syntax.runs("destructive", composeKill);
 
 async function composeKill(io: Io, args: readonly string[], options: Options): Promise<void> {
   const { signal = "SIGKILL" } = options;

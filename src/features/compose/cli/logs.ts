@@ -25,7 +25,7 @@ const syntax = defineCommand("logs [service...]", "show container logs")
 
 type Options = OptionsOf<typeof syntax, "since" | "timestamps">;
 
-export const composeLogsCommand = syntax.runs(composeLogs);
+export const composeLogsCommand = syntax.runs("non-destructive", composeLogs);
 
 async function composeLogs(io: Io, services: readonly string[], options: Options): Promise<void> {
   const query = logQueryOf({ ...options, tail: options.tail === "all" ? undefined : options.tail });

@@ -28,7 +28,7 @@ const syntax = defineCommand("ls", "list the projects")
 
 type Options = OptionsOf<typeof syntax>;
 
-export const composeLsCommand = syntax.runs(composeLs);
+export const composeLsCommand = syntax.runs("non-destructive", composeLs);
 
 async function composeLs(io: Io, options: Options): Promise<void> {
   const { client, namespace: own } = await openSession(io, options);

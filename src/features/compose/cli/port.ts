@@ -14,7 +14,7 @@ const syntax = defineCommand("port <service> <port>", "print where a container's
 
 type Options = OptionsOf<typeof syntax>;
 
-export const composePortCommand = syntax.runs(composePort);
+export const composePortCommand = syntax.runs("non-destructive", composePort);
 
 async function composePort(io: Io, service: string, port: string, options: Options): Promise<void> {
   const wanted = `${parseIntegerFlag("the port", port, { min: 1 })}/${options.protocol ?? "tcp"}`;

@@ -51,7 +51,7 @@ const syntax = defineCommand("ps [service...]", "list the containers")
 
 type Options = OptionsOf<typeof syntax>;
 
-export const composePsCommand = syntax.runs(composePs);
+export const composePsCommand = syntax.runs("non-destructive", composePs);
 
 async function composePs(io: Io, args: readonly string[], options: Options): Promise<void> {
   const { handle } = await connectToProject(io, options, projectNameOf(options, args));

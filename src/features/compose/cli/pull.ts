@@ -22,7 +22,7 @@ const syntax = defineCommand("pull [service...]", "pull newer images for the nex
 
 type Options = OptionsOf<typeof syntax>;
 
-export const composePullCommand = syntax.runs(composePull);
+export const composePullCommand = syntax.runs("non-destructive", composePull);
 
 async function composePull(io: Io, args: readonly string[], options: Options): Promise<void> {
   const { project } = await readProject(io, options, args);

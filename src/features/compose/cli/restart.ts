@@ -13,7 +13,7 @@ const syntax = defineCommand("restart [service...]", "restart the services by re
 
 type Options = OptionsOf<typeof syntax>;
 
-export const composeRestartCommand = syntax.runs(composeRestart);
+export const composeRestartCommand = syntax.runs("non-destructive", composeRestart);
 
 async function composeRestart(io: Io, args: readonly string[], options: Options): Promise<void> {
   const timeoutSeconds = timeoutSecondsOf(options);

@@ -14,7 +14,7 @@ const syntax = defineCommand("rm [service...]", "remove the services that are st
 
 type Options = OptionsOf<typeof syntax>;
 
-export const composeRmCommand = syntax.runs(composeRm);
+export const composeRmCommand = syntax.runs("destructive", composeRm);
 
 async function composeRm(io: Io, args: readonly string[], options: Options): Promise<number> {
   const selection = await resolveServiceSelection(io, options, args);

@@ -1,5 +1,5 @@
-import { defineCommand, type Io, type OptionsOf, parseIntegerFlag } from "#cli/index.ts";
-import { runRollback } from "#features/releases/cli/index.ts";
+import { type Consent, defineCommand, type Io, type OptionsOf, parseIntegerFlag, type Plan } from "#cli/index.ts";
+import { commandPlanOf } from "#features/releases/cli/index.ts";
 import { applyConfirmedRollback } from "#features/releases/api/index.ts";
 import { planRollback } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
@@ -10,24 +10,26 @@ const syntax = defineCommand(
   "rollback [release]",
   "restore an earlier release",
   "Restore the images, environment, files and routes of a release, by default the previous one that succeeded, and wait " +
-    "until the services are healthy. Volumes and stored variables are not changed, and migrations are not rerun.",
+    "until the services are healthy. Volumes and stored variables are not changed, and migrations are not rerun. " +
+    "The command asks before it reverts a secret, or the image of a service with a volume.",
 )
   .inherits(projectFlags)
   .connected()
-  .option("-y, --yes", "do not ask before reverting a secret, or the image of a service with a volume")
-  .option("--dry-run", "only show what would change")
   .with(waitTimeoutFlag)
-  .outputs("json", "yaml")
   .examples("agent compose rollback", "agent compose -p shop rollback 3 --dry-run");
 
-export const composeRollbackCommand = syntax.runs(composeRollback);
+export const composeRollbackCommand = syntax.plans(composeRollback);
 
-async function composeRollback(io: Io, text: string | undefined, options: OptionsOf<typeof syntax>): Promise<number> {
+async function composeRollback(
+  io: Io,
+  text: string | undefined,
+  options: OptionsOf<typeof syntax> & Consent,
+): Promise<Plan> {
   const number = text === undefined ? undefined : parseIntegerFlag("RELEASE", text);
   const connection = await connectToProject(io, options, projectNameOf(options));
   const { handle } = connection;
   const plan = await planRollback(handle, { number });
-  return runRollback(io, { plan, subject: describeTarget(connection), warn: handle.warn, options }, async () => {
+  return commandPlanOf(io, plan, describeTarget(connection), async () => {
     await using locked = await connection.lock();
     return await locked.perform(`rolling back ${handle.project}`, (own) =>
       withinWaitTimeout(own, options, async (limited) => {

@@ -54,7 +54,7 @@ const syntax = defineCommand("run <service> [command...]", "run a one-off comman
 
 type Options = OptionsOf<typeof syntax, keyof PrepareOptions>;
 
-export const composeRunCommand = syntax.runs(composeRun);
+export const composeRunCommand = syntax.runs("destructive", composeRun);
 
 async function composeRun(io: Io, name: string, args: readonly string[], options: Options): Promise<number> {
   if (options.rm && options.detach)

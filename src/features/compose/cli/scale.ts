@@ -14,7 +14,7 @@ const syntax = defineCommand("scale <assignment...>", "set the number of contain
 
 type Options = OptionsOf<typeof syntax>;
 
-export const composeScaleCommand = syntax.runs(composeScale);
+export const composeScaleCommand = syntax.runs("destructive", composeScale);
 
 async function composeScale(io: Io, args: readonly string[], options: Options): Promise<void> {
   const scales = parseScales(args);

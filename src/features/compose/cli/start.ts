@@ -13,7 +13,7 @@ const syntax = defineCommand("start [service...]", "start the services that are 
 
 type Options = OptionsOf<typeof syntax>;
 
-export const composeStartCommand = syntax.runs(composeStart);
+export const composeStartCommand = syntax.runs("non-destructive", composeStart);
 
 async function composeStart(io: Io, args: readonly string[], options: Options): Promise<void> {
   const selection = await resolveServiceSelection(io, options, args);

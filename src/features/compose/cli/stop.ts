@@ -11,7 +11,7 @@ const syntax = defineCommand("stop [service...]", "stop the services until the n
 
 type Options = OptionsOf<typeof syntax>;
 
-export const composeStopCommand = syntax.runs(composeStop);
+export const composeStopCommand = syntax.runs("non-destructive", composeStop);
 
 async function composeStop(io: Io, args: readonly string[], options: Options): Promise<void> {
   const timeoutSeconds = timeoutSecondsOf(options);

@@ -18,7 +18,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const composeTopCommand = syntax.runs(composeTop);
+export const composeTopCommand = syntax.runs("non-destructive", composeTop);
 
 /** Prints `UID PID PPID COMMAND` for each process except itself. Most images have no `ps`. */
 const script = `for directory in /proc/[0-9]*; do

@@ -25,7 +25,7 @@ export const unsupportedCommands: readonly CommandEntry[] = Object.entries(comma
   load: async () =>
     defineCommand(name, "not supported")
       .configure((command) => command.allowUnknownOption().allowExcessArguments().helpOption(false))
-      .runs(() => {
+      .runs("non-destructive", () => {
         throw new UsageError(`kubun does not support "compose ${name}"; ${remedy}`);
       }),
 }));

@@ -61,7 +61,7 @@ const syntax = defineCommand("up [service...]", "start or update the services, a
 
 type Options = OptionsOf<typeof syntax, keyof PrepareOptions>;
 
-export const composeUpCommand = syntax.runs(composeUp);
+export const composeUpCommand = syntax.runs("destructive", composeUp);
 
 async function composeUp(io: Io, args: readonly string[], options: Options): Promise<number> {
   const recreates = options.forceRecreate || options.renewAnonVolumes;

@@ -4,6 +4,7 @@ import { type ObjectName, resourceReferences } from "#api/client/index.ts";
 import { dumpYaml, isReason } from "#api/index.ts";
 import type { Problem, ProblemCatalog } from "#api/problems/index.ts";
 import { dataPaths, readNodeFile } from "#app/index.ts";
+import { executePlan } from "#cli/commands/index.ts";
 import { kubeconfigDataDirectory, openSession, type Session, withOptionalTimeout } from "#cli/connection/index.ts";
 import {
   type CommandDefinition,
@@ -28,7 +29,7 @@ import {
 import { type ApplicationFlags, parseApplication } from "./application.ts";
 import { awaitRollout, type RolloutOutcome } from "./await-rollout.ts";
 import { deployReleaseContextOf, planDeploy } from "../api/index.ts";
-import { deployHandleOf, rollBackApplication, showDeployHistory } from "./releases.ts";
+import { deployHandleOf, planApplicationRollback, showDeployHistory } from "./releases.ts";
 
 const syntax = defineCommand(
   "deploy [name] [argument...]",
@@ -72,7 +73,7 @@ const syntax = defineCommand(
 type Options = OptionsOf<typeof syntax, keyof ApplicationFlags>;
 
 export const deployCommand = (catalog: ProblemCatalog): CommandDefinition =>
-  syntax.runs((io, ...input) => deploy(io, catalog, ...input));
+  syntax.runs("destructive", (io, ...input) => deploy(io, catalog, ...input));
 
 interface Run {
   readonly io: Io;
@@ -112,7 +113,9 @@ async function deploy(
     if (name === undefined || (history && rollback) || others.flat().some(Boolean))
       throw new UsageError("--history and --rollback take only the application's name: agent deploy shop --rollback");
     if (history) return showDeployHistory(io, name, options);
-    return rollBackApplication(io, name, { ...options, timeoutMs, dryRun: dryRun !== "none" });
+    return executePlan(io, { ...options, dryRun: dryRun !== "none" }, (own) =>
+      planApplicationRollback(own, name, { ...options, timeoutMs }),
+    );
   }
   const application = parseApplication(name === undefined ? [] : [name, ...args], options);
   if (options.acmeEmail !== undefined && options.host.length === 0) {

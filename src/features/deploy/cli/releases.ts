@@ -1,9 +1,14 @@
 /** `agent deploy --history` and `--rollback`. */
 import { type ConnectionOptions, openSession, type Session } from "#cli/connection/index.ts";
-import { type Io, parseIntegerFlag, withProgress } from "#cli/index.ts";
+import { type Consent, type Io, parseIntegerFlag, type Plan, withProgress } from "#cli/index.ts";
 import { formatData, isDataFormat, oneLine } from "#cli/output/index.ts";
 import { applyConfirmedRollback, readReleaseHistory } from "#features/releases/api/index.ts";
-import { describeReleaseTarget, formatReleaseHistory, lockSession, runRollback } from "#features/releases/cli/index.ts";
+import {
+  commandPlanOf,
+  describeReleaseTarget,
+  formatReleaseHistory,
+  lockSession,
+} from "#features/releases/cli/index.ts";
 import { type DeployHandle, deployReleaseContextOf, planDeployRollback } from "../api/index.ts";
 
 export const deployHandleOf = (io: Io, { client, namespace }: Session, name: string): DeployHandle => ({
@@ -29,31 +34,25 @@ export async function showDeployHistory(io: Io, name: string, options: Options):
   return 0;
 }
 
-interface RollbackOptions extends Options {
+interface RollbackOptions extends ConnectionOptions, Consent {
   readonly rollback?: string | true;
-  readonly yes?: boolean;
-  readonly dryRun: boolean;
   readonly timeoutMs: number;
 }
 
-export async function rollBackApplication(io: Io, name: string, options: RollbackOptions): Promise<number> {
+export async function planApplicationRollback(io: Io, name: string, options: RollbackOptions): Promise<Plan> {
   const { rollback, timeoutMs } = options;
   const number = typeof rollback === "string" ? parseIntegerFlag("--rollback", rollback) : undefined;
   const session = await openSession(io, options);
   const handle = deployHandleOf(io, session, name);
   const plan = await planDeployRollback(handle, { number });
-  return runRollback(
-    io,
-    { plan, subject: describeReleaseTarget(name, session), warn: handle.warn, options },
-    async () => {
-      await using locked = await lockSession(io, options, session, deployReleaseContextOf(handle));
-      return await withProgress(io, `rolling back ${name}`, async ({ error }) => {
-        const current = await planDeployRollback(deployHandleOf({ ...io, error }, locked, name), {
-          number: plan.target.number,
-          timeoutMs,
-        });
-        return applyConfirmedRollback(current, options.yes ? current : plan);
+  return commandPlanOf(io, plan, describeReleaseTarget(name, session), async () => {
+    await using locked = await lockSession(io, options, session, deployReleaseContextOf(handle));
+    return await withProgress(io, `rolling back ${name}`, async ({ error }) => {
+      const current = await planDeployRollback(deployHandleOf({ ...io, error }, locked, name), {
+        number: plan.target.number,
+        timeoutMs,
       });
-    },
-  );
+      return applyConfirmedRollback(current, options.yes ? current : plan);
+    });
+  });
 }

@@ -48,7 +48,7 @@ const syntax = defineCommand(
 type Options = OptionsOf<typeof syntax>;
 
 export const checkCommand = (catalog: ProblemCatalog): CommandDefinition =>
-  syntax.runs((io, ...input) => check(io, catalog, ...input));
+  syntax.runs("non-destructive", (io, ...input) => check(io, catalog, ...input));
 
 /** Returns the exit code: 1 if a check failed. Warnings do not count. */
 async function check(io: Io, catalog: ProblemCatalog, options: Options): Promise<number> {

@@ -63,7 +63,7 @@ const syntax = defineCommand(
 type Options = OptionsOf<typeof syntax>;
 
 export const statusCommand = (catalog: ProblemCatalog): CommandDefinition =>
-  syntax.runs((io, ...input) => status(io, catalog, ...input));
+  syntax.runs("non-destructive", (io, ...input) => status(io, catalog, ...input));
 
 export interface NodeStatus {
   readonly dataDirectory: string;

@@ -36,7 +36,7 @@ const syntax = defineCommand(
 type Options = OptionsOf<typeof syntax>;
 
 export const supportCommand = (catalog: ProblemCatalog): CommandDefinition =>
-  syntax.runs((io, ...input) => support(io, catalog, ...input));
+  syntax.runs("non-destructive", (io, ...input) => support(io, catalog, ...input));
 
 /** Maximum number of nodes to collect metrics from. More would add little. */
 const nodesMax = 20;

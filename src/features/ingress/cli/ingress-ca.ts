@@ -8,7 +8,7 @@ const syntax = defineCommand("ingress-ca", "print the certificate of the Ingress
 
 type Options = OptionsOf<typeof syntax>;
 
-export const certsIngressCaCommand = syntax.runs(printIngressCa);
+export const certsIngressCaCommand = syntax.runs("non-destructive", printIngressCa);
 
 async function printIngressCa(io: Io, options: Options): Promise<void> {
   const certificate = await readIngressCa((await openSession(io, options)).client);

@@ -46,7 +46,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const localCreateCommand = syntax.runs(createLocal);
+export const localCreateCommand = syntax.runs("non-destructive", createLocal);
 
 const nodesMax = 9;
 

@@ -9,7 +9,7 @@ const syntax = defineCommand("list", "list the local clusters")
 
 type Options = OptionsOf<typeof syntax>;
 
-export const localListCommand = syntax.runs(listLocal);
+export const localListCommand = syntax.runs("non-destructive", listLocal);
 
 async function listLocal(io: Io, { output }: Options): Promise<void> {
   const all = await (await DockerHost.connect()).nodes();

@@ -14,7 +14,7 @@ const syntax = defineCommand("start [name]", "start a stopped cluster, and switc
   .with(kubeconfigFlag)
   .examples("agent local start");
 
-export const localStartCommand = syntax.runs(startLocal);
+export const localStartCommand = syntax.runs("non-destructive", startLocal);
 
 async function startLocal(io: Io, given: string | undefined, options: OptionsOf<typeof syntax>): Promise<void> {
   const name = given ?? defaultLocalClusterName;

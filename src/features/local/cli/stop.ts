@@ -5,7 +5,7 @@ import { defaultLocalClusterName } from "./kubeconfig.ts";
 
 export const localStopCommand = defineCommand("stop [name]", "stop a cluster, and keep its data")
   .examples("agent local stop")
-  .runs(stopLocal);
+  .runs("non-destructive", stopLocal);
 
 async function stopLocal(io: Io, given: string | undefined): Promise<void> {
   const name = given ?? defaultLocalClusterName;

@@ -15,7 +15,7 @@ const syntax = defineCommand("logs [pod] [container]", "print the logs of contai
     "agent logs --history --since 2d --grep '(?i)error|panic'",
   );
 
-export const logsCommand = syntax.runs(logs);
+export const logsCommand = syntax.runs("non-destructive", logs);
 
 function logs(io: Io, target: string | undefined, container: string | undefined, options: OptionsOf<typeof syntax>) {
   if (options.history)

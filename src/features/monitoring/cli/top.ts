@@ -14,7 +14,7 @@ const syntax = defineCommand("top [nodes|pods|volumes|routes] [name]", "show CPU
   .with(topFlags)
   .examples("agent top", "agent top pods -A --since 24h", "agent top routes -n shop");
 
-export const topCommand = syntax.runs(top);
+export const topCommand = syntax.runs("non-destructive", top);
 
 type Values = readonly (number | null)[];
 type Column = readonly [heading: string, metric: MetricName, format: (values: Values) => string];

@@ -20,7 +20,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const imageListCommand = syntax.runs(listImages);
+export const imageListCommand = syntax.runs("non-destructive", listImages);
 
 const nodesShownMax = 5;
 

@@ -18,7 +18,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const imageLoadCommand = syntax.runs(loadImage);
+export const imageLoadCommand = syntax.runs("non-destructive", loadImage);
 
 async function loadImage(io: Io, archive: string, options: Options): Promise<void> {
   if (!isForLocalNode(options)) {

@@ -16,7 +16,7 @@ const syntax = defineCommand("login", "set up docker push and podman push for th
 
 type Options = OptionsOf<typeof syntax>;
 
-export const imageLoginCommand = syntax.runs(login);
+export const imageLoginCommand = syntax.runs("non-destructive", login);
 
 const tokenDays = 30;
 

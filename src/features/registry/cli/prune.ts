@@ -7,9 +7,9 @@ import {
   withoutTaggedDigests,
 } from "#api/index.ts";
 import { shortImageId } from "#cli/commands/index.ts";
-import { openSession } from "#cli/connection/index.ts";
-import { defineCommand, type Io, type OptionsOf, withProgress } from "#cli/index.ts";
-import { formatData, formatTable, isDataFormat } from "#cli/output/index.ts";
+import { openSession, type Session } from "#cli/connection/index.ts";
+import { defineCommand, type Io, type OptionsOf, type Plan, type Report, withProgress } from "#cli/index.ts";
+import { formatTable } from "#cli/output/index.ts";
 import { formatBytes } from "#lib/base/index.ts";
 import { normalizeImageName } from "#node/runtime/images/index.ts";
 import { listVisibleImages } from "./visible-images.ts";
@@ -22,17 +22,30 @@ const syntax = defineCommand(
     "With -n, remove only images that the namespace owns.",
 )
   .option("-a, --all", "also remove unused images that have a tag")
-  .option("--dry-run", "only show what would be removed")
-  .outputs("table", "json", "yaml")
   .connected()
   .examples("agent image prune --dry-run", "agent image prune --all -n shop");
 
 type Options = OptionsOf<typeof syntax>;
 
-export const imagePruneCommand = syntax.runs(pruneImages);
+export const imagePruneCommand = syntax.plans(planPrune);
 
-async function pruneImages(io: Io, options: Options): Promise<void> {
+async function planPrune(io: Io, options: Options): Promise<Plan> {
   const session = await openSession(io, options);
+  const tryRemove = (image: ClusterImage) => deleteIfUnchanged(session.client, image);
+  return {
+    interaction: "quiet",
+    describe: async () => reportOf("would remove", await prune(io, session, options, async () => true)),
+    apply: async (print) => print(reportOf("removed", await prune(io, session, options, tryRemove))),
+  };
+}
+
+/** Returns the images that `tryRemove` has removed. A tag that it could not remove keeps its digest in use. */
+async function prune(
+  io: Io,
+  session: Session,
+  options: Options,
+  tryRemove: (image: ClusterImage) => Promise<boolean>,
+): Promise<readonly ClusterImage[]> {
   const { images, namespace } = await listVisibleImages(io, session, options.namespace);
   const owned = images.filter(({ spec }) => namespace === undefined || imageNamespaceOf(spec.reference) === namespace);
   const removed: ClusterImage[] = [];
@@ -44,7 +57,7 @@ async function pruneImages(io: Io, options: Options): Promise<void> {
       for (const image of unused) {
         const deployment = usage.deploymentOf(image);
         if (deployment) deployments.add(deployment);
-        else if (options.dryRun || (await deleteIfUnchanged(session.client, image))) removed.push(image);
+        else if (await tryRemove(image)) removed.push(image);
       }
     };
     if (options.all) await remove(findUnusedTags(owned, used));
@@ -57,22 +70,17 @@ async function pruneImages(io: Io, options: Options): Promise<void> {
   });
   for (const each of deployments)
     io.error(`Warning: kept the images that the ${each} may need; prune again when it has finished\n`);
-  const rows = withoutTaggedDigests(removed).map(({ spec: { reference, id, sizeBytes } }) => ({
-    reference,
-    id,
-    sizeBytes,
-  }));
-  if (isDataFormat(options.output)) return io.out(formatData(rows, options.output));
-  if (rows.length === 0 && deployments.size > 0) return;
-  if (rows.length === 0)
-    return io.error(`No unused images${options.all ? "" : " without a tag; --all includes tagged images"}.\n`);
-  io.out(
-    formatTable(
-      ["IMAGE", "ID", "SIZE"],
-      rows.map((row) => [row.reference, shortImageId(row.id), formatBytes(row.sizeBytes)]),
-    ),
-  );
-  io.out(`${options.dryRun ? "would remove" : "removed"} ${rows.length} ${rows.length === 1 ? "image" : "images"}\n`);
+  if (removed.length + deployments.size === 0)
+    io.error(`No unused images${options.all ? "" : " without a tag; --all includes tagged images"}.\n`);
+  return withoutTaggedDigests(removed);
+}
+
+function reportOf(verb: string, images: readonly ClusterImage[]): Report {
+  const data = images.map(({ spec: { reference, id, sizeBytes } }) => ({ reference, id, sizeBytes }));
+  if (data.length === 0) return { text: "", data };
+  const rows = data.map(({ reference, id, sizeBytes }) => [reference, shortImageId(id), formatBytes(sizeBytes)]);
+  const total = `${verb} ${rows.length} ${rows.length === 1 ? "image" : "images"}\n`;
+  return { text: formatTable(["IMAGE", "ID", "SIZE"], rows) + total, data };
 }
 
 /** An image that is used by digest or ID keeps its tags, because the next deployment resolves them. */

@@ -16,7 +16,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const imagePullCommand = syntax.runs(pullImage);
+export const imagePullCommand = syntax.runs("non-destructive", pullImage);
 
 async function pullImage(io: Io, reference: string, options: Options): Promise<void> {
   const id = await withProgress(io, `pulling ${reference}`, () =>

@@ -9,6 +9,7 @@ import {
   type Io,
   kubeconfigFlags,
   type OptionsOf,
+  type Plan,
   UsageError,
   withProgress,
 } from "#cli/index.ts";
@@ -25,24 +26,42 @@ const syntax = defineCommand("rm <image>", "remove an image, by name or id")
 
 type Options = OptionsOf<typeof syntax>;
 
-export const imageRmCommand = syntax.runs(removeImage);
+export const imageRmCommand = syntax.plans(planRemoval);
 
-async function removeImage(io: Io, image: string, options: Options): Promise<void> {
-  const remove = isForLocalNode(options) ? removeLocally : removeRemotely;
-  await withProgress(io, `removing ${image}`, () => remove(io, image, options));
-  io.out(`removed ${image}\n`);
-  if (io.interactive && !isDigestReference(image))
-    io.error('A loaded image keeps its files for rollbacks; "agent image prune" frees unused ones.\n');
+interface Removal {
+  /** The tags or digests that the argument stands for. */
+  readonly references: readonly string[];
+  readonly remove: () => Promise<unknown>;
 }
 
-async function removeLocally(io: Io, image: string, options: Options): Promise<void> {
+async function planRemoval(io: Io, image: string, options: Options): Promise<Plan> {
+  const prepare = isForLocalNode(options) ? prepareLocalRemoval : prepareRemoteRemoval;
+  const { references, remove } = await withProgress(io, `checking ${image}`, () => prepare(io, image, options));
+  const data = { image, references };
+  return {
+    interaction: "quiet",
+    describe() {
+      if (references.length === 0) throw new UsageError(`no image "${image}"; "agent image list" shows the names`);
+      return { text: `This removes ${references.join(", ")}.\n`, data };
+    },
+    async apply(print) {
+      await withProgress(io, `removing ${image}`, remove);
+      print({ text: `removed ${image}\n`, data });
+      if (io.interactive && !isDigestReference(image))
+        io.error('A loaded image keeps its files for rollbacks; "agent image prune" frees unused ones.\n');
+    },
+  };
+}
+
+async function prepareLocalRemoval(io: Io, image: string, options: Options): Promise<Removal> {
   const node = adminTargetOf(options);
-  const loadedNames = (await callAdminSocket(node, "listImages"))
-    .filter(({ nodes }) => nodes.length > 0)
-    .flatMap(({ id, repoTags, repoDigests }) =>
-      [...repoTags, ...repoDigests].map((reference) => ({ spec: { id, reference } })),
-    );
-  const selected = selectNames(loadedNames, image);
+  const names = (await callAdminSocket(node, "listImages")).flatMap(({ id, repoTags, repoDigests, nodes }) =>
+    [...repoTags, ...repoDigests].map((reference) => ({ spec: { id, reference }, isLoaded: nodes.length > 0 })),
+  );
+  const selected = selectNames(
+    names.filter(({ isLoaded }) => isLoaded),
+    image,
+  );
   if (selected.length > 0 && !options.force) {
     let user: string | undefined;
     try {
@@ -58,10 +77,13 @@ async function removeLocally(io: Io, image: string, options: Options): Promise<v
     }
     if (user) throw inUseError(image, user);
   }
-  await callAdminSocket(node, "removeImage", { reference: image });
+  return {
+    references: selectNames(names, image).map(({ spec }) => spec.reference),
+    remove: () => callAdminSocket(node, "removeImage", { reference: image }),
+  };
 }
 
-async function removeRemotely(io: Io, image: string, options: Options): Promise<void> {
+async function prepareRemoteRemoval(io: Io, image: string, options: Options): Promise<Removal> {
   const session = await openSession(io, options);
   const { images } = await listVisibleImages(io, session, imageNamespaceOf(image) ?? options.namespace);
   const selected = selectNames(images, image);
@@ -71,10 +93,15 @@ async function removeRemotely(io: Io, image: string, options: Options): Promise<
     );
   const user = options.force ? undefined : await findUser(io, session.client, selected);
   if (user) throw inUseError(image, user);
-  for (const each of selected) {
-    if (!(await deleteIfUnchanged(session.client, each)))
-      throw new UsageError(`${each.spec.reference} has just been changed; check it with "agent image list"`);
-  }
+  return {
+    references: selected.map(({ spec }) => spec.reference),
+    async remove() {
+      for (const each of selected) {
+        if (!(await deleteIfUnchanged(session.client, each)))
+          throw new UsageError(`${each.spec.reference} has just been changed; check it with "agent image list"`);
+      }
+    },
+  };
 }
 
 /** An ID stands for the image's tags, or for its digests if it has no tag. */

@@ -14,7 +14,7 @@ const syntax = defineCommand("save <image...>", "write loaded images to an archi
 
 type Options = OptionsOf<typeof syntax>;
 
-export const imageSaveCommand = syntax.runs(saveImages);
+export const imageSaveCommand = syntax.runs("destructive", saveImages);
 
 async function saveImages(io: Io, images: readonly string[], options: Options): Promise<void> {
   const { output = "-", force: mayReplace = false } = options;

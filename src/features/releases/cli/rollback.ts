@@ -1,53 +1,55 @@
-/** The dialogue of a rollback, for `agent compose rollback` and `agent deploy --rollback`. */
-import { type Io, isConfirmed } from "#cli/index.ts";
-import { formatData, isDataFormat, oneLine } from "#cli/output/index.ts";
+/** The plan of `agent compose rollback` and `agent deploy --rollback`. */
+import type { Io, Plan } from "#cli/index.ts";
+import { oneLine } from "#cli/output/index.ts";
 import type { Release, RollbackPlan } from "../api/index.ts";
 import { describeRollbackRisk, formatReleaseChanges } from "./format.ts";
 import { explainInterruption } from "./interruption.ts";
 
-interface RollbackRequest {
-  readonly plan: RollbackPlan;
-  /** From `describeReleaseTarget`. */
-  readonly subject: string;
-  readonly warn: (text: string) => void;
-  readonly options: { readonly output?: string; readonly dryRun?: boolean; readonly yes?: boolean };
+/**
+ * Returns a plan that asks only if the rollback has risks.
+ *
+ * @param subject from `describeReleaseTarget`
+ * @param rollBack takes the lock, and returns the new release unless the target is already running
+ */
+export function commandPlanOf(
+  io: Io,
+  rollback: RollbackPlan,
+  subject: string,
+  rollBack: () => Promise<Release | undefined>,
+): Plan {
+  const { target, changes, risks, notRerun } = rollback;
+  const data = { release: target.number, changes, risks, notRerun };
+  return {
+    interaction: risks.length > 0 ? "confirm" : "announce",
+    describe() {
+      io.error(`Rolling back ${subject} to release ${target.number}\n`);
+      const names = notRerun.length > 0 ? ` (${oneLine(notRerun.join(", "))})` : "";
+      const limits = `Volumes are not changed. Migrations are neither rerun nor undone${names}.\n`;
+      const warnings = warningsOf(rollback);
+      const text =
+        formatReleaseChanges(changes) + limits + warnings.map((each) => `Warning: ${oneLine(each)}\n`).join("");
+      return { text, data: { ...data, warnings } };
+    },
+    async apply(print) {
+      const remedy = `The rollback may be partly applied. To complete it, roll back to release ${target.number} again.`;
+      const release = await rollBack().catch(explainInterruption(io, remedy));
+      const text = release
+        ? `Release ${release.number} restored release ${target.number}.\n`
+        : `Release ${target.number} is already running.\n`;
+      print({ text, data });
+    },
+  };
 }
 
-/** Shows the plan, asks about its risks, and calls `apply`, which takes the lock. Returns the exit code. */
-export async function runRollback(
-  io: Io,
-  { plan, subject, warn, options }: RollbackRequest,
-  apply: () => Promise<Release | undefined>,
-): Promise<number> {
-  const { target, changes, risks, notRerun } = plan;
-  io.error(`Rolling back ${subject} to release ${target.number}\n`);
-  io.out(
-    isDataFormat(options.output)
-      ? formatData({ release: target.number, changes, risks, notRerun }, options.output)
-      : formatReleaseChanges(changes),
-  );
-  const names = notRerun.length > 0 ? ` (${oneLine(notRerun.join(", "))})` : "";
-  io.error(`Volumes are not changed. Migrations are neither rerun nor undone${names}.\n`);
+function warningsOf({ target, damagedRelease, risks }: RollbackPlan): readonly string[] {
+  const warnings: string[] = [];
   if (target.status === "Applied")
-    warn(`release ${target.number} was deployed with --no-wait, so it may never have worked`);
-  else if (target.status !== "Succeeded") warn(`release ${target.number} did not succeed when it was deployed`);
-  if (plan.damagedRelease !== undefined)
-    warn(
-      `release ${plan.damagedRelease} ran last but is damaged, so it may have used other images, secrets and volumes`,
+    warnings.push(`release ${target.number} was deployed with --no-wait, so it may never have worked`);
+  else if (target.status !== "Succeeded")
+    warnings.push(`release ${target.number} did not succeed when it was deployed`);
+  if (damagedRelease !== undefined)
+    warnings.push(
+      `release ${damagedRelease} ran last but is damaged, so it may have used other images, secrets and volumes`,
     );
-  for (const risk of risks) warn(describeRollbackRisk(risk));
-  if (options.dryRun) return 0;
-  if (risks.length > 0 && !options.yes && !(await isConfirmed(io, "Roll back?"))) return 1;
-  const release = await apply().catch(
-    explainInterruption(
-      io,
-      `The rollback may be partly applied. To complete it, roll back to release ${target.number} again.`,
-    ),
-  );
-  io.error(
-    release
-      ? `Release ${release.number} restored release ${target.number}.\n`
-      : `Release ${target.number} is already running.\n`,
-  );
-  return 0;
+  return [...warnings, ...risks.map(describeRollbackRisk)];
 }

@@ -1,7 +1,7 @@
 /** The phases of a rotation that the nodes carry out: node keys, CAs and ServiceAccount tokens. */
 import { callAdminSocket } from "#app/index.ts";
 import { awaitResult } from "#cli/connection/index.ts";
-import { type Io, UsageError } from "#cli/index.ts";
+import { askYesOrNo, type Io, UsageError } from "#cli/index.ts";
 import { formatTable } from "#cli/output/index.ts";
 import type { UpgradeStatus } from "#cluster/api/index.ts";
 import type { RotationProgress } from "#cluster/credential-rotation/index.ts";
@@ -34,12 +34,13 @@ export function checkNodesForRotation(
   return nodes.map(({ name }) => name).filter((name) => named.has(name));
 }
 
-/** Returns the ID of a new, approved rotation. Returns undefined if the administrator rejects the nodes' keys. */
-export async function startRotation(
-  context: RotationContext,
-  { yes }: { readonly yes?: boolean },
-): Promise<string | undefined> {
-  const { io, agent } = context;
+/**
+ * Starts a rotation, in which every node generates new keys, and lets the administrator approve those keys.
+ *
+ * @returns the rotation's ID, or undefined if the administrator rejects the keys
+ */
+export async function replaceNodeKeys(context: RotationContext): Promise<string | undefined> {
+  const { io, agent, yes } = context;
   await awaitBackups(context);
   const id = await callAdminSocket(agent, "startRotation");
   await using unapproved = new AsyncDisposableStack();
@@ -49,7 +50,7 @@ export async function startRotation(
       () => undefined,
     ),
   );
-  const { fingerprints } = await awaitProgress(context, id, ({ waitingFor }) => waitingFor.length === 0);
+  const { fingerprints } = await awaitPhase(context, id, "nodeKeys", "replacing node keys");
   if (fingerprints.length > 1) {
     const rows = fingerprints.map(({ node, fingerprint }) => [node, fingerprint]);
     io.error(
@@ -57,7 +58,7 @@ export async function startRotation(
         'If the disk of one of them was copied, compare its value with "generated new node keys" in its own log.\n',
     );
     if (!yes && !io.canAsk) throw new UsageError("there is no terminal to ask on; to approve these nodes, add --yes");
-    if (!yes && !/^y(es)?$/i.test((await io.ask("Are all of these nodes yours? [y/N] ")).trim())) {
+    if (!yes && !(await askYesOrNo(io, "Are all of these nodes yours?"))) {
       io.error("The rotation was canceled. To remove a node, run the command again with --without NODE.\n");
       return undefined;
     }
@@ -79,17 +80,20 @@ async function awaitBackups({ io, connect }: RotationContext): Promise<void> {
   });
 }
 
-/** Waits until no old certificate or token works anymore. */
-export const awaitClusterKeys = (context: RotationContext, id: string): Promise<RotationProgress> =>
-  awaitProgress(context, id, ({ phase }) => phase === "secrets");
+const phases: readonly RotationProgress["phase"][] = ["nodeKeys", "authorities", "tokens", "tokenKey", "secrets"];
 
-async function awaitProgress(
+/** Waits until every node has completed the phase. Throws if the rotation has ended, or a node is contested. */
+export async function awaitPhase(
   { io, agent }: RotationContext,
   id: string,
-  isDone: (progress: RotationProgress) => boolean,
+  phase: RotationProgress["phase"],
+  activity: string,
 ): Promise<RotationProgress> {
+  // The first phase lasts until this command approves it.
+  const isDone = (now: RotationProgress) =>
+    phase === "nodeKeys" ? now.waitingFor.length === 0 : phases.indexOf(now.phase) > phases.indexOf(phase);
   const progress = await awaitResult(io, {
-    activity: "replacing credentials",
+    activity,
     read: () => callAdminSocket(agent, "rotationProgress"),
     pendingOf: (now) => (now?.id !== id || now.contested.length > 0 || isDone(now) ? undefined : describeProgress(now)),
     stallMsMax,
@@ -107,12 +111,6 @@ async function awaitProgress(
 const caSteps = ["trust", "sign", "serve", "remove"];
 
 function describeProgress({ phase, step = "remove", waitingFor }: RotationProgress): string {
-  const { [phase]: activity } = {
-    nodeKeys: "node keys",
-    authorities: `CAs and certificates (step ${caSteps.indexOf(step) + 1} of ${caSteps.length})`,
-    tokens: "ServiceAccount tokens",
-    tokenKey: "the token signing key",
-    secrets: "stored secrets",
-  };
-  return waitingFor.length === 0 ? activity : `${activity}, waiting for ${waitingFor.slice(0, 10).join(", ")}`;
+  const position = phase === "authorities" ? `step ${caSteps.indexOf(step) + 1} of ${caSteps.length}, ` : "";
+  return `${position}waiting for ${waitingFor.slice(0, 10).join(", ") || "the cluster"}`;
 }

@@ -1,9 +1,9 @@
 import type { Client } from "#api/client/index.ts";
 import type { AdminTarget } from "#app/index.ts";
-import type { Io } from "#cli/index.ts";
+import type { Consent, Io } from "#cli/index.ts";
 
-/** What each part of the command works with. */
-export interface RotationContext {
+/** What each step works with. */
+export interface RotationContext extends Consent {
   readonly io: Io;
   /** This server's admin socket. */
   readonly agent: AdminTarget;

@@ -2,11 +2,12 @@
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import { keyOf } from "#api/index.ts";
 import { type UserCredential, usersPath } from "#api/kubun/index.ts";
+import type { Report } from "#cli/index.ts";
 import { formatTable, oneLine } from "#cli/output/index.ts";
 import { hasStorageCredentials, listTargetSecrets } from "#features/backup/cli/replace-password.ts";
 import { isIngressSecret } from "#features/ingress/app/certificates/replace-keys.ts";
 import { readJson } from "#lib/base/index.ts";
-import type { StoredSecretsOutcome } from "./stored-secrets.ts";
+import type { IngressKeysOutcome } from "./stored-secrets.ts";
 
 const ownSecrets = [
   ["node keys, pod network keys", "a node's identity and its traffic"],
@@ -23,7 +24,21 @@ export interface ServerSettings {
   readonly encryptionConfigFile: string | undefined;
 }
 
-export function describeRotationPlan({ snapshotLocation }: ServerSettings): string {
+/** @param startedMs when the rotation began, if the plan continues one */
+export function describeRotationPlan(
+  settings: ServerSettings,
+  removals: readonly string[],
+  startedMs?: number,
+): Report {
+  const started = startedMs === undefined ? undefined : new Date(startedMs).toISOString();
+  const scope = started
+    ? `Continuing the rotation that began at ${started}. A later theft needs another run.\n`
+    : describeScope(settings);
+  const removal = removals.length === 0 ? "" : `This removes ${removals.join(", ")} from the cluster.\n`;
+  return { text: scope + removal, data: { replaces: ownSecrets.map(([secret]) => secret), removals, started } };
+}
+
+function describeScope({ snapshotLocation }: ServerSettings): string {
   const snapshots =
     snapshotLocation === undefined
       ? ""
@@ -51,8 +66,9 @@ export interface RotationReport {
 
 export async function collectRotationReport(
   client: Client,
-  input: ServerSettings & StoredSecretsOutcome & { readonly stalePods: readonly string[] },
-): Promise<RotationReport> {
+  input: ServerSettings &
+    IngressKeysOutcome & { readonly stalePods: readonly string[]; readonly backupPassword?: string },
+): Promise<Report> {
   const { backupPassword, hasIngressCa, snapshotLocation, encryptionConfigFile } = input;
   const targets = await listTargetSecrets(client);
   const targetKeys = new Set(targets.map(keyOf));
@@ -87,11 +103,12 @@ export async function collectRotationReport(
       "the node's configuration files, such as those for registries, DNS providers, node pools and an external etcd",
     ]),
   ];
-  return {
+  const data = {
     replaced: ownSecrets.map(([secret]) => secret),
     ...(backupPassword && { backupPassword }),
     remaining: tasks.filter((each) => each.items.length > 0),
   };
+  return { text: formatRotationReport(data), data };
 }
 
 async function findLockedOutUsers(client: Client): Promise<readonly string[]> {
@@ -104,7 +121,7 @@ async function findLockedOutUsers(client: Client): Promise<readonly string[]> {
   return [...having("invalid").difference(having("active"))].sort();
 }
 
-export function formatRotationReport({ backupPassword, remaining }: RotationReport): string {
+function formatRotationReport({ backupPassword, remaining }: RotationReport): string {
   const backups =
     backupPassword === undefined
       ? 'Restoring an earlier snapshot brings the old keys back, so run "agent snapshot save" now.\n'

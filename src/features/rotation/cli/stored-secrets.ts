@@ -1,4 +1,4 @@
-/** Replaces the secrets that are kept in the store. This runs last, when no old credential can read the store. */
+/** Replaces the secrets that are kept in the store. */
 import type { Client } from "#api/client/index.ts";
 import { keyOf } from "#api/index.ts";
 import { callAdminSocket } from "#app/index.ts";
@@ -17,40 +17,44 @@ import {
 } from "#features/ingress/app/certificates/replace-keys.ts";
 import type { RotationContext } from "./context.ts";
 
-export interface StoredSecretsOutcome {
-  /** Undefined if the cluster has no backup target. */
-  readonly backupPassword: string | undefined;
+export async function replaceEncryptionKey({ io, agent }: RotationContext, { id, completedSteps }: RotationProgress) {
+  if (completedSteps.includes("encryption")) return;
+  await awaitReencryption(io, agent, await callAdminSocket(agent, "addEncryptionKey"));
+  await callAdminSocket(agent, "completeRotationStep", { id, step: "encryption" });
+}
+
+/** Returns the new password, or undefined if the cluster has no backup target. */
+export async function replaceRepositoryPassword(
+  { io, agent, connect }: RotationContext,
+  { id, completedSteps }: RotationProgress,
+): Promise<string | undefined> {
+  const password = await replaceBackupPassword(await connect(), id);
+  // Backups use it from here on, even if a later step fails.
+  if (password !== undefined) io.error(`The new backup password is ${password}\n`);
+  if (!completedSteps.includes(passwordRotationStep))
+    await callAdminSocket(agent, "completeRotationStep", { id, step: passwordRotationStep });
+  return password;
+}
+
+export interface IngressKeysOutcome {
   readonly hasIngressCa: boolean;
   /** The Secrets of host certificates that still have their old key, as `namespace/name`. */
   readonly unrenewedCertificates: readonly string[];
   readonly acmeRefusals: readonly string[];
 }
 
-export async function replaceStoredSecrets(
-  { io, agent, connect }: RotationContext,
-  { id, completedSteps }: RotationProgress,
-): Promise<StoredSecretsOutcome> {
-  const once = async (step: string, work?: () => Promise<unknown>): Promise<void> => {
-    if (completedSteps.includes(step)) return;
-    await work?.();
-    await callAdminSocket(agent, "completeRotationStep", { id, step });
-  };
-  // First, so that no new secret is stored under the old key.
-  await once("encryption", async () => awaitReencryption(io, agent, await callAdminSocket(agent, "addEncryptionKey")));
-
+export async function replaceIngressKeys(
+  { io, connect }: RotationContext,
+  { id }: RotationProgress,
+): Promise<IngressKeysOutcome> {
   const client = await connect();
-  const backupPassword = await replaceBackupPassword(client, id);
-  // Backups use it from here on, even if a later step fails.
-  if (backupPassword !== undefined) io.error(`The new backup password is ${backupPassword}\n`);
-  await once(passwordRotationStep);
-
   const hasIngressCa = await replaceIngressCa(client, io.clock, id);
   await expireHostCertificates(client, id);
   const unrenewedCertificates = await awaitHostCertificates(io, client);
   const acmeRefusals = await withProgress(io, "revoking ACME certificates", () =>
     deactivateAcmeAccount(client, io.clock),
   );
-  return { backupPassword, hasIngressCa, unrenewedCertificates, acmeRefusals };
+  return { hasIngressCa, unrenewedCertificates, acmeRefusals };
 }
 
 /** How long to wait for the next certificate. One that no route uses is never renewed. */

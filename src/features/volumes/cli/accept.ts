@@ -13,7 +13,7 @@ export const volumeAcceptCommand = defineCommand(
 )
   .connected()
   .examples("agent volume accept m1:/mnt/usb")
-  .runs(async (io, argument, options) => {
+  .runs("non-destructive", async (io, argument, options) => {
     const { client, namespace } = await openSession(io, options);
     const target = parseHostPathId(backupSourceIdOf(argument, namespace, options));
     if (target === undefined) throw new UsageError(`${argument} is not a path; specify NODE:/PATH`);

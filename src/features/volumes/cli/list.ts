@@ -16,7 +16,7 @@ const syntax = defineCommand("list", "list volumes and host paths with their las
 
 type Options = OptionsOf<typeof syntax>;
 
-export const volumeListCommand = syntax.runs(listVolumes);
+export const volumeListCommand = syntax.runs("non-destructive", listVolumes);
 
 async function listVolumes(io: Io, options: Options): Promise<void> {
   const { client } = await openSession(io, options);

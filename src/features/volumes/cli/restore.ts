@@ -20,9 +20,9 @@ import {
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { localVolumeOf } from "#cli/commands/index.ts";
 import { awaitStoppedPods, checkNodeIsReady, openSession } from "#cli/connection/index.ts";
-import { defineCommand, type Io, isConfirmed, type OptionsOf, UsageError } from "#cli/index.ts";
+import { defineCommand, type Io, type OptionsOf, type Plan, UsageError } from "#cli/index.ts";
 import { backupRules, savedPathAnnotation } from "#features/backup/api/index.ts";
-import { restoreSource } from "#features/backup/cli/restore/claim-or-path.ts";
+import { planSourceRestore } from "#features/backup/cli/restore/claim-or-path.ts";
 import { newClaim } from "#features/backup/cli/restore/new-claim.ts";
 import { backupSourceIdOf } from "#features/backup/cli/volume/rules.ts";
 import type { UnknownDirectory } from "../problems/index.ts";
@@ -44,7 +44,6 @@ const syntax = defineCommand(
   .option("--path <directory>", "restore the backup into this directory on the node instead")
   .option("--node <node>", "node to restore to (default: the current one, if it is ready)")
   .option("--force", "also delete pods without a controller, which are not recreated")
-  .option("-y, --yes", "do not ask for confirmation")
   .connected()
   .examples(
     "agent volume restore data-db-0",
@@ -55,7 +54,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const volumeRestoreCommand = syntax.runs(restoreVolume);
+export const volumeRestoreCommand = syntax.plans(planRestore);
 
 const {
   persistentVolumeClaims: claimResource,
@@ -64,18 +63,20 @@ const {
 } = resourceReferences;
 const merge = { type: "merge" } as const;
 
-/** Returns the exit code. */
-async function restoreVolume(io: Io, claimName: string, options: Options): Promise<number> {
+async function planRestore(io: Io, claimName: string, options: Options): Promise<Plan> {
   if ([options.backup, options.directory, options.empty].filter(Boolean).length > 1) {
     throw new UsageError("specify only one of --backup NAME, --directory NODE/DIRECTORY and --empty");
   }
-  if (options.directory === undefined && !options.empty) return restoreSource(io, claimName, options.backup, options);
+  if (options.directory === undefined && !options.empty)
+    return planSourceRestore(io, claimName, options.backup, options);
   if (options.path !== undefined) throw new UsageError("--path restores from a backup; omit --directory and --empty");
   if (options.directory !== undefined && options.node !== undefined)
     throw new UsageError("--directory already specifies the node; omit --node");
   const { client, namespace } = await openSession(io, options);
-  if (options.empty && (await acceptEmptyHostPath(io, client, backupSourceIdOf(claimName, namespace, options))))
-    return 0;
+  const hostPathPlan =
+    options.empty && (await planEmptyHostPath(client, backupSourceIdOf(claimName, namespace, options)));
+  if (hostPathPlan) return hostPathPlan;
+
   const surveyed = await readVolumeOverview(client);
   const claim = await undefinedIfNotFound(client.get(claimResource, { namespace, name: claimName }));
   const volume = claim && (await localVolumeOf(client, claim));
@@ -89,13 +90,16 @@ async function restoreVolume(io: Io, claimName: string, options: Options): Promi
   if (volume === undefined) {
     if (dir === undefined)
       throw new UsageError(`there is no claim ${claimName} with a volume in the namespace ${namespace}`);
-    await createVolume(
-      client,
-      claim ?? (await client.create(claimResource, newClaim({ namespace, name: claimName }, dir))),
-      dir,
-    );
-    io.out(`persistentvolumeclaim/${claimName} has the files of ${options.directory}\n`);
-    return 0;
+    const data = { namespace, claim: claimName, node: dir.nodeName, directory: dir.name };
+    return {
+      interaction: "quiet",
+      describe: () => ({ text: `This gives the claim ${claimName} the files of ${options.directory}.\n`, data }),
+      async apply(print) {
+        const receiver = claim ?? (await client.create(claimResource, newClaim({ namespace, name: claimName }, dir)));
+        await createVolume(client, receiver, dir);
+        print({ text: `persistentvolumeclaim/${claimName} has the files of ${options.directory}\n`, data });
+      },
+    };
   }
 
   const {
@@ -117,50 +121,67 @@ async function restoreVolume(io: Io, claimName: string, options: Options): Promi
       `no controller would create the pod ${keyOf(bare)} again; delete it first, or allow that with --force`,
     );
   }
-  const question = isSwitched
-    ? `The claim ${claimName} has these files already. Restart its pods?`
-    : `The claim ${claimName} has files. They will be set aside, and its pods restarted with the new ones. Continue?`;
-  if (state === "Present" && !options.yes && !(await isConfirmed(io, question))) return 1;
 
-  const setAside = setAsideAnnotationOf(volume, { isPresent: state === "Present" && !isSwitched });
-  const patch = volumeLocationPatchOf(volume, { ...location, annotations: { ...location.annotations, ...setAside } });
-  await client.patch(volumeResource, { name: volume.metadata.name! }, patch, merge);
-  await client.patch(
-    claimResource,
-    { namespace, name: claimName },
-    pvcResyncPatchOf(location.nodeName, location.directory),
-    merge,
-  );
-  const pods = await podsToReplace();
-  for (const { metadata } of pods) {
-    await undefinedIfNotFound(
-      client.delete(podResource, { namespace, name: metadata.name! }, { preconditions: { uid: metadata.uid } }),
-    );
-  }
-  await awaitStoppedPods(io, client, (pod) => usesVolume(pod, volume), namespace);
-  io.out(
-    `persistentvolumeclaim/${claimName} ${directory ? `has the files of ${options.directory}` : `is empty, on ${location.nodeName}`}\n`,
-  );
-  if (state === "Present" && !isSwitched) io.out(`Its former files are kept in ${oldNode}/${oldDirectory}.\n`);
-  if (state === "NodeLost") {
-    io.out(`If ${oldNode} returns, its files are kept in ${oldNode}/${oldDirectory}, and are not mounted.\n`);
-    if (pods.some(({ spec }) => spec?.nodeName === oldNode)) {
-      io.out(`A pod may still run there. When you know that the machine is off: agent delete node ${oldNode}\n`);
-    }
-  }
-  return 0;
+  const data = { namespace, claim: claimName, node: location.nodeName, directory: location.directory };
+  const text = isSwitched
+    ? `The claim ${claimName} has these files already. Its pods will be restarted.\n`
+    : `The pods of the claim ${claimName} will restart with ${options.directory ?? "an empty volume"}. Any current files will be set aside.\n`;
+  return {
+    interaction: state === "Present" ? "confirm" : "quiet",
+    describe: () => ({ text, data }),
+    async apply(print) {
+      const setAside = setAsideAnnotationOf(volume, { isPresent: state === "Present" && !isSwitched });
+      const patch = volumeLocationPatchOf(volume, {
+        ...location,
+        annotations: { ...location.annotations, ...setAside },
+      });
+      await client.patch(volumeResource, { name: volume.metadata.name! }, patch, merge);
+      await client.patch(
+        claimResource,
+        { namespace, name: claimName },
+        pvcResyncPatchOf(location.nodeName, location.directory),
+        merge,
+      );
+      const pods = await podsToReplace();
+      for (const { metadata } of pods) {
+        await undefinedIfNotFound(
+          client.delete(podResource, { namespace, name: metadata.name! }, { preconditions: { uid: metadata.uid } }),
+        );
+      }
+      await awaitStoppedPods(io, client, (pod) => usesVolume(pod, volume), namespace);
+
+      const outcome = directory ? `has the files of ${options.directory}` : `is empty, on ${location.nodeName}`;
+      print({ text: `persistentvolumeclaim/${claimName} ${outcome}\n`, data });
+      if (state === "Present" && !isSwitched) io.out(`Its former files are kept in ${oldNode}/${oldDirectory}.\n`);
+      if (state === "NodeLost") {
+        io.out(`If ${oldNode} returns, its files are kept in ${oldNode}/${oldDirectory}, and are not mounted.\n`);
+        if (pods.some(({ spec }) => spec?.nodeName === oldNode)) {
+          io.out(`A pod may still run there. When you know that the machine is off: agent delete node ${oldNode}\n`);
+        }
+      }
+    },
+  };
 }
 
-/** Lets pods start on a node that lacks a backed-up host path. Returns false if `id` is not such a path. */
-async function acceptEmptyHostPath(io: Io, client: Client, id: string): Promise<boolean> {
+/** Lets pods start on a node that lacks a backed-up host path. Returns undefined if `id` is not such a path. */
+async function planEmptyHostPath(client: Client, id: string): Promise<Plan | undefined> {
   const { items } = await client.list(backupRules, {});
   const rule = items.find(({ metadata, spec }) => spec.source === id && metadata.annotations?.[savedPathAnnotation]);
   if (rule === undefined && id.includes(":")) throw new UsageError(`no pod waits for a backup of ${id}`);
-  if (rule === undefined) return false;
-  const patch = { metadata: { annotations: { [savedPathAnnotation]: null } } };
-  await client.patch(backupRules, { name: rule.metadata.name! }, patch, merge);
-  io.out(`pods may start without the saved files of ${id}. Files that it has stay as they are.\n`);
-  return true;
+  if (rule === undefined) return undefined;
+  const report = {
+    text: `pods may start without the saved files of ${id}. Files that it has stay as they are.\n`,
+    data: { source: id },
+  };
+  return {
+    interaction: "quiet",
+    describe: () => ({ ...report, text: `Afterwards, ${report.text}` }),
+    async apply(print) {
+      const patch = { metadata: { annotations: { [savedPathAnnotation]: null } } };
+      await client.patch(backupRules, { name: rule.metadata.name! }, patch, merge);
+      print(report);
+    },
+  };
 }
 
 const locationOfDirectory = ({ nodeName, name }: Pick<UnknownDirectory, "nodeName" | "name">): LocalVolumeLocation => ({

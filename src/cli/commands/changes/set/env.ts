@@ -30,7 +30,7 @@ const syntax = defineCommand("env [resource...]", "set, remove or list environme
 
 type Options = OptionsOf<typeof syntax, "all">;
 
-export const setEnvCommand = syntax.runs(setEnv);
+export const setEnvCommand = syntax.runs("destructive", setEnv);
 
 /** Maps a variable's name to its new definition, or to undefined to remove the variable. */
 type Updates = ReadonlyMap<string, EnvVar | undefined>;

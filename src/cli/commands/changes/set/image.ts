@@ -13,7 +13,7 @@ const syntax = defineCommand("image [resource...]", "change container images")
   .with(setFlags)
   .examples("agent set image deploy/web nginx=nginx:1.29", "agent set image deploy/web '*=nginx:1.29'");
 
-export const setImageCommand = syntax.runs(setImage);
+export const setImageCommand = syntax.runs("destructive", setImage);
 
 async function setImage(io: Io, words: readonly string[], options: OptionsOf<typeof syntax, "all">): Promise<void> {
   const { targets, pairs } = parseMetadataUpdates(words);

@@ -13,7 +13,7 @@ export const setResourcesCommand = defineCommand("resources [resource...]", "cha
   .option("--limits <list>", "limits, such as memory=256Mi")
   .with(setFlags)
   .examples("agent set resources deploy/web --requests cpu=100m --limits memory=256Mi")
-  .runs(async (io, words, options) => {
+  .runs("destructive", async (io, words, options) => {
     const requests = options.requests && parseResourceList("--requests", options.requests);
     const limits = options.limits && parseResourceList("--limits", options.limits);
     if (!requests && !limits) throw new UsageError("specify --requests or --limits, as in --limits memory=256Mi");

@@ -10,7 +10,7 @@ export const setSelectorCommand = defineCommand("selector <resource...>", "repla
   .usage("service NAME KEY=VALUE[,KEY=VALUE...] [flags]")
   .with(setFlags)
   .examples("agent set selector service web app=web,track=green")
-  .runs(async (io, words, options) => {
+  .runs("destructive", async (io, words, options) => {
     const patch = [{ op: "add", path: "/spec/selector", value: parseLabels("the selector", words.at(-1) ?? "") }];
     const decide = ({ kind }: KubeObject) => {
       if (kind !== "Service") throw new UsageError(`the selector of a ${kind} cannot be set; specify a Service`);

@@ -14,7 +14,7 @@ export const setServiceAccountCommand = defineCommand(
   .usage("TYPE NAME SERVICEACCOUNT [flags]")
   .with(setFlags)
   .examples("agent set serviceaccount deploy/web reader")
-  .runs(async (io, words, options) => {
+  .runs("destructive", async (io, words, options) => {
     const decide = (object: KubeObject) => {
       if (!podSpecOf(object)) throw new UsageError(`a ${object.kind} has no pods; specify a workload`);
       return { patch: podSpecPatch(object, { serviceAccountName: words.at(-1) }), outcome: "serviceaccount updated" };

@@ -3,6 +3,7 @@ import { awaitResult } from "#cli/changes/await-result.ts";
 import { findDataDirectory } from "#cli/connection/local-node.ts";
 import { requestJson } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
+import type { Plan } from "#cli/program/plan.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import type { UpgradeStatus } from "#cluster/api/index.ts";
@@ -29,7 +30,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const certsRotateCommand = syntax.runs(rotateCertificates);
+export const certsRotateCommand = syntax.plans(planRotation);
 
 const authoritiesPath = "/kubun/v1/certificate-authorities";
 const listPath = "/kubun/v1/certificates/nodes";
@@ -41,35 +42,61 @@ const stallMsMax = 180_000;
 /** Reads the kubeconfig for each request, because a rotation replaces the credentials in it. */
 type Request = <T = CertificateList>(method: string, path: string, body?: unknown) => Promise<T>;
 
-async function rotateCertificates(io: Io, options: Options): Promise<void> {
+async function planRotation(io: Io, options: Options): Promise<Plan> {
   const { overlap, finish = false } = options;
   const names = authoritiesOf(wordsOf(options.ca));
   const without = wordsOf(options.without);
   if (names.length === 0 && overlap !== undefined) throw new UsageError("--overlap needs --ca");
   if (names.length > 0 && finish) throw new UsageError("--finish applies only to a rotation in progress");
-  if (names.length === 0 && !finish && without.length === 0) {
-    await callAdminSocket({ dataDirectory: findDataDirectory(options), signal: io.signal }, "rotateCertificates");
-    return io.out("the certificates of this node were renewed\n");
-  }
+  if (names.length === 0 && !finish && without.length === 0) return planRenewal(io, findDataDirectory(options));
+
   const settings = overlapOf(overlap);
   const request: Request = (...words) => requestJson(io, adminConnectionOptions(options), ...words);
   let { replacements } = await request("GET", listPath);
   const running = replacements.filter(({ authority }) => names.length === 0 || names.includes(authority));
   const fresh = names.filter((name) => !running.some(({ authority }) => authority === name));
   await refuseDownNodes(request, without, fresh.length === 0 ? running.flatMap((each) => each.without) : []);
-  for (const { authority, started } of running)
-    io.error(`Continuing the rotation of ${authority} that began at ${started}.\n`);
-  if (fresh.length > 0) ({ replacements } = await request("POST", authoritiesPath, { names: fresh, ...settings }));
-  if (finish || without.length > 0) {
-    ({ replacements } = await request("PATCH", authoritiesPath, { without, ...(finish && { overlapMs: 0 }) }));
-  }
   const own = [...fresh, ...running.map(({ authority }) => authority)];
-  if (options.wait) ({ replacements } = await awaitRotations(io, request, own));
-  for (const name of own) {
-    const rotation = replacements.find(({ authority }) => authority === name);
-    io.out(`${rotation ? describeRotation(rotation) : `${name} was replaced`}\n`);
-  }
-  if (replacements.length > 0) io.error(`${continues}\n`);
+  return {
+    interaction: "quiet",
+    describe() {
+      const lines = [
+        ...fresh.map((name) => `This replaces ${name}. What it has signed stops working after the overlap.\n`),
+        ...running.map(
+          ({ authority }) => `This ${finish ? "ends the overlap" : "continues the rotation"} of ${authority}.\n`,
+        ),
+      ];
+      return { text: lines.join("") || "No rotation is in progress.\n", data: { authorities: own, finish, without } };
+    },
+    async apply(print) {
+      for (const { authority, started } of running)
+        io.error(`Continuing the rotation of ${authority} that began at ${started}.\n`);
+      if (fresh.length > 0) ({ replacements } = await request("POST", authoritiesPath, { names: fresh, ...settings }));
+      if (finish || without.length > 0) {
+        ({ replacements } = await request("PATCH", authoritiesPath, { without, ...(finish && { overlapMs: 0 }) }));
+      }
+      if (options.wait) ({ replacements } = await awaitRotations(io, request, own));
+
+      const lines = own.map((name) => {
+        const rotation = replacements.find(({ authority }) => authority === name);
+        return `${rotation ? describeRotation(rotation) : `${name} was replaced`}\n`;
+      });
+      print({ text: lines.join(""), data: { authorities: own, replacements } });
+      if (replacements.length > 0) io.error(`${continues}\n`);
+    },
+  };
+}
+
+function planRenewal({ signal }: Io, dataDirectory: string): Plan {
+  const data = { dataDirectory };
+  return {
+    interaction: "quiet",
+    describe: () => ({ text: `This renews the certificates of the node in ${dataDirectory}.\n`, data }),
+    async apply(print) {
+      await callAdminSocket({ dataDirectory, signal }, "rotateCertificates");
+      print({ text: "the certificates of this node were renewed\n", data });
+    },
+  };
 }
 
 const continues = 'The rotation continues automatically. Run "agent certs show --all" to see its progress.';

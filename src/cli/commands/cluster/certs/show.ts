@@ -30,7 +30,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const certsShowCommand = syntax.runs(showCertificates);
+export const certsShowCommand = syntax.runs("non-destructive", showCertificates);
 
 const nodeCertificates = "/kubun/v1/certificates/nodes";
 

@@ -18,7 +18,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const encryptionImportCommand = syntax.runs(importKeys);
+export const encryptionImportCommand = syntax.runs("non-destructive", importKeys);
 
 async function importKeys(io: Io, file: string, options: Options): Promise<void> {
   const request = { path: resolve(file) };

@@ -1,7 +1,7 @@
 import { type AdminTarget, callAdminSocket, type EncryptionStatus } from "#app/index.ts";
 import { awaitResult } from "#cli/changes/await-result.ts";
 import { UsageError } from "#cli/errors.ts";
-import { formatData, isDataFormat } from "#cli/output/format.ts";
+import type { Plan, Report } from "#cli/program/plan.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { dataDirectoryOf, encryptionStatusJson, summarizeEncryptionStatus } from "./key-status.ts";
@@ -11,31 +11,40 @@ const syntax = defineCommand(
   "re-encrypt everything with a new key",
   "Create a new key, distribute it to all servers, and re-encrypt every value. The API stays available throughout.",
 )
-  .outputs("table", "json", "yaml")
   .with(dataDirFlag)
   .option("--no-wait", "return as soon as the key is created")
   .examples("agent encryption rotate");
 
 type Options = OptionsOf<typeof syntax>;
 
-export const encryptionRotateCommand = syntax.runs(rotateKey);
+export const encryptionRotateCommand = syntax.plans(planRotation);
+
+function planRotation(io: Io, options: Options): Plan {
+  const dataDirectory = dataDirectoryOf(options);
+  return {
+    interaction: "quiet",
+    describe: async () => ({
+      text: "This re-encrypts every value with a new key. Your copies of encryption.keys will not have that key.\n",
+      data: encryptionStatusJson(await callAdminSocket({ dataDirectory }, "encryptionStatus")),
+    }),
+    apply: async (print) => print(await rotateKey(io, dataDirectory, options)),
+  };
+}
 
 /**
  * Waits until every value is encrypted with the new key. The rotation continues even if this command is interrupted.
  */
-async function rotateKey(io: Io, options: Options): Promise<void> {
-  const dataDirectory = dataDirectoryOf(options);
+async function rotateKey(io: Io, dataDirectory: string, options: Options): Promise<Report> {
   const name = await callAdminSocket({ dataDirectory }, "rotateEncryptionKey");
   io.error(`rotating to the key ${name}\n`);
-  if (options.wait === false) return io.error('See "agent encryption status" for the progress.\n');
+  if (options.wait === false) return { text: 'See "agent encryption status" for the progress.\n', data: { key: name } };
   const status = await awaitReencryption(io, { dataDirectory }, name);
   if (status.unreadable.length > 0) {
     throw new UsageError(
       `the new key is in use, but not for all values. ${summarizeEncryptionStatus(status)}\nAdd their key with "agent encryption import".`,
     );
   }
-  if (isDataFormat(options.output)) io.out(formatData(encryptionStatusJson(status), options.output));
-  else io.out(`${summarizeEncryptionStatus(status)}\n`);
+  return { text: `${summarizeEncryptionStatus(status)}\n`, data: encryptionStatusJson(status) };
 }
 
 /** Waits until every readable value is encrypted with the key `name`. */

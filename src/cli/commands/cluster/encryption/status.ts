@@ -11,7 +11,7 @@ const syntax = defineCommand("status", "show the keys, and whether every value i
 
 type Options = OptionsOf<typeof syntax>;
 
-export const encryptionStatusCommand = syntax.runs(encryptionStatus);
+export const encryptionStatusCommand = syntax.runs("non-destructive", encryptionStatus);
 
 async function encryptionStatus(io: Io, options: Options): Promise<void> {
   const status = await fetchEncryptionStatus(options);

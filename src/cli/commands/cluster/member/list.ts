@@ -13,7 +13,7 @@ const syntax = defineCommand("list", "list the nodes with their role in the stor
 
 type Options = OptionsOf<typeof syntax>;
 
-export const memberListCommand = syntax.runs(listMembers);
+export const memberListCommand = syntax.runs("non-destructive", listMembers);
 
 async function listMembers(io: Io, options: Options): Promise<void> {
   const all = await requestJson<readonly MemberInfo[]>(io, options, "GET", membersPath);

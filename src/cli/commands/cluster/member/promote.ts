@@ -4,4 +4,4 @@ import { changeMemberRole } from "./members.ts";
 export const memberPromoteCommand = defineCommand("promote <node>", "promote a server to a voter")
   .connected()
   .examples("agent member promote rack2-a")
-  .runs((io, name, options) => changeMemberRole(io, name, "voter", options));
+  .runs("non-destructive", (io, name, options) => changeMemberRole(io, name, "voter", options));

@@ -15,7 +15,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const memberUpdateCommand = syntax.runs(updateMembers);
+export const memberUpdateCommand = syntax.runs("non-destructive", updateMembers);
 
 /** Each argument is `NAME=ADDRESS`. The command needs no API server. */
 async function updateMembers(io: Io, words: readonly string[], options: Options): Promise<void> {

@@ -22,7 +22,7 @@ const syntax = defineCommand("list [location]", "list snapshots, including sched
 
 type Options = OptionsOf<typeof syntax>;
 
-export const snapshotListCommand = syntax.runs(listSnapshots);
+export const snapshotListCommand = syntax.runs("non-destructive", listSnapshots);
 
 const targetAnswersWithinMs = 30_000;
 

@@ -4,7 +4,7 @@ import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
 import { restoredAccessWarning } from "../exposure-warnings.ts";
-import { promptForMissingNodes, describeNodes, formatNodes, missingNodeFlags } from "../other-nodes.ts";
+import { promptForMissingNodes, describeNodes, missingNodeFlags } from "../other-nodes.ts";
 import { readSnapshotFrom, s3Flags } from "./location.ts";
 
 const syntax = defineCommand(
@@ -26,7 +26,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const snapshotRestoreCommand = syntax.runs(restoreSnapshot);
+export const snapshotRestoreCommand = syntax.runs("non-destructive", restoreSnapshot);
 
 /** Returns the exit code. */
 async function restoreSnapshot(io: Io, target: string, options: Options): Promise<number> {
@@ -34,11 +34,7 @@ async function restoreSnapshot(io: Io, target: string, options: Options): Promis
   const { dataDirectory, nodeName } = await resolveConfig({ dataDir: options.dataDir, nodeName: options.nodeName });
   const { missingNodes, exclude } = options;
   const given = { dataDirectory, nodeName, missingNodes, exclude };
-  const { nodes, isDecided } = await planRestore(snapshot, given);
-  // `restoreNode` then fails with a message that lists the flags to use.
-  if (!isDecided && !io.canAsk) io.error(formatNodes(nodes));
-  const choice = !isDecided && io.canAsk ? await promptForMissingNodes(io, nodes) : {};
-  if (choice === undefined) return 1;
+  const choice = await promptForMissingNodes(io, await planRestore(snapshot, given));
   const outcome = await withProgress(io, `restoring into ${dataDirectory}`, () =>
     restoreNode(snapshot, { ...given, ...choice }),
   );

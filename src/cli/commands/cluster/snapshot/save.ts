@@ -1,8 +1,9 @@
 import { existsSync, rmSync, statSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
-import { callAdminSocket } from "#app/index.ts";
+import { callAdminSocket, dataPaths } from "#app/index.ts";
 import { findDataDirectory } from "#cli/connection/local-node.ts";
-import { formatData, isDataFormat } from "#cli/output/format.ts";
+import { UsageError } from "#cli/errors.ts";
+import type { Plan } from "#cli/program/plan.ts";
 import { dataDirFlag, defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { withProgress } from "#cli/terminal/progress.ts";
@@ -17,7 +18,6 @@ const syntax = defineCommand(
     "file, because it contains the cluster's CA keys. It does not contain the keys that encrypt Secrets, so keep a " +
     "copy of encryption.keys too.",
 )
-  .outputs("table", "json", "yaml")
   .with(s3Flags)
   .with(dataDirFlag)
   .option("--force", "replace the file if it exists")
@@ -25,28 +25,42 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const snapshotSaveCommand = syntax.runs(saveSnapshot);
+export const snapshotSaveCommand = syntax.plans(planSave);
 
 /** `target` is a file, a directory or `s3://bucket/prefix`. The default is `backups` in the data directory. */
-async function saveSnapshot(io: Io, target: string | undefined, options: Options): Promise<void> {
+function planSave(io: Io, target: string | undefined, options: Options): Plan {
   const dataDirectory = findDataDirectory(options);
   const path = target === undefined || isS3(target) ? undefined : fileOf(target);
   const bucket = target !== undefined && isS3(target) ? snapshotLocationOf(target, options) : undefined;
   const { force: mayReplace = false } = options;
-  const snapshot = await withProgress(io, "saving the store", () =>
-    callAdminSocket({ dataDirectory }, "saveSnapshot", { path, mayReplace }),
-  );
-  let where = snapshot.path;
-  if (bucket !== undefined) {
-    const name = basename(snapshot.path);
-    await withProgress(io, `copying to ${target}`, () => bucket.put(name, snapshot.path)).finally(() =>
-      rmSync(snapshot.path),
-    );
-    where = `${bucket.description.replace(/\/+$/, "")}/${name}`;
-  }
-  const saved = { path: where, sizeBytes: snapshot.sizeBytes, ...snapshot.info };
-  if (isDataFormat(options.output)) io.out(formatData(saved, options.output));
-  else io.out(`saved ${saved.keys} keys at revision ${saved.revision} to ${where} (${formatBytes(saved.sizeBytes)})\n`);
+  return {
+    interaction: "quiet",
+    describe() {
+      const replaces = path !== undefined && existsSync(path);
+      if (replaces && !mayReplace) throw new UsageError(`${path} exists; to replace it, pass --force`);
+      const where = path ?? target ?? dataPaths(dataDirectory).backups;
+      const text = replaces
+        ? `This replaces ${where} with a new snapshot.\n`
+        : `This saves a new snapshot to ${where}.\n`;
+      return { text, data: { path: where, replaces } };
+    },
+    async apply(print) {
+      const snapshot = await withProgress(io, "saving the store", () =>
+        callAdminSocket({ dataDirectory }, "saveSnapshot", { path, mayReplace }),
+      );
+      let where = snapshot.path;
+      if (bucket !== undefined) {
+        const name = basename(snapshot.path);
+        await withProgress(io, `copying to ${target}`, () => bucket.put(name, snapshot.path)).finally(() =>
+          rmSync(snapshot.path),
+        );
+        where = `${bucket.description.replace(/\/+$/, "")}/${name}`;
+      }
+      const saved = { path: where, sizeBytes: snapshot.sizeBytes, ...snapshot.info };
+      const text = `saved ${saved.keys} keys at revision ${saved.revision} to ${where} (${formatBytes(saved.sizeBytes)})\n`;
+      print({ text, data: saved });
+    },
+  };
 }
 
 /** If the target is a directory, returns a timestamped file name inside it. */

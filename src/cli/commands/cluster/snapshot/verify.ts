@@ -10,7 +10,7 @@ const syntax = defineCommand("verify <snapshot>", "check the integrity of a snap
 
 type Options = OptionsOf<typeof syntax>;
 
-export const snapshotVerifyCommand = syntax.runs(verifySnapshot);
+export const snapshotVerifyCommand = syntax.runs("non-destructive", verifySnapshot);
 
 async function verifySnapshot(io: Io, target: string, options: Options): Promise<void> {
   const { info, files, leases } = await readSnapshotFrom(io, target, options);

@@ -1,5 +1,6 @@
 import { parseDuration } from "#cli/arguments/duration.ts";
 import { UsageError } from "#cli/errors.ts";
+import { reportPrinter } from "#cli/program/plan.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { issueToken } from "./tokens.ts";
@@ -19,17 +20,18 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const tokenCreateCommand = syntax.runs(create);
+export const tokenCreateCommand = syntax.runs("non-destructive", create);
 
 async function create(io: Io, options: Options): Promise<void> {
   const { ttl, role, description, uses } = options;
   if (uses !== undefined && !/^\d{1,4}$/.test(uses)) {
     throw new UsageError(`--uses takes a number of machines, not ${JSON.stringify(uses)}; 0 means unlimited`);
   }
-  await issueToken(io, options, {
+  const settings = {
     ...(ttl === undefined ? {} : { ttlMs: parseDuration(ttl) }),
     ...(role === undefined ? {} : { role }),
     ...(uses === undefined ? {} : { maxUses: Number(uses) }),
     ...(description === undefined ? {} : { description }),
-  });
+  };
+  await issueToken(io, options, settings, reportPrinter(io, options.output));
 }

@@ -1,17 +1,24 @@
 import { requestJson } from "#cli/connection/session.ts";
+import type { Plan } from "#cli/program/plan.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
-import { joinTokenIdOf, tokensPath } from "./tokens.ts";
+import { findToken, joinTokenIdOf, tokensPath } from "./tokens.ts";
 
 const syntax = defineCommand("delete <id>", "revoke a join token").connected().examples("agent token delete 2Zq4Yc9P");
 
 type Options = OptionsOf<typeof syntax>;
 
-export const tokenDeleteCommand = syntax.runs(deleteToken);
+export const tokenDeleteCommand = syntax.plans(planDeletion);
 
 /** `token` is a token ID or a complete token. */
-async function deleteToken(io: Io, token: string, options: Options): Promise<void> {
+function planDeletion(io: Io, token: string, options: Options): Plan {
   const id = joinTokenIdOf(token);
-  await requestJson(io, options, "DELETE", `${tokensPath}/${encodeURIComponent(id)}`);
-  io.out(`token ${id} deleted\n`);
+  return {
+    interaction: "quiet",
+    describe: async () => ({ text: `This revokes the join token ${id}.\n`, data: await findToken(io, options, id) }),
+    async apply(print) {
+      await requestJson(io, options, "DELETE", `${tokensPath}/${encodeURIComponent(id)}`);
+      print({ text: `token ${id} deleted\n`, data: { id } });
+    },
+  };
 }

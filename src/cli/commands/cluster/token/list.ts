@@ -13,7 +13,7 @@ const syntax = defineCommand("list", "list join tokens, without their secrets")
 
 type Options = OptionsOf<typeof syntax>;
 
-export const tokenListCommand = syntax.runs(listTokens);
+export const tokenListCommand = syntax.runs("non-destructive", listTokens);
 
 async function listTokens(io: Io, options: Options): Promise<void> {
   const all = await requestJson<readonly TokenInfo[]>(io, options, "GET", tokensPath);

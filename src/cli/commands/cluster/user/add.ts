@@ -5,6 +5,7 @@ import { openSession } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
+import { askYesOrNo } from "#cli/terminal/confirm.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { parseDays } from "../certs/certificates.ts";
 import { requestKubeconfig } from "./request-kubeconfig.ts";
@@ -24,7 +25,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const userAddCommand = syntax.runs(addUser);
+export const userAddCommand = syntax.runs("non-destructive", addUser);
 
 async function addUser(io: Io, name: string, options: Options): Promise<void> {
   const { role, namespace, ttl, output } = options;
@@ -91,11 +92,8 @@ async function warnAboutRoot(
       `  agent label namespace ${namespace} ${enforceLabel}=baseline --overwrite`,
   );
   await warnAboutPods(client, namespace, warn);
-  if (!io.canAsk) return;
-  const answer = await io.ask(
-    "New pods there can then not be privileged, or use host paths or host ports. Run it now? [y/N] ",
-  );
-  if (!/^y(es)?$/i.test(answer.trim())) return;
+  const question = "New pods there can then not be privileged, or use host paths or host ports. Run it now?";
+  if (!io.canAsk || !(await askYesOrNo(io, question))) return;
   await client.patch(
     namespaces,
     { name: namespace },

@@ -10,7 +10,7 @@ const syntax = defineCommand("list", "list user credentials, their roles and the
   .connected()
   .examples("agent user list");
 
-export const userListCommand = syntax.runs(listUsers);
+export const userListCommand = syntax.runs("non-destructive", listUsers);
 
 async function listUsers(io: Io, options: OptionsOf<typeof syntax>): Promise<void> {
   const all = await requestJson<readonly UserCredential[]>(io, options, "GET", usersPath);

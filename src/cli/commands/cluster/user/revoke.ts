@@ -1,7 +1,13 @@
-import { formatRole, type RevocationResult, shortCredentialId, usersPath } from "#api/kubun/index.ts";
+import {
+  formatRole,
+  type RevocationResult,
+  shortCredentialId,
+  type UserCredential,
+  usersPath,
+} from "#api/kubun/index.ts";
 import { requestJson } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
-import { formatData, isDataFormat } from "#cli/output/format.ts";
+import type { Plan, Report } from "#cli/program/plan.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 
@@ -12,25 +18,43 @@ const syntax = defineCommand(
     "delete the user's join tokens. A server replaces its own admin.kubeconfig when that is revoked.",
 )
   .option("--id <id>", "revoke only this credential from `agent user list`, and keep the user's roles")
-  .outputs("json", "yaml")
   .connected()
   .examples("agent user revoke jane", "agent user revoke kubernetes-admin --id 3f9a1c07b2de");
 
-export const userRevokeCommand = syntax.runs(revokeUser);
+export const userRevokeCommand = syntax.plans(planRevocation);
 
-async function revokeUser(io: Io, name: string, options: OptionsOf<typeof syntax>): Promise<number> {
-  const { id, output } = options;
+function planRevocation(io: Io, name: string, options: OptionsOf<typeof syntax>): Plan {
+  const { id } = options;
   if (options.namespace !== undefined) {
     throw new UsageError(
       `a user is revoked in all namespaces; to remove one role, run "agent delete rolebinding kubun:user:${name}:ROLE -n ${options.namespace}"`,
     );
   }
-  const query = new URLSearchParams({ name, ...(id !== undefined && { id }) });
-  const result = await requestJson<RevocationResult>(io, options, "DELETE", `${usersPath}?${query.toString()}`);
-  io.out(isDataFormat(output) ? formatData(result, output) : `${changesOf(result).join("\n")}\n`);
-  io.error(`${remaindersOf(result).join("\n")}\n`);
-  for (const failure of result.failures) io.error(`error: ${failure}; fix the cause, and revoke the user again\n`);
-  return result.failures.length > 0 ? 1 : 0;
+  return {
+    interaction: "quiet",
+    describe: async () => describeRevocation(name, id, await requestJson(io, options, "GET", usersPath)),
+    async apply(print) {
+      const query = new URLSearchParams({ name, ...(id !== undefined && { id }) });
+      const result = await requestJson<RevocationResult>(io, options, "DELETE", `${usersPath}?${query.toString()}`);
+      print({ text: `${changesOf(result).join("\n")}\n`, data: result });
+      io.error(`${remaindersOf(result).join("\n")}\n`);
+      for (const failure of result.failures) io.error(`error: ${failure}; fix the cause, and revoke the user again\n`);
+      return result.failures.length > 0 ? 1 : 0;
+    },
+  };
+}
+
+function describeRevocation(name: string, id: string | undefined, all: readonly UserCredential[]): Report {
+  const credentials = all.filter(
+    (each) => each.name === name && [undefined, each.id, shortCredentialId(each.id)].includes(id),
+  );
+  if (credentials.length === 0)
+    throw new UsageError(
+      `${name} has no ${id === undefined ? "credentials" : `credential ${id}`}; see "agent user list"`,
+    );
+  const ids = credentials.map((each) => shortCredentialId(each.id)).join(", ");
+  const rest = id === undefined ? `It also removes the user's join tokens, and the roles from "agent user add".\n` : "";
+  return { text: `This revokes these credentials of ${name}: ${ids}.\n${rest}`, data: { name, credentials } };
 }
 
 const changesOf = ({ name, revoked, removedBindings, deletedJoinTokens }: RevocationResult): readonly string[] => [

@@ -4,7 +4,7 @@ import { checkNodeIsReady } from "#cli/arguments/node-name.ts";
 import { waitForVolumeMoves } from "#cli/changes/follow-moves.ts";
 import { openSession } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
-import { formatData, isDataFormat } from "#cli/output/format.ts";
+import type { Plan } from "#cli/program/plan.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { startVolumeMove } from "#cluster/membership/index.ts";
@@ -19,43 +19,49 @@ const syntax = defineCommand(
 )
   .option("--to <node>", "destination node (default: a node where the pods fit)")
   .option("--force", "also delete pods without a controller, which are not recreated")
-  .outputs("table", "json", "yaml")
   .connected()
   .examples("agent volume move data-db-0", "agent volume move data-db-0 --to m2");
 
 type Options = OptionsOf<typeof syntax>;
 
-export const volumeMoveCommand = syntax.runs(moveVolume);
+export const volumeMoveCommand = syntax.plans(planMove);
 
-/** Returns the exit code. */
-async function moveVolume(io: Io, claimName: string, options: Options): Promise<number> {
+async function planMove(io: Io, claimName: string, options: Options): Promise<Plan> {
   const { client, namespace } = await openSession(io, options);
   const claim = await client.get(resourceReferences.persistentVolumeClaims, { namespace, name: claimName });
   const volume = await localVolumeOf(client, claim);
   if (volume === undefined)
     throw new UsageError(`the claim ${claimName} has no volume yet, so there is nothing to move`);
-  const { to, force, output } = options;
+  const { to, force } = options;
   await checkNodeIsReady(client, to);
   const name = volume.metadata.name!;
-  const move = await startVolumeMove(client, {
+  const spec = {
     volumeName: name,
     sourceNodeName: localVolumeNodeOf(volume),
     ...(to && { targetNodeName: to }),
     ...(force && { force }),
-  });
-  if (to !== undefined && move.spec.targetNodeName !== to) {
-    throw new UsageError(
-      `the volume is being moved already; wait, or cancel the move with "agent delete volumemove ${name}"`,
-    );
-  }
-  const read = async () =>
-    [await undefinedIfNotFound(client.get(volumeMoves, { name }))].filter((each) => each !== undefined);
-  const hasSucceeded = await waitForVolumeMoves(isDataFormat(output) ? { ...io, out() {} } : io, [name], read);
-  const [ended] = await read();
-  if (isDataFormat(output)) io.out(formatData(ended ?? {}, output));
-  // A move that was refused before it chose a node has changed nothing, and must not remain as a problem.
-  if (ended?.status?.phase === "Failed" && ended.status.targetNodeName === undefined) {
-    await undefinedIfNotFound(client.delete(volumeMoves, { name }, { preconditions: { uid: ended.metadata.uid } }));
-  }
-  return hasSucceeded ? 0 : 1;
+  };
+  const text = `This copies ${claimName} to ${to ?? "another node"}, restarts its pods there, and deletes its files on ${spec.sourceNodeName}.\n`;
+  return {
+    interaction: "quiet",
+    describe: () => ({ text, data: spec }),
+    async apply(print) {
+      const move = await startVolumeMove(client, spec);
+      if (to !== undefined && move.spec.targetNodeName !== to) {
+        throw new UsageError(
+          `the volume is being moved already; wait, or cancel the move with "agent delete volumemove ${name}"`,
+        );
+      }
+      const read = async () =>
+        [await undefinedIfNotFound(client.get(volumeMoves, { name }))].filter((each) => each !== undefined);
+      const hasSucceeded = await waitForVolumeMoves(io, [name], read);
+      const [ended] = await read();
+      print({ text: "", data: ended ?? {} });
+      // A move that was refused before it chose a node has changed nothing, and must not remain as a problem.
+      if (ended?.status?.phase === "Failed" && ended.status.targetNodeName === undefined) {
+        await undefinedIfNotFound(client.delete(volumeMoves, { name }, { preconditions: { uid: ended.metadata.uid } }));
+      }
+      return hasSucceeded ? 0 : 1;
+    },
+  };
 }

@@ -33,7 +33,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const canICommand = syntax.runs(canI);
+export const canICommand = syntax.runs("non-destructive", canI);
 
 async function canI(io: Io, verb: string | undefined, target: string | undefined, options: Options): Promise<number> {
   if (options.list ? verb !== undefined : target === undefined)

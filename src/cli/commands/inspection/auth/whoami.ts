@@ -8,7 +8,7 @@ export const whoAmICommand = defineCommand("whoami", "show your user name and gr
   .outputs("json", "yaml")
   .kubectlConnected()
   .examples("agent auth whoami")
-  .runs(async (io, options) => {
+  .runs("non-destructive", async (io, options) => {
     const review = await reviewCurrentUser((await openSession(io, options)).client);
     if (options.output) return io.out(formatData(review, options.output));
     const { username = "", uid, groups = [], extra = {} } = review.status?.userInfo ?? {};

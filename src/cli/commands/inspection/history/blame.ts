@@ -17,7 +17,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const historyBlameCommand = syntax.runs(blameHistory);
+export const historyBlameCommand = syntax.runs("non-destructive", blameHistory);
 
 async function blameHistory(io: Io, word: string, options: Options): Promise<void> {
   const { session, target } = await openHistoryTarget(io, word, options);

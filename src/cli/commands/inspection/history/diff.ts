@@ -15,7 +15,7 @@ const syntax = defineCommand("diff <kind/name>", "show the last change, or chang
 
 type Options = OptionsOf<typeof syntax>;
 
-export const historyDiffCommand = syntax.runs(diffHistory);
+export const historyDiffCommand = syntax.runs("non-destructive", diffHistory);
 
 /** Prints the changes between two points in time, or the last change. */
 async function diffHistory(io: Io, word: string, options: Options): Promise<void> {

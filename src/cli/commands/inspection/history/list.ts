@@ -14,7 +14,7 @@ const syntax = defineCommand("list <kind/name>", "list the versions of an object
 
 type Options = OptionsOf<typeof syntax>;
 
-export const historyListCommand = syntax.runs(listHistory);
+export const historyListCommand = syntax.runs("non-destructive", listHistory);
 
 const pathsShown = 3;
 

@@ -10,7 +10,7 @@ const syntax = defineCommand("build-self", "create an image from this binary")
 
 type Options = OptionsOf<typeof syntax>;
 
-export const imageBuildSelfCommand = syntax.runs(buildSelf);
+export const imageBuildSelfCommand = syntax.runs("non-destructive", buildSelf);
 
 const selfReference = "kubun.local/agent:latest";
 

@@ -21,7 +21,7 @@ const syntax = defineCommand("import <file|url|-> [reference]", "create an image
 
 type Options = OptionsOf<typeof syntax>;
 
-export const imageImportCommand = syntax.runs(importImage);
+export const imageImportCommand = syntax.runs("non-destructive", importImage);
 
 async function importImage(io: Io, tar: string, given: string | undefined, options: Options): Promise<void> {
   const { name: reference = given, change, message } = options;

@@ -8,7 +8,7 @@ export const createConfigMapCommand = defineCommand("configmap <name>", "create 
   .with(dataFlags)
   .with(createFlags)
   .examples("agent create configmap settings --from-literal color=blue --from-file nginx.conf")
-  .runs(async (io, name, options) => {
+  .runs("non-destructive", async (io, name, options) => {
     await createObject(io, options, { object: configMapOf(name, await readDataSources(io, options)) });
   });
 

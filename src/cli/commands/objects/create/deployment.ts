@@ -17,7 +17,7 @@ const syntax = defineCommand("deployment <name> [command...]", "create a Deploym
 
 type Options = OptionsOf<typeof syntax>;
 
-export const createDeploymentCommand = syntax.runs(async (io, name, command, options) => {
+export const createDeploymentCommand = syntax.runs("non-destructive", async (io, name, command, options) => {
   await createObject(io, options, { object: deploymentOf(name, command, options) });
 });
 

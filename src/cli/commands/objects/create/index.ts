@@ -56,7 +56,7 @@ const generators = [
   createPriorityClassCommand,
 ];
 
-export const createCommand = syntax.runs(createFromFiles, generators);
+export const createCommand = syntax.runs("non-destructive", createFromFiles, generators);
 
 /** Continues past objects that fail, and reports all errors at the end. */
 async function createFromFiles(io: Io, [kind]: readonly string[], options: Options): Promise<void> {

@@ -13,7 +13,7 @@ const syntax = defineCommand("ingress <name>", "create an Ingress")
   .with(createFlags)
   .examples("agent create ingress shop --rule 'shop.example.com/*=web:80'");
 
-export const createIngressCommand = syntax.runs(async (io, name, options) => {
+export const createIngressCommand = syntax.runs("non-destructive", async (io, name, options) => {
   await createObject(io, options, { object: ingressOf(name, options) });
 });
 

@@ -13,7 +13,7 @@ export const createJobCommand = defineCommand("job <name> [command...]", "create
   .option("--from <cronjob>", "run a CronJob's Job now, as in cronjob/report")
   .with(createFlags)
   .examples("agent create job hello --image busybox -- echo hello", "agent create job now --from cronjob/report")
-  .runs(async (io, name, command, options) => {
+  .runs("non-destructive", async (io, name, command, options) => {
     const { image, from } = options;
     if (from === undefined) {
       const spec = jobSpecOf(name, image, command, "Never");
@@ -34,7 +34,7 @@ export const createCronJobCommand = defineCommand("cronjob <name> [command...]",
   .choice("--restart <policy>", "OnFailure (default) or Never", ["OnFailure", "Never"])
   .with(createFlags)
   .examples("agent create cronjob report --image busybox --schedule '0 6 * * *' -- date")
-  .runs(async (io, name, command, options) => {
+  .runs("non-destructive", async (io, name, command, options) => {
     const { image, schedule, restart = "OnFailure" } = options;
     if (schedule === undefined) throw new UsageError("specify when to run, as in --schedule '0 6 * * *'");
     const spec = { schedule, jobTemplate: { metadata: { name }, spec: jobSpecOf(name, image, command, restart) } };

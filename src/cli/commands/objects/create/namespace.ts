@@ -6,7 +6,7 @@ export const createNamespaceCommand = defineCommand("namespace <name>", "create 
   .alias("ns")
   .with(createFlags)
   .examples("agent create namespace shop")
-  .runs(async (io, name, options) => {
+  .runs("non-destructive", async (io, name, options) => {
     const object: Namespace = { apiVersion: "v1", kind: "Namespace", metadata: { name }, spec: {}, status: {} };
     await createObject(io, options, { object });
   });

@@ -17,7 +17,7 @@ export const createPodDisruptionBudgetCommand = defineCommand(
   .option("--max-unavailable <count>", "number or percentage of pods that may be unavailable")
   .with(createFlags)
   .examples("agent create poddisruptionbudget web --selector app=web --min-available 1")
-  .runs(async (io, name, options) => {
+  .runs("non-destructive", async (io, name, options) => {
     const { selector, minAvailable, maxUnavailable } = options;
     if (!selector || !minAvailable === !maxUnavailable)
       throw new UsageError("specify --selector, and either --min-available or --max-unavailable");

@@ -11,7 +11,7 @@ export const createPriorityClassCommand = defineCommand("priorityclass <name>", 
   .choice("--preemption-policy <policy>", "PreemptLowerPriority (default) or Never", ["PreemptLowerPriority", "Never"])
   .with(createFlags)
   .examples("agent create priorityclass high --value 1000")
-  .runs(async (io, name, options) => {
+  .runs("non-destructive", async (io, name, options) => {
     const object: PriorityClass = {
       apiVersion: "scheduling.k8s.io/v1",
       kind: "PriorityClass",

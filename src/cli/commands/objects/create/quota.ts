@@ -8,7 +8,7 @@ export const createQuotaCommand = defineCommand("quota <name>", "create a Resour
   .option("--scopes <list>", "count only objects in these scopes, such as BestEffort")
   .with(createFlags)
   .examples("agent create quota team --hard cpu=2,memory=4Gi,pods=10")
-  .runs(async (io, name, options) => {
+  .runs("non-destructive", async (io, name, options) => {
     const { hard, scopes } = options;
     const spec = {
       ...(hard && { hard: parseResourceList("--hard", hard) }),

@@ -26,7 +26,7 @@ export function createRoleCommand(kind: "Role" | "ClusterRole"): CommandDefiniti
     .with(ruleFlags)
     .with(createFlags)
     .examples(`agent create ${command} pod-reader --verb get,list,watch --resource pods`)
-    .runs(async (io, name, options) => {
+    .runs("non-destructive", async (io, name, options) => {
       if (options.verb.length === 0 || options.resource.length === 0)
         throw new UsageError("specify both --verb and --resource, as in --verb get,list --resource pods");
       for (const verb of parseList(options.verb))

@@ -16,7 +16,7 @@ export function createRoleBindingCommand(kind: "RoleBinding" | "ClusterRoleBindi
     .repeatable("--serviceaccount <namespace:name>", "ServiceAccount to grant it to; repeatable")
     .with(createFlags)
     .examples(`agent create ${command} ci-view --clusterrole view --serviceaccount default:ci`)
-    .runs(async (io, name, options) => {
+    .runs("non-destructive", async (io, name, options) => {
       const { role, clusterrole } = options;
       if (kind === "ClusterRoleBinding" && (role !== undefined || clusterrole === undefined))
         throw new UsageError("specify --clusterrole; a ClusterRoleBinding cannot grant a Role");

@@ -10,7 +10,7 @@ const generic = defineCommand("generic <name>", "create a Secret from values or 
   .option("--type <type>", "type of the Secret (default: Opaque)")
   .with(createFlags)
   .examples("agent create secret generic database --from-file password=password.txt")
-  .runs(async (io, name, options) => {
+  .runs("non-destructive", async (io, name, options) => {
     await createObject(io, options, { object: secretOf(name, options.type, await readDataSources(io, options)) });
   });
 
@@ -19,7 +19,7 @@ const tls = defineCommand("tls <name>", "create a Secret from a certificate and 
   .option("--key <file>", "PEM file with the private key")
   .with(createFlags)
   .examples("agent create secret tls shop-tls --cert shop.crt --key shop.key")
-  .runs(async (io, name, options) => {
+  .runs("non-destructive", async (io, name, options) => {
     const data = new Map([
       ["tls.crt", await readPem(io, "--cert", options.cert, "CERTIFICATE")],
       ["tls.key", await readPem(io, "--key", options.key, "PRIVATE KEY")],
@@ -36,7 +36,7 @@ const dockerRegistry = defineCommand("docker-registry <name>", "create a Secret 
   .examples(
     'agent create secret docker-registry pull --docker-server registry.example --docker-username ci --docker-password "$TOKEN"',
   )
-  .runs(async (io, name, options) => {
+  .runs("non-destructive", async (io, name, options) => {
     const { dockerServer: server, dockerUsername: username, dockerPassword: password, dockerEmail: email } = options;
     if (!username || !password) throw new UsageError("specify both --docker-username and --docker-password");
     const encoder = new TextEncoder();

@@ -14,24 +14,26 @@ const clusterIp = defineCommand("clusterip <name>", "create a Service that is re
   .option("--clusterip <address>", "cluster IP, or None for a headless Service")
   .with(serviceFlags)
   .examples("agent create service clusterip web --tcp 80:8080")
-  .runs((io, name, options) => createService(io, name, options, { type: "ClusterIP", clusterIP: options.clusterip }));
+  .runs("non-destructive", (io, name, options) =>
+    createService(io, name, options, { type: "ClusterIP", clusterIP: options.clusterip }),
+  );
 
 const nodePort = defineCommand("nodeport <name>", "create a Service with a port on every node")
   .option("--node-port <number>", "port on the nodes (default: a free one)")
   .with(serviceFlags)
   .examples("agent create service nodeport web --tcp 80:8080 --node-port 30080")
-  .runs((io, name, options) => createService(io, name, options, { type: "NodePort" }));
+  .runs("non-destructive", (io, name, options) => createService(io, name, options, { type: "NodePort" }));
 
 const loadBalancer = defineCommand("loadbalancer <name>", "create a Service with an external address")
   .with(serviceFlags)
   .examples("agent create service loadbalancer web --tcp 8080")
-  .runs((io, name, options) => createService(io, name, options, { type: "LoadBalancer" }));
+  .runs("non-destructive", (io, name, options) => createService(io, name, options, { type: "LoadBalancer" }));
 
 const externalName = defineCommand("externalname <name>", "create a DNS alias for an external host")
   .option("--external-name <host>", "the external host")
   .with(serviceFlags)
   .examples("agent create service externalname db --external-name db.example.com")
-  .runs((io, name, options) => {
+  .runs("non-destructive", (io, name, options) => {
     if (!options.externalName) throw new UsageError("specify the host with --external-name");
     return createService(io, name, options, { type: "ExternalName", externalName: options.externalName });
   });

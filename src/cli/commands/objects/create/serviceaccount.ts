@@ -5,6 +5,6 @@ export const createServiceAccountCommand = defineCommand("serviceaccount <name>"
   .alias("sa")
   .with(createFlags)
   .examples("agent create serviceaccount ci")
-  .runs(async (io, name, options) => {
+  .runs("non-destructive", async (io, name, options) => {
     await createObject(io, options, { object: { apiVersion: "v1", kind: "ServiceAccount", metadata: { name } } });
   });

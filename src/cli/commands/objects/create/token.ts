@@ -15,7 +15,7 @@ export const createTokenCommand = defineCommand(
   .outputs("json", "yaml")
   .kubectlConnected()
   .examples("agent create token reader --duration 8h")
-  .runs(async (io, name, options) => {
+  .runs("non-destructive", async (io, name, options) => {
     const expirationSeconds = Math.ceil(parseDuration(options.duration ?? "0s") / 1000) || undefined;
     const { client, namespace } = await openSession(io, options);
     const request: TokenRequest = {

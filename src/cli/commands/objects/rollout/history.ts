@@ -13,7 +13,7 @@ const syntax = defineCommand("history [workload...]", "list revisions")
 
 type Options = OptionsOf<typeof syntax>;
 
-export const rolloutHistoryCommand = syntax.runs(rolloutHistory);
+export const rolloutHistoryCommand = syntax.runs("non-destructive", rolloutHistory);
 
 async function rolloutHistory(io: Io, words: readonly string[], options: Options): Promise<void> {
   const wanted = options.revision === undefined ? undefined : parseIntegerFlag("--revision", options.revision);

@@ -7,4 +7,4 @@ export const rolloutPauseCommand = defineCommand(
 )
   .with(workloadFlags)
   .examples("agent rollout pause deploy/web")
-  .runs((io, words, options) => setPaused(io, words, options, true));
+  .runs("non-destructive", (io, words, options) => setPaused(io, words, options, true));

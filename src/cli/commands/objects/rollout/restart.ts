@@ -8,7 +8,7 @@ const syntax = defineCommand("restart [workload...]", "replace all pods, a few a
 
 type Options = OptionsOf<typeof syntax>;
 
-export const rolloutRestartCommand = syntax.runs(rolloutRestart);
+export const rolloutRestartCommand = syntax.runs("non-destructive", rolloutRestart);
 
 async function rolloutRestart(io: Io, words: readonly string[], options: Options): Promise<void> {
   await forEachWorkload(io, words, options, async (session, { resource, name, kind }) => {

@@ -4,4 +4,4 @@ import { workloadFlags, setPaused } from "./workloads.ts";
 export const rolloutResumeCommand = defineCommand("resume [deployment...]", "resume a paused rollout")
   .with(workloadFlags)
   .examples("agent rollout resume deploy/web")
-  .runs((io, words, options) => setPaused(io, words, options, false));
+  .runs("non-destructive", (io, words, options) => setPaused(io, words, options, false));

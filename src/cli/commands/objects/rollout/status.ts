@@ -15,7 +15,7 @@ const syntax = defineCommand("status [workload...]", "wait until the rollout is 
 
 type Options = OptionsOf<typeof syntax>;
 
-export const rolloutStatusCommand = syntax.runs(rolloutStatus);
+export const rolloutStatusCommand = syntax.runs("non-destructive", rolloutStatus);
 
 async function rolloutStatus(io: Io, words: readonly string[], options: Options): Promise<void> {
   const timeoutMs = options.timeout === undefined ? 0 : parseDuration(options.timeout);

@@ -16,7 +16,7 @@ const syntax = defineCommand("undo [workload...]", "roll back to the previous re
 
 type Options = OptionsOf<typeof syntax>;
 
-export const rolloutUndoCommand = syntax.runs(rolloutUndo);
+export const rolloutUndoCommand = syntax.runs("destructive", rolloutUndo);
 
 async function rolloutUndo(io: Io, words: readonly string[], options: Options): Promise<void> {
   const wanted = options.toRevision === undefined ? 0 : parseIntegerFlag("--to-revision", options.toRevision);

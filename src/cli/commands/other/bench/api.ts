@@ -20,7 +20,7 @@ const syntax = defineCommand("api", "measure API requests per second, in process
 type Options = OptionsOf<typeof syntax>;
 
 export const benchApiCommand = (composition: ControlPlaneComposition): CommandDefinition =>
-  syntax.runs((io, ...input) => benchApi(io, composition, ...input));
+  syntax.runs("non-destructive", (io, ...input) => benchApi(io, composition, ...input));
 
 async function benchApi(io: Io, composition: ControlPlaneComposition, options: Options): Promise<number> {
   const results = await withCluster(io, options, "starting", (directory, { update }) =>

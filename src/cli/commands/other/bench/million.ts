@@ -32,7 +32,7 @@ const syntax = defineCommand(
 type Options = OptionsOf<typeof syntax>;
 
 export const benchMillionCommand = (composition: ControlPlaneComposition): CommandDefinition =>
-  syntax.runs((io, ...input) => benchMillion(io, composition, ...input));
+  syntax.runs("non-destructive", (io, ...input) => benchMillion(io, composition, ...input));
 
 async function benchMillion(io: Io, composition: ControlPlaneComposition, options: Options): Promise<number> {
   const pods = parseCountFlag("--pods", options.pods, 1_000_000);

@@ -29,7 +29,7 @@ const syntax = defineCommand(
 type Options = OptionsOf<typeof syntax>;
 
 export const benchReconcileCommand = (composition: ControlPlaneComposition): CommandDefinition =>
-  syntax.runs((io, ...input) => benchReconcile(io, composition, ...input));
+  syntax.runs("non-destructive", (io, ...input) => benchReconcile(io, composition, ...input));
 
 async function benchReconcile(io: Io, composition: ControlPlaneComposition, options: Options): Promise<number> {
   const deployments = (options.deployments ?? "1,100,1000")

@@ -38,7 +38,7 @@ const syntax = defineCommand(
 type Options = OptionsOf<typeof syntax>;
 
 export const benchSchedulerCommand = (composition: ControlPlaneComposition): CommandDefinition =>
-  syntax.runs((io, ...input) => benchScheduler(io, composition, ...input));
+  syntax.runs("non-destructive", (io, ...input) => benchScheduler(io, composition, ...input));
 
 /** Returns the exit code, which is 1 if a result check fails. */
 async function benchScheduler(io: Io, composition: ControlPlaneComposition, options: Options): Promise<number> {

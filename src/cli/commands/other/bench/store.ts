@@ -10,7 +10,7 @@ const syntax = defineCommand("store", "measure durable writes per second, with o
 
 type Options = OptionsOf<typeof syntax>;
 
-export const benchStoreCommand = syntax.runs(benchStore);
+export const benchStoreCommand = syntax.runs("non-destructive", benchStore);
 
 async function benchStore(io: Io, options: Options): Promise<number> {
   const world = createSystemWorld({ level: "error" });

@@ -5,7 +5,7 @@ import { checkHistory } from "#lab/chaos/index.ts";
 
 export const chaosCheckCommand = defineCommand("check <history>", "check a saved history")
   .examples("agent chaos check run.history")
-  .runs(check);
+  .runs("non-destructive", check);
 
 function check(io: Io, path: string): number {
   const violations = checkHistory(readFileSync(path));

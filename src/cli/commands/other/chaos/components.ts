@@ -22,7 +22,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const chaosComponentsCommand = syntax.runs(failParts);
+export const chaosComponentsCommand = syntax.runs("non-destructive", failParts);
 
 /** Returns the exit code. */
 async function failParts(io: Io, options: Options): Promise<number> {

@@ -27,7 +27,7 @@ const syntax = defineCommand(
 
 type Options = OptionsOf<typeof syntax>;
 
-export const chaosMaintenanceCommand = syntax.runs(maintain);
+export const chaosMaintenanceCommand = syntax.runs("non-destructive", maintain);
 
 /** Returns the exit code. */
 async function maintain(io: Io, options: Options): Promise<number> {

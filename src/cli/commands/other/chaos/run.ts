@@ -44,7 +44,7 @@ const syntax = defineCommand(
 type Options = OptionsOf<typeof syntax>;
 
 export function chaosRunCommand(readStatusLine?: ReadStatusLine): CommandDefinition {
-  return syntax.runs((io, options) => run(io, options, readStatusLine));
+  return syntax.runs("non-destructive", (io, options) => run(io, options, readStatusLine));
 }
 
 /** Summarizes what `agent status` reports for the node in `dataDir`. */

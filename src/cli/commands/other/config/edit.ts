@@ -19,7 +19,7 @@ const useContext = defineCommand("use-context <name>", "set the current context"
   .alias("use")
   .with(kubeconfigFlags)
   .examples("agent config use-context staging")
-  .runs(async (io, name, { kubeconfig }) => {
+  .runs("destructive", async (io, name, { kubeconfig }) => {
     const files = await readFiles(kubeconfig);
     requireEntry(files, "context", name);
     setCurrentContext(files[0], name);
@@ -32,7 +32,7 @@ const setContext = defineCommand("set-context [name]", "create or change a conte
   .option("--user <name>", "user of the context")
   .with(kubeconfigFlags)
   .examples("agent config set-context --current --namespace shop")
-  .runs(async (io, given, { kubeconfig, current, cluster, user, namespace }) => {
+  .runs("destructive", async (io, given, { kubeconfig, current, cluster, user, namespace }) => {
     if (!given === !current) throw new UsageError("specify either the name of a context, or --current");
     const files = await readOrStartFiles(kubeconfig);
     const name = given ?? requireCurrentContext(files);
@@ -49,7 +49,7 @@ const setCluster = defineCommand("set-cluster <name>", "create or change a clust
   .option("--no-insecure-skip-tls-verify", "verify it again")
   .with(kubeconfigFlags)
   .examples("agent config set-cluster home --server https://m1:6443 --certificate-authority ca.crt")
-  .runs(async (io, name, options) => {
+  .runs("destructive", async (io, name, options) => {
     const { server, certificateAuthority: ca, insecureSkipTlsVerify: isInsecure } = options;
     if (ca && isInsecure) throw new UsageError("specify either --certificate-authority or --insecure-skip-tls-verify");
     setFields(await readOrStartFiles(options.kubeconfig), "cluster", name, (file) => ({
@@ -69,7 +69,7 @@ const setCredentials = defineCommand("set-credentials <name>", "create or change
   .option("--password <password>", "its password")
   .with(kubeconfigFlags)
   .examples("agent config set-credentials ann --client-certificate ann.crt --client-key ann.key")
-  .runs(async (io, name, options) => {
+  .runs("destructive", async (io, name, options) => {
     const { token, username, password } = options;
     if (token && (username || password)) throw new UsageError("specify either --token, or --username and --password");
     setFields(await readOrStartFiles(options.kubeconfig), "user", name, (file) => ({
@@ -85,7 +85,7 @@ const setCredentials = defineCommand("set-credentials <name>", "create or change
 const renameContext = defineCommand("rename-context <name> <new-name>", "rename a context")
   .with(kubeconfigFlags)
   .examples("agent config rename-context kubun home")
-  .runs(async (io, name, newName, { kubeconfig }) => {
+  .runs("destructive", async (io, name, newName, { kubeconfig }) => {
     const files = await readFiles(kubeconfig);
     const { file, entry } = requireEntry(files, "context", name);
     if (findEntry(files, "context", newName))
@@ -101,7 +101,7 @@ const deleteCommand = (kind: KubeconfigEntryKind) =>
   defineCommand(`delete-${kind} <name>`, `remove a ${kind} from the kubeconfig`)
     .with(kubeconfigFlags)
     .examples(`agent config delete-${kind} staging`)
-    .runs(async (io, name, { kubeconfig }) => {
+    .runs("destructive", async (io, name, { kubeconfig }) => {
       const { path, config } = deleteEntry(await readFiles(kubeconfig), kind, name);
       if (kind === "context" && config["current-context"] === name)
         io.error('This was the current context; choose another with "agent config use-context".\n');
@@ -111,7 +111,7 @@ const deleteCommand = (kind: KubeconfigEntryKind) =>
 const unset = defineCommand("unset <property>", "remove an entry, or a context's namespace")
   .with(kubeconfigFlags)
   .examples("agent config unset users.ann", "agent config unset contexts.home.namespace")
-  .runs(async (io, property, { kubeconfig }) => {
+  .runs("destructive", async (io, property, { kubeconfig }) => {
     const files = await readFiles(kubeconfig);
     const [, list, name = "", namespace] = /^(\w+)\.(.+?)(\.namespace)?$/.exec(property) ?? [];
     const kind = kubeconfigEntryKinds.find((each) => `${each}s` === list);

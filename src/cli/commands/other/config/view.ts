@@ -16,7 +16,7 @@ const view = defineCommand("view", "print the kubeconfig, without its secrets")
   .outputs("yaml", "json", ...templateFormats)
   .with(kubeconfigFlags)
   .examples("agent config view --minify")
-  .runs(async (io, options) => {
+  .runs("non-destructive", async (io, options) => {
     const { flatten, raw, output } = options;
     const template = await templateOf(io, options);
     const files = await readFiles(options.kubeconfig);
@@ -70,14 +70,16 @@ const byName = (entries: readonly KubeconfigEntry[]) => entries.toSorted((a, b) 
 const currentContext = defineCommand("current-context", "print the name of the current context")
   .with(kubeconfigFlags)
   .examples("agent config current-context")
-  .runs(async (io, { kubeconfig }) => io.out(`${requireCurrentContext(await readFiles(kubeconfig))}\n`));
+  .runs("non-destructive", async (io, { kubeconfig }) =>
+    io.out(`${requireCurrentContext(await readFiles(kubeconfig))}\n`),
+  );
 
 const getContexts = defineCommand("get-contexts [name...]", "list the contexts")
   .option("--no-headers", "do not print column headers")
   .outputs("table", "json", "yaml", "name")
   .with(kubeconfigFlags)
   .examples("agent config get-contexts")
-  .runs(async (io, names, { kubeconfig, output, headers }) => {
+  .runs("non-destructive", async (io, names, { kubeconfig, output, headers }) => {
     const files = await readFiles(kubeconfig);
     const config = mergeFiles(files);
     const chosen = names.length > 0 ? names.map((name) => requireEntry(files, "context", name).entry) : config.contexts;
@@ -97,7 +99,7 @@ const getNames = (list: "clusters" | "users") =>
   defineCommand(`get-${list}`, `list the ${list}`)
     .with(kubeconfigFlags)
     .examples(`agent config get-${list}`)
-    .runs(async (io, { kubeconfig }) => {
+    .runs("non-destructive", async (io, { kubeconfig }) => {
       const rows = byName(mergeFiles(await readFiles(kubeconfig))[list]).map(({ name }) => [name]);
       io.out(formatTable(["NAME"], rows));
     });

@@ -37,7 +37,7 @@ type Options = OptionsOf<typeof syntax, "cluster" | "membership" | "messages" | 
 type LoadSimulation = () => Promise<SimulationComposition>;
 
 export const simRunCommand = (loadSimulation: LoadSimulation): CommandDefinition =>
-  syntax.runs((io, ...input) => runSim(io, loadSimulation, ...input));
+  syntax.runs("non-destructive", (io, ...input) => runSim(io, loadSimulation, ...input));
 
 /** Interval between progress lines when there is no terminal, as in CI. */
 const reportMs = 10_000;

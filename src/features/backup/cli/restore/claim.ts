@@ -4,7 +4,7 @@ import { isConditionTrue, keyOf, localVolumeNodeOf, usesVolume } from "#api/inde
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { localVolumeOf } from "#cli/commands/index.ts";
 import { awaitStoppedPods, checkNodeIsReady, openSession } from "#cli/connection/index.ts";
-import { type Io, isConfirmed, UsageError } from "#cli/index.ts";
+import { type Io, type Plan, UsageError } from "#cli/index.ts";
 import { restorableVolumes } from "../../api/backups.ts";
 import type { Backup, BackedUpVolume } from "../../api/kinds/backup.ts";
 import type { Restore } from "../../api/kinds/restore.ts";
@@ -14,13 +14,13 @@ import { planVolumeRestore } from "../../api/volume-restore.ts";
 
 const { nodes, persistentVolumeClaims: claims, persistentVolumes: volumes, pods } = resourceReferences;
 
-/** Returns the exit code. The claim's existing files are set aside, never deleted. */
-export async function restoreClaim(
+/** The claim's existing files are set aside, never deleted. */
+export async function planClaimRestore(
   io: Io,
   claimName: string,
   backupName: string | undefined,
   options: PartialRestoreOptions,
-): Promise<number> {
+): Promise<Plan> {
   const { client, namespace: sourceNamespace } = await openSession(io, options);
   await checkNodeIsReady(client, options.node);
   const source = `${sourceNamespace}/${claimName}`;
@@ -37,32 +37,51 @@ export async function restoreClaim(
   const backup = await chooseBackup(client, backupName, (each) => savedIn(each) !== undefined, `the claim ${source}`);
   const saved = savedIn(backup)!;
   const spec = { backupName: backup.metadata.name!, ...(options.node && { node: options.node }) };
-  const done = (restore: Restore, more = "") =>
-    reportRestores(
-      io,
-      [restore],
-      options,
-      `persistentvolumeclaim/${name} was restored from ${describeBackup(backup)} on ${restore.status!.node}\n${more}`,
-    );
+  const restored = (restore: Restore) =>
+    `persistentvolumeclaim/${name} was restored from ${describeBackup(backup)} on ${restore.status!.node}\n`;
+
   if (volume === undefined) {
-    const receiver = claim ?? (await client.create(claims, newClaim({ namespace, name }, saved)));
-    const destination = { volumeName: await volumeNameFor(client, receiver), claimUid: receiver.metadata.uid };
-    return done(await runRestore(io, client, { ...spec, volumes: [{ source: saved.name, ...destination }] }));
+    const text = `This gives the claim ${namespace}/${name} a new volume with the files from ${describeBackup(backup)}.\n`;
+    return {
+      interaction: "quiet",
+      describe: () => ({ text, data: { ...spec, namespace, claims: [name] } }),
+      async apply(print) {
+        const receiver = claim ?? (await client.create(claims, newClaim({ namespace, name }, saved)));
+        const destination = { volumeName: await volumeNameFor(client, receiver), claimUid: receiver.metadata.uid };
+        const restore = await runRestore(io, client, { ...spec, volumes: [{ source: saved.name, ...destination }] });
+        return reportRestores(io, [restore], print, restored(restore));
+      },
+    };
   }
 
-  const { wanted, others, question, isLost } = await planReplacement(client, { volume, saved, backup }, options);
+  const { wanted, others, text, isLost } = await planReplacement(client, { volume, saved, backup }, options);
   const otherClaims = others.map((each) => each.spec!.claimRef!.name);
   for (const other of otherClaims)
     io.error(`Warning: this also restores the claim ${other}, because all volumes of a pod must be on one node\n`);
-  if (!options.yes && !(await isConfirmed(io, question))) return 1;
-  const kept = isLost
-    ? `If ${localVolumeNodeOf(volume)} comes back, its files are kept but not mounted.`
-    : "Its previous files are kept.";
-  const restore = await runRestore(io, client, { ...spec, volumes: wanted });
-  if (restore.status!.phase === "Succeeded")
-    await awaitStoppedPods(io, client, (pod) => [volume, ...others].some((each) => usesVolume(pod, each)), namespace);
-  const also = otherClaims.map((other) => `persistentvolumeclaim/${other} was restored with it\n`).join("");
-  return done(restore, `${also}${kept} "agent volume list" shows them.\n`);
+  return {
+    interaction: "confirm",
+    describe: () => ({ text, data: { ...spec, namespace, claims: [name, ...otherClaims] } }),
+    async apply(print) {
+      const restore = await runRestore(io, client, { ...spec, volumes: wanted });
+      if (restore.status!.phase === "Succeeded")
+        await awaitStoppedPods(
+          io,
+          client,
+          (pod) => [volume, ...others].some((each) => usesVolume(pod, each)),
+          namespace,
+        );
+      const also = otherClaims.map((other) => `persistentvolumeclaim/${other} was restored with it\n`).join("");
+      const kept = isLost
+        ? `If ${localVolumeNodeOf(volume)} comes back, its files are kept but not mounted.`
+        : "Its previous files are kept.";
+      return reportRestores(
+        io,
+        [restore],
+        print,
+        `${restored(restore)}${also}${kept} "agent volume list" shows them.\n`,
+      );
+    },
+  };
 }
 
 /**
@@ -118,7 +137,7 @@ async function planReplacement(
   const risk = isLost
     ? ` Make sure that ${oldNode} is powered off. Otherwise its pods keep running, and their writes are set aside too.`
     : "";
-  const question = `The pods that use ${names} will restart with the files from ${describeBackup(backup)}. The current files will be set aside.${risk} Continue?`;
+  const text = `The pods that use ${names} will restart with the files from ${describeBackup(backup)}. The current files will be set aside.${risk}\n`;
   const others = replaced.filter((each) => each !== volume);
-  return { wanted, others, question, isLost };
+  return { wanted, others, text, isLost };
 }

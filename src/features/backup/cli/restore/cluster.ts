@@ -14,8 +14,8 @@ import {
 } from "#app/index.ts";
 import { promptForMissingNodes, describeNodes, formatNodes, restoredAccessWarning } from "#cli/commands/index.ts";
 import { installNode, up } from "#cli/commands/node/index.ts";
-import { type Io, UsageError, withProgress } from "#cli/index.ts";
-import { formatData, isDataFormat, oneLine } from "#cli/output/index.ts";
+import { type Io, type Plan, type Report, UsageError, withProgress } from "#cli/index.ts";
+import { oneLine } from "#cli/output/index.ts";
 import {
   type Backup,
   isInFuture,
@@ -32,39 +32,53 @@ import { describeSkippedSources } from "../backups.ts";
 import { isEarlyStateSnapshot, openRestoreSource, type RestoreSourceOptions } from "../source.ts";
 
 export interface ClusterRestoreOptions extends RestoreSourceOptions, MissingNodePolicy {
-  readonly output?: "table" | "json" | "yaml";
   readonly install?: boolean;
   /** False with `--no-start`. */
   readonly start: boolean;
 }
 
-/** Returns the exit code once the node has stopped or is installed. `settings` holds the `agent up` flags. */
-export async function restoreCluster(
+/** The plan is complete once the node has stopped or is installed. `settings` holds the `agent up` flags. */
+export async function planClusterRestore(
   io: Io,
   composition: NodeComposition,
   name: string | undefined,
   options: ClusterRestoreOptions,
   settings: NodeSettings,
-): Promise<number> {
+): Promise<Plan> {
   if (options.install) (await loadInstallModule()).checkCanInstall();
-  await composition.checkConfig(await resolveConfig(settings));
-  if (!(await writeDataDirectory(io, name, options, settings))) return 1;
-  if (options.install) return installNode(io, composition, { settings });
-  if (options.start) return up(io, composition, settings);
-  if (!isDataFormat(options.output))
-    io.out('\nStart the node with "agent up" or "agent install". It then restores the volumes and the images.\n');
-  return 0;
+  const config = await resolveConfig(settings);
+  await composition.checkConfig(config);
+  const { dataDirectory, nodeName } = config;
+  const given = { dataDirectory, nodeName, missingNodes: options.missingNodes, exclude: options.exclude };
+  return {
+    interaction: "quiet",
+    async describe() {
+      using source = await openRestoreSource(io, options);
+      const { store, saved } = await readClusterBackup(io, source, name);
+      const { nodes } = await planRestore(store, given);
+      const text =
+        `This creates a new cluster in ${dataDirectory} from ${saved.metadata.name}, as of ${saved.status!.startTime}.\n` +
+        (nodes.length > 0 ? formatNodes(nodes) : "") +
+        describeSkippedSources(saved) +
+        describeOtherVolumes(saved, nodeName, nodes);
+      return { text, data: { backup: saved.metadata.name, dataDirectory, nodes } };
+    },
+    async apply(print) {
+      print(await writeDataDirectory(io, name, options, given));
+      if (options.install) return installNode(io, composition, { settings });
+      if (options.start) return up(io, composition, settings);
+      io.out('\nStart the node with "agent up" or "agent install". It then restores the volumes and the images.\n');
+      return 0;
+    },
+  };
 }
 
-/** Returns false if the user cancels. */
-async function writeDataDirectory(
+/** Downloads the store and the keys of the named backup, or of the newest one, into the source's temporary directory. */
+async function readClusterBackup(
   io: Io,
+  source: Awaited<ReturnType<typeof openRestoreSource>>,
   name: string | undefined,
-  options: ClusterRestoreOptions,
-  settings: NodeSettings,
-): Promise<boolean> {
-  const { dataDirectory, nodeName } = await resolveConfig(settings);
-  using source = await openRestoreSource(io, options);
+) {
   const named = source.states.filter((each) => name === undefined || snapshotTagOf(each, "backup") === name);
   const snapshot = named.findLast((each) => !isEarlyStateSnapshot(each)) ?? named.at(-1);
   if (snapshot === undefined)
@@ -89,13 +103,19 @@ async function writeDataDirectory(
   });
   const store = await openSnapshotLocation(state, {}).read(stateFiles.store, readClusterSnapshot);
   const saved = JSON.parse(readFileSync(join(state, stateFiles.backup), "utf8")) as Backup;
+  return { snapshot, store, saved, keysFile: join(state, stateFiles.keys) };
+}
 
-  const given = { dataDirectory, nodeName, missingNodes: options.missingNodes, exclude: options.exclude };
-  const planned = await planRestore(store, given);
-  // `restoreNode` will then fail with an error that lists the flags to pass.
-  if (!planned.isDecided && !io.canAsk) io.error(formatNodes(planned.nodes));
-  const choice = !planned.isDecided && io.canAsk ? await promptForMissingNodes(io, planned.nodes) : {};
-  if (choice === undefined) return false;
+async function writeDataDirectory(
+  io: Io,
+  name: string | undefined,
+  options: RestoreSourceOptions,
+  given: MissingNodePolicy & { readonly dataDirectory: string; readonly nodeName: string },
+): Promise<Report> {
+  const { dataDirectory, nodeName } = given;
+  using source = await openRestoreSource(io, options);
+  const { snapshot, store, saved, keysFile } = await readClusterBackup(io, source, name);
+  const choice = await promptForMissingNodes(io, await planRestore(store, given));
 
   const from = snapshotTagOf(snapshot, "location");
   const to = source.url.startsWith("/") ? nodeBackupTarget(nodeName, source.url) : source.url;
@@ -112,21 +132,17 @@ async function writeDataDirectory(
     restoreNode(store, {
       ...given,
       ...choice,
-      writeMore: (paths) => writePendingRestore(paths, restored, join(state, stateFiles.keys)),
+      writeMore: (paths) => writePendingRestore(paths, restored, keysFile),
     }),
   );
   for (const error of saved.status!.errors ?? []) io.error(`Warning: this backup is incomplete: ${oneLine(error)}\n`);
   io.error(
     describeSkippedSources(saved) + describeOtherVolumes(saved, nodeName, outcome.nodes) + restoredAccessWarning,
   );
-  if (isDataFormat(options.output)) io.out(formatData({ backup: saved.metadata.name, ...outcome }, options.output));
-  else {
-    io.out(
-      `restored ${saved.metadata.name}, as of ${saved.status!.startTime}, into ${dataDirectory}: a new cluster with one server.\n` +
-        `Each pod starts once its files are restored. "agent get restores.kubun.dev" shows the progress.\n${describeNodes(outcome.nodes)}`,
-    );
-  }
-  return true;
+  const text =
+    `restored ${saved.metadata.name}, as of ${saved.status!.startTime}, into ${dataDirectory}: a new cluster with one server.\n` +
+    `Each pod starts once its files are restored. "agent get restores.kubun.dev" shows the progress.\n${describeNodes(outcome.nodes)}`;
+  return { text, data: { backup: saved.metadata.name, ...outcome } };
 }
 
 /** Describes which directories the restore creates on this machine, and which backed-up volumes it skips. */

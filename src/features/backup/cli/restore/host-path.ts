@@ -16,7 +16,7 @@ import {
 } from "#api/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import { awaitStoppedPods, checkNodeIsReady } from "#cli/connection/index.ts";
-import { type Io, isConfirmed, UsageError } from "#cli/index.ts";
+import { type Io, type Plan, UsageError } from "#cli/index.ts";
 import { hasChangedNamespace } from "../../api/backup-sources.ts";
 import { restorableVolumes } from "../../api/backups.ts";
 import type { Backup, BackedUpVolume } from "../../api/kinds/backup.ts";
@@ -25,7 +25,7 @@ import { chooseBackup, describeBackup, type PartialRestoreOptions, reportRestore
 const { nodes, pods } = resourceReferences;
 
 /** The destination always comes from the user or the user's PersistentVolume, never from the backup. */
-export async function restoreToHostPath(
+export async function planHostPathRestore(
   io: Io,
   client: Client,
   {
@@ -34,7 +34,7 @@ export async function restoreToHostPath(
     volume,
   }: { readonly id: string; readonly backupName: string | undefined; readonly volume?: PersistentVolume },
   options: PartialRestoreOptions,
-): Promise<number> {
+): Promise<Plan> {
   await checkNodeIsReady(client, options.node);
   const named = parseHostPathId(id);
   const { items: allNodes } = await client.list(nodes, {});
@@ -70,10 +70,15 @@ export async function restoreToHostPath(
   if (bare !== undefined && !options.force) {
     throw new UsageError(`the pod ${keyOf(bare)} has no controller to recreate it; delete it first, or pass --force`);
   }
-  const question = `${hostPathId(node, path)} will be restored from ${describeBackup(backup)}, and its pods will restart. The current files will be set aside. Continue?`;
-  if (!options.yes && !(await isConfirmed(io, question))) return 1;
+  const text = `${hostPathId(node, path)} will be restored from ${describeBackup(backup)}, and its pods will restart. The current files will be set aside.\n`;
   const spec = { backupName: backup.metadata.name!, node, hostPath: { source: saved.name, path } };
-  const restore = await runRestore(io, client, spec);
-  if (restore.status!.phase === "Succeeded") await awaitStoppedPods(io, client, usesPath);
-  return reportRestores(io, [restore], options, `restored ${describeBackup(backup)}: ${restore.status!.message}\n`);
+  return {
+    interaction: "confirm",
+    describe: () => ({ text, data: spec }),
+    async apply(print) {
+      const restore = await runRestore(io, client, spec);
+      if (restore.status!.phase === "Succeeded") await awaitStoppedPods(io, client, usesPath);
+      return reportRestores(io, [restore], print, `restored ${describeBackup(backup)}: ${restore.status!.message}\n`);
+    },
+  };
 }

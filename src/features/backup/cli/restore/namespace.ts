@@ -1,6 +1,6 @@
 /** `agent backup restore -n`: restores one namespace into the running cluster. */
 import { openSession } from "#cli/connection/index.ts";
-import { type Io, UsageError } from "#cli/index.ts";
+import { type Io, type Plan, UsageError } from "#cli/index.ts";
 import { composeProjectLabel } from "#api/application/index.ts";
 import { type Client, resourceReferences, type ResourceReference } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
@@ -15,31 +15,39 @@ import {
   runRestore,
 } from "./run.ts";
 
-/** Returns the exit code. */
-export async function restoreNamespace(
+export async function planNamespaceRestore(
   io: Io,
   backupName: string | undefined,
   options: PartialRestoreOptions & { readonly namespace: string },
-): Promise<number> {
+): Promise<Plan> {
   const { namespace: source, as: name = source } = options;
   if (!/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(name)) throw new UsageError(`${name} is not a valid namespace name`);
   const { client } = await openSession(io, options);
   const backup = await chooseBackup(client, backupName, (each) =>
     (each.status!.objects ?? []).some((copy) => !isBackupCopyLost(each, copy)),
   );
-  const restore = await runRestore(io, client, { backupName: backup.metadata.name!, namespace: { source, name } });
-  const isOwned = ({ metadata }: Restore) => metadata.ownerReferences?.some(({ uid }) => uid === restore.metadata.uid);
-  const all = [restore];
-  for (const each of (await client.list(restores, {})).items.filter(isOwned))
-    all.push(await followRestore(io, client, each));
-  // A restore must not appear to have failed because of a hint.
-  const hint = name === source ? "" : await describeComposeProjects(client, name).catch(() => "");
-  return reportRestores(
-    io,
-    all,
-    options,
-    `namespace/${name} was restored from ${describeBackup(backup)}: ${restore.status!.message}\n${hint}`,
-  );
+  const spec = { backupName: backup.metadata.name!, namespace: { source, name } };
+  const text = `This restores ${source} from ${describeBackup(backup)} into the namespace ${name}. Existing objects are not changed.\n`;
+  return {
+    interaction: "quiet",
+    describe: () => ({ text, data: spec }),
+    async apply(print) {
+      const restore = await runRestore(io, client, spec);
+      const isOwned = ({ metadata }: Restore) =>
+        metadata.ownerReferences?.some(({ uid }) => uid === restore.metadata.uid);
+      const all = [restore];
+      for (const each of (await client.list(restores, {})).items.filter(isOwned))
+        all.push(await followRestore(io, client, each));
+      // A restore must not appear to have failed because of a hint.
+      const hint = name === source ? "" : await describeComposeProjects(client, name).catch(() => "");
+      return reportRestores(
+        io,
+        all,
+        print,
+        `namespace/${name} was restored from ${describeBackup(backup)}: ${restore.status!.message}\n${hint}`,
+      );
+    },
+  };
 }
 
 /** Says how to address the Compose projects in a namespace, which keep their names when it is restored under another. */

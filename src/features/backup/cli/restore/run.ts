@@ -2,8 +2,8 @@
 import type { Client } from "#api/client/index.ts";
 import { formatAge } from "#api/index.ts";
 import { awaitObject, type ConnectionOptions } from "#cli/connection/index.ts";
-import { type Io, UsageError } from "#cli/index.ts";
-import { formatData, isDataFormat, oneLine } from "#cli/output/index.ts";
+import { type Io, type PrintReport, UsageError } from "#cli/index.ts";
+import { oneLine } from "#cli/output/index.ts";
 import { equalJson } from "#lib/base/index.ts";
 import {
   finishedBackups,
@@ -17,12 +17,10 @@ import { type Restore, restores } from "../../api/kinds/restore.ts";
 import { findBackup } from "../backups.ts";
 
 export interface PartialRestoreOptions extends ConnectionOptions {
-  readonly output?: "table" | "json" | "yaml";
   readonly as?: string;
   readonly node?: string;
   readonly path?: string;
   readonly force?: boolean;
-  readonly yes?: boolean;
 }
 
 /**
@@ -76,17 +74,11 @@ export async function followRestore(io: Io, client: Client, restore: Restore): P
 }
 
 /** Returns the exit code. */
-export function reportRestores(
-  io: Io,
-  all: readonly Restore[],
-  { output }: PartialRestoreOptions,
-  success: string,
-): number {
+export function reportRestores(io: Io, all: readonly Restore[], print: PrintReport, success: string): number {
   const failed = all.filter(({ status }) => status!.phase === "Failed");
   const warnings = all.flatMap(({ status }) => status!.warnings ?? []);
   const isComplete = failed.length === 0 && !warnings.some(isNotRestoredWarning);
-  if (isDataFormat(output)) io.out(formatData(all, output));
-  else if (isComplete) io.out(success);
+  print({ text: isComplete ? success : "", data: all });
   for (const warning of warnings) io.error(`Warning: ${oneLine(warning)}\n`);
   for (const { metadata, status } of failed)
     io.error(`error: restore/${metadata.name} failed: ${oneLine(status!.error!)}\n`);

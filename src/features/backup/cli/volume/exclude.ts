@@ -10,4 +10,4 @@ export const volumeExcludeCommand = defineCommand(
   .outputs("table", "json", "yaml")
   .connected()
   .examples("agent volume exclude shop/uploads", "agent volume exclude m1:/srv/media")
-  .runs((io, argument, options) => setBackupRule(io, "Exclude", argument, options));
+  .runs("non-destructive", (io, argument, options) => setBackupRule(io, "Exclude", argument, options));

@@ -10,4 +10,4 @@ export const volumeIncludeCommand = defineCommand(
   .outputs("table", "json", "yaml")
   .connected()
   .examples("agent volume include shop/uploads", "agent volume include m1:/srv/media")
-  .runs((io, argument, options) => setBackupRule(io, "Include", argument, options));
+  .runs("non-destructive", (io, argument, options) => setBackupRule(io, "Include", argument, options));

@@ -21,7 +21,7 @@ const syntax = defineCommand(
   .connected()
   .examples("agent volume export -n shop pgdata pgdata.tar.gz", "agent volume export uploads ./uploads");
 
-export const volumeExportCommand = syntax.runs(exportVolume);
+export const volumeExportCommand = syntax.runs("non-destructive", exportVolume);
 
 type Entries = ReturnType<typeof readUntrustedEntries>;
 

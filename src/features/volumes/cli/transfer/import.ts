@@ -1,4 +1,4 @@
-import { createReadStream, realpathSync, statSync } from "node:fs";
+import { createReadStream, existsSync, realpathSync, statSync } from "node:fs";
 import { ignoreAlreadyExists, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
 import {
   checkDns1123Subdomain,
@@ -10,7 +10,15 @@ import {
 } from "#api/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { openSession, type Session } from "#cli/connection/index.ts";
-import { defineCommand, type Io, isConfirmed, type OptionsOf, UsageError } from "#cli/index.ts";
+import {
+  type Consent,
+  defineCommand,
+  type Io,
+  type OptionsOf,
+  type Plan,
+  type Report,
+  UsageError,
+} from "#cli/index.ts";
 import { oneLine } from "#cli/output/index.ts";
 import { errorMessage, formatBytes, sleep } from "#lib/base/index.ts";
 import { writeTar } from "#lib/tar/index.ts";
@@ -27,7 +35,6 @@ const syntax = defineCommand(
 )
   .option("--size <size>", "size of a new claim (default: 10Gi), or a larger size for an existing one")
   .option("--node <node>", "node for a new volume (default: the node of the namespace's other volumes)")
-  .option("-y, --yes", "do not ask before replacing files")
   .connected()
   .examples(
     "agent volume import -n shop pgdata docker:shop_pgdata",
@@ -35,13 +42,13 @@ const syntax = defineCommand(
     "agent volume import uploads uploads.tar.gz --size 50Gi",
   );
 
-type Options = OptionsOf<typeof syntax>;
+type Options = OptionsOf<typeof syntax> & Consent;
 
-export const volumeImportCommand = syntax.runs(importVolume);
+export const volumeImportCommand = syntax.plans(planImport);
 
 const { persistentVolumeClaims, namespaces, pods } = resourceReferences;
 
-async function importVolume(io: Io, name: string, source: string, options: Options): Promise<number> {
+async function planImport(io: Io, name: string, source: string, options: Options): Promise<Plan> {
   if (checkDns1123Subdomain(name).length > 0)
     throw new UsageError(
       `${JSON.stringify(name)} is not a claim name; for the Compose volume db_data in the project shop, write "-n shop db-data"`,
@@ -55,8 +62,8 @@ async function importVolume(io: Io, name: string, source: string, options: Optio
     throw new UsageError(
       `cannot import into ${name}: it is in use by the pod ${user.metadata.name}. Stop it first, with "agent compose stop" or "agent scale"`,
     );
-  await using cleanup = new AsyncDisposableStack();
-  const input = await openSource(io, source, cleanup);
+  if (source !== "-" && dockerVolumeNameOf(source) === undefined && !existsSync(source))
+    throw new UsageError(`${source} does not exist; for a Docker volume, write docker:${source}`);
 
   const { items } = await client.list(persistentVolumeClaims, { namespace });
   const found = items.find(({ metadata }) => metadata.name === name);
@@ -64,10 +71,38 @@ async function importVolume(io: Io, name: string, source: string, options: Optio
   const isBound = Boolean(found?.spec!.volumeName);
   if (isBound && options.node !== undefined && options.node !== nodeOf(found!))
     throw new UsageError(`${name} is already on another node; omit --node, or run "agent volume move" first`);
-  const claim = found ?? (await createClaim(session, name, options.size));
-  if (found && options.size !== undefined) await expandClaim(io, session, found, options.size);
   // A pod can mount only volumes that are on the same node.
   const nodeName = isBound ? undefined : (options.node ?? items.map(nodeOf).find(Boolean));
+  // Only a pod could find out whether the volume is empty, and a plan must not create one.
+  const text = isBound
+    ? `This replaces the files of the claim ${namespace}/${name} with ${source}.\n`
+    : `This copies ${source} to a new volume for the claim ${namespace}/${name}.\n`;
+  return {
+    interaction: isBound ? "confirm" : "quiet",
+    describe: () => ({ text, data: { namespace, claim: name, source, replaces: isBound } }),
+    async apply(print) {
+      const mayReplace = isBound || options.yes === true;
+      print(await importVolume(io, session, { name, source, found, nodeName, mayReplace }, options));
+    },
+  };
+}
+
+interface Import {
+  readonly name: string;
+  readonly source: string;
+  /** Undefined if the claim must be created. */
+  readonly found: PersistentVolumeClaim | undefined;
+  readonly nodeName: string | undefined;
+  readonly mayReplace: boolean;
+}
+
+async function importVolume(io: Io, session: Session, request: Import, options: Options): Promise<Report> {
+  const { name, source, found, nodeName, mayReplace } = request;
+  const { namespace } = session;
+  await using cleanup = new AsyncDisposableStack();
+  const input = await openSource(io, source, cleanup);
+  const claim = found ?? (await createClaim(session, name, options.size));
+  if (found && options.size !== undefined) await expandClaim(io, session, found, options.size);
   const volume = cleanup.use(await mountVolume(io, options, session, { claim, nodeName }));
   try {
     let isEmpty = false;
@@ -76,13 +111,11 @@ async function importVolume(io: Io, name: string, source: string, options: Optio
         isEmpty ||= new TextDecoder().decode(bytes) === "true\n";
       },
     });
-    const question = `The claim ${namespace}/${name} has files. They will be replaced, and cannot be recovered. Continue?`;
-    if (!isEmpty && !options.yes && !(await isConfirmed(io, question))) return 1;
+    if (!isEmpty && !mayReplace) throw new Error("it was bound to a volume that has files; to replace them, add --yes");
+
     const bytes = await volume.run(isEmpty ? "import" : "replace", { input });
-    io.out(
-      `persistentvolumeclaim/${name} imported (${formatBytes(bytes)}, namespace ${namespace}, node ${volume.nodeName})\n`,
-    );
-    return 0;
+    const text = `persistentvolumeclaim/${name} imported (${formatBytes(bytes)}, namespace ${namespace}, node ${volume.nodeName})\n`;
+    return { text, data: { namespace, claim: name, node: volume.nodeName, bytes } };
   } catch (error) {
     io.signal.throwIfAborted();
     throw new UsageError(
@@ -98,9 +131,8 @@ async function openSource(io: Io, source: string, cleanup: AsyncDisposableStack)
   if (source === "-") return io.streamStdin();
   const dockerVolume = dockerVolumeNameOf(source);
   if (dockerVolume !== undefined) return readDockerVolume(dockerVolume, cleanup);
-  const stats = statSync(source, { throwIfNoEntry: false });
-  if (!stats) throw new UsageError(`${source} does not exist; for a Docker volume, write docker:${source}`);
-  if (!stats.isDirectory()) return { [Symbol.asyncIterator]: () => createReadStream(source)[Symbol.asyncIterator]() };
+  if (!statSync(source).isDirectory())
+    return { [Symbol.asyncIterator]: () => createReadStream(source)[Symbol.asyncIterator]() };
   const onSkip = (name: string) => io.error(`Warning: skipped the device, socket or named pipe ${oneLine(name)}\n`);
   return writeTar(readDirectoryEntries(realpathSync(source), onSkip));
 }
