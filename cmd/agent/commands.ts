@@ -2,6 +2,7 @@
 import type { Pod } from "#api/types/core.v1.ts";
 import type { AgentCommand } from "#cli/program/command.ts";
 import { createRootCommand } from "#cli/program/root.ts";
+import { markExperimental } from "#cli/program/stability.ts";
 import { type CommandEntry, defineCommand } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { alertCommands } from "#features/alerts/cli/index.ts";
@@ -22,12 +23,13 @@ import { registryImageCommands } from "#features/registry/cli/index.ts";
 import { rotationCommands } from "#features/rotation/cli/index.ts";
 import { volumeListCommands, volumeRecoveryCommands, volumeTransferCommands } from "#features/volumes/cli/index.ts";
 import { loadControlPlane, loadProblemCatalog, loadSimulation, nodeComposition } from "./composition.ts";
+import { stableCommands } from "./stable.ts";
 
 /** Loads the commands that the command line `words` needs, or all commands if it is absent. */
-export function createProgram(io: Io, words?: readonly string[]): Promise<AgentCommand> {
+export async function createProgram(io: Io, words?: readonly string[]): Promise<AgentCommand> {
   const description =
     "Kubernetes in one binary: a node, its control plane, and a small kubectl.\n" +
-    "Commands and flags are stable unless they are marked experimental.";
+    "Experimental commands and flags may change in any release.";
   const groups = [
     { heading: "Everyday commands:", commands: everydayCommands },
     { heading: "This node:", commands: nodeCommands },
@@ -37,7 +39,9 @@ export function createProgram(io: Io, words?: readonly string[]): Promise<AgentC
     { heading: "Troubleshooting:", commands: inspectionCommands },
     { heading: "Other:", commands: otherCommands },
   ];
-  return createRootCommand(io, { name: "agent", description, groups }, words);
+  const program = await createRootCommand(io, { name: "agent", description, groups }, words);
+  markExperimental(program, stableCommands);
+  return program;
 }
 
 const explainStartFailure = async (pod: Pod) => findStartFailure(await loadProblemCatalog(), pod);
@@ -174,7 +178,6 @@ const otherCommands: readonly CommandEntry[] = [
   { name: "config", load: async () => (await import("#cli/commands/other/config/index.ts")).configCommand },
   { name: "hello", load: async () => (await import("#cli/commands/other/hello.ts")).helloCommand },
   defineCommand("bench", "run benchmarks on this machine")
-    .experimental()
     .needsLinux()
     .subcommands([
       { name: "store", load: async () => (await import("#cli/commands/other/bench/store.ts")).benchStoreCommand },
@@ -198,13 +201,10 @@ const otherCommands: readonly CommandEntry[] = [
           (await import("#cli/commands/other/bench/reconcile.ts")).benchReconcileCommand(await loadControlPlane()),
       },
     ]),
-  defineCommand("sim", "simulate the store under faults")
-    .experimental()
-    .subcommands([
-      { name: "run", load: async () => (await import("#cli/commands/other/sim/run.ts")).simRunCommand(loadSimulation) },
-    ]),
+  defineCommand("sim", "simulate the store under faults").subcommands([
+    { name: "run", load: async () => (await import("#cli/commands/other/sim/run.ts")).simRunCommand(loadSimulation) },
+  ]),
   defineCommand("chaos", "inject faults into real clusters")
-    .experimental()
     .needsLinux()
     .subcommands([
       {

@@ -2,12 +2,12 @@
 import type { Command, Option } from "commander";
 import type { ProblemDefinition } from "#api/problems/index.ts";
 import { flagGroups, type NodeFlag } from "#app/config/flags/index.ts";
-import { markExperimental } from "#cli/program/help.ts";
 import { flagGroupTitles } from "#cli/program/node-flags.ts";
 import { processIo } from "#cli/system/process-io.ts";
 import { kubunCrds } from "#cmd/agent/api-server.ts";
 import { createProgram } from "#cmd/agent/commands.ts";
 import { problemDefinitions } from "#cmd/agent/problems.ts";
+import { stableCommands } from "#cmd/agent/stable.ts";
 import { nginxPrefix, routeAnnotations } from "#features/ingress/api/routing/index.ts";
 
 /** The name in the `<!-- written by … -->` marker of each generated section. */
@@ -66,8 +66,10 @@ function placeholderOf(argument: Command["registeredArguments"][number]): string
 }
 
 function describeNodeFlags(): string {
-  const describe = ({ flag, description, default: value, isExperimental }: NodeFlag) =>
-    `- ${code(flag)}: ${escape(isExperimental ? markExperimental(description) : description)}${typeof value === "string" ? ` (default: ${code(value)})` : ""}`;
+  const stable = `${stableCommands.up} ${stableCommands.join}`.split(/\s+/);
+  const markOf = (flag: string) => (stable.includes(flag.replace(/ .*/, "")) ? "" : "(experimental) ");
+  const describe = ({ flag, description, default: value }: NodeFlag) =>
+    `- ${code(flag)}: ${escape(markOf(flag) + description)}${typeof value === "string" ? ` (default: ${code(value)})` : ""}`;
   const groups = Object.entries(flagGroups).map(([name, group]) => {
     const title = flagGroupTitles[name as keyof typeof flagGroups];
     return `## ${title}\n\n${Object.values<NodeFlag>(group).map(describe).join("\n")}`;

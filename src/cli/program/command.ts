@@ -11,13 +11,9 @@ export class AgentCommand extends Command {
   returnsPlan = false;
   /** On the root command, the exit code that the invoked action returned. */
   exitCode = 0;
-  /** Subcommands inherit this. */
-  isExperimental = false;
 
   override createCommand(name?: string): AgentCommand {
-    const command = new AgentCommand(name);
-    command.isExperimental = this.isExperimental;
-    return command;
+    return new AgentCommand(name);
   }
 
   override parseOptions(argv: string[]): { operands: string[]; unknown: string[] } {

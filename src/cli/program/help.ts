@@ -15,6 +15,3 @@ export const helpLayout: HelpConfiguration = {
     return helper.displayWidth(term) <= termWidth ? format(term) : `${gap}${term}\n${format("")}`;
   },
 };
-
-/** Marks the help text of a command or flag that may change or disappear in any release. All others are stable. */
-export const markExperimental = (text: string): string => `(experimental) ${text}`;

@@ -3,7 +3,6 @@ import { Option } from "commander";
 import { flagGroups, type NodeFlag } from "#app/config/flags/index.ts";
 import type { NodeSettings } from "#app/index.ts";
 import { oneOf } from "./command.ts";
-import { markExperimental } from "./help.ts";
 import { defineFlags } from "./syntax.ts";
 
 type FlagGroup = keyof typeof flagGroups;
@@ -57,9 +56,8 @@ export function nodeSettingsOf(options: object): NodeSettings {
   return Object.fromEntries(Object.entries(options).filter(([name]) => names.has(name)));
 }
 
-function optionOf({ flag, description, default: value, choices, readList, isExperimental }: NodeFlag): Option {
-  const help = isExperimental ? markExperimental(description) : description;
-  const option = new Option(flag, typeof value === "string" ? `${help} (default: ${value})` : help);
+function optionOf({ flag, description, default: value, choices, readList }: NodeFlag): Option {
+  const option = new Option(flag, typeof value === "string" ? `${description} (default: ${value})` : description);
   if (choices) return option.argParser(oneOf(flag, choices));
   if (readList) return option.argParser((text, before: readonly string[]) => [...before, text]).default([]);
   return option;

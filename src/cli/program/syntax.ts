@@ -17,7 +17,6 @@ import type { InferCommandArguments, InferOptions } from "@commander-js/extra-ty
 import { UsageError } from "../errors.ts";
 import type { Io } from "../terminal/io.ts";
 import { type AgentCommand, type Effect, oneOf } from "./command.ts";
-import { markExperimental } from "./help.ts";
 import type { Consent, Plan } from "./plan.ts";
 
 export interface CommandDefinition {
@@ -61,7 +60,7 @@ export function defineCommand<Usage extends string>(
   const [name = "", ...parameters] = usage.split(" ");
   return new Syntax(name, [
     (command) => {
-      command.summary(summary).description(command.isExperimental ? markExperimental(description) : description);
+      command.summary(summary).description(description);
       command.showHelpAfterError(`Run "${command.path()} --help" for its flags and examples.`);
       for (const parameter of parameters) command.argument(parameter);
     },
@@ -102,11 +101,6 @@ class Syntax<Args extends unknown[], Options> {
 
   option<Flag extends string>(flag: Flag, description: string): Syntax<Args, WithFlag<Options, Flag>> {
     return this.#then((command) => command.option(flag, description));
-  }
-
-  /** Adds a flag that may change or disappear in any release. */
-  experimentalOption<Flag extends string>(flag: Flag, description: string): Syntax<Args, WithFlag<Options, Flag>> {
-    return this.option(flag, markExperimental(description));
   }
 
   /** Adds a flag that `--help` does not list. */
@@ -188,14 +182,6 @@ class Syntax<Args extends unknown[], Options> {
       const program = command.root().name();
       const text = lines.map((line) => `  ${line.replace(/(?<=^|\| )agent(?= )/g, program)}`).join("\n");
       command.addHelpText("after", `\n${title}:\n${text}`);
-    });
-  }
-
-  /** The command and its subcommands may change or disappear in any release. */
-  experimental(): Syntax<Args, Options> {
-    return this.#then((command) => {
-      command.isExperimental = true;
-      command.summary(markExperimental(command.summary())).description(markExperimental(command.description()));
     });
   }
 

@@ -421,7 +421,6 @@ const joining = {
   },
   isRemote: {
     flag: "--remote",
-    isExperimental: true,
     description: "minimize traffic, for a worker on a slow or metered link",
     default: "false",
     read: read.boolean,

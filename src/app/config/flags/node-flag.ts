@@ -5,8 +5,6 @@ export interface NodeFlag {
   readonly description: string;
   /** Lists the flag at the top of `--help`. Keep these to about a dozen. */
   readonly isCommon?: true;
-  /** The flag may change or disappear in any release. */
-  readonly isExperimental?: true;
   /** Hides the flag from `--help`. */
   readonly isRare?: true;
   /**

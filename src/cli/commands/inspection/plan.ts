@@ -34,7 +34,7 @@ const syntax = defineCommand(
 )
   .repeatable("-f, --filename <file>", "file, directory, URL, or - for standard input; repeatable")
   .option("-R, --recursive", "read directories recursively")
-  .experimentalOption("--scale", "show which nodes the NodePools would add and remove, and why")
+  .option("--scale", "show which nodes the NodePools would add and remove, and why")
   .outputs("table", "json", "yaml")
   .connected()
   .examples("agent plan pod/web-1", "agent plan -f deployment.yaml", "agent plan --scale");

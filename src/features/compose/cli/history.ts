@@ -13,7 +13,7 @@ import { findDrift, type ProjectHandle, releaseContextOf } from "../api/index.ts
 import { projectFlags } from "./flags.ts";
 import { connectToProject, projectNameOf } from "./project.ts";
 
-const syntax = defineCommand("history [release]", "list the releases, or show what one changed")
+const syntax = defineCommand("history [release]", "list the releases and their changes")
   .inherits(projectFlags)
   .connected()
   .outputs("table", "json", "yaml")
