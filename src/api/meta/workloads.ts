@@ -1,5 +1,44 @@
+import type { Container, PodSpec, PodTemplateSpec } from "../types/core.v1.ts";
 import type { KubeObject } from "./object.ts";
 import { controllerOf } from "./owners.ts";
+
+interface Workload extends KubeObject {
+  readonly spec?: {
+    readonly template?: PodTemplateSpec;
+    readonly jobTemplate?: { readonly spec?: { readonly template?: PodTemplateSpec } };
+  };
+}
+
+/** Returns undefined unless the object is a workload. It does not read `kind`, which the items of a list lack. */
+export function podTemplateOf(object: KubeObject): PodTemplateSpec | undefined {
+  const { spec }: Workload = object;
+  return (spec?.jobTemplate?.spec ?? spec)?.template;
+}
+
+/** Returns the spec of a workload's pod template, or of an object whose `kind` is Pod. */
+export function podSpecOf(object: KubeObject): PodSpec | undefined {
+  const pod: PodTemplateSpec | undefined = object.kind === "Pod" ? object : podTemplateOf(object);
+  return pod?.spec;
+}
+
+/** Returns a patch that sets these fields of `podSpecOf(object)`. */
+export function podSpecPatch(object: KubeObject, fields: Partial<PodSpec>): object {
+  const { kind, spec }: Workload = object;
+  if (kind === "Pod") return { spec: fields };
+
+  const patch = { spec: { template: { spec: fields } } };
+  return spec?.jobTemplate ? { spec: { jobTemplate: patch } } : patch;
+}
+
+/** Returns the init containers, then the regular containers. */
+export function containersOf(spec: PodSpec | undefined): readonly Container[] {
+  return [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])];
+}
+
+/** Like `containersOf`, followed by the ephemeral containers. */
+export function allContainersOf(spec: PodSpec | undefined): readonly Container[] {
+  return [...containersOf(spec), ...(spec?.ephemeralContainers ?? [])];
+}
 
 /**
  * Returns a pod's workload, or the pod itself. The Deployment is derived from the owner's name and the

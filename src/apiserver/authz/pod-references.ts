@@ -1,5 +1,6 @@
 /** The names of the objects that a pod uses, by resource. All are in the pod's namespace. Pure. */
-import type { Pod, PodSpec, Volume } from "#api/types/core.v1.ts";
+import { allContainersOf } from "#api/index.ts";
+import type { Pod, Volume } from "#api/types/core.v1.ts";
 
 export type PodReferences = Readonly<
   Record<
@@ -22,7 +23,7 @@ export function podReferences({ metadata, spec, status }: Pod): PodReferences {
   };
   add("serviceaccounts", spec.serviceAccountName);
   for (const { name } of spec.imagePullSecrets ?? []) add("secrets", name);
-  for (const container of allContainers(spec)) {
+  for (const container of allContainersOf(spec)) {
     for (const { configMapRef, secretRef } of container.envFrom ?? []) {
       add("configmaps", configMapRef?.name);
       add("secrets", secretRef?.name);
@@ -46,10 +47,6 @@ export function podReferences({ metadata, spec, status }: Pod): PodReferences {
   for (const claim of status?.resourceClaimStatuses ?? []) add("resourceclaims", claim.resourceClaimName);
   add("resourceclaims", status?.extendedResourceClaimStatus?.resourceClaimName);
   return names;
-}
-
-function allContainers(spec: PodSpec) {
-  return [...(spec.initContainers ?? []), ...(spec.containers ?? []), ...(spec.ephemeralContainers ?? [])];
 }
 
 interface WithSecret {

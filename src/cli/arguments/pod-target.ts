@@ -1,7 +1,7 @@
 /** Finds the pods and containers for arguments such as `web-abc`, `pod/web-abc` or `deploy/web`. */
 import { resourceReferences } from "#api/client/index.ts";
-import { formatLabelSelector, type KubeObject, podSummary } from "#api/index.ts";
-import type { Container, Pod } from "#api/types/core.v1.ts";
+import { allContainersOf, formatLabelSelector, type KubeObject, podSummary } from "#api/index.ts";
+import type { Pod } from "#api/types/core.v1.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
 import type { Session } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";
@@ -55,18 +55,12 @@ export function selectorOf(object: KubeObject): string | undefined {
 
 const defaultContainerAnnotation = "kubectl.kubernetes.io/default-container";
 
-/** Returns all containers of the pod, in the order in which they start. */
-export function containersOf(pod: Pod): readonly Pick<Container, "name" | "stdin" | "tty">[] {
-  const { initContainers = [], containers = [], ephemeralContainers = [] } = pod.spec ?? {};
-  return [...initContainers, ...containers, ...ephemeralContainers];
-}
-
 /**
  * Returns the requested container, or else the pod's annotated default, or else the first. In the last case, it lists
  * the alternatives on standard error.
  */
 export function chooseContainer(io: Io, pod: Pod, asked: string | undefined): string {
-  const names = containersOf(pod).map((container) => container.name);
+  const names = allContainersOf(pod.spec).map((container) => container.name);
   const podName = pod.metadata.name;
   if (asked !== undefined) {
     if (names.includes(asked)) return asked;

@@ -1,18 +1,10 @@
 /** Reads and changes the containers of a pod, or of any workload that has a pod template. */
-import type { KubeObject } from "#api/index.ts";
-import type { Container, PodSpec } from "#api/types/core.v1.ts";
+import { type KubeObject, podSpecOf, podSpecPatch } from "#api/index.ts";
+import type { Container } from "#api/types/core.v1.ts";
 import { equalJson } from "#lib/base/index.ts";
-import { readField } from "../arguments/field-path.ts";
 import { UsageError } from "../errors.ts";
 import { kindAndNameOf } from "../output/format.ts";
 import type { ObjectPatchPlan } from "./change-objects.ts";
-
-function podSpecPath({ kind }: KubeObject): readonly string[] {
-  if (kind === "Pod") return ["spec"];
-  return kind === "CronJob" ? ["spec", "jobTemplate", "spec", "template", "spec"] : ["spec", "template", "spec"];
-}
-
-export const podSpecOf = (object: KubeObject) => readField(object, podSpecPath(object)) as PodSpec | undefined;
 
 /**
  * Returns the init containers and containers whose name matches `pattern`, in which `*` matches any text. Throws a
@@ -43,7 +35,3 @@ export function changeContainers(
   if (equalJson(before, after)) return { outcome: undefined };
   return { patch: podSpecPatch(object, after), needsSameVersion: true, outcome };
 }
-
-/** Returns a merge patch for the object that sets these fields of its pod spec. */
-export const podSpecPatch = (object: KubeObject, fields: Partial<PodSpec>): object =>
-  podSpecPath(object).reduceRight<object>((inner, field) => ({ [field]: inner }), fields);

@@ -12,7 +12,6 @@ export {
   lastSeenMs,
   nodeState,
   podState,
-  workloadPodTemplate,
   type StatusTone,
   type Workload,
   type WorkloadState,

@@ -108,10 +108,6 @@ function ofServer(kind: string, workload: Workload): Progress {
   return { state: ready < want ? "degraded" : "ready", pods };
 }
 
-export function workloadPodTemplate(workload: Workload): PodTemplateSpec | undefined {
-  return (workload as CronJob).spec?.jobTemplate?.spec?.template ?? (workload as Deployment).spec?.template;
-}
-
 export const abbreviateDigests = (text: string): string => text.replaceAll(/@sha256:(\w{7})\w+/g, "@$1");
 
 /** For display only. */

@@ -1,4 +1,5 @@
 /** Tells the learner when a pod may work here although it would fail on a real cluster. */
+import { containersOf } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { simulationWarningOf } from "../shell/index.ts";
 
@@ -8,7 +9,7 @@ const warningsMax = 100;
 export function simulationWarner(print: (text: string) => void): (pod: Pod) => void {
   const printed = new Set<string>();
   return ({ spec }) => {
-    for (const container of [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])]) {
+    for (const container of containersOf(spec)) {
       const warning = simulationWarningOf(container);
       if (warning === undefined || printed.has(warning)) continue;
 

@@ -1,4 +1,5 @@
 /** Host paths: the directories and files on nodes that pods mount. */
+import { containersOf } from "#api/meta/workloads.ts";
 import type { PersistentVolume, PodSpec } from "../../types/core.v1.ts";
 
 export interface HostMount {
@@ -46,7 +47,7 @@ export function hostMountsOf(spec: PodSpec | undefined): readonly HostMount[] {
   const volumes = spec?.volumes?.filter(({ hostPath }) => hostPath && !specialTypes.has(hostPath.type ?? "")) ?? [];
   if (volumes.length === 0) return [];
   const roots = new Map(volumes.map(({ name, hostPath }) => [name, hostPath!.path]));
-  return [...(spec!.initContainers ?? []), ...(spec!.containers ?? [])]
+  return containersOf(spec)
     .flatMap(({ volumeMounts = [] }) => volumeMounts.filter(({ name }) => roots.has(name)))
     .map(({ name, subPath = "", readOnly }) => ({
       path: normalizeHostPath(`${roots.get(name)}/${subPath}`),

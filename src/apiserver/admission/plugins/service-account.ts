@@ -4,7 +4,7 @@
  *
  * @see k8s.io/kubernetes/plugin/pkg/admission/serviceaccount
  */
-import { mirrorAnnotation, forbidden } from "#api/index.ts";
+import { containersOf, mirrorAnnotation, forbidden } from "#api/index.ts";
 import type { Container, Pod, PodSpec, ServiceAccount, Volume } from "#api/types/core.v1.ts";
 import { cloneJson } from "#lib/base/index.ts";
 import { automountedTokenSeconds } from "../../authn/service-account-tokens.ts";
@@ -131,7 +131,7 @@ function mountToken(spec: PodSpec, suffix: string): void {
   const existing = spec.volumes?.find((volume) => volume.name?.startsWith(volumePrefix));
   const name = existing?.name ?? volumePrefix + suffix;
   let isMounted = false;
-  for (const container of [...(spec.initContainers ?? []), ...(spec.containers ?? [])]) {
+  for (const container of containersOf(spec)) {
     if (container.volumeMounts?.some((mount) => mount.mountPath === mountPath)) continue;
     addMount(container, name);
     isMounted = true;

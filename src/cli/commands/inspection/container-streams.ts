@@ -1,6 +1,7 @@
 /** Connects the terminal to a container, for `agent exec`, `agent attach` and `agent debug`. */
+import { allContainersOf } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { chooseContainer, containersOf } from "../../arguments/pod-target.ts";
+import { chooseContainer } from "../../arguments/pod-target.ts";
 import { podStreamPath, runRemoteCommand } from "../../connection/remote-command.ts";
 import type { Session } from "../../connection/session.ts";
 import { UsageError } from "../../errors.ts";
@@ -17,7 +18,7 @@ export interface AttachOptions {
 export function attachToPodContainer(io: Io, session: Session, pod: Pod, options: AttachOptions): Promise<number> {
   assertPodNotCompleted(pod, "attach");
   const container = chooseContainer(io, pod, options.container);
-  const started = containersOf(pod).find(({ name }) => name === container)!;
+  const started = allContainersOf(pod.spec).find(({ name }) => name === container)!;
   if (options.tty && !started.tty) io.error(`Unable to use a TTY - container ${container} did not allocate one\n`);
   if (options.stdin && !started.stdin) io.error(`Container ${container} has no standard input; it needs stdin: true\n`);
   const stdin = options.stdin === true && started.stdin === true;

@@ -1,7 +1,8 @@
 /** `agent debug`: starts a debugging container in a running pod, in a copy of a pod, or on a node. */
 import { resourceReferences } from "#api/client/index.ts";
+import { allContainersOf } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { containersOf, resolveTargetPod } from "../../arguments/pod-target.ts";
+import { resolveTargetPod } from "../../arguments/pod-target.ts";
 import { debugCopyOfPod, debugContainer, type DebugFlags, nodeDebugPod } from "../../changes/debug-pods.ts";
 import { openSession, type Session } from "../../connection/session.ts";
 import { UsageError } from "../../errors.ts";
@@ -111,7 +112,7 @@ async function startInPod(
   const added = container === undefined ? undefined : debugContainer(container, command, options);
   if (copyTo !== undefined)
     return { pod: await client.create(pods, debugCopyOfPod(pod, copyTo, added, options), asKubectl), container };
-  if (containersOf(pod).some((each) => each.name === container)) {
+  if (allContainersOf(pod.spec).some((each) => each.name === container)) {
     throw new UsageError(`pod ${name} has a container ${container} already; use "agent attach" to connect to it`);
   }
   const patch = { spec: { ephemeralContainers: [{ ...added, targetContainerName }] } };

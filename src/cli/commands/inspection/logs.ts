@@ -1,13 +1,8 @@
 /** `kubectl logs`: logs of one or several containers. The monitoring feature adds the history. */
+import { allContainersOf } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { parseDuration } from "../../arguments/duration.ts";
-import {
-  chooseContainer,
-  containersOf,
-  resolveTargetPod,
-  listPodsBySelector,
-  listTargetPods,
-} from "../../arguments/pod-target.ts";
+import { chooseContainer, resolveTargetPod, listPodsBySelector, listTargetPods } from "../../arguments/pod-target.ts";
 import { parseIntegerFlag } from "../../arguments/whole-number.ts";
 import { readLog } from "../../connection/read-log.ts";
 import { openSession, type Session } from "../../connection/session.ts";
@@ -75,7 +70,7 @@ export async function printPodLogs(
   }
   const sources = pods.flatMap((pod): readonly LogSource[] =>
     options.allContainers
-      ? containersOf(pod).map(({ name }) => ({ pod, container: name }))
+      ? allContainersOf(pod.spec).map(({ name }) => ({ pod, container: name }))
       : [{ pod, container: chooseContainer(io, pod, asked) }],
   );
   if (sources.length > streamsMax) {

@@ -1,5 +1,5 @@
 /** `agent expose`: creates a Service that selects the pods of an existing object. */
-import type { KubeObject } from "#api/index.ts";
+import { type KubeObject, podSpecOf } from "#api/index.ts";
 import type { Pod, Service, ServicePort } from "#api/types/core.v1.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
 import { parseLabels, parseList } from "../../arguments/lists.ts";
@@ -8,7 +8,6 @@ import { selectObjects } from "../../arguments/targets.ts";
 import { parseIntOrString, parsePort } from "../../arguments/whole-number.ts";
 import { readObject } from "../../changes/change-objects.ts";
 import { createFlags, createObject, overridesFlag, withOverrides } from "../../changes/create-object.ts";
-import { podSpecOf } from "../../changes/pod-template.ts";
 import { openSession } from "../../connection/session.ts";
 import { UsageError } from "../../errors.ts";
 import { kindAndNameOf } from "../../output/format.ts";

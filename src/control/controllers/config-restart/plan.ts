@@ -1,4 +1,5 @@
 /** Finds the ConfigMaps and Secrets that a pod template uses, and detects changes to them. Pure. */
+import { containersOf } from "#api/index.ts";
 import type { PodTemplateSpec } from "#api/types/core.v1.ts";
 import { isJsonObject } from "#lib/base/index.ts";
 
@@ -13,7 +14,7 @@ export type ConfigChecksums = Readonly<Record<string, string>>;
  * see them.
  */
 export function configSourcesOf({ spec }: PodTemplateSpec = {}): readonly string[] {
-  const containers = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])];
+  const containers = containersOf(spec);
   const variables = containers.flatMap(({ env = [] }) => env.flatMap(({ valueFrom }) => valueFrom ?? []));
   const wholes = containers.flatMap(({ envFrom = [] }) => envFrom);
   const volumes = spec?.volumes ?? [];

@@ -1,4 +1,5 @@
 /** Resolves conflicts between Services that want the same port on the nodes. Pure. */
+import { containersOf } from "#api/index.ts";
 import { compare, isLoopbackIp } from "#lib/base/index.ts";
 import type { Pod, ServicePort } from "#api/types/core.v1.ts";
 
@@ -60,7 +61,7 @@ export const formatServicePort = ({ port, protocol = "TCP" }: Pick<ServicePort, 
 /** Returns the host ports, such as `80/TCP`, that a scheduled pod binds on a non-loopback address. */
 export function hostPortsOf({ spec, status }: Pod): string[] {
   if (!spec?.nodeName || status?.phase === "Succeeded" || status?.phase === "Failed") return [];
-  return [...(spec.initContainers ?? []), ...spec.containers]
+  return containersOf(spec)
     .flatMap(({ ports = [] }) => ports)
     .flatMap(({ hostPort: port, hostIP = "", protocol = "TCP" }) =>
       port && !isLoopbackIp(hostIP) ? [formatServicePort({ port, protocol })] : [],

@@ -3,7 +3,7 @@
  * pod. Pods with the same template fit on the same nodes, apart from their volumes and claims. Pure.
  */
 import { equalJson } from "#lib/base/index.ts";
-import { controllerOf, findCondition, hasResourceClaims, isSidecar, type Labels } from "#api/index.ts";
+import { containersOf, controllerOf, findCondition, hasResourceClaims, isSidecar, type Labels } from "#api/index.ts";
 import type { Container, ContainerStatus, Pod, Toleration } from "#api/types/core.v1.ts";
 import type { OwnerReference } from "#api/types/meta.v1.ts";
 import { Cache } from "#lib/cache/index.ts";
@@ -159,7 +159,7 @@ function podTemplate(pod: Pod): PodTemplate {
   const { spec, metadata } = pod;
   const priority = spec?.priority ?? 0;
   const { requests, scored } = podRequests(pod);
-  const containers = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])];
+  const containers = containersOf(spec);
   const images = containers.map((each) => withTag(each.image ?? ""));
   return {
     pod,

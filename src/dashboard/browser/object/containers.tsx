@@ -1,7 +1,7 @@
 /** The ports, mounts and environment of a pod template. The values in Secrets are never shown here. */
 import { useState } from "preact/hooks";
 import { objectPath } from "#api/client/index.ts";
-import { type PodDependency, envFromDependenciesOf } from "#api/index.ts";
+import { containersOf, type PodDependency, envFromDependenciesOf } from "#api/index.ts";
 import type { ConfigMap, Container, PodSpec } from "#api/types/core.v1.ts";
 import { mountsOf, type EnvVarSummary, envVarSummaryOf } from "../../model/containers.ts";
 import { Button, Card, chips, DescriptionList, ObjectLink } from "../components/basics.tsx";
@@ -22,7 +22,7 @@ const mask = "••••••";
 export function Containers({ spec, namespace }: ContainersProps) {
   return (
     <div class="pair">
-      {[...(spec.initContainers ?? []), ...spec.containers].map((container) => (
+      {containersOf(spec).map((container) => (
         <ContainerCard key={container.name} container={container} spec={spec} namespace={namespace} />
       ))}
     </div>

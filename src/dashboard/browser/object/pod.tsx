@@ -1,4 +1,4 @@
-import { abbreviateByteQuantity, workloadOfPod } from "#api/index.ts";
+import { abbreviateByteQuantity, containersOf, workloadOfPod } from "#api/index.ts";
 import type { Container, ContainerStatus, Pod } from "#api/types/core.v1.ts";
 import { abbreviateDigests, podState, type StatusTone } from "../../model/summaries.ts";
 import { requestsOf } from "../../model/usage.ts";
@@ -48,7 +48,7 @@ function Summary({ object: pod }: KindViewProps<Pod>) {
       </div>
       {spec?.nodeName && <Usage pod={pod} />}
       <div class="pair">
-        {[...(spec?.initContainers ?? []), ...(spec?.containers ?? [])].map((container) => (
+        {containersOf(spec).map((container) => (
           <ContainerCard
             key={container.name}
             container={container}

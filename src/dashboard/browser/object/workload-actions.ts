@@ -1,10 +1,11 @@
 /** Scale and rollout actions. */
 import { collectionPath } from "#api/client/index.ts";
+import { podTemplateOf } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { CronJob } from "#api/types/batch.v1.ts";
 import { imagePatch, jobFromCronJob, restartPatch, specPatch } from "../../model/changes.ts";
 import { wellKnownResources } from "../../model/resources.ts";
-import { workloadPodTemplate, type Workload } from "../../model/summaries.ts";
+import { type Workload } from "../../model/summaries.ts";
 import { showConfirmation } from "../components/dialogs.tsx";
 import { create } from "../state/api.ts";
 import { clock } from "../state/clock.ts";
@@ -47,7 +48,7 @@ function scale(props: KindViewProps<Deployment>): ObjectAction {
 }
 
 function setImage(props: KindViewProps<Workload>): ObjectAction {
-  const containers = workloadPodTemplate(props.object)?.spec?.containers ?? [];
+  const containers = podTemplateOf(props.object)?.spec?.containers ?? [];
   const fields = containers.map(({ name, image = "" }) => ({ name, label: t.containerNamed(name), value: image }));
   const act = (images: Readonly<Record<string, string>>) =>
     patchViewedObject(props, imagePatch(props.resource.kind, images)).then(() => t.changed(nameOf(props)));

@@ -1,12 +1,12 @@
 import { useMemo } from "preact/hooks";
-import { formatLabelSelector, isControlledBy, selectorFromLabels, selectorMatches } from "#api/index.ts";
+import { formatLabelSelector, isControlledBy, podTemplateOf, selectorFromLabels, selectorMatches } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { CronJob } from "#api/types/batch.v1.ts";
 import { getKey } from "#lib/base/index.ts";
 import { revisionsOf } from "../../model/changes.ts";
 import { sortedBy } from "../../model/filter.ts";
 import { wellKnownResources } from "../../model/resources.ts";
-import { imagesOf, workloadPodTemplate, type Workload, workloadSummary } from "../../model/summaries.ts";
+import { imagesOf, type Workload, workloadSummary } from "../../model/summaries.ts";
 import { ingressRoutesOf, withoutVirtualIps } from "../../model/topology.ts";
 import { requestsOf, sumCpuAndMemory } from "../../model/usage.ts";
 import {
@@ -162,7 +162,7 @@ function Revisions(props: KindViewProps<Deployment>) {
 function CronJobSummary({ object }: KindViewProps<CronJob>) {
   const { spec, status } = object;
   const { namespace } = object.metadata;
-  const podSpec = workloadPodTemplate(object)?.spec;
+  const podSpec = podTemplateOf(object)?.spec;
   const jobs = useObjects(wellKnownResources.jobs, { namespace }).items.filter((job) => isControlledBy(job, object));
   return (
     <>
@@ -176,7 +176,7 @@ function CronJobSummary({ object }: KindViewProps<CronJob>) {
                 {spec?.schedule} {spec?.timeZone}
               </code>,
             ],
-            [t.image, imagesOf(workloadPodTemplate(object)).join(", ")],
+            [t.image, imagesOf(podTemplateOf(object)).join(", ")],
             [t.lastRun, status?.lastScheduleTime && <Age time={status.lastScheduleTime} as={t.ago} />],
             [t.lastSuccess, status?.lastSuccessfulTime && <Age time={status.lastSuccessfulTime} as={t.ago} />],
           ]}

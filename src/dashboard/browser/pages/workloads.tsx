@@ -1,16 +1,9 @@
 /** Deployments, StatefulSets, DaemonSets, CronJobs and Jobs in one list. */
 import { useMemo } from "preact/hooks";
-import { controllerOf, type KubeObject } from "#api/index.ts";
+import { controllerOf, type KubeObject, podTemplateOf } from "#api/index.ts";
 import type { CronJob } from "#api/types/batch.v1.ts";
 import { wellKnownResources, type Resource } from "../../model/resources.ts";
-import {
-  imagesOf,
-  searchText,
-  workloadPodTemplate,
-  type Workload,
-  type WorkloadSummary,
-  workloadSummary,
-} from "../../model/summaries.ts";
+import { imagesOf, searchText, type Workload, type WorkloadSummary, workloadSummary } from "../../model/summaries.ts";
 import { Button, FilterInput, Page, StatusBadge } from "../components/basics.tsx";
 import { ageColumn, RowCount, nameColumn, namespaceColumn, useFilteredRows } from "../components/object-tables.tsx";
 import { type Column, Table } from "../components/table.tsx";
@@ -83,7 +76,7 @@ export function WorkloadsPage() {
 }
 
 function rowOf(resource: Resource, workload: Workload): Row {
-  const images = imagesOf(workloadPodTemplate(workload)).join(", ");
+  const images = imagesOf(podTemplateOf(workload)).join(", ");
   const schedule = (workload as CronJob).spec?.schedule;
   return {
     resource,

@@ -1,5 +1,6 @@
 /** The Summary tab of an application: problems, addresses, services, usage, volumes and the object tree. */
 import { objectPath } from "#api/client/index.ts";
+import { podTemplateOf } from "#api/index.ts";
 import type { Pod, Secret } from "#api/types/core.v1.ts";
 import {
   Age,
@@ -24,13 +25,7 @@ import {
   useProblems,
   withQuery,
 } from "#dashboard/browser/state/index.ts";
-import {
-  imagesOf,
-  wellKnownResources,
-  requestsOf,
-  sumCpuAndMemory,
-  workloadPodTemplate,
-} from "#dashboard/model/index.ts";
+import { imagesOf, wellKnownResources, requestsOf, sumCpuAndMemory } from "#dashboard/model/index.ts";
 import { lookupTable } from "#lib/base/index.ts";
 import { ServiceActions } from "./actions.tsx";
 import { publishedAddressesOf } from "./model/addresses.ts";
@@ -164,7 +159,7 @@ function PartRow({
     <li aria-label={name}>
       <div>
         <ObjectLink to={{ kind: resource.kind, ...workload.metadata }}>{name}</ObjectLink>
-        <p class="muted">{imagesOf(workloadPodTemplate(workload)).join(", ")}</p>
+        <p class="muted">{imagesOf(podTemplateOf(workload)).join(", ")}</p>
       </div>
       <StatusSummaryBadge of={part} />
       <div class="outlook">

@@ -3,6 +3,7 @@
  * status`, `agent volume list` and the dashboard all use this list, so they cannot disagree.
  */
 import {
+  containersOf,
   fnv1a32,
   hostMountsOf,
   hostPathId,
@@ -192,9 +193,7 @@ function* nfsSources({ pods, rules }: BackupSourceInput): Iterable<BackupSource>
   for (const pod of pods.filter(({ spec }) => spec?.nodeName)) {
     for (const { name, nfs } of pod.spec!.volumes ?? []) {
       if (nfs === undefined || nfs.readOnly) continue;
-      const mounts = [...(pod.spec!.initContainers ?? []), ...pod.spec!.containers!].flatMap(
-        (each) => each.volumeMounts ?? [],
-      );
+      const mounts = containersOf(pod.spec).flatMap((each) => each.volumeMounts ?? []);
       if (mounts.some((mount) => mount.name === name && !mount.readOnly))
         users.getOrInsert(nfsShareId(nfs), []).push(pod);
     }

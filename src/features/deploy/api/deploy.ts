@@ -1,7 +1,7 @@
 /** Deploys and removes an application. The caller of a function that writes holds the deployment lock. */
 import { type Application, applicationManifestsOf, releaseOfLabel } from "#api/application/index.ts";
 import { resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
-import { fnv1a32, isDigestReference } from "#api/index.ts";
+import { fnv1a32, isDigestReference, podTemplateOf } from "#api/index.ts";
 import {
   deleteImagePins,
   deleteReleases,
@@ -14,7 +14,6 @@ import {
   type ReleaseContext,
   ReleaseError,
   type ReleaseSource,
-  workloadTemplateOf,
 } from "#features/releases/api/index.ts";
 import { mergeFlags } from "./merge.ts";
 import { deleteApplicationObject, type DeployHandle, listApplicationObjects, planObjects } from "./objects.ts";
@@ -39,8 +38,8 @@ export async function planDeploy(
   const context = deployReleaseContextOf(handle);
   const unpinned = await planObjects(handle, applicationManifestsOf(application), mergeFlags);
   // The garbage collector may not have caught up with an earlier application of this name.
-  if (!dryRun && !unpinned.live.some(workloadTemplateOf)) await deleteRecords(context);
-  const podSpec = unpinned.manifests.map(workloadTemplateOf).find(Boolean)!.spec;
+  if (!dryRun && !unpinned.live.some(podTemplateOf)) await deleteRecords(context);
+  const podSpec = unpinned.manifests.map(podTemplateOf).find(Boolean)!.spec;
   const image = await pinImage(context, application.image, { podSpec, dryRun, policy: pull ? "Always" : undefined });
   const imageIds = isDigestReference(image) ? undefined : (await ImagePins.read(context)).unpinnedIdsOf(image);
   const plan = await planObjects(handle, applicationManifestsOf({ ...application, image }, imageIds), mergeFlags);
@@ -94,7 +93,7 @@ export async function createApplication(
   application: Application,
   onApplied: () => void,
 ): Promise<void> {
-  if ((await listApplicationObjects(handle)).some(workloadTemplateOf))
+  if ((await listApplicationObjects(handle)).some(podTemplateOf))
     throw new ReleaseError(`the application "${handle.name}" already exists; choose another name`);
   const plan = await planDeploy(handle, application);
   await plan.apply(() => {

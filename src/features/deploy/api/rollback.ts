@@ -1,6 +1,6 @@
 /** Restores the Deployment, the Service and the Ingress of a recorded release. It changes no volume. */
 import { resourceReferences } from "#api/client/index.ts";
-import { findDeletedPodDependencies, type KubeObject } from "#api/index.ts";
+import { findDeletedPodDependencies, type KubeObject, podTemplateOf } from "#api/index.ts";
 import {
   defaultRollbackTarget,
   listReleases,
@@ -9,7 +9,6 @@ import {
   requireImages,
   type RollbackPlan,
   rollbackRisksOf,
-  workloadTemplateOf,
 } from "#features/releases/api/index.ts";
 import { applyRelease, deployReleaseContextOf } from "./deploy.ts";
 import { mergeRelease } from "./merge.ts";
@@ -38,7 +37,7 @@ export async function planDeployRollback(
     );
   }
   const recorded = await readReleaseManifests(context, target, [], (each) => isReleasedObject(handle, each));
-  const podSpec = recorded.map(workloadTemplateOf).find(Boolean)?.spec;
+  const podSpec = recorded.map(podTemplateOf).find(Boolean)?.spec;
   const missing = podSpec
     ? await findDeletedPodDependencies(podSpec, (source) => {
         const resource = [configMaps, secrets, persistentVolumeClaims].find(({ kind }) => kind === source.kind)!;

@@ -1,7 +1,7 @@
 /** Compares two sets of manifests, without revealing secret values. Pure. */
-import { type KubeObject, virtualIpAnnotation } from "#api/index.ts";
+import { type KubeObject, podTemplateOf, virtualIpAnnotation } from "#api/index.ts";
 import type { ConfigMap, PodTemplateSpec } from "#api/types/core.v1.ts";
-import { isConfig, isImmutableConfig, kindNameKey, referencedBy, workloadTemplateOf } from "./manifests.ts";
+import { isConfig, isImmutableConfig, kindNameKey, referencedBy } from "./manifests.ts";
 import type { ReleaseChange } from "./release.ts";
 
 export const hiddenValue = "(hidden)";
@@ -53,7 +53,7 @@ function diffFields(from: Fields, to: Fields): ReleaseChange["fields"] {
 function fieldsByObject(manifests: readonly KubeObject[]): ReadonlyMap<string, { own: Fields; pod: Fields }> {
   const configs = manifests.filter(isConfig);
   const fieldsOf = (manifest: KubeObject) => {
-    const template = workloadTemplateOf(manifest);
+    const template = podTemplateOf(manifest);
     const own = [...flatten(manifest)].filter(([path]) => !/^spec\.(jobTemplate\.spec\.)?template\./.test(path));
     return {
       own: new Map(own.map(([path, value]) => [path.replace(/^(spec|metadata)\./, ""), value])),

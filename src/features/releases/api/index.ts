@@ -16,7 +16,6 @@ export {
   kindNameKey,
   releaseManifestsOf,
   workloadImagesOf,
-  workloadTemplateOf,
 } from "./manifests.ts";
 export { findUnusedConfigs } from "./references.ts";
 export {

@@ -1,8 +1,7 @@
 /** Reduces objects from the API server to the manifests that a release restores. Pure. */
-import type { KubeObject } from "#api/index.ts";
-import type { Deployment } from "#api/types/apps.v1.ts";
-import type { CronJob, Job } from "#api/types/batch.v1.ts";
-import type { PodTemplateSpec, Secret, Service } from "#api/types/core.v1.ts";
+import { type KubeObject, podTemplateOf } from "#api/index.ts";
+import type { Job } from "#api/types/batch.v1.ts";
+import type { Secret, Service } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import { cloneJson } from "#lib/base/index.ts";
 
@@ -17,12 +16,8 @@ export const decodeSecretText = (base64 = ""): string =>
 /** Such an object is named after its content, so releases share it instead of copying it. */
 export const isImmutableConfig = (object: KubeObject): boolean => (object as Secret).immutable === true;
 
-/** Returns undefined unless the object is a workload. */
-export const workloadTemplateOf = (object: KubeObject): PodTemplateSpec | undefined =>
-  (object.kind === "CronJob" ? (object as CronJob).spec!.jobTemplate : (object as Deployment)).spec?.template;
-
 export function workloadImagesOf(object: KubeObject): readonly string[] {
-  const { containers = [], initContainers = [], volumes = [] } = workloadTemplateOf(object)?.spec ?? {};
+  const { containers = [], initContainers = [], volumes = [] } = podTemplateOf(object)?.spec ?? {};
   return [
     ...[...containers, ...initContainers].map(({ image }) => image!),
     ...volumes.flatMap(({ image }) => image?.reference ?? []),
@@ -43,7 +38,7 @@ function releaseManifestOf(object: KubeObject): KubeObject {
   const { status: _, ...manifest } = cloneJson(object) as KubeObject & { status?: unknown };
   const { name, labels, annotations } = manifest.metadata;
   manifest.metadata = { name, labels, annotations };
-  for (const metadata of [manifest.metadata, workloadTemplateOf(manifest)?.metadata ?? {}]) {
+  for (const metadata of [manifest.metadata, podTemplateOf(manifest)?.metadata ?? {}]) {
     metadata.labels = withoutGeneratedKeys(metadata.labels);
     metadata.annotations = withoutGeneratedKeys(metadata.annotations);
   }

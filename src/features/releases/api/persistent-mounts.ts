@@ -1,17 +1,16 @@
 /** Finds where a workload keeps its data. Pure. */
-import { type KubeObject, normalizeHostPath } from "#api/index.ts";
-import { workloadTemplateOf } from "./manifests.ts";
+import { type KubeObject, normalizeHostPath, podTemplateOf } from "#api/index.ts";
 
 /** Returns the node that the workload is pinned to, if any. */
 export function assignedNodeOf(workload: KubeObject): string | undefined {
   const required =
-    workloadTemplateOf(workload)?.spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
+    podTemplateOf(workload)?.spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
   return required?.nodeSelectorTerms[0]?.matchFields?.[0]?.values?.[0];
 }
 
 /** Mounts with the same `location` lead to the same data. Objects other than workloads have no mounts. */
 export function persistentMountsOf(workload: KubeObject) {
-  const { containers = [], volumes = [] } = workloadTemplateOf(workload)?.spec ?? {};
+  const { containers = [], volumes = [] } = podTemplateOf(workload)?.spec ?? {};
   const mounts = containers.flatMap(({ volumeMounts = [] }) => volumeMounts);
   return mounts.flatMap(({ name, mountPath, readOnly, subPath = "" }) => {
     const { persistentVolumeClaim, hostPath, nfs } = volumes.find((each) => each.name === name) ?? {};

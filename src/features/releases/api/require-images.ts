@@ -1,8 +1,8 @@
 import { listLoadedImages, resourceReferences } from "#api/client/index.ts";
-import { isConditionTrue, isDigestReference, type KubeObject, workerImagePrefix } from "#api/index.ts";
+import { isConditionTrue, isDigestReference, type KubeObject, podTemplateOf, workerImagePrefix } from "#api/index.ts";
 import { type ReleaseContext, ReleaseError } from "./context.ts";
 import { entriesByDigest } from "./image-pins.ts";
-import { workloadImagesOf, workloadTemplateOf } from "./manifests.ts";
+import { workloadImagesOf } from "./manifests.ts";
 import { pullOnNode } from "./pull-pod.ts";
 
 /**
@@ -33,7 +33,7 @@ export async function requireImages(context: ReleaseContext, manifests: readonly
     if (!isDigestReference(image))
       context.warn(`${image} was not pinned to a digest, so the rollback runs whatever has that name now`);
     if (running.includes(image)) return [];
-    const outcome = await pullOnNode(context, image, { podSpec: workloadTemplateOf(workload)!.spec });
+    const outcome = await pullOnNode(context, image, { podSpec: podTemplateOf(workload)!.spec });
     if (outcome.type === "pulled") return [];
     return `the image ${image} ${outcome.type === "failed" ? "cannot be pulled" : "could not be checked"}: ${outcome.message}`;
   });

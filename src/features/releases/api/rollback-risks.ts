@@ -1,7 +1,6 @@
 /** Finds the effects of a rollback that the user must confirm. Pure. */
-import type { KubeObject } from "#api/index.ts";
+import { type KubeObject, podTemplateOf } from "#api/index.ts";
 import { cloneJson } from "#lib/base/index.ts";
-import { workloadTemplateOf } from "./manifests.ts";
 import type { ReleaseChange } from "./release.ts";
 import { persistentMountsOf } from "./persistent-mounts.ts";
 
@@ -52,7 +51,7 @@ export function rollbackRisksOf(
 /** Stands in for unknown live manifests. Every image, variable and file of `target` differs from the result. */
 export function worstCaseBaselineOf(target: readonly KubeObject[]): readonly KubeObject[] {
   const baseline = cloneJson(target);
-  for (const template of baseline.flatMap((each) => workloadTemplateOf(each) ?? []))
+  for (const template of baseline.flatMap((each) => podTemplateOf(each) ?? []))
     template.spec = { containers: [{ name: "" }] };
   return baseline;
 }

@@ -3,7 +3,7 @@
  *
  * @see k8s.io/pod-security-admission/policy
  */
-import { containerOptionsOf } from "#api/index.ts";
+import { allContainersOf, containerOptionsOf } from "#api/index.ts";
 import type { Container, PodSpec } from "#api/types/core.v1.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
 
@@ -73,9 +73,7 @@ const sorted = (values: Iterable<string>): string[] => [...new Set(values)].sort
 const isWindows = ({ spec, minor }: Subject): boolean => minor >= 25 && spec.os?.name === "windows";
 const hasOwnUsers = ({ spec, minor }: Subject): boolean => minor >= 35 && spec.hostUsers === false;
 
-function containers({ spec }: PodSecuritySubject): readonly Container[] {
-  return [...(spec.initContainers ?? []), ...(spec.containers ?? []), ...(spec.ephemeralContainers ?? [])];
-}
+const containers = ({ spec }: PodSecuritySubject) => allContainersOf(spec);
 
 /** Returns the names of the containers that satisfy `isSo`. */
 function names(pod: PodSecuritySubject, isSo: (container: Container) => boolean): string[] {

@@ -4,10 +4,10 @@
  *
  * @see k8s.io/pod-security-admission/admission
  */
-import { forbidden, invalid, type KubeObject, notFound } from "#api/index.ts";
-import type { Namespace, Pod } from "#api/types/core.v1.ts";
+import { forbidden, invalid, type KubeObject, notFound, podTemplateOf } from "#api/index.ts";
+import type { Namespace, Pod, PodTemplate } from "#api/types/core.v1.ts";
 import { resourceName } from "#apiserver/registry/keys.ts";
-import { type DeepReadonly, equalJson, lookupTable } from "#lib/base/index.ts";
+import { type DeepReadonly, equalJson } from "#lib/base/index.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../../plugin.ts";
 import type { PodSecuritySubject } from "./checks.ts";
 import { type Exemptions, defaultPodSecurityConfig, parsePodSecurityConfig } from "./configuration.ts";
@@ -37,7 +37,7 @@ export function podSecurity(context: PluginContext): AdmissionPlugin {
     },
     matches: ({ definition, subresource }) =>
       subresource === "ephemeralcontainers" ||
-      (subresource === "" && keyOf(definition) in templates) ||
+      (subresource === "" && withTemplates.has(keyOf(definition))) ||
       (subresource === "" && definition.group === "" && ["pods", "namespaces", "services"].includes(definition.plural)),
     async admit(request) {
       const restrictions = tenantRestrictions.filter(({ applies }) => applies(request));
@@ -56,7 +56,7 @@ export function podSecurity(context: PluginContext): AdmissionPlugin {
       if (definition.plural === "services") return;
       if (definition.plural === "namespaces") return checkNamespace(context, request, { defaults, exemptions });
       const isPod = definition.plural === "pods";
-      const pod = isPod ? (request.object as Pod) : templates[keyOf(definition)]!(request.object as Templated);
+      const pod = isPod ? (request.object as Pod) : templateOf(request.object!);
       if (pod?.spec === undefined) return;
       const exemption = exemptionOf(exemptions, request, pod.spec);
       if (exemption !== undefined) request.client?.annotate(`${annotationPrefix}exempt`, exemption);
@@ -181,33 +181,17 @@ function podsText([first = "", ...others]: readonly string[]): string {
   return `${first} (and ${others.length} other ${others.length === 1 ? "pod" : "pods"})`;
 }
 
-interface Template {
-  readonly metadata?: Pod["metadata"];
-  readonly spec?: Pod["spec"];
-}
-
-interface Templated extends KubeObject {
-  readonly template?: Template;
-  readonly spec?: {
-    readonly template?: Template;
-    readonly jobTemplate?: { readonly spec?: { readonly template?: Template } };
-  };
-}
-
 const keyOf = ({ group, plural }: { readonly group: string; readonly plural: string }): string => `${plural}.${group}`;
-const inSpec = ({ spec }: Templated) => spec?.template;
+const templateOf = (object: PodTemplate) => object.template ?? podTemplateOf(object);
 
-/**
- * Extracts a workload's pod template. Template violations only cause warnings, because the pods themselves are checked
- * later.
- */
-const templates = lookupTable<(object: Templated) => Template | undefined>({
-  "cronjobs.batch": ({ spec }) => spec?.jobTemplate?.spec?.template,
-  "daemonsets.apps": inSpec,
-  "deployments.apps": inSpec,
-  "jobs.batch": inSpec,
-  "podtemplates.": ({ template }) => template,
-  "replicasets.apps": inSpec,
-  "replicationcontrollers.": inSpec,
-  "statefulsets.apps": inSpec,
-});
+/** Violations in a pod template only cause warnings, because the pods themselves are checked later. */
+const withTemplates = new Set([
+  "cronjobs.batch",
+  "daemonsets.apps",
+  "deployments.apps",
+  "jobs.batch",
+  "podtemplates.",
+  "replicasets.apps",
+  "replicationcontrollers.",
+  "statefulsets.apps",
+]);

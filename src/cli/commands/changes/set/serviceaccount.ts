@@ -1,6 +1,5 @@
-import type { KubeObject } from "#api/index.ts";
+import { type KubeObject, podSpecOf, podSpecPatch } from "#api/index.ts";
 import { objectsToPatch, patchSelectedObjects } from "#cli/changes/change-objects.ts";
-import { podSpecOf, podSpecPatch } from "#cli/changes/pod-template.ts";
 import { openSession } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
 import { defineCommand } from "#cli/program/syntax.ts";

@@ -1,6 +1,6 @@
 /** Lists the addresses at which clients outside the cluster reach a service. */
+import { podTemplateOf } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
-import { workloadPodTemplate } from "#dashboard/model/index.ts";
 import type { ApplicationService } from "./applications.ts";
 
 export interface PublishedAddress {
@@ -15,7 +15,7 @@ export function publishedAddressesOf({ routes, services, workload }: Application
     const text = host + (path === "/" ? "" : path);
     return host.includes("*") || !path.startsWith("/") ? { text } : { text, url: `https://${host}${path}` };
   });
-  const hostPorts = (workloadPodTemplate(workload)?.spec?.containers ?? [])
+  const hostPorts = (podTemplateOf(workload)?.spec?.containers ?? [])
     .flatMap(({ ports = [] }) => ports)
     .flatMap(({ hostIP, hostPort, protocol }) => (hostPort ? portAddress(hostIP, hostPort, protocol) : []));
   const all = [...urls, ...hostPorts, ...services.flatMap(publishedPortsOf)];

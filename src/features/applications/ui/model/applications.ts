@@ -4,6 +4,7 @@ import {
   controllerOf,
   findCondition,
   type KubeObject,
+  podTemplateOf,
   selectorFromLabels,
   selectorMatches,
   workloadOfPod,
@@ -14,7 +15,6 @@ import {
   type Resource,
   ingressRoutesOf,
   sortedBy,
-  workloadPodTemplate,
   type StatusTone,
   type Workload,
   type WorkloadState,
@@ -139,7 +139,7 @@ export function partFinder({
     const stranded = own.filter((pod) => isStranded(pod, silentNodes));
     const selecting = (servicesIn.get(namespace) ?? []).filter(({ spec }) => {
       const selector = selectorFromLabels(spec?.selector);
-      return selector.length > 0 && selectorMatches(selector, workloadPodTemplate(workload)?.metadata?.labels);
+      return selector.length > 0 && selectorMatches(selector, podTemplateOf(workload)?.metadata?.labels);
     });
     const routes = (ingressesIn.get(namespace) ?? [])
       .flatMap((ingress) => ingressRoutesOf(ingress).map((route) => ({ ...route, ingress: ingress.metadata.name! })))

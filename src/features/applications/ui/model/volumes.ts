@@ -1,7 +1,6 @@
 /** Lists an application's persistent data, with the newest backup of each volume. */
-import { hostMountsOf, isInDirectory, isLocalVolume, localVolumeNodeOf } from "#api/index.ts";
+import { hostMountsOf, isInDirectory, isLocalVolume, localVolumeNodeOf, podTemplateOf } from "#api/index.ts";
 import type { Node, PersistentVolume, PersistentVolumeClaim, PodSpec } from "#api/types/core.v1.ts";
-import { workloadPodTemplate } from "#dashboard/model/index.ts";
 import type { BackupSource } from "#features/backup/api/backup-sources.ts";
 import { latestVolumeCopies, backupTimeOf } from "#features/backup/api/backups.ts";
 import type { Backup, BackupRule } from "#features/backup/api/index.ts";
@@ -88,11 +87,9 @@ export const pvcNamesOf = (spec: PodSpec | undefined): readonly string[] =>
 
 /** A StatefulSet's claims appear only in its pods. */
 export const claimNamesOf = ({ workload, pods }: ApplicationService): readonly string[] =>
-  [workloadPodTemplate(workload), ...pods].flatMap((each) => pvcNamesOf(each?.spec));
+  [podTemplateOf(workload), ...pods].flatMap((each) => pvcNamesOf(each?.spec));
 
 /** Returns the paths on the node that the service writes to. */
 export const hostPathsOf = ({ workload }: ApplicationService): readonly string[] => [
-  ...new Set(
-    hostMountsOf(workloadPodTemplate(workload)?.spec).flatMap(({ path, isWritable }) => (isWritable ? [path] : [])),
-  ),
+  ...new Set(hostMountsOf(podTemplateOf(workload)?.spec).flatMap(({ path, isWritable }) => (isWritable ? [path] : []))),
 ];

@@ -6,6 +6,8 @@
  */
 import { undefinedIfNotFound, type ResourceReference, resourceReferences } from "#api/client/index.ts";
 import {
+  podSpecOf,
+  podTemplateOf,
   volumeNodeAffinityFor,
   controllerOf,
   hostMountsOf,
@@ -39,8 +41,6 @@ const { cronJobs, daemonSets, deployments, nodes, persistentVolumes, pods, state
 const workloadResources = [deployments, statefulSets, daemonSets, cronJobs] as readonly ResourceReference<Workload>[];
 
 type Workload = Deployment | CronJob;
-
-const templateOf = ({ spec }: Workload) => ("jobTemplate" in spec! ? spec.jobTemplate.spec! : spec!).template;
 
 export class HostPathRestore {
   readonly #context: BackupContext;
@@ -158,7 +158,7 @@ export class HostPathRestore {
     const { client } = this.#context;
     const specs = (await client.list(pods, {})).items.map(({ spec }) => spec);
     for (const resource of workloadResources)
-      for (const workload of (await client.list(resource, {})).items) specs.push(templateOf(workload).spec);
+      for (const workload of (await client.list(resource, {})).items) specs.push(podSpecOf(workload));
     const paths = new Set([
       ...[...(await this.#rulesOfPath()), ...specs.flatMap(hostMountsOf)].map(({ path }) => path),
       ...(await client.list(persistentVolumes, {})).items.flatMap((volume) => hostPathOfVolume(volume) ?? []),
@@ -196,10 +196,10 @@ export class HostPathRestore {
     const errors: string[] = [];
     for (const resource of workloadResources) {
       for (const workload of (await client.list(resource, {})).items) {
-        const spec = repinPodSpec(templateOf(workload).spec!, { from: this.#saved.node, to });
+        const spec = repinPodSpec(podSpecOf(workload)!, { from: this.#saved.node, to });
         if (spec === undefined || !(this.#mountsPath(spec) || isCompanion(workload, spec))) continue;
         const moved = structuredClone(workload);
-        templateOf(moved).spec = spec;
+        podTemplateOf(moved)!.spec = spec;
         await client
           .update(resource, moved)
           .catch((error: unknown) => errors.push(`failed to move ${keyOf(workload)} to ${to}: ${errorMessage(error)}`));

@@ -1,5 +1,5 @@
 /** Describes a project in the terms of the release history. */
-import type { KubeObject } from "#api/index.ts";
+import { type KubeObject, podTemplateOf } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import {
@@ -10,7 +10,6 @@ import {
   type ReleaseChange,
   type ReleaseContext,
   releaseManifestsOf,
-  workloadTemplateOf,
 } from "#features/releases/api/index.ts";
 import { composeAnnotations, composeLabels, composeServiceOf, projectLabel, shortHash, toDnsLabel } from "../names.ts";
 import type { ProjectHandle } from "./observer.ts";
@@ -33,7 +32,7 @@ export function projectManifestsOf(objects: readonly KubeObject[]): readonly Kub
     if (manifest.kind === "Deployment") (manifest as Deployment).spec!.replicas = replicasToRun(manifest as Deployment);
     delete manifest.metadata.annotations?.[composeAnnotations.skipped];
     delete (manifest as Job).spec?.suspend;
-    delete workloadTemplateOf(manifest)?.spec!.nodeSelector?.[composeLabels.stopped];
+    delete podTemplateOf(manifest)?.spec!.nodeSelector?.[composeLabels.stopped];
   }
   return manifests;
 }

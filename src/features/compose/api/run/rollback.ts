@@ -1,5 +1,5 @@
 /** Restores a recorded release. It needs no Compose files, changes no volume, and reruns no migration. */
-import { findDeletedPodDependencies, type KubeObject, type PodDependency } from "#api/index.ts";
+import { findDeletedPodDependencies, type KubeObject, type PodDependency, podTemplateOf } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import {
   defaultHistoryLimit,
@@ -20,7 +20,6 @@ import {
   type RollbackPlan,
   rollbackRisksOf,
   workloadImagesOf,
-  workloadTemplateOf,
   worstCaseBaselineOf,
 } from "#features/releases/api/index.ts";
 import type { Workload } from "../convert/workload.ts";
@@ -124,8 +123,8 @@ function findTarget({ project, namespace }: ProjectHandle, history: readonly Rel
 /** A restore or a volume move may have taken a service's data to another node since the release. Changes `manifest`. */
 function keepPinnedNode(manifest: KubeObject, live: readonly Workload[]): void {
   const workload = live.find((each) => kindNameKey(each) === kindNameKey(manifest));
-  const current = workload && workloadTemplateOf(workload)?.spec;
-  const recorded = workloadTemplateOf(manifest)?.spec;
+  const current = workload && podTemplateOf(workload)?.spec;
+  const recorded = podTemplateOf(manifest)?.spec;
   const hasData = current?.volumes?.some(({ hostPath, persistentVolumeClaim }) => hostPath ?? persistentVolumeClaim);
   if (hasData && recorded?.affinity?.nodeAffinity && current?.affinity?.nodeAffinity)
     recorded.affinity.nodeAffinity = current.affinity.nodeAffinity;
@@ -158,7 +157,7 @@ async function describeDeletedDependencies(
     recorded.find((each) => kindNameKey(each) === `${kind}/${name}`) ??
     client.get(resourceOf({ kind }), { namespace, name });
   const checks = applied.filter(isWorkload).map(async (workload) => {
-    const deleted = await findDeletedPodDependencies(workloadTemplateOf(workload)!.spec!, get);
+    const deleted = await findDeletedPodDependencies(podTemplateOf(workload)!.spec!, get);
     return deleted.map(
       (each) =>
         `${composeServiceOf(workload)} needs the ${each}, which was deleted; restore it, or choose another release`,

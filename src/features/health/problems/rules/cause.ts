@@ -1,5 +1,5 @@
 /** What the rules for pods, containers and scheduling share. */
-import { findCondition } from "#api/index.ts";
+import { containersOf, findCondition } from "#api/index.ts";
 import type { Container, ContainerStatus, Pod } from "#api/types/core.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
 
@@ -28,18 +28,13 @@ export function classify(
 export const unreadySince = ({ metadata, status }: Pod): string | undefined =>
   findCondition(status?.conditions, "Ready")?.lastTransitionTime ?? metadata.creationTimestamp;
 
-export const containersOf = ({ spec }: Pod): readonly Container[] => [
-  ...(spec?.initContainers ?? []),
-  ...(spec?.containers ?? []),
-];
-
 export const statusesOf = ({ status }: Pod): readonly ContainerStatus[] => [
   ...(status?.initContainerStatuses ?? []),
   ...(status?.containerStatuses ?? []),
 ];
 
 export const specOf = (pod: Pod, { name }: ContainerStatus): Container | undefined =>
-  containersOf(pod).find((each) => each.name === name);
+  containersOf(pod.spec).find((each) => each.name === name);
 
 /** Explains a failing probe that is not aimed at its own pod. With `hostNetwork`, a host such as localhost is right. */
 export function probeHostCause(

@@ -1,5 +1,5 @@
 /** Diagnoses containers that cannot start or have exited, from their statuses. */
-import { abbreviateByteQuantity } from "#api/index.ts";
+import { abbreviateByteQuantity, containersOf } from "#api/index.ts";
 import { killCauseOf, shutdownReason } from "#api/kubun/index.ts";
 import { eventLastSeen, type RuleContext } from "#api/problems/index.ts";
 import type { ContainerStateTerminated, ContainerStatus, Pod } from "#api/types/core.v1.ts";
@@ -7,7 +7,6 @@ import { lookupTable } from "#lib/base/index.ts";
 import {
   type Cause,
   classify,
-  containersOf,
   type MessagePatterns,
   probeHostCause,
   specOf,
@@ -66,7 +65,7 @@ const plausibleBytesMin = 1_000_000;
 
 /** Detects amounts such as `128m`, which is 0.128 bytes. Runtimes fail on such a limit in many different ways. */
 export function memoryUnitCause(pod: Pod, field: "limits" | "requests"): Cause | undefined {
-  for (const { name: container, resources } of containersOf(pod)) {
+  for (const { name: container, resources } of containersOf(pod.spec)) {
     const amount = String(resources?.[field]?.memory);
     const [, digits, unit = ""] = /^([1-9]\d*)(m|k|Ki)?$/.exec(amount) ?? [];
     if (digits === undefined || Number(digits) * (smallUnits[unit] ?? 1) >= plausibleBytesMin) continue;

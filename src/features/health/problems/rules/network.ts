@@ -1,5 +1,5 @@
 /** Rules for Services. A Service whose pods are unready is not reported, because the pod problem covers it. */
-import { backendsOf, isConditionTrue } from "#api/index.ts";
+import { backendsOf, isConditionTrue, podTemplateOf } from "#api/index.ts";
 import {
   closedPortsOf,
   declaredPortsOf,
@@ -19,7 +19,6 @@ export function* serviceProblems(state: CoreClusterState, context: RuleContext):
   const { services = [], pods, deployments = [], statefulSets = [], daemonSets = [], jobs = [] } = state;
   if (services.length === 0) return;
   const selectPods = labelIndex(pods ?? [], ({ metadata }) => metadata.labels);
-  const scheduled = (state.cronJobs ?? []).map(({ metadata, spec }) => ({ metadata, spec: spec?.jobTemplate?.spec }));
   // A workload without pods is stopped, has completed, is not due, or is reported separately.
   const workloads = [
     ...deployments,
@@ -27,9 +26,9 @@ export function* serviceProblems(state: CoreClusterState, context: RuleContext):
     ...statefulSets,
     ...daemonSets,
     ...jobs,
-    ...scheduled,
+    ...(state.cronJobs ?? []),
   ];
-  const selectWorkloads = labelIndex(workloads, ({ spec }) => spec?.template?.metadata?.labels);
+  const selectWorkloads = labelIndex(workloads, (workload) => podTemplateOf(workload)?.metadata?.labels);
   const behindNat = nodesBehindNat(state.nodes ?? []);
   const ofIngresses = new Set(
     (state.ingresses ?? []).flatMap((ingress) =>

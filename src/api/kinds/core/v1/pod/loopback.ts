@@ -1,4 +1,5 @@
 /** Detects pods that refer to their node's loopback address. Shared by pod security and the kubelet. */
+import { containersOf } from "#api/meta/workloads.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { onLoopbackAnnotation } from "../service/annotations.ts";
 
@@ -11,7 +12,7 @@ export const hasLoopbackHost = (text: string): boolean =>
  * annotate the pod.
  */
 export function imagesAndNfsServersOf({ spec }: Pod): readonly string[] {
-  const images = [...(spec?.initContainers ?? []), ...(spec?.containers ?? [])].map(({ image }) => image);
+  const images = containersOf(spec).map(({ image }) => image);
   const ofVolumes = (spec?.volumes ?? []).map(({ image, nfs }) => image?.reference ?? nfs?.server);
   return [...images, ...ofVolumes].filter((each) => each !== undefined);
 }

@@ -1,5 +1,6 @@
 /** Defaults of `spec.resources` (KEP-2837). They are set after admission, which may still change the containers. */
 import { compareQuantities, formatQuantity, tryParseQuantity } from "#api/meta/quantity.ts";
+import { containersOf } from "#api/meta/workloads.ts";
 import type { PodSpec } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
 import { aggregateRequests, aggregateResources, hasPodLevelResources, isHugePages } from "./resources.ts";
@@ -22,7 +23,7 @@ export function setPodLevelResourceDefaults(spec: PodSpec): void {
   for (const [name, sum] of aggregateRequests(spec)) if (isCompute(name)) requests[name] ??= formatQuantity(sum);
   for (const [name, limit] of Object.entries(limits))
     if (isCompute(name) || isHugePages(name)) requests[name] ??= limit;
-  const containers = [...(spec.initContainers ?? []), ...(spec.containers ?? [])];
+  const containers = containersOf(spec);
   for (const [name, text] of Object.entries(requests)) {
     const request = tryParseQuantity(text);
     const sum = sums.get(name);

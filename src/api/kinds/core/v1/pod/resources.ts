@@ -16,6 +16,7 @@ import {
 import type { Quantity } from "#api/meta/quantity.ts";
 import { duplicate, fieldNotFound, forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
+import { containersOf } from "#api/meta/workloads.ts";
 import type { Container, PodSpec, ResourceRequirements } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
 import { isSidecar } from "./sidecar.ts";
@@ -245,7 +246,7 @@ export type QosClass = "Guaranteed" | "Burstable" | "BestEffort";
 export function qosClass(spec: PodSpec): QosClass {
   const holders: readonly ResourceRequirements[] = hasPodLevelResources(spec)
     ? [spec.resources!]
-    : [...(spec.initContainers ?? []), ...(spec.containers ?? [])].map((container) => container.resources ?? {});
+    : containersOf(spec).map((container) => container.resources ?? {});
   let asks = false;
   let guaranteed = true;
   for (const { requests, limits } of holders) {

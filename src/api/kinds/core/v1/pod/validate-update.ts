@@ -1,5 +1,6 @@
 /** Validation of pod updates: few spec fields may change, and finished containers must stay finished. */
 import { keepField } from "#api/kinds/resource-definition.ts";
+import { containersOf } from "#api/meta/workloads.ts";
 import { parseIp } from "#lib/base/index.ts";
 import { validateDns1123Subdomain, validateIp, validateQualifiedName } from "#api/meta/checks.ts";
 import { canonicalJson } from "#api/meta/hash.ts";
@@ -242,9 +243,7 @@ function validateTransitions(next: Pod, old: Pod): FieldError[] {
  */
 export function restartPredicateOf(pod: Pod): (status: ContainerStatus) => boolean {
   const policy = pod.spec?.restartPolicy ?? "Always";
-  const specOf = new Map(
-    [...(pod.spec?.initContainers ?? []), ...(pod.spec?.containers ?? [])].map((each) => [each.name, each]),
-  );
+  const specOf = new Map(containersOf(pod.spec).map((each) => [each.name, each]));
   const restartsAll = [...specOf.values()].some(({ restartPolicyRules }) =>
     restartPolicyRules?.some(({ action }) => action === "RestartAllContainers"),
   );
