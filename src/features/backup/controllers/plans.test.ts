@@ -474,11 +474,17 @@ describe("a namespace restore", () => {
     const planned = plan(
       object("Pod", pod(false)),
       object("Deployment", { spec: { template: pod(false) } }),
+      object("CronJob", { spec: { jobTemplate: { spec: { template: pod(false) } } } }),
       object("Pod", pod(true)),
     );
     const text =
       'x writes to the host path /srv, which was not restored; use "agent volume restore" to restore its files';
-    expect(planned.map(({ warning }) => warning)).toEqual([`Pod ${text}`, `Deployment ${text}`, undefined]);
+    expect(planned.map(({ warning }) => warning)).toEqual([
+      `Pod ${text}`,
+      `Deployment ${text}`,
+      `CronJob ${text}`,
+      undefined,
+    ]);
   });
 
   test("gives a PVC a new volume, but never an empty one if its files are not in the backup", () => {

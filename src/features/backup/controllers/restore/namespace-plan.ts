@@ -1,6 +1,5 @@
 /** Plans which objects a namespace restore creates, in which order and with which changes. Pure. */
-import { controllerOf, hostMountsOf, isMirrorPod, type KubeObject } from "#api/index.ts";
-import type { Deployment } from "#api/types/apps.v1.ts";
+import { controllerOf, hostMountsOf, isMirrorPod, type KubeObject, podSpecOf } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { PersistentVolumeClaim, Pod, Secret, Service } from "#api/types/core.v1.ts";
 import type { RoleBinding } from "#api/types/rbac.v1.ts";
@@ -112,10 +111,7 @@ function planObject(saved: KubeObject, input: NamespaceRestoreInput): PlannedObj
       break;
     default:
   }
-  const { spec } = wanted as Deployment & Pod;
-  const written = hostMountsOf(isBuiltIn ? (spec?.template?.spec ?? spec) : undefined).find(
-    ({ isWritable }) => isWritable,
-  );
+  const written = hostMountsOf(isBuiltIn ? podSpecOf(wanted) : undefined).find(({ isWritable }) => isWritable);
   const warning =
     written &&
     `${copy.kind} ${name} writes to the host path ${written.path}, which was not restored; use "agent volume restore" to restore its files`;
