@@ -136,9 +136,10 @@ describe("volumes", () => {
     const restore = (...later: object[]) =>
       run("volume restore data --directory m1/pv --force --yes", {
         ...cluster,
+        "GET pv": [{ ...volume, status: { phase: "Bound" } }],
         "GET pods": [...Array.from({ length: 4 }, () => ({ items: [pod] })), ...later],
       });
-    const writes = ["PATCH pv", "PATCH data", "DELETE db"];
+    const writes = ["PATCH data", "DELETE db"];
     expect(await restore({ items: [] })).toEqual(outcome(0, "has the files of m1/pv", ...writes));
     expect(await restore()).toEqual(outcome(1, "the old files: default/db", ...writes));
   });

@@ -48,3 +48,4 @@ export {
 export { QueueMetrics, RequestMetrics } from "./metrics.ts";
 export * from "./loaded-images.ts";
 export { reviewCurrentUser } from "./current-user.ts";
+export { switchVolumeDirectory } from "./switch-volume.ts";

@@ -291,6 +291,42 @@ describe("a volume restore", () => {
     expect(controller.events).toEqual([]);
   });
 
+  test.each([
+    "POST nodes/m1/proxy/backups/restore",
+    "PATCH persistentvolumes/data",
+    "PATCH persistentvolumeclaims/data",
+    "DELETE pods/db",
+    "PUT restores/r/status",
+  ])("that is interrupted at %s resumes, and sets only the old directory aside", async (write) => {
+    const { controller, step, unique, uid } = await start(ofData);
+    const directories = ["data", `data.${unique}`].map((name) => ({ kind: "localVolumes" as const, name }));
+    await api.add(localVolumeInventories, { metadata: { name: "m1" }, spec: { directories } });
+    await step();
+    const { intercept } = controller;
+    controller.intercept = (line, request) =>
+      controller.writes.includes(write) ? apiErrorResponse(500, "InternalError") : intercept(line, request);
+    await expect(step()).rejects.toThrow("InternalError");
+
+    controller.intercept = intercept;
+    await controller.world.advance(2_000);
+    expect((await step()).phase).toBe("Succeeded");
+    expect((await api.get(volumes, "data")).metadata.annotations).toMatchObject({
+      [localVolumeAnnotations.directory]: `data.${unique}`,
+      [localVolumeAnnotations.setAside]: "m1/data",
+    });
+    expect((await api.get(claims, "data")).metadata.annotations).toContainValue(uid);
+    expect(await api.names(pods)).toEqual(["db (terminating)", "web"]);
+  });
+
+  test("of missing files switches again if the new node is deleted before it has finished", async () => {
+    await api.remove(nodes, "m1");
+    const { step, unique } = await start({ ...ofData, policy: "Missing" });
+    const annotations = { [localVolumeAnnotations.directory]: `data.${unique}` };
+    await api.patch(volumes, "data", { metadata: { annotations } });
+    expect((await step(2)).phase).toBe("Succeeded");
+    expect(await dataLocation()).toBe(`m2/data.${unique}`);
+  });
+
   test("moves the volume off a NotReady node, and force-deletes the pods there", async () => {
     await setReady("m1", false);
     const { step, choices, unique } = await start(ofData);

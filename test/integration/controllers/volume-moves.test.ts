@@ -131,6 +131,24 @@ describe("a volume move", () => {
     expect(await api.names(volumeMoves)).toEqual([]);
   });
 
+  test.each([1, 2, 3, 4, 5, 6, 7, 8])("is completed by a new leader if its write %d is lost", async (lost) => {
+    await api.remove(pods, "db");
+    const { controller, step } = await start(inPhase("Switching"));
+    const { intercept } = controller;
+    let writes = 0;
+    controller.intercept = (line, request) => {
+      if (request.method !== "GET") writes++;
+      return writes >= lost ? apiErrorResponse(500, "InternalError") : intercept(line, request);
+    };
+    await expect(step().then(step)).rejects.toThrow("InternalError");
+
+    const successor = new ControllerStepper(api, volumeMoveController);
+    successor.intercept = intercept;
+    expect((await successor.settle()).filter((line) => line.startsWith("DELETE"))).toEqual([removeOld]);
+    expect(await volumeState()).toBe("m2/data.new");
+    expect((await api.get(claims, "data")).metadata.annotations).toContainValue("m2");
+  });
+
   test("of several volumes waits for every pod and every transfer", async () => {
     await api.add(volumes, volumeOf("wal"));
     const { step, faults } = await start({ ...inPhase("Switching"), volumes: ["data", "wal"].map(planned) });

@@ -105,22 +105,8 @@ export interface LocalVolumeLocation {
   readonly annotations?: Readonly<Record<string, string | null>>;
 }
 
-/**
- * Returns the merge patch that points the volume at another directory. The patch fails if the volume changed since it
- * was read.
- */
-export function volumeLocationPatchOf(
-  { metadata }: PersistentVolume,
-  { nodeName, directory, annotations }: LocalVolumeLocation,
-) {
-  return {
-    metadata: {
-      resourceVersion: metadata.resourceVersion,
-      annotations: { [localVolumeAnnotations.directory]: directory, ...annotations },
-    },
-    spec: { nodeAffinity: volumeNodeAffinityFor(nodeName) },
-  };
-}
+export const isVolumeAt = (volume: PersistentVolume, { nodeName, directory }: LocalVolumeLocation): boolean =>
+  localVolumeNodeOf(volume) === nodeName && localDirectoryOf(volume) === directory;
 
 /**
  * Returns a merge patch for a claim that makes a waiting pod recheck its volume, because kubelets watch claims but not

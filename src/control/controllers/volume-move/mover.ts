@@ -12,14 +12,14 @@
  *
  * Before Finishing, no pod mounts a new directory and no old directory is deleted, so the move can still be undone.
  */
-import { type Client, resourceReferences } from "#api/client/index.ts";
+import { type Client, resourceReferences, switchVolumeDirectory } from "#api/client/index.ts";
 import {
-  pvcResyncPatchOf,
   volumeGroupOf,
   isLocalVolume,
   isLocalVolumeUsed,
   isNodeReady,
   isReason,
+  isVolumeAt,
   keyOf,
   kubeletEndpointOf,
   kubeletPortDefault,
@@ -28,7 +28,6 @@ import {
   localVolumeNodeOf,
   type VolumeTransferRequest,
   type LocalVolumeLocation,
-  volumeLocationPatchOf,
   type MovingVolume,
   newVolumeDirectoryName,
   storageBytes,
@@ -42,13 +41,7 @@ import { grantVolumeRead, removeVolumeFromNode, transferVolumeToNode } from "../
 import { deleteObject, undefinedIfNotFound } from "../shared/writes.ts";
 import { volumeMoveBlockerOf } from "./plan.ts";
 
-const {
-  nodes: nodeResource,
-  persistentVolumeClaims: claimResource,
-  persistentVolumes: volumeResource,
-  pods: podResource,
-} = resourceReferences;
-const merge = { type: "merge" } as const;
+const { nodes: nodeResource, persistentVolumes: volumeResource, pods: podResource } = resourceReferences;
 
 /** Passes made while the pods run. The second copies what changed during the first, which keeps the downtime short. */
 const livePasses = 2;
@@ -242,12 +235,7 @@ export class VolumeMover {
   }
 
   #place(volume: PersistentVolume, location: LocalVolumeLocation): Promise<PersistentVolume> {
-    return this.#client.patch(
-      volumeResource,
-      { name: volume.metadata.name! },
-      volumeLocationPatchOf(volume, location),
-      merge,
-    );
+    return switchVolumeDirectory(this.#client, volume, location, this.#move.metadata.uid!);
   }
 
   /**
@@ -258,17 +246,12 @@ export class VolumeMover {
     targetDirectory: string,
     location: LocalVolumeLocation,
   ): Promise<PersistentVolume | undefined> {
-    let volume = await undefinedIfNotFound(this.#client.get(volumeResource, { name }));
+    const volume = await undefinedIfNotFound(this.#client.get(volumeResource, { name }));
     if (volume === undefined) return undefined;
-    if (localDirectoryOf(volume) === targetDirectory && volume.metadata.annotations?.[localVolumeAnnotations.moving]) {
-      volume = await this.#place(volume, { ...location, annotations: { [localVolumeAnnotations.moving]: null } });
-    }
-    const { namespace, name: claim } = volume.spec!.claimRef ?? {};
-    if (claim !== undefined && volume.status?.phase === "Bound" && localDirectoryOf(volume) === location.directory) {
-      const patch = pvcResyncPatchOf(location.nodeName, this.#move.metadata.uid!);
-      await undefinedIfNotFound(this.#client.patch(claimResource, { namespace, name: claim }, patch, merge));
-    }
-    return volume;
+    const isHeld =
+      localDirectoryOf(volume) === targetDirectory && volume.metadata.annotations?.[localVolumeAnnotations.moving];
+    if (!isHeld && !isVolumeAt(volume, location)) return volume;
+    return this.#place(volume, { ...location, annotations: { [localVolumeAnnotations.moving]: null } });
   }
 
   /**
@@ -277,8 +260,7 @@ export class VolumeMover {
    */
   async #removeDirectory(volumeName: string, nodeName: string, directory: string): Promise<void> {
     const volume = await undefinedIfNotFound(this.#client.get(volumeResource, { name: volumeName }));
-    if (volume !== undefined && localVolumeNodeOf(volume) === nodeName && localDirectoryOf(volume) === directory)
-      return;
+    if (volume !== undefined && isVolumeAt(volume, { nodeName, directory })) return;
     if (!isNodeReady(await undefinedIfNotFound(this.#client.get(nodeResource, { name: nodeName })))) return;
     await removeVolumeFromNode(this.#client, { nodeName, kind: "localVolumes", directory });
   }

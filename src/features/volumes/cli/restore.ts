@@ -1,7 +1,6 @@
 /** `agent volume restore`: replaces a claim's files. The current directory is set aside. */
-import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound, resourceReferences, switchVolumeDirectory } from "#api/client/index.ts";
 import {
-  pvcResyncPatchOf,
   controllerOf,
   formatTime,
   isConditionTrue,
@@ -10,11 +9,9 @@ import {
   localDirectoryOf,
   localVolumeNodeOf,
   type LocalVolumeLocation,
-  volumeLocationPatchOf,
   mustRestartForVolume,
   newVolumeDirectoryName,
   newLocalVolume,
-  setAsideAnnotationOf,
   usesVolume,
 } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
@@ -130,18 +127,7 @@ async function planRestore(io: Io, claimName: string, options: Options): Promise
     interaction: state === "Present" ? "confirm" : "quiet",
     describe: () => ({ text, data }),
     async apply(print) {
-      const setAside = setAsideAnnotationOf(volume, { isPresent: state === "Present" && !isSwitched });
-      const patch = volumeLocationPatchOf(volume, {
-        ...location,
-        annotations: { ...location.annotations, ...setAside },
-      });
-      await client.patch(volumeResource, { name: volume.metadata.name! }, patch, merge);
-      await client.patch(
-        claimResource,
-        { namespace, name: claimName },
-        pvcResyncPatchOf(location.nodeName, location.directory),
-        merge,
-      );
+      await switchVolumeDirectory(client, volume, location, location.directory);
       const pods = await podsToReplace();
       for (const { metadata } of pods) {
         await undefinedIfNotFound(

@@ -9,22 +9,19 @@
  * A volume's old directory is never modified.
  */
 import * as v from "valibot";
-import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
+import { undefinedIfNotFound, resourceReferences, switchVolumeDirectory } from "#api/client/index.ts";
 import {
-  pvcResyncPatchOf,
   formatTime,
   isLocalVolume,
   isNodeReady,
   keyOf,
   localVolumeAnnotations,
   localDirectoryOf,
-  localVolumeInventories,
   localVolumeNodeOf,
-  volumeLocationPatchOf,
+  volumeNodeAffinityFor,
   mustRestartForVolume,
   newVolumeDirectoryName,
   newLocalVolume,
-  setAsideAnnotationOf,
   storageBytes,
   usesVolume,
 } from "#api/index.ts";
@@ -40,7 +37,6 @@ import { BackupRepositories, runKubeletJob } from "../repositories.ts";
 import { readFromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
 
 const { nodes, persistentVolumeClaims: claims, persistentVolumes: volumes, pods } = resourceReferences;
-const merge = { type: "merge" } as const;
 
 /** A volume that `saved` is restored into. */
 interface Destination {
@@ -147,36 +143,17 @@ export class VolumeRestore {
 
   async #switch({ volume, exists }: Destination, nodeName: string, directory: string): Promise<void> {
     const { client, world } = this.#context;
-    const annotations = {
-      [localVolumeAnnotations.used]: formatTime(world.clock.now()),
-      ...(exists && setAsideAnnotationOf(volume, { isPresent: await this.#hasFiles(volume) })),
-    };
-    const patch = volumeLocationPatchOf(volume, { nodeName, directory, annotations });
-    if (!exists) {
-      const metadata = {
-        ...volume.metadata,
-        annotations: { ...volume.metadata.annotations, ...patch.metadata.annotations },
-      };
-      await client.create(volumes, {
-        ...volume,
-        metadata,
-        spec: { ...volume.spec, ...patch.spec },
-      } as PersistentVolume);
-    } else if (localDirectoryOf(volume) !== directory)
-      await client.patch(volumes, { name: volume.metadata.name! }, patch, merge);
-    const { namespace, name } = volume.spec!.claimRef ?? {};
-    if (!exists || name === undefined || volume.status?.phase !== "Bound") return;
-    await undefinedIfNotFound(
-      client.patch(claims, { namespace, name }, pvcResyncPatchOf(nodeName, this.#restore.metadata.uid!), merge),
-    );
-  }
-
-  async #hasFiles(volume: PersistentVolume): Promise<boolean> {
-    const { client } = this.#context;
-    const node = { name: localVolumeNodeOf(volume) };
-    if (node.name === "" || !isNodeReady(await undefinedIfNotFound(client.get(nodes, node)))) return false;
-    const inventory = await undefinedIfNotFound(client.get(localVolumeInventories, node));
-    return inventory?.spec.directories.some(({ name }) => name === localDirectoryOf(volume)) ?? false;
+    const used = { [localVolumeAnnotations.used]: formatTime(world.clock.now()) };
+    if (exists) {
+      const location = { nodeName, directory, annotations: used };
+      await switchVolumeDirectory(client, volume, location, this.#restore.metadata.uid!);
+      return;
+    }
+    const annotations = { ...volume.metadata.annotations, ...used, [localVolumeAnnotations.directory]: directory };
+    await client.create(volumes, {
+      metadata: { ...volume.metadata, annotations },
+      spec: { ...volume.spec, nodeAffinity: volumeNodeAffinityFor(nodeName) },
+    });
   }
 
   /** Force-deletes pods on nodes that are not ready, because their replacements would otherwise wait forever. */
