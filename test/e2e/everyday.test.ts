@@ -1,6 +1,6 @@
 /** Follows a new user's workflow: from an image to an HTTPS address, then inspecting and changing the application. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { mkdirSync, readFileSync, readlinkSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { linkSync, mkdirSync, readFileSync, readlinkSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { probeHttpsHost } from "#features/ingress/cli/https.ts";
 import { eventually } from "../support/eventually.ts";
@@ -205,6 +205,10 @@ describe.skipIf(cannotRun(skipReason))("everyday commands", () => {
       true,
       0o100,
     ]);
+    linkSync(join(source, deep), join(source, "same"));
+    await must("cp", source, `${pod}:/tmp/renamed`);
+    await must("cp", join(source, "same"), `${pod}:/tmp/single`);
+    await must("exec", pod, "--", "cmp", "/tmp/renamed/same", "/tmp/single");
     expect(await cli("cp", `${pod}:/no/such`, back)).toMatchObject({
       code: 1,
       stderr: expect.stringContaining("No such file"),

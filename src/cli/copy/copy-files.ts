@@ -3,7 +3,8 @@ import { existsSync, mkdirSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, posix, resolve } from "node:path";
 import type { Pod } from "#api/types/core.v1.ts";
 import { formatBytes } from "#lib/base/index.ts";
-import { writeTar } from "#lib/tar/index.ts";
+import { type NewTarEntry, writeTar } from "#lib/tar/index.ts";
+import { readDirectoryEntries } from "#lib/tar/io.ts";
 import { podStreamPath, runRemoteCommand } from "../connection/remote-command.ts";
 import type { Session } from "../connection/session.ts";
 import { UsageError } from "../errors.ts";
@@ -11,7 +12,6 @@ import { oneLine } from "../output/text.ts";
 import type { Io } from "../terminal/io.ts";
 import { type Progress, withProgress } from "../terminal/progress.ts";
 import { extractCopyArchive } from "./extract.ts";
-import { tarEntriesOf } from "./pack.ts";
 
 export interface CopyRequest {
   readonly pod: Pod;
@@ -94,8 +94,19 @@ async function upload(
     ? [destination, own]
     : [posix.dirname(destination), posix.basename(destination)];
   const flags = options.preserve === false ? ["--no-same-permissions", "--no-same-owner"] : [];
-  const input = counted(writeTar(tarEntriesOf(realpathSync(source), name)), progress);
+  const input = counted(writeTar(tarEntriesOf(realpathSync(source), name, progress)), progress);
   return run(["tar", ...flags, "-xmf", "-", "-C", directory], { input });
+}
+
+/** Yields `path` and everything under it, renamed to `root`. Local owners mean nothing in a container. */
+function* tarEntriesOf(path: string, root: string, { error }: Progress): Iterable<NewTarEntry> {
+  const onSkip = (name: string) => error(`warning: skipping the device, socket or named pipe ${oneLine(name)}\n`);
+  for (const entry of readDirectoryEntries(path, onSkip)) {
+    const name = posix.join(root, entry.name);
+    const link = entry.type === "hardlink" && { target: posix.join(root, entry.target) };
+    // A directory that only receives the contents keeps its own mode.
+    if (name !== ".") yield { ...entry, ...link, name, mode: entry.mode & 0o777, uid: 0, gid: 0 };
+  }
 }
 
 async function* counted(chunks: AsyncIterable<Uint8Array>, { update }: Progress): AsyncIterable<Uint8Array> {
