@@ -149,6 +149,21 @@ describe("a volume move", () => {
     expect((await api.get(claims, "data")).metadata.annotations).toContainValue("m2");
   });
 
+  test.each<[string, () => Promise<unknown>, VolumeMoveStatus["phase"]]>([
+    ["labeled", () => api.patch(volumeMoves, "move", { metadata: { labels: { a: "b" } } }), "Finishing"],
+    ["canceled", () => api.client.delete(volumeMoves, { name: "move" }), "Switching"],
+    ["rolled back", () => api.patch(volumeMoves, "move", { status: { phase: "RollingBack" } }), "RollingBack"],
+  ])("that is %s during its last pass advances only if that is still wanted", async (_, change, phase) => {
+    await api.remove(pods, "db");
+    const { controller, step } = await start(inPhase("Switching"));
+    const { intercept } = controller;
+    controller.intercept = async (line, request) => {
+      if (line.endsWith("/transfer")) await change();
+      return intercept(line, request);
+    };
+    expect((await step()).phase).toBe(phase);
+  });
+
   test("of several volumes waits for every pod and every transfer", async () => {
     await api.add(volumes, volumeOf("wal"));
     const { step, faults } = await start({ ...inPhase("Switching"), volumes: ["data", "wal"].map(planned) });

@@ -38,6 +38,7 @@ import {
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import type { ChooseNodeForVolumes } from "../controller.ts";
 import { grantVolumeRead, removeVolumeFromNode, transferVolumeToNode } from "../local-volumes/node-disks.ts";
+import { PermanentError } from "../shared/phases.ts";
 import { deleteObject, undefinedIfNotFound } from "../shared/writes.ts";
 import { volumeMoveBlockerOf } from "./plan.ts";
 
@@ -45,11 +46,6 @@ const { nodes: nodeResource, persistentVolumes: volumeResource, pods: podResourc
 
 /** Passes made while the pods run. The second copies what changed during the first, which keeps the downtime short. */
 const livePasses = 2;
-
-/** A permanent error, which rolls the move back immediately. Other errors are retried for a while. */
-export class PermanentMoveError extends Error {
-  override readonly name = "PermanentMoveError";
-}
 
 /** Reads from the API server instead of informers, because data safety depends on the order of its reads and writes. */
 export class VolumeMover {
@@ -67,23 +63,22 @@ export class VolumeMover {
     const { volumeName, sourceNodeName, targetNodeName } = this.#move.spec;
     const { items: allVolumes } = await this.#client.list(volumeResource, {});
     const volume = allVolumes.find(({ metadata }) => metadata.name === volumeName);
-    if (volume === undefined || !isLocalVolume(volume))
-      throw new PermanentMoveError(`${volumeName} is not a local volume`);
+    if (volume === undefined || !isLocalVolume(volume)) throw new PermanentError(`${volumeName} is not a local volume`);
     if (localVolumeNodeOf(volume) !== sourceNodeName || targetNodeName === sourceNodeName)
       return { phase: "Succeeded", targetNodeName: localVolumeNodeOf(volume) };
     if (!isNodeReady(await undefinedIfNotFound(this.#client.get(nodeResource, { name: sourceNodeName })))) {
-      throw new PermanentMoveError(`the node ${sourceNodeName} is not ready, so its files cannot be read`);
+      throw new PermanentError(`the node ${sourceNodeName} is not ready, so its files cannot be read`);
     }
     const group = volumeGroupOf(volume, allVolumes, await this.#podsBeside(volume));
     const refusal = volumeMoveBlockerOf(group, this.#move);
-    if (refusal !== undefined) throw new PermanentMoveError(refusal);
+    if (refusal !== undefined) throw new PermanentError(refusal);
     const unused = group.volumes.find((each) => !isLocalVolumeUsed(each));
     if (unused !== undefined)
-      throw new PermanentMoveError(`the node has not reported files of ${unused.metadata.name} yet`);
+      throw new PermanentError(`the node has not reported files of ${unused.metadata.name} yet`);
     const volumeNames = group.volumes.map(({ metadata }) => metadata.name!);
     const choice = await chooseNode({ volumeNames, pods: group.pods, sourceNodeName, targetNodeName });
     if ("reason" in choice) {
-      throw new PermanentMoveError(
+      throw new PermanentError(
         `${targetNodeName === undefined ? "no other node can" : `the node ${targetNodeName} cannot`} take it: ${choice.reason}`,
       );
     }
@@ -122,7 +117,7 @@ export class VolumeMover {
     // Any pod missing from this list will see the updated volumes and will not mount them.
     const pods = await this.#podsOnOldNode(volumes);
     const refusal = volumeMoveBlockerOf({ volumes, pods }, this.#move);
-    if (refusal !== undefined) throw new PermanentMoveError(refusal);
+    if (refusal !== undefined) throw new PermanentError(refusal);
     const blockers = await Promise.all(pods.map((pod) => this.#evict(pod, { isDry: false })));
     if (pods.length > 0)
       return { ...this.#status, message: blockers.find(Boolean) ?? `waiting for pod ${keyOf(pods[0]!)} to stop` };
@@ -196,12 +191,12 @@ export class VolumeMover {
     return (await Promise.all(planned.map(transfer))).every(Boolean);
   }
 
-  /** Throws a PermanentMoveError if a volume was deleted or something else changed its directory. */
+  /** Throws a PermanentError if a volume was deleted or something else changed its directory. */
   #volumes(): Promise<readonly PersistentVolume[]> {
     const read = async ({ name, sourceDirectory, targetDirectory }: MovingVolume): Promise<PersistentVolume> => {
       const volume = await undefinedIfNotFound(this.#client.get(volumeResource, { name }));
       if (volume !== undefined && [sourceDirectory, targetDirectory].includes(localDirectoryOf(volume))) return volume;
-      throw new PermanentMoveError(`the volume ${name} was deleted or restored during the move`);
+      throw new PermanentError(`the volume ${name} was deleted or restored during the move`);
     };
     return Promise.all(this.#status.volumes!.map(read));
   }

@@ -3,12 +3,12 @@
  * concurrently.
  */
 import { formatTime } from "#api/index.ts";
-import { type ControllerDescriptor, deleteObject, watch } from "#control/controllers/public.ts";
+import { type ControllerDescriptor, deleteObject, watch, LongRunningReconciles } from "#control/controllers/public.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { compareBackups, isBackupFinished, isVerificationPending } from "../../api/backups.ts";
 import { passwordGenerationOf } from "../../api/generations.ts";
 import { type Backup, backups, type BackupStatus } from "../../api/kinds/backup.ts";
-import { backupControllerIdentity, LongRunningReconciles, backupPermissions, restorePendingMs } from "../descriptor.ts";
+import { backupControllerIdentity, backupPermissions, restorePendingMs } from "../descriptor.ts";
 import type { BackupOptions } from "../engine.ts";
 import { patchBackupStatus } from "../status.ts";
 

@@ -4,13 +4,19 @@
  */
 import { resourceReferences } from "#api/client/index.ts";
 import { formatTime, isNodeReady } from "#api/index.ts";
-import { type ControllerDescriptor, createIfAbsent, watch, watchChanges } from "#control/controllers/public.ts";
+import {
+  type ControllerDescriptor,
+  createIfAbsent,
+  watch,
+  watchChanges,
+  LongRunningReconciles,
+} from "#control/controllers/public.ts";
 import { exactBackoffMs } from "#lib/base/index.ts";
 import { finishedBackups, isBackupFinished, backupSequenceOf } from "../../api/backups.ts";
 import { passwordGenerationOf } from "../../api/generations.ts";
 import { type Backup, backups, backupSchedules } from "../../api/kinds/backup.ts";
 import { restores } from "../../api/kinds/restore.ts";
-import { backupControllerIdentity, LongRunningReconciles, backupPermissions, restorePendingMs } from "../descriptor.ts";
+import { backupControllerIdentity, backupPermissions, restorePendingMs } from "../descriptor.ts";
 import type { BackupOptions } from "../engine.ts";
 import type { BackupCopyCheck } from "./copy-check.ts";
 import { planReplacementBackup } from "./plan.ts";

@@ -22,7 +22,7 @@ import {
 import { restoredByAnnotation } from "#api/kubun/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { PersistentVolume, PodSpec } from "#api/types/core.v1.ts";
-import { createIfAbsent, deleteObject } from "#control/controllers/public.ts";
+import { createIfAbsent, deleteObject, PermanentError } from "#control/controllers/public.ts";
 import { errorMessage, isWithin, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import type { CronJob } from "#api/types/batch.v1.ts";
 import { hasChangedNamespace, newBackupRule } from "../../api/backup-sources.ts";
@@ -35,7 +35,7 @@ import { backupTimeoutOf, withDeadline, withSignals } from "../deadline.ts";
 import type { BackupContext } from "../engine.ts";
 import { BackupRepositories, runKubeletJob } from "../repositories.ts";
 import { repinPodSpec } from "./repin.ts";
-import { readFromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
+import { readFromAnyCopy } from "./restore-copies.ts";
 
 const { cronJobs, daemonSets, deployments, nodes, persistentVolumes, pods, statefulSets } = resourceReferences;
 const workloadResources = [deployments, statefulSets, daemonSets, cronJobs] as readonly ResourceReference<Workload>[];
@@ -52,11 +52,11 @@ export class HostPathRestore {
   /** True if the user requested this restore and specified the path. Only such a restore may replace files. */
   readonly #isNamed: boolean;
 
-  /** Throws PermanentRestoreError if the source is not in the backup. */
+  /** Throws PermanentError if the source is not in the backup. */
   constructor(context: BackupContext, restore: Restore, backup: Backup) {
     const { source, path } = restore.spec.hostPath!;
     const saved = backup.status!.volumes?.find(({ name }) => name === source);
-    if (saved === undefined) throw new PermanentRestoreError(`the backup does not contain ${source}`);
+    if (saved === undefined) throw new PermanentError(`the backup does not contain ${source}`);
     this.#context = context;
     this.#restore = restore;
     this.#backup = backup;
@@ -70,10 +70,10 @@ export class HostPathRestore {
     const name = this.#restore.spec.node ?? this.#saved.node;
     const node = await undefinedIfNotFound(client.get(nodes, { name }));
     if (isNodeReady(node)) return { phase: "Restoring", node: name };
-    if (this.#isNamed) throw new PermanentRestoreError(`the node ${name} is not ready; choose another with --node`);
+    if (this.#isNamed) throw new PermanentError(`the node ${name} is not ready; choose another with --node`);
     if (node !== undefined) return { phase: "Pending", node: name, message: `waiting for the node ${name}` };
     if (!this.#saved.hostPath?.movable) {
-      throw new PermanentRestoreError(
+      throw new PermanentError(
         `${this.#path} was backed up from the worker ${name}, which is gone. To restore it on another node, run ${this.#commandFor("NODE")}`,
       );
     }
@@ -87,7 +87,7 @@ export class HostPathRestore {
     if (!isNodeReady(await undefinedIfNotFound(client.get(nodes, { name: nodeName }))))
       return { phase: "Pending", node: nodeName, message: `the node ${nodeName} is not ready` };
     const { isKept, setAside, refusal } = await this.#fill(nodeName);
-    if (refusal !== undefined) throw new PermanentRestoreError(refusal);
+    if (refusal !== undefined) throw new PermanentError(refusal);
     const isMove = nodeName !== this.#saved.node && this.#path === this.#saved.hostPath?.path;
     const named = this.#saved.claim
       ? await undefinedIfNotFound(client.get(persistentVolumes, { name: this.#saved.name }))

@@ -9,7 +9,7 @@ import {
 } from "#api/client/index.ts";
 import { imageNamespaceOf, isDigestReference, isReason, type KubeObject, namespaceImagePrefix } from "#api/index.ts";
 import type { PersistentVolumeClaim, Secret } from "#api/types/core.v1.ts";
-import { createIfAbsent } from "#control/controllers/public.ts";
+import { createIfAbsent, PermanentError } from "#control/controllers/public.ts";
 import { errorMessage, linesOf, parseJson } from "#lib/base/index.ts";
 import { releaseOfLabel } from "#api/application/index.ts";
 import { notRestoredWarning, snapshotContents } from "../../api/backups.ts";
@@ -18,7 +18,7 @@ import { type Restore, restores } from "../../api/kinds/restore.ts";
 import type { BackupContext } from "../engine.ts";
 import { BackupRepositories } from "../repositories.ts";
 import { type PlannedObject, planNamespaceRestore } from "./namespace-plan.ts";
-import { readFromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
+import { readFromAnyCopy } from "./restore-copies.ts";
 import { restoreImages } from "./restore-images.ts";
 
 /** The API server accepts no larger object. */
@@ -40,7 +40,7 @@ export async function restoreNamespace(
   const { administrator } = engine;
   const { source, name } = restore.spec.namespace!;
   const objects = (await readObjects(context, backup, source)).map((each) => withImagesOf(name, each));
-  if (objects.length === 0) throw new PermanentRestoreError(`the backup has no namespace ${source}`);
+  if (objects.length === 0) throw new PermanentError(`the backup has no namespace ${source}`);
   const present = await undefinedIfNotFound(administrator.get(resourceReferences.namespaces, { name }));
   if (present?.metadata.deletionTimestamp) throw new Error(`the namespace ${name} is still being deleted`);
   const unique = restore.metadata.uid!.slice(0, 8);
@@ -152,7 +152,7 @@ async function readObjects(context: BackupContext, backup: Backup, namespace: st
       if ((object.metadata.namespace ?? object.metadata.name) !== namespace) continue;
       length += line.length;
       if (length > namespaceLengthMax)
-        throw new PermanentRestoreError("the namespace is too large; restore the whole cluster on another machine");
+        throw new PermanentError("the namespace is too large; restore the whole cluster on another machine");
       objects.push(object);
     }
     return objects;

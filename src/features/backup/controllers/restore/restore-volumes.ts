@@ -26,7 +26,12 @@ import {
   usesVolume,
 } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
-import { type ChooseNodeForVolumes, deleteObject, removeVolumeFromNode } from "#control/controllers/public.ts";
+import {
+  type ChooseNodeForVolumes,
+  deleteObject,
+  removeVolumeFromNode,
+  PermanentError,
+} from "#control/controllers/public.ts";
 import { hasChangedNamespace } from "../../api/backup-sources.ts";
 import type { VolumeRestoreJob } from "../../api/backups.ts";
 import type { Backup, BackedUpVolume } from "../../api/kinds/backup.ts";
@@ -34,7 +39,7 @@ import type { Restore, RestoreStatus } from "../../api/kinds/restore.ts";
 import { backupTimeoutOf, withDeadline, withSignals } from "../deadline.ts";
 import type { BackupContext } from "../engine.ts";
 import { BackupRepositories, runKubeletJob } from "../repositories.ts";
-import { readFromAnyCopy, PermanentRestoreError } from "./restore-copies.ts";
+import { readFromAnyCopy } from "./restore-copies.ts";
 
 const { nodes, persistentVolumeClaims: claims, persistentVolumes: volumes, pods } = resourceReferences;
 
@@ -198,14 +203,12 @@ export class VolumeRestore {
       claimUid,
     }: NonNullable<Restore["spec"]["volumes"]>[number]): Promise<Destination> => {
       const saved = this.#backup.status!.volumes?.find(({ name }) => name === source);
-      if (saved === undefined) throw new PermanentRestoreError(`the backup does not contain the volume ${source}`);
+      if (saved === undefined) throw new PermanentError(`the backup does not contain the volume ${source}`);
       const existing = await undefinedIfNotFound(this.#context.client.get(volumes, { name: volumeName }));
       const volume = existing ?? (await this.#newVolume(volumeName, claimUid));
       if (claimUid === undefined ? hasChangedNamespace(saved, volume) : volume.spec!.claimRef?.uid !== claimUid)
-        throw new PermanentRestoreError(
-          `the volume ${volumeName} belongs to another claim; restore to a new claim with --as`,
-        );
-      if (!isLocalVolume(volume)) throw new PermanentRestoreError(`${volumeName} is not a local volume`);
+        throw new PermanentError(`the volume ${volumeName} belongs to another claim; restore to a new claim with --as`);
+      if (!isLocalVolume(volume)) throw new PermanentError(`${volumeName} is not a local volume`);
       if (volume.metadata.annotations?.[localVolumeAnnotations.moving])
         throw new Error(`the volume ${volumeName} is being moved`);
       return { saved, volume, exists: existing !== undefined };
@@ -220,7 +223,7 @@ export class VolumeRestore {
       ({ metadata: { uid }, spec }) => spec?.volumeName === name && (claimUid ?? uid) === uid,
     );
     if (naming.length !== 1)
-      throw new PermanentRestoreError(`the volume ${name} does not exist, and ${naming.length} claims reference it`);
+      throw new PermanentError(`the volume ${name} does not exist, and ${naming.length} claims reference it`);
     const claim: PersistentVolumeClaim = naming[0]!;
     const className = claim.spec!.storageClassName;
     const storageClass = className
