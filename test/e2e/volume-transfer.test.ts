@@ -77,6 +77,23 @@ describe.skipIf(cannotRun(skipReason))("volume import and export", () => {
     expect(await listing("piped")).toBe(await listing("original"));
   });
 
+  test("an import sets the old files aside, and prints the commands that restore and delete them", async () => {
+    const runPrinted = async (output: string, verb: string) => {
+      const [, line = ""] = new RegExp(`agent (volume ${verb} .*)`).exec(output) ?? [];
+      const result = await cluster.cli([...line.split(" "), "--yes"]);
+      expect(result).toMatchObject({ code: 0 });
+      return result.stdout;
+    };
+    const countSetAside = async () => (await cluster.cli(["volume", "list"])).stdout.match(/undone +SetAside/g)?.length;
+    expect(await shell("agent volume import undone original")).not.toContain("former files");
+    const imported = await shell("agent volume import undone other --yes");
+    expect(await countSetAside()).toBe(1);
+
+    await runPrinted(await runPrinted(imported, "restore"), "delete");
+    await expectOriginal("undone");
+    expect(await countSetAside()).toBeUndefined();
+  });
+
   test("no pod starts during an import, and a killed client leaves nothing behind", async () => {
     await using client = Bun.spawn([agentPath, "volume", "import", "data", "-", "-y"], { env, stdin: "pipe" });
     await client.stdin.write(readFileSync(`${cwd}/data.tgz`).subarray(0, 50_000));

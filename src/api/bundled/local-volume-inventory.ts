@@ -14,6 +14,8 @@ export interface LocalDirectory {
   /** `namespace/name` of the claim through which a pod last mounted the directory. */
   readonly claim?: string;
   readonly capacityBytes?: number;
+  /** The PersistentVolume whose files these were until an import replaced them. Cleared when a pod mounts them. */
+  readonly setAsideFrom?: string | undefined;
 }
 
 /** Keeps the object well below the store's size limit. */
@@ -25,6 +27,7 @@ const directory = objectProperty(
     name: { type: "string", maxLength: 255, description: "Directory name under kubelet/volumes or kubelet/snapshots." },
     claim: { type: "string", maxLength: 317, description: "The claim through which a pod last mounted the directory." },
     capacityBytes: countProperty,
+    setAsideFrom: { type: "string", maxLength: 253, description: "The volume that had these files before an import." },
   },
   ["kind", "name"],
 );

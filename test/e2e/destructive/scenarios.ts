@@ -157,7 +157,7 @@ const data: readonly Scenario[] = [
     asks: true,
     observe: volumes,
     plan: /replaces/,
-    result: { claim: "uploads" },
+    result: { claim: "uploads", setAside: anyText },
   },
   {
     line: "backup restore --claim uploads",

@@ -23,7 +23,7 @@ import { planSourceRestore } from "#features/backup/cli/restore/claim-or-path.ts
 import { newClaim } from "#features/backup/cli/restore/new-claim.ts";
 import { backupSourceIdOf } from "#features/backup/cli/volume/rules.ts";
 import type { UnknownDirectory } from "../problems/index.ts";
-import { findUnknownDirectory, readVolumeOverview } from "./directories.ts";
+import { describeSetAside, findUnknownDirectory, readVolumeOverview } from "./directories.ts";
 
 const syntax = defineCommand(
   "restore <claim>",
@@ -138,7 +138,8 @@ async function planRestore(io: Io, claimName: string, options: Options): Promise
 
       const outcome = directory ? `has the files of ${options.directory}` : `is empty, on ${location.nodeName}`;
       print({ text: `persistentvolumeclaim/${claimName} ${outcome}\n`, data });
-      if (state === "Present" && !isSwitched) io.out(`Its former files are kept in ${oldNode}/${oldDirectory}.\n`);
+      if (state === "Present" && !isSwitched)
+        io.out(describeSetAside(namespace, claimName, `${oldNode}/${oldDirectory}`));
       if (state === "NodeLost") {
         io.out(`If ${oldNode} returns, its files are kept in ${oldNode}/${oldDirectory}, and are not mounted.\n`);
         if (pods.some(({ spec }) => spec?.nodeName === oldNode)) {

@@ -35,7 +35,7 @@ export interface InspectedVolume {
 
 /** A directory on a node that belongs to no volume, snapshot, move or restore. */
 export interface UnknownDirectory extends LocalDirectory {
-  /** Whether a restore has deliberately kept these files of a volume that still exists. */
+  /** Whether a restore or an import has deliberately kept these files of a volume that still exists. */
   readonly isSetAside?: boolean;
   readonly nodeName: string;
 }
@@ -93,6 +93,9 @@ export function volumeOverviewOf(state: BackupState): VolumeOverview {
     (status?.directories ?? []).map((name) => `${status!.node}/${name}`),
   );
   const setAside = new Set(persistentVolumes.flatMap(setAsideDirectoriesOf));
+  const isSetAside = (directory: UnknownDirectory) =>
+    setAside.has(directoryIdOf(directory)) ||
+    persistentVolumes.some(({ metadata }) => metadata.name === directory.setAsideFrom);
   const known = {
     localVolumes: new Set([
       ...volumes.map(({ nodeName, directory }) => directoryIdOf({ nodeName, name: directory })),
@@ -107,7 +110,7 @@ export function volumeOverviewOf(state: BackupState): VolumeOverview {
     volumes,
     unknown: directories
       .filter((directory) => getKey(known, directory.kind)?.has(directoryIdOf(directory)) === false)
-      .map((directory) => ({ ...directory, isSetAside: setAside.has(directoryIdOf(directory)) })),
+      .map((directory) => ({ ...directory, isSetAside: isSetAside(directory) })),
   };
 }
 

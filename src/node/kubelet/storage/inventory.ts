@@ -58,7 +58,7 @@ export class VolumeInventory {
   publish(): Promise<void> {
     return this.#turn.run(async () => {
       const { client, nodeName: name, node } = this.#options;
-      const directories = await this.#read();
+      const directories = await this.read();
       if (directories.length === 0 && this.#isKnownAbsent) return;
       const present = await undefinedIfNotFound(client.get(localVolumeInventories, { name }));
       this.#isKnownAbsent = present === undefined && directories.length === 0;
@@ -71,7 +71,7 @@ export class VolumeInventory {
   }
 
   /** Lists volumes first, so that snapshots are dropped if there are too many entries. */
-  async #read(): Promise<readonly LocalDirectory[]> {
+  async read(): Promise<readonly LocalDirectory[]> {
     const { host, directory } = this.#options;
     const directories: LocalDirectory[] = [];
     for (const kind of localStorageKinds) {

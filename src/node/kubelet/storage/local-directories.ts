@@ -36,14 +36,18 @@ export const siblingPath = (path: string, what: "partial" | "records" | "removed
 export const isStaleVolumeDirectory = (name: string): boolean =>
   /^\..+\.(partial|records|records\.open|removed)$/.test(name);
 
-export type VolumeMetadata = Pick<LocalDirectory, "claim" | "capacityBytes">;
+export type VolumeMetadata = Pick<LocalDirectory, "claim" | "capacityBytes" | "setAsideFrom">;
 
-const volumeMetadataSchema = v.object({ claim: v.string(), capacityBytes: v.pipe(v.number(), v.safeInteger()) });
+const volumeMetadataSchema = v.object({
+  claim: v.string(),
+  capacityBytes: v.pipe(v.number(), v.safeInteger()),
+  setAsideFrom: v.optional(v.string()),
+});
 
 export const volumeMetadataBytesMax = 1024;
 
 /** Returns an empty label if the file is missing or corrupt. */
 export function parseVolumeMetadata(bytes: Uint8Array | undefined): VolumeMetadata {
   const label = tryDecodeJson(volumeMetadataSchema, bytes);
-  return label ? { claim: label.claim, capacityBytes: label.capacityBytes } : {};
+  return label ? { claim: label.claim, capacityBytes: label.capacityBytes, setAsideFrom: label.setAsideFrom } : {};
 }

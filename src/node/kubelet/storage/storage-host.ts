@@ -5,6 +5,7 @@
 import type { HostPathTarget, VolumeTransferRequest, PathInspection } from "#api/index.ts";
 import type { ProcessSession } from "#node/runtime/index.ts";
 import type { FileSystemUsage } from "../stats/machine-usage.ts";
+import type { VolumeMetadata } from "./local-directories.ts";
 
 export interface StorageHost {
   /** Creates the directory and its parents. Never touches a file system that is mounted there. */
@@ -257,6 +258,8 @@ export interface VolumeArchiveRequest {
   readonly direction: "import" | "export";
   readonly path: string;
   readonly capacityBytes: number;
+  /** Where an import keeps the old files. Absent if the volume is empty. */
+  readonly setAside?: { readonly path: string; readonly label: VolumeMetadata } | undefined;
 }
 
 export interface LocalVolumeRestore {

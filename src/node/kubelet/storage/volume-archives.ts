@@ -1,6 +1,6 @@
 /** Imports and exports local volumes, for the exec command `kubun.dev/volume` (decision 0217). */
 import { type Client, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
-import { claimUsersOf, isLocalVolume, isMountOnlyPod, storageBytes } from "#api/index.ts";
+import { claimUsersOf, isLocalVolume, isMountOnlyPod, newVolumeDirectoryName, storageBytes } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { repeat, type World } from "#lib/base/index.ts";
 import type { ProcessSession } from "#node/runtime/index.ts";
@@ -24,6 +24,8 @@ export interface VolumeArchivesOptions {
 const transfersMax = 8;
 /** A slow client can hold its transfer open, so one namespace must not get them all. */
 const namespaceTransfersMax = 4;
+/** Set-aside directories count toward no quota, and outlive their claims. */
+const namespaceSetAsideMax = 10;
 /** A client that has vanished must not keep pods from starting. */
 const idleMsMax = 5 * 60_000;
 
@@ -78,15 +80,18 @@ export class VolumeArchives {
       cleanup.defer(() => this.#discard(copy));
       await local.copyTogether([{ from: path, to: copy, sizeBytes: 0, mayBeMissing: false }], [], abort.signal);
     } else cleanup.use(local.lock(request));
-    if (action === "import" && !(await this.isEmpty(pod))) throw new Error("the volume is no longer empty");
+    const replacesFiles = action !== "export" && !(await this.isEmpty(pod));
+    if (replacesFiles && action === "import") throw new Error("the volume is no longer empty");
+    const setAside = replacesFiles ? await this.#planSetAside(pod) : undefined;
     if (action !== "export") {
       // Marks the volume as used, so that its directory is never recreated empty.
       await inventory.publish();
+      cleanup.defer(() => inventory.refresh());
       cleanup.defer(() => this.#discard(siblingPath(path, "partial")));
     }
 
     abort.signal.throwIfAborted();
-    const archiver = host.storage.startArchiver({ ...request, path: copy ?? path });
+    const archiver = host.storage.startArchiver({ ...request, path: copy ?? path, setAside });
     abort.signal.addEventListener("abort", () => archiver.close());
     touch();
     const held = cleanup.move();
@@ -117,6 +122,22 @@ export class VolumeArchives {
     };
   }
 
+  async #planSetAside(pod: Pod) {
+    const { world, local, inventory } = this.#options;
+    const { volume, capacityBytes, claimRef } = this.#volumeOf(pod);
+    const kept = (await inventory.read()).filter(
+      ({ claim, setAsideFrom }) => setAsideFrom && claim?.startsWith(`${claimRef.namespace}/`),
+    );
+    if (kept.length >= namespaceSetAsideMax)
+      throw new Error(
+        `the node keeps the old files of ${kept.length} imports in this namespace; ask an administrator to delete some with "agent volume delete"`,
+      );
+    return {
+      path: local.pathOf("localVolumes", newVolumeDirectoryName(volume, world.random.uuid().slice(0, 8))),
+      label: { claim: `${claimRef.namespace}/${claimRef.name}`, capacityBytes, setAsideFrom: volume.metadata.name },
+    };
+  }
+
   #volumeOf(pod: Pod) {
     const { storage } = this.#options;
     const name = pod.spec!.volumes?.[0]?.name ?? "";
@@ -125,7 +146,8 @@ export class VolumeArchives {
     if (!isMountOnlyPod(pod) || !ready || !volume || ready.readOnly)
       throw new Error("the pod needs the container option mountOnly, and a writable claim as its first volume");
     if (!isLocalVolume(volume)) throw new Error('it is not a local volume; copy its files with "agent cp"');
-    return { path: ready.path, capacityBytes: storageBytes(volume.spec!.capacity), claimRef: volume.spec!.claimRef! };
+    const capacityBytes = storageBytes(volume.spec!.capacity);
+    return { volume, path: ready.path, capacityBytes, claimRef: volume.spec!.claimRef! };
   }
 
   /** A failure does not change the transfer's outcome, and the next kubelet start tries again. */

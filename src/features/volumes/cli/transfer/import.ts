@@ -23,6 +23,7 @@ import { oneLine } from "#cli/output/index.ts";
 import { errorMessage, formatBytes, sleep } from "#lib/base/index.ts";
 import { writeTar } from "#lib/tar/index.ts";
 import { readDirectoryEntries } from "#lib/tar/io.ts";
+import { describeSetAside } from "../directories.ts";
 import { dockerVolumeNameOf, readDockerVolume } from "./docker-volume.ts";
 import { mountVolume } from "./mounted-volume.ts";
 
@@ -75,7 +76,7 @@ async function planImport(io: Io, name: string, source: string, options: Options
   const nodeName = isBound ? undefined : (options.node ?? items.map(nodeOf).find(Boolean));
   // Only a pod could find out whether the volume is empty, and a plan must not create one.
   const text = isBound
-    ? `This replaces the files of the claim ${namespace}/${name} with ${source}.\n`
+    ? `This replaces the files of the claim ${namespace}/${name} with ${source}. Its current files will be set aside.\n`
     : `This copies ${source} to a new volume for the claim ${namespace}/${name}.\n`;
   return {
     interaction: isBound ? "confirm" : "quiet",
@@ -113,9 +114,15 @@ async function importVolume(io: Io, session: Session, request: Import, options: 
     });
     if (!isEmpty && !mayReplace) throw new Error("it was bound to a volume that has files; to replace them, add --yes");
 
-    const bytes = await volume.run(isEmpty ? "import" : "replace", { input });
-    const text = `persistentvolumeclaim/${name} imported (${formatBytes(bytes)}, namespace ${namespace}, node ${volume.nodeName})\n`;
-    return { text, data: { namespace, claim: name, node: volume.nodeName, bytes } };
+    let setAside: string | undefined;
+    const output = (line: Uint8Array) => {
+      // The node is not trusted, and the user will paste this name into a shell.
+      setAside ??= /^[a-z0-9.-]+(?=\n)/.exec(new TextDecoder().decode(line))?.[0];
+    };
+    const bytes = await volume.run(isEmpty ? "import" : "replace", { input, output });
+    const kept = setAside ? describeSetAside(namespace, name, `${volume.nodeName}/${setAside}`) : "";
+    const text = `persistentvolumeclaim/${name} imported (${formatBytes(bytes)}, namespace ${namespace}, node ${volume.nodeName})\n${kept}`;
+    return { text, data: { namespace, claim: name, node: volume.nodeName, bytes, setAside } };
   } catch (error) {
     io.signal.throwIfAborted();
     throw new UsageError(

@@ -110,7 +110,7 @@ async function runAction(io: Io, session: Session, pod: Pod, action: string, { i
       for await (const chunk of input!) yield count(chunk);
     }
     const write: Io["write"] = async (bytes, stream) =>
-      stream === "stderr" ? error(new TextDecoder().decode(bytes)) : output?.(count(bytes));
+      stream === "stderr" ? error(new TextDecoder().decode(bytes)) : output?.(input ? bytes : count(bytes));
     const request = { container, command: [volumeCommand, action], stdin: input !== undefined, tty: false };
     return runRemoteCommand({ ...io, error, write }, session, podStreamPath(pod, "exec", request), {
       input: input && counted(),

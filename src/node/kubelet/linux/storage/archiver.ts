@@ -1,5 +1,6 @@
 /** The process behind `StorageHost.startArchiver`. Both the volume and the archive are untrusted. */
 import { writeSync } from "node:fs";
+import { basename } from "node:path/posix";
 import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { type DiskReserve, errorMessage, formatBytes } from "#lib/base/index.ts";
@@ -17,6 +18,7 @@ export async function runArchiver(parameters: string): Promise<void> {
     await (request.direction === "export"
       ? exportVolume(request.path, onSkip)
       : importVolume(request, reserves, onSkip));
+    if (request.setAside) writeSync(1, `${basename(request.setAside.path)}\n`);
     if (skipped > 0) writeSync(2, `skipped devices, sockets or named pipes: ${skipped}\n`);
   } catch (error) {
     writeSync(2, `${errorMessage(error).slice(0, 1000)}\n`);
@@ -34,10 +36,11 @@ async function exportVolume(path: string, onSkip: () => void): Promise<void> {
 }
 
 function importVolume(
-  { path, capacityBytes }: VolumeArchiveRequest,
+  request: VolumeArchiveRequest,
   reserves: readonly DiskReserve[],
   onSkip: () => void,
 ): Promise<void> {
+  const { path, capacityBytes } = request;
   const checkDisk = createDiskSpaceCheck(path, reserves, "the node's disk has too little free space");
   const limitTo = (leftBytes: number) => (bytes: number) => {
     checkDisk();
@@ -53,7 +56,7 @@ function importVolume(
       yield chunk;
     }
   }
-  return replaceLocalVolume(path, capacityBytes, (directory) =>
+  return replaceLocalVolume(request, (directory) =>
     extractDirectory(readUntrustedEntries(input(), onSkip), directory, { reserve: limitTo(capacityBytes) }),
   );
 }

@@ -29,6 +29,7 @@ import {
   makeDirectorySync,
   removeDurablySync,
   renameDurablySync,
+  replaceFileSync,
   syncDirectorySync,
 } from "#lib/base/io.ts";
 import { exchangePaths, mountPointsBelowSync, removeTreeSync, syncFileSystem, throwIfMounted } from "#lib/linux/io.ts";
@@ -40,6 +41,7 @@ import type {
   VolumeReceiveRequest,
   LocalVolumeState,
   PointInTimeCopy,
+  VolumeArchiveRequest,
   VolumeWriters,
 } from "../../storage/storage-host.ts";
 import { removeHostDevices } from "./devices.ts";
@@ -183,11 +185,10 @@ export function commitVolumeRestore({ path, inner, capacityBytes }: LocalVolumeR
 
 /**
  * Replaces a volume with a directory that `write` fills. The volume's path has either all of the old files or all of
- * the new ones, even after a power failure. The caller removes the `partial` sibling, which has the other files.
+ * the new ones, even after a power failure. The caller removes the `partial` sibling.
  */
 export async function replaceLocalVolume(
-  path: string,
-  capacityBytes: number,
+  { path, capacityBytes, setAside }: VolumeArchiveRequest,
   write: (directory: string) => Promise<void>,
 ): Promise<void> {
   const partial = siblingPath(path, "partial");
@@ -200,7 +201,13 @@ export async function replaceLocalVolume(
   await write(partial);
   limit(partial, capacityBytes);
   withDirectoryFd(partial, syncFileSystem);
-  exchangePaths(partial, path);
+
+  // Rename before the exchange, so that the old files never have a name that the cleanup after a crash would delete.
+  if (setAside) {
+    replaceFileSync(siblingPath(setAside.path, "label"), JSON.stringify(setAside.label));
+    renameDurablySync(partial, setAside.path);
+  }
+  exchangePaths(setAside?.path ?? partial, path);
   syncDirectorySync(dirname(path));
 }
 

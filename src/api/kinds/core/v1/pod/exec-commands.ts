@@ -16,6 +16,6 @@ export const signalCommand = "kubun.dev/signal";
  * - `is-empty` prints `true` or `false`.
  * - `export` prints an archive.
  * - `import` fills an empty volume from the archive on stdin, which may be compressed with gzip.
- * - `replace` does the same for any volume.
+ * - `replace` does the same for any volume, and prints the directory in which it has set the old files aside, if any.
  */
 export const volumeCommand = "kubun.dev/volume";
