@@ -56,7 +56,7 @@ const inNamespaces = [
   "init",
 ];
 
-const binary = new Command("npm run conformance --")
+const program = new Command("npm run conformance --")
   .description(`Runs the end-to-end specs of Kubernetes ${suiteVersion} against a new cluster of dist/agent.`)
   .argument("[agent flags...]", "flags for every agent, after a second --")
   .addOption(
@@ -124,11 +124,11 @@ const binary = new Command("npm run conformance --")
   .option("--no-specs", "run no specs; for --keep")
   .addOption(new Option("--step <name>").hideHelp())
   .parse();
-const options = binary.opts<Options>();
+const options = program.opts<Options>();
 const suite = suites[options.suite];
-if (options.record && binary.args.length > 0)
-  binary.error("--record cannot be combined with agent flags, because recordings use the defaults.");
-if (options.inDocker && binary.args.length > 0) binary.error("--in-docker takes no flags for the agents.");
+if (options.record && program.args.length > 0)
+  program.error("--record cannot be combined with agent flags, because recordings use the defaults.");
+if (options.inDocker && program.args.length > 0) program.error("--in-docker takes no flags for the agents.");
 
 if (options.step === "prepare") {
   await ensureUpstreamBinaries([...commonBinaries, ...suite.binaries]);
@@ -139,7 +139,7 @@ if (options.step === "prepare") {
 
 /** Downloads and builds while the network is available, then enters new namespaces. Returns the exit code. */
 async function prepareAndRun(): Promise<number> {
-  if (process.getuid?.() !== 0) binary.error("The nodes need root (namespaces, mounts). Run this with sudo.");
+  if (process.getuid?.() !== 0) program.error("The nodes need root (namespaces, mounts). Run this with sudo.");
   mkdirSync(suiteCache, { recursive: true });
   const self = (step: string) => [process.execPath, import.meta.path, "--step", step, ...process.argv.slice(2)];
   const output = { stdout: "inherit", stderr: "inherit" } as const;
@@ -175,7 +175,7 @@ async function runInNamespaces(): Promise<number> {
   await using cluster = await (options.library ? startLibraryCluster : startCluster)({
     nodes: options.nodes,
     families,
-    agentFlags: binary.args,
+    agentFlags: program.args,
     results,
     isInDocker: options.inDocker === true,
     hasNatWorker: options.behindNat === true,

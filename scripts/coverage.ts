@@ -11,16 +11,16 @@ import { findTestFiles, isInTier, testFileConfigOf, usesBinary } from "./test/ti
 
 const output = "dist/coverage";
 
-const binary = new Command("npm run coverage --")
+const program = new Command("npm run coverage --")
   .description(`Measures which lines of src the in-process tests of "npm test" execute, and writes ${output}.`)
   .argument("[paths...]", "run only these test files and directories")
   .parse();
 
 const inProcess = findTestFiles().filter((file) => !usesBinary(testFileConfigOf(file).environment));
 const files =
-  binary.args.length === 0
+  program.args.length === 0
     ? inProcess.filter((file) => isInTier(file, "default"))
-    : filesUnderPaths(binary.args, inProcess, (path) => binary.error(`${path} has no in-process test`));
+    : filesUnderPaths(program.args, inProcess, (path) => program.error(`${path} has no in-process test`));
 
 rmSync(output, { recursive: true, force: true });
 console.log("Building the assets that tests read …");

@@ -8,7 +8,7 @@ import { Semaphore } from "#lib/base/index.ts";
 import { LiveDashboard } from "./dev/dashboard.ts";
 import { DevNode } from "./dev/node.ts";
 
-const binary = new Command("npm run dev --")
+const program = new Command("npm run dev --")
   .description("Runs a node with simulated containers from source. A change restarts it, and reloads the dashboard.")
   .argument("[agent flags...]", 'flags for "agent up", after a second --')
   .option("--inspect", "let a debugger attach to the process of the API server and the controllers")
@@ -21,8 +21,8 @@ const debounceMs = 200;
 const node = new DevNode({
   dataDirectory: join(stateDirectory, "node"),
   // The path keeps web pages from attaching. It stays the same when the node restarts.
-  bunFlags: binary.opts().inspect ? [`--inspect=127.0.0.1:6499/${crypto.randomUUID()}`] : [],
-  agentFlags: binary.args,
+  bunFlags: program.opts().inspect ? [`--inspect=127.0.0.1:6499/${crypto.randomUUID()}`] : [],
+  agentFlags: program.args,
 });
 const dashboard = new LiveDashboard(join(stateDirectory, "ui"));
 let localServer: LocalServer | undefined;

@@ -17,34 +17,34 @@ import { findTestFiles, isInTier, testFileConfigOf } from "./test/tiers.ts";
 const reportPath = "dist/mutation.json";
 const minutesMax = 90;
 
-const binary = new Command("npm run test:mutation --")
+const program = new Command("npm run test:mutation --")
   .description('Plants small bugs, one at a time, and reports those that the in-process tests of "npm test" miss.')
   .argument("[paths...]", "modules and directories in src (default: those in scripts/mutation/areas.ts)")
   .option("--sample <number>", "maximum number of mutants", positiveInteger, 100)
   .option("--seed <number>", "selects the sample (default: a new seed)", positiveInteger)
   .option("--tests <paths...>", "use only these test files and directories, which shortens the baseline")
   .parse();
-const { sample: size, seed = randomInt(1, 1_000_000_000), tests: testPaths } = binary.opts();
+const { sample: size, seed = randomInt(1, 1_000_000_000), tests: testPaths } = program.opts();
 
 const modules =
-  binary.args.length === 0
+  program.args.length === 0
     ? findModules().filter((file) => criticalGlobs.some((glob) => new Bun.Glob(glob).match(file)))
-    : filesUnderPaths(binary.args, findModules(), (path) =>
-        binary.error(`${path} is neither a module nor a directory in src`),
+    : filesUnderPaths(program.args, findModules(), (path) =>
+        program.error(`${path} is neither a module nor a directory in src`),
       );
 const inProcess = findTestFiles().filter(
   (file) => isInTier(file, "default") && testFileConfigOf(file).environment === "shared",
 );
 const testFiles = testPaths
-  ? filesUnderPaths(testPaths, inProcess, (path) => binary.error(`${path} has no in-process test of the default tier`))
+  ? filesUnderPaths(testPaths, inProcess, (path) => program.error(`${path} has no in-process test of the default tier`))
   : inProcess.filter((file) => importsAny(file, modules));
 
 const deadlineMs = performance.now() + minutesMax * 60_000;
 const remainingMs = (): number => Math.max(1, Math.floor(deadlineMs - performance.now()));
 const cpus = new Semaphore(availableParallelism());
 
-const sources = listSourceTree() ?? binary.error("Mutation tests need a Git repository.");
-const sandbox = await createSandbox(sources).catch((error: unknown) => binary.error(errorMessage(error)));
+const sources = listSourceTree() ?? program.error("Mutation tests need a Git repository.");
+const sandbox = await createSandbox(sources).catch((error: unknown) => program.error(errorMessage(error)));
 process.on("exit", () => sandbox[Symbol.dispose]());
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
 

@@ -9,7 +9,7 @@ import { filesOfShard, parseShard } from "./test/shard.ts";
 import { filesUnderPaths } from "./test/source-tree.ts";
 import { findTestFiles, isInTier, testFileConfigOf, tiers, usesBinary } from "./test/tiers.ts";
 
-const binary = new Command("npm test --")
+const program = new Command("npm test --")
   .description("Runs the checks and the tests of a tier, or only the given test files and directories.")
   .argument("[paths...]", "test files and directories, of any tier")
   .addOption(new Option("--tier <name>", "see scripts/test/tiers.ts").choices(tiers).default("default" as const))
@@ -19,22 +19,22 @@ const binary = new Command("npm test --")
   .option("--width <number>", "number of parallel jobs of each kind", Number, defaultJobConcurrency)
   .option("--no-build", "use dist/agent as it is")
   .parse();
-const { tier, testNamePattern, shard = { index: 1, count: 1 }, resume, width, build } = binary.opts();
-if (!(width >= 1)) binary.error("--width must be at least 1");
+const { tier, testNamePattern, shard = { index: 1, count: 1 }, resume, width, build } = program.opts();
+if (!(width >= 1)) program.error("--width must be at least 1");
 
 if (tier === "long") process.env.KUBUN_LONG_TESTS = "1";
 const settings = Object.entries(process.env).filter(([name]) => /^(KUBUN|FUZZ)_/.test(name));
 // A file has not passed if only some of its tests ran, or if they ran against a binary from other sources.
 const journal =
   build && testNamePattern === undefined ? openTestResultCache(settings.map(String).toSorted()) : undefined;
-if (resume && !journal) binary.error("--resume needs a Git repository, and cannot be combined with -t or --no-build");
+if (resume && !journal) program.error("--resume needs a Git repository, and cannot be combined with -t or --no-build");
 
 const allFiles = findTestFiles();
-const isWholeTier = binary.args.length === 0;
+const isWholeTier = program.args.length === 0;
 const selected = isWholeTier
   ? allFiles.filter((file) => isInTier(file, tier))
-  : filesUnderPaths(binary.args, allFiles, (path) =>
-      binary.error(`${path} is neither a test file nor a directory of them`),
+  : filesUnderPaths(program.args, allFiles, (path) =>
+      program.error(`${path} is neither a test file nor a directory of them`),
     );
 const inShard = filesOfShard(selected, shard);
 const passedFiles = resume ? journal?.passedFiles() : undefined;
