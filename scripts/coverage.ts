@@ -7,19 +7,19 @@ import { prepareAssets } from "./release/compile.ts";
 import { planJobs } from "./test/plan.ts";
 import { defaultJobConcurrency, runJobs } from "./test/runner.ts";
 import { filesUnderPaths, findModules } from "./test/source-tree.ts";
-import { findTestFiles, isInTier, testFileConfigOf, usesBinary } from "./test/tiers.ts";
+import { findTestFiles, runsOnEachChange, testFileConfigOf, usesBinary } from "./test/tiers.ts";
 
 const output = "dist/coverage";
 
 const program = new Command("npm run coverage --")
-  .description(`Measures which lines of src the in-process tests of "npm test" execute, and writes ${output}.`)
+  .description(`Measures which lines of src CI's tests execute without the binary, and writes ${output}.`)
   .argument("[paths...]", "run only these test files and directories")
   .parse();
 
 const inProcess = findTestFiles().filter((file) => !usesBinary(testFileConfigOf(file).environment));
 const files =
   program.args.length === 0
-    ? inProcess.filter((file) => isInTier(file, "default"))
+    ? inProcess.filter(runsOnEachChange)
     : filesUnderPaths(program.args, inProcess, (path) => program.error(`${path} has no in-process test`));
 
 rmSync(output, { recursive: true, force: true });

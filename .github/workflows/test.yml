@@ -1,5 +1,5 @@
-# `npm test` on each change, `test:full` and quick conformance each night, and `test:long` each week.
-# A release needs both tiers, and all of conformance.
+# `npm test` and `test:e2e` on each change, `test:full` and quick conformance each night, and `test:long` each week.
+# A release needs all tiers, and all of conformance.
 name: test
 
 on:
@@ -41,7 +41,7 @@ jobs:
           persist-credentials: false
       - &trust-checkout
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: npm test
+      - run: .ci/run
 
   full:
     if: &nightly inputs.is-release || github.event_name == 'workflow_dispatch' || github.event.schedule == '17 2 * * *'

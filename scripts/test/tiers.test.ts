@@ -8,7 +8,7 @@ test.each([
   ["src/new/new.test.ts", "unit", "shared"],
   ["test/integration/new/new.test.ts", "default", "shared"],
   ["test/e2e/new.test.ts", "full", "binary"],
-  ["test/attack/agent/new.test.ts", "default", "binary"],
+  ["test/attack/agent/new.test.ts", "e2e", "binary"],
 ])("the new file %s is in the tier %s", (file, tier, environment) => {
   expect(testFileConfigOf(file)).toMatchObject({ tier, environment });
 });
@@ -16,8 +16,9 @@ test.each([
 test.each([
   ["scripts/test/tiers.test.ts", ["unit", "default", "full"]],
   ["src/api/meta/quantity.test.ts", ["unit", "default", "full", "long"]],
-  ["test/e2e/nodes.test.ts", ["default", "full"]],
-  ["test/e2e/crash.test.ts", ["default", "full", "long"]],
+  ["test/e2e/smoke.test.ts", ["default", "full"]],
+  ["test/e2e/nodes.test.ts", ["e2e", "full"]],
+  ["test/e2e/crash.test.ts", ["e2e", "full", "long"]],
   ["test/attack/overload.test.ts", ["default", "full", "long"]],
   ["test/e2e/docs.test.ts", ["full"]],
   ["test/vm/node.test.ts", ["long"]],
@@ -38,6 +39,11 @@ test("the unit tier needs no downloads or namespaces", () => {
   expect(rows.filter(([, , environment, ...downloads]) => environment !== "shared" || downloads.length > 0)).toEqual(
     [],
   );
+});
+
+test("in the default tier, only the smoke test needs namespaces", () => {
+  const isolated = files.filter((file) => isInTier(file, "default") && testFileConfigOf(file).environment !== "shared");
+  expect(isolated).toEqual(["test/e2e/smoke.test.ts"]);
 });
 
 test("the tier table lists each test file's required tools", () => {

@@ -6,12 +6,14 @@ import { importsAny } from "./imports.ts";
  * A file's tier follows from the risk that it guards, never from its cost (decision 0083).
  *
  * - `unit`: tests beside the code that need neither root nor tools.
- * - `default`: `unit`, and a test for each way to lose data or gain access, and for each promise of the README.
- * - `full`: `default`, and every other regression test.
+ * - `default` and `e2e`: a test for each way to lose data or gain access, and for each promise of the README. CI runs
+ *   both on each change. `default` has `unit`, the in-process tests and the smoke test, and `e2e` has the other tests,
+ *   which need root.
+ * - `full`: `default`, `e2e`, and every other regression test.
  * - `long`: emulated VMs, soak tests and resource budgets. It also reruns each file that has random cases or a long
  *   version, with a new seed.
  */
-export const tiers = ["unit", "default", "full", "long"] as const;
+export const tiers = ["unit", "default", "e2e", "full", "long"] as const;
 export type Tier = (typeof tiers)[number];
 
 /**
@@ -45,15 +47,17 @@ export const tierRules: readonly Row[] = [
   ["test/e2e/soak", "long", "binary"],
   ["test/{sim/churn,fuzz/time/time}", "long", "shared"],
 
+  ["test/e2e/smoke", "default", "binary"],
+
   // End-to-end tests of the promises in the README and the threat model.
-  ["test/attack/agent/thief", "default", "binary", "restic"],
-  ["test/e2e/{backup/{hostile,one-node},{destructive,power}/commands}", "default", "binary", "restic"],
-  ["test/e2e/backup/new-machine", "default", "binary", "restic", "faketime"],
-  ["test/e2e/join", "default", "binary", "etcdctl"],
-  ["test/e2e/{upgrade-one-node,leave,nodes,workload,compose,ingress,pods,crash,reset,snapshot}", "default", "binary"],
+  ["test/attack/agent/thief", "e2e", "binary", "restic"],
+  ["test/e2e/{backup/{hostile,one-node},{destructive,power}/commands}", "e2e", "binary", "restic"],
+  ["test/e2e/backup/new-machine", "e2e", "binary", "restic", "faketime"],
+  ["test/e2e/join", "e2e", "binary", "etcdctl"],
+  ["test/e2e/{upgrade-one-node,leave,nodes,workload,compose,ingress,pods,crash,reset,snapshot}", "e2e", "binary"],
   ["test/attack/agent/wrong-clock", "full", "binary", "faketime"],
   ["test/attack/agent/careless-administrator", "full", "binary"],
-  ["test/attack/agent/*", "default", "binary"],
+  ["test/attack/agent/*", "e2e", "binary"],
 
   // Other end-to-end tests.
   ["test/e2e/chaos-maintenance", "full", "binary", "restic"],
@@ -98,30 +102,21 @@ export const tierRules: readonly Row[] = [
   // Tests that use the kernel as root.
   ["test/{conformance/runtime/cri,attack/runtime/differential}", "full", "root", "busybox", "containerd"],
   ["test/conformance/runtime/docker", "full", "docker", "busybox", "docker"],
-  [
-    "src/node/runtime/embedded/agent/{embedded-runtime,shim-supervisor,unusual-images,usage}",
-    "default",
-    "root",
-    "busybox",
-  ],
-  ["test/attack/runtime/escapes", "default", "root", "busybox"],
-  ["test/{conformance/runtime,integration/kubelet}/embedded", "default", "root", "busybox"],
-  ["src/node/runtime/images/images", "default", "root", "registry"],
-  ["src/node/runtime/{images/sources,embedded/device-cgroup,embedded/shim/spawn}", "default", "root"],
-  ["src/node/proxy/dataplanes/{dataplane,conntrack-settings}", "default", "root"],
+  ["src/node/runtime/embedded/agent/{embedded-runtime,shim-supervisor,unusual-images,usage}", "e2e", "root", "busybox"],
+  ["test/attack/runtime/escapes", "e2e", "root", "busybox"],
+  ["test/{conformance/runtime,integration/kubelet}/embedded", "e2e", "root", "busybox"],
+  ["src/node/runtime/images/images", "e2e", "root", "registry"],
+  ["src/node/runtime/{images/sources,embedded/device-cgroup,embedded/shim/spawn}", "e2e", "root"],
+  ["src/node/proxy/dataplanes/{dataplane,conntrack-settings}", "e2e", "root"],
   [
     "src/node/{network/{network,cni/cni-network,docker-dns,dual-stack,router},policy/nft-policy-table,dns/address}",
-    "default",
+    "e2e",
     "root",
   ],
-  [
-    "src/node/kubelet/linux/{linux-host,storage/{storage-host,freezer,host-directories,idle-volumes}}",
-    "default",
-    "root",
-  ],
+  ["src/node/kubelet/linux/{linux-host,storage/{storage-host,freezer,host-directories,idle-volumes}}", "e2e", "root"],
   ["src/{node/kubelet/linux/storage/broken-mounts,features/backup/restic/hung-share}", "full", "root"],
   ["scripts/mutation/sandbox", "full", "root", "bubblewrap"],
-  ["{src/lib/netlink/netlink,test/integration/{images/*,ingress/downloads}}", "default", "root"],
+  ["{src/lib/netlink/netlink,test/integration/{images/*,ingress/downloads}}", "e2e", "root"],
 
   // Comparisons with third-party software.
   ["test/{etcd/*,conformance/storage/etcd}", "full", "shared", "etcd", "etcdctl"],
@@ -183,9 +178,13 @@ export const usesBinary = (environment: TestEnvironment): boolean =>
 
 export function isInTier(file: string, tier: Tier): boolean {
   const own = testFileConfigOf(file).tier;
+  if (tier === "e2e") return own === tier;
   if (tier !== "long") return tiers.indexOf(own) <= tiers.indexOf(tier);
   return own === "long" || importsAny(file, ["fast-check", "test/support/seed.ts", "test/support/long-run.ts"]);
 }
+
+/** Returns whether CI runs the file on each change. */
+export const runsOnEachChange = (file: string): boolean => isInTier(file, "default") || isInTier(file, "e2e");
 
 /** Returns all test files. The current directory must be the repository root. */
 export const findTestFiles = (): readonly string[] =>

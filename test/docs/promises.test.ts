@@ -1,8 +1,8 @@
-/** Each promise in the threat model and in test/README.md must link to a test that `npm test` runs. */
+/** Each promise in the threat model and in test/README.md must link to a test that CI runs on each change. */
 import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { isInTier } from "#scripts/test/tiers.ts";
+import { runsOnEachChange } from "#scripts/test/tiers.ts";
 
 /** These files are tables of attacks, which a test file runs. */
 const testsOfTables = new Map([
@@ -24,10 +24,10 @@ describe.each([
     expect(unproven).toEqual([]);
   });
 
-  test("npm test covers each guarantee, unless its test needs containerd or a VM", () => {
+  test("CI covers each guarantee, unless its test needs containerd or a VM", () => {
     const unguarded = promises
       .map(({ links }) => links.map(({ path }) => testsOfTables.get(path) ?? path))
-      .filter((files) => !files.some((file) => isInTier(file, "default")));
+      .filter((files) => !files.some(runsOnEachChange));
     expect(unguarded.flat()).toEqual([...exceptions]);
   });
 });
