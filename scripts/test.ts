@@ -2,6 +2,7 @@
 import { randomInt } from "node:crypto";
 import { Command, Option } from "@commander-js/extra-typings";
 import { checkSteps } from "./check.ts";
+import { cpuTimesPath, saveCpuTimes } from "./test/cpu-times.ts";
 import { openTestResultCache } from "./test/result-cache.ts";
 import { planJobs } from "./test/plan.ts";
 import { defaultJobConcurrency, runJobs } from "./test/runner.ts";
@@ -49,6 +50,7 @@ if (tier === "long") {
   notes.push(`The seed is ${seed}. "KUBUN_SEED=${seed} npm run test:long -- FILE" repeats a file's random cases.`);
 }
 for (const note of notes) console.log(note);
+if (isWholeTier) notes.push(`${cpuTimesPath} has the CPU time of each file.`);
 
 const withChecks = isWholeTier && shard.index === 1 && (tier === "default" || tier === "full");
 const jobs = planJobs({
@@ -62,6 +64,7 @@ const hasPassed = await runJobs(jobs, {
   width,
   notes,
   journal,
+  saveCpuTimes: testNamePattern === undefined ? saveCpuTimes : undefined,
   testArguments: testNamePattern === undefined ? [] : ["--test-name-pattern", testNamePattern, "--pass-with-no-tests"],
   isVerbose: files.length === 1,
 });

@@ -5,6 +5,7 @@ import { basename, join, resolve } from "node:path";
 import { errorMessage } from "#lib/base/index.ts";
 import { testMsMax } from "#test/support/timeout.ts";
 import { cachedTool } from "../tools.ts";
+import { type CpuTimes, readCpuTimes } from "./cpu-times.ts";
 import { type Download, downloads } from "./downloads.ts";
 import {
   failedOutcome,
@@ -32,6 +33,8 @@ export interface JobExecution {
   readonly outcome: TestJobOutcome;
   readonly output: string;
   readonly cpuSeconds: number;
+  /** Only for a job with several test files. */
+  readonly cpuSecondsByFile?: CpuTimes;
 }
 
 /** Only guards against hangs. */
@@ -91,11 +94,13 @@ async function runTests(
   const directory = mkdtempSync(join(tmpdir(), "kubun-report-"));
   try {
     const reportFile = Bun.file(join(directory, "junit.xml"));
+    const cpuReport = join(directory, "cpu.json");
     const command = [
       ...prefixOf(environment),
       process.execPath,
       "test",
       `--timeout=${testMsMax}`,
+      `--preload=${join(import.meta.dir, "cpu-preload.ts")}`,
       "--reporter=junit",
       `--reporter-outfile=${reportFile.name}`,
       ...(isVerbose ? [] : ["--only-failures"]),
@@ -108,9 +113,10 @@ async function runTests(
     const env: Record<string, string> = usesBinary(environment)
       ? { KUBUN_E2E: "1", KUBUN_KUBECTL: cachedTool("kubectl") ?? "" }
       : delayedJitEnv;
-    const { exitCode, output, cpuSeconds } = await spawn(command, env, options);
+    const { exitCode, output, cpuSeconds } = await spawn(command, { ...env, TEST_CPU_REPORT: cpuReport }, options);
     const report = (await reportFile.exists()) ? await reportFile.text() : undefined;
-    return { outcome: readTestRun({ name, files, exitCode, output, report }), output, cpuSeconds };
+    const outcome = readTestRun({ name, files, exitCode, output, report });
+    return { outcome, output, cpuSeconds, cpuSecondsByFile: files.length > 1 ? readCpuTimes(cpuReport) : undefined };
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }

@@ -1,6 +1,7 @@
 /** Runs jobs in parallel, and prints their progress and the summary. */
 import { availableParallelism } from "node:os";
 import { styleText } from "node:util";
+import type { CpuTimes } from "./cpu-times.ts";
 import { executeJob, type ExecuteJobOptions, executionFromOutcome } from "./execute.ts";
 import type { TestResultCache } from "./result-cache.ts";
 import { failedOutcome } from "./outcome.ts";
@@ -14,6 +15,7 @@ export interface RunOptions extends Omit<ExecuteJobOptions, "signal"> {
   /** Lines for the summary. */
   readonly notes: readonly string[];
   readonly journal?: TestResultCache;
+  readonly saveCpuTimes?: (times: CpuTimes) => void;
 }
 
 export const defaultJobConcurrency = Math.min(availableParallelism() + 1, 8);
@@ -38,12 +40,13 @@ export async function runJobs(jobs: readonly TestJob[], options: RunOptions): Pr
   async function run(job: TestJob): Promise<void> {
     const start = now();
     const broken = results.find((other) => job.needs.includes(other.job.name) && other.outcome.failures.length > 0);
-    const { outcome, output, cpuSeconds } = broken
+    const { outcome, output, cpuSeconds, cpuSecondsByFile } = broken
       ? executionFromOutcome(failedOutcome(job.name, `the job did not run, because "${broken.job.name}" has failed`))
       : await executeJob(job, { ...options, signal: termination.signal });
     const result = { job, outcome, start, end: now(), cpuSeconds };
     results.push(result);
     if (job.work.type === "tests") options.journal?.record(job.work.files, outcome);
+    if (outcome.passed > 0) options.saveCpuTimes?.(cpuSecondsByFile ?? { [job.name]: cpuSeconds });
     if (outcome.failures.length > 0 && !options.isVerbose) console.log(output.trimEnd());
     console.log(progressLine(result, { done: results.length, total: jobs.length }, paint));
   }
