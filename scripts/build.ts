@@ -1,6 +1,6 @@
 /** Implements `npm run build`. For release artifacts, see scripts/release.ts. */
 import { Command, Option } from "commander";
-import { compile, prepareAssets } from "./release/compile.ts";
+import { compile, ensureBinary, prepareAssets } from "./release/compile.ts";
 import { emptyReleaseDirectory, finishReleaseDirectory, releaseDirectory } from "./release/directory.ts";
 import { linuxPlatforms, platforms, binaryNameOf } from "./release/platforms.ts";
 
@@ -20,23 +20,24 @@ const options = new Command("npm run build --")
 const isBytecode = options.bytecode ?? process.env.KUBUN_BUILD === "bytecode";
 // Tests, benchmarks and the demo also build, and need no next steps.
 const showsNextSteps = process.env.npm_lifecycle_event === "build";
-await prepareAssets();
 if (options.release) {
+  await prepareAssets();
   emptyReleaseDirectory(releaseDirectory);
   for (const platform of linuxPlatforms)
     await compile(`${releaseDirectory}/${binaryNameOf(platform)}`, { platform, isBytecode });
   console.log(await finishReleaseDirectory(releaseDirectory));
 } else if (options.for !== undefined) {
   const platform = platforms.find(({ name }) => name === options.for)!;
+  await prepareAssets();
   await compile(`dist/${binaryNameOf(platform)}`, { platform, isBytecode });
 } else if (process.platform !== "linux") {
-  await compile(process.platform === "win32" ? "dist/agent.exe" : "dist/agent", { isBytecode });
+  await ensureBinary(process.platform === "win32" ? "dist/agent.exe" : "dist/agent", { isBytecode });
   // `agent local create` builds the node image from this binary.
   const platform = linuxPlatforms.find(({ cpu }) => cpu === process.arch)!;
   await compile(`dist/${binaryNameOf(platform)}`, { platform, isBytecode });
   if (showsNextSteps) console.log("\nNext:\n  dist/agent local create    # starts a cluster in Docker");
 } else {
-  await compile("dist/agent", { isBytecode });
+  await ensureBinary("dist/agent", { isBytecode });
   if (showsNextSteps) {
     console.log("\nNext:\n  sudo dist/agent install    # starts a cluster as a service");
     console.log("  sudo dist/agent up         # or in this terminal, without installing anything");

@@ -5,6 +5,7 @@ import { packages } from "../../package-lock.json";
 import { version } from "../../package.json";
 import { mustRun, run } from "../run.ts";
 import { buildWebAssets, webAssetsDir } from "../web-assets.ts";
+import { buildIfChanged } from "./build-cache.ts";
 import type { Platform } from "./platforms.ts";
 
 export interface CompileOptions {
@@ -19,6 +20,31 @@ interface ReleaseConstants {
   readonly publicKey: string;
   readonly image: string;
 }
+
+/** Builds the assets and the binary for this platform, unless they are up to date. */
+export async function ensureBinary(path: string, { isBytecode }: Pick<CompileOptions, "isBytecode">): Promise<void> {
+  const result = await buildIfChanged({
+    root: ".",
+    settings: {
+      isBytecode,
+      commit: await commit(),
+      compiler: [Bun.revision, process.platform, process.arch],
+      // scripts/setup.mjs records what it has installed in this file.
+      dependencies: existsSync(installStamp) && readFileSync(installStamp, "utf8"),
+      environment: Object.entries(process.env)
+        .filter(([name]) => /^(BUN_|NODE_ENV$)/.test(name))
+        .toSorted(),
+    },
+    outputs: [path, `${webAssetsDir}/**`, "src/api/data/*.generated.txt"],
+    async build() {
+      await prepareAssets();
+      await compile(path, { isBytecode });
+    },
+  });
+  if (result === "reused") console.log(`${path} is up to date; delete it to force a build`);
+}
+
+const installStamp = "node_modules/.kubun-lock";
 
 /** Generates the files that every binary embeds. */
 export async function prepareAssets(): Promise<void> {

@@ -15,8 +15,14 @@ export function listSourceTree(root = "."): readonly string[] | undefined {
 
 /** Returns a hash of all names and contents, or undefined if Git cannot list the files. */
 export function hashSourceTree(root = "."): string | undefined {
-  const entries = listSourceTree(root)?.map((path) => `${path}\0${Bun.hash(readFileSync(join(root, path)))}`);
-  return entries && Bun.SHA256.hash(entries.join("\0"), "hex");
+  const paths = listSourceTree(root);
+  return paths && hashFiles(paths, root);
+}
+
+/** Returns a hash of the names and contents of `paths`, which are relative to `root`. */
+export function hashFiles(paths: readonly string[], root: string): string {
+  const entries = paths.map((path) => `${path}\0${Bun.hash(readFileSync(join(root, path)))}`);
+  return Bun.SHA256.hash(entries.join("\0"), "hex");
 }
 
 /** Returns the files that are at or below one of `paths`. Calls `reject` for a path that selects no file. */
