@@ -1,10 +1,11 @@
 /** Implements `npm run test:mutation`. See scripts/mutation/README.md. */
 import { randomInt } from "node:crypto";
 import { availableParallelism } from "node:os";
-import { Command, InvalidArgumentError } from "@commander-js/extra-typings";
+import { Command, InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { errorMessage, Semaphore } from "#lib/base/index.ts";
-import { criticalGlobs } from "./mutation/areas.ts";
+import { areaNames, globsOfAreas } from "./mutation/areas.ts";
 import { runBaseline } from "./mutation/baseline.ts";
+import { findChangedLines, isOnChangedLine } from "./mutation/changes.ts";
 import { instrument, type Mutant } from "./mutation/instrument.ts";
 import { coversMutant, sampleMutants, type TestFile, testsCoveringMutant } from "./mutation/plan.ts";
 import { createSandbox } from "./mutation/sandbox.ts";
@@ -20,18 +21,19 @@ const minutesMax = 90;
 const program = new Command("npm run test:mutation --")
   .description('Plants small bugs, one at a time, and reports those that the in-process tests of "npm test" miss.')
   .argument("[paths...]", "modules and directories in src (default: those in scripts/mutation/areas.ts)")
+  .addOption(new Option("--areas <names...>", "mutate only these areas").choices(areaNames))
+  .option("--since <commit>", "mutate only the lines that have changed since this commit, by default in all of src")
   .option("--sample <number>", "maximum number of mutants", positiveInteger, 100)
   .option("--seed <number>", "selects the sample (default: a new seed)", positiveInteger)
   .option("--tests <paths...>", "use only these test files and directories, which shortens the baseline")
   .parse();
-const { sample: size, seed = randomInt(1, 1_000_000_000), tests: testPaths } = program.opts();
+const { sample: size, seed = randomInt(1, 1_000_000_000), tests: testPaths, areas, since } = program.opts();
 
-const modules =
-  program.args.length === 0
-    ? findModules().filter((file) => criticalGlobs.some((glob) => new Bun.Glob(glob).match(file)))
-    : filesUnderPaths(program.args, findModules(), (path) =>
-        program.error(`${path} is neither a module nor a directory in src`),
-      );
+const changed =
+  since === undefined
+    ? undefined
+    : await findChangedLines(since).catch((error: unknown) => program.error(errorMessage(error)));
+const modules = selectModules();
 const inProcess = findTestFiles().filter(
   (file) => isInTier(file, "default") && testFileConfigOf(file).environment === "shared",
 );
@@ -49,9 +51,11 @@ process.on("exit", () => sandbox[Symbol.dispose]());
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
 
 console.log(`Instrumenting ${modules.length} modules …`);
-const mutants = await instrument(sandbox.directory, modules);
+const instrumented = await instrument(sandbox.directory, modules);
+const mutants = changed ? instrumented.filter((mutant) => isOnChangedLine(changed, mutant)) : instrumented;
 const sample = sampleMutants(mutants, { size, seed });
 console.log(`The seed ${seed} selects ${sample.length} of ${mutants.length} mutants.`);
+if (sample.length === 0) process.exit(0);
 
 const tests = await findPassingTests();
 const results = await testSample();
@@ -71,6 +75,22 @@ if (results.length < sample.length) {
 }
 console.log(`The tests detected ${results.length - missed.length} of ${results.length} mutants (seed ${seed}).`);
 
+/** Paths, areas and changes each narrow the selection. Without any of them, all areas are selected. */
+function selectModules(): readonly string[] {
+  const hasPaths = program.args.length > 0;
+  let selected = hasPaths
+    ? filesUnderPaths(program.args, findModules(), (path) =>
+        program.error(`${path} is neither a module nor a directory in src`),
+      )
+    : findModules();
+
+  if (areas || (!hasPaths && !changed)) {
+    const globs = globsOfAreas(areas ?? areaNames).map((glob) => new Bun.Glob(glob));
+    selected = selected.filter((file) => globs.some((glob) => glob.match(file)));
+  }
+  return changed ? selected.filter((file) => changed.has(file)) : selected;
+}
+
 async function findPassingTests(): Promise<readonly TestFile[]> {
   console.log(`Running ${testFiles.length} test files without a mutant …`);
   const groups = groupTestFiles(testFiles);
@@ -88,7 +108,7 @@ async function findPassingTests(): Promise<readonly TestFile[]> {
 }
 
 async function testSample(): Promise<readonly (Mutant & MutantResult)[]> {
-  const byModule = Map.groupBy(mutants, ({ file }) => file);
+  const byModule = Map.groupBy(instrumented, ({ file }) => file);
   const tested: (Mutant & MutantResult)[] = [];
   const runs = sample.map((mutant) =>
     cpus.run(async () => {

@@ -19,20 +19,31 @@ const areas = {
     "features/compose/api/run/down.ts",
     "app/maintenance/{reset,user-data}.ts",
   ],
-  "backup retention and restore": [
-    "features/backup/controllers/{schedule,restore}/*",
-    "features/backup/controllers/backup/{controller,maintenance}.ts",
-    "features/backup/node/{host-path-restores,point-in-time-volume-copies}.ts",
-    "app/maintenance/restore.ts",
-  ],
   membership: [
     "cluster/api/{join-handlers,member-handlers,token-handlers,revocation}.ts",
     "cluster/membership/*",
     "store/cluster/{join,membership,membership-plan,promotion-plan,restored-nodes,token}.ts",
   ],
   upgrades: ["cluster/upgrade/*", "cluster/api/upgrade-handlers.ts", "app/probation/*"],
+  // kubun's own commands that change a cluster or a node, and their framework.
+  commands: [
+    "cli/program/*",
+    "cli/commands/{cluster,node}/**",
+    "features/volumes/cli/**",
+    "app/maintenance/removal.ts",
+  ],
+  users: ["cluster/users/*", "cluster/api/user-handlers.ts", "app/server/users/*", "cli/commands/cluster/user/*"],
+  releases: ["features/releases/{api,cli}/**"],
+  rotation: [
+    "cluster/credential-rotation/**",
+    "cluster/certificates/rotation-*",
+    "store/cluster/*rotation*",
+    "features/rotation/cli/**",
+  ],
+  backups: ["features/backup/{api,app,cli,controllers,node,restic}/**", "app/maintenance/restore.ts"],
 };
 
-export const criticalGlobs: readonly string[] = Object.values(areas).flatMap((globs) =>
-  globs.map((glob) => `src/${glob}`),
-);
+export const areaNames: readonly string[] = Object.keys(areas);
+
+export const globsOfAreas = (names: readonly string[]): readonly string[] =>
+  Object.entries(areas).flatMap(([name, globs]) => (names.includes(name) ? globs.map((glob) => `src/${glob}`) : []));

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { criticalGlobs } from "./areas.ts";
+import { importsAny } from "../test/imports.ts";
+import { areaNames, globsOfAreas } from "./areas.ts";
 import type { Mutant } from "./instrument.ts";
 import { sampleMutants, type TestFile, testsCoveringMutant } from "./plan.ts";
 import { testMutant } from "./verdict.ts";
@@ -18,8 +19,14 @@ function testFile(file: string, reached: readonly string[], more: Partial<TestFi
 }
 
 test("every critical path exists, so that a moved module does not silently leave the sample", () => {
-  const globs = criticalGlobs.flatMap((glob) => Bun.$.braces(glob));
+  const globs = globsOfAreas(areaNames).flatMap((glob) => Bun.$.braces(glob));
   expect(globs.filter((glob) => [...new Bun.Glob(glob).scanSync()].length === 0)).toEqual([]);
+});
+
+test("the baseline finds a test that reaches a command only through dynamic imports", () => {
+  const command = ["src/cli/commands/cluster/user/add.ts"];
+  expect(importsAny("test/integration/apiserver/kubectl.ts", command)).toBe(true);
+  expect(importsAny("test/support/eventually.ts", command)).toBe(false);
 });
 
 test("the seed alone determines the sample of mutants", () => {
