@@ -6,6 +6,7 @@
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { parseSync, Visitor } from "oxc-parser";
 import { ensureNpmPackage } from "../tools.ts";
 
 export interface Mutant {
@@ -39,7 +40,7 @@ export async function instrument(root: string, modules: readonly string[]): Prom
   const { Instrumenter } = await import(entry);
   const sources = new Map(modules.map((name) => [name, readFileSync(join(root, name), "utf8")]));
   const { files, mutants }: StrykerResult = await new Instrumenter(silentLogger).instrument(
-    [...sources].map(([name, content]) => ({ name, content, mutate: true })),
+    [...sources].map(([name, content]) => ({ name, content: withoutAssertions(name, content), mutate: true })),
     { plugins: null, excludedMutations: [], ignorers: [] },
   );
   for (const { name, content } of files) {
@@ -57,4 +58,11 @@ export async function instrument(root: string, modules: readonly string[]): Prom
     const original = lines.with(-1, lines.at(-1)!.slice(0, end.column)).join("\n").slice(start.column);
     return { id, file: fileName, line: start.line + 1, column: start.column + 1, original, replacement };
   });
+}
+
+/** Replaces each non-null assertion with a space, because Stryker throws on a chain such as `a?.b!.c?.d`. */
+function withoutAssertions(name: string, source: string): string {
+  const positions = new Set<number>();
+  new Visitor({ TSNonNullExpression: ({ end }) => void positions.add(end - 1) }).visit(parseSync(name, source).program);
+  return source.replaceAll("!", (mark, position: number) => (positions.has(position) ? " " : mark));
 }
