@@ -669,6 +669,11 @@ describe("repository conventions", () => {
     expect(writers.map((file) => file.path)).toEqual(["src/lib/metrics/text-format.ts"]);
   });
 
+  test("only api/kubelet builds nodes/proxy URLs", () => {
+    const builders = production.filter(({ text }) => /nodes\/\$\{.*\}\/proxy/.test(text));
+    expect(builders.map(({ path }) => path)).toEqual(["src/api/kubelet/route.ts"]);
+  });
+
   test("no markers of unfinished work", () => {
     expect(sources.filter((file) => leftovers.test(file.text)).map((file) => file.path)).toEqual([]);
   });

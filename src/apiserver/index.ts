@@ -10,7 +10,6 @@ export {
   type RequestContext,
 } from "./context.ts";
 export { createKubeletConnector, type KubeletConnectorOptions } from "./outbound/kubelet-connector.ts";
-export { readText } from "./outbound/send-buffered.ts";
 export { createWorkerThread } from "./offload/worker-thread.ts";
 export { listen, type Listener, type ListenOptions } from "./listener/listen.ts";
 export type { ApiServerLimits } from "./limits.ts";

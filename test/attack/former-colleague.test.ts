@@ -59,8 +59,10 @@ beforeAll(async () => {
       userCertificates: users,
       extension: () => createClusterApi(options as unknown as ClusterApiOptions),
       kubelet: {
-        request: async ({ nodeName }) =>
-          nodeName === "down" ? new Response("", { status: 503 }) : new Response(new ReadableStream()),
+        request: async ({ nodeName }, path) => {
+          if (nodeName === "down") return new Response("", { status: 503 });
+          return path === "/revocations" ? Response.json({}) : new Response(new ReadableStream());
+        },
         upgrade: async () => ({ headers: new Headers(), stream: new TransformStream() }),
       },
     }),

@@ -12,7 +12,7 @@ import {
   acceptInProcessObjects,
 } from "#api/index.ts";
 import type { Status } from "#api/types/meta.v1.ts";
-import { readJson } from "#lib/base/index.ts";
+import { readJson, readText } from "#lib/base/index.ts";
 import {
   type ScheduleFlush,
   type BatchResponse,
@@ -220,7 +220,8 @@ async function* watchEvents<T extends KubeObject>(
 
 /** Converts an unsuccessful response to an ApiError. Consumes the body. */
 export async function errorFromResponse(response: Response): Promise<ApiError> {
-  const text = await response.text();
+  // The body may come from a node or a pod, through a proxy subresource.
+  const text = await readText(response);
   const status = parseStatus(text);
   if (status) return new ApiError({ ...status, code: status.code ?? response.status });
   const reason =

@@ -1,9 +1,9 @@
 /** Sends requests to extension servers on behalf of a user. */
 import type { APIService } from "#api/types/apiregistration.v1.ts";
 import type { World } from "#lib/base/index.ts";
+import { readText } from "#lib/base/index.ts";
 import { sendWithFailover } from "../outbound/failover.ts";
 import { backendAddressesOf, outboundTargetOf, type ServiceResolver } from "../outbound/target.ts";
-import { readText } from "../outbound/send-buffered.ts";
 import type { ClientCertificate, OutboundRequest, Transport } from "../outbound/http-transport.ts";
 import type { Tunnel, UserInfo } from "../types.ts";
 import { proxyRequestHeaders } from "./headers.ts";

@@ -1,5 +1,5 @@
 /** Sends one request to an external server and reads the whole response, within a timeout. */
-import { concatBytes, type World } from "#lib/base/index.ts";
+import { readText, type World } from "#lib/base/index.ts";
 import type { OutboundRequest, Transport } from "./http-transport.ts";
 import { sendWithFailover } from "./failover.ts";
 
@@ -16,8 +16,6 @@ export interface BufferedResponse {
   readonly text: string;
 }
 
-/** Larger responses are an error. */
-const answerBytesMax = 16 * 1024 * 1024;
 const redirectsMax = 10;
 
 /** Rejects when there is no response, with the message of Go's HTTP client. */
@@ -71,16 +69,4 @@ function redirected(request: OutboundRequest, { status, headers }: Response): Ou
   const to = URL.parse(location, from.href);
   if (to?.origin !== from.origin) return undefined;
   return { ...request, target: { ...request.target, path: to.pathname }, query: to.search };
-}
-
-/** Rejects when the body is longer than `bytesMax`. */
-export async function readText(response: Response, bytesMax = answerBytesMax): Promise<string> {
-  const chunks: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of response.body ?? []) {
-    length += chunk.length;
-    if (length > bytesMax) throw new Error(`the answer is longer than ${bytesMax} bytes`);
-    chunks.push(chunk);
-  }
-  return new TextDecoder().decode(concatBytes(chunks));
 }

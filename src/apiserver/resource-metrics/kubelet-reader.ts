@@ -1,9 +1,9 @@
 /** Reads `/metrics/resource` of a node's kubelet. */
 import { isConditionTrue } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
+import { readText } from "#lib/base/index.ts";
 import { kubeletTargetOf } from "../handlers/pods/kubelet-target.ts";
 import type { ApiServerDependencies } from "../handlers/api-server-dependencies.ts";
-import { readText } from "../outbound/send-buffered.ts";
 import type { UsageReaderOptions } from "./usage-reader.ts";
 
 export function kubeletMetricsReader({

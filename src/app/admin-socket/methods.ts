@@ -3,6 +3,7 @@
  * Kubernetes API, such as loading an image from a file. The client's types are derived from `adminMethods`.
  */
 import * as v from "valibot";
+import type { ServerListOfferResponse } from "#api/kubelet/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import type { Encryption, EncryptionStatus } from "#apiserver/encryption/index.ts";
 import { type LeaveClient, type MemberInfo, readMemberInfos } from "#cluster/membership/index.ts";
@@ -13,7 +14,7 @@ import type { ShutdownProgress } from "#node/kubelet/index.ts";
 import type { OfflineStatus } from "#node/offline-mode/index.ts";
 import type { ImportOptions } from "#node/runtime/images/index.ts";
 import type { ClusterSnapshotInfo, SnapshotLocation, SnapshotScheduleStatus } from "#store/cluster-snapshot/index.ts";
-import { type ServerAddress, serverAddressSchema, type ServerListOfferResponse } from "#store/cluster/index.ts";
+import { type ServerAddress, serverAddressSchema } from "#store/cluster/index.ts";
 import type { Member } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import type { ComponentStatus } from "../components/runner.ts";

@@ -2,6 +2,7 @@
 import * as v from "valibot";
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import { badRequest, forbidden } from "#api/index.ts";
+import { callKubelet, kubeletRoutes } from "#api/kubelet/index.ts";
 import {
   type CredentialRequest,
   type IssuedCredential,
@@ -28,7 +29,7 @@ import {
   credentialStatusOf,
   type CredentialValidity,
 } from "#cluster/users/index.ts";
-import { errorMessage, raceTimeout } from "#lib/base/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import { isPublicKey, sha256Hex, signCertificate } from "#lib/pki/index.ts";
 import { readNodeRecords } from "#store/cluster/index.ts";
 import { callerClient, type ClusterApiRequest, conflict, notFound, readJson } from "./cluster-api-request.ts";
@@ -188,8 +189,6 @@ async function revokeAll(
   );
 }
 
-const confirmationMs = 2_000;
-
 /**
  * Makes every kubelet fetch the revocations, and returns the nodes that did not confirm. A server's kubelet fetches them
  * from its own server, so its confirmation covers both.
@@ -198,20 +197,11 @@ async function notifyNodes({ world, client, storage, nodeName }: ClusterApiReque
   const [nodes, members] = await Promise.all([client.list(resourceReferences.nodes), readNodeRecords(storage)]);
   const others = members.map(({ name }) => name).filter((name) => name !== nodeName);
   const unconfirmed = new Set([...nodes.items.map(({ metadata }) => metadata.name!), ...others]);
-  const deadline = new AbortController();
   const notify = async (name: string): Promise<void> => {
-    const response = await client.raw(`/api/v1/nodes/${name}/proxy/revocations`, {
-      method: "PUT",
-      signal: deadline.signal,
-    });
-    await response.body?.cancel();
+    await callKubelet({ world, client }, name, kubeletRoutes.fetchRevocations, {});
     unconfirmed.delete(name);
   };
-  await raceTimeout(world.clock, confirmationMs, {
-    result: Promise.allSettled([...unconfirmed].map(notify)),
-    late: undefined,
-  });
-  deadline.abort();
+  await Promise.allSettled([...unconfirmed].map(notify));
   return [...unconfirmed].sort();
 }
 

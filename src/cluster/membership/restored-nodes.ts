@@ -4,11 +4,11 @@
  */
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import { isReason } from "#api/index.ts";
+import { callKubelet, kubeletRoutes } from "#api/kubelet/index.ts";
 import { awaitingReconnectAnnotation, type ReconnectRole } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { backoffMs, type Cancel, errorMessage, repeat, Semaphore, type World } from "#lib/base/index.ts";
-import { readJsonResponse } from "#lib/base/schema/index.ts";
 import {
   decodeRecord,
   encodeRecord,
@@ -20,7 +20,6 @@ import {
   restoredNodePrefixEnd,
   restoredNodeSchema,
   serverAddresses,
-  serverListOfferResponseSchema,
 } from "#store/cluster/index.ts";
 import { type LeaderKey, type Storage, txnAsLeader } from "#store/mvcc/index.ts";
 import { deleteNodeAndPods } from "./drain.ts";
@@ -38,7 +37,6 @@ export interface RestoredNodesOptions {
 
 const periodMs = 1_000;
 const offerBackoff = { initialMs: periodMs, maxMs: 15_000 };
-const offerMsMax = 15_000;
 const offersAtOnce = 32;
 
 const { nodes, leases, persistentVolumes, persistentVolumeClaims } = resourceReferences;
@@ -137,18 +135,9 @@ export class RestoredNodes {
     const records = await readNodeRecords(storage, true);
     const worker = records.find((each) => each.name === name);
     if (worker === undefined) return;
-    const late = new AbortController();
-    const cancel = world.clock.after(offerMsMax, () => late.abort());
-    try {
-      const list = encodeURIComponent(JSON.stringify(serverAddresses(records, worker)));
-      const response = await client.raw(`/api/v1/nodes/${name}/proxy/servers?list=${list}`, {
-        method: "PUT",
-        signal: AbortSignal.any([late.signal, this.#stopped.signal]),
-      });
-      if ((await readJsonResponse(serverListOfferResponseSchema, response, name)) !== "taken") return;
-    } finally {
-      cancel();
-    }
+    const list = JSON.stringify(serverAddresses(records, worker));
+    const caller = { world, client, signal: this.#stopped.signal };
+    if ((await callKubelet(caller, name, kubeletRoutes.offerServers, { list })) !== "taken") return;
     // Stop offering this cluster's servers to the worker. A later offer could arrive while the original cluster's
     // servers are restarting, and the worker would then switch to this cluster.
     world.log.warn("worker is staying with the original cluster, which is still running", { node: name });

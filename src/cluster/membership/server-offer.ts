@@ -1,5 +1,6 @@
 /** Decides whether a worker switches to the servers that a restored cluster offers it. */
-import type { ServerAddress, ServerListOfferResponse } from "#store/cluster/index.ts";
+import type { ServerListOfferResponse } from "#api/kubelet/index.ts";
+import type { ServerAddress } from "#store/cluster/index.ts";
 
 export interface ServerListOffer {
   readonly offered: readonly ServerAddress[];

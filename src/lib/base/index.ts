@@ -70,6 +70,7 @@ export {
 } from "./net/byte-stream.ts";
 export * from "./net/egress.ts";
 export * from "./net/ip.ts";
+export { readText } from "./net/read-text.ts";
 export { canonicalDomain, parseResolvConf } from "./net/resolv-conf.ts";
 export { tlsCiphers } from "./net/tls-ciphers.ts";
 export type { DiskReserve } from "./os/disk-reserve.ts";

@@ -1,14 +1,12 @@
 /**
  * Hooks through which a feature extends the kubelet: background work, extra routes and metrics, and steps in a pod's life.
  */
-import type { Hono, MiddlewareHandler } from "hono";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { KubeletDependencies } from "./base.ts";
 import type { ContainerRun } from "./containers/pod-logs.ts";
 import type { RuntimePod } from "./pod/runtime-cache.ts";
-import type { NodeSubresource } from "./server/access/kubelet-auth.ts";
-import type { PeerRouteEnv } from "./server/local-volume-routes.ts";
+import type { KubeletRouter } from "./server/router.ts";
 import type { StatsProvider, StatsProviderOptions } from "./stats/stats-provider.ts";
 import type { VolumePathGuard } from "./storage/identity/path-guard.ts";
 import type { LocalVolumes } from "./storage/local-volumes.ts";
@@ -19,8 +17,8 @@ export interface KubeletExtension {
   /** Called after the kubelet's own parts have stopped. Must not reject. */
   stop?(): Promise<void>;
   problems?(): readonly ComponentProblem[];
-  /** Returns extra routes for port 10250. Called once. Each route must authorize its caller, usually with `needs`. */
-  routes?(kubelet: KubeletExtensionContext, needs: RequireAccess): Hono<PeerRouteEnv>;
+  /** Adds routes to port 10250. Called once. */
+  routes?(kubelet: KubeletExtensionContext, router: KubeletRouter): void;
   /** Returns extra metrics for `/metrics`, in the Prometheus text format. */
   metrics?(): Promise<string>;
   /** Rejects to keep a pod from mounting these host paths. The kubelet reports the error in an Event, and retries. */
@@ -35,9 +33,6 @@ export interface KubeletExtension {
   /** Frees expendable data under disk pressure, before any pod is evicted. Must not reject. */
   reclaimDisk?(isRelieved: () => Promise<boolean>): Promise<void>;
 }
-
-/** Returns a middleware that admits callers with access to any of these subresources of the Node. */
-export type RequireAccess = (subresources: readonly NodeSubresource[]) => MiddlewareHandler<PeerRouteEnv>;
 
 export interface KubeletExtensionContext extends KubeletDependencies {
   readonly pods: () => readonly Pod[];

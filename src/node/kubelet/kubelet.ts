@@ -210,7 +210,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       localVolumes: volumes.localVolumes,
       volumeArchives: volumes.volumeArchives,
       acceptPath: (path) => volumes.paths.acceptByUser(path),
-      moreRoutes: (needs) => extensions.flatMap((each) => each.routes?.(forExtensions, needs) ?? []),
+      moreRoutes: (router) => extensions.forEach((each) => each.routes?.(forExtensions, router)),
       imageBlob: (digest) => options.sharedImages?.blob(digest),
       reports,
       revocations: options.revocations,

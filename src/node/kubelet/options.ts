@@ -1,5 +1,6 @@
 /** Configuration and dependencies of the kubelet. */
 import type { Client } from "#api/client/index.ts";
+import type { ServerListOfferResponse } from "#api/kubelet/index.ts";
 import type { Pod, Taint } from "#api/types/core.v1.ts";
 import type { World } from "#lib/base/index.ts";
 import type { RevocationList } from "#lib/pki/io.ts";
@@ -77,7 +78,7 @@ export interface KubeletOptions extends Reservations {
    * Handles the server list that a restored cluster posts to `/servers`, and returns the response. Only set on worker
    * nodes.
    */
-  readonly offerServers?: ((servers: unknown) => Promise<string>) | undefined;
+  readonly offerServers?: ((servers: unknown) => Promise<ServerListOfferResponse>) | undefined;
   /** The images that were loaded on nodes of the cluster. */
   readonly sharedImages?: SharedImages | undefined;
   /** Connects to another node, to fetch volumes from it. */

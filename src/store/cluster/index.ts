@@ -45,7 +45,6 @@ export {
   renewalProofPayload,
   serverAddressSchema,
   serverListSchema,
-  serverListOfferResponseSchema,
 } from "./protocol.ts";
 export type {
   ClusterSettings,
@@ -59,7 +58,6 @@ export type {
   RenewalRequest,
   ServerAddress,
   ServerList,
-  ServerListOfferResponse,
 } from "./protocol.ts";
 export {
   decodeRecord,

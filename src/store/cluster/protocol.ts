@@ -224,10 +224,3 @@ export const serverListSchema = v.object({
   clusterId: v.string(),
 });
 export type ServerList = Infer<typeof serverListSchema>;
-
-/**
- * A worker's response when, after a restore, the leader PUTs the new servers to `/servers?list=` on its kubelet.
- * `taken` means that the worker's current servers still work, so it keeps them.
- */
-export const serverListOfferResponseSchema = v.picklist(["accepted", "taken"]);
-export type ServerListOfferResponse = Infer<typeof serverListOfferResponseSchema>;

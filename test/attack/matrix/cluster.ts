@@ -3,14 +3,13 @@ import { createClient } from "#api/client/index.ts";
 import { snapshotCrds } from "#api/index.ts";
 import { kubunCrds } from "#cmd/agent/api-server.ts";
 import { controllerSet } from "#cmd/agent/controllers.ts";
-import { backupRoutes, type NodeBackups } from "#features/backup/node/routes.ts";
-import { checkRoutes } from "#features/health/node/index.ts";
+import { type NodeBackups, serveBackups } from "#features/backup/node/routes.ts";
+import { nodeCheckRoute } from "#features/health/api/kubelet-routes.ts";
 import { gatewayDefinitions } from "#features/ingress/api/index.ts";
 import { monitoringApi } from "#features/monitoring/apiserver/index.ts";
-import { logHistoryRoutes } from "#features/monitoring/node/logs/extension.ts";
-import { metricsHistoryRoutes } from "#features/monitoring/node/metrics/routes.ts";
+import { nodeLogsRoute, nodeMetricsRoute } from "#features/monitoring/api/kubelet-routes.ts";
 import { registryApi } from "#features/registry/apiserver/index.ts";
-import type { RequireAccess } from "#node/kubelet/extension.ts";
+import type { KubeletRouter } from "#node/kubelet/public.ts";
 import { createKubeletApi, type KubeletApi, type KubeletApiOptions } from "#node/kubelet/server/routes.ts";
 import { establishCrd } from "../../integration/apiserver/establish.ts";
 import { mergePatch, pod } from "../../integration/apiserver/fixtures.ts";
@@ -109,12 +108,11 @@ export function createKubelet(api: AttackedServer): KubeletApi {
     reports: { metrics: {} },
     // No volume is being moved, and no backup is running.
     localVolumes: { mayRead: () => false },
-    moreRoutes: (needs: RequireAccess) => [
-      backupRoutes(api.options.world.clock, backups, needs),
-      logHistoryRoutes(() => Promise.reject(new Error("reached")), needs),
-      metricsHistoryRoutes(async () => [], needs),
-      checkRoutes(() => Promise.reject(new Error("reached")), needs),
-    ],
+    moreRoutes: (router: KubeletRouter) => {
+      serveBackups(api.options.world.clock, backups, router);
+      for (const route of [nodeLogsRoute, nodeMetricsRoute, nodeCheckRoute])
+        router.serve<object, unknown>(route, () => Promise.reject(new Error("reached")));
+    },
   };
   return createKubeletApi(options as unknown as KubeletApiOptions);
 }

@@ -5,7 +5,6 @@ import { isNodeReady } from "#api/index.ts";
 import type { KubeletExtensionContext } from "#node/kubelet/extension.ts";
 import { type FileSystemMount, UnresponsiveError } from "#node/kubelet/storage/storage-host.ts";
 import { PointInTimeVolumeCopies } from "#features/backup/node/point-in-time-volume-copies.ts";
-import { Hono } from "hono";
 import { nodeName, startKubelet } from "./harness.ts";
 import { isReady, containerStatusByName, waitingReason } from "./pods.ts";
 
@@ -23,7 +22,6 @@ async function start(mount: FileSystemMount = usb) {
       {
         routes(kubelet) {
           parts = kubelet;
-          return new Hono();
         },
       },
     ],

@@ -4,7 +4,7 @@ import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInformer, resourceReferences } from "#api/client/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { endOfNodeLogs, type NodeLogQuery, nodeLogsPath } from "#features/monitoring/api/index.ts";
+import { endOfNodeLogs, type NodeLogQuery } from "#features/monitoring/api/index.ts";
 import { logHistoryExtension } from "#features/monitoring/node/index.ts";
 import type { LogHistoryOptions } from "#features/monitoring/node/logs/log-history.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
@@ -49,7 +49,7 @@ function start(
 async function search(t: TestKubelet, fields: Partial<NodeLogQuery> = {}): Promise<readonly string[]> {
   const { metadata } = await t.client.get(resourceReferences.namespaces, { name: "default" });
   const query = JSON.stringify({ namespace: "default", namespaceUid: metadata.uid, ...fields });
-  const request = new Request(`https://kubelet${nodeLogsPath}?${new URLSearchParams({ query })}`);
+  const request = new Request(`https://kubelet/containerLogHistory?${new URLSearchParams({ query })}`);
   const text = await (await t.kubelet.api.handle(request, { type: "apiServer" })).text();
   expect(text).toEndWith(`${endOfNodeLogs}\n`);
   return summarize(text.replace(endOfNodeLogs, ""));

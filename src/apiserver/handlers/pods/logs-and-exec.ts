@@ -9,8 +9,8 @@ import {
   type Subresource,
 } from "#api/index.ts";
 import type { Pod, PodExecOptions, PodPortForwardOptions } from "#api/types/core.v1.ts";
+import { readText } from "#lib/base/index.ts";
 import type { RequestContext } from "../../context.ts";
-import { readText } from "../../outbound/send-buffered.ts";
 import { parseBooleanParam } from "../../request-info.ts";
 import { kubeletTargetOf, dialKubelet } from "./kubelet-target.ts";
 import { logQueryOf } from "./log-options.ts";

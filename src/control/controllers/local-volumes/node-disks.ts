@@ -2,17 +2,11 @@
  * Client for local volumes and snapshots on node disks. Kubelets copy and delete them on requests proxied through the
  * API server.
  */
-import {
-  isLocalVolumeUsed,
-  isReason,
-  localDirectoryOf,
-  type LocalStorageKind,
-  localVolumeNodeOf,
-  type VolumeTransferRequest,
-} from "#api/index.ts";
-import { type Client, resourceReferences } from "#api/client/index.ts";
+import { isLocalVolumeUsed, isReason, localDirectoryOf, type LocalStorageKind, localVolumeNodeOf } from "#api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { callKubelet, kubeletRoutes } from "#api/kubelet/index.ts";
 import type { PersistentVolume } from "#api/types/core.v1.ts";
-import type { PolicyRule } from "../controller.ts";
+import type { ControllerContext, PolicyRule } from "../controller.ts";
 import { undefinedIfNotFound } from "../shared/writes.ts";
 
 export interface VolumeLocation {
@@ -45,56 +39,28 @@ export function locationOfSnapshot(snapshotHandle: string): VolumeLocation {
 
 type DiskLocation = Omit<VolumeLocation, "isUsed">;
 
-const pathOf = ({ nodeName, kind, directory }: DiskLocation): string =>
-  `/api/v1/nodes/${encodeURIComponent(nodeName)}/proxy/${kind}/${encodeURIComponent(directory)}`;
-
-async function put(client: Client, path: string, query: Readonly<Record<string, string>>): Promise<boolean> {
-  const response = await client.raw(`${path}?${new URLSearchParams(query)}`, { method: "PUT" });
-  await response.text();
-  return response.status === 200;
-}
+export type NodeCaller = Pick<ControllerContext, "world" | "client">;
 
 /** Returns false while the copy is in progress. The call is idempotent, so repeat it until it returns true. */
 export async function copyVolumeOnNode(
-  client: Client,
+  caller: NodeCaller,
   to: DiskLocation,
   { from, sizeBytes }: { readonly from: VolumeLocation; readonly sizeBytes: number },
 ): Promise<boolean> {
   if (from.nodeName !== to.nodeName)
     throw new Error(`the source has moved to node ${from.nodeName}; request a new copy`);
-  const query = { kind: from.kind, handle: from.directory, sizeBytes: String(sizeBytes), used: String(from.isUsed) };
-  return put(client, pathOf(to), query);
+  const source = { kind: from.kind, handle: from.directory, sizeBytes, used: String(from.isUsed) };
+  return callKubelet(caller, to.nodeName, kubeletRoutes.copyDirectory(to.kind), { name: to.directory, ...source });
 }
 
-/** Allows the node `reader` to fetch the directory for one minute, and reports whether a pod is still using it. */
-export async function grantVolumeRead(
-  client: Client,
-  from: DiskLocation,
-  reader: string,
-): Promise<{ readonly isInUse: boolean }> {
-  const response = await client.raw(`${pathOf(from)}/reader?node=${encodeURIComponent(reader)}`, { method: "PUT" });
-  return (await response.json()) as { readonly isInUse: boolean };
-}
-
-/** Returns false while the transfer pass is in progress. Repeat the call until it returns true. */
-export function transferVolumeToNode(
-  client: Client,
-  to: DiskLocation,
-  { from, sizeBytes, pass }: VolumeTransferRequest,
-): Promise<boolean> {
-  const { nodeName: node, address, port, directory } = from;
-  const query = { node, address, port: String(port), directory, sizeBytes: String(sizeBytes), pass: String(pass) };
-  return put(client, `${pathOf(to)}/transfer`, query);
-}
-
-export async function removeVolumeFromNode(client: Client, location: DiskLocation): Promise<void> {
+export async function removeVolumeFromNode(caller: NodeCaller, { nodeName, kind, directory }: DiskLocation) {
   try {
-    await (await client.raw(pathOf(location), { method: "DELETE" })).text();
+    await callKubelet(caller, nodeName, kubeletRoutes.removeDirectory(kind), { name: directory });
   } catch (error) {
     // Retry if the node is unreachable, but give up if the Node was deleted. If a deleted node ever rejoins, it reports
     // the leftover directory as belonging to no known volume.
     const isNodeGone = async () =>
-      !(await undefinedIfNotFound(client.get(resourceReferences.nodes, { name: location.nodeName })));
+      !(await undefinedIfNotFound(caller.client.get(resourceReferences.nodes, { name: nodeName })));
     if (!isReason(error, "NotFound") || !(await isNodeGone())) throw error;
   }
 }

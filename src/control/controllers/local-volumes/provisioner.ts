@@ -98,7 +98,7 @@ export const localVolumeController = defineController({
   filter: isLocalVolume,
   concurrency: 4,
   permissions: localVolumeProvisioner.permissions,
-  setUp({ client, recorder }, volumes) {
+  setUp({ client, recorder, world }, volumes) {
     volumes.addIndex(bySource, sourceVolumesOf);
     /**
      * Volumes whose directories may already be deleted. They must not be used as a source, because a missing directory
@@ -115,7 +115,7 @@ export const localVolumeController = defineController({
           : locationOfSnapshot(`${localVolumeNodeOf(volume)}/${name}`);
       if (from === undefined) throw new Error("the data source has been deleted");
       const copy = { from, sizeBytes: storageBytes(volume.spec!.capacity) };
-      if (!(await copyVolumeOnNode(client, locationOfVolume(volume), copy))) return false;
+      if (!(await copyVolumeOnNode({ world, client }, locationOfVolume(volume), copy))) return false;
       const patch = { metadata: { uid: volume.metadata.uid, annotations: { [copyFromAnnotation]: null } } };
       await client.patch(volumeResource, { name: volume.metadata.name! }, patch, { type: "merge" });
       return true;
@@ -125,7 +125,7 @@ export const localVolumeController = defineController({
       if (volumes.byIndex(bySource, name).length > 0) return;
       removed.add(name);
       try {
-        await removeVolumeFromNode(client, locationOfVolume(volume));
+        await removeVolumeFromNode({ world, client }, locationOfVolume(volume));
       } catch (error) {
         recorder.event(volume, { type: "Warning", reason: "VolumeFailedDelete", message: errorMessage(error) });
         throw error;

@@ -58,7 +58,8 @@ export const localSnapshotter = ifSnapshotsEnabled(
           await write(content, status);
           return true;
         }
-        if (!(await copyVolumeOnNode(client, locationOfSnapshot(snapshotHandle), { from, sizeBytes: 0 }))) return false;
+        if (!(await copyVolumeOnNode({ world, client }, locationOfSnapshot(snapshotHandle), { from, sizeBytes: 0 })))
+          return false;
         await write(content, { ...status, readyToUse: true, creationTime: Math.floor(world.clock.now()) * 1e6 });
         return true;
       }
@@ -67,7 +68,8 @@ export const localSnapshotter = ifSnapshotsEnabled(
         const { metadata, spec, status } = content;
         if (!metadata.annotations?.[beingDeletedAnnotation]) return;
         const handle = status?.snapshotHandle;
-        if (handle && spec.deletionPolicy === "Delete") await removeVolumeFromNode(client, locationOfSnapshot(handle));
+        if (handle && spec.deletionPolicy === "Delete")
+          await removeVolumeFromNode({ world, client }, locationOfSnapshot(handle));
         await removeFinalizer(client, contentResource, content, snapshotFinalizers.content);
       }
 

@@ -31,7 +31,7 @@ export const volumeMoveController = defineController({
   ],
   setUp({ client, options, recorder, world }, informer) {
     async function advance(move: VolumeMove): Promise<VolumeMoveStatus> {
-      const mover = new VolumeMover(client, move);
+      const mover = new VolumeMover({ world, client }, move);
       const { phase = "Pending" } = move.status ?? {};
       if (phase === "Finishing") return mover.finish();
       if (phase === "RollingBack") return mover.rollBack();

@@ -35,9 +35,10 @@ import {
   type VolumeMove,
   type VolumeMoveStatus,
 } from "#api/index.ts";
+import { callKubelet, kubeletRoutes } from "#api/kubelet/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import type { ChooseNodeForVolumes } from "../controller.ts";
-import { grantVolumeRead, removeVolumeFromNode, transferVolumeToNode } from "../local-volumes/node-disks.ts";
+import { type NodeCaller, removeVolumeFromNode } from "../local-volumes/node-disks.ts";
 import { PermanentError } from "../shared/phases.ts";
 import { deleteObject, undefinedIfNotFound } from "../shared/writes.ts";
 import { volumeMoveBlockerOf } from "./plan.ts";
@@ -49,12 +50,14 @@ const livePasses = 2;
 
 /** Reads from the API server instead of informers, because data safety depends on the order of its reads and writes. */
 export class VolumeMover {
+  readonly #caller: NodeCaller;
   readonly #client: Client;
   readonly #move: VolumeMove;
   readonly #status: VolumeMoveStatus;
 
-  constructor(client: Client, move: VolumeMove) {
-    this.#client = client;
+  constructor(caller: NodeCaller, move: VolumeMove) {
+    this.#caller = caller;
+    this.#client = caller.client;
     this.#move = move;
     this.#status = { phase: "Pending", ...move.status, message: undefined };
   }
@@ -168,25 +171,15 @@ export class VolumeMover {
     const sourceNode = await this.#client.get(nodeResource, { name: this.#move.spec.sourceNodeName });
     const source = kubeletEndpointOf(sourceNode, { defaultPort: kubeletPortDefault });
     if (source === undefined) throw new Error(`the node ${this.#move.spec.sourceNodeName} has no address yet`);
+    const { nodeName: node, address, port } = source;
     const transfer = async ({ sourceDirectory, targetDirectory }: MovingVolume, index: number): Promise<boolean> => {
-      const kind = "localVolumes";
-      const { isInUse } = await grantVolumeRead(
-        this.#client,
-        { nodeName: source.nodeName, kind, directory: sourceDirectory },
-        targetNodeName!,
-      );
+      const reader = { name: sourceDirectory, node: targetNodeName! };
+      const { isInUse } = await callKubelet(this.#caller, node, kubeletRoutes.allowVolumeReader, reader);
       // A force-deleted pod may still be running.
       if (isInUse && pass === "last") return false;
-      const request = {
-        from: { ...source, directory: sourceDirectory },
-        sizeBytes: storageBytes(volumes[index]!.spec!.capacity),
-        pass,
-      };
-      return transferVolumeToNode(
-        this.#client,
-        { nodeName: targetNodeName!, kind, directory: targetDirectory },
-        request,
-      );
+      const sizeBytes = storageBytes(volumes[index]!.spec!.capacity);
+      const request = { name: targetDirectory, node, address, port, directory: sourceDirectory, sizeBytes, pass };
+      return callKubelet(this.#caller, targetNodeName!, kubeletRoutes.receiveVolume, request);
     };
     return (await Promise.all(planned.map(transfer))).every(Boolean);
   }
@@ -257,6 +250,6 @@ export class VolumeMover {
     const volume = await undefinedIfNotFound(this.#client.get(volumeResource, { name: volumeName }));
     if (volume !== undefined && isVolumeAt(volume, { nodeName, directory })) return;
     if (!isNodeReady(await undefinedIfNotFound(this.#client.get(nodeResource, { name: nodeName })))) return;
-    await removeVolumeFromNode(this.#client, { nodeName, kind: "localVolumes", directory });
+    await removeVolumeFromNode(this.#caller, { nodeName, kind: "localVolumes", directory });
   }
 }

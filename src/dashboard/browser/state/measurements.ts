@@ -11,7 +11,7 @@ import {
   sumCpuAndMemory,
   sumUsageSeries,
 } from "../../model/usage.ts";
-import { requestJson, requestList } from "./api.ts";
+import { requestList } from "./api.ts";
 import { resourceListPath, type ListSelector, useAsyncResult } from "./lists.ts";
 import { isViewingHistory } from "./navigation.ts";
 
@@ -38,25 +38,16 @@ export function usageScopeOf(pods: readonly Pod[]): UsageScope {
   return { nodes: [...new Set(pods.flatMap(({ spec }) => spec?.nodeName ?? []))], pods: pods.map(keyOf) };
 }
 
-interface NodeHistory {
-  readonly node: readonly UsageDataPoint[];
-  readonly pods: Readonly<Record<string, readonly UsageDataPoint[]>>;
-}
-
 /** Each node returns the history of all its pods, so no history is loaded for more nodes than this. */
 const nodesMax = 16;
 const ownPointsMax = 360;
 
 /** Returns total usage over time. Without permission for `nodes/proxy`, the series starts when the page is opened. */
 export function useUsage({ nodes, pods }: UsageScope, measurements: UsageSamples): readonly UsageDataPoint[] {
-  const load = (signal: AbortSignal) =>
-    Promise.all(
-      nodes.map((name) =>
-        requestJson<NodeHistory>(`/api/v1/nodes/${name}/proxy/stats/history?since=0`, { signal }).catch(
-          () => undefined,
-        ),
-      ),
-    );
+  const load = async (signal: AbortSignal) => {
+    const { readNodeHistory } = await import("./node-history.ts");
+    return Promise.all(nodes.map((name) => readNodeHistory(name, signal).catch(() => undefined)));
+  };
   const histories = useAsyncResult(nodes.length > nodesMax ? undefined : nodes.toSorted().join(), load, 300_000).value;
   const own = useRef<readonly UsageDataPoint[]>([]);
   return useMemo(() => {

@@ -4,12 +4,12 @@
  * The storage is not trusted (decision 0137). Each repository has its own password, and is used only after its master
  * key matches the digest pinned in the store.
  */
-import type * as v from "valibot";
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { isNodeReady, isReason, kubeletEndpointOf, kubeletPortDefault } from "#api/index.ts";
+import { callKubelet, type KubeletCall, kubeletResponseBytesMax, streamFromKubelet } from "#api/kubelet/index.ts";
 import { serverNetworkPathsOf } from "#api/kubun/index.ts";
 import { assert, type Cancel, errorMessage, joinHostPort, linesOf, repeat } from "#lib/base/index.ts";
-import { decodeJson, type Infer, validate } from "#lib/base/schema/index.ts";
+import { decodeJson, SchemaError, validate } from "#lib/base/schema/index.ts";
 import {
   backupSecretNamespace,
   clusterRepository,
@@ -26,8 +26,9 @@ import {
   repositoryDirectory,
   storageCredentialsOf,
 } from "../api/generations.ts";
-import { backupJobReportSchema, repositoryListingSchema } from "../api/job-reports.ts";
+import { backupJobReportSchema } from "../api/job-reports.ts";
 import { type Backup, backups, type BackupTarget, type RepositoryName } from "../api/kinds/backup.ts";
+import { repositoryHostRoutes } from "../api/kubelet-routes.ts";
 import {
   resticErrorOf,
   type OpenRepository,
@@ -46,10 +47,8 @@ import { RepositoryHostMonitor } from "./repository-host-monitor.ts";
  * request for about a minute.
  */
 const renewalMs = 5_000;
-const answerMsMax = 60_000;
 /** Reading a key takes a second. Saving the store waits for this check, so a repository host must not stall it. */
 const identifyMsMax = 5 * 60_000;
-const reportLengthMax = 2 ** 20;
 
 /** The storage returned a different repository than the one that earlier backups used. */
 export class RepositoryMismatchError extends Error {
@@ -270,7 +269,9 @@ export class BackupRepositories implements Disposable {
     const token = world.random.bytes(24).toHex();
     const send = async (): Promise<void> => {
       const grant: RepositoryGrant = { token, ...wanted };
-      for await (const _ of post(this.#context, { nodeName, path: "grant" }, grant));
+      await callKubelet(this.#context, nodeName, repositoryHostRoutes.grant, grant).catch(
+        asUnreachable(signal, nodeName),
+      );
       monitor.recordSuccess();
     };
     await send();
@@ -326,67 +327,42 @@ export class NodeUnreachableError extends Error {
   override readonly name = "NodeUnreachableError";
 }
 
-interface JobRoute<S> {
-  readonly nodeName: string;
-  readonly path: "save" | "restore" | "inspect" | "restore-host-path";
-  readonly resultSchema: S;
-}
-
-/** Runs a job on a kubelet and returns its result. Rejects with ResticError, NodeUnreachableError or SchemaError. */
-export async function runKubeletJob<S extends v.GenericSchema>(
+/** Runs one of `backupJobRoutes` and returns its result. Rejects with ResticError, NodeUnreachableError or SchemaError. */
+export async function runKubeletJob<Job extends object, Result>(
   context: BackupContext,
-  { nodeName, path, resultSchema }: JobRoute<S>,
-  job: object,
+  call: KubeletCall<Job, Result>,
   onProgress: (text: string) => void = () => undefined,
-): Promise<Infer<S>> {
+) {
+  const { nodeName, route } = call;
   const what = `the report from the node ${nodeName}`;
-  for await (const line of post(context, { nodeName, path }, job)) {
-    const report = decodeJson(backupJobReportSchema, line, what);
-    if ("result" in report) return validate(resultSchema, report.result, what);
-    if ("error" in report) throw new ResticError(report.reason, `on ${nodeName}, ${report.error}`);
-    onProgress(report.progress);
-  }
-  throw new NodeUnreachableError(`the node ${nodeName} closed the connection`);
+  const outcome = await streamFromKubelet(context, call, async (response, restartTimeout) => {
+    for await (const line of linesOf(response.body!, kubeletResponseBytesMax)) {
+      restartTimeout();
+      const report = decodeJson(backupJobReportSchema, line, what);
+      if ("result" in report || "error" in report) return report;
+      onProgress(report.progress);
+    }
+    return undefined;
+  }).catch(asUnreachable(context.signal, nodeName));
+
+  if (outcome === undefined) throw new NodeUnreachableError(`the node ${nodeName} closed the connection`);
+  if ("result" in outcome) return validate(route.output, outcome.result, what);
+  throw new ResticError(outcome.reason, `on ${nodeName}, ${outcome.error}`);
 }
 
 /** Lists the files in a repository that a node hosts. Rejects if the response is malformed. */
-export async function listHostedRepository(
+export function listHostedRepository(
   context: BackupContext,
   nodeName: string,
   { directory, name }: Pick<RepositoryGrant, "directory" | "name">,
 ): Promise<RepositoryListing> {
-  for await (const line of post(context, { nodeName, path: "listing" }, { directory, name })) {
-    return decodeJson(repositoryListingSchema, line, `the list of snapshots from the node ${nodeName}`);
-  }
-  throw new Error(`the node ${nodeName} sent no list of snapshots`);
+  const listing = callKubelet(context, nodeName, repositoryHostRoutes.list, { directory, name });
+  return listing.catch(asUnreachable(context.signal, nodeName));
 }
 
-/** Posts to a kubelet's backup endpoint and yields the response lines. */
-async function* post(
-  { world, client, signal }: BackupContext,
-  { nodeName, path }: { readonly nodeName: string; readonly path: string },
-  body: object,
-): AsyncGenerator<string> {
-  const end = new AbortController();
-  const watchSilence = () =>
-    world.clock.after(answerMsMax, () => end.abort(new Error("no data received for a minute")));
-  let cancel = watchSilence();
-  try {
-    const response = await client.raw(`/api/v1/nodes/${encodeURIComponent(nodeName)}/proxy/backups/${path}`, {
-      method: "POST",
-      body: JSON.stringify(body),
-      signal: AbortSignal.any([signal, end.signal]),
-    });
-    for await (const line of linesOf(response.body!, reportLengthMax)) {
-      cancel();
-      cancel = watchSilence();
-      yield line;
-    }
-  } catch (error) {
-    signal.throwIfAborted();
-    throw new NodeUnreachableError(`the node ${nodeName} is not responding: ${errorMessage(error)}`, { cause: error });
-  } finally {
-    cancel();
-    end.abort();
-  }
-}
+/** Returns a rejection handler that marks a call as worth retrying, unless it was canceled or its response is malformed. */
+const asUnreachable = (signal: AbortSignal, nodeName: string) => (error: unknown) => {
+  signal.throwIfAborted();
+  if (error instanceof SchemaError) throw error;
+  throw new NodeUnreachableError(`the node ${nodeName} is not responding: ${errorMessage(error)}`, { cause: error });
+};

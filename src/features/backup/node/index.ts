@@ -3,7 +3,7 @@ import type { KubeletExtension } from "#node/kubelet/public.ts";
 import type { ListRepository, Restic, ServeRepository } from "../restic/index.ts";
 import { HostPathRestores, rejectWhileRestoring } from "./host-path-restores.ts";
 import { HostedRepositories } from "./hosted-repositories.ts";
-import { backupRoutes } from "./routes.ts";
+import { serveBackups } from "./routes.ts";
 import { VolumeBackups } from "./volume-backups.ts";
 import { PointInTimeVolumeCopies } from "./point-in-time-volume-copies.ts";
 
@@ -20,7 +20,7 @@ export interface BackupExtensionOptions {
 export function backupExtension(options: BackupExtensionOptions): KubeletExtension {
   const { restic, serve, list, repositoriesDir, pendingHostPaths } = options;
   return {
-    routes(kubelet, needs) {
+    routes(kubelet, router) {
       const { host, directory: kubeletDir, paths } = kubelet;
       const { clock } = kubelet.world;
       const backups = {
@@ -30,7 +30,7 @@ export function backupExtension(options: BackupExtensionOptions): KubeletExtensi
         hostPaths: new HostPathRestores({ host, paths, restic, kubeletDir }),
         volumes: new VolumeBackups({ ...kubelet, clock, restic, volumes: new PointInTimeVolumeCopies(kubelet) }),
       };
-      return backupRoutes(clock, backups, needs);
+      serveBackups(clock, backups, router);
     },
     admitHostPaths: ({ host, client, nodeName, directory: kubeletDir }, paths, signal) =>
       rejectWhileRestoring({ host, client, nodeName, kubeletDir, pendingHostPaths }, paths, signal),

@@ -1,17 +1,12 @@
 /**
  * The kubelet's backup endpoints: backup and restore jobs from the leader, and restic's access to hosted repositories.
  */
-import { Hono } from "hono";
+import type { KubeletRoute } from "#api/kubelet/index.ts";
 import { type Clock, streamFromChunks, raceTimeout } from "#lib/base/index.ts";
-import { type PeerRouteEnv, RequestError, type RequireAccess } from "#node/kubelet/public.ts";
-import type {
-  HostPathRestoreJob,
-  BackupJobReport,
-  PathQuery,
-  RepositoryGrant,
-  VolumeRestoreJob,
-  VolumeBackupJob,
-} from "../api/backups.ts";
+import type { Infer, Schema } from "#lib/base/schema/index.ts";
+import { type KubeletRouter, RequestError } from "#node/kubelet/public.ts";
+import type { BackupJobReport } from "../api/backups.ts";
+import { backupJobRoutes, repositoryHostRoutes } from "../api/kubelet-routes.ts";
 import type { ServeRepository } from "../restic/index.ts";
 import type { HostPathRestores } from "./host-path-restores.ts";
 import type { HostedRepositories } from "./hosted-repositories.ts";
@@ -29,48 +24,37 @@ export interface NodeBackups {
 const repositoryPath = "/backups/repository/";
 const reportMs = 2_000;
 
-export function backupRoutes(
+export function serveBackups(
   clock: Clock,
   { volumes, hostPaths, kept, serve, probe }: NodeBackups,
-  needs: RequireAccess,
-): Hono<PeerRouteEnv> {
-  const routes = new Hono<PeerRouteEnv>();
-  routes.post("/backups/save", needs(["proxy"]), async (c) => {
-    const job = await c.req.json<VolumeBackupJob>();
-    return answerJob(clock, c.req.raw.signal, (control) => volumes.save(job, control));
-  });
-  routes.post("/backups/restore", needs(["proxy"]), async (c) => {
-    const job = await c.req.json<VolumeRestoreJob>();
-    return answerJob(clock, c.req.raw.signal, (control) => volumes.restore(job, control).then(() => true));
-  });
-  routes.post("/backups/inspect", needs(["proxy"]), async (c) => {
-    const query = await c.req.json<PathQuery>();
-    return answerJob(clock, c.req.raw.signal, ({ signal }) => hostPaths.inspect(query, signal));
-  });
-  routes.post("/backups/restore-host-path", needs(["proxy"]), async (c) => {
-    const job = await c.req.json<HostPathRestoreJob>();
-    return answerJob(clock, c.req.raw.signal, ({ signal }) => hostPaths.restore(job, signal));
-  });
-  routes.post("/backups/grant", needs(["proxy"]), async (c) => {
-    const grant = await c.req.json<RepositoryGrant>();
+  router: KubeletRouter,
+): void {
+  const serveJob = <Job extends object, Result>(
+    route: KubeletRoute<Job, Result>,
+    work: NoInfer<(job: Job, control: BackupJobControl) => Promise<Infer<Schema<Result>>>>,
+  ) => router.serve(route, async (job, signal) => answerJob(clock, signal, (control) => work(job, control)));
+
+  serveJob(backupJobRoutes.save, (job, control) => volumes.save(job, control));
+  serveJob(backupJobRoutes.restore, (job, control) => volumes.restore(job, control).then(() => true));
+  serveJob(backupJobRoutes.inspect, (query, { signal }) => hostPaths.inspect(query, signal));
+  serveJob(backupJobRoutes.restoreHostPath, (job, { signal }) => hostPaths.restore(job, signal));
+
+  router.serve(repositoryHostRoutes.grant, async (grant) => {
     await probe(grant.directory);
     kept.grant(grant);
-    return new Response("ok");
+    return true;
   });
-  routes.post("/backups/listing", needs(["proxy"]), async ({ req }) => {
-    const location = await req.json<RepositoryGrant>();
+  router.serve(repositoryHostRoutes.list, async (location) => {
     await probe(location.directory);
-    const listing = await kept.list(location);
-    return new Response(`${JSON.stringify(listing)}\n`);
+    return kept.list(location);
   });
   // The token is sent as the basic auth password. Decision 0099 explains why restic gets no client certificate.
-  routes.all(`${repositoryPath}*`, async ({ req: { raw: request, path } }) => {
+  router.serveRaw(`${repositoryPath}*`, async (request, path) => {
     const [, credentials = ""] = /^Basic ([\w+/]+=*)$/.exec(request.headers.get("Authorization") ?? "") ?? [];
     const repository = kept.find(tokenOf(credentials));
     if (repository === undefined) throw new RequestError(401, "Unauthorized");
     return serve(request, path.slice(repositoryPath.length), repository);
   });
-  return routes;
 }
 
 function tokenOf(credentials: string): string {

@@ -85,7 +85,7 @@ export async function collectCheckResults(
   if (options.filename.length > 0) throw new UsageError("--filename needs --ingresses");
   if (options.machine || options.join !== undefined || !hasCluster(options, dataDirectory)) return ofMachine(options);
   const findings = await openSession(io, connection)
-    .then(({ client }) => checkCluster(client, catalog, io.signal))
+    .then(({ client }) => checkCluster(client, catalog, io))
     .catch((error: unknown): readonly ClusterCheckResult[] => {
       const message = describeError(error).replace(/^error: /, "");
       const remedy = 'Run "agent status" on a server. "agent check --machine" checks a machine without a cluster.';

@@ -4,13 +4,16 @@
  */
 import type { Client } from "#api/client/index.ts";
 import { isReason } from "#api/index.ts";
+import { callKubelet, type KubeletCaller } from "#api/kubelet/index.ts";
 import type { CoreClusterState, ProblemCatalog } from "#api/problems/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { CheckResult } from "#app/index.ts";
 import { withOptionalTimeout } from "#cli/connection/index.ts";
+import type { Io } from "#cli/index.ts";
 import type { MemberInfo } from "#cluster/membership/index.ts";
 import { errorMessage, Semaphore, splitHostPort } from "#lib/base/index.ts";
-import { nodeClockSkewMsMax, checkResultOf, type NodeCheck } from "../app/checks/index.ts";
+import { nodeCheckRoute } from "../api/kubelet-routes.ts";
+import { nodeClockSkewMsMax, checkResultOf } from "../app/checks/index.ts";
 import { readClusterState } from "./cluster-state.ts";
 
 /** `node` is absent for cluster-wide results. */
@@ -24,7 +27,6 @@ export interface ClockReading {
 }
 
 const nodesAtOnce = 16;
-const answerWithinMs = 15_000;
 
 /**
  * Throws if the nodes cannot be listed. Skips the per-node checks if there is no leader, because the API server cannot
@@ -33,7 +35,7 @@ const answerWithinMs = 15_000;
 export async function checkCluster(
   client: Client,
   catalog: ProblemCatalog,
-  signal: AbortSignal,
+  { clock, signal }: Io,
 ): Promise<readonly ClusterCheckResult[]> {
   const keys = ["nodes", "members", "certificates"] as const;
   const { state, errors, isLeaderless } = await readClusterState(client, catalog, {
@@ -42,7 +44,7 @@ export async function checkCluster(
   });
   if (state.nodes === undefined) throw errors.get("nodes");
   const members = (state.members ?? []) as readonly MemberInfo[];
-  const query = new URLSearchParams(
+  const ports = Object.fromEntries(
     members
       .filter(({ peerAddress }) => peerAddress)
       .map(({ name, peerAddress }): [string, string] => [name, splitHostPort(peerAddress).port ?? ""]),
@@ -50,7 +52,9 @@ export async function checkCluster(
   const requests = new Semaphore(nodesAtOnce);
   const asked = isLeaderless ? [] : state.nodes;
   const answers = await Promise.all(
-    asked.map(({ metadata }) => requests.run(() => askNode(client, metadata.name!, query, signal))),
+    asked.map(({ metadata }) =>
+      requests.run(() => askNode({ world: { clock }, client, signal }, metadata.name!, ports)),
+    ),
   );
   return [
     ...fromProblems(catalog, "store", state.members && { members }, "a leader reaches all members"),
@@ -93,13 +97,10 @@ function fromProblems(
   return findings.length > 0 ? findings : [{ check, status: "ok", message: fine }];
 }
 
-async function askNode(client: Client, node: string, query: URLSearchParams, signal: AbortSignal) {
+async function askNode(caller: KubeletCaller, node: string, ports: Record<string, string>) {
   try {
     const sentMs = Date.now();
-    const response = await client.raw(`/api/v1/nodes/${node}/proxy/check?${query}`, {
-      signal: withOptionalTimeout(signal, answerWithinMs),
-    });
-    const { startedMs, endedMs, findings } = (await response.json()) as NodeCheck;
+    const { startedMs, endedMs, findings } = await callKubelet(caller, node, nodeCheckRoute, ports);
     // NTP computes the offset in the same way (RFC 5905, section 8).
     const there = startedMs - sentMs;
     const back = endedMs - Date.now();

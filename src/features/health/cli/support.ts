@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Client } from "#api/client/index.ts";
 import type { KubeList, KubeObject } from "#api/index.ts";
+import { nodeProxyPath } from "#api/kubelet/index.ts";
 import { coreProblemSources, type CoreClusterState, type ProblemCatalog } from "#api/problems/index.ts";
 import { withOptionalTimeout, locateNode, openSession } from "#cli/connection/index.ts";
 import {
@@ -14,7 +15,7 @@ import {
   withProgress,
 } from "#cli/index.ts";
 import { formatData } from "#cli/output/index.ts";
-import { errorMessage, formatBytes, parseJson, Semaphore, shellQuoteIfNeeded } from "#lib/base/index.ts";
+import { errorMessage, formatBytes, parseJson, Semaphore, shellQuoteIfNeeded, readText } from "#lib/base/index.ts";
 import { fileEntry, writeTar } from "#lib/tar/index.ts";
 import { writeFileDurably } from "#store/cluster-snapshot/index.ts";
 import { collectCheckResults } from "./check.ts";
@@ -41,6 +42,7 @@ export const supportCommand = (catalog: ProblemCatalog): CommandDefinition =>
 /** Maximum number of nodes to collect metrics from. More would add little. */
 const nodesMax = 20;
 const listsAtOnce = 8;
+const responseBytesMax = 256 * 2 ** 20;
 const textsAtOnce = 16;
 
 async function support(
@@ -96,7 +98,7 @@ async function collect(
 /** Adds objects and metrics to the bundle, and returns the objects with sensitive values removed. */
 async function collectCluster(io: Io, bundle: Bundle, client: Client, isReady: boolean): Promise<CoreClusterState> {
   const read = async (path: string) =>
-    (await client.raw(path, { signal: withOptionalTimeout(io.signal, 30_000) })).text();
+    readText(await client.raw(path, { signal: withOptionalTimeout(io.signal, 30_000) }), responseBytesMax);
   const readWithLeader = (path: string) =>
     isReady ? read(path) : Promise.reject(new Error("the API server is not ready"));
   const state: Record<string, readonly KubeObject[]> = {};
@@ -107,7 +109,7 @@ async function collectCluster(io: Io, bundle: Bundle, client: Client, isReady: b
     if (list) bundle.addData(file, (state[key] = bundle.redaction.withoutValues(list.items)));
   };
   await Promise.all(Object.entries(supportObjectSources).map(([key, path]) => lists.run(() => addList(key, path))));
-  const nodes = (state["nodes"] ?? []).slice(0, nodesMax).map(({ metadata }) => metadata.name);
+  const nodes = (state["nodes"] ?? []).slice(0, nodesMax).flatMap(({ metadata }) => metadata.name ?? []);
   await bundle.addText("members.json", () => read(coreProblemSources.members.path));
   const metrics = await bundle.attempt("metrics/apiserver.txt", () => read("/metrics"));
   if (metrics !== undefined) {
@@ -116,8 +118,8 @@ async function collectCluster(io: Io, bundle: Bundle, client: Client, isReady: b
   }
   const texts = [
     ["certificates.json", coreProblemSources.certificates.path],
-    ...nodes.map((node) => [`metrics/node-${node}.txt`, `/api/v1/nodes/${node}/proxy/metrics`] as const),
-    ...nodes.map((node) => [`metrics/node-${node}.json`, `/api/v1/nodes/${node}/proxy/stats/summary`] as const),
+    ...nodes.map((node) => [`metrics/node-${node}.txt`, nodeProxyPath(node, "/metrics")] as const),
+    ...nodes.map((node) => [`metrics/node-${node}.json`, nodeProxyPath(node, "/stats/summary")] as const),
   ] as const;
   const requests = new Semaphore(textsAtOnce);
   await Promise.all(texts.map(([file, path]) => bundle.addText(file, () => requests.run(() => readWithLeader(path)))));

@@ -77,11 +77,6 @@ export function compileLogPattern(pattern: string): RegExp {
 /** Formats a time with nine decimals, so that times can be compared as strings. */
 export const logTimeOf = (ms: number): string => new Date(ms).toISOString().replace("Z", "000000Z");
 
-/**
- * The kubelet's route. Its `query` parameter is a `NodeLogQuery` in JSON. The response has one record per line, without
- * `node`. Empty lines show that the search is alive, and `endOfNodeLogs` that it is complete.
- */
-export const nodeLogsPath = "/containerLogHistory";
 export const endOfNodeLogs = '{"type":"end"}';
 
 export interface NodeLogQuery extends LogHistoryQuery {

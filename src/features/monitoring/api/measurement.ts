@@ -41,9 +41,6 @@ export const measurementRowSchema = v.object({
   objects: v.record(v.pipe(v.string(), v.regex(/^\w{1,63}\/[ -~]{1,253}$/)), measurementSchema),
 });
 
-/** The kubelet's route, whose response is a list of `MeasurementRow`. */
-export const nodeMetricsPath = "/stats/measurements";
-
 /** Both ends of the range are multiples of `stepMs`, which is a multiple of a stored resolution. */
 export interface MeasurementQuery {
   readonly sinceMs: number;

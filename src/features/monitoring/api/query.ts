@@ -24,7 +24,7 @@ export const monitoringQueryPath = (endpoint: string, { namespace, ...fields }: 
   `${monitoringPath}${namespace ? `/namespaces/${namespace}` : ""}/${endpoint}?${queryStringOf(fields)}`;
 
 /** Each defined field becomes a URL parameter of the same name. Lists are repeated. */
-export function queryStringOf(fields: object): string {
+function queryStringOf(fields: object): string {
   const parameters = Object.entries(fields).flatMap(([name, value]) =>
     [value ?? []].flat().map((each): [string, string] => [name, String(each)]),
   );

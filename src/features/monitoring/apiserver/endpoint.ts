@@ -1,7 +1,8 @@
 /** What the endpoints of the monitoring API have in common. */
 import { badRequest, isNodeReady, notFound, parseTime } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { type MountedApiContext, readText } from "#apiserver/index.ts";
+import type { MountedApiContext } from "#apiserver/index.ts";
+import { readText } from "#lib/base/index.ts";
 import type { HistoryQuery } from "../api/index.ts";
 import { decodeNodeRecord, timelinePrefix } from "../api/timeline-record.ts";
 

@@ -1,28 +1,17 @@
 /** The `metrics` endpoint, which merges the history of all nodes. */
 import * as v from "valibot";
 import { badRequest, forbidden } from "#api/index.ts";
+import { kubeletPathOf } from "#api/kubelet/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
-import { readText } from "#apiserver/index.ts";
-import { compare, errorMessage, Semaphore } from "#lib/base/index.ts";
-import {
-  type MetricSeries,
-  type MetricsHistory,
-  queryStringOf,
-  selectsObject,
-  type UnavailableNode,
-} from "../api/index.ts";
-import {
-  addMeasurements,
-  downsample,
-  type Measurement,
-  type MeasurementRow,
-  measurementRowSchema,
-  nodeMetricsPath,
-} from "../api/measurement.ts";
+import { compare, errorMessage, Semaphore, readText } from "#lib/base/index.ts";
+import { type MetricSeries, type MetricsHistory, selectsObject, type UnavailableNode } from "../api/index.ts";
+import { nodeMetricsRoute } from "../api/kubelet-routes.ts";
+import { addMeasurements, downsample, type Measurement, type MeasurementRow } from "../api/measurement.ts";
 import { listNodes, listRemovedNodes, type MonitoringRequest, namespaceUidOf, queryNode } from "./endpoint.ts";
 import { type MetricsRange, metricsRangeOf, metricValuesOf, pointsMax } from "./metric-series.ts";
 
-const timeoutMs = 5_000;
+/** All nodes share one deadline. */
+const { timeoutMs } = nodeMetricsRoute;
 const parallelNodesMax = 16;
 const nodeResponseBytesMax = 8 * 1024 * 1024;
 /** Series times intervals. */
@@ -37,7 +26,7 @@ export async function serveMetrics(request: MonitoringRequest): Promise<Response
   const range = metricsRangeOf({ ...query, points }, world.clock.now());
   const { sinceMs, untilMs, stepMs } = range;
   const namespaceUid = query.namespace && namespaceUidOf(request, query.namespace);
-  const path = `${nodeMetricsPath}?${queryStringOf({ sinceMs, untilMs, stepMs, namespaceUid, objects: query.objects })}`;
+  const path = kubeletPathOf(nodeMetricsRoute, { sinceMs, untilMs, stepMs, namespaceUid, objects: query.objects });
   const namespaces = await readableNamespaces(request);
 
   const merged = new Map<string, Series>();
@@ -111,7 +100,7 @@ async function readableNamespaces(request: MonitoringRequest): Promise<ReadonlyM
 }
 
 function parseRows(json: string, { sinceMs, untilMs, stepMs }: MetricsRange): readonly MeasurementRow[] {
-  const { success, output } = v.safeParse(v.array(measurementRowSchema), JSON.parse(json), { abortEarly: true });
+  const { success, output } = v.safeParse(nodeMetricsRoute.output, JSON.parse(json), { abortEarly: true });
   if (!success) throw new Error("the node sent an invalid response");
   return output.filter(({ startMs }) => sinceMs <= startMs && startMs < untilMs && startMs % stepMs === 0);
 }

@@ -1,26 +1,16 @@
 /** Reads one node's search results. The node may be hostile, so its records are validated, and bounded in bytes and time. */
 import * as v from "valibot";
+import { kubeletPathOf } from "#api/kubelet/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { errorMessage, linesOf, raceTimeout, sleep } from "#lib/base/index.ts";
-import { endOfNodeLogs, logLimits, type LogRecord, type NodeLogQuery, nodeLogsPath } from "../api/index.ts";
+import { endOfNodeLogs, logLimits, type LogRecord, type NodeLogQuery } from "../api/index.ts";
+import { nodeLogsRoute } from "../api/kubelet-routes.ts";
 import { type MonitoringRequest, queryNode } from "./endpoint.ts";
 
-const silenceMsMax = 10_000;
 /** The merge waits for the slowest node, which must leave the other nodes time to deliver. */
 const waitMsMax = 3 * 60_000;
 const bytesPerTurn = 64 * 1024;
 const brokenOff = "its response broke off";
-
-const label = v.pipe(v.string(), v.maxLength(1024));
-const time = v.pipe(v.string(), v.regex(/^\d{4}-[\d-]{5}T[\d:]{8}\.\d{9}Z$/), v.isoTimestamp());
-const integer = v.pipe(v.number(), v.safeInteger());
-const run = { time, object: label, pod: label, container: label, restartCount: integer };
-const recordSchema = v.variant("type", [
-  v.object({ type: v.literal("line"), ...run, stream: v.picklist(["stdout", "stderr"]), text: v.string() }),
-  v.object({ type: v.literal("exit"), ...run, exitCode: integer, reason: label }),
-  v.object({ type: v.literal("gap"), time, endTime: time, object: label, reason: label }),
-  v.object({ type: v.literal("unavailable"), reason: label }),
-]);
 
 /** Never throws. After any failure, the last record is of type `unavailable`. */
 export async function* readNodeLogs(
@@ -42,7 +32,7 @@ export async function* readNodeLogs(
 
 function parseRecord(line: string) {
   try {
-    return v.parse(recordSchema, JSON.parse(line));
+    return v.parse(nodeLogsRoute.output, JSON.parse(line));
   } catch (cause) {
     throw new Error("its response is not valid", { cause });
   }
@@ -53,14 +43,14 @@ async function* download(request: MonitoringRequest, node: Node, query: NodeLogQ
   let waitedMs = 0;
   async function inTime<T>(result: Promise<T>): Promise<T> {
     const startMs = clock.monotonicMs();
-    const value = await raceTimeout(clock, silenceMsMax, { result, late: undefined });
+    const value = await raceTimeout(clock, nodeLogsRoute.timeoutMs, { result, late: undefined });
     if (value === undefined) throw new Error("the node does not respond");
     waitedMs += clock.monotonicMs() - startMs;
     if (waitedMs > waitMsMax) throw new Error("the search took too long; narrow the query");
     return value;
   }
   const aborter = new AbortController();
-  const path = `${nodeLogsPath}?${new URLSearchParams({ query: JSON.stringify(query) })}`;
+  const path = kubeletPathOf(nodeLogsRoute, { query: JSON.stringify(query) });
   try {
     const { body } = await inTime(queryNode(request, node, path, AbortSignal.any([request.signal, aborter.signal])));
     if (body === null) return;

@@ -6,7 +6,7 @@ import { takeRouteTraffic } from "#features/ingress/app/state-socket.ts";
 import { type KubeletExtension, RequestError } from "#node/kubelet/public.ts";
 import { MetricsDatabase } from "../node/metrics/database.ts";
 import { MetricsRecorder, writeRouteErrors } from "../node/metrics/recorder.ts";
-import { metricsHistoryRoutes } from "../node/metrics/routes.ts";
+import { nodeMetricsRoute } from "../api/kubelet-routes.ts";
 import { MetricsStore } from "../node/metrics/store.ts";
 import { NamespaceUids } from "../node/namespaces.ts";
 
@@ -17,7 +17,7 @@ export function metricsHistoryKubeletExtension({ config, paths, namespaces }: Ku
     return {
       // Nothing else would remove the last report from before monitoring was disabled.
       start: (kubelet) => void kubelet.started.then(() => writeRouteErrors(kubelet, null)),
-      routes: (_kubelet, needs) => metricsHistoryRoutes(refuse, needs),
+      routes: (_kubelet, router) => router.serve(nodeMetricsRoute, refuse),
     };
   }
   let store: MetricsStore;
@@ -35,7 +35,7 @@ export function metricsHistoryKubeletExtension({ config, paths, namespaces }: Ku
         disks: () => [...diskReservesOf(config, paths)(), volumes].filter(({ directory }) => existsSync(directory)),
       });
     },
-    routes: (_kubelet, needs) => metricsHistoryRoutes((query) => store.query(query), needs),
+    routes: (_kubelet, router) => router.serve(nodeMetricsRoute, (query) => store.query(query)),
     problems: () => recorder.problems,
     stop: () => recorder.stop(),
   };

@@ -1,4 +1,5 @@
 import { parseHostPathId } from "#api/index.ts";
+import { callKubelet, kubeletRoutes } from "#api/kubelet/index.ts";
 import { checkNodeName, openSession } from "#cli/connection/index.ts";
 import { defineCommand, UsageError } from "#cli/index.ts";
 import { backupSourceIdOf } from "#features/backup/cli/volume/rules.ts";
@@ -19,8 +20,7 @@ export const volumeAcceptCommand = defineCommand(
     if (target === undefined) throw new UsageError(`${argument} is not a path; specify NODE:/PATH`);
     const { nodeName, path } = target;
     await checkNodeName(client, nodeName);
-    const url = `/api/v1/nodes/${nodeName}/proxy/acceptedPaths?path=${encodeURIComponent(path)}`;
-    const lines = (await (await client.raw(url, { method: "PUT" })).json()) as readonly string[];
+    const lines = await callKubelet({ world: io, client }, nodeName, kubeletRoutes.acceptPath, { path });
     if (lines.length === 0)
       throw new UsageError(`node ${nodeName} has no record of ${path}; "agent status" names the path to accept`);
     for (const line of lines) io.out(`${escapeControls(line)}\n`);

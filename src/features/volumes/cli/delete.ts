@@ -1,3 +1,4 @@
+import { callKubelet, kubeletRoutes } from "#api/kubelet/index.ts";
 import { openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, type Plan, withProgress } from "#cli/index.ts";
 import { findUnknownDirectory, readVolumeOverview } from "./directories.ts";
@@ -21,8 +22,8 @@ async function planDeletion(io: Io, location: string, options: Options): Promise
     async apply(print) {
       // A volume may have started to use the directory while the prompt was open.
       findUnknownDirectory(await readVolumeOverview(client), location);
-      const path = `/api/v1/nodes/${encodeURIComponent(nodeName)}/proxy/${kind}/${encodeURIComponent(name)}`;
-      await withProgress(io, `deleting ${location}`, async () => (await client.raw(path, { method: "DELETE" })).text());
+      const remove = () => callKubelet({ world: io, client }, nodeName, kubeletRoutes.removeDirectory(kind), { name });
+      await withProgress(io, `deleting ${location}`, remove);
       print({ text: `${location} deleted\n`, data });
     },
   };

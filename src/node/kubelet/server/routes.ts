@@ -9,7 +9,7 @@ import type { OpenExchange } from "#lib/http/index.ts";
 import { prometheusContentType } from "#lib/metrics/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import { volumeCommand } from "#api/index.ts";
-import type { RequireAccess } from "../extension.ts";
+import { kubeletRoutes, type ServerListOfferResponse } from "#api/kubelet/index.ts";
 import type { KubeletHost } from "../host.ts";
 import type { RuntimePod } from "../pod/runtime-cache.ts";
 import type { StatsProvider } from "../stats/stats-provider.ts";
@@ -24,12 +24,13 @@ import {
 import { DelegatedAuth, type DelegatedAuthOptions } from "./access/reviews.ts";
 import { findContainerForLogs, findPod, findRunningContainer } from "./find-container.ts";
 import { HealthChecks } from "./health.ts";
-import { localVolumeRoutes, type PeerRouteEnv } from "./local-volume-routes.ts";
+import { sendVolumeContent, serveLocalVolumes } from "./local-volume-routes.ts";
 import { logQueryOf, logStream } from "./logs.ts";
 import { nodeLog, redirect } from "./node-logs.ts";
 import { portForwardSession } from "./port-forward.ts";
 import { remoteCommandOf, remoteCommandSession, volumeCommandSession } from "./remote-command-session.ts";
 import { RequestError } from "./request-error.ts";
+import { handleRoute, type KubeletRouter } from "./router.ts";
 import { runCommand } from "./run-command.ts";
 import {
   acceptSession,
@@ -57,15 +58,14 @@ export interface KubeletApiOptions extends DelegatedAuthOptions {
   readonly runtimePod: (podUid: string) => Promise<RuntimePod>;
   readonly localVolumes: LocalVolumes;
   readonly volumeArchives: VolumeArchives;
-  /** Implements `agent volume accept`, and returns the lines to print. */
   readonly acceptPath: (path: string) => Promise<readonly string[]>;
-  /** Returns the routes of extensions. */
-  readonly moreRoutes: (needs: RequireAccess) => readonly Hono<PeerRouteEnv>[];
+  /** Adds the routes of extensions. */
+  readonly moreRoutes: (router: KubeletRouter) => void;
   /** Returns an image blob that other nodes may copy. */
   readonly imageBlob: (digest: string) => Blob | undefined;
   readonly isQuarantined?: IsQuarantined | undefined;
   readonly reports: StatsProvider;
-  readonly offerServers: ((servers: unknown) => Promise<string>) | undefined;
+  readonly offerServers: ((servers: unknown) => Promise<ServerListOfferResponse>) | undefined;
   /** Returns the object that `/configz` serves. */
   readonly configuration: () => object;
 }
@@ -87,7 +87,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
   const app = new Hono<Env>();
   /** Permission for any one of the subresources is enough. */
   const needs =
-    (subresources: readonly NodeSubresource[], verb?: string): MiddlewareHandler<PeerRouteEnv> =>
+    (subresources: readonly NodeSubresource[], verb?: string): MiddlewareHandler<Env> =>
     async (c, next) => {
       await gate.check(c.req.raw, c.env, subresources, verb);
       await next();
@@ -97,6 +97,11 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
    * containers.
    */
   const entersContainers = needs(["proxy"], "create");
+  const router: KubeletRouter = {
+    serve: (route, handle) =>
+      void app.on(route.method, route.path, needs([route.access]), ({ req }) => handleRoute(route, handle, req)),
+    serveRaw: (pattern, handle) => void app.all(pattern, ({ req }) => handle(req.raw, req.path)),
+  };
 
   const health = new HealthChecks();
   for (const path of ["/healthz", "/healthz/:name"]) {
@@ -107,22 +112,9 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
     });
   }
   app.get("/configz", needs(["configz", "proxy"]), () => Response.json({ kubeletconfig: options.configuration() }));
-  // This server reads no request bodies, so the list is passed as JSON in the query.
-  app.put("/servers", needs(["proxy"]), async (c) =>
-    options.offerServers
-      ? Response.json(await options.offerServers(JSON.parse(c.req.query("list") ?? "null")))
-      : notFound(),
-  );
-  // Only a notification. The list comes from the API server, so the caller cannot choose what is revoked.
-  app.put("/revocations", needs(["proxy"]), async () => {
-    await reviews.fetchRevocations();
-    return Response.json({});
-  });
-  app.put("/acceptedPaths", needs(["proxy"]), async (c) => {
-    const path = c.req.query("path") ?? "";
-    if (!path.startsWith("/")) throw new RequestError(400, "the path must be absolute");
-    return Response.json(await options.acceptPath(path));
-  });
+  router.serve(kubeletRoutes.offerServers, async ({ list }) => options.offerServers?.(JSON.parse(list)) ?? notFound());
+  router.serve(kubeletRoutes.fetchRevocations, () => reviews.fetchRevocations().then(() => ({})));
+  router.serve(kubeletRoutes.acceptPath, ({ path }) => options.acceptPath(path));
   const { metrics, summary, history } = options.reports;
   for (const [path, report] of [
     ["/metrics", metrics.kubelet],
@@ -140,7 +132,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
   app.on(["GET", "POST"], "/stats/summary", needs(["stats"]), async (c) =>
     Response.json(await summary({ onlyCpuAndMemory: c.req.query("only_cpu_and_memory") === "true" })),
   );
-  app.get("/stats/history", needs(["stats"]), (c) => Response.json(history.since(Number(c.req.query("since") ?? 0))));
+  router.serve(kubeletRoutes.usageHistory, async ({ since = 0 }) => history.since(since));
   app.get("/logs", needs(["log"]), () => redirect("./logs/"));
   app.get("/logs/*", needs(["log"]), async (c) => {
     const response = await nodeLog(options.host, new URL(c.req.url).pathname.slice("/logs/".length));
@@ -157,8 +149,11 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
     const blob = options.imageBlob(c.req.param("digest"));
     return blob ? new Response(blob.stream(), { headers: { "Content-Length": String(blob.size) } }) : notFound();
   });
-  app.route("/", localVolumeRoutes(options.localVolumes, needs));
-  for (const routes of options.moreRoutes(needs)) app.route("/", routes);
+  serveLocalVolumes(router, options.localVolumes);
+  app.post("/localVolumes/:directory/content", needs(["volumes"]), ({ req, env }) =>
+    sendVolumeContent(options.localVolumes, req.param("directory"), req.raw, env),
+  );
+  options.moreRoutes(router);
 
   app.get("/containerLogs/:namespace/:pod/:container", needs(["proxy"]), async (c) => {
     const { container, ...of } = c.req.param();

@@ -24,7 +24,6 @@ import {
   snapshotContents,
 } from "../../api/backups.ts";
 import { passwordGenerationOf } from "../../api/generations.ts";
-import { volumeBackupResultSchema } from "../../api/job-reports.ts";
 import { backupRules } from "../../api/kinds/backup-rule.ts";
 import {
   type Backup,
@@ -38,6 +37,7 @@ import {
   type SnapshotCopy,
 } from "../../api/kinds/backup.ts";
 import { restores } from "../../api/kinds/restore.ts";
+import { backupJobRoutes } from "../../api/kubelet-routes.ts";
 import type { OpenRepository, Repository, ResticBackupSummary, ResticBackupOptions } from "../../restic/index.ts";
 import { backupCopyCheckStatusOf } from "../copy-check/plan.ts";
 import { backupTimeoutOf, withDeadline, withSignals } from "../deadline.ts";
@@ -508,8 +508,7 @@ export class BackupRun {
       repositories: granted.map(({ repository }) => repository),
     };
     const onProgress = (text: string) => this.#progress.set(titles, text.slice(0, errorLengthMax));
-    const save = () =>
-      runKubeletJob(context, { nodeName, path: "save", resultSchema: volumeBackupResultSchema }, job, onProgress);
+    const save = () => runKubeletJob(context, { nodeName, route: backupJobRoutes.save, input: job }, onProgress);
     return this.#unreachableNodes.retry(context, nodeName, save, onProgress);
   }
 

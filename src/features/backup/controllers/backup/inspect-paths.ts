@@ -1,11 +1,10 @@
 /** Inspects host paths on their node, because only the node can tell a directory from a socket or a missing path. */
-import * as v from "valibot";
 import type { PathInspection } from "#api/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { opaqueObject } from "#lib/base/schema/index.ts";
 import type { BackupSource } from "../../api/backup-sources.ts";
 import { repositoryHostOf, type PathQuery } from "../../api/backups.ts";
 import type { BackupTarget } from "../../api/kinds/backup.ts";
+import { backupJobRoutes } from "../../api/kubelet-routes.ts";
 import { withDeadline } from "../deadline.ts";
 import type { BackupContext } from "../engine.ts";
 import { runKubeletJob } from "../repositories.ts";
@@ -31,8 +30,7 @@ export async function inspectPaths(
     paths: sources.map(({ path }) => path!),
     ...(host?.nodeName === nodeName && host.directory !== undefined && { targetDirectory: host.directory }),
   };
-  const resultSchema = v.array(opaqueObject<PathInspection>());
-  const ask = () => runKubeletJob(context, { nodeName, path: "inspect", resultSchema }, query);
+  const ask = () => runKubeletJob(context, { nodeName, route: backupJobRoutes.inspect, input: query });
   try {
     const answers = await unreachableNodes.retry(context, nodeName, ask);
     return new Map(sources.map((source, index) => [source, { ...answers[index]! }]));

@@ -27,10 +27,10 @@ import { errorMessage, isWithin, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import type { CronJob } from "#api/types/batch.v1.ts";
 import { hasChangedNamespace, newBackupRule } from "../../api/backup-sources.ts";
 import type { HostPathRestoreJob, HostPathRestoreOutcome } from "../../api/backups.ts";
-import { hostPathRestoreOutcomeSchema } from "../../api/job-reports.ts";
 import { backupRules } from "../../api/kinds/backup-rule.ts";
 import type { Backup, BackedUpVolume } from "../../api/kinds/backup.ts";
 import type { Restore, RestoreStatus } from "../../api/kinds/restore.ts";
+import { backupJobRoutes } from "../../api/kubelet-routes.ts";
 import { backupTimeoutOf, withDeadline, withSignals } from "../deadline.ts";
 import type { BackupContext } from "../engine.ts";
 import { BackupRepositories, runKubeletJob } from "../repositories.ts";
@@ -134,11 +134,8 @@ export class HostPathRestore {
     // Try without a snapshot first: a node that already has the files needs no repository.
     const ask = async (job: HostPathRestoreJob, ...signals: AbortSignal[]): Promise<HostPathRestoreOutcome> => {
       using context = withDeadline(this.#context, backupTimeoutOf(target, `the node ${nodeName}`));
-      return await runKubeletJob(
-        withSignals(context, ...signals),
-        { nodeName, path: "restore-host-path", resultSchema: hostPathRestoreOutcomeSchema },
-        job,
-      );
+      const call = { nodeName, route: backupJobRoutes.restoreHostPath, input: job };
+      return await runKubeletJob(withSignals(context, ...signals), call);
     };
     const present = await ask(fill);
     if (!present.needsSnapshot) return present;

@@ -8,7 +8,6 @@
  *
  * A volume's old directory is never modified.
  */
-import * as v from "valibot";
 import { undefinedIfNotFound, resourceReferences, switchVolumeDirectory } from "#api/client/index.ts";
 import {
   formatTime,
@@ -36,6 +35,7 @@ import { hasChangedNamespace } from "../../api/backup-sources.ts";
 import type { VolumeRestoreJob } from "../../api/backups.ts";
 import type { Backup, BackedUpVolume } from "../../api/kinds/backup.ts";
 import type { Restore, RestoreStatus } from "../../api/kinds/restore.ts";
+import { backupJobRoutes } from "../../api/kubelet-routes.ts";
 import { backupTimeoutOf, withDeadline, withSignals } from "../deadline.ts";
 import type { BackupContext } from "../engine.ts";
 import { BackupRepositories, runKubeletJob } from "../repositories.ts";
@@ -100,7 +100,7 @@ export class VolumeRestore {
     const unneeded = hasSwitched ? undefined : await this.#whyUnneeded(destinations);
     if (unneeded !== undefined) {
       for (const directory of directories)
-        await removeVolumeFromNode(client, { nodeName, kind: "localVolumes", directory });
+        await removeVolumeFromNode(this.#context, { nodeName, kind: "localVolumes", directory });
       return { phase: "Succeeded", message: unneeded };
     }
     for (const [index, destination] of destinations.entries())
@@ -140,7 +140,7 @@ export class VolumeRestore {
         const job: VolumeRestoreJob = { repository, snapshotId, directory: directories[index]!, ...sizes };
         using context = withDeadline(this.#context, backupTimeoutOf(this.#backup.spec.target, `the node ${nodeName}`));
         const { lost } = repositories.monitorOf(name.location);
-        await runKubeletJob(withSignals(context, lost), { nodeName, path: "restore", resultSchema: v.unknown() }, job);
+        await runKubeletJob(withSignals(context, lost), { nodeName, route: backupJobRoutes.restore, input: job });
       };
       await readFromAnyCopy(`the volume ${saved.name}`, saved.copies, read, saved.node);
     }

@@ -79,13 +79,6 @@ function compareClock({ address, port }: { readonly address: string; readonly po
   });
 }
 
-/** A kubelet's response to `GET /check`. Both times come from its node's clock. */
-export interface NodeCheck {
-  readonly startedMs: number;
-  readonly endedMs: number;
-  readonly findings: readonly CheckResult[];
-}
-
 /**
  * In a larger cluster, each node checks only this many nodes that follow it in name order, so every node is checked
  * equally often.
@@ -104,7 +97,7 @@ export async function checkRunningNode(of: {
   readonly reachNode: (kubelet: Endpoint & { readonly nodeName: string }) => Promise<Endpoint>;
   /** Tests pod connectivity. Undefined on a node without a pod network. */
   readonly probe: { readonly check: () => Promise<readonly CheckResult[]> } | undefined;
-}): Promise<NodeCheck> {
+}) {
   const { config, query, probe } = of;
   const startedMs = Date.now();
   const file = readNodeFile(dataPaths(config.dataDirectory).node);

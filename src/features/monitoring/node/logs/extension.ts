@@ -1,8 +1,8 @@
 /** Hooks the log history into the kubelet. A node that has never removed a container does not load the archive. */
 import { existsSync } from "node:fs";
-import { Hono } from "hono";
-import type { KubeletExtension, KubeletExtensionContext, PeerRouteEnv, RequireAccess } from "#node/kubelet/public.ts";
-import { type NodeLogQuery, nodeLogsPath } from "../../api/index.ts";
+import type { KubeletExtension, KubeletExtensionContext } from "#node/kubelet/public.ts";
+import type { NodeLogQuery } from "../../api/index.ts";
+import { nodeLogsRoute } from "../../api/kubelet-routes.ts";
 import { NamespaceUids } from "../namespaces.ts";
 import type { LogHistory, LogHistoryOptions } from "./log-history.ts";
 import { originAnnotation, podOriginOf } from "./run.ts";
@@ -14,6 +14,8 @@ export function logHistoryExtension(options: LogHistoryOptions): KubeletExtensio
     const module = await import("./log-history.ts");
     return (history ??= new module.LogHistory(kubelet, options));
   };
+  const search = async ({ query }: { readonly query: string }, signal: AbortSignal) =>
+    new Response((await load()).search(JSON.parse(query) as NodeLogQuery, signal));
   return {
     start(context) {
       kubelet = context;
@@ -27,13 +29,6 @@ export function logHistoryExtension(options: LogHistoryOptions): KubeletExtensio
     },
     beforeContainerRemoval: options.retentionMs > 0 ? async (run) => (await load()).retain(run) : undefined,
     reclaimDisk: async (isRelieved) => history?.reclaimDisk(isRelieved),
-    routes: (_kubelet, needs) => logHistoryRoutes(load, needs),
+    routes: (_kubelet, router) => router.serve(nodeLogsRoute, search),
   };
 }
-
-/** Requires the same permission as `/containerLogs`. */
-export const logHistoryRoutes = (load: () => Promise<LogHistory>, needs: RequireAccess): Hono<PeerRouteEnv> =>
-  new Hono<PeerRouteEnv>().get(nodeLogsPath, needs(["proxy"]), async (c) => {
-    const query = JSON.parse(c.req.query("query") ?? "") as NodeLogQuery;
-    return new Response((await load()).search(query, c.req.raw.signal));
-  });

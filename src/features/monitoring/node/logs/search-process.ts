@@ -27,7 +27,7 @@ export class SearchProcesses implements Disposable {
     this.#command = command;
   }
 
-  /** Returns the response for `nodeLogsPath`. */
+  /** Returns the response for `nodeLogsRoute`. */
   run(namespaceUid: string, signal: AbortSignal, prepare: Prepare): ReadableStream<Uint8Array> {
     const aborter = new AbortController();
     const aborted = AbortSignal.any([signal, aborter.signal]);

@@ -1,0 +1,22 @@
+import * as v from "valibot";
+import type { PathInspection } from "#api/index.ts";
+import { completion, defineKubeletRoute } from "#api/kubelet/index.ts";
+import { opaqueObject, type Schema } from "#lib/base/schema/index.ts";
+import type { HostPathRestoreJob, PathQuery, RepositoryGrant, VolumeBackupJob, VolumeRestoreJob } from "./backups.ts";
+import { hostPathRestoreOutcomeSchema, repositoryListingSchema, volumeBackupResultSchema } from "./job-reports.ts";
+
+const post = <Input extends object, Output>(path: string, input: Schema<Input>, output: Schema<Output>) =>
+  defineKubeletRoute({ method: "POST", path, access: "proxy", input, output, timeoutMs: 60_000 });
+
+/** Each responds with a stream of `BackupJobReport`, whose result is the route's output. */
+export const backupJobRoutes = {
+  save: post("/backups/save", opaqueObject<VolumeBackupJob>(), volumeBackupResultSchema),
+  restore: post("/backups/restore", opaqueObject<VolumeRestoreJob>(), v.unknown()),
+  inspect: post("/backups/inspect", opaqueObject<PathQuery>(), v.array(opaqueObject<PathInspection>())),
+  restoreHostPath: post("/backups/restore-host-path", opaqueObject<HostPathRestoreJob>(), hostPathRestoreOutcomeSchema),
+};
+
+export const repositoryHostRoutes = {
+  grant: post("/backups/grant", opaqueObject<RepositoryGrant>(), completion),
+  list: post("/backups/listing", opaqueObject<Pick<RepositoryGrant, "directory" | "name">>(), repositoryListingSchema),
+};
