@@ -8,7 +8,9 @@ import { buildIfChanged, type CachedBuild } from "./build-cache.ts";
 /** Creates a repository that has been built once. */
 async function createProject() {
   const root = testDirectory();
-  const write = async (path: string, text: string) => void (await Bun.write(join(root, path), text));
+  const write = async (path: string, text: string) => {
+    await Bun.write(join(root, path), text);
+  };
   const compile = async () => {
     await write("dist/agent", "binary");
     await write("dist/sites/index.html", "page");
