@@ -5,6 +5,7 @@ import { ensureFutureReleases, gitSkipReason } from "../other-versions.ts";
 import { ensureGoModule, ensureGoBinary, findGo } from "../go-binaries.ts";
 import { ensurePythonPackages, type PythonPackages } from "../python-packages.ts";
 import { ensureInstalled, ensureRuntime, ensureTool, type ToolName } from "../tools.ts";
+import { writeFastRestic } from "./fast-restic.ts";
 
 interface Source {
   /** Returns why this machine cannot attempt the download, which skips the tests. A failed download fails the run. */
@@ -87,6 +88,10 @@ export const downloads = {
   skopeo: installed("skopeo", "skopeo"),
   bindfs: installed("bindfs", "bindfs"),
   restic: installed("restic", "restic"),
+  "fast restic": {
+    ...installed("restic", "restic"),
+    ensure: () => ensureInstalled("restic", "restic").then(writeFastRestic),
+  },
   docker: installed("dockerd", "docker.io"),
   "host binaries": binariesOfHosts,
   "virtual machine": {

@@ -7,6 +7,7 @@ import { testMsMax } from "#test/support/timeout.ts";
 import { cachedTool } from "../tools.ts";
 import { type CpuTimes, readCpuTimes } from "./cpu-times.ts";
 import { type Download, downloads } from "./downloads.ts";
+import { fastResticDirectory } from "./fast-restic.ts";
 import {
   failedOutcome,
   type TestJobOutcome,
@@ -16,7 +17,7 @@ import {
   outputTail,
 } from "./outcome.ts";
 import type { TestJob } from "./plan.ts";
-import { type TestEnvironment, usesBinary } from "./tiers.ts";
+import { type TestEnvironment, testFileConfigOf, usesBinary } from "./tiers.ts";
 
 export interface ExecuteJobOptions {
   /** Extra arguments for `bun test`, such as `-t NAME`. */
@@ -36,6 +37,8 @@ export interface JobExecution {
   /** Only for a job with several test files. */
   readonly cpuSecondsByFile?: CpuTimes;
 }
+
+const searchPath = `${resolve("node_modules/.bin")}:${process.env.PATH}`;
 
 /** Only guards against hangs. */
 const jobMsMax = 3_600_000;
@@ -110,9 +113,7 @@ async function runTests(
       ...testArguments,
       ...files.map((file) => `./${file}`),
     ];
-    const env: Record<string, string> = usesBinary(environment)
-      ? { KUBUN_E2E: "1", KUBUN_KUBECTL: cachedTool("kubectl") ?? "" }
-      : delayedJitEnv;
+    const env = usesBinary(environment) ? endToEndEnv(files) : delayedJitEnv;
     const { exitCode, output, cpuSeconds } = await spawn(command, { ...env, TEST_CPU_REPORT: cpuReport }, options);
     const report = (await reportFile.exists()) ? await reportFile.text() : undefined;
     const outcome = readTestRun({ name, files, exitCode, output, report });
@@ -120,6 +121,15 @@ async function runTests(
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
+}
+
+function endToEndEnv(files: readonly string[]): Record<string, string> {
+  const hasFastRestic = files.some((file) => testFileConfigOf(file).downloads.includes("fast restic"));
+  return {
+    KUBUN_E2E: "1",
+    KUBUN_KUBECTL: cachedTool("kubectl") ?? "",
+    PATH: hasFastRestic ? `${fastResticDirectory}:${searchPath}` : searchPath,
+  };
 }
 
 function prefixOf(environment: TestEnvironment): readonly string[] {
@@ -138,7 +148,7 @@ async function spawn(
     stdin: "ignore",
     stdout: "pipe",
     stderr: "pipe",
-    env: { ...process.env, PATH: `${resolve("node_modules/.bin")}:${process.env.PATH}`, FORCE_COLOR: "0", ...env },
+    env: { ...process.env, PATH: searchPath, FORCE_COLOR: "0", ...env },
     timeout: jobMsMax,
     killSignal: "SIGKILL",
     signal,

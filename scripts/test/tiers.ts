@@ -50,8 +50,8 @@ export const tierRules: readonly Row[] = [
   ["test/e2e/smoke", "default", "binary"],
 
   // End-to-end tests of the promises in the README and the threat model.
-  ["test/attack/agent/thief", "e2e", "binary", "restic"],
-  ["test/e2e/{backup/{hostile,one-node},{destructive,power}/commands}", "e2e", "binary", "restic"],
+  ["test/attack/agent/thief", "e2e", "binary", "fast restic"],
+  ["test/e2e/{backup/{hostile,one-node},{destructive,power}/commands}", "e2e", "binary", "fast restic"],
   ["test/e2e/backup/new-machine", "e2e", "binary", "restic", "faketime"],
   ["test/e2e/join", "e2e", "binary", "etcdctl"],
   ["test/e2e/{upgrade-one-node,leave,nodes,workload,compose,ingress,pods,crash,reset,snapshot}", "e2e", "binary"],
@@ -68,8 +68,8 @@ export const tierRules: readonly Row[] = [
   ["test/hosts/{nft-listing,mesh/*}", "full", "root", "host binaries"],
   ["test/hosts/{health,reverse-tunnel}", "full", "binary", "host binaries", "restic"],
   ["test/{hosts/*,e2e/{simulated,failover}}", "full", "binary", "host binaries"],
-  ["test/e2e/backup/disaster", "full", "binary", "restic", "faketime"],
-  ["test/e2e/{backup,power}/*", "full", "binary", "restic"],
+  ["test/e2e/backup/disaster", "full", "binary", "fast restic", "faketime"],
+  ["test/e2e/{backup,power}/*", "full", "binary", "fast restic"],
   ["test/e2e/{faults,users,local-volumes,node-loss,upgrade,install}", "full", "binary"],
   ["test/e2e/disks", "full", "binary", "restic", "bindfs"],
   ["test/e2e/older-binary", "full", "binary", "restic"],
