@@ -6,13 +6,12 @@ interface Step {
   readonly command: readonly string[];
 }
 
+const directories = ["src", "cmd", "test", "bench", "scripts"];
+
 export const checkSteps: readonly Step[] = [
-  { name: "format", command: ["bun", "fmt", "--no-script", "--check", "src", "cmd", "test", "bench", "scripts"] },
-  { name: "types", command: ["bun", "check", "--no-script"] },
-  // Only these directories have DOM types.
-  { name: "page types", command: ["bun", "check", "--no-script", "--project", "src/dashboard/browser"] },
-  { name: "play types", command: ["bun", "check", "--no-script", "--project", "src/playground/browser"] },
-  { name: "lint", command: ["oxlint", "--type-aware", "--deny-warnings", "src", "cmd", "test", "bench", "scripts"] },
+  { name: "format", command: ["bun", "fmt", "--no-script", "--check", ...directories] },
+  // The lint rules need every type anyway. Each file is checked with the nearest tsconfig.json that includes it.
+  { name: "types and lint", command: ["oxlint", "--type-aware", "--type-check", "--deny-warnings", ...directories] },
   { name: "dead code", command: ["knip", "--no-progress"] },
   { name: "layers", command: ["bun", "test", "test/tidy.test.ts"] },
 ];
@@ -24,7 +23,7 @@ export async function runChecks(): Promise<readonly string[]> {
     const started = performance.now();
     const { code, stdout, stderr } = await run(step.command);
     const seconds = ((performance.now() - started) / 1000).toFixed(1);
-    console.log(`${code === 0 ? "ok  " : "FAIL"} ${step.name.padEnd(10)} ${seconds} s`);
+    console.log(`${code === 0 ? "ok  " : "FAIL"} ${step.name.padEnd(14)} ${seconds} s`);
     if (code !== 0) {
       console.log(stdout + stderr);
       failed.push(step.name);

@@ -231,7 +231,7 @@ const layers: Record<string, readonly string[]> = {
   playground: ["cli", "dashboard", "lab/library", "control/scheduler", "api/client", "api", "lib/rpc", "lib/base"],
 };
 
-const features = readdirSync("src/features").filter((name) => name !== "README.md");
+const features = readdirSync("src/features").filter((name) => !name.includes("."));
 
 /** The features that import other features. A row may not name itself, or a row below it. */
 const featureImports: Record<string, readonly string[]> = {
