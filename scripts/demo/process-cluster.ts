@@ -1,10 +1,12 @@
 /** Runs the demo's nodes as local processes, each on its own loopback address, in one temporary directory. */
-import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { AgentProcess } from "#lab/chaos/agent-process.ts";
+import { systemClock } from "#lib/base/io.ts";
 import { freePort } from "#test/support/free-ports.ts";
 import { agentPath, AgentCli, type DemoCluster, type DemoNode, type KeptCluster } from "./cluster.ts";
-import { dim, waitFor } from "./terminal.ts";
+import { demoStepMsMax, dim } from "./terminal.ts";
 
 export class ProcessCluster implements DemoCluster {
   readonly #directory = mkdtempSync(join(tmpdir(), "kubun-demo-"));
@@ -100,8 +102,7 @@ class ProcessNode implements DemoNode {
   readonly dataDirectory: string;
   readonly kubeconfig: string;
   readonly #options: NodeOptions;
-  readonly #logPath: string;
-  #process: Bun.Subprocess | undefined;
+  readonly #process: AgentProcess;
 
   constructor(options: NodeOptions) {
     this.#options = options;
@@ -109,11 +110,18 @@ class ProcessNode implements DemoNode {
     this.agent = new AgentCli((words) => this.#command(words), options.removal);
     this.dataDirectory = join(options.directory, options.name);
     this.kubeconfig = join(this.dataDirectory, "admin.kubeconfig");
-    this.#logPath = `${this.dataDirectory}.log`;
+    this.#process = new AgentProcess({
+      name: options.name,
+      clock: systemClock,
+      logFile: `${this.dataDirectory}.log`,
+      // Ctrl-C only reaches the demo, which then stops the agent.
+      isDetached: true,
+      readyWithinMs: demoStepMsMax,
+    });
   }
 
   get pid(): number | undefined {
-    return this.#process?.pid;
+    return this.#process.child?.pid;
   }
 
   /** Runs `agent up` or `agent join …`, waits until the node is ready, and prints its startup output. */
@@ -121,44 +129,26 @@ class ProcessNode implements DemoNode {
     const { name, flags, removal } = this.#options;
     removal.throwIfAborted();
     console.log(dim(`$ agent ${words.join(" ")} --node-name ${name}`));
-    // The log is a file, because with --keep the agent outlives the demo, and a pipe would keep its reader waiting.
-    const log = openSync(this.#logPath, "a");
-    const startsAt = this.log().length;
-    const child = Bun.spawn([agentPath, ...words, "--node-name", name, "--data-dir", this.dataDirectory, ...flags], {
-      stdio: ["ignore", log, log],
-      env: { ...process.env, ...environment },
-      // Ctrl-C only reaches the demo, which then stops the agent.
-      detached: true,
-    });
-    this.#process = child;
-    closeSync(log);
-    const output = await waitFor(`${name} is ready`, async () => {
-      if (child.exitCode !== null || child.signalCode !== null) throw new Error(`${name} did not start`);
-      return /^[^]* is ready after \d+ ms\./.exec(this.log().slice(startsAt).trimStart())?.[0];
-    });
-    console.log(output);
+    const command = [agentPath, ...words, "--node-name", name, "--data-dir", this.dataDirectory, ...flags];
+    const output = await this.#process.start(command, { env: environment });
+    console.log(output.replace(/ Next:[^]*/, ""));
   }
 
   log(): string {
-    return existsSync(this.#logPath) ? readFileSync(this.#logPath, "utf8").trimEnd() : "";
+    return this.#process.readLog().trimEnd();
   }
 
   restart(): Promise<void> {
     return this.start(["up"]);
   }
 
-  kill(): Promise<void> {
+  async kill(): Promise<void> {
     console.log(`$ kill -9 ${this.pid}`);
-    return this.#end();
-  }
-
-  async #end(): Promise<void> {
-    this.#process?.kill("SIGKILL");
-    await this.#process?.exited;
+    await this.#process.stop("SIGKILL");
   }
 
   release(): void {
-    this.#process?.unref();
+    this.#process.child?.unref();
   }
 
   /**
@@ -166,7 +156,7 @@ class ProcessNode implements DemoNode {
    * failure.
    */
   async remove(): Promise<string | undefined> {
-    await this.#end();
+    await this.#process.stop("SIGKILL");
     if (!existsSync(join(this.dataDirectory, "node.json"))) return undefined;
     const command = [agentPath, "reset", "--yes", "--delete-volumes", "--data-dir", this.dataDirectory];
     // Detach, so that a second Ctrl-C does not interrupt the reset.

@@ -117,7 +117,6 @@ describe.skipIf(cannotRun(skipReason))("a single server", () => {
       for (const missing of ["member", "node.json"]) {
         await cluster.stop();
         rmSync(join(cluster.dataDirectory, missing), { recursive: true });
-        cluster.output = "";
         await expect(cluster.start()).rejects.toThrow(/is\s+missing[^]*agent\s+recover/);
         expect(await on(cluster, "recover", "--yes")).toMatchObject({ code: 0 });
         await cluster.start();

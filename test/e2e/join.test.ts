@@ -44,7 +44,7 @@ function isVoting(found: Record<string, string>, count: number): boolean {
 describe.skipIf(cannotRun(skipReason))("a cluster of several nodes", () => {
   const nodes = [1, 2, 3].map((n) => node(n));
   const [first, second, third] = nodes as [Cluster, Cluster, Cluster];
-  const living = () => nodes.filter((each) => each.agent?.exitCode === null && each.agent.signalCode === null);
+  const living = () => nodes.filter((each) => each.isUp);
 
   beforeAll(async () => {
     await first.start();

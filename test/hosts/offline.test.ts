@@ -39,7 +39,7 @@ describe.skipIf(cannotRun(skipReason))("offline mode", () => {
       await eventually("the end of the job", async () => (await shop.statusOf("job")) === "Completed");
 
       await edge.node.crash();
-      await Promise.all([edge.node.join(), shop.serves("a restart")]);
+      await Promise.all([edge.node.restartOffline(), shop.serves("a restart")]);
       await shop.serves("the handover of the ports");
       expect(shop.startsOf("db")).toEqual(["m2"]);
       await shop.keepWriting(offlineMs / 3);
@@ -47,11 +47,11 @@ describe.skipIf(cannotRun(skipReason))("offline mode", () => {
       await shop.cutPower();
       await server.node.must(["delete", "pod", "unwanted", "movable-0", "--force", "--ignore-not-found"]);
       shop.dropPackets();
-      await Promise.all([edge.node.join(), shop.serves("a reboot with dropped packets")]);
+      await Promise.all([edge.node.restartOffline(), shop.serves("a reboot with dropped packets")]);
       await shop.keepWriting(offlineMs / 3);
 
       await shop.cutPower();
-      await Promise.all([edge.node.join(), shop.serves("a reboot without a cable")]);
+      await Promise.all([edge.node.restartOffline(), shop.serves("a reboot without a cable")]);
       await shop.keepWriting(offlineMs / 3);
       expect((await shop.offline()).since).toBe(since);
       expect((await edge.agent("status")).stdout).toContain("default/fenced-0: Not started: its fence has ended");

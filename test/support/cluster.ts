@@ -2,7 +2,10 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { AgentProcess } from "#lab/chaos/agent-process.ts";
+import { systemClock } from "#lib/base/io.ts";
 import { run as runProgram, type RunOptions, type RunResult } from "#scripts/run.ts";
+import { testMsMax } from "./timeout.ts";
 
 export const agentPath = resolve(process.env.KUBUN_AGENT ?? "dist/agent");
 export const kubectlPath = process.env.KUBUN_KUBECTL;
@@ -30,9 +33,13 @@ export class Cluster {
   readonly #cliBinary: string;
   /** Wraps a command so that it runs on the agent's host. */
   readonly #wrap: (command: readonly string[]) => readonly string[];
-  agent: Bun.Subprocess<"ignore", "pipe", "pipe"> | undefined;
-  /** The agent's output since its first start. */
-  output = "";
+  readonly #logFile = `${this.dataDirectory}.log`;
+  readonly #process = new AgentProcess({
+    name: "the agent",
+    clock: systemClock,
+    logFile: this.#logFile,
+    readyWithinMs: testMsMax,
+  });
 
   constructor(flags: readonly string[] = [], options: ClusterOptions = {}) {
     this.flags = flags;
@@ -40,6 +47,19 @@ export class Cluster {
     this.bind = options.bind ?? "127.0.0.1";
     this.binary = options.binary ?? agentPath;
     this.#cliBinary = options.cliBinary ?? agentPath;
+  }
+
+  get agent(): Bun.Subprocess | undefined {
+    return this.#process.child;
+  }
+
+  get isUp(): boolean {
+    return this.#process.isUp;
+  }
+
+  /** The agent's output since its first start. */
+  get output(): string {
+    return this.#process.readLog();
   }
 
   /** Waits until the agent is ready, and returns the milliseconds since its exec. */
@@ -52,50 +72,30 @@ export class Cluster {
     return this.#run(["join", ...(peer ? [peer] : []), ...(token ? ["--token", token] : [])]);
   }
 
+  /** A node that reaches no server never becomes ready, so this waits for its proxy. Needs `--log-level info`. */
+  restartOffline(): Promise<number> {
+    return this.#run(["join"], "the HTTP proxy for Ingresses is ready");
+  }
+
   /** Like `start`, for a node created by `agent backup restore` with these flags. */
   restore(flags: readonly string[]): Promise<number> {
     return this.#run(["backup", "restore", ...flags]);
   }
 
-  async #run(command: readonly string[]): Promise<number> {
+  async #run(command: readonly string[], readyText?: string): Promise<number> {
     const started = performance.now();
     const flags = ["--data-dir", this.dataDirectory, "--bind", this.bind, ...this.flags];
-    const child = Bun.spawn([...this.#wrap([this.binary, ...command, ...flags])], {
-      env: process.env,
-      stdin: "ignore",
-      stdout: "pipe",
-      stderr: "pipe",
-    });
-    this.agent = child;
-    const { promise, resolve: ready, reject } = Promise.withResolvers<void>();
-    const follow = async (stream: ReadableStream<Uint8Array>) => {
-      const decoder = new TextDecoder();
-      let own = "";
-      for await (const chunk of stream) {
-        const text = decoder.decode(chunk, { stream: true });
-        own += text;
-        this.output += text;
-        if (own.includes("is ready")) ready();
-      }
-    };
-    const streams = Promise.all([follow(child.stdout), follow(child.stderr)]);
-    void child.exited.then(async (code) => {
-      await streams;
-      reject(new Error(`agent ${command[0]} ended with code ${code}:\n${this.output}`));
-    });
-    await promise;
+    await this.#process.start(this.#wrap([this.binary, ...command, ...flags]), { readyText });
     return performance.now() - started;
   }
 
   /** Kills the agent with SIGKILL. */
   async crash(): Promise<void> {
-    this.agent?.kill("SIGKILL");
-    await this.agent?.exited;
+    await this.#process.stop("SIGKILL");
   }
 
-  async stop(): Promise<number> {
-    this.agent?.kill("SIGTERM");
-    return (await this.agent?.exited) ?? 0;
+  stop(): Promise<number> {
+    return this.#process.stop("SIGTERM");
   }
 
   /** Stops the agent and removes everything that it has created. */
@@ -104,7 +104,8 @@ export class Cluster {
     const reset = await run(
       this.#wrap([this.#cliBinary, "reset", "--yes", "--delete-volumes", "--data-dir", this.dataDirectory]),
     );
-    for (const path of [this.dataDirectory, this.#kubectlCache]) rmSync(path, { recursive: true, force: true });
+    for (const path of [this.dataDirectory, this.#kubectlCache, this.#logFile])
+      rmSync(path, { recursive: true, force: true });
     if (reset.code !== 0) throw new Error(`agent reset failed: ${reset.stderr}`);
   }
 

@@ -108,8 +108,8 @@ export class Servers implements AsyncDisposable {
   }
 
   async #powerOff(index: number): Promise<void> {
-    const { agent } = this.#nodes[index]!;
-    if (agent?.exitCode === null && agent.signalCode === null) process.kill(firstChildOf(agent.pid), "SIGKILL");
+    const { agent, isUp } = this.#nodes[index]!;
+    if (agent && isUp) process.kill(firstChildOf(agent.pid), "SIGKILL");
     await agent?.exited;
     this.#segment.machines[index]!.reset();
   }

@@ -1,27 +1,18 @@
 /** One agent of the cluster under test: a process of this binary in its own network namespace. */
-import {
-  closeSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  truncateSync,
-  writeFileSync,
-} from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { sleep, type World } from "#lib/base/index.ts";
+import type { World } from "#lib/base/index.ts";
 import { runProgram } from "#lib/base/io.ts";
 import { removeTreeSync, unmountTree } from "#lib/linux/io.ts";
 import { createEtcdStorage, type EtcdStorage } from "#store/etcd/index.ts";
+import { AgentProcess, type AgentProcessOptions } from "./agent-process.ts";
 import { killProcessesOf, stopProcessesOf } from "./machine-processes.ts";
 import type { Machine, SegmentMachine } from "./segment.ts";
 import { commandTimeoutMs, runProgramSync, searchPath } from "./programs.ts";
 import { LoopDisk } from "./loop-disk.ts";
 import { createBootNamespace } from "./boot.ts";
 
-export interface AgentOptions<Host extends Machine> {
+export interface AgentOptions<Host extends Machine> extends Pick<AgentProcessOptions, "isDetached" | "readyWithinMs"> {
   readonly world: Pick<World, "clock" | "random" | "log">;
   readonly machine: Host;
   /** The command that runs this binary. */
@@ -36,10 +27,6 @@ export interface AgentOptions<Host extends Machine> {
    * Call `destroy` in the end.
    */
   readonly hasOwnDisk?: boolean;
-  /** A detached agent does not get the Ctrl-C of the terminal. */
-  readonly isDetached?: boolean;
-  /** The default is a minute. */
-  readonly readyWithinMs?: number;
 }
 
 /** The image that `agent image self` builds. */
@@ -48,7 +35,6 @@ export const selfImage = "kubun.local/agent:latest";
 export const dnsAddress = "10.43.0.10";
 
 const logBytesMax = 64 * 1024 * 1024;
-const pollMs = 50;
 /** The disk is filled in steps of this size. */
 const fillerStepBytes = 1024 * 1024;
 
@@ -56,7 +42,7 @@ export class Agent<Host extends Machine = SegmentMachine> {
   readonly machine: Host;
   readonly #options: AgentOptions<Host>;
   readonly #root: string;
-  #process: Bun.Subprocess | undefined;
+  readonly #process: AgentProcess;
   /** Undefined without `hasOwnDisk`. */
   readonly disk: LoopDisk | undefined;
   #boot: Promise<readonly string[]> | undefined;
@@ -69,6 +55,12 @@ export class Agent<Host extends Machine = SegmentMachine> {
     this.#options = options;
     this.#root = join(options.directory, options.machine.name);
     mkdirSync(this.#root, { recursive: true });
+    this.#process = new AgentProcess({
+      ...options,
+      name: this.name,
+      clock: options.world.clock,
+      logFile: this.#logFile,
+    });
     this.disk = options.hasOwnDisk ? new LoopDisk(join(this.#root, "fs")) : undefined;
   }
 
@@ -90,7 +82,7 @@ export class Agent<Host extends Machine = SegmentMachine> {
   }
 
   get isUp(): boolean {
-    return this.#process !== undefined && this.#process.exitCode === null && this.#process.signalCode === null;
+    return this.#process.isUp;
   }
 
   /** Resolves when the agent reports that it is ready. `join`: the cluster to join at the first start. */
@@ -112,29 +104,7 @@ export class Agent<Host extends Machine = SegmentMachine> {
   }
 
   async #spawn(command: readonly string[], token?: string): Promise<void> {
-    const words = await this.#onMachine(command);
-    const log = this.#logFile;
-    const file = openSync(log, "a");
-    const from = statSync(log).size;
-    const options = { stdout: file, stderr: file, detached: this.#options.isDetached ?? false };
-    const child = Bun.spawn(words, {
-      stdin: "ignore",
-      env: { ...process.env, KUBUN_TOKEN: token },
-      ...options,
-    });
-    closeSync(file);
-    this.#process = child;
-    const { clock } = this.#options.world;
-    const untilMs = clock.monotonicMs() + (this.#options.readyWithinMs ?? 60_000);
-    for (;;) {
-      const said = await Bun.file(log).slice(from).text();
-      // This log line is the only sign that startup has finished.
-      if (said.includes("is ready after")) return;
-      if (child.exitCode !== null) throw new Error(`${this.name} exited with code ${child.exitCode}: ${said}`);
-      if (child.signalCode !== null) throw new Error(`${this.name} was killed during startup`);
-      if (clock.monotonicMs() > untilMs) throw new Error(`${this.name} was not ready in time: ${said}`);
-      await sleep(clock, pollMs);
-    }
+    await this.#process.start(await this.#onMachine(command), { env: { KUBUN_TOKEN: token } });
   }
 
   async #onMachine(command: readonly string[]): Promise<string[]> {
@@ -143,9 +113,8 @@ export class Agent<Host extends Machine = SegmentMachine> {
   }
 
   async signal(signal: "SIGKILL" | "SIGTERM" | "SIGSTOP" | "SIGCONT"): Promise<void> {
-    if (!this.isUp) return;
-    this.#process!.kill(signal);
-    if (signal === "SIGKILL" || signal === "SIGTERM") await this.#process!.exited;
+    if (signal === "SIGKILL" || signal === "SIGTERM") await this.#process.stop(signal);
+    else this.#process.child?.kill(signal);
   }
 
   /** Empties the log if it has grown too large. */
@@ -173,7 +142,7 @@ export class Agent<Host extends Machine = SegmentMachine> {
   async #endProcesses(this: Agent): Promise<void> {
     const { world } = this.#options;
     await killProcessesOf(world, this);
-    await this.#process?.exited;
+    await this.#process.child?.exited;
     await unmountTree(this.dataDirectory);
     await this.disk?.remount(world.clock);
     if (this.#isDiskLimited) this.#mountSmallDisk();
