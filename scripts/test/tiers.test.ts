@@ -27,8 +27,9 @@ test.each([
 });
 
 test("every path in the tier table matches an existing file", () => {
+  const filesByRow = Map.groupBy(files, tierRuleIndexOf);
   const unused = tierRules.flatMap(([glob], row) => {
-    const own = files.filter((file) => tierRuleIndexOf(file) === row);
+    const own = filesByRow.get(row) ?? [];
     return alternativesOf(glob).filter((each) => !own.some((file) => new Bun.Glob(`${each}.test.ts`).match(file)));
   });
   expect(unused).toEqual([]);

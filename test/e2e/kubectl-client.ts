@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync,
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { eventually } from "../support/eventually.ts";
+import { kubectlEnv } from "../support/kubectl-env.ts";
 import { type Cluster, kubectlPath, run } from "./harness.ts";
 import type { RunResult } from "#scripts/run.ts";
 
@@ -146,7 +147,7 @@ export class Kubectl {
   }
 
   #run(argv: readonly string[], options: RunOptions): Promise<RunResult> {
-    const env = { ...this.#environment(), ...options.env };
+    const env = { ...kubectlEnv, ...this.#environment(), ...options.env };
     return withAllMessages(this.minor, () => inTurn(() => run(argv, { ...options, env })));
   }
 

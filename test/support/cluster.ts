@@ -5,6 +5,7 @@ import { join, resolve } from "node:path";
 import { AgentProcess } from "#lab/chaos/agent-process.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { run as runProgram, type RunOptions, type RunResult } from "#scripts/run.ts";
+import { kubectlEnv } from "./kubectl-env.ts";
 import { testMsMax } from "./timeout.ts";
 
 export const agentPath = resolve(process.env.KUBUN_AGENT ?? "dist/agent");
@@ -114,7 +115,7 @@ export class Cluster {
     options: { readonly stdin?: string; readonly timeoutMs?: number } = {},
   ): Promise<RunResult> {
     // kubectl's cache is per address, and all clusters of these tests have the same address.
-    const env = { KUBECONFIG: this.kubeconfig, KUBECACHEDIR: this.#kubectlCache };
+    const env = { ...kubectlEnv, KUBECONFIG: this.kubeconfig, KUBECACHEDIR: this.#kubectlCache };
     return run(this.#wrap([kubectlPath ?? "kubectl", ...args]), { ...options, env });
   }
 

@@ -11,6 +11,7 @@ import { join } from "node:path";
 import { split } from "shlex";
 import { parseYamlDocuments } from "#api/index.ts";
 import { run } from "#scripts/run.ts";
+import { kubectlEnv } from "../../support/kubectl-env.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { serviceAccount } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
@@ -39,7 +40,8 @@ const mask = (text: string): string =>
     .replaceAll(/\b10\.\d+\.\d+\.\d+|127\.0\.0\.1:\d+/g, "ADDRESS")
     .replaceAll(/(?<= )(\d+m)?\d+s(?: +|$)/gm, "AGE ")
     .replaceAll(/kube-api-access-\w+/g, "TOKEN-VOLUME")
-    .replaceAll(/\S*kubun-kubectl-\w+\//g, "")
+    // Without the anchor, this takes quadratic time on JSON.
+    .replaceAll(/(^|\s)\S*kubun-kubectl-\w+\//g, "$1")
     .replaceAll(/ +$/gm, "");
 
 /** JSON and YAML are compared as data, and other output without its alignment. */
@@ -63,7 +65,10 @@ async function readObjects(api: TestServer): Promise<Record<string, unknown>> {
 }
 
 const runKubectlIn: typeof runAgentIn = (directory, words, kubeconfig = "kubeconfig") =>
-  run([kubectls.at(-1)!, ...words], { cwd: directory, env: { KUBECONFIG: kubeconfig, HOME: directory } });
+  run([kubectls.at(-1)!, ...words], {
+    cwd: directory,
+    env: { ...kubectlEnv, KUBECONFIG: kubeconfig, HOME: directory },
+  });
 
 /** Starts an API server, and returns a function that runs one command against it. */
 async function openClient(stack: AsyncDisposableStack, runIn: typeof runAgentIn, files: readonly string[]) {

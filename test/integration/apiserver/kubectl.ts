@@ -5,6 +5,7 @@ import { join, resolve } from "node:path";
 import { runProgram } from "#cli/program/root.ts";
 import { bufferIo } from "#cli/terminal/test-io.ts";
 import { createProgram } from "#cmd/agent/commands.ts";
+import { kubectlEnv } from "../../support/kubectl-env.ts";
 import { listenLocally, testPki } from "./certificates.ts";
 import type { TestServer } from "./harness.ts";
 
@@ -40,7 +41,7 @@ export async function openKubectl(api: TestServer): Promise<Kubectl> {
     directory,
     async run(kubectl, ...args) {
       const child = Bun.spawn([kubectl, `--cache-dir=${directory}/cache`, ...args], {
-        env: { ...process.env, KUBECONFIG: join(directory, "kubeconfig") },
+        env: { ...process.env, ...kubectlEnv, KUBECONFIG: join(directory, "kubeconfig") },
         cwd: directory,
         stdout: "pipe",
         stderr: "pipe",
