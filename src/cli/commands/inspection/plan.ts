@@ -89,7 +89,7 @@ async function planManifests(session: Session, objects: readonly KubeObject[]): 
   const { client } = session;
   const snapshot = withPlannedStorage(await snapshotOf(session), {
     claims: await plannedClaims(session, objects),
-    volumes: objects.filter((each) => each.kind === "PersistentVolume") as readonly PersistentVolume[],
+    volumes: objects.filter((each) => each.kind === "PersistentVolume").map(plannedVolume),
   });
   const nodes = objects.filter((each) => each.kind === "Node") as readonly Node[];
   for (const node of nodes) snapshot.cluster.putNode(withAllocatable(node));
@@ -141,6 +141,11 @@ async function plannedClaims(
   return (await Promise.all(made)).flat();
 }
 
+/** Adds the fields that the scheduler expects of a stored volume. */
+function plannedVolume(volume: PersistentVolume): PersistentVolume {
+  return { spec: {}, ...volume, metadata: { name: "", uid: "planned", ...volume.metadata } };
+}
+
 function withAllocatable(node: Node): Node {
   const allocatable = node.status?.allocatable ?? node.status?.capacity;
   if (!allocatable) {
@@ -150,7 +155,7 @@ function withAllocatable(node: Node): Node {
   }
   return {
     ...node,
-    metadata: { ...node.metadata, uid: node.metadata.name ?? "" },
+    metadata: { name: "", ...node.metadata, uid: node.metadata.name ?? "" },
     status: { ...node.status, allocatable },
   };
 }

@@ -35,7 +35,7 @@ export function withPlannedStorage(snapshot: Snapshot, { claims, volumes }: Plan
  * Placeholder for volumes that have yet to be provisioned. Their topology is unknown, so every node is assumed to have
  * access.
  */
-const unprovisioned: PersistentVolume = { metadata: { name: "to be made" }, spec: {} };
+const unprovisioned: PersistentVolume = { metadata: { name: "to be made", uid: "planned" }, spec: {} };
 const placeholders = new Map([[unprovisioned.metadata.name!, unprovisioned]]);
 
 /** Returns the claim as it would be once its volume is provisioned. */

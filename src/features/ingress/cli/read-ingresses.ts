@@ -14,9 +14,11 @@ export async function readAndCheckIngresses(
   const { filename } = options;
   if (filename.length > 0) {
     const objects = await readManifests(io, { filename, recursive: true });
+    // The routing code expects the fields of stored objects.
     const placed = objects.map((each) => ({
+      spec: {},
       ...each,
-      metadata: { namespace: options.namespace ?? "default", ...each.metadata },
+      metadata: { name: "", uid: "", namespace: options.namespace ?? "default", ...each.metadata },
     }));
     const isSettings = ({ kind, metadata }: KubeObject) =>
       kind === "ConfigMap" && metadata.labels?.[nameLabel] === "ingress-nginx";

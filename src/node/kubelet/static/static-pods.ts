@@ -42,12 +42,12 @@ export class StaticPods {
 
   async start(): Promise<void> {
     const { runtimeCache } = this.#options;
-    // Files may have changed while the kubelet was down. These pods have no spec until their file is found.
+    // Files may have changed while the kubelet was down. These pods have no containers until their file is found.
     for (const uid of await runtimeCache.uids()) {
       const [sandbox] = (await runtimeCache.pod(uid)).sandboxes;
       if (sandbox?.annotations[configSourceAnnotation] !== "file") continue;
       const { podName: name, podNamespace: namespace, annotations } = sandbox;
-      this.#running.set(uid, { metadata: { uid, name, namespace, annotations } });
+      this.#running.set(uid, { metadata: { uid, name, namespace, annotations }, spec: { containers: [] } });
     }
     await this.#manifests.start();
   }
@@ -88,7 +88,7 @@ export class StaticPods {
     const { world, workers } = this.#options;
     if (pod.metadata.deletionTimestamp) return;
     const deletionTimestamp = formatTime(world.clock.now() + graceSecondsOf(pod) * 1000);
-    this.#update({ spec: { containers: [] }, ...pod, metadata: { ...pod.metadata, deletionTimestamp } });
+    this.#update({ ...pod, metadata: { ...pod.metadata, deletionTimestamp } });
     void workers.get(pod.metadata.uid)!.down.then(() => workers.remove(pod.metadata.uid!));
   }
 
