@@ -5,7 +5,7 @@
  *     bun scripts/compare-definitions.ts [DIRECTORY]    needs root; the first run builds kube-apiserver and etcd
  */
 import { readFileSync } from "node:fs";
-import { parseYamlDocuments, resolveStructType } from "#api/index.ts";
+import { type Draft, parseYamlDocuments, resolveStructType } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { ask } from "#test/e2e/node-inspection.ts";
 import { eventually } from "#test/support/eventually.ts";
@@ -29,7 +29,7 @@ const schemas = [
 await using stack = new AsyncDisposableStack();
 const kubun = await startServers(stack);
 const counts = { definitions: 0, differences: 0 };
-const installed: CustomResourceDefinition[] = [];
+const installed: Draft<CustomResourceDefinition>[] = [];
 for (const definition of [await definitionOfKeywords(), ...definitionsIn(process.argv[2])]) {
   if (await isAcceptedByBoth(definition.metadata.name!, collection, definition)) installed.push(definition);
 }
@@ -37,15 +37,17 @@ console.log(`${counts.differences} of ${counts.definitions} definitions were tre
 console.log(`${installed.length} definitions are installed in both servers`);
 await compareDocuments();
 
-function definitionsIn(directory: string | undefined): readonly CustomResourceDefinition[] {
+function definitionsIn(directory: string | undefined): readonly Draft<CustomResourceDefinition>[] {
   if (directory === undefined) return [];
   const files = [...new Bun.Glob("**/*.{json,yaml,yml}").scanSync({ cwd: directory, absolute: true })].sort();
-  const objects = files.flatMap((file) => parseYamlDocuments(readFileSync(file, "utf8")) as CustomResourceDefinition[]);
+  const objects = files.flatMap(
+    (file) => parseYamlDocuments(readFileSync(file, "utf8")) as Draft<CustomResourceDefinition>[],
+  );
   return objects.filter(({ kind }) => kind === "CustomResourceDefinition");
 }
 
 /** Returns a CRD with one field for each variant of `schemas` that both servers accept. */
-async function definitionOfKeywords(): Promise<CustomResourceDefinition> {
+async function definitionOfKeywords(): Promise<Draft<CustomResourceDefinition>> {
   const accepted: unknown[] = [];
   for (const schema of schemas) {
     for (const { whole } of fieldVariantsOf(resolveStructType("apiextensions/v1.JSONSchemaProps"), schema)) {
@@ -55,7 +57,7 @@ async function definitionOfKeywords(): Promise<CustomResourceDefinition> {
   return definitionOf(accepted);
 }
 
-function definitionOf(fields: readonly unknown[]): CustomResourceDefinition {
+function definitionOf(fields: readonly unknown[]): Draft<CustomResourceDefinition> {
   const properties = Object.fromEntries(fields.map((schema, index) => [`field${index}`, schema as object]));
   const schema = { openAPIV3Schema: { type: "object", properties } };
   return {

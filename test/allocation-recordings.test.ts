@@ -6,13 +6,13 @@ import { expect, test } from "bun:test";
 import type { Node } from "#api/types/core.v1.ts";
 import type {
   AllocationResult,
-  DeviceClass,
   DeviceRequestAllocationResult,
   ResourceClaim,
   ResourceSlice,
 } from "#api/types/resource.v1.ts";
 import { allocateDevices } from "#control/scheduler/devices/allocator.ts";
 import { testClaim, testDevices } from "#control/scheduler/devices/test-devices.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import classes from "./testdata/devices/classes.json";
 import text from "./testdata/devices/upstream.jsonl" with { type: "text" };
 
@@ -36,7 +36,11 @@ test.each(recordings.map((each, at) => [at + 1, each] as const))(
     const others = allocated.map((each, at): ResourceClaim => {
       return { ...testClaim(`other-${at}`), status: { allocation: { devices: { results: [each] } } } };
     });
-    const { lister } = testDevices(slices, classes as readonly DeviceClass[], others);
+    const { lister } = testDevices(
+      slices,
+      classes.map((each) => ({ ...each, metadata: liveMeta(each.metadata) })),
+      others,
+    );
     const found = allocateDevices(claims, node, lister);
     if (then.results) expect(found).toEqual(then.results.map(plain));
     // kubun's messages have more detail.

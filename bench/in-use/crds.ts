@@ -1,11 +1,12 @@
 /** Generates CRDs that resemble an operator's CRDs. Pure. */
+import type { Draft } from "#api/index.ts";
 import type { CustomResourceDefinition, JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
 
 const kindsPerGroup = 5;
 /** Makes a CRD about 33 kB. */
 const fieldsPerObject = 17;
 
-export function crdOf(index: number): CustomResourceDefinition {
+export function crdOf(index: number): Draft<CustomResourceDefinition> {
   const group = `group${Math.floor(index / kindsPerGroup)}.example.com`;
   const kind = `Kind${index}`;
   const plural = kind.toLowerCase() + "s";

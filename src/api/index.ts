@@ -1,5 +1,17 @@
 export { backendsOf } from "./kinds/networking/v1/ingress-backends.ts";
-export type { GroupVersionResource, KubeList, KubeObject, WatchEventType } from "./meta/object.ts";
+export type {
+  Draft,
+  GroupVersionResource,
+  KubeList,
+  KubeObject,
+  Manifest,
+  NamedObject,
+  NamespacedMeta,
+  NamespacedObject,
+  LiveMeta,
+  LiveObject,
+  WatchEventType,
+} from "./meta/object.ts";
 export { kubernetesRelease, kubernetesTag } from "./release.ts";
 export { groupVersion } from "./meta/object.ts";
 export * from "./meta/conditions.ts";

@@ -33,6 +33,7 @@ import { isJsonObject } from "#lib/base/index.ts";
 import { PolicyPlanner } from "#node/policy/planner.ts";
 import { podInfoOf } from "#node/policy/pod-info.ts";
 import { planService } from "#node/proxy/plan.ts";
+import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import { ago, hour, KindTester, type UntypedJson, nowMs } from "../conformance/kinds/harness.ts";
 
 type Variant = readonly [path: string, value: unknown];
@@ -126,7 +127,10 @@ const podStatus = {
   conditions: [{ type: "Ready", status: "False" }],
   containerStatuses: [{ name: "c", image: "c:1", restartCount: 5, state: ended, lastState: ended }],
 };
-const service = { metadata, spec: { clusterIP: "10.43.0.2", selector: labels, ports: [{ port: 80 }] } };
+const service = {
+  metadata: namespacedMeta(metadata),
+  spec: { clusterIP: "10.43.0.2", selector: labels, ports: [{ port: 80 }] },
+};
 const backend = { service: { name: "a", port: { number: 80 } } };
 const peers = [{ podSelector: selector, namespaceSelector: selector }, { ipBlock: { cidr: "10.0.0.0/8" } }];
 const ports = [{ port: 80, endPort: 81, protocol: "TCP" }, { port: "http" }];
@@ -230,7 +234,11 @@ function readPod(pod: UntypedJson): void {
   problemCatalog.find({ pods: [pod], services: [service] }, { nowMs });
 }
 
-const storageClass = () => ({ metadata, provisioner: "a", volumeBindingMode: "WaitForFirstConsumer" as const });
+const storageClass = () => ({
+  metadata: liveMeta(metadata),
+  provisioner: "a",
+  volumeBindingMode: "WaitForFirstConsumer" as const,
+});
 const podWith = (spec: object) => testPod("p", { spec });
 const claimingPod = podWith({ volumes: [{ name: "v", persistentVolumeClaim: { claimName: "a" } }] });
 
@@ -290,9 +298,9 @@ const samples: readonly Sample[] = [
     (csiNode) => {
       const storage = {
         ...noStorage,
-        claim: () => ({ metadata, spec: { storageClassName: "a" } }),
+        claim: () => ({ metadata: namespacedMeta(metadata), spec: { storageClassName: "a" } }),
         storageClass,
-        csiDriver: () => ({ metadata, spec: { preventPodSchedulingIfMissing: true } }),
+        csiDriver: () => ({ metadata: liveMeta(metadata), spec: { preventPodSchedulingIfMissing: true } }),
         csiNode: () => csiNode,
       };
       schedule(claimingPod, { storage });
@@ -321,7 +329,11 @@ const samples: readonly Sample[] = [
     },
     (claim) => {
       new ResourceClaimCache(() => {}).put(claim);
-      const devices = { ...noDevices, resourceClaim: () => claim, deviceClass: () => ({ metadata, spec: {} }) };
+      const devices = {
+        ...noDevices,
+        resourceClaim: () => claim,
+        deviceClass: () => ({ metadata: liveMeta(metadata), spec: {} }),
+      };
       schedule(podWith({ resourceClaims: [{ name: "a", resourceClaimName: "a" }] }), { devices });
     },
   ],

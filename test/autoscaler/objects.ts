@@ -5,12 +5,13 @@ import { SchedulingSimulator } from "#control/scheduler/index.ts";
 import { noDevices, noStorage } from "#control/scheduler/test-objects.ts";
 import type { Machine, NodePool, NodePoolSpec } from "#features/autoscaler/api/index.ts";
 import type { ScalingInput } from "#features/autoscaler/controllers/input.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 
 export const startMs = Date.parse("2027-01-01T00:00:00Z");
 
 export function pool(name: string, spec: Partial<NodePoolSpec> = {}, machines: readonly Machine[] = []): NodePool {
   return {
-    metadata: { name, generation: 1 },
+    metadata: liveMeta({ name, generation: 1 }),
     spec: {
       minNodes: 0,
       maxNodes: 10,

@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import type { DaemonSet } from "#api/types/apps.v1.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { desiredNodeFor, planScaling, nextNodePoolStatus } from "#features/autoscaler/controllers/plan.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { scalingInputOf, machine, node, pod, pool } from "./objects.ts";
 
 type Given = Parameters<typeof scalingInputOf>[0];
@@ -130,7 +131,7 @@ describe("scale-down", () => {
     expect(changed(given("Draining", 0, { pods: [], nodes: [cordoned] }))).toEqual(["m Deleting: it is empty"]);
   });
 
-  const budget = { metadata: { name: "b" }, spec: { selector: {} } };
+  const budget = { metadata: namespacedMeta({ name: "b" }), spec: { selector: {} } };
   test.each<readonly [string, Given]>([
     ["fits on no other node", { nodes: [node("m")] }],
     [

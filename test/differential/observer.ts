@@ -62,7 +62,7 @@ export class ObjectStateObserver implements Disposable {
   }
 
   #allPods(): Pod[] {
-    return [...this.#objects.values()].filter(({ kind }) => kind === "Pod");
+    return [...this.#objects.values()].filter((each): each is Pod => each.kind === "Pod");
   }
 
   #observe(object: KubeObject, isDeleted: boolean): void {

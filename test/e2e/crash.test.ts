@@ -76,7 +76,7 @@ describe.skipIf(cannotRun(skipReason))("crash", () => {
     await cluster.crash();
     await cluster.start();
     const times = await cluster.must(["get", "leases", "-o", "jsonpath={.items[*].spec.renewTime}"]);
-    expect(times.split(" ")).toEqual(names.map(() => renewTime));
+    expect<string[]>(times.split(" ")).toEqual(names.map(() => renewTime));
   });
 
   test("a watch resumes from before a SIGKILL", async () => {

@@ -117,7 +117,7 @@ describe.skipIf(cannotRun(skipReason))("NetworkPolicies", () => {
       },
       60_000,
     );
-    expect(phases).toEqual(names.map((name) => (name.includes("friend") ? "Succeeded" : "Failed")));
+    expect<string[]>(phases).toEqual(names.map((name) => (name.includes("friend") ? "Succeeded" : "Failed")));
     // Other nodes learn about a new pod at roughly the same time. Its own node knows it before its containers start.
     for (const name of ["friend-1-m1", "friend-2-m1"]) {
       expect(tcpCounters(await cluster.must(["logs", name]))).toMatchObject({ ActiveOpens: "1", RetransSegs: "0" });

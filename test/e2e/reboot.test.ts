@@ -22,7 +22,7 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a shutdown", () => {
   const notes = testDirectory();
   let cluster: SystemdCluster;
   let m1: SystemdMachine, m2: SystemdMachine, m3: SystemdMachine;
-  let original: readonly (string | undefined)[];
+  let original: readonly string[];
 
   const uidsOf = (pods: readonly Pod[]) => pods.map(({ metadata }) => metadata.uid);
   const notesOf = (name: string) => readFileSync(join(notes, name), "utf8");

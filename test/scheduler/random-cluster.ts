@@ -19,6 +19,7 @@ import type { LabelSelector } from "#api/types/meta.v1.ts";
 import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
 import { defaultProfile } from "#control/scheduler/configuration/default-profile.ts";
 import type { SchedulerProfile, ScoringStrategy } from "#control/scheduler/configuration/profile.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { claimNames, randomDevices, type RandomDevices } from "./random-devices.ts";
 import { randomPlugin, type RandomPlugin } from "./random-plugin.ts";
 import { randomLimits, volumeClaimNames } from "./random-storage.ts";
@@ -222,7 +223,7 @@ const requestedPod: fc.Arbitrary<Pod> = fc
     claims: seldom(fc.subarray([...volumeClaimNames], { minLength: 1, maxLength: 2 }), 9),
   })
   .map(({ namespace, labels, spec: rest, requests: resources, image, hostPort, claims }) => ({
-    metadata: { namespace, labels },
+    metadata: namespacedMeta({ namespace, labels }),
     spec: {
       ...withoutUnset(rest),
       ...(claims
@@ -256,7 +257,10 @@ const neighbour: fc.Arbitrary<Pod> = fc
         ? { topologySpreadConstraints: [{ ...about, maxSkew: 1, whenUnsatisfiable: "DoNotSchedule" as const }] }
         : rule && { affinity: { [rule]: { requiredDuringSchedulingIgnoredDuringExecution: [about] } } };
     const containers = [{ name: "c", image: "small", resources: { requests: { cpu } } }];
-    return { metadata: { namespace: "one", labels: { app } }, spec: { ...rules, priority, containers } };
+    return {
+      metadata: namespacedMeta({ namespace: "one", labels: { app } }),
+      spec: { ...rules, priority, containers },
+    };
   });
 
 const templates = (of: fc.Arbitrary<Pod>) => fc.array(of, { minLength: 1, maxLength: 12, size: "max" });
@@ -334,7 +338,7 @@ const turn: fc.Arbitrary<SchedulingRound> = fc.record({
 const budget: fc.Arbitrary<PodDisruptionBudget> = fc
   .record({ matchLabels: podLabels, disruptionsAllowed: fc.nat(1) })
   .map(({ matchLabels, disruptionsAllowed }) => ({
-    metadata: { name: "b" },
+    metadata: namespacedMeta({ name: "b" }),
     spec: { selector: { matchLabels } },
     status: { disruptionsAllowed },
   }));

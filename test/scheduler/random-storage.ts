@@ -3,18 +3,19 @@ import fc from "fast-check";
 import type { PersistentVolume, PersistentVolumeClaim, PersistentVolumeSpec } from "#api/types/core.v1.ts";
 import type { StorageClass } from "#api/types/storage.v1.ts";
 import type { StorageLister } from "#control/scheduler/storage/claims.ts";
+import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 
 const driver = "example.test/disk";
 const csi = (name: string): PersistentVolumeSpec => ({ csi: { driver, volumeHandle: name } });
 const zone = "topology.kubernetes.io/zone";
 
 const volumes: Readonly<Record<string, PersistentVolume>> = {
-  one: { metadata: {}, spec: csi("one") },
-  two: { metadata: {}, spec: csi("two") },
-  alone: { metadata: {}, spec: csi("alone") },
-  zonal: { metadata: { labels: { [zone]: "a" } }, spec: csi("zonal") },
+  one: { metadata: liveMeta(), spec: csi("one") },
+  two: { metadata: liveMeta(), spec: csi("two") },
+  alone: { metadata: liveMeta(), spec: csi("alone") },
+  zonal: { metadata: liveMeta({ labels: { [zone]: "a" } }), spec: csi("zonal") },
   near: {
-    metadata: {},
+    metadata: liveMeta(),
     spec: {
       ...csi("near"),
       nodeAffinity: {
@@ -27,7 +28,7 @@ const volumes: Readonly<Record<string, PersistentVolume>> = {
 };
 
 const late: StorageClass = {
-  metadata: { name: "late" },
+  metadata: liveMeta({ name: "late" }),
   provisioner: driver,
   volumeBindingMode: "WaitForFirstConsumer",
   allowedTopologies: [{ matchLabelExpressions: [{ key: "zone", values: ["a", "c"] }] }],
@@ -38,9 +39,9 @@ export const volumeClaimNames = [...Object.keys(volumes), "late", "missing"] as 
 
 function claimOf(name: string): PersistentVolumeClaim | undefined {
   if (name === "missing") return undefined;
-  if (name === "late") return { metadata: { name }, spec: { storageClassName: name } };
+  if (name === "late") return { metadata: namespacedMeta({ name }), spec: { storageClassName: name } };
   return {
-    metadata: { name, annotations: { "pv.kubernetes.io/bind-completed": "yes" } },
+    metadata: namespacedMeta({ name, annotations: { "pv.kubernetes.io/bind-completed": "yes" } }),
     spec: { volumeName: name, accessModes: [name === "alone" ? "ReadWriteOncePod" : "ReadWriteOnce"] },
   };
 }
@@ -56,7 +57,7 @@ export function storageWith(limits: Readonly<Record<string, number>>): StorageLi
     Object.entries(limits).map(([name, count]) => {
       return [
         name,
-        { metadata: { name }, spec: { drivers: [{ name: driver, nodeID: name, allocatable: { count } }] } },
+        { metadata: liveMeta({ name }), spec: { drivers: [{ name: driver, nodeID: name, allocatable: { count } }] } },
       ];
     }),
   );

@@ -1,6 +1,6 @@
 /** Simulated clusters with faults and changes, and their state afterwards. `SEEDS=n` runs more, from `FROM` on. */
 import { describe, expect, test } from "bun:test";
-import { findCondition, isConditionTrue } from "#api/index.ts";
+import { type Draft, findCondition, isConditionTrue } from "#api/index.ts";
 import type { DaemonSet, Deployment, StatefulSet } from "#api/types/apps.v1.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { Pod, PodSpec } from "#api/types/core.v1.ts";
@@ -28,18 +28,21 @@ const metadataOf = (name: string) => ({ metadata: { name, namespace: "default" }
 async function createWorkloads({ cluster: { client } }: ClusterChurnSimulation): Promise<void> {
   for (const name of applications) {
     const spec = { replicas: 5, ...workload(name, { containers: containers(badImage) }) };
-    await client.create(references.deployments, { ...metadataOf(name), spec } as Deployment);
+    await client.create(references.deployments, { ...metadataOf(name), spec } as Draft<Deployment>);
     const { selector } = spec;
     const ports = [{ port: 80 }];
     await client.create(references.services, { ...metadataOf(name), spec: { selector: selector.matchLabels, ports } });
     await client.create(references.podDisruptionBudgets, { ...metadataOf(name), spec: { selector, minAvailable: 1 } });
   }
   const spec = { serviceName: "db", replicas: 3, ...workload("db", {}) };
-  await client.create(references.statefulSets, { ...metadataOf("db"), spec } as StatefulSet);
-  await client.create(references.daemonSets, { ...metadataOf("agent"), spec: workload("agent", {}) } as DaemonSet);
+  await client.create(references.statefulSets, { ...metadataOf("db"), spec } as Draft<StatefulSet>);
+  await client.create(references.daemonSets, {
+    ...metadataOf("agent"),
+    spec: workload("agent", {}),
+  } as Draft<DaemonSet>);
   const { template } = workload("job", { containers: containers(jobImage), restartPolicy: "Never" });
   const job = { completions, parallelism: 3, backoffLimit: 100, template };
-  await client.create(references.jobs, { ...metadataOf("job"), spec: job } as Job);
+  await client.create(references.jobs, { ...metadataOf("job"), spec: job } as Draft<Job>);
 }
 
 /** Causes one random fault or change. */
@@ -76,7 +79,7 @@ async function disturb(life: ClusterChurnSimulation): Promise<void> {
 function unsettled({ cluster }: ClusterChurnSimulation, replicas: number): readonly string[] {
   const { informers } = cluster;
   const pods = [...cluster.pods.list()];
-  const isWell = (pod: Pod) =>
+  const isWell = (pod: Draft<Pod>) =>
     isConditionTrue(pod.status?.conditions, "Ready") &&
     !pod.metadata.deletionTimestamp &&
     pod.status?.phase === "Running";

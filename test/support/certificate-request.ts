@@ -1,6 +1,7 @@
 /** CertificateSigningRequests with real keys. */
 import "reflect-metadata";
 import { Pkcs10CertificateRequestGenerator } from "@peculiar/x509";
+import type { Manifest } from "#api/index.ts";
 import type { CertificateSigningRequest, KeyUsage } from "#api/types/certificates.v1.ts";
 
 export type Subject = readonly Readonly<Record<string, string[]>>[];
@@ -13,13 +14,13 @@ export interface RequestOptions {
   readonly usages?: readonly KeyUsage[];
 }
 
-export async function newCsr(options: RequestOptions): Promise<CertificateSigningRequest> {
+export async function newCsr(options: RequestOptions): Promise<Manifest<CertificateSigningRequest>> {
   return (await newKeyAndCsr(options)).request;
 }
 
 /** `publicKey` is SPKI in PEM, as the API server reads it from a client certificate. */
 export async function newKeyAndCsr({ name, subject, signer, usages }: RequestOptions): Promise<{
-  readonly request: CertificateSigningRequest;
+  readonly request: Manifest<CertificateSigningRequest>;
   readonly publicKey: string;
   /** PEM. */
   readonly privateKey: string;

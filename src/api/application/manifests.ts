@@ -1,6 +1,6 @@
 /** Builds the Kubernetes objects that run an application, for `agent deploy` and the dashboard. */
 import { fnv1a32 } from "../meta/hash.ts";
-import type { KubeObject } from "../meta/object.ts";
+import type { KubeObject, Manifest } from "../meta/object.ts";
 import type { Deployment } from "../types/apps.v1.ts";
 import type { Container, PersistentVolumeClaim, Service } from "../types/core.v1.ts";
 import type { Ingress } from "../types/networking.v1.ts";
@@ -51,7 +51,10 @@ function volumeName(path: string): string {
   return [...words.slice(-2).map((word) => word.slice(0, 20)), fnv1a32(path).toString(36)].join("-");
 }
 
-function claimOf({ name }: Application, { path, size }: Application["volumes"][number]): PersistentVolumeClaim {
+function claimOf(
+  { name }: Application,
+  { path, size }: Application["volumes"][number],
+): Manifest<PersistentVolumeClaim> {
   return {
     apiVersion: "v1",
     kind: "PersistentVolumeClaim",
@@ -60,7 +63,7 @@ function claimOf({ name }: Application, { path, size }: Application["volumes"][n
   };
 }
 
-function deploymentOf(application: Application, imageIds: string | undefined): Deployment {
+function deploymentOf(application: Application, imageIds: string | undefined): Manifest<Deployment> {
   const { name, port, replicas } = application;
   const volumes = application.volumes
     .map(({ path }) => volumeName(path))
@@ -121,12 +124,12 @@ function containerOf({ name, image, args, port, env, volumes, memory }: Applicat
   };
 }
 
-function serviceOf({ name }: Application, port: number): Service {
+function serviceOf({ name }: Application, port: number): Manifest<Service> {
   const spec = { selector: { app: name }, ports: [{ port }] };
   return { apiVersion: "v1", kind: "Service", metadata: metadataOf(name), spec };
 }
 
-function ingressOf({ name, hosts }: Application, number: number): Ingress {
+function ingressOf({ name, hosts }: Application, number: number): Manifest<Ingress> {
   const http = () => ({ paths: [{ path: "/", pathType: "Prefix", backend: { service: { name, port: { number } } } }] });
   return {
     apiVersion: "networking.k8s.io/v1",

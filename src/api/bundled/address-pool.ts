@@ -1,9 +1,9 @@
 /** AddressPool: addresses that can be assigned to Services of type LoadBalancer. */
-import type { KubeObject } from "../meta/object.ts";
+import type { LiveObject } from "../meta/object.ts";
 import type { Condition } from "../types/meta.v1.ts";
 import { conditionsProperty, defineBundledKind, objectProperty, readyColumn } from "./bundled-kind.ts";
 
-export interface AddressPool extends KubeObject {
+export interface AddressPool extends LiveObject {
   readonly spec: {
     /** An entry is an address (`192.0.2.7`), a range (`192.0.2.200-192.0.2.219`) or a CIDR (`198.51.100.0/28`). */
     readonly addresses: readonly string[];

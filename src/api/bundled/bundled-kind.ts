@@ -1,5 +1,5 @@
 /** Declares a kind in the group `kubun.dev`: a resource reference for clients, and a CRD for the API server. */
-import type { KubeObject } from "../meta/object.ts";
+import type { KubeObject, Manifest } from "../meta/object.ts";
 import type {
   CustomResourceColumnDefinition,
   CustomResourceDefinition,
@@ -28,7 +28,7 @@ export interface BundledKind<T extends KubeObject> {
     /** Phantom field that carries the object type. Never set. */
     readonly object?: T;
   };
-  readonly definition: CustomResourceDefinition;
+  readonly definition: Manifest<CustomResourceDefinition>;
 }
 
 export function defineBundledKind<T extends KubeObject>(options: BundledKindOptions): BundledKind<T> {

@@ -1,8 +1,8 @@
 /** ClusterImage: maps an image name, cluster-wide, to an image that was loaded on a node. */
-import type { KubeObject } from "../meta/object.ts";
+import type { LiveObject } from "../meta/object.ts";
 import { countProperty, defineBundledKind, objectProperty } from "./bundled-kind.ts";
 
-export interface ClusterImage extends KubeObject {
+export interface ClusterImage extends LiveObject {
   readonly spec: {
     readonly reference: string;
     readonly architecture: string;

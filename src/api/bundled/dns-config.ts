@@ -1,7 +1,7 @@
 /** DNSConfig: forwarding zones, host entries and rewrites for the cluster DNS. A cluster has at most one. */
 import { dnsServerPort } from "../kubun/index.ts";
 import { canonicalDomain, canonicalIp, isIp, splitHostPort } from "#lib/base/index.ts";
-import type { KubeObject } from "../meta/object.ts";
+import type { LiveObject } from "../meta/object.ts";
 import { duplicate, type FieldError, invalidValue } from "../meta/status.ts";
 import {
   defineBundledKind,
@@ -13,7 +13,7 @@ import {
 
 export const dnsConfigName = "default";
 
-export interface DNSConfig extends KubeObject {
+export interface DNSConfig extends LiveObject {
   readonly spec: DNSConfigSpec;
 }
 

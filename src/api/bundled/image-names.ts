@@ -2,6 +2,7 @@
  * The names of loaded images. Each image has a ClusterImage for its tag, and one for `REPOSITORY@DIGEST`, which
  * outlives the tag (decision 0213). Pure.
  */
+import type { Manifest } from "#api/meta/object.ts";
 import { crc32 } from "#lib/base/index.ts";
 import type { ClusterImage } from "./cluster-image.ts";
 
@@ -45,7 +46,7 @@ export const digestReferenceOf = (spec: ImageDigests): string =>
   `${imageRepositoryOf(spec.reference)}@${pinnedDigestOf(spec)}`;
 
 /** Omits the digest entries of images that still have a tag, so that each image is reported once. */
-export function withoutTaggedDigests<T extends ClusterImage>(images: readonly T[]): readonly T[] {
+export function withoutTaggedDigests<T extends Manifest<ClusterImage>>(images: readonly T[]): readonly T[] {
   const keyOf = ({ spec }: T) => `${digestReferenceOf(spec)} ${spec.architecture}`;
   const tagged = new Set(images.filter(({ spec }) => !isDigestReference(spec.reference)).map(keyOf));
   return images.filter((each) => !isDigestReference(each.spec.reference) || !tagged.has(keyOf(each)));

@@ -2,6 +2,7 @@
  * Each node reports the ClusterImages it holds in a Node annotation. This file also runs in browsers, so it imports
  * only types.
  */
+import type { Manifest } from "#api/meta/object.ts";
 import type { Node } from "../types/core.v1.ts";
 import type { ClusterImage } from "./cluster-image.ts";
 
@@ -76,7 +77,7 @@ export function imageCopyBlockerOf(node: Node, { spec }: ClusterImage): string |
 /** Serves `LoadedImage` lists, also to users with only namespaced permissions. */
 export const loadedImagesPath = "/kubun/v1/images";
 
-export interface LoadedImage extends ClusterImage {
+export interface LoadedImage extends Manifest<ClusterImage> {
   readonly status: {
     /** The ready nodes that report a copy. */
     readonly nodes: readonly string[];

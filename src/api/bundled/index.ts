@@ -1,3 +1,4 @@
+import type { Manifest } from "#api/meta/object.ts";
 import type { CustomResourceDefinition } from "../types/apiextensions.v1.ts";
 import { addressPoolDefinition } from "./address-pool.ts";
 import { clusterImageDefinition } from "./cluster-image.ts";
@@ -51,7 +52,7 @@ export {
   type VolumeMoveStatus,
 } from "./volume-move.ts";
 
-export const bundledCrds: readonly CustomResourceDefinition[] = [
+export const bundledCrds: readonly Manifest<CustomResourceDefinition>[] = [
   addressPoolDefinition,
   clusterImageDefinition,
   dnsConfigDefinition,

@@ -1,10 +1,10 @@
 /** LocalVolumeInventory: the local volume and snapshot directories on one node's disk. */
 import type { LocalStorageKind } from "../kinds/storage/local-volumes.ts";
-import type { KubeObject } from "../meta/object.ts";
+import type { LiveObject } from "../meta/object.ts";
 import { countProperty, defineBundledKind, objectProperty } from "./bundled-kind.ts";
 
 /** Named after its node and written by that node's kubelet. Does not exist until the node has had a directory. */
-export interface LocalVolumeInventory extends KubeObject {
+export interface LocalVolumeInventory extends LiveObject {
   readonly spec: { readonly directories: readonly LocalDirectory[] };
 }
 

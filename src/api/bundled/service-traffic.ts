@@ -2,10 +2,10 @@
  * ServiceTraffic: controllers' instructions to the proxies for one Service, and the proxies' traffic counts. It is
  * named after its Service, and exists only while an autoscaler or a guarded Deployment needs it.
  */
-import type { KubeObject } from "../meta/object.ts";
+import type { NamespacedObject } from "../meta/object.ts";
 import { countProperty, defineBundledKind, objectProperty, stringProperty } from "./bundled-kind.ts";
 
-export interface ServiceTraffic extends KubeObject {
+export interface ServiceTraffic extends NamespacedObject {
   readonly spec: ServiceTrafficSpec;
   /** `reports` is keyed by `<node>/<proxy>`. TrafficReportAuthors restricts a worker to its own entries. */
   readonly status?: { readonly reports?: Readonly<Record<string, TrafficReport>> };

@@ -1,5 +1,5 @@
 /** VolumeMove: a request to move a local volume, and its pods, to another node. */
-import type { KubeObject } from "../meta/object.ts";
+import type { LiveObject } from "../meta/object.ts";
 import {
   countProperty,
   defineBundledKind,
@@ -10,7 +10,7 @@ import {
   stringProperty,
 } from "./bundled-kind.ts";
 
-export interface VolumeMove extends KubeObject {
+export interface VolumeMove extends LiveObject {
   readonly spec: {
     readonly volumeName: string;
     /** The move does nothing if the volume is no longer on this node. */

@@ -1,6 +1,6 @@
 /** The Kubernetes CSI VolumeSnapshot API, v1: types and CRDs. */
 import type { Int64 } from "#lib/base/index.ts";
-import type { KubeObject } from "../meta/object.ts";
+import type { LiveObject, Manifest, NamespacedObject } from "../meta/object.ts";
 import type { CustomResourceDefinition, JSONSchemaProps } from "../types/apiextensions.v1.ts";
 import type { ObjectReference } from "../types/core.v1.ts";
 import { placeholderAnnotation } from "../kinds/apiextensions/v1/placeholder.ts";
@@ -13,7 +13,7 @@ export interface SnapshotError {
   readonly time?: string;
 }
 
-export interface VolumeSnapshot extends KubeObject {
+export interface VolumeSnapshot extends NamespacedObject {
   readonly spec: {
     readonly source: { readonly persistentVolumeClaimName?: string; readonly volumeSnapshotContentName?: string };
     readonly volumeSnapshotClassName?: string;
@@ -27,7 +27,7 @@ export interface VolumeSnapshot extends KubeObject {
   };
 }
 
-export interface VolumeSnapshotContent extends KubeObject {
+export interface VolumeSnapshotContent extends LiveObject {
   readonly spec: {
     readonly driver: string;
     readonly deletionPolicy: "Delete" | "Retain";
@@ -47,7 +47,7 @@ export interface VolumeSnapshotContent extends KubeObject {
   };
 }
 
-export interface VolumeSnapshotClass extends KubeObject {
+export interface VolumeSnapshotClass extends LiveObject {
   readonly driver: string;
   readonly deletionPolicy: "Delete" | "Retain";
   readonly parameters?: Readonly<Record<string, string>>;
@@ -87,7 +87,7 @@ const oneOf = (...names: string[]): JSONSchemaProps => ({
 const error = object({ message: text, time });
 
 /** Built on demand when the cluster is created, and not kept in memory. */
-export const snapshotCrds = (): readonly CustomResourceDefinition[] => [
+export const snapshotCrds = (): readonly Manifest<CustomResourceDefinition>[] => [
   snapshotDefinition(),
   contentDefinition(),
   definitionOf(snapshotResources.classes, {
@@ -105,7 +105,7 @@ export const snapshotCrds = (): readonly CustomResourceDefinition[] => [
   }),
 ];
 
-function snapshotDefinition(): CustomResourceDefinition {
+function snapshotDefinition(): Manifest<CustomResourceDefinition> {
   const source = oneOf("persistentVolumeClaimName", "volumeSnapshotContentName");
   const status = object({
     ...texts("boundVolumeSnapshotContentName", "volumeGroupSnapshotName"),
@@ -131,7 +131,7 @@ function snapshotDefinition(): CustomResourceDefinition {
   });
 }
 
-function contentDefinition(): CustomResourceDefinition {
+function contentDefinition(): Manifest<CustomResourceDefinition> {
   const referenceFields = texts("apiVersion", "fieldPath", "kind", "name", "namespace", "resourceVersion", "uid");
   const spec = object(
     {
@@ -178,7 +178,7 @@ interface KindInput {
 function definitionOf(
   { kind, plural, namespaced }: ReturnType<typeof reference>,
   { shortNames, description, schema, columns }: KindInput,
-): CustomResourceDefinition {
+): Manifest<CustomResourceDefinition> {
   const annotations = {
     "api-approved.kubernetes.io": "https://github.com/kubernetes-csi/external-snapshotter/pull/814",
     [placeholderAnnotation]: "1",

@@ -4,6 +4,7 @@
  */
 import {
   ApiError,
+  type Draft,
   type KubeList,
   type KubeObject,
   inProcessResponseObject,
@@ -118,7 +119,7 @@ export function createClient(options: ClientOptions): Client {
     watch: <T extends KubeObject>(resource: ResourceReference<T>, watch: WatchOptions = {}) =>
       watchEvents<T>(resource, watch, send),
 
-    create: <T extends KubeObject>(resource: ResourceReference<T>, object: T, write: WriteOptions = {}) => {
+    create: <T extends KubeObject>(resource: ResourceReference<T>, object: T | Draft<T>, write: WriteOptions = {}) => {
       const { name, namespace } = object.metadata;
       const path = write.subresource
         ? objectPath(resource, { name: name!, namespace }, write.subresource)
@@ -133,7 +134,7 @@ export function createClient(options: ClientOptions): Client {
       body: unknown,
     ) => sendJson<R>("POST", objectPath(resource, name, subresource), body),
 
-    update: <T extends KubeObject>(resource: ResourceReference<T>, object: T, write: WriteOptions = {}) => {
+    update: <T extends KubeObject>(resource: ResourceReference<T>, object: T | Draft<T>, write: WriteOptions = {}) => {
       const { name, namespace } = object.metadata;
       const path = objectPath(resource, { name: name!, namespace }, write.subresource);
       return sendJson<T>("PUT", path + query(writeParameters(write)), typed(resource, object, write.subresource));

@@ -7,6 +7,7 @@ import {
   type KubeObject,
   type LoadedImage,
   loadedImagesPath,
+  type Manifest,
   pinnedDigestOf,
   withoutTaggedDigests,
 } from "#api/index.ts";
@@ -20,7 +21,7 @@ export async function listLoadedImages(client: Client, namespace?: string): Prom
 }
 
 /** Rejects with Conflict if the image was loaded again since it was listed. */
-export async function deleteNamespaceImage(client: Client, { metadata, spec }: ClusterImage): Promise<void> {
+export async function deleteNamespaceImage(client: Client, { metadata, spec }: Manifest<ClusterImage>): Promise<void> {
   const path = `${loadedImagesPath}/${imageNamespaceOf(spec.reference)}/${metadata.name}`;
   await client.raw(`${path}?resourceVersion=${metadata.resourceVersion}`, { method: "DELETE" });
 }
@@ -67,7 +68,10 @@ export async function readImagesInUse(client: Client, namespace?: string): Promi
 }
 
 /** Returns the digest entries that neither a tag among `images` nor a reference in `used` keeps. */
-export function findDanglingImages<T extends ClusterImage>(images: readonly T[], used: Iterable<string>): readonly T[] {
+export function findDanglingImages<T extends Manifest<ClusterImage>>(
+  images: readonly T[],
+  used: Iterable<string>,
+): readonly T[] {
   const keyOf = (reference: string, digest?: string) => `${imageNamespaceOf(reference) ?? ""}@${digest}`;
   const keys = new Set(Array.from(used, (reference) => keyOf(reference, reference.split("@")[1])));
   return withoutTaggedDigests(images).filter(

@@ -7,6 +7,7 @@ import {
   localVolumeInventories,
   type LocalVolumeLocation,
   localVolumeNodeOf,
+  type Manifest,
   pvcResyncPatchOf,
   setAsideAnnotationOf,
   volumeNodeAffinityFor,
@@ -25,17 +26,17 @@ const merge = { type: "merge" } as const;
  *
  * @param operationId identifies the restore or move
  */
-export async function switchVolumeDirectory(
+export async function switchVolumeDirectory<Volume extends Manifest<PersistentVolume>>(
   client: Client,
-  volume: PersistentVolume,
+  volume: Volume,
   to: LocalVolumeLocation,
   operationId: string,
-): Promise<PersistentVolume> {
-  const { name = "", resourceVersion } = volume.metadata;
+): Promise<Volume | PersistentVolume> {
+  const { name, resourceVersion } = volume.metadata;
   const wasMoving = Boolean(volume.metadata.annotations?.[localVolumeAnnotations.moving]);
   const isMoving = Boolean(to.annotations?.[localVolumeAnnotations.moving]);
 
-  let switched = volume;
+  let switched: Volume | PersistentVolume = volume;
   if (!isVolumeAt(volume, to) || wasMoving !== isMoving) {
     // A VolumeMove records both directories itself, and deletes one of them when it ends.
     const isPresent = !wasMoving && !isMoving && (await hasFiles(client, volume));
@@ -49,7 +50,7 @@ export async function switchVolumeDirectory(
     switched = await client.patch(persistentVolumes, { name }, patch, merge);
   }
 
-  const { namespace, name: claimName } = volume.spec?.claimRef ?? {};
+  const { namespace, name: claimName } = volume.spec.claimRef ?? {};
   if (!isMoving && claimName !== undefined && volume.status?.phase === "Bound") {
     const patch = pvcResyncPatchOf(to.nodeName, operationId);
     await undefinedIfNotFound(client.patch(persistentVolumeClaims, { namespace, name: claimName }, patch, merge));
@@ -57,7 +58,7 @@ export async function switchVolumeDirectory(
   return switched;
 }
 
-async function hasFiles(client: Client, volume: PersistentVolume): Promise<boolean> {
+async function hasFiles(client: Client, volume: Manifest<PersistentVolume>): Promise<boolean> {
   const node = { name: localVolumeNodeOf(volume) };
   if (node.name === "" || !isNodeReady(await undefinedIfNotFound(client.get(nodes, node)))) return false;
   const inventory = await undefinedIfNotFound(client.get(localVolumeInventories, node));

@@ -1,7 +1,7 @@
 /**
  * How all components talk to the API server: through a `Transport`, in memory or over TLS, each with its own identity.
  */
-import type { KubeList, KubeObject, WatchEventType } from "#api/index.ts";
+import type { Draft, KubeList, KubeObject, WatchEventType } from "#api/index.ts";
 
 /** Either an in-process API server, or fetch with credentials. */
 export type Transport = (request: Request) => Promise<Response>;
@@ -75,11 +75,19 @@ export interface WatchEvent<T extends KubeObject> {
 /** Every method throws ApiError if the server responds with an error Status, and passes transport errors through. */
 export interface Client {
   get<T extends KubeObject>(resource: ResourceReference<T>, name: ObjectName): Promise<T>;
+  list<T extends KubeObject>(
+    resource: ResourceReference<T>,
+    options: ListOptions & { readonly metadataOnly: true },
+  ): Promise<KubeList<Pick<T, "metadata">>>;
   list<T extends KubeObject>(resource: ResourceReference<T>, options?: ListOptions): Promise<KubeList<T>>;
   /** Ends when the server closes the stream. An ERROR event rejects with its ApiError. */
   watch<T extends KubeObject>(resource: ResourceReference<T>, options?: WatchOptions): AsyncIterable<WatchEvent<T>>;
   /** Uses the namespace in the object's metadata. */
-  create<T extends KubeObject>(resource: ResourceReference<T>, object: T, options?: WriteOptions): Promise<T>;
+  create<T extends KubeObject>(
+    resource: ResourceReference<T>,
+    object: NoInfer<T | Draft<T>>,
+    options?: WriteOptions,
+  ): Promise<T>;
   /** POSTs to a subresource whose request and response are of other kinds (binding, token, eviction). */
   createSubresource<R>(
     resource: ResourceReference<KubeObject>,
@@ -87,7 +95,11 @@ export interface Client {
     subresource: string,
     body: unknown,
   ): Promise<R>;
-  update<T extends KubeObject>(resource: ResourceReference<T>, object: T, options?: WriteOptions): Promise<T>;
+  update<T extends KubeObject>(
+    resource: ResourceReference<T>,
+    object: NoInfer<T | Draft<T>>,
+    options?: WriteOptions,
+  ): Promise<T>;
   patch<T extends KubeObject>(
     resource: ResourceReference<T>,
     name: ObjectName,

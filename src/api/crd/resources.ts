@@ -2,6 +2,7 @@
 import {
   compareVersions,
   defineResource,
+  type Draft,
   groupVersion,
   isConditionTrue,
   type KubeObject,
@@ -25,14 +26,14 @@ export interface CrdResourceOptions {
   /** Calls the conversion webhook. Undefined if versions differ only in `apiVersion`. */
   readonly convert?: ConvertObjects | undefined;
   /** Reloads the CRD with its schemas, which `definition` may lack. */
-  readonly load?: () => CustomResourceDefinition;
+  readonly load?: () => Draft<CustomResourceDefinition>;
   /** A function, so that the resources need not be recreated when the CRD is deleted. */
   readonly isTerminating?: () => boolean;
 }
 
 /** Returns an empty list until the CRD's names are accepted. */
 export function crdResourcesOf(
-  definition: CustomResourceDefinition,
+  definition: Draft<CustomResourceDefinition>,
   options: CrdResourceOptions = {},
 ): readonly ResourceDefinition[] {
   if (!isConditionTrue(definition.status?.conditions, "Established")) return [];
@@ -43,17 +44,19 @@ export function crdResourcesOf(
     .map((version) => resourceOf(definition, version, { stored, isTerminating }));
 }
 
-export const isBeingDeleted = ({ metadata }: CustomResourceDefinition): boolean =>
+export const isBeingDeleted = ({ metadata }: Draft<CustomResourceDefinition>): boolean =>
   metadata.deletionTimestamp !== undefined;
 
 /** While the CRD is being deleted, the storage version is also served, so that its objects can be deleted. */
-export function servedVersionsOf(definition: CustomResourceDefinition): readonly CustomResourceDefinitionVersion[] {
+export function servedVersionsOf(
+  definition: Draft<CustomResourceDefinition>,
+): readonly CustomResourceDefinitionVersion[] {
   const isLast = isBeingDeleted(definition);
   return definition.spec.versions.filter(({ served, storage }) => served || (isLast && storage));
 }
 
 function resourceOf(
-  { metadata, spec, status }: CustomResourceDefinition,
+  { metadata, spec, status }: Draft<CustomResourceDefinition>,
   version: CustomResourceDefinitionVersion,
   { stored, isTerminating }: { readonly stored: StoredVersions; readonly isTerminating: () => boolean },
 ): ResourceDefinition {
@@ -135,7 +138,7 @@ const readFields = (fields: readonly ReadableField[], object: KubeObject): Recor
   Object.fromEntries(fields.map(({ name, read }) => [name, read(object)]));
 
 function deprecationOf(
-  { group, names, versions }: CustomResourceDefinition["spec"],
+  { group, names, versions }: Draft<CustomResourceDefinition>["spec"],
   { name, deprecated, deprecationWarning }: CustomResourceDefinitionVersion,
 ): string | undefined {
   if (!deprecated) return undefined;

@@ -1,5 +1,12 @@
 /** Conversion between the served versions of a custom resource and the stored one. */
-import { groupVersion, type KindName, type KubeObject, readCustomObject, type StructType } from "#api/index.ts";
+import {
+  type Draft,
+  groupVersion,
+  type KindName,
+  type KubeObject,
+  readCustomObject,
+  type StructType,
+} from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { applyDefaults } from "./object/apply-defaults.ts";
 import type { Schema } from "./schema.ts";
@@ -44,19 +51,19 @@ export class StoredVersions {
   readonly #schemas: ReadonlyMap<string, VersionSchema>;
   readonly storageApiVersion: string;
   readonly #convert: ConvertObjects | undefined;
-  readonly load: () => CustomResourceDefinition;
+  readonly load: () => Draft<CustomResourceDefinition>;
 
   /**
    * Without `convert`, conversion only changes `apiVersion`. `load` reloads the CRD with its schemas, which can be
    * megabytes and are rarely needed.
    */
   constructor(
-    { spec }: CustomResourceDefinition,
+    { spec }: Draft<CustomResourceDefinition>,
     convert: ConvertObjects | undefined,
-    load: () => CustomResourceDefinition,
+    load: () => Draft<CustomResourceDefinition>,
   ) {
     const { group, names, versions } = spec;
-    let loaded: CustomResourceDefinition | undefined;
+    let loaded: Draft<CustomResourceDefinition> | undefined;
     const schemaOf = (index: number): Schema => (loaded ??= load()).spec.versions[index]?.schema?.openAPIV3Schema ?? {};
     this.#schemas = new Map(
       versions.map(({ name }, index) => {

@@ -4,7 +4,7 @@
  */
 import { cloneJson } from "#lib/base/index.ts";
 import type { FieldError } from "../meta/status.ts";
-import { type KubeObject, shortGroup } from "../meta/object.ts";
+import { type Draft, type KubeObject, shortGroup } from "../meta/object.ts";
 import type { TypeReference } from "../schema/index.ts";
 import type { CustomResourceDefinition, JSONSchemaProps } from "../types/apiextensions.v1.ts";
 
@@ -108,7 +108,7 @@ export interface CustomResource {
   readonly deprecation: string | undefined;
   readonly scale: ScalePaths | undefined;
   /** Returns the CRD, including its schemas. */
-  source(): CustomResourceDefinition;
+  source(): Draft<CustomResourceDefinition>;
   readonly convertsByWebhook: boolean;
   /** The `group/version` in which objects are stored. */
   readonly storageApiVersion: string;
@@ -240,9 +240,9 @@ export type ListedResource<T extends KubeObject> = ResourceDefinition & { readon
 
 /** Creates a definition, with defaults for missing properties. */
 export function defineResource<T extends KubeObject>(
-  definition: Omit<ResourceDefinition<T>, Optional> & Partial<Pick<ResourceDefinition<T>, Optional>>,
+  definition: Omit<ResourceDefinition<Draft<T>>, Optional> & Partial<Pick<ResourceDefinition<Draft<T>>, Optional>>,
 ): ListedResource<T> {
-  const complete: ResourceDefinition<T> = {
+  const complete: ResourceDefinition<Draft<T>> = {
     type: `${shortGroup(definition.group)}/${definition.version}.${definition.kind}`,
     singular: definition.kind.toLowerCase(),
     shortNames: [],

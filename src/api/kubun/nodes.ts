@@ -1,4 +1,5 @@
 /** Labels and annotations that change how the cluster treats a Node. */
+import type { Draft } from "#api/meta/object.ts";
 import type { Node } from "../types/core.v1.ts";
 
 /** Set after a cluster restore on Nodes that have not reconnected yet. */
@@ -16,7 +17,8 @@ export const reconnectRoleOf = ({ metadata }: Node): ReconnectRole | undefined =
 /** If this label is `true`, the node's pods are not evicted while it is unreachable or not ready. */
 export const keepPodsLabel = "kubun.dev/keep-pods";
 
-export const hasKeepPodsLabel = (node: Node | undefined): boolean => node?.metadata.labels?.[keepPodsLabel] === "true";
+export const hasKeepPodsLabel = (node: Draft<Node> | undefined): boolean =>
+  node?.metadata.labels?.[keepPodsLabel] === "true";
 
 /** Marks a cordon that the node has set itself, to leave the cluster. Uncordoning the node removes it. */
 export const selfCordonedAnnotation = "kubun.dev/self-cordoned";

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import { serverLabel } from "../meta/node-selector.ts";
 import { scrapeTargetOf } from "./metrics-components.ts";
 import { metricsAddressOf, metricsPortsAnnotation } from "./ports.ts";
@@ -12,11 +13,11 @@ test.each([
   ["kube-system", {}, 9153, undefined],
 ] as const)("a Service in %s with selector %j and port %d scrapes %p", (namespace, selector, targetPort, component) => {
   const spec = { selector, ports: [{ port: 80, protocol: "TCP" as const, targetPort }] };
-  expect<unknown>(scrapeTargetOf({ metadata: { namespace }, spec })?.component).toBe(component);
+  expect<unknown>(scrapeTargetOf({ metadata: namespacedMeta({ namespace }), spec })?.component).toBe(component);
 });
 
 const nodeWith = (ports: string, labels = {}) => ({
-  metadata: { labels, annotations: { [metricsPortsAnnotation]: ports } },
+  metadata: liveMeta({ labels, annotations: { [metricsPortsAnnotation]: ports } }),
   spec: { podCIDRs: ["10.42.1.0/24", "fd00:42::/64"] },
 });
 

@@ -1,21 +1,22 @@
 /** The IP families of Services and nodes (KEP-563). */
+import type { Draft } from "#api/meta/object.ts";
 import { canonicalIp, type Cidr, ipFamilyOf, type IpFamily } from "#lib/base/index.ts";
 import type { Node, Service } from "../types/core.v1.ts";
 
 /** The first entry is the Service's primary family. */
-export function serviceIpFamiliesOf({ spec }: Service): readonly IpFamily[] {
+export function serviceIpFamiliesOf({ spec }: Draft<Service>): readonly IpFamily[] {
   const { clusterIPs = [], ipFamilies: named = [] } = spec ?? {};
   if (clusterIPs.length > 0 && clusterIPs[0] !== "None") return clusterIPs.map(ipFamilyOf);
   return named.length > 0 ? (named as IpFamily[]) : [ipFamilyOf(spec?.clusterIP ?? "")];
 }
 
 /** Returns the address at which other nodes reach this one, in the primary IP family. */
-export const internalAddressOf = ({ status }: Pick<Node, "status">): string | undefined =>
+export const internalAddressOf = ({ status }: Pick<Draft<Node>, "status">): string | undefined =>
   status?.addresses?.find(({ type }) => type === "InternalIP")?.address;
 
 /** Returns the first address of this type and family, in its canonical form. */
 export function nodeAddressOf(
-  { status }: Node,
+  { status }: Draft<Node>,
   type: "InternalIP" | "ExternalIP",
   family: IpFamily,
 ): string | undefined {

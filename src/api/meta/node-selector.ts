@@ -1,8 +1,9 @@
 /** Matches nodes against node selectors. Terms are ORed, and the requirements within a term are ANDed. */
+import type { Draft } from "#api/meta/object.ts";
 import type { Node, NodeSelector, NodeSelectorTerm, Pod } from "../types/core.v1.ts";
 import { requirementFromExpression, selectorFromLabels, selectorMatches } from "./labels.ts";
 
-export type NodePredicate = (node: Node) => boolean;
+export type NodePredicate = (node: Draft<Node>) => boolean;
 
 /** A term without requirements matches nothing. */
 export function nodePredicateFromTerm({ matchExpressions = [], matchFields = [] }: NodeSelectorTerm): NodePredicate {
@@ -19,7 +20,7 @@ export function nodePredicateFromSelector({ nodeSelectorTerms = [] }: NodeSelect
 }
 
 /** Returns a test for `nodeSelector` and the required node affinity of a pod, or undefined if the pod has neither. */
-export function nodePredicateFromPod({ spec }: Pod): NodePredicate | undefined {
+export function nodePredicateFromPod({ spec }: Draft<Pod>): NodePredicate | undefined {
   const required = spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
   if (Object.keys(spec?.nodeSelector ?? {}).length === 0 && !required) return undefined;
   const selector = selectorFromLabels(spec?.nodeSelector);

@@ -1,4 +1,5 @@
 /** Whether pods tolerate the taints of nodes. */
+import type { Draft } from "#api/meta/object.ts";
 import type { Node, Taint, Toleration } from "../types/core.v1.ts";
 import type { DeviceTaint, DeviceToleration } from "../types/resource.v1.ts";
 
@@ -16,7 +17,7 @@ export function isTolerated(tolerations: readonly Toleration[] | undefined, tain
 }
 
 /** Returns whether the node has a taint that forbids scheduling and is not tolerated. */
-export function hasUntoleratedTaint({ spec }: Node, tolerations: readonly Toleration[]): boolean {
+export function hasUntoleratedTaint({ spec }: Draft<Node>, tolerations: readonly Toleration[]): boolean {
   const taints = spec?.taints ?? [];
   return taints.some((each) => each.effect !== "PreferNoSchedule" && !isTolerated(tolerations, each));
 }

@@ -1,4 +1,5 @@
 /** What a ResourceClaim uses of a ResourceQuota. */
+import type { Draft } from "#api/meta/object.ts";
 import { deviceClassResourcePrefix, extendedClaimAnnotation } from "../kinds/core/v1/pod/device-resources.ts";
 import { controllerOf } from "../meta/owners.ts";
 import { parseQuantity, type Quantity } from "../meta/quantity.ts";
@@ -9,9 +10,9 @@ import { podUsage } from "./pod-usage.ts";
 
 /** The objects that a claim's usage depends on. Claims and pods are those of its namespace. */
 export interface DeviceLookup {
-  classes(): readonly DeviceClass[];
-  claims(): readonly ResourceClaim[];
-  pod(name: string): Pod | undefined;
+  classes(): readonly Draft<DeviceClass>[];
+  claims(): readonly Draft<ResourceClaim>[];
+  pod(name: string): Draft<Pod> | undefined;
 }
 
 export const deviceGroup = "resource.k8s.io";
@@ -20,7 +21,11 @@ export const deviceClassSuffix = `.deviceclass.${deviceGroup}/devices`;
 const devicesMax = 32;
 
 /** Devices also count as the extended resources of their class, so that a claim cannot bypass a quota on those. */
-export function deviceUsage(claim: ResourceClaim, lookup: DeviceLookup | undefined, nowMs: number): ResourceAmounts {
+export function deviceUsage(
+  claim: Draft<ResourceClaim>,
+  lookup: DeviceLookup | undefined,
+  nowMs: number,
+): ResourceAmounts {
   const counts = [...countDevices(claim)].map(([className, count]) => [className, parseQuantity(count)] as const);
   let usage: ResourceAmounts = new Map(counts.map(([className, count]) => [className + deviceClassSuffix, count]));
   if (lookup === undefined) return usage;
@@ -30,7 +35,7 @@ export function deviceUsage(claim: ResourceClaim, lookup: DeviceLookup | undefin
 }
 
 /** Counts devices by class. If a request has alternatives, the one with the most devices counts. */
-function countDevices({ spec }: ResourceClaim): ReadonlyMap<string, number> {
+function countDevices({ spec }: Draft<ResourceClaim>): ReadonlyMap<string, number> {
   const totals = new Map<string, number>();
   for (const { exactly, firstAvailable = [] } of spec?.devices?.requests ?? []) {
     const options: readonly ExactDeviceRequest[] = exactly ? [exactly] : firstAvailable;
@@ -53,15 +58,15 @@ function extendedUsage(className: string, count: Quantity, lookup: DeviceLookup)
  * Returns the pod whose requests the claim was created for. Anyone can forge the annotation, so a pod pays for only one
  * claim.
  */
-function payingPod(claim: ResourceClaim, lookup: DeviceLookup): Pod | undefined {
-  const ownerOf = (each: ResourceClaim) =>
+function payingPod(claim: Draft<ResourceClaim>, lookup: DeviceLookup): Draft<Pod> | undefined {
+  const ownerOf = (each: Draft<ResourceClaim>) =>
     each.metadata.annotations?.[extendedClaimAnnotation] === "true" ? controllerOf(each) : undefined;
   const owner = ownerOf(claim);
   const pod = owner && lookup.pod(owner.name);
   if (pod === undefined || pod.metadata.uid !== owner!.uid) return undefined;
   const recorded = pod.status?.extendedResourceClaimStatus?.resourceClaimName;
   if (recorded !== undefined) return recorded === claim.metadata.name ? pod : undefined;
-  const order = ({ metadata }: ResourceClaim) => `${metadata.creationTimestamp} ${metadata.name}`;
+  const order = ({ metadata }: Draft<ResourceClaim>) => `${metadata.creationTimestamp} ${metadata.name}`;
   const hasOlder = lookup.claims().some((each) => ownerOf(each)?.uid === owner!.uid && order(each) < order(claim));
   return hasOlder ? undefined : pod;
 }

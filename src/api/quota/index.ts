@@ -7,7 +7,7 @@
 import { equalJson } from "#lib/base/index.ts";
 import { qualifiedResource } from "../meta/status.ts";
 import { parseQuantity, type Quantity, quantityFromValue, quantityValue } from "../meta/quantity.ts";
-import type { KubeObject } from "../meta/object.ts";
+import type { Draft, KubeObject } from "../meta/object.ts";
 import type { PersistentVolumeClaim, Pod, ResourceQuota, ResourceQuotaSpec, Service } from "../types/core.v1.ts";
 import type { ResourceClaim } from "../types/resource.v1.ts";
 import {
@@ -59,19 +59,19 @@ const plainlyCounted: ReadonlySet<string> = new Set([
 
 export function objectUsageOf(counted: CountedObject, nowMs: number): ResourceAmounts {
   const { group, plural, object } = counted;
-  if (group === "" && plural === "pods") return podUsage(object as Pod, nowMs);
+  if (group === "" && plural === "pods") return podUsage(object as Draft<Pod>, nowMs);
   const usage = new Map<string, Quantity>([[`count/${qualifiedResource({ group, resource: plural })}`, one]]);
   if (group === deviceGroup && plural === "resourceclaims") {
-    return addAmounts(usage, deviceUsage(object as ResourceClaim, counted.lookup, nowMs));
+    return addAmounts(usage, deviceUsage(object as Draft<ResourceClaim>, counted.lookup, nowMs));
   }
   if (group !== "") return usage;
   if (plainlyCounted.has(plural)) usage.set(plural, one);
-  if (plural === "services") addService(usage, object as Service);
-  if (plural === "persistentvolumeclaims") addClaim(usage, object as PersistentVolumeClaim);
+  if (plural === "services") addService(usage, object as Draft<Service>);
+  if (plural === "persistentvolumeclaims") addClaim(usage, object as Draft<PersistentVolumeClaim>);
   return usage;
 }
 
-function addService(usage: Map<string, Quantity>, { spec }: Service): void {
+function addService(usage: Map<string, Quantity>, { spec }: Draft<Service>): void {
   const ports = spec?.ports ?? [];
   if (spec?.type === "NodePort") usage.set("services.nodeports", parseQuantity(ports.length));
   if (spec?.type !== "LoadBalancer") return;
@@ -82,7 +82,7 @@ function addService(usage: Map<string, Quantity>, { spec }: Service): void {
 
 const storageClassSuffix = ".storageclass.storage.k8s.io";
 
-function addClaim(usage: Map<string, Quantity>, { metadata, spec, status }: PersistentVolumeClaim): void {
+function addClaim(usage: Map<string, Quantity>, { metadata, spec, status }: Draft<PersistentVolumeClaim>): void {
   // A user can lower the request after an expansion has begun, but the volume may already be larger.
   const size = maxAmounts([spec?.resources?.requests, status?.allocatedResources].map(parseAmounts)).get("storage");
   const storage = size && quantityFromValue(quantityValue(size), size.format);
@@ -151,7 +151,7 @@ export type QuotaResult =
   | { readonly type: "refused"; readonly why: string };
 
 /** Checks whether a write exceeds the quota, and returns the new usage. */
-export function checkQuota({ metadata, spec, status }: ResourceQuota, request: QuotaRequest): QuotaResult {
+export function checkQuota({ metadata, spec, status }: Draft<ResourceQuota>, request: QuotaRequest): QuotaResult {
   const { counted, old, nowMs } = request;
   if (!matchesQuotaScopes(spec ?? {}, counted)) return { type: "notApplicable" };
   const hard = parseAmounts(status?.hard);
@@ -159,8 +159,8 @@ export function checkQuota({ metadata, spec, status }: ResourceQuota, request: Q
   if (concerned.size === 0) return { type: "notApplicable" };
   // An update that moves an object into the scope of the quota is charged like a new object.
   const charged = old && matchesQuotaScopes(spec ?? {}, { ...counted, object: old }) ? old : undefined;
-  const pod = counted.group === "" && counted.plural === "pods" ? (counted.object as Pod) : undefined;
-  const setsPodAmounts = pod !== undefined && (charged === undefined || isResized(pod, charged as Pod));
+  const pod = counted.group === "" && counted.plural === "pods" ? (counted.object as Draft<Pod>) : undefined;
+  const setsPodAmounts = pod !== undefined && (charged === undefined || isResized(pod, charged as Draft<Pod>));
   const missing = setsPodAmounts ? missingPodQuotaResources(pod, concerned) : undefined;
   if (missing !== undefined) return { type: "refused", why: `failed quota: ${metadata.name}: ${missing}` };
   // An Infeasible condition is about the previous resize, and must not make this one free.
@@ -189,7 +189,7 @@ export function checkQuota({ metadata, spec, status }: ResourceQuota, request: Q
   return { type: "refused", why };
 }
 
-const isResized = (pod: Pod, old: Pod): boolean =>
+const isResized = (pod: Draft<Pod>, old: Draft<Pod>): boolean =>
   pod.spec !== old.spec &&
   (["requests", "limits"] as const).some(
     (kind) =>
@@ -199,4 +199,4 @@ const isResized = (pod: Pod, old: Pod): boolean =>
 const isClaimStatusUpdate = ({ counted: { plural, object }, old }: QuotaRequest): boolean =>
   plural === "persistentvolumeclaims" &&
   old !== undefined &&
-  !equalJson((object as PersistentVolumeClaim).status, (old as PersistentVolumeClaim).status);
+  !equalJson((object as Draft<PersistentVolumeClaim>).status, (old as Draft<PersistentVolumeClaim>).status);

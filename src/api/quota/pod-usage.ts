@@ -1,4 +1,5 @@
 /** What a pod uses of a ResourceQuota, and which requests and limits a quota requires. */
+import type { Draft } from "#api/meta/object.ts";
 import { isDeviceResource } from "../kinds/core/v1/pod/device-resources.ts";
 import { aggregateResources, hasPodLevelResources, type ResourceList } from "../kinds/core/v1/pod/resources.ts";
 import { parseQuantity, type Quantity } from "../meta/quantity.ts";
@@ -17,7 +18,7 @@ const one = parseQuantity(1);
 const compute = ["cpu", "memory", "ephemeral-storage"];
 
 /** Finished pods, and pods that should have terminated by now, count only as `count/pods`. */
-export function podUsage(pod: Pod, nowMs: number): ResourceAmounts {
+export function podUsage(pod: Draft<Pod>, nowMs: number): ResourceAmounts {
   const usage = new Map([["count/pods", one]]);
   if (hasEnded(pod, nowMs)) return usage;
   usage.set("pods", one);
@@ -30,7 +31,7 @@ type AmountKind = "requests" | "limits";
  * During a resize, a pod holds the largest of its desired, allocated and actual totals. Comparing totals makes it free
  * to move resources between containers.
  */
-function heldAmounts({ spec, status }: Pod, kind: AmountKind): ResourceAmounts {
+function heldAmounts({ spec, status }: Draft<Pod>, kind: AmountKind): ResourceAmounts {
   if (spec === undefined) return new Map();
   const isInfeasible = status?.conditions?.some(
     ({ type, reason }) => type === "PodResizePending" && reason === "Infeasible",
@@ -49,7 +50,7 @@ function heldAmounts({ spec, status }: Pod, kind: AmountKind): ResourceAmounts {
   return withPodLevel(spec, kind, maxAmounts([desired, allocated, actual].map(total)));
 }
 
-function hasEnded({ metadata, status }: Pod, nowMs: number): boolean {
+function hasEnded({ metadata, status }: Draft<Pod>, nowMs: number): boolean {
   if (status?.phase === "Failed" || status?.phase === "Succeeded") return true;
   const { deletionTimestamp, deletionGracePeriodSeconds } = metadata;
   if (deletionTimestamp === undefined || deletionGracePeriodSeconds === undefined) return false;
@@ -57,7 +58,7 @@ function hasEnded({ metadata, status }: Pod, nowMs: number): boolean {
 }
 
 /** Returns the pod-level resources or the sum over containers, plus the RuntimeClass overhead. */
-export function podResourceAmounts({ spec }: Pod, kind: AmountKind): ResourceAmounts {
+export function podResourceAmounts({ spec }: Draft<Pod>, kind: AmountKind): ResourceAmounts {
   if (spec === undefined) return new Map();
   return withPodLevel(
     spec,
@@ -97,7 +98,7 @@ const requiredAmounts: ReadonlySet<string> = new Set([
 ]);
 
 /** Returns the error for containers that do not specify required amounts, or undefined if there are none. */
-export function missingPodQuotaResources({ spec }: Pod, limited: Iterable<string>): string | undefined {
+export function missingPodQuotaResources({ spec }: Draft<Pod>, limited: Iterable<string>): string | undefined {
   if (spec !== undefined && hasPodLevelResources(spec)) return undefined;
   const wanted = [...limited].filter((name) => requiredAmounts.has(name)).sort();
   const containers = [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])];

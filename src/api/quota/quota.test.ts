@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import type { Draft } from "#api/meta/object.ts";
 import type { PersistentVolumeClaim, Pod, ResourceQuota, ResourceQuotaSpec, Service } from "../types/core.v1.ts";
 import type { ResourceClaim } from "../types/resource.v1.ts";
 import { checkQuota, appliesToKind, formatAmounts, usageInQuota, objectUsageOf, type CountedObject } from "./index.ts";
@@ -7,7 +8,7 @@ const nowMs = Date.UTC(2026, 0, 1);
 const pod = (spec: object = {}, rest: object = {}): CountedObject => ({
   group: "",
   plural: "pods",
-  object: { metadata: { name: "p" }, spec: { containers: [{ name: "c" }], ...spec }, ...rest } as Pod,
+  object: { metadata: { name: "p" }, spec: { containers: [{ name: "c" }], ...spec }, ...rest } as Draft<Pod>,
 });
 const asking = (requests: object, limits: object = {}) => ({
   containers: [{ name: "c", resources: { requests, limits } }],
@@ -15,12 +16,12 @@ const asking = (requests: object, limits: object = {}) => ({
 const service = (spec: object): CountedObject => ({
   group: "",
   plural: "services",
-  object: { metadata: { name: "s" }, spec } as Service,
+  object: { metadata: { name: "s" }, spec } as Draft<Service>,
 });
 const claim = (spec: object, status?: object): CountedObject => ({
   group: "",
   plural: "persistentvolumeclaims",
-  object: { metadata: { name: "v" }, spec, status } as PersistentVolumeClaim,
+  object: { metadata: { name: "v" }, spec, status } as Draft<PersistentVolumeClaim>,
 });
 /** Returns a ResourceClaim with one request per argument. A request with several options uses `firstAvailable`. */
 const devices = (...requests: readonly (readonly object[])[]): CountedObject => ({
@@ -33,7 +34,7 @@ const devices = (...requests: readonly (readonly object[])[]): CountedObject => 
         requests: requests.map((each) => (each.length === 1 ? { exactly: each[0] } : { firstAvailable: each })),
       },
     },
-  } as ResourceClaim,
+  } as Draft<ResourceClaim>,
 });
 /** Returns a pod with one container per desired amount of CPU. */
 const resizing = (desired: string[], actual: string[], reason?: string) => {
@@ -178,12 +179,16 @@ describe("quota scopes", () => {
 });
 
 describe("a quota", () => {
-  const quota = (hard: Record<string, string>, used: Record<string, string>, spec: object = {}): ResourceQuota => ({
+  const quota = (
+    hard: Record<string, string>,
+    used: Record<string, string>,
+    spec: object = {},
+  ): Draft<ResourceQuota> => ({
     metadata: { name: "q" },
     spec: { hard, ...spec },
     status: { hard, used },
   });
-  const ask = (of: ResourceQuota, counted: CountedObject, old?: CountedObject) => {
+  const ask = (of: Draft<ResourceQuota>, counted: CountedObject, old?: CountedObject) => {
     const answer = checkQuota(of, { counted, old: old?.object, nowMs });
     return answer.type === "fits" ? formatAmounts(answer.used) : answer.type === "refused" ? answer.why : answer.type;
   };
@@ -302,14 +307,14 @@ test.each([
 });
 
 test("devices count as their class's extended resource, unless their pod is already charged for them", () => {
-  const owner = pod(asking({ "a.b/gpu": "2" }), { metadata: { name: "p", uid: "u" } }).object as Pod;
+  const owner = pod(asking({ "a.b/gpu": "2" }), { metadata: { name: "p", uid: "u" } }).object as Draft<Pod>;
   const counted = devices([{ deviceClassName: "gpu", count: 3 }]);
   const generated = {
     annotations: { "resource.kubernetes.io/extended-resource-claim": "true" },
     ownerReferences: [{ apiVersion: "v1", kind: "Pod", name: "p", uid: "u", controller: true }],
   };
   const claims = [{ name: "a" }, { name: "b", ...generated }, { name: "c", ...generated }].map(
-    (metadata) => ({ ...counted.object, metadata }) as ResourceClaim,
+    (metadata) => ({ ...counted.object, metadata }) as Draft<ResourceClaim>,
   );
   const lookup = {
     classes: () => [{ metadata: { name: "gpu" }, spec: { extendedResourceName: "a.b/gpu" } }],

@@ -6,7 +6,7 @@ import type {
   ResourceQuotaSpec,
   ScopedResourceSelectorRequirement,
 } from "../types/core.v1.ts";
-import type { KubeObject } from "../meta/object.ts";
+import type { Draft, KubeObject } from "../meta/object.ts";
 
 /** A quota with scopes applies only to pods and PersistentVolumeClaims. */
 export function matchesQuotaScopes(
@@ -16,9 +16,9 @@ export function matchesQuotaScopes(
   const requirements = quotaScopesOf(spec);
   if (requirements.length === 0) return true;
   if (of.group !== "") return false;
-  if (of.plural === "pods") return requirements.every((each) => podMatches(of.object as Pod, each));
+  if (of.plural === "pods") return requirements.every((each) => podMatches(of.object as Draft<Pod>, each));
   if (of.plural !== "persistentvolumeclaims") return false;
-  return requirements.every((each) => claimMatches(of.object as PersistentVolumeClaim, each));
+  return requirements.every((each) => claimMatches(of.object as Draft<PersistentVolumeClaim>, each));
 }
 
 export const quotaScopesOf = (spec: ResourceQuotaSpec): ScopedResourceSelectorRequirement[] => [
@@ -26,7 +26,10 @@ export const quotaScopesOf = (spec: ResourceQuotaSpec): ScopedResourceSelectorRe
   ...(spec.scopeSelector?.matchExpressions ?? []),
 ];
 
-function podMatches({ spec = { containers: [] } }: Pod, requirement: ScopedResourceSelectorRequirement): boolean {
+function podMatches(
+  { spec = { containers: [] } }: Draft<Pod>,
+  requirement: ScopedResourceSelectorRequirement,
+): boolean {
   switch (requirement.scopeName) {
     case "Terminating":
       return isTerminating(spec.activeDeadlineSeconds);
@@ -48,7 +51,7 @@ function podMatches({ spec = { containers: [] } }: Pod, requirement: ScopedResou
 const isTerminating = (deadline: number | undefined): boolean => deadline !== undefined && deadline >= 0;
 
 function claimMatches(
-  { spec, status }: PersistentVolumeClaim,
+  { spec, status }: Draft<PersistentVolumeClaim>,
   requirement: ScopedResourceSelectorRequirement,
 ): boolean {
   if (requirement.scopeName !== "VolumeAttributesClass") return false;
@@ -75,7 +78,7 @@ function selects({ operator, values = [] }: ScopedResourceSelectorRequirement, n
   }
 }
 
-function usesOtherNamespaces({ affinity }: NonNullable<Pod["spec"]>): boolean {
+function usesOtherNamespaces({ affinity }: NonNullable<Draft<Pod>["spec"]>): boolean {
   const all = [affinity?.podAffinity, affinity?.podAntiAffinity].flatMap((each) => [
     ...(each?.requiredDuringSchedulingIgnoredDuringExecution ?? []),
     ...(each?.preferredDuringSchedulingIgnoredDuringExecution ?? []).map(({ podAffinityTerm }) => podAffinityTerm),

@@ -6,12 +6,10 @@ import type {
   PersistentVolumeSpec,
   TopologySelectorTerm,
 } from "./core.v1.ts";
-import type { LabelSelector, ListMeta, ObjectMeta } from "./meta.v1.ts";
+import type { LiveObject, NamespacedObject } from "../meta/object.ts";
+import type { LabelSelector, ListMeta } from "./meta.v1.ts";
 
-export interface CSIDriver {
-  apiVersion?: string;
-  kind?: string;
-  metadata: ObjectMeta;
+export interface CSIDriver extends LiveObject {
   spec: CSIDriverSpec;
 }
 
@@ -36,10 +34,7 @@ export interface CSIDriverSpec {
   preventPodSchedulingIfMissing?: boolean;
 }
 
-export interface CSINode {
-  apiVersion?: string;
-  kind?: string;
-  metadata: ObjectMeta;
+export interface CSINode extends LiveObject {
   spec: CSINodeSpec;
   status?: CSINodeStatus;
 }
@@ -66,10 +61,7 @@ export interface CSINodeStatus {
   storageHealth?: StorageHealth[];
 }
 
-export interface CSIStorageCapacity {
-  apiVersion?: string;
-  kind?: string;
-  metadata: ObjectMeta;
+export interface CSIStorageCapacity extends NamespacedObject {
   nodeTopology?: LabelSelector;
   storageClassName: string;
   capacity?: string;
@@ -83,10 +75,7 @@ export interface CSIStorageCapacityList {
   items: CSIStorageCapacity[];
 }
 
-export interface StorageClass {
-  apiVersion?: string;
-  kind?: string;
-  metadata: ObjectMeta;
+export interface StorageClass extends LiveObject {
   provisioner: string;
   parameters?: Record<string, string>;
   reclaimPolicy?: PersistentVolumeReclaimPolicy;
@@ -124,10 +113,7 @@ export interface TokenRequest {
   expirationSeconds?: number;
 }
 
-export interface VolumeAttachment {
-  apiVersion?: string;
-  kind?: string;
-  metadata: ObjectMeta;
+export interface VolumeAttachment extends LiveObject {
   spec: VolumeAttachmentSpec;
   status?: VolumeAttachmentStatus;
 }
@@ -157,10 +143,7 @@ export interface VolumeAttachmentStatus {
   detachError?: VolumeError;
 }
 
-export interface VolumeAttributesClass {
-  apiVersion?: string;
-  kind?: string;
-  metadata: ObjectMeta;
+export interface VolumeAttributesClass extends LiveObject {
   driverName: string;
   parameters?: Record<string, string>;
 }

@@ -1,4 +1,5 @@
 /** Lists a pod's images for the plugins that check them. */
+import type { Draft } from "#api/index.ts";
 import type { PullPolicy, Pod } from "#api/types/core.v1.ts";
 import type { AdmissionRequest } from "./plugin.ts";
 
@@ -15,13 +16,13 @@ export function addsNewImages({ definition, subresource, object, old }: Admissio
   const isPod = definition.group === "" && definition.plural === "pods";
   if (!isPod || !["", "ephemeralcontainers"].includes(subresource)) return false;
   if (old === undefined) return true;
-  const known = new Set(podImagesOf(old as Pod).map(({ reference }) => reference));
-  return podImagesOf(object as Pod).some(({ reference }) => !known.has(reference));
+  const known = new Set(podImagesOf(old as Draft<Pod>).map(({ reference }) => reference));
+  return podImagesOf(object as Draft<Pod>).some(({ reference }) => !known.has(reference));
 }
 
 const containerFields = ["initContainers", "containers", "ephemeralContainers"] as const;
 
-export function podImagesOf({ spec }: Pod): readonly PodImage[] {
+export function podImagesOf({ spec }: Draft<Pod>): readonly PodImage[] {
   const ofContainers = containerFields.flatMap((field) =>
     (spec?.[field] ?? []).map((container, index) => ({
       reference: container.image ?? "",

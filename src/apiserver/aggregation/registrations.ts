@@ -2,7 +2,7 @@
  * Plans the APIServices for this server's own groups, which `kubectl get apiservices` lists alongside extension
  * servers. Pure.
  */
-import { type FieldError, forbiddenField, type ResourceDefinition } from "#api/index.ts";
+import { type Draft, type FieldError, forbiddenField, type ResourceDefinition } from "#api/index.ts";
 import type { APIService } from "#api/types/apiregistration.v1.ts";
 import { groupPriority, isBuiltInGroup, versionPriority } from "./priorities.ts";
 
@@ -15,7 +15,7 @@ const unregistered: readonly string[] = [apiRegistrationGroup, "metrics.k8s.io"]
 const managedLabel = "kube-aggregator.kubernetes.io/automanaged";
 
 export interface AutoRegistrationPlan {
-  readonly create: readonly APIService[];
+  readonly create: readonly Draft<APIService>[];
   readonly remove: readonly string[];
 }
 
@@ -28,7 +28,7 @@ export const registrationRules: Partial<ResourceDefinition> = {
   validateUpdate: validateGroup,
 };
 
-function validateGroup({ spec }: APIService): FieldError[] {
+function validateGroup({ spec }: Draft<APIService>): FieldError[] {
   const { group = "", service } = spec ?? {};
   if (service === undefined || !isBuiltInGroup(group)) return [];
   return [forbiddenField("spec.service", `the group ${JSON.stringify(group)} is served by the API server itself`)];
@@ -54,7 +54,7 @@ export function planAutoRegistration(
 
 const nameOf = ({ group, version }: ResourceDefinition): string => `${version}.${group}`;
 
-function registrationOf(definition: ResourceDefinition): APIService {
+function registrationOf(definition: ResourceDefinition): Draft<APIService> {
   const { group, version } = definition;
   return {
     metadata: { name: nameOf(definition), labels: { [managedLabel]: isBuiltInGroup(group) ? "onstart" : "true" } },

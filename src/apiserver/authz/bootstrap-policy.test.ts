@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { findResource, validateForCreate } from "#api/index.ts";
+import { type Draft, findResource, validateForCreate } from "#api/index.ts";
 import type { ClusterRole, ClusterRoleBinding, PolicyRule, RoleBinding } from "#api/types/rbac.v1.ts";
 import type { UserInfo } from "../types.ts";
 import { bootstrapPolicy } from "./bootstrap-policy.ts";
@@ -94,7 +94,7 @@ test("every ClusterRole in a binding exists", () => {
 
 describe("reconciling a built-in role", () => {
   const wanted = policy.clusterRoles.find(({ metadata }) => metadata.name === "system:kube-scheduler")!;
-  const changed = (change: (role: ClusterRole) => void): ClusterRole => {
+  const changed = (change: (role: Draft<ClusterRole>) => void): Draft<ClusterRole> => {
     const role = structuredClone(wanted);
     change(role);
     return role;
@@ -127,8 +127,10 @@ describe("reconciling a built-in role", () => {
   test("keeps the rules of an aggregated role", () => {
     const view = policy.clusterRoles.find(({ metadata }) => metadata.name === "view")!;
     const gathered = { ...structuredClone(view), rules: [{ verbs: ["get"], apiGroups: [""], resources: ["pods"] }] };
-    expect(reconciledRole<ClusterRole>(gathered, view)).toBeUndefined();
-    expect(reconciledRole<ClusterRole>({ metadata: gathered.metadata, rules: gathered.rules }, view)).toMatchObject({
+    expect(reconciledRole<Draft<ClusterRole>>(gathered, view)).toBeUndefined();
+    expect(
+      reconciledRole<Draft<ClusterRole>>({ metadata: gathered.metadata, rules: gathered.rules }, view),
+    ).toMatchObject({
       rules: gathered.rules,
       aggregationRule: view.aggregationRule!,
     });
@@ -140,7 +142,7 @@ describe("reconciling a built-in binding", () => {
   const outsider = { kind: "User", apiGroup: rbacGroup, name: "outsider" };
 
   test("adds missing subjects", () => {
-    const present: ClusterRoleBinding = { ...structuredClone(wanted), subjects: [outsider] };
+    const present: Draft<ClusterRoleBinding> = { ...structuredClone(wanted), subjects: [outsider] };
     const step = reconciledBinding(present, wanted);
     expect(step).toMatchObject({ type: "update", object: { subjects: [outsider, ...wanted.subjects!] } });
   });
@@ -190,7 +192,7 @@ describe("the bootstrap policy", () => {
     );
   }
 
-  const roleText = ({ metadata, rules = [], aggregationRule }: ClusterRole): string =>
+  const roleText = ({ metadata, rules = [], aggregationRule }: Draft<ClusterRole>): string =>
     [
       `role ${nameOf(metadata)}`,
       ...Object.entries(metadata.labels!)
@@ -200,7 +202,7 @@ describe("the bootstrap policy", () => {
       ...rules.flatMap(ruleLines),
     ].join("\n  ");
 
-  const bindingText = ({ metadata, roleRef, subjects = [] }: RoleBinding): string =>
+  const bindingText = ({ metadata, roleRef, subjects = [] }: Draft<RoleBinding>): string =>
     [
       `binding ${nameOf(metadata)} of ${roleRef.kind} ${roleRef.name}`,
       ...subjects.map((each) => `${each.kind} ${nameOf(each)}`),

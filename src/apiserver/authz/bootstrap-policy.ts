@@ -4,7 +4,7 @@
  *
  * @see k8s.io/kubernetes/plugin/pkg/auth/authorizer/rbac/bootstrappolicy
  */
-import { type ResourceDefinition, resources, snapshotGroup } from "#api/index.ts";
+import { type Manifest, type ResourceDefinition, resources, snapshotGroup } from "#api/index.ts";
 import { thirdPartyKeys, gatewayGroup } from "#api/kubun/index.ts";
 import type {
   ClusterRole,
@@ -18,10 +18,10 @@ import type {
 import { rbacGroup } from "./rbac-index.ts";
 
 export interface BootstrapPolicy {
-  readonly clusterRoles: readonly ClusterRole[];
-  readonly clusterRoleBindings: readonly ClusterRoleBinding[];
-  readonly roles: readonly Role[];
-  readonly roleBindings: readonly RoleBinding[];
+  readonly clusterRoles: readonly Manifest<ClusterRole>[];
+  readonly clusterRoleBindings: readonly Manifest<ClusterRoleBinding>[];
+  readonly roles: readonly Manifest<Role>[];
+  readonly roleBindings: readonly Manifest<RoleBinding>[];
 }
 
 /** Controller rules, by the name of the controller's ServiceAccount in kube-system. */
@@ -460,7 +460,7 @@ function metadata(name: string, labels: Record<string, string> = {}) {
 
 const roleRef = (kind: string, name: string): RoleRef => ({ apiGroup: rbacGroup, kind, name });
 
-function clusterBinding(name: string, role: string, subjects: readonly Subject[]): ClusterRoleBinding {
+function clusterBinding(name: string, role: string, subjects: readonly Subject[]): Manifest<ClusterRoleBinding> {
   return {
     metadata: metadata(name),
     roleRef: roleRef("ClusterRole", role),

@@ -1,5 +1,5 @@
 /** The names of the objects that a pod uses, by resource. All are in the pod's namespace. Pure. */
-import { allContainersOf } from "#api/index.ts";
+import { allContainersOf, type Draft } from "#api/index.ts";
 import type { Pod, Volume } from "#api/types/core.v1.ts";
 
 export type PodReferences = Readonly<
@@ -9,7 +9,7 @@ export type PodReferences = Readonly<
   >
 >;
 
-export function podReferences({ metadata, spec, status }: Pod): PodReferences {
+export function podReferences({ metadata, spec, status }: Draft<Pod>): PodReferences {
   const names = {
     configmaps: new Set<string>(),
     persistentvolumeclaims: new Set<string>(),

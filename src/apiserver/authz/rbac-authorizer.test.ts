@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type { PolicyRule, Subject } from "#api/types/rbac.v1.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import type { UserInfo } from "../types.ts";
 import { accessDeniedError, type Attributes } from "./attributes.ts";
 import { createAuthorizer } from "./authorizer.ts";
@@ -40,17 +41,18 @@ const users = {
 
 function indexed(): RbacIndex {
   const index = new RbacIndex();
-  const role = (name: string, ...rules: string[]) => index.setRole({ metadata: { name }, rules: rules.map(rule) });
+  const role = (name: string, ...rules: string[]) =>
+    index.setRole({ metadata: liveMeta({ name }), rules: rules.map(rule) });
   const bind = (name: string, namespace: string, roleRef: string, ...subjects: Subject[]) => {
     const [kind = "", of = ""] = roleRef.split("/");
     const metadata = { name, ...(namespace ? { namespace } : {}) };
-    index.setBinding({ metadata, roleRef: { apiGroup, kind, name: of }, subjects });
+    index.setBinding({ metadata: liveMeta(metadata), roleRef: { apiGroup, kind, name: of }, subjects });
   };
   role("reader", "get,list,watch |pods,pods/log", "get /logs,/metrics/*");
   role("scaler", "* */scale", "patch,update apps|*/scale");
   role("one-secret", "get,update,list |secrets s1");
   role("anything", "* *|*");
-  index.setRole({ metadata: { name: "local", namespace: "shop" }, rules: [rule("create |configmaps")] });
+  index.setRole({ metadata: liveMeta({ name: "local", namespace: "shop" }), rules: [rule("create |configmaps")] });
   bind("readers", "", "ClusterRole/reader", testers);
   bind("scaling", "", "ClusterRole/scaler", jane);
   bind("secret", "shop", "ClusterRole/one-secret", jane);
@@ -118,14 +120,17 @@ test("deleting a role or binding revokes its permissions", async () => {
   const authorizer = createAuthorizer(() => [createRbacAuthorizer(index)]);
   const may = async () => (await authorizer.authorize(users.tom, attributes("get |pods a p"))).allowed;
   expect(await may()).toBe(true);
-  index.setRole({ metadata: { name: "reader" }, rules: [rule("list |pods")] });
+  index.setRole({ metadata: liveMeta({ name: "reader" }), rules: [rule("list |pods")] });
   expect(await may()).toBe(false);
-  index.setRole({ metadata: { name: "reader" }, rules: [rule("get |pods")] });
+  index.setRole({ metadata: liveMeta({ name: "reader" }), rules: [rule("get |pods")] });
   expect(await may()).toBe(true);
-  index.setBinding({ metadata: { name: "readers" }, roleRef: { apiGroup, kind: "ClusterRole", name: "reader" } });
+  index.setBinding({
+    metadata: liveMeta({ name: "readers" }),
+    roleRef: { apiGroup, kind: "ClusterRole", name: "reader" },
+  });
   expect(await may()).toBe(false);
   index.setBinding({
-    metadata: { name: "readers" },
+    metadata: liveMeta({ name: "readers" }),
     roleRef: { apiGroup, kind: "ClusterRole", name: "reader" },
     subjects: [testers],
   });
@@ -136,14 +141,14 @@ test("deleting a role or binding revokes its permissions", async () => {
 
 test("a Role applies only in its namespace, and is not a ClusterRole", async () => {
   const index = new RbacIndex();
-  index.setRole({ metadata: { name: "r", namespace: "a" }, rules: [rule("get |pods")] });
+  index.setRole({ metadata: liveMeta({ name: "r", namespace: "a" }), rules: [rule("get |pods")] });
   index.setBinding({
-    metadata: { name: "b", namespace: "b" },
+    metadata: liveMeta({ name: "b", namespace: "b" }),
     roleRef: { apiGroup, kind: "Role", name: "r" },
     subjects: [jane],
   });
   index.setBinding({
-    metadata: { name: "c" },
+    metadata: liveMeta({ name: "c" }),
     roleRef: { apiGroup, kind: "ClusterRole", name: "r" },
     subjects: [jane],
   });
@@ -225,9 +230,9 @@ test("compactRules merges only rules with a single API group, resource and name"
 
 test("a group with a line break does not share cached rules with two groups", () => {
   const index = new RbacIndex();
-  index.setRole({ metadata: { name: "r" }, rules: [{ verbs: ["get"] }] });
+  index.setRole({ metadata: liveMeta({ name: "r" }), rules: [{ verbs: ["get"] }] });
   index.setBinding({
-    metadata: { name: "b" },
+    metadata: liveMeta({ name: "b" }),
     roleRef: { apiGroup: "", kind: "ClusterRole", name: "r" },
     subjects: [{ kind: "Group", name: "ops" }],
   });

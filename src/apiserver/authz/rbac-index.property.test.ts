@@ -1,6 +1,7 @@
 /** Compares the index with an uncached model, to check that it never serves stale results. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
+import type { Draft } from "#api/index.ts";
 import type { ClusterRole, RoleBinding, Subject } from "#api/types/rbac.v1.ts";
 import type { UserInfo } from "../types.ts";
 import { createAuthorizer, type AuthorizationDecision } from "./authorizer.ts";
@@ -12,7 +13,7 @@ const names = ["a", "b", "c"] as const;
 const scope = fc.constantFrom("", "n1", "n2");
 const name = fc.constantFrom(...names);
 
-const role: fc.Arbitrary<ClusterRole> = fc.record({
+const role: fc.Arbitrary<Draft<ClusterRole>> = fc.record({
   metadata: fc.record({ name, namespace: scope }),
   rules: fc.array(
     fc.record({
@@ -28,7 +29,7 @@ const subject: fc.Arbitrary<Subject> = fc.record({
   name: fc.constantFrom("u1", "u2", "g1", "sa"),
   namespace: scope,
 });
-const binding: fc.Arbitrary<RoleBinding> = fc.record({
+const binding: fc.Arbitrary<Draft<RoleBinding>> = fc.record({
   metadata: fc.record({ name, namespace: scope }),
   roleRef: fc.record({ kind: fc.constantFrom("Role", "ClusterRole"), name }),
   subjects: fc.array(subject, { maxLength: 3 }),
@@ -49,8 +50,8 @@ const users: readonly UserInfo[] = [
 const idOf = ({ name: own, namespace = "" }: { name?: string; namespace?: string }) => `${namespace}/${own}`;
 
 class Model {
-  readonly roles = new Map<string, ClusterRole>();
-  readonly bindings = new Map<string, RoleBinding>();
+  readonly roles = new Map<string, Draft<ClusterRole>>();
+  readonly bindings = new Map<string, Draft<RoleBinding>>();
 
   allows(
     user: UserInfo,

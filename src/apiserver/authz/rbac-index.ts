@@ -2,6 +2,7 @@
  * Roles and bindings, indexed by their subjects. The cost of a decision depends on the bindings of the user and its
  * groups, not on the number of bindings in the cluster.
  */
+import type { Draft } from "#api/index.ts";
 import type { ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding, Subject } from "#api/types/rbac.v1.ts";
 import { Cache } from "#lib/cache/index.ts";
 import type { UserInfo } from "../types.ts";
@@ -54,7 +55,7 @@ export class RbacIndex {
    */
   #lastOfUser = new WeakMap<UserInfo, { readonly namespace: string; readonly effectiveRules: EffectiveRules }>();
 
-  setRole({ metadata, rules = [] }: Role | ClusterRole): void {
+  setRole({ metadata, rules = [] }: Draft<Role> | Draft<ClusterRole>): void {
     this.#roles.set(`${metadata.namespace ?? ""}/${metadata.name}`, rules);
     this.#forget();
   }
@@ -64,7 +65,7 @@ export class RbacIndex {
     this.#forget();
   }
 
-  setBinding(binding: RoleBinding | ClusterRoleBinding): void {
+  setBinding(binding: Draft<RoleBinding> | Draft<ClusterRoleBinding>): void {
     const { name = "", namespace = "" } = binding.metadata;
     this.deleteBinding({ namespace, name });
     const { kind: roleKind, name: roleName } = binding.roleRef;

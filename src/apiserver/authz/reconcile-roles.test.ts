@@ -1,11 +1,12 @@
 import { expect, test } from "bun:test";
 import type { ClusterRole, RoleBinding } from "#api/types/rbac.v1.ts";
+import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import { reconciledBinding, reconciledRole } from "./reconcile-roles.ts";
 
 const metadata = { name: "x", namespace: "a", labels: { l: "1" }, annotations: { a: "1" } };
 const subject = { kind: "ServiceAccount", name: "web", namespace: "a" };
 const roleRef = { apiGroup: "rbac.authorization.k8s.io", kind: "Role", name: "x" };
-const wanted: RoleBinding = { metadata, roleRef, subjects: [subject] };
+const wanted: RoleBinding = { metadata: namespacedMeta(metadata), roleRef, subjects: [subject] };
 
 test.each(["kind", "name", "namespace"])("a required subject is added if the existing one differs in %s", (field) => {
   const other = { ...subject, [field]: "other" };
@@ -17,17 +18,20 @@ test.each(["kind", "name", "namespace"])("a required subject is added if the exi
 });
 
 test("a binding is reconciled unless autoupdate is false", () => {
-  expect(reconciledBinding({ metadata: { name: "x", namespace: "a" }, roleRef }, wanted)).toEqual({
+  expect(reconciledBinding({ metadata: namespacedMeta({ name: "x", namespace: "a" }), roleRef }, wanted)).toEqual({
     type: "update",
     object: wanted,
   });
   expect(
     reconciledBinding(
-      { metadata: { annotations: { "rbac.authorization.kubernetes.io/autoupdate": "false" } }, roleRef },
+      {
+        metadata: namespacedMeta({ annotations: { "rbac.authorization.kubernetes.io/autoupdate": "false" } }),
+        roleRef,
+      },
       wanted,
     ),
   ).toEqual({ type: "keep" });
-  expect(reconciledBinding(wanted, { metadata, roleRef })).toEqual({ type: "keep" });
+  expect(reconciledBinding(wanted, { metadata: namespacedMeta(metadata), roleRef })).toEqual({ type: "keep" });
 });
 
 test("a replacement binding keeps the name, namespace, labels and annotations", () => {
@@ -37,8 +41,11 @@ test("a replacement binding keeps the name, namespace, labels and annotations", 
 });
 
 test("reconciliation adds all default rules to an empty role", () => {
-  const role = { metadata, rules: [{ apiGroups: [""], resources: ["pods"], verbs: ["get", "list"] }] };
-  expect(reconciledRole<ClusterRole>({ metadata }, role)).toEqual(role);
+  const role = {
+    metadata: liveMeta(metadata),
+    rules: [{ apiGroups: [""], resources: ["pods"], verbs: ["get", "list"] }],
+  };
+  expect(reconciledRole<ClusterRole>({ metadata: liveMeta(metadata) }, role)).toEqual(role);
 });
 
 test("an aggregated role keeps additional selectors", () => {
@@ -50,7 +57,7 @@ test("an aggregated role keeps additional selectors", () => {
 });
 
 test("reconciliation removes an unexpected aggregationRule from a built-in role", () => {
-  const wanted: ClusterRole = { metadata: { name: "a" }, rules: [] };
+  const wanted: ClusterRole = { metadata: liveMeta({ name: "a" }), rules: [] };
   const aggregationRule = { clusterRoleSelectors: [{ matchLabels: { a: "b" } }] };
   expect(Object.keys(reconciledRole({ ...wanted, aggregationRule }, wanted)!)).toEqual(["metadata", "rules"]);
 });

@@ -4,28 +4,28 @@
  *
  * @see k8s.io/component-helpers/auth/rbac/reconciliation
  */
-import { semanticallyEqual } from "#api/index.ts";
+import { type Draft, semanticallyEqual } from "#api/index.ts";
 import type { ClusterRole, ClusterRoleBinding, Role, RoleBinding, Subject } from "#api/types/rbac.v1.ts";
 import { autoUpdateAnnotation } from "./bootstrap-policy.ts";
 import { compactRules, uncoveredPolicyRules } from "./rule-cover.ts";
 
 /** Returns undefined when nothing is missing. */
-export function reconciledRole<T extends Role | ClusterRole>(present: T, wanted: T): T | undefined {
+export function reconciledRole<T extends Draft<Role> | Draft<ClusterRole>>(present: T, wanted: T): T | undefined {
   if (isAutoUpdateDisabled(present)) return undefined;
   const next: T = { ...present, metadata: mergedMetadata(present, wanted) };
   const isAggregated = "aggregationRule" in wanted && wanted.aggregationRule !== undefined;
   // A controller writes the rules of aggregated roles.
   if (!isAggregated) {
-    delete (next as ClusterRole).aggregationRule;
+    delete (next as Draft<ClusterRole>).aggregationRule;
     const missing = compactRules(uncoveredPolicyRules(present.rules ?? [], wanted.rules ?? []));
     if (missing.length > 0) next.rules = [...(present.rules ?? []), ...missing];
   } else {
-    const selectors = (present as ClusterRole).aggregationRule?.clusterRoleSelectors ?? [];
+    const selectors = (present as Draft<ClusterRole>).aggregationRule?.clusterRoleSelectors ?? [];
     const missing = (wanted.aggregationRule?.clusterRoleSelectors ?? []).filter(
       (each) => !selectors.some((known) => semanticallyEqual(known, each)),
     );
     if (missing.length > 0)
-      (next as ClusterRole).aggregationRule = { clusterRoleSelectors: [...selectors, ...missing] };
+      (next as Draft<ClusterRole>).aggregationRule = { clusterRoleSelectors: [...selectors, ...missing] };
   }
   return semanticallyEqual(present, next) ? undefined : next;
 }
@@ -34,7 +34,7 @@ export type RoleBindingReconcileStep<T> =
   { readonly type: "keep" } | { readonly type: "update" | "replace"; readonly object: T };
 
 /** A binding to another role has to be replaced, since roleRef is immutable. */
-export function reconciledBinding<T extends RoleBinding | ClusterRoleBinding>(
+export function reconciledBinding<T extends Draft<RoleBinding> | Draft<ClusterRoleBinding>>(
   present: T,
   wanted: T,
 ): RoleBindingReconcileStep<T> {
@@ -50,12 +50,12 @@ export function reconciledBinding<T extends RoleBinding | ClusterRoleBinding>(
   return semanticallyEqual(present, next) ? { type: "keep" } : { type: "update", object: next };
 }
 
-function isAutoUpdateDisabled({ metadata }: Role | RoleBinding): boolean {
+function isAutoUpdateDisabled({ metadata }: Draft<Role> | Draft<RoleBinding>): boolean {
   return metadata.annotations?.[autoUpdateAnnotation] === "false";
 }
 
 /** Existing labels and annotations keep their values. */
-function mergedMetadata<T extends Role | RoleBinding>(present: T, wanted: T): T["metadata"] {
+function mergedMetadata<T extends Draft<Role> | Draft<RoleBinding>>(present: T, wanted: T): T["metadata"] {
   return {
     ...present.metadata,
     labels: { ...wanted.metadata.labels, ...present.metadata.labels },

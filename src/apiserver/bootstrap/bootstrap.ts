@@ -1,6 +1,13 @@
 /** Creates the objects that every cluster has. Idempotent: runs at each start of each API server. */
 import { cloneJson, equalJson, ipFamilyOf, isLoopbackIp } from "#lib/base/index.ts";
-import { bundledCrds, isReason, localVolumeDriver, type KubeObject, type ResourceDefinition } from "#api/index.ts";
+import {
+  bundledCrds,
+  type Draft,
+  isReason,
+  localVolumeDriver,
+  type KubeObject,
+  type ResourceDefinition,
+} from "#api/index.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Endpoints, Service } from "#api/types/core.v1.ts";
 import type { FlowSchema, PriorityLevelConfiguration } from "#api/types/flowcontrol.v1.ts";
@@ -50,7 +57,10 @@ export async function bootstrap(
 }
 
 async function createKubernetesService(options: BootstrapOptions): Promise<void> {
-  const range: ServiceCIDR = { metadata: { name: "kubernetes" }, spec: { cidrs: options.serviceCidr.split(",") } };
+  const range: Draft<ServiceCIDR> = {
+    metadata: { name: "kubernetes" },
+    spec: { cidrs: options.serviceCidr.split(",") },
+  };
   await ensure(options, "networking.k8s.io", "servicecidrs", range);
   await ensure(options, "", "services", kubernetesService(options));
 }
@@ -74,7 +84,7 @@ export async function publishEndpoints(options: BootstrapOptions): Promise<void>
   await converge(options, "", "endpoints", kubernetesEndpoints(options), ["subsets"]);
 }
 
-const priorityClasses: readonly PriorityClass[] = [
+const priorityClasses: readonly Draft<PriorityClass>[] = [
   {
     metadata: { name: "system-cluster-critical" },
     value: systemPriorityClasses.get("system-cluster-critical")!,
@@ -89,7 +99,7 @@ const priorityClasses: readonly PriorityClass[] = [
 ];
 
 /** Provides volumes on node disks. To use a different default class, remove the annotation. */
-const localClass: StorageClass = {
+const localClass: Draft<StorageClass> = {
   metadata: { name: "local", annotations: { "storageclass.kubernetes.io/is-default-class": "true" } },
   provisioner: localVolumeDriver,
   allowVolumeExpansion: true,
@@ -97,10 +107,13 @@ const localClass: StorageClass = {
   volumeBindingMode: "WaitForFirstConsumer",
 };
 
-const convergeFlow = (options: BootstrapOptions, plural: string, object: FlowSchema | PriorityLevelConfiguration) =>
-  converge(options, "flowcontrol.apiserver.k8s.io", plural, object, ["spec"]);
+const convergeFlow = (
+  options: BootstrapOptions,
+  plural: string,
+  object: Draft<FlowSchema> | Draft<PriorityLevelConfiguration>,
+) => converge(options, "flowcontrol.apiserver.k8s.io", plural, object, ["spec"]);
 
-function kubernetesService({ clusterIp, advertise }: BootstrapOptions): Service {
+function kubernetesService({ clusterIp, advertise }: BootstrapOptions): Draft<Service> {
   return {
     metadata: {
       name: "kubernetes",
@@ -114,7 +127,7 @@ function kubernetesService({ clusterIp, advertise }: BootstrapOptions): Service 
       sessionAffinity: "None",
       ports: [{ name: "https", protocol: "TCP", port: 443, targetPort: advertise.port }],
     },
-  } as Service;
+  } as Draft<Service>;
 }
 
 /** Returns the addresses of the Service's IP family, without loopback addresses, which pods cannot reach. */
@@ -124,16 +137,16 @@ function reachable({ advertise, clusterIp }: BootstrapOptions): readonly string[
     .sort();
 }
 
-function kubernetesEndpointSlice(options: BootstrapOptions): EndpointSlice {
+function kubernetesEndpointSlice(options: BootstrapOptions): Draft<EndpointSlice> {
   return {
     metadata: { name: "kubernetes", namespace: "default", labels: { "kubernetes.io/service-name": "kubernetes" } },
     addressType: ipFamilyOf(options.clusterIp),
     endpoints: reachable(options).map((address) => ({ addresses: [address], conditions: { ready: true } })),
     ports: [{ name: "https", protocol: "TCP", port: options.advertise.port }],
-  } as EndpointSlice;
+  } as Draft<EndpointSlice>;
 }
 
-function kubernetesEndpoints(options: BootstrapOptions): Endpoints {
+function kubernetesEndpoints(options: BootstrapOptions): Draft<Endpoints> {
   const addresses = reachable(options).map((ip) => ({ ip }));
   return {
     metadata: {
@@ -145,7 +158,7 @@ function kubernetesEndpoints(options: BootstrapOptions): Endpoints {
       addresses.length === 0
         ? []
         : [{ addresses, ports: [{ name: "https", port: options.advertise.port, protocol: "TCP" }] }],
-  } as unknown as Endpoints;
+  } as unknown as Draft<Endpoints>;
 }
 
 async function ensure(options: BootstrapOptions, group: string, plural: string, object: KubeObject): Promise<void> {

@@ -3,7 +3,7 @@
  * written concurrently.
  */
 import { cloneJson } from "#lib/base/index.ts";
-import { isReason, type KubeObject, type ResourceDefinition } from "#api/index.ts";
+import { type Draft, isReason, type KubeObject, type ResourceDefinition } from "#api/index.ts";
 import type { ClusterRole, ClusterRoleBinding, Role, RoleBinding } from "#api/types/rbac.v1.ts";
 import type { BootstrapPolicy } from "../authz/bootstrap-policy.ts";
 import { reconciledBinding, reconciledRole } from "../authz/reconcile-roles.ts";
@@ -35,13 +35,17 @@ export async function bootstrapRoles(options: BootstrapRolesOptions): Promise<vo
   ]);
 }
 
-async function convergeRole(options: BootstrapRolesOptions, resource: string, wanted: Role | ClusterRole) {
+async function convergeRole(
+  options: BootstrapRolesOptions,
+  resource: string,
+  wanted: Draft<Role> | Draft<ClusterRole>,
+) {
   await converge(options, resource, wanted, async (definition, present) => {
-    if (reconciledRole(present as ClusterRole, wanted) === undefined) return;
+    if (reconciledRole(present as Draft<ClusterRole>, wanted) === undefined) return;
     await options.registry.update(
       definition,
       keyOf(wanted),
-      mutateCopy((current) => reconciledRole(current as ClusterRole, wanted) ?? current),
+      mutateCopy((current) => reconciledRole(current as Draft<ClusterRole>, wanted) ?? current),
       options.request,
     );
   });
@@ -50,11 +54,11 @@ async function convergeRole(options: BootstrapRolesOptions, resource: string, wa
 async function convergeBinding(
   options: BootstrapRolesOptions,
   resource: string,
-  wanted: RoleBinding | ClusterRoleBinding,
+  wanted: Draft<RoleBinding> | Draft<ClusterRoleBinding>,
 ) {
   const { registry, request } = options;
   await converge(options, resource, wanted, async (definition, present) => {
-    const step = reconciledBinding(present as RoleBinding, wanted);
+    const step = reconciledBinding(present as Draft<RoleBinding>, wanted);
     if (step.type === "update") {
       const { object } = step;
       await registry.update(definition, keyOf(wanted), () => cloneJson(object), request);

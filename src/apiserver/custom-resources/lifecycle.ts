@@ -2,7 +2,7 @@
  * Adds a finalizer that keeps a deleted CRD until its custom resources are deleted. A controller then removes the
  * finalizer.
  */
-import { findCondition, formatTime, type KubeObject, setCondition } from "#api/index.ts";
+import { type Draft, findCondition, formatTime, type KubeObject, setCondition } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import type { LifecycleRules } from "../registry/lifecycle/rules.ts";
 
@@ -12,7 +12,7 @@ export const crdLifecycle: LifecycleRules = {
   group: "apiextensions.k8s.io",
   plural: "customresourcedefinitions",
   beforeDelete(object: KubeObject, nowMs: number) {
-    const definition = object as CustomResourceDefinition;
+    const definition = object as Draft<CustomResourceDefinition>;
     const { metadata, status } = definition;
     if (metadata.deletionTimestamp !== undefined || findCondition(status?.conditions, "Terminating")) return;
     metadata.finalizers = [...new Set([...(metadata.finalizers ?? []), cleanupFinalizer])];

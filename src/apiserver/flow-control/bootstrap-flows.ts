@@ -1,4 +1,5 @@
 /** The default FlowSchemas and priority levels, as upstream. */
+import type { Manifest } from "#api/index.ts";
 import type {
   FlowSchema,
   NonResourcePolicyRule,
@@ -31,7 +32,7 @@ const levels: readonly (readonly [string, number, number, Queuing?])[] = [
   ["global-default", 20, 50, wide],
 ];
 
-export const priorityLevels: readonly PriorityLevelConfiguration[] = [
+export const priorityLevels: readonly Manifest<PriorityLevelConfiguration>[] = [
   {
     metadata: { name: "exempt", annotations },
     spec: { type: "Exempt", exempt: { nominalConcurrencyShares: 0, lendablePercent: 0 } },
@@ -189,7 +190,7 @@ const schemas: readonly (readonly [string, string, number, string | undefined, r
     ["catch-all", "catch-all", 10_000, "ByUser", [{ subjects: [unauthenticated, authenticated], ...everything }]],
   ];
 
-export const flowSchemas: readonly FlowSchema[] = schemas.map(
+export const flowSchemas: readonly Manifest<FlowSchema>[] = schemas.map(
   ([name, level, matchingPrecedence, distinguisher, rules]) => ({
     metadata: { name, annotations },
     spec: {

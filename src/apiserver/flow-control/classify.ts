@@ -1,4 +1,5 @@
 /** Finds the FlowSchema of a request: the first matching one by precedence. Pure. */
+import type { Draft } from "#api/index.ts";
 import type { FlowSchema, NonResourcePolicyRule, ResourcePolicyRule, Subject } from "#api/types/flowcontrol.v1.ts";
 import { workerNameOf } from "../authn/worker-group.ts";
 import type { UserInfo } from "../types.ts";
@@ -14,7 +15,7 @@ export interface FlowRequest {
 }
 
 export interface Flow {
-  readonly schema: FlowSchema;
+  readonly schema: Draft<FlowSchema>;
   readonly level: string;
   /** The user or namespace by which the schema separates its flows. */
   readonly distinguisher: string;
@@ -30,17 +31,17 @@ export function flowUserOf({ username, groups }: UserInfo): string {
 }
 
 interface SubjectRules {
-  readonly schema: FlowSchema;
+  readonly schema: Draft<FlowSchema>;
   readonly resourceRules: readonly ResourcePolicyRule[];
   readonly nonResourceRules: readonly NonResourcePolicyRule[];
 }
 
 export class FlowClassifier {
-  readonly #schemas: readonly FlowSchema[];
+  readonly #schemas: readonly Draft<FlowSchema>[];
   /** The schemas whose subjects match each user, which is usually only a few. */
   readonly #ofUser = new WeakMap<UserInfo, readonly SubjectRules[]>();
 
-  constructor(schemas: Iterable<FlowSchema>) {
+  constructor(schemas: Iterable<Draft<FlowSchema>>) {
     this.#schemas = [...schemas].sort(byPrecedence);
   }
 
@@ -72,14 +73,14 @@ export class FlowClassifier {
   }
 }
 
-function byPrecedence(left: FlowSchema, right: FlowSchema): number {
+function byPrecedence(left: Draft<FlowSchema>, right: Draft<FlowSchema>): number {
   const difference = precedence(left) - precedence(right);
   if (difference !== 0) return difference;
   return (left.metadata.name ?? "") < (right.metadata.name ?? "") ? -1 : 1;
 }
 
 const defaultPrecedence = 1_000;
-const precedence = ({ spec }: FlowSchema): number => spec?.matchingPrecedence ?? defaultPrecedence;
+const precedence = ({ spec }: Draft<FlowSchema>): number => spec?.matchingPrecedence ?? defaultPrecedence;
 
 function isSubject(subject: Subject, { username, groups }: UserInfo): boolean {
   switch (subject.kind) {
@@ -120,7 +121,7 @@ function covers(url: string, path: string): boolean {
   return url === "*" || url === path || (url.endsWith("/*") && path.startsWith(url.slice(0, -1)));
 }
 
-function distinguisherOf({ spec }: FlowSchema, { user, resource }: FlowRequest): string {
+function distinguisherOf({ spec }: Draft<FlowSchema>, { user, resource }: FlowRequest): string {
   switch (spec?.distinguisherMethod?.type) {
     case "ByUser":
       return flowUserOf(user);

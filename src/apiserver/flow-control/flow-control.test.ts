@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type { PriorityLevelConfiguration } from "#api/types/flowcontrol.v1.ts";
 import { createFakeWorld, mulberry32 } from "#lib/base/fake-world.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { workerGroup } from "../authn/worker-group.ts";
 import type { UserInfo } from "../types.ts";
 import { flowSchemas, priorityLevels } from "./bootstrap-flows.ts";
@@ -103,7 +104,7 @@ describe("seats", () => {
     lendablePercent: number,
     borrowingLimitPercent?: number,
   ): PriorityLevelConfiguration => ({
-    metadata: { name: "l" },
+    metadata: liveMeta({ name: "l" }),
     spec: {
       type: "Limited",
       limited: {

@@ -7,7 +7,7 @@
  * of seats. This keeps long requests, such as slow uploads, from blocking other clients. Such a client's urgent request
  * needs no seat at all.
  */
-import { tooManyRequests } from "#api/index.ts";
+import { type Manifest, tooManyRequests } from "#api/index.ts";
 import type { FlowSchema, PriorityLevelConfiguration } from "#api/types/flowcontrol.v1.ts";
 import type { Cancel, Clock } from "#lib/base/index.ts";
 import type { UserInfo } from "../types.ts";
@@ -22,8 +22,8 @@ export interface FlowControlOptions {
   readonly waitMaxMs: number;
   /** Used for names that have no object in the API. */
   readonly defaults: {
-    readonly schemas: readonly FlowSchema[];
-    readonly levels: readonly PriorityLevelConfiguration[];
+    readonly schemas: readonly Manifest<FlowSchema>[];
+    readonly levels: readonly Manifest<PriorityLevelConfiguration>[];
   };
 }
 
@@ -56,7 +56,7 @@ interface Waiter extends SeatRequest {
 }
 
 interface Level {
-  config: PriorityLevelConfiguration;
+  config: Manifest<PriorityLevelConfiguration>;
   seats: PriorityLevelSeats;
   /** Undefined if requests without a free seat are rejected. */
   queues: QueueSet<Waiter> | undefined;
@@ -74,8 +74,8 @@ const retryAfterSeconds = 1;
 
 export class FlowControl {
   readonly #options: FlowControlOptions;
-  readonly #schemas = new Map<string, FlowSchema>();
-  readonly #configs = new Map<string, PriorityLevelConfiguration>();
+  readonly #schemas = new Map<string, Manifest<FlowSchema>>();
+  readonly #configs = new Map<string, Manifest<PriorityLevelConfiguration>>();
   readonly #levels = new Map<string, Level>();
   #classifier: FlowClassifier | undefined;
 
@@ -84,7 +84,7 @@ export class FlowControl {
     this.#shareOut();
   }
 
-  setSchema(schema: FlowSchema): void {
+  setSchema(schema: Manifest<FlowSchema>): void {
     this.#schemas.set(schema.metadata.name!, schema);
     this.#classifier = undefined;
   }
@@ -94,7 +94,7 @@ export class FlowControl {
     this.#classifier = undefined;
   }
 
-  setLevel(level: PriorityLevelConfiguration): void {
+  setLevel(level: Manifest<PriorityLevelConfiguration>): void {
     this.#configs.set(level.metadata.name!, level);
     this.#shareOut();
   }
@@ -187,7 +187,7 @@ export class FlowControl {
     this.#dispatch();
   }
 
-  #queuesFor({ spec }: PriorityLevelConfiguration, present: QueueSet<Waiter> | undefined) {
+  #queuesFor({ spec }: Manifest<PriorityLevelConfiguration>, present: QueueSet<Waiter> | undefined) {
     const response = spec?.limited?.limitResponse;
     if (response?.type !== "Queue") return undefined;
     const { queues = 64, handSize = 8, queueLengthLimit: queueLengthMax = 50 } = response.queuing ?? {};

@@ -1,4 +1,5 @@
 /** The seats of each priority level, and how levels lend them to each other. Pure. */
+import type { Draft } from "#api/index.ts";
 import type { PriorityLevelConfiguration } from "#api/types/flowcontrol.v1.ts";
 
 export interface PriorityLevelSeats {
@@ -17,14 +18,14 @@ export interface SeatUsage {
 
 const defaultShares = 30;
 
-export function concurrencySharesOf({ spec }: PriorityLevelConfiguration): number {
+export function concurrencySharesOf({ spec }: Draft<PriorityLevelConfiguration>): number {
   if (spec?.type === "Exempt") return spec.exempt?.nominalConcurrencyShares ?? 0;
   return spec?.limited?.nominalConcurrencyShares ?? defaultShares;
 }
 
 /** Shares are rounded up, so that every level with a share has a seat. */
 export function allocateSeats(
-  level: PriorityLevelConfiguration,
+  level: Draft<PriorityLevelConfiguration>,
   of: { readonly totalSeats: number; readonly totalShares: number },
 ): PriorityLevelSeats {
   const nominal = of.totalShares === 0 ? 0 : Math.ceil((of.totalSeats * concurrencySharesOf(level)) / of.totalShares);

@@ -4,6 +4,7 @@
  */
 import {
   applyPatch,
+  type Draft,
   type ParsedApplyConfiguration,
   decodeBody,
   type DecodeResult,
@@ -28,7 +29,7 @@ export interface ResourceReference {
   readonly version: string;
   readonly resource: string;
   /** For a custom resource: its `CustomResource.id`, and its CRD if the worker thread does not have it yet. */
-  readonly custom?: { readonly id: string; readonly definition?: CustomResourceDefinition };
+  readonly custom?: { readonly id: string; readonly definition?: Draft<CustomResourceDefinition> };
 }
 
 interface OfResource {

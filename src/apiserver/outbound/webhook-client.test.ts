@@ -3,6 +3,7 @@ import { createServer, type Server } from "node:https";
 import type { AddressInfo } from "node:net";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { createCa, issueCertificate, type KeyPair } from "#lib/pki/index.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { WebhookClient } from "./webhook-client.ts";
 import type { ServiceResolver, ClientConfig } from "./target.ts";
 import { httpTransport } from "./http-transport.ts";
@@ -50,11 +51,14 @@ function clientOf(ports: readonly number[]): WebhookClient {
   const backends: ServiceResolver = {
     service: (namespace, name) =>
       namespace === "default" && name === "hook"
-        ? { metadata: { name, namespace }, spec: { type: "ClusterIP", ports: [{ name: "https", port: 443 }] } }
+        ? {
+            metadata: namespacedMeta({ name, namespace }),
+            spec: { type: "ClusterIP", ports: [{ name: "https", port: 443 }] },
+          }
         : undefined,
     endpointSlices: () =>
       ports.map((each) => ({
-        metadata: {},
+        metadata: namespacedMeta(),
         addressType: "IPv4",
         endpoints: [{ addresses: ["127.0.0.1"] }],
         ports: [{ name: "https", port: each }],

@@ -4,7 +4,7 @@ import { run } from "#scripts/run.ts";
 
 test("an uncaught error in a component restarts only that component", async () => {
   const { code, stdout, stderr } = await run([process.execPath, join(import.meta.dir, "escaped-errors.fixture.ts")]);
-  expect({ code, lines: stdout.trim().split("\n").sort() }).toEqual({
+  expect<object>({ code, lines: stdout.trim().split("\n").sort() }).toEqual({
     code: 0,
     lines: [
       "broken starts 1",

@@ -17,7 +17,7 @@ export async function awaitStoppedPods(
   namespace?: string,
 ): Promise<void> {
   const read = async () => {
-    const ready = new Set(
+    const ready = new Set<string | undefined>(
       (await client.list(nodes, {})).items.filter(isNodeReady).map(({ metadata }) => metadata.name),
     );
     const { items } = await client.list(pods, { namespace });

@@ -1,4 +1,5 @@
 /** The containers and pods of `agent debug`, with the profiles of KEP-1441. */
+import type { Draft } from "#api/index.ts";
 import type { Container, Pod, SecurityContext } from "#api/types/core.v1.ts";
 import { cloneJson } from "#lib/base/index.ts";
 import { parseKeyValueFlag } from "../arguments/lists.ts";
@@ -59,10 +60,10 @@ export function debugContainer(name: string, words: readonly string[], flags: De
 
 export function nodeDebugPod(
   nodeName: string,
-  metadata: Pod["metadata"],
+  metadata: Draft<Pod>["metadata"],
   container: Container,
   flags: DebugFlags,
-): Pod {
+): Draft<Pod> {
   const { host } = profileOf(flags);
   const hasFiles = host === "namespaces and files";
   return {
@@ -83,7 +84,12 @@ export function nodeDebugPod(
  * it no traffic, and no probes, so it survives being paused by a debugger. As in kubectl, a copy without `container`
  * differs only in its images.
  */
-export function debugCopyOfPod(pod: Pod, name: string, container: Container | undefined, flags: DebugFlags): Pod {
+export function debugCopyOfPod(
+  pod: Pod,
+  name: string,
+  container: Container | undefined,
+  flags: DebugFlags,
+): Draft<Pod> {
   const { ephemeralContainers: _, nodeName, containers: originals = [], ...spec } = cloneJson(pod.spec!);
   const images = new Map(flags.setImage.map((text) => parseKeyValueFlag("--set-image", text)));
   const unknown = [...images.keys()].find((key) => key !== "*" && !originals.some((each) => each.name === key));

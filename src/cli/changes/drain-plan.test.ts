@@ -1,13 +1,14 @@
 import { expect, test } from "bun:test";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
+import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import { type DrainConstraints, planDrain } from "./drain-plan.ts";
 
 const pod: Pod = {
-  metadata: { namespace: "shop", name: "db-0" },
+  metadata: namespacedMeta({ namespace: "shop", name: "db-0" }),
   spec: { containers: [], volumes: [{ name: "data", persistentVolumeClaim: { claimName: "data" } }] },
 };
 const volumeOf = (name: string): PersistentVolume => ({
-  metadata: { name },
+  metadata: liveMeta({ name }),
   spec: { claimRef: { namespace: "shop", name } },
 });
 const plan = (ties: Partial<DrainConstraints>, keepVolumes = false) => {

@@ -1,4 +1,5 @@
 /** The changes that `taint` makes. Messages are kubectl's. */
+import type { Draft } from "#api/index.ts";
 import type { Node, Taint } from "#api/types/core.v1.ts";
 import { UsageError } from "../errors.ts";
 import type { ObjectPatchPlan } from "./change-objects.ts";
@@ -30,7 +31,7 @@ export function parseTaints(words: readonly string[]): TaintChanges & { readonly
   return { targets: words.slice(0, first), added, removed };
 }
 
-export function changeTaints(node: Node, { added, removed }: TaintChanges, overwrite = false): ObjectPatchPlan {
+export function changeTaints(node: Draft<Node>, { added, removed }: TaintChanges, overwrite = false): ObjectPatchPlan {
   const present = node.spec?.taints ?? [];
   const matches = (taint: Taint, { key, effect = taint.effect }: Partial<Taint>) =>
     taint.key === key && taint.effect === effect;

@@ -5,6 +5,7 @@ import type { AddressInfo } from "node:net";
 import { createClient } from "#api/client/index.ts";
 import { clusterIdHeader } from "#api/kubun/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { FailoverUpstream } from "./failover.ts";
 import { readLog } from "./read-log.ts";
 import { ServerPool } from "./server-pool.ts";
@@ -109,7 +110,7 @@ test("log streaming fails over to another server without lost or duplicated byte
   const tail = at(".5", "a b\n") + at(".55", "same\n") + at(".55", "half");
   const first = await startServer((response) => response.write(tail));
   const second = await startServer((response) => response.end(`${at("", "old\n")}${tail}way\n${at(".6", "\n")}`));
-  const pod = { metadata: { namespace: "n", name: "p" } };
+  const pod = { metadata: namespacedMeta({ namespace: "n", name: "p" }), spec: { containers: [] } };
   let text = "";
   for await (const chunk of readLog(clientOf(first, second), pod, new URLSearchParams("follow=true&tailLines=3"))) {
     text += new TextDecoder().decode(chunk);

@@ -9,6 +9,7 @@ import {
 } from "#api/index.ts";
 import { serverPathsAnnotation } from "#api/kubun/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
+import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import { serverRecord, workerRecord } from "#test/support/node-records.ts";
 import { type LeaveInput, planLeave } from "./leave-plan.ts";
 
@@ -30,11 +31,11 @@ function node(name: string, { ready = "True", hasImage = false, architecture = "
     [serverPathsAnnotation]: JSON.stringify(paths),
   };
   const status = { conditions: [{ type: "Ready", status: ready }], nodeInfo: { architecture } } as Node["status"];
-  return { metadata: { name, annotations }, status };
+  return { metadata: liveMeta({ name, annotations }), status };
 }
 
 const volume = (nodeName: string, driver: string): PersistentVolume => ({
-  metadata: { name: "pv" },
+  metadata: liveMeta({ name: "pv" }),
   spec: {
     csi: { driver, volumeHandle: "1" },
     nodeAffinity: volumeNodeAffinityFor(nodeName),
@@ -52,11 +53,11 @@ const snapshot = (snapshotHandle: string) =>
   }) as VolumeSnapshotContent;
 
 const pinnedPod = (kind?: string): Pod => ({
-  metadata: {
+  metadata: namespacedMeta({
     namespace: "shop",
     name: "proxy",
     ownerReferences: kind ? [{ apiVersion: "v1", kind, name: "a", uid: "1", controller: true }] : [],
-  },
+  }),
   spec: { containers: [], nodeSelector: { "kubernetes.io/hostname": "m1" } },
 });
 

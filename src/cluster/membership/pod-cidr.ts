@@ -1,6 +1,6 @@
 /** Obtains the pod CIDR that a newly joined node needs before its kubelet can start. */
 import { type Client, ignoreAlreadyExists, resourceReferences } from "#api/client/index.ts";
-import { ApiError, isReason } from "#api/index.ts";
+import { ApiError, isReason, type Manifest } from "#api/index.ts";
 import type { Node, Taint } from "#api/types/core.v1.ts";
 import { sleep, type World } from "#lib/base/index.ts";
 
@@ -24,7 +24,7 @@ export async function requestPodCidr(
 ): Promise<string> {
   // Keeps pods away until the kubelet reports that the node is ready.
   const notReady: Taint = { key: "node.kubernetes.io/not-ready", effect: "NoSchedule" };
-  const fresh: Node = { metadata: { name: nodeName, labels }, spec: { taints: [...taints, notReady] } };
+  const fresh: Manifest<Node> = { metadata: { name: nodeName, labels }, spec: { taints: [...taints, notReady] } };
   for (let failures = 0; ;) {
     signal?.throwIfAborted();
     const node = await findOrCreateNode(client, fresh).catch((error: unknown) => {
@@ -37,7 +37,7 @@ export async function requestPodCidr(
   }
 }
 
-async function findOrCreateNode(client: Client, fresh: Node): Promise<Node> {
+async function findOrCreateNode(client: Client, fresh: Manifest<Node>): Promise<Node> {
   const name = fresh.metadata.name!;
   return (
     (await findNode(client, name)) ??

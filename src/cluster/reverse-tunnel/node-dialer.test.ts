@@ -3,6 +3,7 @@ import { serverPathsAnnotation } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { errorMessage, sleep, streamPair } from "#lib/base/index.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { DirectReachability } from "./direct-reachability.ts";
 import { NodeDialer } from "./node-dialer.ts";
 import { DialError, type Endpoint, type DialRoute } from "./protocol.ts";
@@ -14,7 +15,7 @@ const pod = { address: "10.42.1.5", port: 443 };
 function nodeReachedAt(reachableAddress: string | undefined): Node {
   const paths = [{ server: "s", address: "203.0.113.1", port: 6443, observedAddress: external, reachableAddress }];
   return {
-    metadata: { name: "n", annotations: { [serverPathsAnnotation]: JSON.stringify(paths) } },
+    metadata: liveMeta({ name: "n", annotations: { [serverPathsAnnotation]: JSON.stringify(paths) } }),
     status: {
       addresses: [
         { type: "InternalIP", address: internal },

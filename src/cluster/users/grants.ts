@@ -9,7 +9,7 @@ import {
   resourceReferences,
   type ResourceReference,
 } from "#api/client/index.ts";
-import { alreadyExists, isReason, keyOf } from "#api/index.ts";
+import { alreadyExists, isReason, keyOf, type Manifest } from "#api/index.ts";
 import { type BoundRole, type UserRole, userRoles } from "#api/kubun/index.ts";
 import type { RoleBinding } from "#api/types/rbac.v1.ts";
 import { type Cancel, errorMessage, type World } from "#lib/base/index.ts";
@@ -17,7 +17,7 @@ import { sha256Hex } from "#lib/pki/index.ts";
 import { type CredentialRegistry, credentialRetryMs } from "./credential-registry.ts";
 
 /** A RoleBinding or a ClusterRoleBinding. */
-export type RbacBinding = Pick<RoleBinding, "metadata" | "roleRef" | "subjects">;
+export type RbacBinding = Pick<Manifest<RoleBinding>, "metadata" | "roleRef" | "subjects">;
 
 const grantLabel = "kubun.dev/user-grant";
 const apiGroup = "rbac.authorization.k8s.io";

@@ -1,6 +1,6 @@
 /** The patches and objects behind the action buttons. They match what kubectl sends. */
 import type { PatchType } from "#api/client/index.ts";
-import { controllerOf, isControlledBy, isMirrorPod, type KubeObject } from "#api/index.ts";
+import { controllerOf, type Draft, isControlledBy, isMirrorPod, type KubeObject } from "#api/index.ts";
 import type { ControllerRevision, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { CronJob, Job } from "#api/types/batch.v1.ts";
 import type { Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
@@ -62,7 +62,7 @@ export function previousVersionOf(revisions: readonly Revision[]): Revision | un
   return revisions.find((each) => contentOf(each) !== contentOf(revisions[0]!));
 }
 
-function ofReplicaSet({ metadata, spec }: ReplicaSet, owner: KubeObject) {
+function ofReplicaSet({ metadata, spec }: Draft<ReplicaSet>, owner: KubeObject) {
   const { "pod-template-hash": _, ...labels } = spec?.template?.metadata?.labels ?? {};
   const template = { ...spec?.template, metadata: { ...spec?.template?.metadata, labels } };
   const cause = metadata.annotations?.[changeCauseAnnotation];
@@ -84,7 +84,7 @@ function ofControllerRevision({ revision = 0, data }: ControllerRevision) {
 }
 
 /** Builds the same Job as `kubectl create job --from=cronjob/NAME`. */
-export function jobFromCronJob({ metadata, spec }: CronJob): Job {
+export function jobFromCronJob({ metadata, spec }: CronJob): Draft<Job> {
   const { name = "", namespace, uid = "" } = metadata;
   const { labels, annotations } = spec?.jobTemplate.metadata ?? {};
   return {

@@ -1,12 +1,13 @@
 import { describe, expect, test } from "bun:test";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { Ingress, NetworkPolicySpec } from "#api/types/networking.v1.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { podReachabilityOf } from "./reachability.ts";
 import { layOutTopology, topologyNodesOf, podGroups } from "./topology.ts";
 
 function pod(app: string, namespace = "shop", name = app): Pod {
   return {
-    metadata: { name, namespace, labels: { app } },
+    metadata: namespacedMeta({ name, namespace, labels: { app } }),
     spec: { containers: [{ name: "main", ports: [{ name: "sql", containerPort: 5432 }] }] },
     status: { phase: "Running", podIPs: [{ ip: "10.42.0.5" }], conditions: [{ type: "Ready", status: "True" }] },
   };
@@ -60,7 +61,10 @@ describe("podReachabilityOf", () => {
     ],
     ["egress rules of another namespace", [outOf()], "other", "all"],
   ])("computes the reachable ports with %s", (_, specs, namespace, ports) => {
-    const policies = specs.map((spec) => ({ metadata: { namespace: "shop" }, spec: spec as NetworkPolicySpec }));
+    const policies = specs.map((spec) => ({
+      metadata: namespacedMeta({ namespace: "shop" }),
+      spec: spec as NetworkPolicySpec,
+    }));
     const context = { policies, labelsOfNamespace: (team: string) => ({ team }) };
     expect(podReachabilityOf({ from: pod("web", namespace), to: pod("db") }, context).ports).toEqual(ports);
   });
@@ -68,7 +72,7 @@ describe("podReachabilityOf", () => {
 
 describe("the topology diagram", () => {
   const service = (name: string, app: string): Service => ({
-    metadata: { name, namespace: "shop" },
+    metadata: namespacedMeta({ name, namespace: "shop" }),
     spec: { selector: { app } },
   });
   const paths = ["web", "gone"].map((name) => ({

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Node } from "#api/types/core.v1.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { previousVersionOf, type Revision } from "./changes.ts";
 import { outOfServicePatch, quickFixFor } from "./remedies.ts";
 
@@ -16,8 +17,14 @@ test.each([
 
 test("removing a node's out-of-service taint keeps its other taints", () => {
   const other = { key: "gpu", effect: "NoSchedule" } as const;
-  const node: Node = { metadata: { resourceVersion: "7" }, spec: { taints: [other, { key, effect: "NoExecute" }] } };
-  expect(outOfServicePatch(node, false).body).toEqual({ metadata: node.metadata, spec: { taints: [other] } });
+  const node: Node = {
+    metadata: liveMeta({ resourceVersion: "7" }),
+    spec: { taints: [other, { key, effect: "NoExecute" }] },
+  };
+  expect(outOfServicePatch(node, false).body).toEqual({
+    metadata: { resourceVersion: "7" },
+    spec: { taints: [other] },
+  });
 });
 
 test("a rollback skips revisions that were only restarts", () => {

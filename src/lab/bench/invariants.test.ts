@@ -1,9 +1,10 @@
 import { expect, test } from "bun:test";
 import type { Node, Pod, PodSpec } from "#api/types/core.v1.ts";
+import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import { findViolations } from "./invariants.ts";
 
 const node = (name: string, zone: string, more: Partial<Node["spec"]> = {}): Node => ({
-  metadata: { name, labels: { zone } },
+  metadata: liveMeta({ name, labels: { zone } }),
   spec: { ...more },
   status: { allocatable: { cpu: "2", memory: "4Gi", pods: "3" } },
 });
@@ -11,7 +12,7 @@ const node = (name: string, zone: string, more: Partial<Node["spec"]> = {}): Nod
 function pod(name: string, on: string | undefined, cpu = "100m", spec: Partial<PodSpec> = {}): Pod {
   const resources = { requests: { cpu } };
   return {
-    metadata: { name, namespace: "ns", labels: { app: name.replace(/\d+$/, "") } },
+    metadata: namespacedMeta({ name, namespace: "ns", labels: { app: name.replace(/\d+$/, "") } }),
     spec: { containers: [{ name: "c", image: "i", resources }], ...(on ? { nodeName: on } : {}), ...spec },
   };
 }
@@ -94,9 +95,9 @@ test("honors the namespace selector of an anti-affinity term", () => {
   const away = { ...term("b"), namespaceSelector: { matchLabels: { team: "t" } } };
   const pods = [
     pod("a1", "n1", "1", { affinity: { podAntiAffinity: { [required]: [away] } } }),
-    { ...pod("b1", "n1"), metadata: { name: "b1", namespace: "other", labels: { app: "b" } } },
+    { ...pod("b1", "n1"), metadata: namespacedMeta({ name: "b1", namespace: "other", labels: { app: "b" } }) },
   ];
-  const labelled = (labels: Record<string, string>) => [{ metadata: { name: "other", labels } }];
+  const labelled = (labels: Record<string, string>) => [{ metadata: liveMeta({ name: "other", labels }) }];
   expect(findViolations({ nodes, pods, namespaces: labelled({}) })).toEqual([]);
   expect(findViolations({ nodes, pods, namespaces: labelled({ team: "t" }) })).toEqual([
     "ns/a1 shares a zone with pods that match its anti-affinity",
@@ -116,7 +117,7 @@ test("honors the nodeTaintsPolicy of a topology spread constraint", () => {
 
 test("detects violated volume constraints", () => {
   const disk = (name: string, zone: string) => ({
-    metadata: { name },
+    metadata: liveMeta({ name }),
     spec: {
       csi: { driver: "d", volumeHandle: name },
       nodeAffinity: {
@@ -126,7 +127,10 @@ test("detects violated volume constraints", () => {
       },
     },
   });
-  const claim = (name: string, volumeName?: string) => ({ metadata: { name, namespace: "ns" }, spec: { volumeName } });
+  const claim = (name: string, volumeName?: string) => ({
+    metadata: namespacedMeta({ name, namespace: "ns" }),
+    spec: { volumeName },
+  });
   const using = (name: string, ...claims: readonly string[]) =>
     pod(name, "n1", "100m", {
       volumes: claims.map((claimName) => ({ name: claimName, persistentVolumeClaim: { claimName } })),
@@ -135,7 +139,10 @@ test("detects violated volume constraints", () => {
     claims: [claim("one", "v1"), claim("two", "v2"), claim("far", "v3"), claim("none")],
     volumes: [disk("v1", "z1"), disk("v2", "z1"), disk("v3", "z2")],
     csiNodes: [
-      { metadata: { name: "n1" }, spec: { drivers: [{ name: "d", nodeID: "n1", allocatable: { count: 1 } }] } },
+      {
+        metadata: liveMeta({ name: "n1" }),
+        spec: { drivers: [{ name: "d", nodeID: "n1", allocatable: { count: 1 } }] },
+      },
     ],
   };
   // A volume is attached once for all pods of the node.
@@ -151,7 +158,7 @@ test("detects violated volume constraints", () => {
 
 test("detects invalid device allocations", () => {
   const claim = (name: string, device: string, ...users: readonly string[]) => ({
-    metadata: { name, namespace: "ns" },
+    metadata: namespacedMeta({ name, namespace: "ns" }),
     spec: {},
     status: {
       allocation: {

@@ -361,7 +361,7 @@ function isCounted(constraint: TopologySpreadConstraint, pod: Pod, node: Node): 
 
 /** No pod may be pending if preempting lower-priority pods would make it fit. */
 function* checkPriorities({ bound, nodes, pending }: Cluster): Iterable<string> {
-  const nodesWithVictims = new Set(
+  const nodesWithVictims = new Set<string | undefined>(
     bound.flatMap(({ pod, node }) => (pod.metadata.deletionTimestamp ? node.metadata.name : [])),
   );
   const priorities = new Set(pending.map(priorityOf));

@@ -1,5 +1,5 @@
 /** The API objects of a hollow node. */
-import { kubernetesTag } from "#api/index.ts";
+import { type Draft, kubernetesTag } from "#api/index.ts";
 import { formatMicroTime, formatTime } from "#api/index.ts";
 import type { Lease } from "#api/types/coordination.v1.ts";
 import type { Node, NodeCondition, Taint } from "#api/types/core.v1.ts";
@@ -25,7 +25,7 @@ export function heartbeatPeriodMs(nodes: number): number {
   return nodes <= 200 ? 1_000 : Math.ceil((nodes / heartbeatsPerSecond) * 1_000);
 }
 
-export function nodeObject({ name, labels, taints, resources }: HollowNode, nowMs: number): Node {
+export function nodeObject({ name, labels, taints, resources }: HollowNode, nowMs: number): Draft<Node> {
   return {
     apiVersion: "v1",
     kind: "Node",
@@ -76,7 +76,7 @@ export function leaseObject(of: {
   readonly uid: string;
   readonly periodMs: number;
   readonly nowMs: number;
-}): Lease {
+}): Draft<Lease> {
   const { name, uid, periodMs, nowMs } = of;
   return {
     apiVersion: "coordination.k8s.io/v1",

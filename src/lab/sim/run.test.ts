@@ -41,11 +41,13 @@ const failureWith = (reason: string) => ({
 });
 
 test("a seed that crashes its worker fails, and later seeds still run", async () => {
-  expect(await runWith("process.exit(7)")).toEqual(failureWith("the simulation process terminated with the code 7"));
+  expect<object>(await runWith("process.exit(7)")).toEqual(
+    failureWith("the simulation process terminated with the code 7"),
+  );
 });
 
 test("a seed that hangs fails, and later seeds still run", async () => {
-  expect(await runWith("for (;;)", { isLate: true })).toEqual(
+  expect<object>(await runWith("for (;;)", { isLate: true })).toEqual(
     failureWith("the run has not ended after 200 s; a component may be in an endless loop"),
   );
 });

@@ -4,10 +4,12 @@ import { announcersAnnotation } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { MemoryInformer } from "#test/netns/memory-informer.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { startAnnouncer } from "./announcer.ts";
 
 const balancer = (name: string): Service => ({
-  metadata: { name, namespace: "default", annotations: { [announcersAnnotation]: "n1" } },
+  metadata: namespacedMeta({ name, namespace: "default", annotations: { [announcersAnnotation]: "n1" } }),
+  spec: {},
   status: { loadBalancer: { ingress: [{ ip: "192.0.2.5" }] } },
 });
 

@@ -10,6 +10,7 @@ import { createSystemWorld } from "#lib/base/io.ts";
 import { MemoryInformer } from "#test/netns/memory-informer.ts";
 import { service, slice } from "#test/netns/objects.ts";
 import { until } from "#test/support/eventually.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
 import { createDns, type Dns, type DnsOptions } from "./dns.ts";
 
@@ -178,10 +179,10 @@ function fileWith(text: string): string {
   return path;
 }
 
-const configOf = (spec: DNSConfigSpec): DNSConfig => ({ metadata: { name: "default" }, spec });
+const configOf = (spec: DNSConfigSpec): DNSConfig => ({ metadata: liveMeta({ name: "default" }), spec });
 const configsWith = (spec: DNSConfigSpec) => new MemoryInformer<DNSConfig>().put(configOf(spec));
 const nodeAt = (name: string, at: string): Node => ({
-  metadata: { name },
+  metadata: liveMeta({ name }),
   status: { addresses: [{ type: "InternalIP", address: at }] },
 });
 const flagsOf = { SERVFAIL: 2, NXDOMAIN: 3, REFUSED: 5 };

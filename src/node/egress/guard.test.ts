@@ -2,11 +2,12 @@ import { expect, test } from "bun:test";
 import { sourceRangesAnnotation } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import { cidrOf } from "#lib/base/index.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { EgressGuard } from "./guard.ts";
 
 function refusalFor({ metadata, spec, status = {} }: Partial<Service>, address = "10.43.0.5"): string | undefined {
   const service: Service = {
-    metadata: { namespace: "shop", name: "web", ...metadata },
+    metadata: namespacedMeta({ namespace: "shop", name: "web", ...metadata }),
     spec: { selector: { app: "web" }, clusterIPs: ["10.43.0.5"], ports: [{ port: 80 }], ...spec },
     status,
   };
@@ -27,7 +28,7 @@ test("loadBalancerSourceRanges, as a field or annotation, restricts access from 
   expect(refusalFor({})).toBeUndefined();
   expect(refusalFor({ spec: { loadBalancerSourceRanges: ["192.0.2.0/24"] } })).toContain("source ranges");
   const annotations = { [sourceRangesAnnotation]: "192.0.2.0/24" };
-  expect(refusalFor({ metadata: { annotations } })).toContain("source ranges");
+  expect(refusalFor({ metadata: namespacedMeta({ annotations }) })).toContain("source ranges");
 });
 
 test("loadBalancerSourceRanges also applies to an address assigned by another controller", () => {

@@ -2,7 +2,7 @@
  * Decides where a node may connect on behalf of a namespace. This check is needed because NetworkPolicies do not apply
  * to the node itself (decision 0140).
  */
-import { usesBuiltInLoadBalancer, sourceRangesOf } from "#api/index.ts";
+import { type KubeObject, usesBuiltInLoadBalancer, sourceRangesOf } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import {
   type AddressCheck,
@@ -125,7 +125,11 @@ export class EgressGuard {
  *
  * @param isProtected whether the Service's owner restricts who may connect
  */
-export function serviceDenialReason({ metadata }: Service, asking: string, isProtected: boolean): string | undefined {
+export function serviceDenialReason(
+  { metadata }: KubeObject,
+  asking: string,
+  isProtected: boolean,
+): string | undefined {
   const { namespace, name, annotations } = metadata;
   if (asking === namespace || !isProtected) return undefined;
   const agreed = annotations?.[consentAnnotation] ?? "";

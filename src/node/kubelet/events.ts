@@ -1,13 +1,14 @@
 /** Records the kubelet's Events about the node, pods and containers. */
+import type { Draft } from "#api/index.ts";
 import type { Container, ObjectReference, Pod } from "#api/types/core.v1.ts";
 import { type EventRecorder } from "#api/client/index.ts";
 import { containersOf } from "./pod/pod-spec.ts";
 
 export interface KubeletEvents {
   node(type: "Normal" | "Warning", reason: string, message: string): void;
-  pod(pod: Pod, type: "Normal" | "Warning", reason: string, message: string): void;
+  pod(pod: Draft<Pod>, type: "Normal" | "Warning", reason: string, message: string): void;
   container(
-    pod: Pod,
+    pod: Draft<Pod>,
     container: Pick<Container, "name">,
     type: "Normal" | "Warning",
     reason: string,
@@ -19,7 +20,7 @@ export function createKubeletEvents(recorder: EventRecorder, nodeName: string): 
   // Upstream's kubelet also uses the node name as the UID, and `kubectl describe node` searches for Events with that
   // UID.
   const node: ObjectReference = { apiVersion: "v1", kind: "Node", name: nodeName, uid: nodeName };
-  const reference = (pod: Pod, fieldPath?: string): ObjectReference => ({
+  const reference = (pod: Draft<Pod>, fieldPath?: string): ObjectReference => ({
     apiVersion: "v1",
     kind: "Pod",
     namespace: pod.metadata.namespace!,
@@ -36,7 +37,7 @@ export function createKubeletEvents(recorder: EventRecorder, nodeName: string): 
   };
 }
 
-function fieldPathOf(pod: Pod, name: string): string {
+function fieldPathOf(pod: Draft<Pod>, name: string): string {
   const role = containersOf(pod).find(({ container }) => container.name === name)?.role;
   const list =
     role === "app" || role === undefined

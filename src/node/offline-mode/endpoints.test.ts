@@ -1,11 +1,12 @@
 import { expect, test } from "bun:test";
 import type { ServiceSpec } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { adjustOfflineEndpoints } from "./endpoints.ts";
 import type { LocalNodeView } from "./types.ts";
 
 const sliceOn = (name: string): EndpointSlice => ({
-  metadata: { name, namespace: "shop", labels: { "kubernetes.io/service-name": "web" } },
+  metadata: namespacedMeta({ name, namespace: "shop", labels: { "kubernetes.io/service-name": "web" } }),
   addressType: "IPv4",
   endpoints: [
     { addresses: [name], hostname: name, nodeName: name, targetRef: { kind: "Pod", namespace: "shop", name } },
@@ -25,7 +26,7 @@ test.each<[string, LocalNodeView | undefined, ServiceSpec, string[]]>([
   ["all endpoints are tried if none is confirmed", { pods: [], reachable: [] }, {}, ["here", "near", "far"]],
   ["local pods are preferred before the kubelet has reported", undefined, {}, ["here"]],
 ])("in offline mode, %s", (_, local, spec, expected) => {
-  const services = [{ metadata: { namespace: "shop", name: "web" }, spec }];
+  const services = [{ metadata: namespacedMeta({ namespace: "shop", name: "web" }), spec }];
   const slices = adjustOfflineEndpoints(["here", "near", "far"].map(sliceOn), { nodeName: "here", services, local });
   const ready = slices
     .flatMap(({ endpoints }) => endpoints ?? [])

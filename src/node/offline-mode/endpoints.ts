@@ -53,7 +53,7 @@ const serviceKeyOf = ({ metadata }: EndpointSlice): string =>
 function followPod(
   endpoint: Endpoint,
   { addresses, isReady }: LocalPod,
-  { addressType, spec }: { readonly addressType: string; readonly spec: Service["spec"] },
+  { addressType, spec }: { readonly addressType: string; readonly spec: Service["spec"] | undefined },
 ): readonly Endpoint[] {
   const address = addresses.find((each) => ipFamilyOf(each) === addressType);
   if (address === undefined) return [];

@@ -205,7 +205,7 @@ export class OfflineCache {
     const { clock, files } = this.#options;
     await this.#loaded;
     this.#hasRenewals = false;
-    const uids = new Set(this.objectsOf(pods).map(({ metadata }) => metadata.uid));
+    const uids = new Set<string | undefined>(this.objectsOf(pods).map(({ metadata }) => metadata.uid));
     for (const key of this.#answers.keys()) if (!uids.has(key.split(" ")[1])) this.#answers.delete(key);
     if (this.#state.owner === undefined) return 0;
     const gone = [...this.#ended.uids].filter((uid) => !uids.has(uid));

@@ -7,6 +7,7 @@ import { cidrOf, ipBytes } from "#lib/base/index.ts";
 import { setNetworkNamespace } from "#lib/linux/io.ts";
 import { type Expression, NftBatch, NftSocket, RouteSocket } from "#lib/netlink/index.ts";
 import { thrownErrorCode, connectMachines, type Listener, TestNamespace } from "#test/netns/netns.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
 import { cannotRun, noRoot } from "#test/support/skip.ts";
 import { createPodNetwork, type NodePodNetwork } from "#node/network/io.ts";
@@ -215,7 +216,7 @@ describe.skipIf(cannotRun(noRoot))("NetworkPolicy rules in nftables", () => {
     rules.setPod({ ...input, key: "default/a", addresses: ["fd00::5"] });
     const from = [{ ipBlock: { cidr: "fd00::/16", except: ["fd00::6/128"] } }, { podSelector: {} }];
     const spec: NetworkPolicySpec = { podSelector: {}, policyTypes: ["Ingress"], ingress: [{ from }] };
-    rules.setPolicy("default", "p", { metadata: { namespace: "default" }, spec });
+    rules.setPolicy("default", "p", { metadata: namespacedMeta({ namespace: "default" }), spec });
     ipv6.replace(rules.takeAll());
     expect(ipv6.isIntact()).toBe(true);
     ipv6.destroy();

@@ -2,12 +2,16 @@ import { expect, test } from "bun:test";
 import { serverPathsAnnotation } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import { reachableApiServerSlices } from "./api-endpoints.ts";
 
 /** A node is named after its InternalIP. */
-const nodeOf = (address: string): Node => ({ metadata: {}, status: { addresses: [{ type: "InternalIP", address }] } });
+const nodeOf = (address: string): Node => ({
+  metadata: liveMeta(),
+  status: { addresses: [{ type: "InternalIP", address }] },
+});
 const slice: EndpointSlice = {
-  metadata: {},
+  metadata: namespacedMeta(),
   addressType: "IPv4",
   ports: [{ name: "https", port: 6443 }],
   endpoints: ["10.0.0.1", "10.0.0.2"].map((address) => ({ addresses: [address] })),
@@ -15,7 +19,7 @@ const slice: EndpointSlice = {
 
 function endpointsFor(own: string, ...paths: readonly object[]): string {
   const text = JSON.stringify(paths.map((path) => ({ observedAddress: own, port: 6443, ...path })));
-  const node = { ...nodeOf(own), metadata: { annotations: { [serverPathsAnnotation]: text } } };
+  const node = { ...nodeOf(own), metadata: liveMeta({ annotations: { [serverPathsAnnotation]: text } }) };
   return reachableApiServerSlices([slice], { own: node, nodeOf })
     .flatMap(({ endpoints, ports }) => endpoints!.map(({ addresses }) => `${addresses[0]}:${ports![0]!.port}`))
     .join(" ");

@@ -4,11 +4,12 @@ import { service, slice, testNode } from "#test/netns/objects.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import type { Dataplane } from "./dataplane.ts";
 import { createProxy } from "./proxy.ts";
 
 const node = (name: string, address: string): Node => ({
-  metadata: { name },
+  metadata: liveMeta({ name }),
   status: { addresses: [{ type: "InternalIP", address }] },
 });
 

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Manifest } from "#api/index.ts";
 import type { CertificateSigningRequest } from "#api/types/certificates.v1.ts";
 import { formatVersions } from "#lib/base/index.ts";
 import { issueCertificate, proofOfPossession } from "#lib/pki/index.ts";
@@ -119,12 +120,12 @@ describe.skipIf(cannotRun(skipReason))("a stolen node", () => {
   }
 
   /** Requests a kubelet client certificate as the stolen node, and returns the signer's decision. */
-  async function outcomeOf(request: CertificateSigningRequest): Promise<string> {
+  async function outcomeOf(request: Manifest<CertificateSigningRequest>): Promise<string> {
     const path = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
     expect((await fetchAs(cluster, stolen, path, { method: "POST", body: request })).status).toBe(201);
     return eventually("the signer has decided", async () => {
       const answer = await fetchAs(cluster, stolen, `${path}/${request.metadata.name}`);
-      const { status } = (await answer.json()) as CertificateSigningRequest;
+      const { status } = (await answer.json()) as Manifest<CertificateSigningRequest>;
       if (status?.certificate) return new X509Certificate(atob(status.certificate)).subject;
       return status?.conditions?.find(({ type }) => type === "Failed")?.type;
     });

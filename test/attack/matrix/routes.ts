@@ -1,5 +1,5 @@
 /** Every route of the API server and the kubelet, taken from the lists that serve them: the rows of the matrix. */
-import { resources } from "#api/index.ts";
+import { type Draft, resources } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { virtualResources } from "#apiserver/handlers/unstored-kinds.ts";
 import { loadedImagesRoutes } from "#apiserver/handlers/loaded-images.ts";
@@ -86,7 +86,7 @@ function servedResources(): readonly Resource[] {
   return [...byName.keys()].toSorted().map((name) => byName.get(name)!);
 }
 
-function resourceOf({ spec: { group, names, scope, versions } }: CustomResourceDefinition): Resource {
+function resourceOf({ spec: { group, names, scope, versions } }: Draft<CustomResourceDefinition>): Resource {
   const { name: version, subresources = {} } = versions[0]!;
   return {
     group,

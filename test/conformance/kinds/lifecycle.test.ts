@@ -1,6 +1,8 @@
 /** Creates, changes and deletes an object of each kind in a running API server. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { encodeBody, groupVersion, selectableFieldNames } from "#api/index.ts";
+import { applyMergePatch } from "#api/patch/merge-patch.ts";
+import { guaranteedFieldsOf } from "#scripts/upstream/stored-kinds.ts";
 import { jsonPatch, mergePatch, strategicPatch } from "../../integration/apiserver/fixtures.ts";
 import { startServer, type TestResponse, type TestServer } from "../../integration/apiserver/harness.ts";
 import type { UntypedJson } from "./harness.ts";
@@ -78,6 +80,21 @@ describe.each(kindSamples.map((each) => [`${each.resource.plural}.${groupVersion
       for (const object of withoutOneField(server.second)) {
         const { code, body } = await server.create(object, "?dryRun=All");
         expect(code < 500 ? undefined : [body.message, object]).toBeUndefined();
+      }
+    });
+
+    test.each([...guaranteedFieldsOf(resource)])("always has %s, which its type requires", async (field) => {
+      const removal = field.split(".").reduceRight<UntypedJson>((inner, key) => ({ [key]: inner }), null);
+      const path = server.pathOf(server.first);
+      const responses = [
+        accepted(await server.get(server.first)),
+        await server.create(applyMergePatch(structuredClone(server.second), removal), "?dryRun=All"),
+        await server.api.call("PATCH", `${path}?dryRun=All`, removal, mergePatch),
+        await server.api.call("PATCH", `${path}/status?dryRun=All`, removal, mergePatch),
+      ];
+      for (const { code, body } of responses) {
+        expect(code).toBeLessThan(500);
+        if (code < 300) expect(body).toHaveProperty(field, expect.anything());
       }
     });
 

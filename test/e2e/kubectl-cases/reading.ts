@@ -101,7 +101,7 @@ export const readingCases: readonly KubectlCase[] = [
         await k.must(`label configmap sel-${name} sel=yes rank=r${rank}`);
       }
       const names = async (flags: string) => (await k.must(`get cm ${flags} -o name`)).trim().split("\n");
-      expect(await names("-l sel=yes --sort-by=.data.rank")).toEqual(
+      expect<string[]>(await names("-l sel=yes --sort-by=.data.rank")).toEqual(
         ["two", "three", "one"].map((name) => `configmap/sel-${name}`),
       );
       expect(await k.must("get cm -l sel=yes --sort-by={.data.rank}")).toMatch(/sel-two[^]*sel-three[^]*sel-one/);

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { kernelHasWireGuard } from "#lib/netlink/index.ts";
 import { NftPolicyTable } from "#node/policy/nft-policy-table.ts";
 import { PolicyPlanner } from "#node/policy/planner.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { UdpSocket } from "../../netns/netns.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun, noRoot } from "../../support/skip.ts";
@@ -81,7 +82,7 @@ describe.skipIf(cannotRun(noRoot))(`WireGuard ${inKernel ? "in the kernel" : "in
     }
     const ingress = [{ from: [{ podSelector: { matchLabels: { name: "shop1" } } }] }];
     planner.setPolicy("default", "shop", {
-      metadata: { namespace: "default", name: "shop" },
+      metadata: namespacedMeta({ namespace: "default", name: "shop" }),
       spec: { podSelector: {}, policyTypes: ["Ingress"], ingress },
     });
     home.machine.run(() => {

@@ -77,9 +77,9 @@ test("lists and watch events share objects for read-only clients", async () => {
   expect(shared.items[0]).toBe(event!.object);
   const own = await client.list(resource);
   expect(own.items[0]).not.toBe(event!.object);
-  expect(own.metadata).toEqual(shared.metadata);
+  expect<unknown>(own.metadata).toEqual(shared.metadata);
   const names = await client.list(resource, { isShared: true, metadataOnly: true });
-  expect(names.items[0]).toEqual({
+  expect<unknown>(names.items[0]).toEqual({
     kind: "PartialObjectMetadata",
     apiVersion: "meta.k8s.io/v1",
     metadata: event!.object.metadata,

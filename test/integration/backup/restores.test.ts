@@ -15,6 +15,7 @@ import {
 import type { BackupEngine } from "#features/backup/controllers/index.ts";
 import { restoreController } from "#features/backup/controllers/restore/controller.ts";
 import { localVolumeProblems } from "#features/volumes/problems/index.ts";
+import { asCreated } from "#test/support/live-objects.ts";
 import { newDeployment } from "../controllers/cluster.ts";
 import { SharedApiServer, ControllerStepper } from "../controllers/stepper.ts";
 import {
@@ -258,7 +259,7 @@ describe("a volume restore", () => {
       nodes: [],
       volumeMoves: [],
       persistentVolumes: [await api.get(volumes, "data")],
-      localVolumeInventories: [inventoryOf(["data"])],
+      localVolumeInventories: [asCreated(inventoryOf(["data"]))],
     };
     const problems = [...localVolumeProblems(state, {} as RuleContext)].filter(({ object }) => object.kind === "Node");
     expect<readonly string[]>(problems.map(({ code }) => code)).toEqual(expected);

@@ -1,6 +1,6 @@
 /** Finished backups and their repositories, for tests that step through a single backup controller. */
 import { resourceReferences } from "#api/client/index.ts";
-import { formatTime } from "#api/index.ts";
+import { type Draft, formatTime } from "#api/index.ts";
 import { type Backup, backups } from "#features/backup/api/index.ts";
 import type { BackupEngine } from "#features/backup/controllers/index.ts";
 import { type SharedApiServer, startMs } from "../controllers/stepper.ts";
@@ -17,7 +17,7 @@ export const addBackup = (
   api: SharedApiServer,
   name: string,
   { spec, status }: FixtureOverrides = {},
-): Promise<Backup> =>
+): Promise<Draft<Backup>> =>
   api.add(backups, {
     metadata: { name },
     spec: { target: testBackupTarget(bucket), ...spec },

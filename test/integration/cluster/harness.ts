@@ -1,7 +1,8 @@
 /** The cluster API (`/kubun/v1/`) behind a real API server. */
 import { afterAll, beforeAll } from "bun:test";
 import { createClient, resourceReferences } from "#api/client/index.ts";
-import type { Node, Pod } from "#api/types/core.v1.ts";
+import type { Draft, KubeObject } from "#api/index.ts";
+import type { Node } from "#api/types/core.v1.ts";
 import { type UserInfo, workerGroup } from "#apiserver/index.ts";
 import { type ClusterApiOptions, createClusterApi } from "#cluster/api/index.ts";
 import { CredentialRegistry } from "#cluster/users/index.ts";
@@ -109,11 +110,11 @@ async function createCluster(api: TestServer) {
     call: (method: string, path: string, body?: unknown, user: UserInfo | null = admin) =>
       api.call(method, `/kubun/v1/${path}`, body, { user }),
     /** Creates a record and a Node. */
-    addNode: async (record: NodeRecord, node: Partial<Node> = {}) => {
+    addNode: async (record: NodeRecord, node: Partial<Draft<Node>> = {}) => {
       await putNodeRecord(storage, record);
       return client.create(nodes, { ...node, metadata: { name: record.name, ...node.metadata } });
     },
-    addPod: (name: string, nodeName: string, metadata: Pod["metadata"] = {}) =>
+    addPod: (name: string, nodeName: string, metadata: KubeObject["metadata"] = {}) =>
       client.create(pods, {
         metadata: { name, namespace: "default", ...metadata },
         spec: { nodeName, containers: [{ name: "app", image: "app" }] },

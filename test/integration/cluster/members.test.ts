@@ -1,7 +1,13 @@
 import { describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { volumeNodeAffinityFor, localVolumeAnnotations, localVolumeDriver, volumeMoves } from "#api/index.ts";
-import type { PersistentVolumeSpec, Pod } from "#api/types/core.v1.ts";
+import {
+  type KubeObject,
+  volumeNodeAffinityFor,
+  localVolumeAnnotations,
+  localVolumeDriver,
+  volumeMoves,
+} from "#api/index.ts";
+import type { PersistentVolumeSpec } from "#api/types/core.v1.ts";
 import { kubeletKeysStoreKey } from "#apiserver/index.ts";
 import {
   createLeaveClient,
@@ -331,7 +337,7 @@ describe("leaving the cluster", () => {
     await addNode(workerRecord("w1"));
     const capacity = { storage: "1Gi" };
     const accessModes = ["ReadWriteOnce" as const];
-    const addVolume = async (name: string, spec: PersistentVolumeSpec = {}, ofClaim: Pod["metadata"] = {}) => {
+    const addVolume = async (name: string, spec: PersistentVolumeSpec = {}, ofClaim: KubeObject["metadata"] = {}) => {
       const claim = await client.create(persistentVolumeClaims, {
         metadata: { name, namespace, ...ofClaim },
         spec: { accessModes, resources: { requests: capacity } },

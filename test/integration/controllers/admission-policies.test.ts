@@ -1,5 +1,6 @@
 /** Tests the status of admission policies. */
 import { expect, test } from "bun:test";
+import type { Draft } from "#api/index.ts";
 import type { ValidatingAdmissionPolicy, ValidatingAdmissionPolicySpec } from "#api/types/admissionregistration.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { createCrd, thingCrd, specSchema, startCustomCluster, crdVersion } from "../custom-resources/definitions.ts";
@@ -36,7 +37,7 @@ test("a policy's status reports type-checking errors in its expressions", async 
       { expression: "object.metadata.labels.size() > 0 && variables.size == 'big'" },
     ],
   };
-  const policy: ValidatingAdmissionPolicy = {
+  const policy: Draft<ValidatingAdmissionPolicy> = {
     apiVersion: "admissionregistration.k8s.io/v1",
     kind: "ValidatingAdmissionPolicy",
     metadata: { name: "p" },

@@ -1,12 +1,14 @@
 /** How the controllers of quotas, CRDs, CSRs and roles handle failures and unusual objects. */
 import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
+import type { Draft } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { certificateApprover } from "#control/controllers/certificates/controller.ts";
 import { planAggregatedRules } from "#control/controllers/clusterrole-aggregation/plan.ts";
 import { customResourceDefinitionController } from "#control/controllers/customresourcedefinition/controller.ts";
 import { resourceQuotaController } from "#control/controllers/resourcequota/controller.ts";
 import { rootCaPublisher } from "#control/controllers/root-ca/controller.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { newCsr, type Subject } from "../../support/certificate-request.ts";
 import { mergePatch, pod } from "../apiserver/fixtures.ts";
 import { SharedApiServer, ControllerStepper } from "./stepper.ts";
@@ -58,7 +60,7 @@ async function establish({ group, plural, kind }: typeof things) {
   const name = `${plural}.${group}`;
   const schema = { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } };
   const subresources = { scale: { specReplicasPath: ".spec.size", statusReplicasPath: ".status.size" } };
-  const definition: CustomResourceDefinition = {
+  const definition: Draft<CustomResourceDefinition> = {
     metadata: { name, annotations: { "api-approved.kubernetes.io": "unapproved" } },
     spec: {
       group,
@@ -136,10 +138,12 @@ test("the root CA ConfigMap's description annotation is restored", async () => {
 });
 
 test("aggregated ClusterRole rules follow selector order", () => {
-  const parts = ["a", "b"].map((name) => ({ metadata: { name, labels: { name } }, rules: [{ verbs: [name] }] }));
+  const parts = ["a", "b"].map((name) => ({
+    metadata: liveMeta({ name, labels: { name } }),
+    rules: [{ verbs: [name] }],
+  }));
   const clusterRoleSelectors = ["b", "a"].map((name) => ({ matchLabels: { name } }));
-  expect(planAggregatedRules({ metadata: { name: "all" }, aggregationRule: { clusterRoleSelectors } }, parts)).toEqual([
-    { verbs: ["b"] },
-    { verbs: ["a"] },
-  ]);
+  expect(
+    planAggregatedRules({ metadata: liveMeta({ name: "all" }), aggregationRule: { clusterRoleSelectors } }, parts),
+  ).toEqual([{ verbs: ["b"] }, { verbs: ["a"] }]);
 });

@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
 import { compactVerify } from "jose";
-import { formatTime, parseYamlDocuments } from "#api/index.ts";
+import { type Draft, formatTime, parseYamlDocuments } from "#api/index.ts";
 import type { ConfigMap, Secret } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { startCluster } from "./cluster.ts";
 
 const { secrets, configMaps } = resourceReferences;
 
-function tokenSecret(id: string, data: Record<string, string> = {}): Secret {
+function tokenSecret(id: string, data: Record<string, string> = {}): Draft<Secret> {
   const fields = { "token-id": id, "token-secret": "0123456789abcdef", "usage-bootstrap-signing": "true", ...data };
   return {
     metadata: { name: `bootstrap-token-${id}`, namespace: "kube-system" },

@@ -1,6 +1,6 @@
 /** Tests Service endpoints, namespaces, ownership and nodes against the real API server. */
 import { expect, test } from "bun:test";
-import { findCondition, formatMicroTime, isReason } from "#api/index.ts";
+import { type Draft, findCondition, formatMicroTime, isReason } from "#api/index.ts";
 import type { Lease } from "#api/types/coordination.v1.ts";
 import type { ConfigMap, Endpoints, Namespace, Pod, Service, ServiceAccount } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
@@ -21,17 +21,17 @@ import {
 
 const resources = resourceReferences;
 
-function newService(name: string, spec: Partial<Service["spec"]> = {}): Service {
+function newService(name: string, spec: Partial<Draft<Service>["spec"]> = {}): Draft<Service> {
   const ports = [{ name: "http", port: 80, targetPort: "web", protocol: "TCP" as const }];
   return {
     apiVersion: "v1",
     kind: "Service",
     metadata: { name, namespace: "default", labels: { tier: "front" } },
-    spec: { selector: { app: name }, ports, ...spec } as Service["spec"],
+    spec: { selector: { app: name }, ports, ...spec } as Draft<Service>["spec"],
   };
 }
 
-function newServerPod(name: string, app: string): Pod {
+function newServerPod(name: string, app: string): Draft<Pod> {
   const pod = newPod(name, {
     containers: [{ name: "c", image: "example.test/app:1", ports: [{ name: "web", containerPort: 8080 }] }],
   });
@@ -39,9 +39,9 @@ function newServerPod(name: string, app: string): Pod {
   return pod;
 }
 
-const namespaceOf = (name: string): Namespace => ({ apiVersion: "v1", kind: "Namespace", metadata: { name } });
+const namespaceOf = (name: string): Draft<Namespace> => ({ apiVersion: "v1", kind: "Namespace", metadata: { name } });
 
-function configMap(name: string, owners: OwnerReference[] = [], finalizers: string[] = []): ConfigMap {
+function configMap(name: string, owners: OwnerReference[] = [], finalizers: string[] = []): Draft<ConfigMap> {
   return {
     apiVersion: "v1",
     kind: "ConfigMap",
@@ -49,11 +49,11 @@ function configMap(name: string, owners: OwnerReference[] = [], finalizers: stri
   };
 }
 
-function owner(of: ConfigMap, blockOwnerDeletion = false): OwnerReference {
+function owner(of: Draft<ConfigMap>, blockOwnerDeletion = false): OwnerReference {
   return { apiVersion: "v1", kind: "ConfigMap", name: of.metadata.name!, uid: of.metadata.uid!, blockOwnerDeletion };
 }
 
-const slicesOf = (cluster: TestCluster, service: string): EndpointSlice[] =>
+const slicesOf = (cluster: TestCluster, service: string): Draft<EndpointSlice>[] =>
   [...cluster.informers.informer(resources.endpointSlices).list()].filter(
     (each) => each.metadata.labels?.["kubernetes.io/service-name"] === service,
   );
@@ -85,7 +85,7 @@ test("a Service's EndpointSlices and Endpoints track its pods", async () => {
     { addresses: ["10.42.0.6"], conditions: { ready: false, serving: false, terminating: false }, pod: "b" },
   ]);
   const object = await until(() => {
-    const found: Endpoints | undefined = endpoints.get("default/web");
+    const found: Draft<Endpoints> | undefined = endpoints.get("default/web");
     return found?.subsets?.[0]?.notReadyAddresses && found;
   });
   expect(object.subsets).toMatchObject([
@@ -168,7 +168,7 @@ test("each namespace's default ServiceAccount and root CA ConfigMap are created,
   const accounts = cluster.informers.informer(resources.serviceAccounts);
   const configMaps = cluster.informers.informer(resources.configMaps);
   const both = () => {
-    const account: ServiceAccount | undefined = accounts.get("team/default");
+    const account: Draft<ServiceAccount> | undefined = accounts.get("team/default");
     const ca = configMaps.get("team/kube-root-ca.crt");
     return account && ca && { account, ca };
   };
@@ -304,7 +304,7 @@ test("an unresponsive node gets conditions and taints, and its pods are evicted;
   const world = { ...system, clock: { ...system.clock, monotonicMs: () => passedMs } };
   await using cluster = await startCluster({ world, controllers: true });
   const { client } = cluster;
-  const lease = (name: string, renewTime: string): Lease => ({
+  const lease = (name: string, renewTime: string): Draft<Lease> => ({
     apiVersion: "coordination.k8s.io/v1",
     kind: "Lease",
     metadata: { name, namespace: "kube-node-lease" },

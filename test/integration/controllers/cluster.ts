@@ -11,7 +11,7 @@ import {
   resourceReferences,
   type Transport,
 } from "#api/client/index.ts";
-import { formatTime, type KubeObject, setCondition } from "#api/index.ts";
+import { type Draft, formatTime, type KubeObject, type Manifest, setCondition } from "#api/index.ts";
 import { controllerUser as userOfController } from "#api/kubun/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
@@ -243,7 +243,11 @@ export async function setPodStatus(
   return client.update(podResource, next, { subresource: "status" });
 }
 
-export function newNode(name: string, changes: Partial<Node["spec"]> = {}, labels: Record<string, string> = {}): Node {
+export function newNode(
+  name: string,
+  changes: Partial<Node["spec"]> = {},
+  labels: Record<string, string> = {},
+): Draft<Node> {
   const amounts = { cpu: "4", memory: "8Gi", pods: "110" };
   return {
     apiVersion: "v1",
@@ -267,7 +271,7 @@ export function newNode(name: string, changes: Partial<Node["spec"]> = {}, label
 }
 
 /** Creates the node and reports its status, as a kubelet does. */
-export async function addNode(cluster: TestCluster, node: Node): Promise<Node> {
+export async function addNode(cluster: TestCluster, node: Draft<Node>): Promise<Node> {
   const created = await cluster.client.create(nodeResource, node);
   // A patch does not conflict with the writes of controllers to the new node.
   const patch = { status: node.status };
@@ -277,7 +281,11 @@ export async function addNode(cluster: TestCluster, node: Node): Promise<Node> {
   });
 }
 
-export function newDeployment(name: string, replicas: number, spec: Partial<Deployment["spec"]> = {}): Deployment {
+export function newDeployment(
+  name: string,
+  replicas: number,
+  spec: Partial<Draft<Deployment>["spec"]> = {},
+): Draft<Deployment> {
   return {
     apiVersion: "apps/v1",
     kind: "Deployment",
@@ -294,7 +302,7 @@ export function newDeployment(name: string, replicas: number, spec: Partial<Depl
   };
 }
 
-export function newPod(name: string, spec: Partial<Pod["spec"]> = {}): Pod {
+export function newPod(name: string, spec: Partial<Pod["spec"]> = {}): Manifest<Pod> {
   return {
     apiVersion: "v1",
     kind: "Pod",

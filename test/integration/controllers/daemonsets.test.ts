@@ -1,5 +1,6 @@
 /** DaemonSets against the real API server and scheduler. */
 import { expect, test } from "bun:test";
+import type { Draft } from "#api/index.ts";
 import type { DaemonSet } from "#api/types/apps.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { planRevision } from "#control/controllers/shared/revision-plan.ts";
@@ -7,7 +8,7 @@ import { addNode, updateWithRetry, newNode, newPod, startFakeKubelet, startClust
 
 const { controllerRevisions, daemonSets, nodes } = resourceReferences;
 
-const newDaemonSet = (name: string): DaemonSet => ({
+const newDaemonSet = (name: string): Draft<DaemonSet> => ({
   apiVersion: "apps/v1",
   kind: "DaemonSet",
   metadata: { name, namespace: "default" },

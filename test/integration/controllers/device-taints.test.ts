@@ -1,6 +1,7 @@
 /** Tests which pods a NoExecute taint on a device evicts. */
 import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
+import type { Draft } from "#api/index.ts";
 import { deviceTaintController } from "#control/controllers/device-taints/controller.ts";
 import { testRequest } from "#control/scheduler/devices/test-devices.ts";
 import type { Pod } from "#api/types/core.v1.ts";
@@ -10,7 +11,7 @@ import { SharedApiServer, ControllerStepper } from "./stepper.ts";
 const { deviceTaintRules, pods, resourceClaims } = resourceReferences;
 const api = new SharedApiServer();
 
-async function addUsersOfTaintedDevice(...wanted: Pod[]): Promise<void> {
+async function addUsersOfTaintedDevice(...wanted: Draft<Pod>[]): Promise<void> {
   const users = await Promise.all(wanted.map((pod) => api.add(pods, pod)));
   await api.add(resourceClaims, {
     metadata: { name: "gpu" },

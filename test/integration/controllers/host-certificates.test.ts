@@ -1,6 +1,7 @@
 /** Tests certificates for Ingress hosts against the real API server. A test function replaces the ACME server. */
 import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
+import type { Draft } from "#api/index.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import { hostCertificateIssuer } from "#features/ingress/app/certificates/host-certificates.ts";
 import type { HostCertificateIssuer } from "#features/ingress/controllers/ingress/host-certificates.ts";
@@ -9,7 +10,7 @@ import { startCluster } from "./cluster.ts";
 
 const resources = resourceReferences;
 
-const ingress = (name: string, host: string): Ingress => ({
+const ingress = (name: string, host: string): Draft<Ingress> => ({
   metadata: { namespace: "default", name },
   spec: { ingressClassName: "kubun", rules: [{ host }] },
 });

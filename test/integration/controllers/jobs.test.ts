@@ -1,13 +1,13 @@
 /** Tests Jobs against the real API server, which validates their status. */
 import { expect, test } from "bun:test";
-import { findCondition } from "#api/index.ts";
+import { type Draft, findCondition } from "#api/index.ts";
 import type { Job, JobSpec } from "#api/types/batch.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { newPod, startFakeKubelet, setPodStatus, startCluster, type TestCluster } from "./cluster.ts";
 
 const { cronJobs, jobs } = resourceReferences;
 
-function newJob(name: string, spec: Partial<JobSpec> = {}): Job {
+function newJob(name: string, spec: Partial<JobSpec> = {}): Draft<Job> {
   const template = { spec: { ...newPod("p").spec!, restartPolicy: "Never" as const } };
   return {
     apiVersion: "batch/v1",

@@ -1,5 +1,6 @@
 /** Tests LoadBalancer Service addresses against the real API server. */
 import { expect, test } from "bun:test";
+import type { Draft } from "#api/index.ts";
 import type { Event, Service, ServiceSpec } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { addNode, newNode, startCluster, type TestCluster } from "./cluster.ts";
@@ -11,7 +12,7 @@ const loadBalancer = {
   networks: new Map([["the addresses of pods", "10.42.0.0/16"]]),
 };
 
-function balancer(name: string, port: number, spec: Partial<ServiceSpec> = {}): Service {
+function balancer(name: string, port: number, spec: Partial<ServiceSpec> = {}): Draft<Service> {
   return {
     apiVersion: "v1",
     kind: "Service",

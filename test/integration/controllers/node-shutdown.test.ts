@@ -8,6 +8,7 @@ import { withEffectiveTolerations } from "#control/controllers/node/pinned-pods.
 import { evictionTimeMs, effectiveTaints } from "#control/controllers/node/taints.ts";
 import { planReplacementPodNodes, takeSnapshot } from "#control/scheduler/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
+import { asCreated } from "#test/support/live-objects.ts";
 import { addNode, newDeployment, newNode, newPod, startCluster, type TestCluster } from "./cluster.ts";
 
 const { deployments, nodes, podDisruptionBudgets, pods } = resourceReferences;
@@ -84,7 +85,9 @@ test("a shutdown replaces the pods that fit elsewhere, exclusive ones only after
 });
 
 test("a rebooted node's stale taint does not evict its pods", () => {
-  expect(effectiveTaints(newNode("a", { taints: [{ key: unreachableTaint, effect: "NoExecute" }] }))).toEqual([]);
+  expect(
+    effectiveTaints(asCreated(newNode("a", { taints: [{ key: unreachableTaint, effect: "NoExecute" }] }))),
+  ).toEqual([]);
 });
 
 test("a deleted pod is removed without its kubelet only if the shutdown has stopped it", async () => {

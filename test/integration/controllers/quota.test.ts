@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import type { Draft } from "#api/index.ts";
 import type { ResourceQuota } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { startCluster, type TestCluster } from "./cluster.ts";
@@ -16,7 +17,10 @@ async function usedBecomes(cluster: TestCluster, expected: Record<string, string
   );
 }
 
-const quota = (hard: Record<string, string>): ResourceQuota => ({ metadata: { name, namespace }, spec: { hard } });
+const quota = (hard: Record<string, string>): Draft<ResourceQuota> => ({
+  metadata: { name, namespace },
+  spec: { hard },
+});
 const pod = (podName: string) => ({
   metadata: { name: podName, namespace },
   spec: { containers: [{ name: "c", image: "i", resources: { requests: { cpu: "250m" } } }] },

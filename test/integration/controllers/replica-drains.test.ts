@@ -6,6 +6,7 @@ import { findCondition, isConditionTrue, isReason } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod, PodStatus } from "#api/types/core.v1.ts";
 import { awaitsReplacement } from "#apiserver/registry/lifecycle/eviction-pace.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { addNode, newNode, startFakeKubelet, setPodStatus, startCluster } from "./cluster.ts";
 
 const { deployments, nodes, podDisruptionBudgets, pods } = resourceReferences;
@@ -110,7 +111,7 @@ test.each([
   ["has been starting for minutes", false, waiting("ContainerCreating"), 120],
 ])("a drain waits for a replacement that %s: %p", (_, expected, status, seconds) => {
   const podOn = (nodeName: string, of: object): Pod => ({
-    metadata: { creationTimestamp: epoch },
+    metadata: namespacedMeta({ creationTimestamp: epoch }),
     spec: { nodeName, containers: [] },
     status: of as PodStatus,
   });

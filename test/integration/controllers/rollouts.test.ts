@@ -1,7 +1,7 @@
 /** Tests the rollout features that Deployment annotations enable (docs/guides/rollouts.md). */
 import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { findCondition } from "#api/index.ts";
+import { type Draft, findCondition } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { addNode, newDeployment, newNode, startFakeKubelet, setPodStatus, startCluster } from "./cluster.ts";
@@ -9,15 +9,19 @@ import { exposeWeb } from "./traffic.ts";
 
 const { configMaps, deployments, events, nodes, pods, secrets } = resourceReferences;
 const name = { name: "web", namespace: "default" };
-const imageOf = (pod: Pick<Pod, "spec"> | undefined) => pod?.spec?.containers[0]?.image;
+const imageOf = (pod: Pick<Draft<Pod>, "spec"> | undefined) => pod?.spec?.containers[0]?.image;
 
-const annotated = (deployment: Deployment, annotations: Record<string, string>): Deployment => ({
+const annotated = (deployment: Draft<Deployment>, annotations: Record<string, string>): Draft<Deployment> => ({
   ...deployment,
   metadata: { ...deployment.metadata, annotations },
 });
 
 /** Pods with the image `broken` never become ready. */
-async function start(annotations: Record<string, string>, replicas: number, spec: Partial<Deployment["spec"]> = {}) {
+async function start(
+  annotations: Record<string, string>,
+  replicas: number,
+  spec: Partial<Draft<Deployment>["spec"]> = {},
+) {
   const cluster = await startCluster({ controllers: true });
   startFakeKubelet(cluster, { anyPod: true, becomesReady: (pod) => imageOf(pod) !== "broken" });
   const web = await exposeWeb(cluster);

@@ -1,13 +1,13 @@
 /** Tests IPAddress objects, additional Service CIDRs and mirrored Endpoints against the real API server. */
 import { expect, test } from "bun:test";
-import { findCondition } from "#api/index.ts";
+import { type Draft, findCondition } from "#api/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import type { Service, ServiceSpec } from "#api/types/core.v1.ts";
 import { startCluster } from "./cluster.ts";
 
 const { services, ipAddresses, serviceCidrs, endpoints, endpointSlices } = resourceReferences;
 
-const newService = (name: string, spec: Partial<ServiceSpec> = {}): Service => ({
+const newService = (name: string, spec: Partial<ServiceSpec> = {}): Draft<Service> => ({
   apiVersion: "v1",
   kind: "Service",
   metadata: { name, namespace: "default" },

@@ -1,6 +1,6 @@
 /** StatefulSets and ReplicationControllers against the real API server. */
 import { expect, test } from "bun:test";
-import { isControlledBy } from "#api/index.ts";
+import { type Draft, isControlledBy } from "#api/index.ts";
 import type { StatefulSet, StatefulSetSpec } from "#api/types/apps.v1.ts";
 import type { ReplicationController } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
@@ -8,7 +8,7 @@ import { updateWithRetry, newPod, startFakeKubelet, startCluster, type TestClust
 
 const { statefulSets, controllerRevisions, persistentVolumeClaims, pods, replicationControllers } = resourceReferences;
 
-function newStatefulSet(spec: Partial<StatefulSetSpec> = {}): StatefulSet {
+function newStatefulSet(spec: Partial<StatefulSetSpec> = {}): Draft<StatefulSet> {
   return {
     apiVersion: "apps/v1",
     kind: "StatefulSet",
@@ -116,7 +116,7 @@ test("a ReplicationController maintains its replicas like a ReplicaSet", async (
   startFakeKubelet(cluster, { anyPod: true });
   const { client } = cluster;
   const controllers = cluster.informers.informer(replicationControllers);
-  const wanted: ReplicationController = {
+  const wanted: Draft<ReplicationController> = {
     apiVersion: "v1",
     kind: "ReplicationController",
     metadata: { name: "old", namespace: "default" },

@@ -14,7 +14,7 @@ import {
 } from "#api/client/index.ts";
 import { InformerCache } from "#api/client/informer/informer-cache.ts";
 import { Subscribers } from "#api/client/informer/subscribers.ts";
-import { isConditionTrue, type KubeObject } from "#api/index.ts";
+import { type Draft, isConditionTrue, type KubeObject } from "#api/index.ts";
 import { controllerUser } from "#api/kubun/index.ts";
 import { controllerSet, type FeatureControllerOptions } from "#cmd/agent/controllers.ts";
 import type {
@@ -70,7 +70,7 @@ export class SharedApiServer {
   }
 
   /** Creates the object with its status, and deletes it if it has a deletionTimestamp. */
-  async add<T extends KubeObject>(resource: ResourceReference<T>, object: NoInfer<T>): Promise<T> {
+  async add<T extends KubeObject>(resource: ResourceReference<T>, object: NoInfer<Draft<T>>): Promise<T> {
     const { deletionTimestamp, ...metadata } = object.metadata;
     const { status } = object as { status?: object };
     const key = nameIn(resource, metadata.name!, metadata.namespace);

@@ -1,5 +1,6 @@
 /** Fixtures for tests of the controllers that bind, move, restore and delete volumes. */
 import {
+  type Manifest,
   volumeNodeAffinityFor,
   localVolumeAnnotations,
   localDirectoryOf,
@@ -27,19 +28,25 @@ export const readiness = (isReady: boolean) => ({
   status: { conditions: [{ type: "Ready", status: isReady ? ("True" as const) : ("Unknown" as const) }] },
 });
 
-export const nodeOf = (name: string, isReady = true): Node => ({
+export const nodeOf = (name: string, isReady = true): Manifest<Node> => ({
   metadata: { name },
   status: { ...readiness(isReady).status, addresses: [{ type: "InternalIP", address: "192.0.2.1" }] },
 });
 
-export const claimOf = (name: string, { metadata, spec, status }: FixtureOverrides = {}): PersistentVolumeClaim => ({
+export const claimOf = (
+  name: string,
+  { metadata, spec, status }: FixtureOverrides = {},
+): Manifest<PersistentVolumeClaim> => ({
   metadata: { name, ...metadata },
   spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Ki" } }, storageClassName: "", ...spec },
   status,
 });
 
 /** A local volume with files on m1, which is bound to the claim of the same name. */
-export const volumeOf = (name: string, { metadata, spec, status }: FixtureOverrides = {}): PersistentVolume => ({
+export const volumeOf = (
+  name: string,
+  { metadata, spec, status }: FixtureOverrides = {},
+): Manifest<PersistentVolume> => ({
   metadata: { name, annotations: { [localVolumeAnnotations.used]: "once" }, ...metadata },
   spec: {
     accessModes: ["ReadWriteOnce"],
@@ -55,7 +62,11 @@ export const volumeOf = (name: string, { metadata, spec, status }: FixtureOverri
 export const thirdPartyCsiSource = { csi: { driver: "disks.example.com", volumeHandle: "disk" } };
 
 /** A running pod on m1 that a ReplicaSet owns. */
-export function podOf(name: string, claims: readonly string[], { metadata, spec, status }: FixtureOverrides = {}): Pod {
+export function podOf(
+  name: string,
+  claims: readonly string[],
+  { metadata, spec, status }: FixtureOverrides = {},
+): Manifest<Pod> {
   const volumes = claims.map((claimName) => ({ name: claimName, persistentVolumeClaim: { claimName } }));
   return {
     ...newPod(name, { nodeName: "m1", volumes, ...spec }),
@@ -65,7 +76,7 @@ export function podOf(name: string, claims: readonly string[], { metadata, spec,
 }
 
 /** Returns `NODE/DIRECTORY`. */
-export const localVolumeLocation = (volume: PersistentVolume): string =>
+export const localVolumeLocation = (volume: Manifest<PersistentVolume>): string =>
   `${localVolumeNodeOf(volume)}/${localDirectoryOf(volume)}`;
 
 /** An error response of the API server, whose message is its reason. */

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import type { Draft } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { startCluster, testRootCa, type TestCluster } from "./cluster.ts";
@@ -7,7 +8,7 @@ const { secrets, serviceAccounts } = resourceReferences;
 const namespace = "default";
 const text = (base64: string | undefined) => Buffer.from(base64 ?? "", "base64").toString();
 
-const tokenSecret = (name: string, account: string): Secret => ({
+const tokenSecret = (name: string, account: string): Draft<Secret> => ({
   metadata: { name, namespace, annotations: { "kubernetes.io/service-account.name": account } },
   type: "kubernetes.io/service-account-token",
 });

@@ -225,10 +225,10 @@ describe("the PV release controller", () => {
       undeletable: "Failed",
       earlier: "Released",
     };
-    expect(await phases()).toEqual(expected);
+    expect<object>(await phases()).toEqual(expected);
     await api.remove(claims, "c");
     await releaser.settle();
-    expect(await phases()).toEqual({ ...expected, own: "Released" });
+    expect<object>(await phases()).toEqual({ ...expected, own: "Released" });
   });
 
   test("does a live lookup before releasing a PV whose PVC is not in the cache", async () => {

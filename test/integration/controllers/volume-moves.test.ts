@@ -9,6 +9,7 @@ import {
 } from "#api/index.ts";
 import { volumeMoveController } from "#control/controllers/volume-move/controller.ts";
 import { precedingVolumeMoveOf, volumeMoveBlockerOf } from "#control/controllers/volume-move/plan.ts";
+import { asCreated, liveMeta } from "#test/support/live-objects.ts";
 import { SharedApiServer, startMs, ControllerStepper } from "./stepper.ts";
 import {
   claimOf,
@@ -327,9 +328,9 @@ test("only --force deletes a bare pod or an ephemeral volume", () => {
     spec: { volumes: [{ name: "a" }, { name: "b", ephemeral: {} }] },
   });
   const refusal = (force: boolean) =>
-    volumeMoveBlockerOf({ volumes: [], pods: [pod] }, { metadata: {}, spec: { ...spec, force } });
+    volumeMoveBlockerOf({ volumes: [], pods: [asCreated(pod)] }, { metadata: liveMeta(), spec: { ...spec, force } });
   expect(refusal(false)).toBe(
-    "the pod db has an ephemeral volume, which would be deleted with it; allow that with --force",
+    "the pod default/db has an ephemeral volume, which would be deleted with it; allow that with --force",
   );
   expect(refusal(true)).toBeUndefined();
 });
@@ -343,8 +344,8 @@ test.each<[string, string, VolumeMoveStatus, boolean]>([
   ["a", "m2", { phase: "Copying", targetNodeName: "m3" }, false],
 ])("a move from m1 waits for the move %s from %s with %j: %p", (name, sourceNodeName, status, waits) => {
   const others = [
-    { metadata: { name: "a" }, spec: { ...spec, sourceNodeName: "m4" } },
-    { metadata: { name }, spec: { ...spec, sourceNodeName }, status },
+    { metadata: liveMeta({ name: "a" }), spec: { ...spec, sourceNodeName: "m4" } },
+    { metadata: liveMeta({ name }), spec: { ...spec, sourceNodeName }, status },
   ];
-  expect(precedingVolumeMoveOf({ metadata: { name: "move" }, spec }, others) !== undefined).toBe(waits);
+  expect(precedingVolumeMoveOf({ metadata: liveMeta({ name: "move" }), spec }, others) !== undefined).toBe(waits);
 });

@@ -1,12 +1,13 @@
 /** Claims and volumes against the real API server. */
 import { expect, test } from "bun:test";
+import type { Draft } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { updateWithRetry, newPod, startFakeKubelet, startCluster } from "./cluster.ts";
 
 const { persistentVolumeClaims, persistentVolumes, pods } = resourceReferences;
 
-function newClaim(name: string, storageClassName?: string): PersistentVolumeClaim {
+function newClaim(name: string, storageClassName?: string): Draft<PersistentVolumeClaim> {
   const spec = { accessModes: ["ReadWriteOnce" as const], resources: { requests: { storage: "1Gi" } } };
   return {
     apiVersion: "v1",
@@ -16,7 +17,7 @@ function newClaim(name: string, storageClassName?: string): PersistentVolumeClai
   };
 }
 
-function newVolume(name: string): PersistentVolume {
+function newVolume(name: string): Draft<PersistentVolume> {
   return {
     apiVersion: "v1",
     kind: "PersistentVolume",

@@ -1,4 +1,5 @@
 /** Helpers to create definitions of custom resources in tests, and to wait until they are served. */
+import type { Manifest } from "#api/index.ts";
 import type {
   CustomResourceDefinition,
   CustomResourceDefinitionSpec,
@@ -38,7 +39,7 @@ export function thingCrd(
   group: string,
   versions: readonly CustomResourceDefinitionVersion[],
   own: Partial<CustomResourceDefinitionSpec> = {},
-): CustomResourceDefinition {
+): Manifest<CustomResourceDefinition> {
   const names = { plural: "things", kind: "Thing", ...own.names };
   return {
     apiVersion: "apiextensions.k8s.io/v1",
@@ -59,7 +60,7 @@ export const startCustomCluster = (): Promise<TestCluster> => startCluster({ con
 /** Creates the definition and waits until its resource is served. */
 export async function createCrd(
   { api }: TestCluster,
-  wanted: CustomResourceDefinition,
+  wanted: Manifest<CustomResourceDefinition>,
 ): Promise<CustomResourceDefinition> {
   const { code, body, text: message } = await api.call("POST", crdCollectionPath, wanted);
   if (code !== 201) throw new Error(message);
@@ -71,7 +72,7 @@ export async function createCrd(
     for (;;) {
       const event = await events.next();
       if (event === undefined) throw new Error(`nobody established ${name}`);
-      const { status } = event.object as CustomResourceDefinition;
+      const { status } = event.object as Manifest<CustomResourceDefinition>;
       if (status?.conditions?.some(({ type, status: is }) => type === "Established" && is === "True"))
         return event.object;
     }

@@ -1,6 +1,6 @@
 /** CRDs that a user installs must replace the bundled third-party placeholders. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { isPlaceholderCrd, snapshotCrds } from "#api/index.ts";
+import { isPlaceholderCrd, type Manifest, snapshotCrds } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { ensurePlaceholderCrds } from "#control/controllers/shared/placeholders.ts";
 import { gatewayDefinitions } from "#features/ingress/api/index.ts";
@@ -23,7 +23,11 @@ beforeAll(async () => {
 });
 afterAll(() => cluster[Symbol.asyncDispose]());
 
-function release(group: string, annotations: Record<string, string>, served = "v1"): CustomResourceDefinition {
+function release(
+  group: string,
+  annotations: Record<string, string>,
+  served = "v1",
+): Manifest<CustomResourceDefinition> {
   const made = thingCrd(group, [crdVersion(served, preserveUnknownSchema)]);
   return { ...made, metadata: { ...made.metadata, annotations } };
 }
@@ -32,15 +36,15 @@ const placeholder = (group: string, number = "1") =>
   release(group, { channel: "standard", "kubun.dev/placeholder": number });
 const older = (group: string, channel = "standard") => release(group, { channel }, "v1alpha1");
 const pathOf = (group: string) => `${crdCollectionPath}/things.${group}`;
-const keep = (...bundled: CustomResourceDefinition[]) =>
+const keep = (...bundled: Manifest<CustomResourceDefinition>[]) =>
   ensurePlaceholderCrds(cluster.client, bundled, cluster.api.options.world.log);
 const stored = async (group: string) => (await cluster.api.call("GET", pathOf(group))).body;
 
-const create = (sent: CustomResourceDefinition) =>
+const create = (sent: Manifest<CustomResourceDefinition>) =>
   cluster.api.call("POST", `${crdCollectionPath}?fieldManager=user`, sent);
-const patch = (sent: CustomResourceDefinition) =>
+const patch = (sent: Manifest<CustomResourceDefinition>) =>
   cluster.api.call("PATCH", `${pathOf(sent.spec.group)}?fieldManager=user`, sent, mergePatch);
-const apply = (sent: CustomResourceDefinition, query = "") =>
+const apply = (sent: Manifest<CustomResourceDefinition>, query = "") =>
   cluster.api.call("PATCH", `${pathOf(sent.spec.group)}?fieldManager=user${query}`, sent, {
     headers: { "content-type": "application/apply-patch+yaml" },
   });

@@ -1,6 +1,6 @@
 /** Tests how each node resolves image names, and what nodes may do to each other. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { type ClusterImage, clusterImageNameOf, clusterImages } from "#api/index.ts";
+import { type ClusterImage, clusterImageNameOf, clusterImages, type Draft } from "#api/index.ts";
 import { until } from "../../support/eventually.ts";
 import { buildImage, expectImageError, fakeRegistry, serveImage, sha256, tarOf } from "../../support/registry.ts";
 import { cannotRun, noRoot } from "../../support/skip.ts";
@@ -76,7 +76,7 @@ describe.skipIf(cannotRun(noRoot))("cluster images", () => {
     const { client, images } = node("w1");
     const name = clusterImageNameOf("kubun.local/base:1", images.architecture);
     const entry = await client.get(clusterImages, { name });
-    const forged = (change: Partial<ClusterImage["spec"]>): ClusterImage => ({
+    const forged = (change: Partial<Draft<ClusterImage>["spec"]>): Draft<ClusterImage> => ({
       metadata: { name: clusterImageNameOf("docker.io/library/redis:1", images.architecture) },
       spec: { ...entry.spec, nodeName: "w1", nodeRole: "worker", ...change },
     });

@@ -1,6 +1,6 @@
 /** A compromised worker and an image pusher against the names and digests of other owners. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { type ClusterImage, clusterImageNameOf, clusterImages } from "#api/index.ts";
+import { type ClusterImage, clusterImageNameOf, clusterImages, type Draft } from "#api/index.ts";
 import type { UserInfo } from "#apiserver/index.ts";
 import { until } from "../../support/eventually.ts";
 import { buildImage, type Bytes, manifestOf, sha256, tarOf } from "../../support/registry.ts";
@@ -102,7 +102,7 @@ describe.skipIf(cannotRun(noRoot))("image ownership", () => {
     const entry = await entryOf("kubun.local/claims:1");
     const pushedDigest = sha256("another manifest");
     const reference = `kubun.local/claims@${pushedDigest}`;
-    const byName: ClusterImage = { metadata: { name: nameOf(reference) }, spec: { ...entry.spec, reference } };
+    const byName: Draft<ClusterImage> = { metadata: { name: nameOf(reference) }, spec: { ...entry.spec, reference } };
     for (const client of [node("w1").client, cluster.administrator]) {
       const byField = { ...entry, spec: { ...entry.spec, pushedDigest } };
       await expect(client.update(clusterImages, byField)).rejects.toThrow("is forbidden");

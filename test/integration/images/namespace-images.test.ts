@@ -12,6 +12,7 @@ import { clusterImages } from "#api/index.ts";
 import { concatBytes } from "#lib/base/index.ts";
 import { imageCommands, upsertClusterImage } from "#node/images/index.ts";
 import { namespaceRefusalOf } from "#node/kubelet/containers/images.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { until } from "../../support/eventually.ts";
 import {
   buildImage,
@@ -161,7 +162,7 @@ describe.skipIf(cannotRun(noRoot))("namespace images", () => {
 
     const found = (await node("s1").images.status(reference))!;
     const mayRun = (namespace: string, name: string) =>
-      !namespaceRefusalOf({ metadata: { namespace } }, name, found, true);
+      !namespaceRefusalOf({ metadata: namespacedMeta({ namespace }), spec: { containers: [] } }, name, found, true);
     expect([mayRun("red", reference), mayRun("blue", reference), mayRun("blue", found.id)]).toEqual([
       true,
       false,

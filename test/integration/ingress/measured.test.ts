@@ -12,6 +12,7 @@ import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { ServiceTrafficMeter } from "#features/ingress/proxy/index.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { TrafficReporter } from "#node/proxy/index.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { MemoryInformer } from "../../netns/memory-informer.ts";
 import { until } from "../../support/eventually.ts";
 import { startTestProxy } from "./test-proxy.ts";
@@ -25,7 +26,7 @@ async function start(spec: ServiceTrafficSpec) {
   const patch = async (_resource: unknown, _name: unknown, body: Required<ServiceTraffic>) =>
     void reports.push(body.status.reports!["n1/ingress"]!);
   const reporter = new TrafficReporter({ world, client: { patch } as unknown as Client, name: "n1/ingress" });
-  const traffic = new MemoryInformer<ServiceTraffic>().put({ metadata, spec });
+  const traffic = new MemoryInformer<ServiceTraffic>().put({ metadata: namespacedMeta(metadata), spec });
   const endpointSlices = new MemoryInformer<EndpointSlice>();
   const good = Bun.serve({
     hostname: "127.0.0.1",
@@ -36,7 +37,7 @@ async function start(spec: ServiceTrafficSpec) {
   const defaultBackend = { service: { name: "web", port: { number: 80 } } };
   const front = await startTestProxy({ world, endpointSlices, measured: new ServiceTrafficMeter(traffic, reporter) });
   front.service("web", []);
-  front.ingresses.put({ metadata, spec: { ingressClassName: "kubun", defaultBackend } });
+  front.ingresses.put({ metadata: namespacedMeta(metadata), spec: { ingressClassName: "kubun", defaultBackend } });
   return {
     world,
     reports,
@@ -48,7 +49,7 @@ async function start(spec: ServiceTrafficSpec) {
     isReported: () => until(() => world.advance(0).then(() => reports.length > 0)),
     addEndpoint({ hostname = "", port = 0 }: typeof good) {
       endpointSlices.put({
-        metadata: { ...metadata, name: hostname, labels: { "kubernetes.io/service-name": "web" } },
+        metadata: namespacedMeta({ ...metadata, name: hostname, labels: { "kubernetes.io/service-name": "web" } }),
         addressType: "IPv4",
         endpoints: [{ addresses: [hostname] }],
         ports: [{ name: "", port }],
@@ -78,7 +79,7 @@ test.each(["the time is over", "the autoscaler is gone"])("a held request is rej
   const response = proxy.post();
   await proxy.isReported();
   if (why === "the time is over") await proxy.world.advance(120_000);
-  else proxy.traffic.delete({ metadata, spec: {} });
+  else proxy.traffic.delete({ metadata: namespacedMeta(metadata), spec: {} });
   expect((await response).status).toBe(503);
 });
 

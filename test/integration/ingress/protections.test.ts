@@ -4,6 +4,7 @@ import { createPrivateKey } from "node:crypto";
 import { systemClock } from "#lib/base/io.ts";
 import { loadX509 } from "#lib/pki/load-x509.ts";
 import { signingAlgorithm } from "#lib/pki/x509.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { until } from "../../support/eventually.ts";
 import { basicAuthHeader, type BackendReply, type ReceivedRequest, sendRawRequest, startBackend } from "./raw-http.ts";
 import {
@@ -458,7 +459,7 @@ describe("a host claimed by a namespace", () => {
       front.service("evil/grab", [evil.port]);
       front.data("Secret", "evil/e", tlsSecretData(await createTestKeyPair("EVIL")));
       front.data("Secret", "shop/shop.example.com-kubun-tls", tlsSecretData(await createTestKeyPair("shop")));
-      front.claims.put({ metadata: { name: "shop" }, spec: { host: "shop.example.com", namespace: "shop" } });
+      front.claims.put({ metadata: liveMeta({ name: "shop" }), spec: { host: "shop.example.com", namespace: "shop" } });
       const attack = () =>
         front.route("evil/grab", {
           host,

@@ -12,6 +12,7 @@ import { createSystemWorld, lookupAddresses } from "#lib/base/io.ts";
 import { ConnectionPool, createClientLimits } from "#lib/http/io.ts";
 import { limitReceiveWindow, openServerSocket } from "#lib/linux/io.ts";
 import { createCa, issueCertificate } from "#lib/pki/index.ts";
+import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import { MemoryInformer } from "../../netns/memory-informer.ts";
 
 export const address = "127.0.0.1";
@@ -40,7 +41,7 @@ export async function startTestProxy(
   const claims = new MemoryInformer<HostClaim>();
   const classes = new MemoryInformer<IngressClass>();
   const settings = (annotations: Readonly<Record<string, string>>): void =>
-    void classes.put({ metadata: { name: "kubun", annotations }, spec: { controller: "kubun.dev/ingress" } });
+    void classes.put({ metadata: liveMeta({ name: "kubun", annotations }), spec: { controller: "kubun.dev/ingress" } });
   settings({});
   const data = new Map<string, Secret | ConfigMap>();
   const watchers = new Map<string, (object: Secret | ConfigMap | undefined) => void>();
@@ -107,14 +108,17 @@ export async function startTestProxy(
     /** Points the Service's port 80 at these local ports. */
     service(key: string, ports: readonly number[], appProtocol?: string): void {
       const metadata = metadataOf(key);
-      services.put({ metadata, spec: { ports: [{ port: 80, ...(appProtocol && { appProtocol }) }] } });
+      services.put({
+        metadata: namespacedMeta(metadata),
+        spec: { ports: [{ port: 80, ...(appProtocol && { appProtocol }) }] },
+      });
       for (const port of ports) {
         endpointSlices.put({
-          metadata: {
+          metadata: namespacedMeta({
             ...metadata,
             name: `${metadata.name}-${port}`,
             labels: { "kubernetes.io/service-name": metadata.name! },
-          },
+          }),
           addressType: "IPv4",
           endpoints: [{ addresses: [address], conditions: { ready: true } }],
           ports: [{ name: "", port, protocol: "TCP" }],
@@ -133,7 +137,10 @@ export async function startTestProxy(
       const metadata = { ...metadataOf(key), annotations: Object.fromEntries(named) };
       const backend = { service: { name: service ?? metadata.name!, port: { number: 80 } } };
       const rules = [{ ...(host && { host }), http: { paths: [{ path, pathType, backend }] } }];
-      const ingress = { metadata, spec: { ingressClassName: className, rules, ...(tls && { tls }) } };
+      const ingress = {
+        metadata: namespacedMeta(metadata),
+        spec: { ingressClassName: className, rules, ...(tls && { tls }) },
+      };
       ingresses.put(ingress);
       return ingress;
     },
@@ -145,7 +152,7 @@ export async function startTestProxy(
         each,
         kind === "Secret" ? Buffer.from(text).toBase64() : text,
       ]);
-      if (texts) data.set(name, { metadata, data: Object.fromEntries(entries) });
+      if (texts) data.set(name, { metadata: namespacedMeta(metadata), data: Object.fromEntries(entries) });
       else data.delete(name);
       watchers.get(name)?.(data.get(name));
     },

@@ -11,6 +11,7 @@ import { replaceLocalVolume } from "#node/kubelet/linux/storage/local-disk.ts";
 import { isVolumeDirectoryName } from "#node/kubelet/storage/local-directories.ts";
 import type { VolumeArchiveRequest } from "#node/kubelet/storage/storage-host.ts";
 import { VolumeArchives, type VolumeArchivesOptions } from "#node/kubelet/storage/volume-archives.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { tarOf } from "../../support/registry.ts";
 import { testDirectory } from "../../support/test-directory.ts";
 
@@ -54,7 +55,7 @@ test.each([
 });
 
 const podOf = (name: string, annotations = {}): Pod => ({
-  metadata: { namespace: "shop", name, annotations },
+  metadata: namespacedMeta({ namespace: "shop", name, annotations }),
   spec: {
     nodeName: "m1",
     containers: [{ name: "c" }],

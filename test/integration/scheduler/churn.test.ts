@@ -1,10 +1,11 @@
 /** High-priority pods arrive while many others are being scheduled, and preempt the lowest-priority ones. */
 import { expect, test } from "bun:test";
+import type { Draft } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { resourceReferences as resources } from "#api/client/index.ts";
 import { addNode, newNode, newPod, startFakeKubelet, startCluster } from "../controllers/cluster.ts";
 
-const asking = (name: string, cpu: string, priorityClassName?: string): Pod =>
+const asking = (name: string, cpu: string, priorityClassName?: string): Draft<Pod> =>
   newPod(name, {
     terminationGracePeriodSeconds: 0,
     containers: [{ name: "c", image: "example.test/app:1", resources: { requests: { cpu } } }],

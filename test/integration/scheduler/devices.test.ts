@@ -1,5 +1,6 @@
 /** Devices for ResourceClaims, with the real API server. */
 import { expect, test } from "bun:test";
+import type { Draft } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { ResourceClaim } from "#api/types/resource.v1.ts";
 import { resourceReferences as resources } from "#api/client/index.ts";
@@ -21,12 +22,12 @@ async function startWithDevices(perNode: Readonly<Record<string, number>>, watch
 
 const devices = (count: number) => Array.from({ length: count }, (_, at) => ({ name: `gpu-${at}` }));
 
-const newClaim = (name: string, count = 1): ResourceClaim => ({
+const newClaim = (name: string, count = 1): Draft<ResourceClaim> => ({
   metadata: { name, namespace: "default" },
   spec: { devices: { requests: [testRequest("gpu", { count })] } },
 });
 
-const using = (name: string, ...claims: string[]): Pod =>
+const using = (name: string, ...claims: string[]): Draft<Pod> =>
   newPod(name, { resourceClaims: claims.map((claim) => ({ name: claim, resourceClaimName: claim })) });
 
 const nodeOf = (cluster: TestCluster, name: string) =>

@@ -1,11 +1,11 @@
 /** Pods of a gang are scheduled together or not at all. */
 import { expect, test } from "bun:test";
-import { findCondition } from "#api/index.ts";
+import { type Draft, findCondition } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { resourceReferences as resources } from "#api/client/index.ts";
 import { addNode, newNode, newPod, startCluster, type TestCluster } from "../controllers/cluster.ts";
 
-const member = (name: string, cpu = "3"): Pod =>
+const member = (name: string, cpu = "3"): Draft<Pod> =>
   newPod(name, {
     schedulingGroup: { podGroupName: "ring" },
     containers: [{ name: "c", image: "example.test/app:1", resources: { requests: { cpu } } }],

@@ -1,6 +1,6 @@
 /** The scheduler against the real API server. */
 import { expect, test } from "bun:test";
-import { findCondition } from "#api/index.ts";
+import { type Draft, findCondition } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import {
@@ -15,7 +15,7 @@ import {
 
 const resources = resourceReferences;
 
-const asking = (name: string, cpu: string, spec: Partial<Pod["spec"]> = {}): Pod =>
+const asking = (name: string, cpu: string, spec: Partial<Draft<Pod>["spec"]> = {}): Draft<Pod> =>
   newPod(name, { containers: [{ name: "c", image: "example.test/app:1", resources: { requests: { cpu } } }], ...spec });
 
 const bound = (cluster: TestCluster, name: string) =>

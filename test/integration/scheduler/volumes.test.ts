@@ -1,5 +1,6 @@
 /** Tests volume scheduling for PersistentVolumeClaims. The test simulates the volume controller. */
 import { expect, test } from "bun:test";
+import type { Draft } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { resourceReferences as resources } from "#api/client/index.ts";
 import { addNode, newNode, newPod, startCluster, type TestCluster } from "../controllers/cluster.ts";
@@ -7,7 +8,7 @@ import { addNode, newNode, newPod, startCluster, type TestCluster } from "../con
 const bound = (cluster: TestCluster, name: string) =>
   cluster.until(() => cluster.pods.get(`default/${name}`)?.spec?.nodeName);
 
-const claim = (name: string, storageClassName: string): PersistentVolumeClaim => ({
+const claim = (name: string, storageClassName: string): Draft<PersistentVolumeClaim> => ({
   metadata: { name, namespace: "default" },
   spec: { storageClassName, accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } },
 });
@@ -32,7 +33,7 @@ test("a PVC is bound to a local volume, and its pod to the volume's node", async
     volumeBindingMode: "WaitForFirstConsumer",
   });
   const matchFields = [{ key: "metadata.name", operator: "In" as const, values: ["n2"] }];
-  const disk: PersistentVolume = {
+  const disk: Draft<PersistentVolume> = {
     metadata: { name: "disk" },
     spec: {
       capacity: { storage: "2Gi" },

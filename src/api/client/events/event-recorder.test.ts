@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { internalError, notFound } from "#api/index.ts";
+import { internalError, type KubeObject, notFound } from "#api/index.ts";
 import type { Event } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createEventRecorder } from "./event-recorder.ts";
@@ -15,10 +15,10 @@ function setUp(failures: unknown[] = []) {
     if (next) throw next;
   };
   const server: Pick<Client, "create" | "patch"> = {
-    create: async (_, object) => {
+    create: async <T extends KubeObject>(_: unknown, object: KubeObject) => {
       fail();
-      events.set(object.metadata.name!, object as unknown as Event);
-      return object;
+      events.set(object.metadata.name!, object as Event);
+      return object as T;
     },
     patch: async (_, { name }, patch) => {
       fail();

@@ -2,7 +2,7 @@
  * Writes core/v1 Events in the background. Recording an event never blocks or throws. Events that cannot be written are
  * logged and dropped.
  */
-import { isReason, type KubeObject } from "#api/index.ts";
+import { type Draft, isReason, type KubeObject } from "#api/index.ts";
 import type { Event, ObjectReference } from "#api/types/core.v1.ts";
 import type { World } from "#lib/base/index.ts";
 import { EventCorrelator, type EventDecision } from "./event-plan.ts";
@@ -116,7 +116,7 @@ export function createEventRecorder(options: EventRecorderOptions): EventRecorde
     // sub-millisecond digits.
     const suffix = (BigInt(Math.floor(nowMs)) * 1_000_000n + BigInt(sequence++ % 1_000_000)).toString(16);
     const eventName = `${reference.name}.${suffix}`;
-    const event: Event = {
+    const event: Draft<Event> = {
       apiVersion: "v1",
       kind: "Event",
       metadata: { name: eventName, namespace: namespaceOf(reference) },

@@ -11,6 +11,10 @@ export interface InformerSet {
    */
   informer<T extends KubeObject>(
     resource: ResourceReference<T>,
+    selection: { readonly metadataOnly: true },
+  ): Informer<Pick<T, "metadata">>;
+  informer<T extends KubeObject>(
+    resource: ResourceReference<T>,
     selection?: Pick<
       InformerOptions<T>,
       "namespace" | "labelSelector" | "fieldSelector" | "metadataOnly" | "isOptional"

@@ -1,5 +1,5 @@
 /** Validation of CustomResourceDefinitions. It is not in `kinds/` because it needs schemas and CEL. */
-import { type KubeObject, placeholderWarnings, type ResourceDefinition } from "#api/index.ts";
+import { type Draft, type KubeObject, placeholderWarnings, type ResourceDefinition } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { isKnownFormat } from "../object/formats.ts";
 import { someSubschema } from "../schema.ts";
@@ -8,8 +8,8 @@ import { validateCrd, validateCrdStatus } from "./validate-definition.ts";
 type Rules = Pick<ResourceDefinition, "validateCreate" | "validateUpdate" | "validateStatusUpdate" | "warnings">;
 
 /** Adds an empty spec if it is missing, so that there is an error for each required field. */
-const of = (object: KubeObject): CustomResourceDefinition =>
-  ({ spec: {}, ...object }) as unknown as CustomResourceDefinition;
+const of = (object: KubeObject): Draft<CustomResourceDefinition> =>
+  ({ spec: {}, ...object }) as unknown as Draft<CustomResourceDefinition>;
 
 export const crdValidationRules: Rules = {
   validateCreate: (object) => validateCrd(of(object)),
@@ -25,7 +25,7 @@ export const crdValidationRules: Rules = {
   },
 };
 
-function unknownFormats({ spec }: CustomResourceDefinition): readonly string[] {
+function unknownFormats({ spec }: Draft<CustomResourceDefinition>): readonly string[] {
   const found = new Set<string>();
   for (const { schema } of spec.versions) {
     someSubschema(schema?.openAPIV3Schema ?? {}, ({ type, format }) => {

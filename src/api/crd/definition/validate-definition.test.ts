@@ -1,15 +1,16 @@
 import { describe, expect, test } from "bun:test";
 import { formatFieldError } from "#api/index.ts";
+import type { Draft } from "#api/meta/object.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import type { Schema } from "../schema.ts";
 import { validateCrd } from "./validate-definition.ts";
 
-function definition(patterns: readonly string[]): CustomResourceDefinition {
+function definition(patterns: readonly string[]): Draft<CustomResourceDefinition> {
   const fields = patterns.map((pattern, index) => [`f${index}`, { type: "string", pattern }] as const);
   return definitionOf({ type: "object", properties: Object.fromEntries(fields) });
 }
 
-function definitionOf(openAPIV3Schema: Schema): CustomResourceDefinition {
+function definitionOf(openAPIV3Schema: Schema): Draft<CustomResourceDefinition> {
   return {
     metadata: { name: "things.example.com" },
     spec: {

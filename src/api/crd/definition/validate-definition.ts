@@ -8,6 +8,7 @@ import {
   apiApprovalOf,
   checkDns1035Label,
   checkDns1123Subdomain,
+  type Draft,
   type FieldError,
   forbiddenField,
   invalidValue,
@@ -26,7 +27,10 @@ import { someSubschema } from "../schema.ts";
 import { validateConversion } from "./validate-conversion.ts";
 import { validateColumns, validateSchema, validateSelectableFields, validateSubresources } from "./validate-version.ts";
 
-export function validateCrd(next: CustomResourceDefinition, old?: CustomResourceDefinition): FieldError[] {
+export function validateCrd(
+  next: Draft<CustomResourceDefinition>,
+  old?: Draft<CustomResourceDefinition>,
+): FieldError[] {
   return [
     ...validateName(next),
     ...validateSpec(next, old),
@@ -38,17 +42,20 @@ export function validateCrd(next: CustomResourceDefinition, old?: CustomResource
   ];
 }
 
-export function validateCrdStatus({ status }: CustomResourceDefinition): FieldError[] {
+export function validateCrdStatus({ status }: Draft<CustomResourceDefinition>): FieldError[] {
   return validateNames(status?.acceptedNames, "status.acceptedNames");
 }
 
-function validateName({ metadata, spec }: CustomResourceDefinition): FieldError[] {
+function validateName({ metadata, spec }: Draft<CustomResourceDefinition>): FieldError[] {
   const wanted = `${spec.names?.plural ?? ""}.${spec.group ?? ""}`;
   if (metadata.name === wanted) return [];
   return [invalidValue("metadata.name", metadata.name ?? "", 'must be spec.names.plural+"."+spec.group')];
 }
 
-function validateSpec({ spec }: CustomResourceDefinition, old: CustomResourceDefinition | undefined): FieldError[] {
+function validateSpec(
+  { spec }: Draft<CustomResourceDefinition>,
+  old: Draft<CustomResourceDefinition> | undefined,
+): FieldError[] {
   const { group = "", scope = "", versions = [], names } = spec;
   const errors: FieldError[] = [];
   if (group === "") errors.push(required("spec.group"));
@@ -181,7 +188,10 @@ function validateNames(names: Partial<CustomResourceDefinitionNames> | undefined
 }
 
 /** These fields cannot change, because the keys of stored objects contain them. */
-function validateFixed({ spec: next }: CustomResourceDefinition, old: CustomResourceDefinition): FieldError[] {
+function validateFixed(
+  { spec: next }: Draft<CustomResourceDefinition>,
+  old: Draft<CustomResourceDefinition>,
+): FieldError[] {
   const { spec } = old;
   return [
     ...(isConditionTrue(old.status?.conditions, "Established")
@@ -195,7 +205,7 @@ function validateFixed({ spec: next }: CustomResourceDefinition, old: CustomReso
   ];
 }
 
-function validateStoredVersions({ spec, status }: CustomResourceDefinition): FieldError[] {
+function validateStoredVersions({ spec, status }: Draft<CustomResourceDefinition>): FieldError[] {
   const stored = status?.storedVersions ?? [];
   const path = "status.storedVersions";
   if (stored.length === 0) return [invalidValue(path, stored, "must have at least one stored version")];
@@ -212,7 +222,10 @@ function validateStoredVersions({ spec, status }: CustomResourceDefinition): Fie
   return errors;
 }
 
-function validatePreservation(next: CustomResourceDefinition, old: CustomResourceDefinition | undefined): FieldError[] {
+function validatePreservation(
+  next: Draft<CustomResourceDefinition>,
+  old: Draft<CustomResourceDefinition> | undefined,
+): FieldError[] {
   if (!next.spec.preserveUnknownFields || old?.spec.preserveUnknownFields) return [];
   const detail =
     "cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead";
@@ -220,7 +233,10 @@ function validatePreservation(next: CustomResourceDefinition, old: CustomResourc
 }
 
 /** Reports an error only if the approval changed. */
-function validateApproval(next: CustomResourceDefinition, old: CustomResourceDefinition | undefined): FieldError[] {
+function validateApproval(
+  next: Draft<CustomResourceDefinition>,
+  old: Draft<CustomResourceDefinition> | undefined,
+): FieldError[] {
   const approval = apiApprovalOf(next.spec.group ?? "", next.metadata.annotations);
   const before = old && apiApprovalOf(old.spec.group ?? "", old.metadata.annotations);
   if (approval === undefined || approval.state === before?.state) return [];

@@ -5,6 +5,7 @@
  * new name, and then updates both in one write. An old directory is therefore never mounted again, even if its node
  * returns.
  */
+import type { Draft, Manifest } from "#api/meta/object.ts";
 import { isConditionTrue } from "../../meta/conditions.ts";
 import type {
   ObjectReference,
@@ -66,19 +67,19 @@ export interface VolumeTransferRequest {
 
 const hostnameLabel = "kubernetes.io/hostname";
 
-export const isLocalVolume = ({ spec }: PersistentVolume): boolean => spec?.csi?.driver === localVolumeDriver;
+export const isLocalVolume = ({ spec }: Draft<PersistentVolume>): boolean => spec?.csi?.driver === localVolumeDriver;
 
-export const localDirectoryOf = ({ metadata, spec }: PersistentVolume): string =>
+export const localDirectoryOf = ({ metadata, spec }: Manifest<PersistentVolume>): string =>
   metadata.annotations?.[localVolumeAnnotations.directory] ?? spec!.csi!.volumeHandle;
 
 /** Returns an empty string for a volume that was created manually without a node. */
-export const localVolumeNodeOf = ({ spec }: PersistentVolume): string =>
+export const localVolumeNodeOf = ({ spec }: Manifest<PersistentVolume>): string =>
   spec?.nodeAffinity?.required?.nodeSelectorTerms[0]?.matchExpressions?.[0]?.values?.[0] ?? "";
 
-export const isLocalVolumeUsed = ({ metadata }: PersistentVolume): boolean =>
+export const isLocalVolumeUsed = ({ metadata }: Draft<PersistentVolume>): boolean =>
   metadata.annotations?.[localVolumeAnnotations.used] !== undefined;
 
-export const setAsideDirectoriesOf = ({ metadata }: PersistentVolume): readonly string[] =>
+export const setAsideDirectoriesOf = ({ metadata }: Draft<PersistentVolume>): readonly string[] =>
   metadata.annotations?.[localVolumeAnnotations.setAside]?.split(",") ?? [];
 
 /** Older directories are reported as unknown, so that they do not pile up unnoticed. */
@@ -88,7 +89,10 @@ const setAsideDirectoriesMax = 10;
  * Returns the annotation for a restore that replaces the volume's directory. The directory counts as set aside only if
  * it `isPresent` on a ready node. Files that reappear later may be newer than the backup, and must be reported.
  */
-export function setAsideAnnotationOf(volume: PersistentVolume, { isPresent }: { readonly isPresent: boolean }) {
+export function setAsideAnnotationOf(
+  volume: Manifest<PersistentVolume>,
+  { isPresent }: { readonly isPresent: boolean },
+) {
   const current = `${localVolumeNodeOf(volume)}/${localDirectoryOf(volume)}`;
   const all = [...setAsideDirectoriesOf(volume).filter((each) => each !== current), ...(isPresent ? [current] : [])];
   return { [localVolumeAnnotations.setAside]: all.slice(-setAsideDirectoriesMax).join() || null };
@@ -105,7 +109,7 @@ export interface LocalVolumeLocation {
   readonly annotations?: Readonly<Record<string, string | null>>;
 }
 
-export const isVolumeAt = (volume: PersistentVolume, { nodeName, directory }: LocalVolumeLocation): boolean =>
+export const isVolumeAt = (volume: Manifest<PersistentVolume>, { nodeName, directory }: LocalVolumeLocation): boolean =>
   localVolumeNodeOf(volume) === nodeName && localDirectoryOf(volume) === directory;
 
 /**
@@ -125,9 +129,9 @@ export interface NewLocalVolume {
 
 /** Returns a volume that is reserved for the claim. */
 export function newLocalVolume(
-  { metadata, spec }: PersistentVolumeClaim,
+  { metadata, spec }: Manifest<PersistentVolumeClaim>,
   { name, nodeName, reclaimPolicy, annotations }: NewLocalVolume,
-): PersistentVolume {
+): Manifest<PersistentVolume> {
   const { namespace, uid, resourceVersion } = metadata;
   return {
     apiVersion: "v1",
@@ -156,11 +160,11 @@ export function newLocalVolume(
 }
 
 /** Returns a new directory name for the volume. `unique` consists of lowercase letters and digits. */
-export const newVolumeDirectoryName = ({ spec }: PersistentVolume, unique: string): string =>
+export const newVolumeDirectoryName = ({ spec }: Manifest<PersistentVolume>, unique: string): string =>
   `${spec!.csi!.volumeHandle}.${unique}`;
 
 /** Reports whether the pod is unfinished and uses the claim that the volume is bound to. */
-export function usesVolume({ metadata, spec, status }: Pod, volume: PersistentVolume): boolean {
+export function usesVolume({ metadata, spec, status }: Pod, volume: Draft<PersistentVolume>): boolean {
   const { namespace, name } = volume.spec?.claimRef ?? {};
   if (metadata.namespace !== namespace || status?.phase === "Succeeded" || status?.phase === "Failed") return false;
   return (spec?.volumes ?? []).some(

@@ -4,7 +4,7 @@
  *
  * @see k8s.io/kubernetes/plugin/pkg/admission/alwayspullimages
  */
-import { invalid, notSupported } from "#api/index.ts";
+import { type Draft, invalid, notSupported } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { AdmissionPlugin } from "../plugin.ts";
 import { addsNewImages, podImagesOf } from "../pod-images.ts";
@@ -16,11 +16,11 @@ export const alwaysPullImages: AdmissionPlugin = {
   operations: ["CREATE", "UPDATE"],
   matches: addsNewImages,
   admit({ object }) {
-    for (const image of podImagesOf(object as Pod)) image.setPolicy("Always");
+    for (const image of podImagesOf(object as Draft<Pod>)) image.setPolicy("Always");
   },
   /** Checks again, because a webhook may have changed the policy. */
   validate({ object, name }) {
-    const others = podImagesOf(object as Pod).filter(({ policy }) => policy !== "Always");
+    const others = podImagesOf(object as Draft<Pod>).filter(({ policy }) => policy !== "Always");
     if (others.length === 0) return;
     const errors = others.map(({ policyPath, policy }) => notSupported(policyPath, policy ?? "", ["Always"]));
     throw invalid({ group: "", kind: "Pod", name }, errors);

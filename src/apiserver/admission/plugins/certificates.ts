@@ -5,7 +5,7 @@
  *
  * @see k8s.io/kubernetes/plugin/pkg/admission/certificates
  */
-import { forbidden, readRequestedCertificate, semanticallyEqual } from "#api/index.ts";
+import { type Draft, forbidden, readRequestedCertificate, semanticallyEqual } from "#api/index.ts";
 import type { CertificateSigningRequest } from "#api/types/certificates.v1.ts";
 import { reservedGroupPrefix } from "../../authn/token-authenticator.ts";
 import { forResource, type AdmissionPlugin, type AdmissionRequest, type PluginContext } from "../plugin.ts";
@@ -28,7 +28,7 @@ export function isAuthorizedForSigner(
 
 /** Every kind in the group has this field, and it is immutable. */
 export const signerOf = ({ object }: AdmissionRequest): string =>
-  (object as CertificateSigningRequest).spec?.signerName ?? "";
+  (object as Draft<CertificateSigningRequest>).spec?.signerName ?? "";
 
 function refusal(request: AdmissionRequest, verb: string) {
   const signer = JSON.stringify(signerOf(request));
@@ -52,8 +52,8 @@ export function certificateSigning(context: PluginContext): AdmissionPlugin {
     operations: ["UPDATE"],
     matches: forResource(requests, "status"),
     async validate(request) {
-      const next = (request.object as CertificateSigningRequest).status;
-      const before = (request.old as CertificateSigningRequest).status;
+      const next = (request.object as Draft<CertificateSigningRequest>).status;
+      const before = (request.old as Draft<CertificateSigningRequest>).status;
       const isSame =
         next?.certificate === before?.certificate &&
         semanticallyEqual(next?.conditions ?? [], before?.conditions ?? []);
@@ -69,7 +69,7 @@ export const certificateSubjectRestriction: AdmissionPlugin = {
   operations: ["CREATE"],
   matches: forResource(requests),
   validate({ object, name }) {
-    const { spec } = object as CertificateSigningRequest;
+    const { spec } = object as Draft<CertificateSigningRequest>;
     if (spec.signerName !== "kubernetes.io/kube-apiserver-client") return;
     const group = readRequestedCertificate(spec.request)?.organizations.find(isReserved);
     if (group === undefined) return;

@@ -3,7 +3,7 @@
  * reservations require `resourceclaims/binding`. Device status requires `resourceclaims/driver`, for either the
  * driver's own node or all nodes.
  */
-import { forbiddenField, invalid, semanticallyEqual, type FieldError } from "#api/index.ts";
+import { type Draft, forbiddenField, invalid, semanticallyEqual, type FieldError } from "#api/index.ts";
 import type { AllocatedDeviceStatus, AllocationResult, ResourceClaim } from "#api/types/resource.v1.ts";
 import { accessDeniedError, type ResourceAttributes } from "../../authz/attributes.ts";
 import type { UserInfo } from "../../types.ts";
@@ -22,7 +22,7 @@ export function claimStatusRestriction(context: PluginContext): AdmissionPlugin 
     async validate(request) {
       const { definition, name, namespace, object } = request;
       const errors = [...(await bindingErrors(context, request)), ...(await driverErrors(context, request))];
-      const results = (object as ResourceClaim).status?.allocation?.devices?.results ?? [];
+      const results = (object as Draft<ResourceClaim>).status?.allocation?.devices?.results ?? [];
       const admin = results.findIndex(({ adminAccess }) => adminAccess);
       const problem = admin >= 0 ? await adminAccessProblem(context, namespace) : undefined;
       if (problem) errors.push(forbiddenField(`status.allocation.devices.results[${admin}].adminAccess`, problem));
@@ -32,7 +32,7 @@ export function claimStatusRestriction(context: PluginContext): AdmissionPlugin 
 }
 
 const statuses = ({ object, old }: AdmissionRequest) =>
-  [(object as ResourceClaim).status ?? {}, (old as ResourceClaim).status ?? {}] as const;
+  [(object as Draft<ResourceClaim>).status ?? {}, (old as Draft<ResourceClaim>).status ?? {}] as const;
 
 /** Returns the verb that has to be granted: `update` or `patch`. */
 const verbOf = ({ client }: AdmissionRequest): string => client?.verb ?? "update";

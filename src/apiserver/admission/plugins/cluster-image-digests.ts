@@ -4,7 +4,14 @@
  * the two digests that nodes cannot check: `spec.pushedDigest` and any digest in `spec.reference`. It also
  * rejects an image for a missing namespace, which the next namespace of that name would inherit.
  */
-import { type ClusterImage, clusterImages, forbidden, imageNamespaceOf, pushedIndexesAnnotation } from "#api/index.ts";
+import {
+  type ClusterImage,
+  clusterImages,
+  type Draft,
+  forbidden,
+  imageNamespaceOf,
+  pushedIndexesAnnotation,
+} from "#api/index.ts";
 import { digestOf } from "#lib/base/index.ts";
 import { isServerKubelet } from "../../authz/node-authorizer.ts";
 import { type AdmissionPlugin, forResource, type PluginContext } from "../plugin.ts";
@@ -17,9 +24,9 @@ export const clusterImageDigests = (context: PluginContext): AdmissionPlugin => 
   operations: ["CREATE", "UPDATE"],
   matches: forResource(resource),
   async validate({ name, object, old, user }) {
-    const image = object as ClusterImage;
+    const image = object as Draft<ClusterImage>;
     // Unchanged digests were verified when they were written, and other users may edit the remaining fields.
-    if (old !== undefined && claimsOf(old as ClusterImage) === claimsOf(image)) return;
+    if (old !== undefined && claimsOf(old as Draft<ClusterImage>) === claimsOf(image)) return;
     const { reference, digest, pushedDigest = digest } = image.spec;
     const owner = imageNamespaceOf(reference);
     const namespace = owner === undefined ? undefined : await context.namespace(owner);
@@ -36,12 +43,12 @@ export const clusterImageDigests = (context: PluginContext): AdmissionPlugin => 
   },
 });
 
-const claimsOf = ({ spec }: ClusterImage): string => [spec.reference, spec.digest, spec.pushedDigest].join(" ");
+const claimsOf = ({ spec }: Draft<ClusterImage>): string => [spec.reference, spec.digest, spec.pushedDigest].join(" ");
 
 /** Matches the registry's limit on nested indexes. */
 const indexesMax = 256;
 
-function indexesOf({ metadata }: ClusterImage): readonly string[] {
+function indexesOf({ metadata }: Draft<ClusterImage>): readonly string[] {
   const texts = parse(metadata.annotations?.[pushedIndexesAnnotation] ?? "[]");
   return Array.isArray(texts) ? texts.slice(0, indexesMax).filter((text) => typeof text === "string") : [];
 }

@@ -5,7 +5,7 @@
  * @see k8s.io/kubernetes/plugin/pkg/admission/storage/storageclass/setdefault
  * @see k8s.io/kubernetes/plugin/pkg/admission/network/defaultingressclass
  */
-import { defaultClassOf, defaultStorageClassOf, type ResourceName } from "#api/index.ts";
+import { defaultClassOf, defaultStorageClassOf, type Draft, type ResourceName } from "#api/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import { forResource, type AdmissionPlugin, type PluginContext } from "../plugin.ts";
@@ -16,7 +16,7 @@ export function defaultStorageClass({ list }: PluginContext): AdmissionPlugin {
     operations: ["CREATE"],
     matches: forResource({ group: "", resource: "persistentvolumeclaims" }),
     admit({ object }) {
-      const { metadata, spec } = object as PersistentVolumeClaim;
+      const { metadata, spec } = object as Draft<PersistentVolumeClaim>;
       // An empty name is an explicit request for a volume without a class.
       const hasClass =
         spec?.storageClassName !== undefined || metadata.annotations?.[betaClassAnnotation] !== undefined;
@@ -37,7 +37,7 @@ export function defaultIngressClass({ list }: PluginContext): AdmissionPlugin {
     operations: ["CREATE"],
     matches: forResource(ingressResource),
     admit({ object }) {
-      const { metadata, spec } = object as Ingress;
+      const { metadata, spec } = object as Draft<Ingress>;
       if (spec === undefined || spec.ingressClassName !== undefined) return;
       if (metadata.annotations?.["kubernetes.io/ingress.class"] !== undefined) return;
       const classes = list({ group: "networking.k8s.io", resource: "ingressclasses" }, "");

@@ -7,6 +7,7 @@
 import {
   controllerOf,
   defaultTolerationsAnnotation,
+  type Draft,
   fenceTimeoutMsOf,
   formatDefaultTolerations,
   impliedDefaultTolerations,
@@ -32,7 +33,7 @@ export function defaultTolerationSeconds(configured: DefaultTolerationSeconds): 
     operations: ["CREATE", "UPDATE"],
     matches: forResource({ group: "", resource: "pods" }),
     admit({ object, operation }) {
-      const pod = object as Pod;
+      const pod = object as Draft<Pod>;
       const { metadata, spec } = pod;
       if (spec === undefined) return;
       const isNew = operation === "CREATE";
@@ -53,7 +54,11 @@ export function defaultTolerationSeconds(configured: DefaultTolerationSeconds): 
   };
 }
 
-function timeFor(pod: Pod, isNew: boolean, configured: number | undefined): Pick<Toleration, "tolerationSeconds"> {
+function timeFor(
+  pod: Draft<Pod>,
+  isNew: boolean,
+  configured: number | undefined,
+): Pick<Toleration, "tolerationSeconds"> {
   if (fenceTimeoutMsOf(pod) !== undefined) return { tolerationSeconds: configured ?? replacedSeconds };
   if (controllerOf(pod) === undefined) return { tolerationSeconds: configured ?? upstreamTolerationSeconds };
   // The controller pinned this pod to its node and would pin the replacement there too, so never evict it.

@@ -4,7 +4,7 @@
  *
  * @see k8s.io/kubernetes/plugin/pkg/admission/network/denyserviceexternalips
  */
-import { forbidden } from "#api/index.ts";
+import { type Draft, forbidden } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import { resourceName } from "../../registry/keys.ts";
 import { forResource, type AdmissionPlugin } from "../plugin.ts";
@@ -15,8 +15,8 @@ export const denyServiceExternalIPs: AdmissionPlugin = {
   operations: ["CREATE", "UPDATE"],
   matches: forResource({ group: "", resource: "services" }),
   validate({ definition, name, object, old }) {
-    const known = new Set((old as Service | undefined)?.spec?.externalIPs ?? []);
-    if (((object as Service).spec?.externalIPs ?? []).every((ip) => known.has(ip))) return;
+    const known = new Set((old as Draft<Service> | undefined)?.spec?.externalIPs ?? []);
+    if (((object as Draft<Service>).spec?.externalIPs ?? []).every((ip) => known.has(ip))) return;
     throw forbidden(resourceName(definition), name, "Use of external IPs is denied by admission control.");
   },
 };

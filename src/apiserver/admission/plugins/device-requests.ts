@@ -3,7 +3,7 @@
  * to devices requires a namespace label.
  */
 import { equalJson } from "#lib/base/index.ts";
-import { forbiddenField, invalid, invalidValue, type FieldError, type KubeObject } from "#api/index.ts";
+import { type Draft, forbiddenField, invalid, invalidValue, type FieldError, type KubeObject } from "#api/index.ts";
 import type {
   DeviceClass,
   DeviceRequest,
@@ -64,7 +64,7 @@ interface DeviceFields {
 
 function deviceFields(kind: string, object: KubeObject): DeviceFields {
   const path = kind === "ResourceClaimTemplate" ? "spec.spec.devices.requests" : "spec.devices.requests";
-  const { spec } = object as Partial<ResourceClaim & ResourceClaimTemplate & DeviceClass>;
+  const { spec } = object as Partial<Draft<ResourceClaim> & Draft<ResourceClaimTemplate> & Draft<DeviceClass>>;
   const claim = kind === "ResourceClaimTemplate" ? spec?.spec : spec;
   const selectors = kind === "DeviceClass" ? (spec?.selectors ?? []) : [];
   const requests = kind.startsWith("ResourceClaim") ? (claim?.devices?.requests ?? []) : [];

@@ -8,6 +8,7 @@ import {
   type DNSConfig,
   dnsConfigName,
   dnsConfigs,
+  type Draft,
   invalid,
   invalidValue,
 } from "#api/index.ts";
@@ -24,7 +25,7 @@ export const dnsConfigValidation = (
     const hint = `a cluster has one DNSConfig, whose name is "${dnsConfigName}"`;
     const errors = [
       ...(name === dnsConfigName ? [] : [invalidValue("metadata.name", name, hint)]),
-      ...checkDnsConfig((object as DNSConfig).spec, cluster).errors,
+      ...checkDnsConfig((object as Draft<DNSConfig>).spec, cluster).errors,
     ];
     if (errors.length > 0) throw invalid({ group: dnsConfigs.group, kind: dnsConfigs.kind, name }, errors);
   },

@@ -4,7 +4,7 @@
  *
  * @see k8s.io/kubernetes/plugin/pkg/admission/eventratelimit
  */
-import { invalidValue, notSupported, tooManyRequests } from "#api/index.ts";
+import { type Draft, invalidValue, notSupported, tooManyRequests } from "#api/index.ts";
 import { configurationKind } from "#api/crd/index.ts";
 import type { Event } from "#api/types/core.v1.ts";
 import type { Event as NewEvent } from "#api/types/events.v1.ts";
@@ -16,7 +16,7 @@ const keys = {
   Server: () => "",
   Namespace: ({ namespace }) => namespace,
   User: ({ user }) => user.username,
-  SourceAndObject: ({ object }) => sourceAndObject(object as Event),
+  SourceAndObject: ({ object }) => sourceAndObject(object as Draft<Event>),
 } as const satisfies Readonly<Record<string, (request: AdmissionRequest) => string>>;
 
 interface Limit {
@@ -91,7 +91,7 @@ export function eventRateLimit({ clock }: PluginContext): AdmissionPlugin {
 
 /** events.k8s.io uses different names for the same fields. */
 function sourceAndObject(
-  event: Event & Partial<Pick<NewEvent, "regarding" | "deprecatedSource" | "reportingController">>,
+  event: Draft<Event> & Partial<Pick<NewEvent, "regarding" | "deprecatedSource" | "reportingController">>,
 ): string {
   const { component = event.reportingController, host } = event.source ?? event.deprecatedSource ?? {};
   const { kind, namespace, name, uid, apiVersion } = event.involvedObject ?? event.regarding ?? {};

@@ -2,7 +2,7 @@
  * ServiceExternalIPRanges: restricts Service `externalIPs` to the ranges that an administrator allows. Other addresses
  * could intercept traffic meant for nodes or external hosts (CVE-2020-8554). Existing addresses are still allowed.
  */
-import { forbidden } from "#api/index.ts";
+import { type Draft, forbidden } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import { canonicalIp, type Cidr, cidrContains, parseIp } from "#lib/base/index.ts";
 import { resourceName } from "../../registry/keys.ts";
@@ -23,8 +23,8 @@ export function externalIpRanges(
     operations: ["CREATE", "UPDATE"],
     matches: forResource({ group: "", resource: "services" }),
     validate({ definition, name, object, old }) {
-      const known = new Set((old as Service | undefined)?.spec?.externalIPs ?? []);
-      const added = ((object as Service).spec?.externalIPs ?? []).filter((ip) => !known.has(ip));
+      const known = new Set((old as Draft<Service> | undefined)?.spec?.externalIPs ?? []);
+      const added = ((object as Draft<Service>).spec?.externalIPs ?? []).filter((ip) => !known.has(ip));
       const reserved = added.find((ip) => (canonicalIp(ip) ?? ip) === apiAddress?.());
       if (reserved) throw forbidden(resourceName(definition), name, `external IP ${reserved} is the API's address`);
       const refused = added.find((ip) => !isAllowed(ip));

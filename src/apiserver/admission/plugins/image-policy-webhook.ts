@@ -4,7 +4,7 @@
  *
  * @see k8s.io/kubernetes/plugin/pkg/admission/imagepolicy
  */
-import { forbidden } from "#api/index.ts";
+import { type Draft, forbidden } from "#api/index.ts";
 import { configurationKind } from "#api/crd/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { LoadingCache } from "#lib/cache/index.ts";
@@ -117,7 +117,7 @@ async function reviewer(
 }
 
 function specOf({ object, namespace }: AdmissionRequest): object {
-  const pod = object as Pod;
+  const pod = object as Draft<Pod>;
   const annotations = Object.entries(pod.metadata.annotations ?? {}).filter(([key]) => key.includes(annotationPart));
   return {
     containers: podImagesOf(pod).map(({ reference }) => ({ image: reference })),

@@ -3,7 +3,7 @@
  *
  * @see k8s.io/kubernetes/plugin/pkg/admission/limitranger
  */
-import { forbidden, type KubeObject } from "#api/index.ts";
+import { type Draft, forbidden, type KubeObject } from "#api/index.ts";
 import type { LimitRange, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import { resourceName } from "../../registry/keys.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
@@ -19,7 +19,7 @@ export function limitRanger(context: PluginContext): AdmissionPlugin {
     matches: isLimited,
     admit(request) {
       if (request.definition.plural !== "pods") return;
-      for (const range of rangesOf(request)) applyLimitDefaults(request.object as Pod, range);
+      for (const range of rangesOf(request)) applyLimitDefaults(request.object as Draft<Pod>, range);
     },
     validate(request) {
       for (const range of rangesOf(request)) {
@@ -40,8 +40,8 @@ function isLimited({ definition, subresource, operation, old }: AdmissionRequest
   return operation === "CREATE" ? subresource === "" : subresource === "resize";
 }
 
-function problemsOf(plural: string, object: KubeObject, range: LimitRange): string[] {
+function problemsOf(plural: string, object: KubeObject, range: Draft<LimitRange>): string[] {
   return plural === "pods"
-    ? podLimitViolations(object as Pod, range)
-    : pvcLimitViolations(object as PersistentVolumeClaim, range);
+    ? podLimitViolations(object as Draft<Pod>, range)
+    : pvcLimitViolations(object as Draft<PersistentVolumeClaim>, range);
 }

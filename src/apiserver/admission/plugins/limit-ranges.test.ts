@@ -1,13 +1,14 @@
 import { describe, expect, test } from "bun:test";
+import type { Draft } from "#api/index.ts";
 import type { LimitRange, LimitRangeItem, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import { applyLimitDefaults, pvcLimitViolations, podLimitViolations } from "./limit-ranges.ts";
 
-const range = (...limits: LimitRangeItem[]): LimitRange => ({ metadata: { name: "r" }, spec: { limits } });
+const range = (...limits: LimitRangeItem[]): Draft<LimitRange> => ({ metadata: { name: "r" }, spec: { limits } });
 const container = (name: string, requests?: object, limits?: object) => ({
   name,
   resources: { ...(requests ? { requests } : {}), ...(limits ? { limits } : {}) },
 });
-const pod = (...containers: object[]): Pod => ({ metadata: { name: "p" }, spec: { containers } }) as Pod;
+const pod = (...containers: object[]): Draft<Pod> => ({ metadata: { name: "p" }, spec: { containers } }) as Draft<Pod>;
 
 test("missing requests and limits get the defaults, and an annotation lists them", () => {
   const subject = pod(container("a", { cpu: "50m" }), container("b", { cpu: "1", memory: "1Gi" }, { cpu: "2" }));
@@ -37,7 +38,7 @@ test("a pod with all requests and limits is not mutated", () => {
 describe("LimitRange violations", () => {
   const both = pod(container("a", { cpu: "100m" }, { cpu: "1" }), container("b", { cpu: "400m" }, { cpu: "500m" }));
 
-  test.each<[LimitRangeItem, Pod, string[]]>([
+  test.each<[LimitRangeItem, Draft<Pod>, string[]]>([
     [
       { type: "Container", min: { cpu: "200m" } },
       both,
@@ -77,8 +78,8 @@ describe("LimitRange violations", () => {
   });
 
   test("are reported for a PVC", () => {
-    const claim = (storage: string): PersistentVolumeClaim =>
-      ({ metadata: { name: "v" }, spec: { resources: { requests: { storage } } } }) as PersistentVolumeClaim;
+    const claim = (storage: string): Draft<PersistentVolumeClaim> =>
+      ({ metadata: { name: "v" }, spec: { resources: { requests: { storage } } } }) as Draft<PersistentVolumeClaim>;
     const limits = range({ type: "PersistentVolumeClaim", min: { storage: "2Gi" }, max: { storage: "4Gi" } });
     expect(pvcLimitViolations(claim("3Gi"), limits)).toEqual([]);
     expect(pvcLimitViolations(claim("1Gi"), limits)).toEqual([

@@ -1,6 +1,7 @@
 /** LimitRange rules for pods and PVCs: container defaults and range checks. */
 import {
   compareQuantities,
+  type Draft,
   formatQuantity,
   parseAmounts,
   podResourceAmounts,
@@ -13,7 +14,7 @@ import type { Container, LimitRange, LimitRangeItem, PersistentVolumeClaim, Pod 
 const annotation = "kubernetes.io/limit-ranger";
 
 /** Sets missing container requests and limits, and lists them in an annotation. Mutates the pod. */
-export function applyLimitDefaults(pod: Pod, range: LimitRange): void {
+export function applyLimitDefaults(pod: Draft<Pod>, range: Draft<LimitRange>): void {
   const { requests, limits } = defaultsOf(range);
   const texts: string[] = [];
   const fill = (container: Container, what: string) => {
@@ -31,7 +32,7 @@ export function applyLimitDefaults(pod: Pod, range: LimitRange): void {
 
 type List = Readonly<Record<string, string>>;
 
-function defaultsOf({ spec }: LimitRange): { readonly requests: List; readonly limits: List } {
+function defaultsOf({ spec }: Draft<LimitRange>): { readonly requests: List; readonly limits: List } {
   const items = (spec?.limits ?? []).filter(({ type }) => type === "Container");
   return {
     requests: Object.assign({}, ...items.map((item) => item.defaultRequest ?? {})) as List,
@@ -52,7 +53,7 @@ function fillIn(container: Container, field: "requests" | "limits", defaults: Li
 }
 
 /** Returns one message for each rule that the pod breaks. */
-export function podLimitViolations(pod: Pod, range: LimitRange): string[] {
+export function podLimitViolations(pod: Draft<Pod>, range: Draft<LimitRange>): string[] {
   return (range.spec?.limits ?? []).flatMap((item) => {
     if (item.type === "Pod") {
       // The overhead belongs to the RuntimeClass, so the pod's author cannot reduce it.
@@ -70,7 +71,7 @@ export function podLimitViolations(pod: Pod, range: LimitRange): string[] {
 }
 
 /** A claim has requests for storage, but no limits. */
-export function pvcLimitViolations({ spec }: PersistentVolumeClaim, range: LimitRange): string[] {
+export function pvcLimitViolations({ spec }: Draft<PersistentVolumeClaim>, range: Draft<LimitRange>): string[] {
   const requests = parseAmounts(spec?.resources?.requests);
   return (range.spec?.limits ?? []).flatMap((item) => {
     if (item.type !== "PersistentVolumeClaim") return [];

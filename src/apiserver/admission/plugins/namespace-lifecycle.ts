@@ -4,7 +4,7 @@
  *
  * @see k8s.io/apiserver/pkg/admission/plugin/namespace/lifecycle
  */
-import { ApiError, forbidden, notFound } from "#api/index.ts";
+import { ApiError, type Draft, forbidden, notFound } from "#api/index.ts";
 import type { Namespace } from "#api/types/core.v1.ts";
 import { resourceName } from "../../registry/keys.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
@@ -21,7 +21,7 @@ export function namespaceLifecycle(context: PluginContext): AdmissionPlugin {
       return;
     }
     if (!definition.namespaced) return;
-    const namespace = (await context.namespace(request.namespace)) as Namespace | undefined;
+    const namespace = (await context.namespace(request.namespace)) as Draft<Namespace> | undefined;
     if (namespace === undefined) throw notFound(namespaces, request.namespace);
     if (namespace.status?.phase === "Terminating" || namespace.metadata.deletionTimestamp !== undefined) {
       throw terminating(request);

@@ -8,6 +8,7 @@ import {
   type ApiError,
   type ClusterImage,
   clusterImages,
+  type Draft,
   forbidden,
   imageNamespaceOf,
   imageRepositoryOf,
@@ -78,15 +79,16 @@ const quoted = (text: string): string => JSON.stringify(text);
 
 const checkPod: Check = (request, node, context) => {
   const { subresource, operation } = request;
-  if (subresource === "" && operation === "CREATE") return mirrorPodProblem(request.object as Pod, node, context);
+  if (subresource === "" && operation === "CREATE")
+    return mirrorPodProblem(request.object as Draft<Pod>, node, context);
   if (subresource === "" && operation === "DELETE") {
-    const on = (request.old as Pod).spec?.nodeName ?? "";
+    const on = (request.old as Draft<Pod>).spec?.nodeName ?? "";
     return on === node ? undefined : `node ${quoted(node)} can only delete pods with spec.nodeName set to itself`;
   }
   if (subresource === "status") return podStatusProblem(request, node);
   if (subresource === "eviction") {
     const { namespace, name } = request;
-    const pod = context.get({ group: "", resource: "pods" }, { namespace, name }) as Pod | undefined;
+    const pod = context.get({ group: "", resource: "pods" }, { namespace, name }) as Draft<Pod> | undefined;
     if (pod === undefined) throw notFound({ group: "", resource: "pods" }, name);
     return pod.spec?.nodeName === node
       ? undefined
@@ -99,7 +101,7 @@ const checkPod: Check = (request, node, context) => {
  * A mirror pod must not reference Secrets or other objects, because a kubelet can read everything that its pods
  * reference.
  */
-function mirrorPodProblem(pod: Pod, node: string, { get }: PluginContext): string | undefined {
+function mirrorPodProblem(pod: Draft<Pod>, node: string, { get }: PluginContext): string | undefined {
   const { metadata, spec } = pod;
   if (metadata.annotations?.[mirrorAnnotation] === undefined) {
     return `pod does not have ${quoted(mirrorAnnotation)} annotation, node ${quoted(node)} can only create mirror pods`;
@@ -120,7 +122,7 @@ function mirrorPodProblem(pod: Pod, node: string, { get }: PluginContext): strin
   return refersTo ? `node ${quoted(node)} can not create pods that reference ${refersTo}` : undefined;
 }
 
-function referredKind(pod: Pod): string | undefined {
+function referredKind(pod: Draft<Pod>): string | undefined {
   const references = podReferences(pod);
   const plurals = ["secrets", "configmaps", "persistentvolumeclaims", "resourceclaims"] as const;
   const found = plurals.find((plural) => references[plural].size > 0);
@@ -134,7 +136,7 @@ function referredKind(pod: Pod): string | undefined {
 }
 
 function podStatusProblem({ object, old }: AdmissionRequest, node: string): string | undefined {
-  if ((old as Pod).spec?.nodeName !== node) {
+  if ((old as Draft<Pod>).spec?.nodeName !== node) {
     return `node ${quoted(node)} can only update pod status for pods with spec.nodeName set to itself`;
   }
   if (!semanticallyEqual(object!.metadata.labels ?? {}, old!.metadata.labels ?? {}, "labels")) {
@@ -145,11 +147,11 @@ function podStatusProblem({ object, old }: AdmissionRequest, node: string): stri
   if (!semanticallyEqual(object!.metadata.annotations ?? {}, old!.metadata.annotations ?? {}, "annotations")) {
     return `node ${quoted(node)} cannot update annotations through pod status`;
   }
-  const claims = ({ status }: Pod) => [
+  const claims = ({ status }: Draft<Pod>) => [
     status?.resourceClaimStatuses ?? [],
     status?.extendedResourceClaimStatus ?? null,
   ];
-  return semanticallyEqual(claims(object as Pod), claims(old as Pod))
+  return semanticallyEqual(claims(object as Draft<Pod>), claims(old as Draft<Pod>))
     ? undefined
     : `node ${quoted(node)} cannot update resource claim statuses`;
 }
@@ -157,30 +159,30 @@ function podStatusProblem({ object, old }: AdmissionRequest, node: string): stri
 const checkNode: Check = ({ operation, subresource, object, old, name, user }, node) => {
   if (operation === "DELETE") return `node ${quoted(node)} is not allowed to delete nodes`;
   if (name !== node) return `node ${quoted(node)} is not allowed to modify node ${quoted(name)}`;
-  const next = object as Node;
+  const next = object as Draft<Node>;
   if (
     next.spec?.configSource &&
-    !semanticallyEqual(next.spec.configSource, (old as Node | undefined)?.spec?.configSource)
+    !semanticallyEqual(next.spec.configSource, (old as Draft<Node> | undefined)?.spec?.configSource)
   ) {
     return `node ${quoted(node)} is not allowed to ${old ? "update configSource to a new non-nil configSource" : "create pods with a non-nil configSource"}`;
   }
   if (
     subresource === "" &&
     old !== undefined &&
-    !semanticallyEqual(next.spec?.taints ?? [], (old as Node).spec?.taints ?? [])
+    !semanticallyEqual(next.spec?.taints ?? [], (old as Draft<Node>).spec?.taints ?? [])
   ) {
     return `node ${quoted(node)} is not allowed to modify taints`;
   }
-  if ((old as Node | undefined)?.spec?.unschedulable && !next.spec?.unschedulable) {
+  if ((old as Draft<Node> | undefined)?.spec?.unschedulable && !next.spec?.unschedulable) {
     return `node ${quoted(node)} cannot uncordon itself`;
   }
   const isMarked = (each?: KubeObject) => each?.metadata.annotations?.[selfCordonedAnnotation] !== undefined;
-  const cordons = old !== undefined && !(old as Node).spec?.unschedulable && next.spec?.unschedulable;
+  const cordons = old !== undefined && !(old as Draft<Node>).spec?.unschedulable && next.spec?.unschedulable;
   if (isMarked(next) && !isMarked(old) && !cordons) {
     return `node ${quoted(node)} can set ${selfCordonedAnnotation} only when it cordons itself`;
   }
   // Other nodes route all traffic for the pod CIDR to this node.
-  if (!semanticallyEqual(next.spec?.podCIDRs ?? [], (old as Node | undefined)?.spec?.podCIDRs ?? [])) {
+  if (!semanticallyEqual(next.spec?.podCIDRs ?? [], (old as Draft<Node> | undefined)?.spec?.podCIDRs ?? [])) {
     return `node ${quoted(node)} is not allowed to modify podCIDR`;
   }
   if (!semanticallyEqual(next.metadata.ownerReferences ?? [], old?.metadata.ownerReferences ?? [])) {
@@ -244,7 +246,7 @@ const ownNamed =
 /** Checked here because the authorizer cannot see the object in a `create` or the objects in a `deletecollection`. */
 const checkSlice: Check = ({ operation, object, old }, node) => {
   if (operation !== "CREATE" && operation !== "DELETE") return undefined;
-  const { spec } = (object ?? old) as ResourceSlice;
+  const { spec } = (object ?? old) as Draft<ResourceSlice>;
   const verb = operation.toLowerCase();
   return spec.nodeName === node
     ? undefined
@@ -257,8 +259,8 @@ const checkSlice: Check = ({ operation, object, old }, node) => {
  */
 const checkClusterImage: Check = ({ object, old, user }, node, { list }) => {
   if (isServerKubelet(user)) return undefined;
-  const isOwn = ({ nodeName, nodeRole }: ClusterImage["spec"]) => nodeName === node && nodeRole === "worker";
-  const [next, before] = [object, old].map((each) => (each as ClusterImage | undefined)?.spec);
+  const isOwn = ({ nodeName, nodeRole }: Draft<ClusterImage>["spec"]) => nodeName === node && nodeRole === "worker";
+  const [next, before] = [object, old].map((each) => (each as Draft<ClusterImage> | undefined)?.spec);
   if (before !== undefined && !isOwn(before)) return `the name belongs to node ${quoted(before.nodeName)}`;
   if (next === undefined) return undefined;
   if (!isOwn(next)) return `node ${quoted(node)} can only name itself, a worker`;
@@ -281,7 +283,7 @@ const expansionFields = ["allocatedResources", "allocatedResourceStatuses", "cap
 const checkClaim: Check = ({ subresource, object, old }, node) => {
   if (subresource !== "status") return "may only update PVC status";
   const rest = (claim: KubeObject | undefined) => {
-    const { metadata, spec, status } = (claim ?? { metadata: {} }) as PersistentVolumeClaim;
+    const { metadata, spec, status } = (claim ?? { metadata: {} }) as Draft<PersistentVolumeClaim>;
     const others = Object.fromEntries(
       Object.entries(status ?? {}).filter(([field]) => !expansionFields.includes(field)),
     );
@@ -295,7 +297,7 @@ const checkClaim: Check = ({ subresource, object, old }, node) => {
 const kubeletSigners = ["kubernetes.io/kube-apiserver-client-kubelet", "kubernetes.io/kubelet-serving"];
 
 const checkCertificateRequest: Check = ({ operation, subresource, object, user }) => {
-  const { signerName, request } = (object as CertificateSigningRequest | undefined)?.spec ?? {};
+  const { signerName, request } = (object as Draft<CertificateSigningRequest> | undefined)?.spec ?? {};
   if (operation !== "CREATE" || subresource !== "" || !kubeletSigners.includes(signerName ?? "")) return undefined;
   const isOwn = readRequestedCertificate(request ?? "")?.commonName === user.username;
   return isOwn ? undefined : `can only create a node CSR with CN=${user.username}`;
@@ -304,7 +306,7 @@ const checkCertificateRequest: Check = ({ operation, subresource, object, user }
 /** Signers trust the names in the request, so each must match a pod on this node. */
 const checkPodCertificateRequest: Check = ({ operation, object, namespace }, node, { get }) => {
   if (operation !== "CREATE") return `unexpected operation ${quoted(operation)}`;
-  const { spec } = object as PodCertificateRequest;
+  const { spec } = object as Draft<PodCertificateRequest>;
   const find = (resource: string, key: ObjectKey) => get({ group: "", resource }, key);
   if (spec.nodeName !== node || find("nodes", { namespace: "", name: node })?.metadata.uid !== spec.nodeUID) {
     return `spec.nodeName and spec.nodeUID must be those of the requesting node ${quoted(node)}`;

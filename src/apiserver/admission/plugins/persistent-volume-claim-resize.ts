@@ -4,7 +4,7 @@
  *
  * @see k8s.io/kubernetes/plugin/pkg/admission/storage/persistentvolume/resize
  */
-import { compareQuantities, forbidden, tryParseQuantity, zeroQuantity } from "#api/index.ts";
+import { compareQuantities, type Draft, forbidden, tryParseQuantity, zeroQuantity } from "#api/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { forResource, type AdmissionPlugin, type PluginContext } from "../plugin.ts";
 import { betaClassAnnotation } from "./default-classes.ts";
@@ -16,8 +16,8 @@ export function persistentVolumeClaimResize({ get }: PluginContext): AdmissionPl
     operations: ["UPDATE"],
     matches: forResource(claimResource),
     validate({ object, old, name }) {
-      const next = object as PersistentVolumeClaim;
-      if (!grows(next, old as PersistentVolumeClaim)) return;
+      const next = object as Draft<PersistentVolumeClaim>;
+      if (!grows(next, old as Draft<PersistentVolumeClaim>)) return;
       if (next.status?.phase !== "Bound")
         throw forbidden(claimResource, name, "Only bound persistent volume claims can be expanded");
       const className = next.metadata.annotations?.[betaClassAnnotation] ?? next.spec?.storageClassName ?? "";
@@ -30,8 +30,8 @@ export function persistentVolumeClaimResize({ get }: PluginContext): AdmissionPl
   };
 }
 
-function grows(next: PersistentVolumeClaim, old: PersistentVolumeClaim): boolean {
-  const size = ({ spec }: PersistentVolumeClaim) =>
+function grows(next: Draft<PersistentVolumeClaim>, old: Draft<PersistentVolumeClaim>): boolean {
+  const size = ({ spec }: Draft<PersistentVolumeClaim>) =>
     tryParseQuantity(spec?.resources?.requests?.["storage"] ?? "0") ?? zeroQuantity;
   return compareQuantities(size(next), size(old)) > 0;
 }

@@ -2,7 +2,15 @@
  * PodCertificateRequest checks that pure validation cannot perform: the signature, the current time and the user's
  * permissions.
  */
-import { type FieldError, forbiddenField, invalid, invalidValue, parseTime, semanticallyEqual } from "#api/index.ts";
+import {
+  type Draft,
+  type FieldError,
+  forbiddenField,
+  invalid,
+  invalidValue,
+  parseTime,
+  semanticallyEqual,
+} from "#api/index.ts";
 import type { PodCertificateRequest } from "#api/types/certificates.v1.ts";
 import { hasValidCsrSignature } from "#lib/pki/index.ts";
 import { groupKindNameOf } from "../../registry/update-strategy.ts";
@@ -28,14 +36,14 @@ export function podCertificateChecks(context: PluginContext): AdmissionPlugin {
 }
 
 async function checkProof({ object }: AdmissionRequest): Promise<FieldError | undefined> {
-  const stub = Uint8Array.fromBase64((object as PodCertificateRequest).spec.stubPKCS10Request);
+  const stub = Uint8Array.fromBase64((object as Draft<PodCertificateRequest>).spec.stubPKCS10Request);
   if (await hasValidCsrSignature(stub)) return undefined;
   return invalidValue("spec.stubPKCS10Request", "<value omitted>", "invalid signature");
 }
 
 async function checkAnswer(request: AdmissionRequest, context: PluginContext): Promise<FieldError | undefined> {
-  const { spec, status = {} } = request.object as PodCertificateRequest;
-  if (semanticallyEqual(status, (request.old as PodCertificateRequest).status ?? {})) return undefined;
+  const { spec, status = {} } = request.object as Draft<PodCertificateRequest>;
+  if (semanticallyEqual(status, (request.old as Draft<PodCertificateRequest>).status ?? {})) return undefined;
   if (!(await isAuthorizedForSigner(context, request, "sign"))) {
     const [user, signer] = [request.user.username, spec.signerName].map((text) => JSON.stringify(text));
     return forbiddenField("spec.signerName", `User ${user} is not permitted to "sign" for signer ${signer}`);

@@ -5,6 +5,7 @@
  */
 import {
   ApiError,
+  type Draft,
   forbidden,
   parseQuantity,
   podResourceAmounts,
@@ -23,10 +24,11 @@ export function podResizeValidator(context: PluginContext): AdmissionPlugin {
     operations: ["UPDATE"],
     matches: forResource(pods, "resize"),
     validate({ object, old, name }) {
-      const pod = object as Pod;
+      const pod = object as Draft<Pod>;
       const nodeName = pod.spec?.nodeName;
       if (!nodeName || pod.metadata.generation === old!.metadata.generation) return;
-      const node = context.get({ group: "", resource: "nodes" }, { namespace: "", name: nodeName }) as Node | undefined;
+      const node = context.get({ group: "", resource: "nodes" }, { namespace: "", name: nodeName }) as
+        Draft<Node> | undefined;
       if (!node) throw forbidden(pods, name, `node "${nodeName}" not found`);
       const lacks = lacksOf(pod, node);
       if (lacks.length === 0) return;
@@ -37,7 +39,7 @@ export function podResizeValidator(context: PluginContext): AdmissionPlugin {
   };
 }
 
-function lacksOf(pod: Pod, node: Node): string[] {
+function lacksOf(pod: Draft<Pod>, node: Draft<Node>): string[] {
   const requests = podResourceAmounts(pod, "requests");
   return ["cpu", "memory"].flatMap((name) => {
     const requested = requests.get(name);

@@ -4,6 +4,7 @@
  *
  * @see k8s.io/kubernetes/plugin/pkg/admission/podtopologylabels
  */
+import type { Draft } from "#api/index.ts";
 import type { Binding, Pod } from "#api/types/core.v1.ts";
 import type { AdmissionPlugin, PluginContext } from "../plugin.ts";
 
@@ -16,9 +17,9 @@ export function podTopologyLabels({ get }: PluginContext): AdmissionPlugin {
     matches: ({ definition, subresource, object }) =>
       definition.plural === "pods" &&
       definition.group === "" &&
-      (subresource === "binding" || (subresource === "" && nodeNameOf(object as Pod) !== "")),
+      (subresource === "binding" || (subresource === "" && nodeNameOf(object as Draft<Pod>) !== "")),
     admit({ object, subresource }) {
-      const nodeName = subresource === "binding" ? targetOf(object as Binding) : nodeNameOf(object as Pod);
+      const nodeName = subresource === "binding" ? targetOf(object as Binding) : nodeNameOf(object as Draft<Pod>);
       const node = nodeName && get({ group: "", resource: "nodes" }, { namespace: "", name: nodeName });
       if (!node) return;
       for (const label of topologyLabels) {
@@ -29,5 +30,5 @@ export function podTopologyLabels({ get }: PluginContext): AdmissionPlugin {
   };
 }
 
-const nodeNameOf = ({ spec }: Pod): string => spec?.nodeName ?? "";
+const nodeNameOf = ({ spec }: Draft<Pod>): string => spec?.nodeName ?? "";
 const targetOf = ({ target }: Binding): string => (target?.kind === "Node" ? (target.name ?? "") : "");

@@ -3,7 +3,7 @@
  *
  * @see k8s.io/kubernetes/plugin/pkg/admission/priority
  */
-import { forbidden } from "#api/index.ts";
+import { type Draft, forbidden } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { PriorityClass } from "#api/types/scheduling.v1.ts";
 import { resourceName } from "../../registry/keys.ts";
@@ -39,7 +39,7 @@ export function priorityAdmission(context: PluginContext): AdmissionPlugin {
 }
 
 function admitPod(context: PluginContext, { object, name }: AdmissionRequest): void {
-  const { spec } = object as Pod;
+  const { spec } = object as Draft<Pod>;
   if (spec === undefined) return;
   const { value, preemptionPolicy = defaultPolicy, className } = podPriority(context, spec.priorityClassName, name);
   if (className !== undefined) spec.priorityClassName = className;
@@ -56,8 +56,8 @@ function admitPod(context: PluginContext, { object, name }: AdmissionRequest): v
 
 /** `kubectl replace` sends the user's manifest, which lacks the fields that this plugin set. */
 function keepPriority({ object, old }: AdmissionRequest): void {
-  const { spec } = object as Pod;
-  const { priority, preemptionPolicy } = (old as Pod).spec ?? {};
+  const { spec } = object as Draft<Pod>;
+  const { priority, preemptionPolicy } = (old as Draft<Pod>).spec ?? {};
   if (spec === undefined) return;
   if (priority !== undefined) spec.priority ??= priority;
   if (preemptionPolicy !== undefined) spec.preemptionPolicy ??= preemptionPolicy;
@@ -75,7 +75,7 @@ interface PodPriority {
 
 function podPriority(context: PluginContext, className: string | undefined, podName: string): PodPriority {
   if (className) {
-    const found = context.get(classes, { namespace: "", name: className }) as PriorityClass | undefined;
+    const found = context.get(classes, { namespace: "", name: className }) as Draft<PriorityClass> | undefined;
     const value = found === undefined ? systemPriorityClasses.get(className) : (found.value ?? 0);
     if (value === undefined) throw forbidden(podResource, podName, `no PriorityClass with name ${className} was found`);
     return { value, preemptionPolicy: found?.preemptionPolicy };
@@ -86,12 +86,12 @@ function podPriority(context: PluginContext, className: string | undefined, podN
 }
 
 /** If several classes are marked as default, the lowest value wins, as upstream. */
-function defaultClass(all: readonly PriorityClass[]): PriorityClass | undefined {
+function defaultClass(all: readonly Draft<PriorityClass>[]): Draft<PriorityClass> | undefined {
   return all.filter(({ globalDefault }) => globalDefault).sort((a, b) => (a.value ?? 0) - (b.value ?? 0))[0];
 }
 
 function checkDefault(context: PluginContext, { definition, object, name }: AdmissionRequest): void {
-  if (!(object as PriorityClass).globalDefault) return;
+  if (!(object as Draft<PriorityClass>).globalDefault) return;
   const present = defaultClass(context.list(classes, "") as readonly PriorityClass[]);
   if (present === undefined || present.metadata.name === name) return;
   const why = `PriorityClass ${present.metadata.name} is already marked as default. Only one default can exist`;

@@ -5,7 +5,7 @@
  *
  * @see k8s.io/kubernetes/pkg/registry/rbac
  */
-import { forbidden, notFound, semanticallyEqual, type KubeObject } from "#api/index.ts";
+import { type Draft, forbidden, notFound, semanticallyEqual, type KubeObject } from "#api/index.ts";
 import type { ClusterRole, PolicyRule, Role, RoleBinding, RoleRef } from "#api/types/rbac.v1.ts";
 import { rbacGroup } from "../../authz/rbac-index.ts";
 import { compactRules, uncoveredPolicyRules, quotedList, formatPolicyRule } from "../../authz/rule-cover.ts";
@@ -36,7 +36,7 @@ async function checkRole(context: PluginContext, request: AdmissionRequest): Pro
   const isNamed = operation === "UPDATE" || request.client?.hasNameInPath;
   const target = { group: rbacGroup, resource: definition.plural, namespace, name: isNamed ? name : "" };
   if (await context.allows(user, { type: "resource", verb: "escalate", ...target })) return;
-  await confirmHeld(context, request, (object as Role).rules ?? []);
+  await confirmHeld(context, request, (object as Draft<Role>).rules ?? []);
   if (!isAggregated(object) && !isAggregated(old)) return;
   // An aggregated role can end up with any rule, because any role can be labeled to match its selector.
   const held = context.rulesHeld(user, namespace);
@@ -50,11 +50,11 @@ const everything: readonly PolicyRule[] = [
 ];
 
 const isAggregated = (object: KubeObject | undefined): boolean =>
-  (object as ClusterRole | undefined)?.aggregationRule !== undefined;
+  (object as Draft<ClusterRole> | undefined)?.aggregationRule !== undefined;
 
 async function checkBinding(context: PluginContext, request: AdmissionRequest): Promise<void> {
   const { namespace, user, object } = request;
-  const { roleRef } = object as RoleBinding;
+  const { roleRef } = object as Draft<RoleBinding>;
   const resource = roleRef.kind === "Role" ? "roles" : "clusterroles";
   const target = { group: rbacGroup, resource, namespace, name: roleRef.name };
   if (await context.allows(user, { type: "resource", verb: "bind", ...target })) return;

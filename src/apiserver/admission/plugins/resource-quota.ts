@@ -6,6 +6,7 @@
  */
 import {
   type CountedObject,
+  type Draft,
   forbidden,
   matchesQuotaScopes,
   positiveAmounts,
@@ -64,7 +65,7 @@ export function resourceQuota(context: PluginContext): AdmissionPlugin {
 
 function uncoveredResources(
   { matchContains = [] }: LimitedResource,
-  quotas: readonly ResourceQuota[],
+  quotas: readonly Draft<ResourceQuota>[],
   counted: CountedObject,
   usedNames: readonly string[],
 ): string | undefined {
@@ -79,7 +80,7 @@ function uncoveredResources(
 
 function uncoveredScopes(
   { matchScopes = [] }: LimitedResource,
-  quotas: readonly ResourceQuota[],
+  quotas: readonly Draft<ResourceQuota>[],
   counted: CountedObject,
 ): string | undefined {
   const matching = (scopes: readonly ScopedResourceSelectorRequirement[]) =>

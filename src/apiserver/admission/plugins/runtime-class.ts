@@ -3,7 +3,7 @@
  *
  * @see k8s.io/kubernetes/plugin/pkg/admission/runtimeclass
  */
-import { forbidden, semanticallyEqual } from "#api/index.ts";
+import { type Draft, forbidden, semanticallyEqual } from "#api/index.ts";
 import type { Pod, Toleration } from "#api/types/core.v1.ts";
 import type { RuntimeClass } from "#api/types/node.v1.ts";
 import { cloneJson, getKey } from "#lib/base/index.ts";
@@ -19,14 +19,14 @@ export function runtimeClassAdmission(context: PluginContext): AdmissionPlugin {
     operations: ["CREATE"],
     matches: forResource(podResource),
     admit(request) {
-      const { spec } = request.object as Pod;
+      const { spec } = request.object as Draft<Pod>;
       const found = spec && classOf(context, request, spec.runtimeClassName);
       if (spec === undefined || found === undefined) return;
       setOverhead(spec, found, request);
       setScheduling(spec, found, request);
     },
     validate(request) {
-      const { spec } = request.object as Pod;
+      const { spec } = request.object as Draft<Pod>;
       const found = spec && classOf(context, request, spec.runtimeClassName);
       const fixed = found?.overhead?.podFixed;
       if (semanticallyEqual(spec?.overhead ?? {}, fixed ?? {})) return;
@@ -38,17 +38,17 @@ export function runtimeClassAdmission(context: PluginContext): AdmissionPlugin {
   };
 }
 
-type Spec = NonNullable<Pod["spec"]>;
+type Spec = NonNullable<Draft<Pod>["spec"]>;
 
 function classOf(context: PluginContext, request: AdmissionRequest, name: string | undefined) {
   if (!name) return undefined;
   const key = { namespace: "", name };
   const found = context.get({ group: "node.k8s.io", resource: "runtimeclasses" }, key);
   if (found === undefined) throw refusal(request, `RuntimeClass ${JSON.stringify(name)} not found`);
-  return found as RuntimeClass;
+  return found as Draft<RuntimeClass>;
 }
 
-function setOverhead(spec: Spec, { overhead }: RuntimeClass, request: AdmissionRequest): void {
+function setOverhead(spec: Spec, { overhead }: Draft<RuntimeClass>, request: AdmissionRequest): void {
   const fixed = overhead?.podFixed;
   if (fixed === undefined) return;
   if (Object.keys(spec.overhead ?? {}).length > 0 && !semanticallyEqual(spec.overhead, fixed))
@@ -56,7 +56,7 @@ function setOverhead(spec: Spec, { overhead }: RuntimeClass, request: AdmissionR
   spec.overhead = { ...fixed };
 }
 
-function setScheduling(spec: Spec, { scheduling }: RuntimeClass, request: AdmissionRequest): void {
+function setScheduling(spec: Spec, { scheduling }: Draft<RuntimeClass>, request: AdmissionRequest): void {
   if (scheduling === undefined) return;
   for (const [label, value] of Object.entries(scheduling.nodeSelector ?? {})) {
     const own = getKey(spec.nodeSelector, label);

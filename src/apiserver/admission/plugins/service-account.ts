@@ -4,7 +4,7 @@
  *
  * @see k8s.io/kubernetes/plugin/pkg/admission/serviceaccount
  */
-import { containersOf, mirrorAnnotation, forbidden } from "#api/index.ts";
+import { containersOf, type Draft, mirrorAnnotation, forbidden } from "#api/index.ts";
 import type { Container, Pod, PodSpec, ServiceAccount, Volume } from "#api/types/core.v1.ts";
 import { cloneJson } from "#lib/base/index.ts";
 import { automountedTokenSeconds } from "../../authn/service-account-tokens.ts";
@@ -27,7 +27,7 @@ export function serviceAccountAdmission(context: PluginContext): AdmissionPlugin
     matches: (request) => (request.operation === "CREATE" ? isPod : isEphemeralContainers)(request),
     async admit(request) {
       if (request.operation !== "CREATE") return;
-      const pod = request.object as Pod;
+      const pod = request.object as Draft<Pod>;
       const { spec } = pod;
       if (spec === undefined || pod.metadata.annotations?.[mirrorAnnotation] !== undefined) return;
       spec.serviceAccountName ||= spec.serviceAccount || "default";
@@ -49,17 +49,17 @@ async function accountOf(
   context: PluginContext,
   { namespace, name }: AdmissionRequest,
   { serviceAccountName }: PodSpec,
-): Promise<ServiceAccount> {
+): Promise<Draft<ServiceAccount>> {
   if (!serviceAccountName)
     throw forbidden(podResource, name, `no service account specified for pod ${namespace}/${name}`);
   const account = await context.serviceAccount(namespace, serviceAccountName);
-  if (account !== undefined) return account as ServiceAccount;
+  if (account !== undefined) return account as Draft<ServiceAccount>;
   const why = `error looking up service account ${namespace}/${serviceAccountName}: serviceaccount "${serviceAccountName}" not found`;
   throw forbidden(podResource, name, why);
 }
 
 async function problemOf(context: PluginContext, request: AdmissionRequest): Promise<string | undefined> {
-  const pod = request.object as Pod;
+  const pod = request.object as Draft<Pod>;
   const { metadata, spec } = pod;
   if (spec === undefined) return undefined;
   const isNew = request.operation === "CREATE";
@@ -71,7 +71,7 @@ async function problemOf(context: PluginContext, request: AdmissionRequest): Pro
 }
 
 /** Any user can add the mirror annotation, so it must not be a way around the account's list of Secrets. */
-function mirrorPodProblem(pod: Pod): string | undefined {
+function mirrorPodProblem(pod: Draft<Pod>): string | undefined {
   const { serviceaccounts, secrets } = podReferences(pod);
   if (serviceaccounts.size > 0) return "a mirror pod may not reference service accounts";
   if (secrets.size > 0) return "a mirror pod may not reference secrets";
@@ -82,7 +82,7 @@ function mirrorPodProblem(pod: Pod): string | undefined {
 }
 
 /** Yields upstream's message for each reference to a Secret that the account does not list. */
-function* unlistedSecrets(spec: Partial<PodSpec>, account: ServiceAccount): Generator<string> {
+function* unlistedSecrets(spec: Partial<PodSpec>, account: Draft<ServiceAccount>): Generator<string> {
   const because = `is not allowed because service account ${account.metadata.name} does not reference that`;
   const mountable = new Set(account.secrets?.map(({ name }) => name));
   for (const { where, name } of secretReferences(spec)) {
@@ -120,9 +120,9 @@ function* secretReferences(spec: Partial<PodSpec>): Generator<{ where: string; n
 }
 
 /** The suffix is the same for all pods of an account, so that pods of one template differ only in their names. */
-const suffixOf = ({ metadata }: ServiceAccount): string => metadata.uid!.slice(-5);
+const suffixOf = ({ metadata }: Draft<ServiceAccount>): string => metadata.uid!.slice(-5);
 
-function mountsToken(spec: PodSpec, account: ServiceAccount): boolean {
+function mountsToken(spec: PodSpec, account: Draft<ServiceAccount>): boolean {
   return spec.automountServiceAccountToken ?? account.automountServiceAccountToken ?? true;
 }
 

@@ -3,6 +3,7 @@
  *
  * @see k8s.io/kubernetes/plugin/pkg/admission/nodetaint
  */
+import type { Draft } from "#api/index.ts";
 import type { Node, Taint } from "#api/types/core.v1.ts";
 import { type AdmissionPlugin, forResource } from "../plugin.ts";
 
@@ -13,7 +14,7 @@ export const taintNodesByCondition: AdmissionPlugin = {
   operations: ["CREATE"],
   matches: forResource({ group: "", resource: "nodes" }),
   admit({ object }) {
-    const spec = ((object as Node).spec ??= {});
+    const spec = ((object as Draft<Node>).spec ??= {});
     const isTainted = spec.taints?.some(({ key, effect }) => key === notReady.key && effect === notReady.effect);
     if (!isTainted) spec.taints = [...(spec.taints ?? []), { ...notReady }];
   },

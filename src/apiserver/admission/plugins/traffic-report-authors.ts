@@ -2,7 +2,7 @@
  * TrafficReportAuthors: a worker can change only its own proxies' reports in a ServiceTraffic status. All proxies share
  * one username, but a worker's certificates include a group that names its node.
  */
-import { forbidden, semanticallyEqual, type ServiceTraffic, serviceTraffic } from "#api/index.ts";
+import { type Draft, forbidden, semanticallyEqual, type ServiceTraffic, serviceTraffic } from "#api/index.ts";
 import { getKey } from "#lib/base/index.ts";
 import { workerNameOf } from "../../authn/worker-group.ts";
 import { type AdmissionPlugin, forResource } from "../plugin.ts";
@@ -18,7 +18,7 @@ export const trafficReportRestriction: AdmissionPlugin = {
   validate({ name, object, old, user }) {
     const node = workerNameOf(user.groups);
     if (node === undefined) return;
-    const [next, before] = [object, old].map((each) => (each as ServiceTraffic).status?.reports ?? {});
+    const [next, before] = [object, old].map((each) => (each as Draft<ServiceTraffic>).status?.reports ?? {});
     const own = proxies.map((proxy) => `${node}/${proxy}`);
     const foreign = Object.keys({ ...next, ...before }).find(
       (key) => !own.includes(key) && !semanticallyEqual(getKey(next, key), getKey(before, key)),

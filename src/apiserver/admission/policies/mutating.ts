@@ -4,7 +4,7 @@
  * @see k8s.io/apiserver/pkg/admission/plugin/policy/mutating
  */
 import { assert, equalJson } from "#lib/base/index.ts";
-import { ApiError, forbidden, kinds, type KubeObject } from "#api/index.ts";
+import { ApiError, type Draft, forbidden, kinds, type KubeObject } from "#api/index.ts";
 import type { MutatingAdmissionPolicy, MutatingAdmissionPolicyBinding } from "#api/types/admissionregistration.v1.ts";
 import {
   type CompiledMutatingPolicy,
@@ -24,18 +24,23 @@ import { convertObject, convertRequest, replaceObjectContent } from "../versione
 import { type BoundPolicy, candidatePolicies, policySources } from "./bound-policies.ts";
 import { type PolicyInvocation, policyInvocationsOf } from "./invocations.ts";
 
-type MutatingPolicy = BoundPolicy<MutatingAdmissionPolicy, MutatingAdmissionPolicyBinding, CompiledMutatingPolicy>;
-type PolicyRun = PolicyInvocation<MutatingAdmissionPolicyBinding> & { readonly type: "run" };
+type MutatingPolicy = BoundPolicy<
+  Draft<MutatingAdmissionPolicy>,
+  Draft<MutatingAdmissionPolicyBinding>,
+  CompiledMutatingPolicy
+>;
+type PolicyRun = PolicyInvocation<Draft<MutatingAdmissionPolicyBinding>> & { readonly type: "run" };
 
 export function mutatingPolicies(context: PluginContext): AdmissionPlugin {
-  const policies = policySources<MutatingAdmissionPolicy, MutatingAdmissionPolicyBinding, CompiledMutatingPolicy>(
-    context,
-    {
-      policies: kinds.mutatingAdmissionPolicies,
-      bindings: kinds.mutatingAdmissionPolicyBindings,
-      compile: ({ spec }) => compileMutatingPolicy(spec ?? {}),
-    },
-  );
+  const policies = policySources<
+    Draft<MutatingAdmissionPolicy>,
+    Draft<MutatingAdmissionPolicyBinding>,
+    CompiledMutatingPolicy
+  >(context, {
+    policies: kinds.mutatingAdmissionPolicies,
+    bindings: kinds.mutatingAdmissionPolicyBindings,
+    compile: ({ spec }) => compileMutatingPolicy(spec ?? {}),
+  });
   return {
     name: "MutatingAdmissionPolicy",
     operations: ["CREATE", "UPDATE", "CONNECT"],

@@ -5,7 +5,7 @@
  * @see k8s.io/kubernetes/pkg/registry/admissionregistration
  */
 import { equalJson, lookupTable } from "#lib/base/index.ts";
-import { forbiddenField, invalid } from "#api/index.ts";
+import { type Draft, forbiddenField, invalid } from "#api/index.ts";
 import type {
   MutatingAdmissionPolicy,
   MutatingAdmissionPolicyBinding,
@@ -40,8 +40,8 @@ export function policyParamAccess(context: PluginContext): AdmissionPlugin {
 }
 
 async function checkPolicy(context: PluginContext, request: AdmissionRequest): Promise<void> {
-  const { paramKind } = (request.object as MutatingAdmissionPolicy).spec ?? {};
-  const before = (request.old as MutatingAdmissionPolicy | undefined)?.spec?.paramKind;
+  const { paramKind } = (request.object as Draft<MutatingAdmissionPolicy>).spec ?? {};
+  const before = (request.old as Draft<MutatingAdmissionPolicy> | undefined)?.spec?.paramKind;
   if (!paramKind || equalJson(paramKind, before)) return;
   const target = { ...resourceOf(context, paramKind), namespace: "*", name: "*" };
   if (await context.allows(request.user, { type: "resource", verb: "get", ...target })) return;
@@ -51,12 +51,13 @@ async function checkPolicy(context: PluginContext, request: AdmissionRequest): P
 }
 
 async function checkBinding(context: PluginContext, request: AdmissionRequest): Promise<void> {
-  const { paramRef, policyName = "" } = (request.object as MutatingAdmissionPolicyBinding).spec ?? {};
-  const before = (request.old as MutatingAdmissionPolicyBinding | undefined)?.spec;
+  const { paramRef, policyName = "" } = (request.object as Draft<MutatingAdmissionPolicyBinding>).spec ?? {};
+  const before = (request.old as Draft<MutatingAdmissionPolicyBinding> | undefined)?.spec;
   if (!paramRef || (equalJson(paramRef, before?.paramRef) && policyName === before?.policyName)) return;
   const { name = "", namespace = "" }: ParamRef = paramRef;
   const policies = { group: admissionRegistrationGroup, resource: policiesOf[request.definition.plural]! };
-  const policy = context.get(policies, { namespace: "", name: policyName }) as MutatingAdmissionPolicy | undefined;
+  const policy = context.get(policies, { namespace: "", name: policyName }) as
+    Draft<MutatingAdmissionPolicy> | undefined;
   const target = { ...resourceOf(context, policy?.spec?.paramKind), namespace, name };
   const verb = name === "" ? "list" : "get";
   if (await context.allows(request.user, { type: "resource", verb, ...target })) return;

@@ -3,7 +3,7 @@
  *
  * @see k8s.io/apiserver/pkg/admission/plugin/policy/validating
  */
-import { ApiError, forbidden, kinds, type ResourceDefinition } from "#api/index.ts";
+import { ApiError, type Draft, forbidden, kinds, type ResourceDefinition } from "#api/index.ts";
 import type {
   ValidatingAdmissionPolicy,
   ValidatingAdmissionPolicyBinding,
@@ -25,8 +25,8 @@ import { type BoundPolicy, candidatePolicies, policySources } from "./bound-poli
 import { policyInvocationsOf } from "./invocations.ts";
 
 type ValidatingPolicy = BoundPolicy<
-  ValidatingAdmissionPolicy,
-  ValidatingAdmissionPolicyBinding,
+  Draft<ValidatingAdmissionPolicy>,
+  Draft<ValidatingAdmissionPolicyBinding>,
   CompiledValidatingPolicy
 >;
 
@@ -35,14 +35,15 @@ const annotationLengthMax = 10 * 1024;
 const auditedFailuresMax = 50;
 
 export function validatingPolicies(context: PluginContext): AdmissionPlugin {
-  const policies = policySources<ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding, CompiledValidatingPolicy>(
-    context,
-    {
-      policies: kinds.validatingAdmissionPolicies,
-      bindings: kinds.validatingAdmissionPolicyBindings,
-      compile: ({ spec }) => compileValidatingPolicy(spec ?? {}),
-    },
-  );
+  const policies = policySources<
+    Draft<ValidatingAdmissionPolicy>,
+    Draft<ValidatingAdmissionPolicyBinding>,
+    CompiledValidatingPolicy
+  >(context, {
+    policies: kinds.validatingAdmissionPolicies,
+    bindings: kinds.validatingAdmissionPolicyBindings,
+    compile: ({ spec }) => compileValidatingPolicy(spec ?? {}),
+  });
   return {
     name: "ValidatingAdmissionPolicy",
     operations: ["CREATE", "UPDATE", "DELETE", "CONNECT"],

@@ -1,6 +1,7 @@
 /** Parses the files in a `staticManifestsDir` into policies, bindings and webhook configurations (KEP-5793). Pure. */
 import {
   decodeParsedObject,
+  type Draft,
   groupVersion,
   invalid,
   type KubeObject,
@@ -69,6 +70,6 @@ function decode(document: unknown, definitions: readonly ResourceDefinition[]): 
 function referenceToApi(object: KubeObject): string | undefined {
   if ((object as AdmissionPolicy).spec?.paramKind) return "spec.paramKind";
   if ((object as AdmissionPolicyBinding).spec?.paramRef) return "spec.paramRef";
-  const { webhooks = [] } = object as ValidatingWebhookConfiguration;
+  const { webhooks = [] } = object as Draft<ValidatingWebhookConfiguration>;
   return webhooks.some(({ clientConfig }) => clientConfig.service) ? "clientConfig.service" : undefined;
 }

@@ -1,5 +1,5 @@
 /** The webhooks of all configurations, in the order in which they are called. */
-import type { ResourceDefinition } from "#api/index.ts";
+import type { Draft, ResourceDefinition } from "#api/index.ts";
 import type {
   MutatingWebhook,
   MutatingWebhookConfiguration,
@@ -37,7 +37,7 @@ export function webhookSources(
 
 /** Expects `configurations` sorted by name. */
 function hooksOf(
-  configurations: readonly (MutatingWebhookConfiguration | ValidatingWebhookConfiguration)[],
+  configurations: readonly (Draft<MutatingWebhookConfiguration> | Draft<ValidatingWebhookConfiguration>)[],
 ): readonly AdmissionWebhook[] {
   return configurations.flatMap(({ metadata, webhooks = [] }) =>
     webhooks.map((webhook) => ({

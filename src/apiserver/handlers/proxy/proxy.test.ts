@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { rewriteLinks, rewriteProxiedUrl } from "./proxy-links.ts";
 import { checkProxyableAddress, parseProxyName, podAddress, splitProxyPath } from "./proxy-target.ts";
 
@@ -21,7 +22,11 @@ test("extracts the part of the path that is forwarded", () => {
 
 test("selects a pod's port by number or name, and defaults to the first", () => {
   const ports = [{ name: "web", containerPort: 8080 }, { containerPort: 9090 }];
-  const pod = { metadata: { name: "p" }, spec: { containers: [{ name: "c", ports }] }, status: { podIP: "10.42.0.2" } };
+  const pod = {
+    metadata: namespacedMeta({ name: "p" }),
+    spec: { containers: [{ name: "c", ports }] },
+    status: { podIP: "10.42.0.2" },
+  };
   const address = (name: string) => podAddress(pod, parseProxyName(name, "pods"));
   expect(["p", "p:web", "p:9"].map(address)).toEqual(["10.42.0.2:8080", "10.42.0.2:8080", "10.42.0.2:9"]);
   expect(() => address("p:none")).toThrow("not found");

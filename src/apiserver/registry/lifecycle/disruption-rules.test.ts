@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { decrementDisruptionBudget } from "./disruption-rules.ts";
 
 test.each<[string, object]>([
@@ -11,6 +12,10 @@ test.each<[string, object]>([
 ])("a rejected eviction has the cause: %s", async (why, status) => {
   const causes = [{ reason: "DisruptionBudget", message: expect.stringContaining(why) }];
   const evict = async () =>
-    decrementDisruptionBudget({ metadata: {}, status } as PodDisruptionBudget, { metadata: {} }, 0);
+    decrementDisruptionBudget(
+      { metadata: {}, status } as PodDisruptionBudget,
+      { metadata: namespacedMeta(), spec: { containers: [] } },
+      0,
+    );
   await expect(evict()).rejects.toMatchObject({ status: { details: { causes } } });
 });

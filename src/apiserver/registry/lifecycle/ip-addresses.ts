@@ -2,7 +2,7 @@
  * The IPAddress objects of Services. Creating one reserves the address, so no other allocator is needed. They are
  * written and deleted in the same transaction as their Service.
  */
-import { conflict, groupVersion, type KubeObject, kinds, formatTime } from "#api/index.ts";
+import { conflict, type Draft, groupVersion, type KubeObject, kinds, formatTime } from "#api/index.ts";
 import type { IPAddress } from "#api/types/networking.v1.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import { ipFamilyOf, type World } from "#lib/base/index.ts";
@@ -27,7 +27,7 @@ export function newIpAddressObject(
   { clock, random }: Pick<World, "clock" | "random">,
 ): Uint8Array {
   const { namespace = "", name = "" } = service.metadata;
-  const object: IPAddress = {
+  const object: Draft<IPAddress> = {
     apiVersion: groupVersion(ipAddresses),
     kind: ipAddresses.kind,
     metadata: {
@@ -44,10 +44,10 @@ export function newIpAddressObject(
 /** An address that a Service uses cannot be deleted. */
 export function ipAddressLifecycle(services: Pick<CachedObjects, "get">): LifecycleRules {
   const isUsed = (object: KubeObject): boolean => {
-    const { metadata, spec } = object as IPAddress;
+    const { metadata, spec } = object as Draft<IPAddress>;
     const { resource, namespace = "", name = "" } = spec?.parentRef ?? {};
     if (metadata.labels?.[managedByLabel] !== managedBy || resource !== "services") return false;
-    const service = services.get({ group: "", resource }, { namespace, name }) as Service | undefined;
+    const service = services.get({ group: "", resource }, { namespace, name }) as Draft<Service> | undefined;
     return service?.spec?.clusterIPs?.includes(metadata.name!) === true;
   };
   return {
@@ -56,7 +56,7 @@ export function ipAddressLifecycle(services: Pick<CachedObjects, "get">): Lifecy
     isHeld: isUsed,
     beforeDelete(object) {
       if (!isUsed(object)) return;
-      const { namespace, name } = (object as IPAddress).spec!.parentRef!;
+      const { namespace, name } = (object as Draft<IPAddress>).spec!.parentRef!;
       const why = `the Service ${namespace}/${name} uses the address`;
       throw conflict({ group: ipAddresses.group, resource: ipAddresses.plural }, object.metadata.name!, why);
     },

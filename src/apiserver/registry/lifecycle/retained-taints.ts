@@ -3,7 +3,7 @@
  * with this name, because only an administrator may remove them.
  */
 import * as v from "valibot";
-import { outOfServiceTaint } from "#api/index.ts";
+import { type Draft, outOfServiceTaint } from "#api/index.ts";
 import { selfCordonedAnnotation } from "#api/kubun/index.ts";
 import type { Node, Taint } from "#api/types/core.v1.ts";
 import { opaqueObject, tryDecodeJson } from "#lib/base/schema/index.ts";
@@ -18,7 +18,7 @@ const isAutomatic = ({ key }: Taint): boolean =>
   /^(node\.kubernetes\.io|kubun\.dev)\//.test(key) && key !== outOfServiceTaint;
 
 /** Call this before deleting a Node at its own request. */
-export async function retainTaints(storage: Storage, { metadata, spec }: Node): Promise<void> {
+export async function retainTaints(storage: Storage, { metadata, spec }: Draft<Node>): Promise<void> {
   const taints = spec?.taints?.filter((taint) => !isAutomatic(taint)) ?? [];
   const isCordoned = spec?.unschedulable === true && metadata.annotations?.[selfCordonedAnnotation] === undefined;
   const key = retainedTaintsStoreKey(metadata.name!);
@@ -31,7 +31,11 @@ export async function retainTaints(storage: Storage, { metadata, spec }: Node): 
 }
 
 /** Adds the retained taints and cordon in the write that creates the Node, so that no pod is scheduled before. */
-export async function inheritTaints(storage: Storage, next: Node, old: Node | undefined): Promise<AllocationChanges> {
+export async function inheritTaints(
+  storage: Storage,
+  next: Draft<Node>,
+  old: Draft<Node> | undefined,
+): Promise<AllocationChanges> {
   const key = retainedTaintsStoreKey(next.metadata.name!);
   const [stored] = old === undefined ? (await storage.range({ key })).kvs : [];
   const retained = stored && tryDecodeJson(retainedNodeStateSchema, stored.value);
@@ -39,7 +43,7 @@ export async function inheritTaints(storage: Storage, next: Node, old: Node | un
   const taints = new Map(
     [...(next.spec?.taints ?? []), ...retained.taints].map((each) => [`${each.key}:${each.effect}`, each]),
   );
-  const object: Node = {
+  const object: Draft<Node> = {
     ...next,
     spec: { ...next.spec, taints: [...taints.values()], ...(retained.isCordoned && { unschedulable: true }) },
   };

@@ -15,7 +15,15 @@ import {
   type Random,
   type World,
 } from "#lib/base/index.ts";
-import { internalError, invalid, invalidValue, type ApiError, type FieldError, type KubeObject } from "#api/index.ts";
+import {
+  type Draft,
+  internalError,
+  invalid,
+  invalidValue,
+  type ApiError,
+  type FieldError,
+  type KubeObject,
+} from "#api/index.ts";
 import type { Service, ServicePort, ServiceSpec } from "#api/types/core.v1.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { nodePortAllocationKey, nodePortAllocationPrefix, prefixEnd } from "../keys.ts";
@@ -46,8 +54,8 @@ export function serviceLifecycle(options: ServiceLifecycleOptions): LifecycleRul
     group: "",
     plural: "services",
     claim: (next, old, attempt) =>
-      new ServiceIpAllocation(options, attempt).of(next as Service, old as Service | undefined),
-    claimsOf: (object) => claimsOf(object as Service),
+      new ServiceIpAllocation(options, attempt).of(next as Draft<Service>, old as Draft<Service> | undefined),
+    claimsOf: (object) => claimsOf(object as Draft<Service>),
   };
 }
 
@@ -61,7 +69,7 @@ class ServiceIpAllocation {
     this.#attempt = attempt;
   }
 
-  async of(next: Service, old: Service | undefined): Promise<AllocationChanges> {
+  async of(next: Draft<Service>, old: Draft<Service> | undefined): Promise<AllocationChanges> {
     const object = cloneJson(next);
     const held = new Set(old === undefined ? [] : claimsOf(old));
     if (object.spec !== undefined) {
@@ -72,7 +80,7 @@ class ServiceIpAllocation {
     return { take: this.#take, release: [...held].filter((key) => !kept.has(key)), object };
   }
 
-  async #clusterIps(service: Service, spec: ServiceSpec, held: ReadonlySet<string>): Promise<void> {
+  async #clusterIps(service: Draft<Service>, spec: ServiceSpec, held: ReadonlySet<string>): Promise<void> {
     if (spec.type === "ExternalName") {
       for (const field of ["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"] as const) delete spec[field];
       return;
@@ -90,7 +98,7 @@ class ServiceIpAllocation {
   }
 
   async #clusterIp(
-    service: Service,
+    service: Draft<Service>,
     of: { readonly family: IpFamily; readonly requested: string | undefined; readonly held: ReadonlySet<string> },
   ): Promise<string> {
     const { family, requested, held } = of;
@@ -107,7 +115,7 @@ class ServiceIpAllocation {
     return address;
   }
 
-  async #nodePorts(service: Service, spec: ServiceSpec, held: ReadonlySet<string>): Promise<void> {
+  async #nodePorts(service: Draft<Service>, spec: ServiceSpec, held: ReadonlySet<string>): Promise<void> {
     const ports = spec.ports ?? [];
     if (!usesNodePorts(spec)) {
       for (const port of ports) delete port.nodePort;
@@ -130,7 +138,7 @@ class ServiceIpAllocation {
   }
 
   async #healthCheckNodePort(
-    service: Service,
+    service: Draft<Service>,
     spec: ServiceSpec,
     held: ReadonlySet<string>,
     chosen: Set<number>,
@@ -148,7 +156,7 @@ class ServiceIpAllocation {
   }
 
   #claimPort(
-    service: Service,
+    service: Draft<Service>,
     of: {
       readonly port: number;
       readonly field: string;
@@ -168,7 +176,7 @@ class ServiceIpAllocation {
     this.#claim(service, nodePortAllocationKey(port), () => fail("provided port is already allocated"));
   }
 
-  #claim(service: Service, key: string, taken: (() => ApiError) | undefined): void {
+  #claim(service: Draft<Service>, key: string, taken: (() => ApiError) | undefined): void {
     const { namespace = "", name = "" } = service.metadata;
     this.#take.push({ key, value: encodeText(`${namespace}/${name}`), ...(taken ? { taken } : {}) });
   }
@@ -253,7 +261,7 @@ function allocatesNodePorts(spec: ServiceSpec): boolean {
   return spec.type === "NodePort" || spec.allocateLoadBalancerNodePorts !== false;
 }
 
-function claimsOf({ spec }: Service): string[] {
+function claimsOf({ spec }: Draft<Service>): string[] {
   if (spec === undefined) return [];
   const addresses = (spec.clusterIPs ?? []).filter((address) => address !== "None" && address !== "");
   const ports = [...(spec.ports ?? []).map((port) => port.nodePort), spec.healthCheckNodePort];
@@ -269,7 +277,7 @@ function checkAddress(ranges: readonly Cidr[], address: string, fail: (why: stri
   throw fail(`the provided IP (${address}) is not in the valid range. The range of valid IPs is ${valid}`);
 }
 
-function invalidAddress(service: Service, address: string, why: string): ApiError {
+function invalidAddress(service: Draft<Service>, address: string, why: string): ApiError {
   return invalidService(
     service,
     invalidValue("spec.clusterIPs", [address], `failed to allocate IP ${address}: ${why}`),

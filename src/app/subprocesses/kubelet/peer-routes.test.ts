@@ -5,6 +5,7 @@ import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { cidrsOf } from "#lib/base/index.ts";
 import { type MeshMember, inSameSite } from "#node/network/index.ts";
 import { MemoryInformer } from "#test/netns/memory-informer.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { meshMemberOf } from "./members.ts";
 import { PeerRoutes } from "./peer-routes.ts";
 
@@ -19,7 +20,7 @@ const record = {
 } as const;
 
 const node = (name: string, address: string, annotations = {}): Node => ({
-  metadata: { name, annotations },
+  metadata: liveMeta({ name, annotations }),
   spec: { podCIDR: "10.42.1.0/24" },
   status: { addresses: [{ type: "InternalIP", address }] },
 });

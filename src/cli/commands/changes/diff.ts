@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { undefinedIfNotFound } from "#api/client/index.ts";
-import type { KubeObject } from "#api/index.ts";
+import type { Draft, KubeObject } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
 import { manifestFlags, readManifests } from "../../arguments/manifests.ts";
@@ -74,9 +74,13 @@ async function writeVersions(io: Io, directory: string, options: Options): Promi
 function comparable(object: KubeObject, other: KubeObject | undefined, side: "before" | "after"): KubeObject {
   const { annotations: { [lastAppliedAnnotationKey]: _, ...annotations } = {}, ...rest } = object.metadata;
   const metadata = Object.keys(annotations).length > 0 ? { annotations, ...rest } : rest;
-  const { data } = object as Secret;
+  const { data } = object as Draft<Secret>;
   if (object.kind !== "Secret" || data === undefined) return { ...object, metadata };
   const mask = (key: string) =>
-    (getKey((other as Secret | undefined)?.data, key) ?? data[key]) === data[key] ? "***" : `*** (${side})`;
-  return { ...object, metadata, data: Object.fromEntries(Object.keys(data).map((key) => [key, mask(key)])) } as Secret;
+    (getKey((other as Draft<Secret> | undefined)?.data, key) ?? data[key]) === data[key] ? "***" : `*** (${side})`;
+  return {
+    ...object,
+    metadata,
+    data: Object.fromEntries(Object.keys(data).map((key) => [key, mask(key)])),
+  } as Draft<Secret>;
 }

@@ -1,4 +1,5 @@
 /** Marks nodes as unschedulable, and as schedulable again. */
+import type { Draft } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { SelectedObject } from "../../arguments/targets.ts";
 import {
@@ -41,7 +42,7 @@ export function setUnschedulable(
   wanted: boolean,
 ) {
   const outcome = wanted ? "cordoned" : "uncordoned";
-  const decide = ({ spec }: Node): ObjectPatchPlan =>
+  const decide = ({ spec }: Draft<Node>): ObjectPatchPlan =>
     (spec?.unschedulable ?? false) === wanted
       ? { outcome: `already ${outcome}` }
       : { patch: { spec: { unschedulable: wanted || null } }, outcome };

@@ -1,6 +1,6 @@
 /** Waits for a container that `agent run` or `agent debug` created, and connects the terminal to it. */
 import { resourceReferences } from "#api/client/index.ts";
-import { ApiError } from "#api/index.ts";
+import { ApiError, type Draft } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { watchObjectState } from "../../connection/follow.ts";
 import { readLog } from "../../connection/read-log.ts";
@@ -16,7 +16,7 @@ import { type AttachOptions, attachToPodContainer } from "./container-streams.ts
 export type FindStartFailure = (pod: Pod) => Promise<string | undefined>;
 
 interface NewContainer {
-  readonly pod: Pod;
+  readonly pod: Draft<Pod>;
   readonly container: string;
 }
 
@@ -58,7 +58,7 @@ export async function attachToNewContainer(
   return started.exitCode ?? (await awaitState(({ exitCode }) => exitCode !== undefined)).exitCode!;
 }
 
-const isOneSession = (pod: Pod, container: string): boolean =>
+const isOneSession = (pod: Draft<Pod>, container: string): boolean =>
   pod.spec?.containers.some(({ name, stdinOnce }) => name === container && stdinOnce) ?? false;
 
 interface State {

@@ -3,7 +3,7 @@
  * pod/x` explains, node by node, whether the pod fits. Neither changes anything.
  */
 import { ignoreAlreadyExists, resourceReferences } from "#api/client/index.ts";
-import { type KubeObject, type Selector, selectorFromLabelSelector } from "#api/index.ts";
+import { type Draft, type KubeObject, type Selector, selectorFromLabelSelector } from "#api/index.ts";
 import type { Node, PersistentVolume, PersistentVolumeClaim, Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
 import {
@@ -91,7 +91,7 @@ async function planManifests(session: Session, objects: readonly KubeObject[]): 
     claims: await plannedClaims(session, objects),
     volumes: objects.filter((each) => each.kind === "PersistentVolume").map(plannedVolume),
   });
-  const nodes = objects.filter((each) => each.kind === "Node") as readonly Node[];
+  const nodes = objects.filter((each) => each.kind === "Node") as readonly Draft<Node>[];
   for (const node of nodes) snapshot.cluster.putNode(withAllocatable(node));
   const rows: PlannedOutcome[] = [];
   for (const object of objects) {
@@ -129,7 +129,9 @@ async function plannedClaims(
   { client, namespace }: Session,
   objects: readonly KubeObject[],
 ): Promise<readonly PersistentVolumeClaim[]> {
-  const claims = objects.filter((each) => each.kind === "PersistentVolumeClaim") as readonly PersistentVolumeClaim[];
+  const claims = objects.filter(
+    (each) => each.kind === "PersistentVolumeClaim",
+  ) as readonly Draft<PersistentVolumeClaim>[];
   const made = claims.map(async (claim) => {
     const draft = { ...claim, metadata: { ...claim.metadata, namespace: claim.metadata.namespace ?? namespace } };
     // An existing claim is already in the snapshot.
@@ -142,11 +144,11 @@ async function plannedClaims(
 }
 
 /** Adds the fields that the scheduler expects of a stored volume. */
-function plannedVolume(volume: PersistentVolume): PersistentVolume {
+function plannedVolume(volume: Draft<PersistentVolume>): PersistentVolume {
   return { spec: {}, ...volume, metadata: { name: "", uid: "planned", ...volume.metadata } };
 }
 
-function withAllocatable(node: Node): Node {
+function withAllocatable(node: Draft<Node>): Node {
   const allocatable = node.status?.allocatable ?? node.status?.capacity;
   if (!allocatable) {
     throw new UsageError(
@@ -169,7 +171,7 @@ interface Workload {
 
 /** Returns the pod template and the number of replicas of a workload, or a pod as a workload with one replica. */
 function workloadOf(object: KubeObject): Workload | undefined {
-  if (object.kind === "Pod") return { template: object as Pod, replicas: 1 };
+  if (object.kind === "Pod") return { template: object as Draft<Pod>, replicas: 1 };
   const spec = (object as { readonly spec?: WorkloadSpec }).spec;
   const job = object.kind === "CronJob" ? spec?.jobTemplate?.spec : spec;
   if (!job?.template) return undefined;

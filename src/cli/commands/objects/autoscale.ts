@@ -1,5 +1,5 @@
 /** `agent autoscale`: creates a HorizontalPodAutoscaler for a workload. */
-import { groupVersion } from "#api/index.ts";
+import { type Draft, groupVersion } from "#api/index.ts";
 import type { HorizontalPodAutoscaler, MetricSpec } from "#api/types/autoscaling.v2.ts";
 import { parseQuantityFlag } from "../../arguments/lists.ts";
 import { manifestFlags } from "../../arguments/manifests.ts";
@@ -38,7 +38,7 @@ async function autoscale(io: Io, words: readonly string[], options: Options): Pr
     await readObject(session, chosen, "scale"); // throws NotFound unless the object exists and can be scaled
     const { name, namespace } = chosen.name;
     const scaleTargetRef = { apiVersion: groupVersion(chosen.resource), kind: chosen.resource.kind, name };
-    const object: HorizontalPodAutoscaler = {
+    const object: Draft<HorizontalPodAutoscaler> = {
       apiVersion: "autoscaling/v2",
       kind: "HorizontalPodAutoscaler",
       metadata: { name: options.name ?? name, ...(namespace !== session.namespace && { namespace }) },

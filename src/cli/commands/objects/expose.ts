@@ -1,5 +1,5 @@
 /** `agent expose`: creates a Service that selects the pods of an existing object. */
-import { type KubeObject, podSpecOf } from "#api/index.ts";
+import { type Draft, type KubeObject, podSpecOf } from "#api/index.ts";
 import type { Pod, Service, ServicePort } from "#api/types/core.v1.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
 import { parseLabels, parseList } from "../../arguments/lists.ts";
@@ -47,7 +47,7 @@ async function expose(io: Io, words: readonly string[], options: Options): Promi
   }
 }
 
-export function serviceFor(source: KubeObject, options: Partial<Options>): Service {
+export function serviceFor(source: KubeObject, options: Partial<Options>): Draft<Service> {
   const { name = source.metadata.name, type, clusterIp: clusterIP, externalIp, sessionAffinity } = options;
   const selector = options.selector === undefined ? selectorOf(source) : parseLabels("--selector", options.selector);
   const labels = options.labels === undefined ? source.metadata.labels : parseLabels("--labels", options.labels);
@@ -86,8 +86,8 @@ function selectorOf(source: KubeObject): Readonly<Record<string, string>> {
 function portsOf(source: KubeObject, { port, targetPort, protocol }: Partial<Options>): ServicePort[] {
   const declared =
     source.kind === "Service"
-      ? ((source as Service).spec?.ports ?? [])
-      : (podSpecOf(source as Pod)?.containers ?? [])
+      ? ((source as Draft<Service>).spec?.ports ?? [])
+      : (podSpecOf(source as Draft<Pod>)?.containers ?? [])
           .flatMap(({ ports = [] }) => ports)
           .map((each) => ({ port: each.containerPort, protocol: each.protocol }));
   const numbers =

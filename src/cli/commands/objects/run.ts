@@ -1,5 +1,6 @@
 /** `agent run`: creates a single pod, and optionally attaches to it. */
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
+import type { Draft } from "#api/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import { parseLabels, parseKeyValueFlag } from "../../arguments/lists.ts";
 import { parsePort } from "../../arguments/whole-number.ts";
@@ -43,7 +44,7 @@ export function runCommand(findStartFailure?: FindStartFailure): CommandDefiniti
 }
 
 /** Returns the container's exit code if the command is attached to it. */
-async function run(io: Io, object: Pod, options: Options, findStartFailure?: FindStartFailure): Promise<number> {
+async function run(io: Io, object: Draft<Pod>, options: Options, findStartFailure?: FindStartFailure): Promise<number> {
   const isAttached = options.attach ?? options.stdin ?? false;
   if (options.tty && !options.stdin) throw new UsageError("-t needs -i; use -it");
   if (!isAttached) {
@@ -77,7 +78,7 @@ async function run(io: Io, object: Pod, options: Options, findStartFailure?: Fin
 const cleanupMs = 10_000;
 
 /** Creates the pod, and its Service for `--expose`. */
-async function createObjects(io: Io, object: Pod, options: Options, session?: Session): Promise<Pod> {
+async function createObjects(io: Io, object: Draft<Pod>, options: Options, session?: Session): Promise<Draft<Pod>> {
   const { expose, port, labels } = options;
   if (expose && port === undefined) throw new UsageError("--expose needs --port");
   const creation = { command: "run", session, print: await createResultPrinter(io, options) };
@@ -93,7 +94,7 @@ async function createObjects(io: Io, object: Pod, options: Options, session?: Se
 /** `[REGISTRY/]REPOSITORY[:TAG][@DIGEST]`. The API server accepts any text, and the pod would then never start. */
 const imagePattern = /^([\w.:[\]-]+\/)?[a-z\d][a-z\d._/-]*(:\w[\w.-]*)?(@\w+:[\da-f]+)?$/;
 
-function podOf(name: string, words: readonly string[], options: Options): Pod {
+function podOf(name: string, words: readonly string[], options: Options): Draft<Pod> {
   const { image, imagePullPolicy, port, stdin, tty, restart: restartPolicy = "Always" } = options;
   if (image === undefined) throw new UsageError(`specify an image: agent run ${name} --image nginx`);
   if (!imagePattern.test(image))

@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import type { RequestedCertificate } from "#api/index.ts";
 import type { CertificateSigningRequest, KeyUsage } from "#api/types/certificates.v1.ts";
 import type { Node } from "#api/types/core.v1.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import {
   isAwaitingSigning,
   clientApprovals,
@@ -23,7 +24,7 @@ const requested = (of: Partial<RequestedCertificate> = {}): RequestedCertificate
 });
 const serving = requested({ dnsNames: ["n1"], ipAddresses: ["192.0.2.1"] });
 const request = (signer: string, usages: KeyUsage[], of: object = {}): CertificateSigningRequest => ({
-  metadata: { name: "r", creationTimestamp: "2026-01-01T00:00:00Z" },
+  metadata: liveMeta({ name: "r", creationTimestamp: "2026-01-01T00:00:00Z" }),
   spec: { request: "", signerName: `kubernetes.io/${signer}`, usages, username: "system:node:n1", ...of },
 });
 const client = (of: object = {}) => request("kube-apiserver-client-kubelet", ["digital signature", "client auth"], of);
@@ -99,7 +100,7 @@ test("a node client CSR requires the nodeclient permission, or selfnodeclient fo
 
 test("a kubelet serving CSR may request only the SANs listed in its Node", () => {
   const node: Node = {
-    metadata: { name: "n1" },
+    metadata: liveMeta({ name: "n1" }),
     status: {
       addresses: [
         { type: "InternalIP", address: "192.0.2.1" },
@@ -108,7 +109,7 @@ test("a kubelet serving CSR may request only the SANs listed in its Node", () =>
     },
   };
   const other = (address: string): Node => ({
-    metadata: { name: "n2" },
+    metadata: liveMeta({ name: "n2" }),
     status: { addresses: [{ type: "InternalDNS", address }] },
   });
   expect(isValidServingCsr(server(), serving, [node])).toBe(true);
@@ -116,16 +117,16 @@ test("a kubelet serving CSR may request only the SANs listed in its Node", () =>
   expect(isValidServingCsr(server(), { ...serving, dnsNames: ["kubernetes"] }, [node])).toBe(false);
   expect(isValidServingCsr(server(), { ...serving, ipAddresses: ["192.0.2.2"] }, [node])).toBe(false);
   expect(isValidServingCsr(server(), serving, [])).toBe(false);
-  expect(isValidServingCsr(server(), serving, [{ ...node, metadata: { name: "n2" } }])).toBe(false);
+  expect(isValidServingCsr(server(), serving, [{ ...node, metadata: liveMeta({ name: "n2" }) }])).toBe(false);
 });
 
 test("a node cannot obtain a serving certificate for another node's name or address by editing its own status", () => {
   const claiming = (address: string): Node => ({
-    metadata: { name: "n1" },
+    metadata: liveMeta({ name: "n1" }),
     status: { addresses: [{ type: "Hostname", address }] },
   });
   const victim: Node = {
-    metadata: { name: "n2" },
+    metadata: liveMeta({ name: "n2" }),
     status: { addresses: [{ type: "InternalIP", address: "192.0.2.2" }] },
   };
   const wants = (names: Partial<RequestedCertificate>) => ({ ...requested(), ...names });

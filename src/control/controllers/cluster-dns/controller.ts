@@ -2,7 +2,7 @@
  * Maintains the `kube-dns` Service, which applications use to discover cluster DNS, and recreates it if it is deleted.
  * Each node serves the DNS address directly, without Service proxy rules, so DNS does not depend on this object.
  */
-import { isReason } from "#api/index.ts";
+import { type Draft, isReason } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { defineController, watch } from "../controller.ts";
@@ -37,7 +37,7 @@ export const clusterDnsController = defineController({
 });
 
 /** Helm charts and `kubectl cluster-info` find the Service by these labels. */
-function dnsService(clusterIP: string): Service {
+function dnsService(clusterIP: string): Draft<Service> {
   const labels = {
     "k8s-app": name,
     "kubernetes.io/cluster-service": "true",

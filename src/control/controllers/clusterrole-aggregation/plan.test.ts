@@ -1,10 +1,11 @@
 import { expect, test } from "bun:test";
 import type { ClusterRole, PolicyRule } from "#api/types/rbac.v1.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { planAggregatedRules } from "./plan.ts";
 
 const rule = (resource: string): PolicyRule => ({ apiGroups: [""], resources: [resource], verbs: ["get"] });
 const role = (name: string, labels: Record<string, string>, ...rules: PolicyRule[]): ClusterRole => {
-  return { metadata: { name, labels }, rules };
+  return { metadata: liveMeta({ name, labels }), rules };
 };
 const gathering = (...rules: PolicyRule[]): ClusterRole => ({
   // Its selector matches the role itself.

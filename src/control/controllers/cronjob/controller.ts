@@ -3,7 +3,7 @@
  *
  * @see k8s.io/kubernetes/pkg/controller/cronjob
  */
-import { isNamespaceTerminating, controllerOf, isControlledBy, isReason } from "#api/index.ts";
+import { type Draft, isNamespaceTerminating, controllerOf, isControlledBy, isReason } from "#api/index.ts";
 import type { CronJob, Job } from "#api/types/batch.v1.ts";
 import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
@@ -34,7 +34,7 @@ export const cronJobController = defineController({
     const writtenStatuses = createWriteTracker(cronJobs);
 
     /** Returns undefined if the namespace is terminating. */
-    async function create(key: string, cronJob: CronJob, wanted: Job): Promise<Job | undefined> {
+    async function create(key: string, cronJob: CronJob, wanted: Draft<Job>): Promise<Job | undefined> {
       const { name, namespace } = wanted.metadata;
       try {
         const job = await client.create(jobResource, wanted);

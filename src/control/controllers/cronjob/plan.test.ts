@@ -1,8 +1,10 @@
 import { expect, test } from "bun:test";
 import { formatTime } from "#api/index.ts";
 import type { CronJob, CronJobSpec, CronJobStatus, Job } from "#api/types/batch.v1.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { planCronJob } from "./plan.ts";
 
+const jobSpec = { template: { spec: { containers: [] } } };
 const scheduledAt = "batch.kubernetes.io/cronjob-scheduled-timestamp";
 const at = (time: string): number => Date.parse(`2026-12-17T${time}Z`);
 
@@ -28,6 +30,7 @@ function job(time: string, end?: "Complete" | "Failed"): Job {
       uid: `uid-${time}`,
       annotations: { [scheduledAt]: formatTime(at(time)) },
     },
+    spec: jobSpec,
     status: { startTime: formatTime(at(time)), conditions },
   };
 }
@@ -112,7 +115,7 @@ test("keeps finished Jobs up to the history limits, and reports their results", 
 });
 
 test.each(["Forbid", "Replace"] as const)("%s does not apply to a manual run", (concurrencyPolicy) => {
-  const jobs = [{ metadata: { name: "manual", uid: "manual" } }];
+  const jobs = [{ metadata: namespacedMeta({ name: "manual", uid: "manual" }), spec: jobSpec }];
   const plan = planCronJob({ cronJob: cronJob({ concurrencyPolicy }), jobs, nowMs: at("10:10:00") });
   expect([plan.create?.metadata.name, plan.replace, plan.status.active]).toEqual([jobFor("10:10:00"), [], undefined]);
 });

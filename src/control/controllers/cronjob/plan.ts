@@ -1,6 +1,7 @@
 /** Decides whether a CronJob creates a Job now, which old Jobs to delete, and when to requeue. Pure. */
 import { interimConditionOf } from "../job/outcome.ts";
 import {
+  type Draft,
   findCondition,
   formatLocalTime,
   formatTime,
@@ -33,7 +34,7 @@ export interface CronJobInput {
 
 export interface CronJobPlan {
   /** The Job to create. `status.lastScheduleTime` already accounts for it. */
-  readonly create: Job | undefined;
+  readonly create: Draft<Job> | undefined;
   /** Running Jobs to delete before the new Job is created. */
   readonly replace: readonly Job[];
   /** Finished Jobs beyond the history limits. */
@@ -186,7 +187,7 @@ function stuckEvents({ jobs, nowMs }: CronJobInput, running: readonly Job[]): Cr
     }));
 }
 
-function newJob(cronJob: CronJob, dueMs: number): Job {
+function newJob(cronJob: CronJob, dueMs: number): Draft<Job> {
   const { metadata, spec } = structuredClone(cronJob.spec?.jobTemplate) ?? {};
   return {
     apiVersion: "batch/v1",

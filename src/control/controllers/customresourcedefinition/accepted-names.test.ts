@@ -2,10 +2,11 @@ import { expect, test } from "bun:test";
 import type { Client } from "#api/client/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { AcceptedNames } from "./accepted-names.ts";
 
 const definition = (name: string, plural: string, resourceVersion = "1"): CustomResourceDefinition => ({
-  metadata: { name, resourceVersion },
+  metadata: liveMeta({ name, resourceVersion }),
   spec: { group: "example.com", scope: "Cluster", names: { plural, kind: name }, versions: [] },
 });
 

@@ -4,7 +4,7 @@
  * @see k8s.io/apiextensions-apiserver/pkg/controller
  */
 import { equalJson } from "#lib/base/index.ts";
-import { formatTime, isConditionTrue, type KubeObject, parseTime, resources, setCondition } from "#api/index.ts";
+import { formatTime, isConditionTrue, type LiveObject, parseTime, resources, setCondition } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import {
   collectionPath,
@@ -42,7 +42,7 @@ export const customResourceDefinitionController: ControllerDescriptor = {
 };
 
 function setUp({ client, world, informers }: ControllerContext): ControllerImplementation {
-  const definitions = informers.informer<KubeObject>(resource, { metadataOnly: true });
+  const definitions = informers.informer<LiveObject>(resource, { metadataOnly: true });
   let reading: Promise<AcceptedNames> | undefined;
   let enqueue: (name: string) => void = () => undefined;
 
@@ -122,7 +122,7 @@ function whyUnserved({ spec: { group, names }, status }: CustomResourceDefinitio
 
 /** Returns true if any objects remain. */
 async function deleteObjects(client: Client, { spec }: CustomResourceDefinition): Promise<boolean> {
-  const objects: ResourceReference<KubeObject> = {
+  const objects: ResourceReference<LiveObject> = {
     group: spec.group,
     // Reading the storage version does not need the conversion webhook, which may already be deleted.
     version: spec.versions.find(({ storage }) => storage)!.name,

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type { CustomResourceDefinition, CustomResourceDefinitionNames } from "#api/types/apiextensions.v1.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { planCrdStatus, type CrdNames } from "./plan.ts";
 
 const names = (plural: string, kind: string, own: CrdNames = {}): CustomResourceDefinitionNames => ({
@@ -14,7 +15,7 @@ const definition = (
   wanted: CustomResourceDefinitionNames,
   own: Partial<CustomResourceDefinition> = {},
 ): CustomResourceDefinition => ({
-  metadata: {},
+  metadata: liveMeta(),
   spec: { group: "example.com", scope: "Cluster", names: wanted, versions: [] },
   ...own,
 });

@@ -1,5 +1,5 @@
 /** Builds a DaemonSet's pod for a node, and decides whether it may run there. Pure. */
-import { isTolerated, nodePredicateFromPod } from "#api/index.ts";
+import { type Draft, isTolerated, type Manifest, nodePredicateFromPod } from "#api/index.ts";
 import type { ControllerRevision, DaemonSet } from "#api/types/apps.v1.ts";
 import type { Node, NodeSelector, Pod, PodSpec, Taint, Toleration } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
@@ -25,7 +25,11 @@ const hostNetworkTaint: Toleration = {
 };
 
 /** Returns a pod that the scheduler can bind to this node only. */
-export function newDaemonPod(daemonSet: DaemonSet, revision: ControllerRevision, nodeName: string): Pod {
+export function newDaemonPod(
+  daemonSet: DaemonSet,
+  revision: Manifest<ControllerRevision>,
+  nodeName: string,
+): Draft<Pod> {
   const pod = podFromTemplate(daemonSet, resourceReferences.daemonSets, revisionTemplateOf(revision));
   const { affinity } = pod.spec!;
   const here: NodeSelector = {
@@ -55,7 +59,7 @@ function tolerationsOf(spec: PodSpec): Toleration[] {
 }
 
 /** Returns the pod's node, even if the pod is not bound yet. */
-export function targetNodeOf({ spec }: Pod): string | undefined {
+export function targetNodeOf({ spec }: Draft<Pod>): string | undefined {
   if (spec?.nodeName) return spec.nodeName;
   const terms = spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? [];
   return terms[0]?.matchFields?.find((each) => each.key === "metadata.name")?.values?.[0];
@@ -70,7 +74,7 @@ export interface DaemonPodPlacement {
 
 export function daemonPodPlacementOn(node: Node, daemonSet: DaemonSet): DaemonPodPlacement {
   const spec = daemonSet.spec?.template.spec;
-  const pod = { metadata: {}, spec } as Pod;
+  const pod = { metadata: {}, spec } as Draft<Pod>;
   const isWanted = nodePredicateFromPod(pod)?.(node) ?? true;
   if (!spec || !isWanted || (spec.nodeName && spec.nodeName !== node.metadata.name)) {
     return { shouldRun: false, mayStay: false };

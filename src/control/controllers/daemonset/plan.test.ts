@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
-import type { ControllerRevision, DaemonSet, DaemonSetSpec } from "#api/types/apps.v1.ts";
-import type { Node, NodeSpec, Pod } from "#api/types/core.v1.ts";
+import type { ControllerRevision, DaemonSet } from "#api/types/apps.v1.ts";
+import type { Node, NodeSpec } from "#api/types/core.v1.ts";
+import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import { startMs, testPod } from "../shared/test-objects.ts";
 import { newDaemonPod, daemonPodPlacementOn, targetNodeOf } from "./daemon-pod.ts";
 import { FailedPodBackoff } from "./failed-pod-backoff.ts";
@@ -8,12 +9,12 @@ import { planDaemonSet, type DaemonSetInput } from "./plan.ts";
 
 const template = { metadata: { labels: { app: "d" } }, spec: { containers: [{ name: "c", image: "new" }] } };
 const update: ControllerRevision = {
-  metadata: { name: "d-new", labels: { "controller.kubernetes.io/hash": "new" } },
+  metadata: namespacedMeta({ name: "d-new", labels: { "controller.kubernetes.io/hash": "new" } }),
   revision: 2,
   data: { spec: { template: { ...template, $patch: "replace" } } },
 };
 
-const daemonSet = (spec: Partial<DaemonSetSpec> = {}): DaemonSet => ({
+const daemonSet = (spec: Partial<DaemonSet["spec"]> = {}): DaemonSet => ({
   apiVersion: "apps/v1",
   kind: "DaemonSet",
   metadata: {
@@ -27,7 +28,7 @@ const daemonSet = (spec: Partial<DaemonSetSpec> = {}): DaemonSet => ({
 });
 
 const node = (name: string, spec: NodeSpec = {}, labels: Record<string, string> = {}): Node => ({
-  metadata: { name, labels },
+  metadata: liveMeta({ name, labels }),
   spec,
 });
 
@@ -35,7 +36,7 @@ const node = (name: string, spec: NodeSpec = {}, labels: Record<string, string> 
  * Each word is a node, and each letter a pod, the oldest first. `n`: new revision, `o`: old revision, capital: not
  * ready, `x`: terminating, `f`: failed.
  */
-function next(nodes: string, spec: Partial<DaemonSetSpec> = {}, input: Partial<DaemonSetInput> = {}): string {
+function next(nodes: string, spec: Partial<DaemonSet["spec"]> = {}, input: Partial<DaemonSetInput> = {}): string {
   const words = nodes.split(" ");
   const pods = words.flatMap((word, position) =>
     [...word.replace("-", "")].map((state, index) =>
@@ -113,9 +114,11 @@ test("a failed pod is replaced after its backoff", () => {
 });
 
 test("pods for a missing node are deleted if they were never bound", () => {
-  const lost: Pod = newDaemonPod(daemonSet(), update, "gone");
+  const lost = newDaemonPod(daemonSet(), update, "gone");
   const ran = testPod("ran", { nodeName: "gone" });
-  expect(next("n", {}, { pods: [{ ...lost, metadata: { ...lost.metadata, name: "lost" } }, ran] })).toBe("+0 -lo");
+  expect(
+    next("n", {}, { pods: [{ spec: lost.spec!, metadata: namespacedMeta({ ...lost.metadata, name: "lost" }) }, ran] }),
+  ).toBe("+0 -lo");
 });
 
 test("a daemon pod gets node affinity and the default DaemonSet tolerations", () => {

@@ -1,5 +1,5 @@
 /** Decides which DaemonSet pods to create and delete on each node, and computes the status. Pure. */
-import { resolveIntOrPercent } from "#api/index.ts";
+import { type Draft, type Manifest, resolveIntOrPercent } from "#api/index.ts";
 import type { ControllerRevision, DaemonSet, DaemonSetStatus } from "#api/types/apps.v1.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { hashOfRevision, podRevisionLabel } from "../shared/revision-plan.ts";
@@ -15,14 +15,14 @@ export interface DaemonSetInput {
   /** Pods controlled by the DaemonSet, including terminating pods. */
   readonly pods: readonly Pod[];
   /** The revision of the current template. */
-  readonly update: ControllerRevision;
+  readonly update: Manifest<ControllerRevision>;
   readonly nowMs: number;
   /** Reports whether the failure backoff for this node has expired. */
   readonly mayReplace: (nodeName: string) => boolean;
 }
 
 export interface DaemonSetPlan {
-  readonly create: readonly Pod[];
+  readonly create: readonly Draft<Pod>[];
   readonly remove: readonly Pod[];
   /** The pods in `remove` that are deleted because they failed or succeeded. */
   readonly ended: readonly Pod[];

@@ -8,22 +8,22 @@
  *    └──────────┴──────────────────┴──► failed ──► step-0, if a user reapplies the same template
  * ```
  */
-import { type RolloutGuard, rolloutGuardOf } from "#api/index.ts";
+import { type Manifest, type RolloutGuard, rolloutGuardOf } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import { compareRevisions, type Revisions, analysisAnnotation } from "./revisions.ts";
 import { isRollingUpdate, replicasOf, type ReplicaSetSizes, retainedAvailableReplicas } from "./sizes.ts";
 
 export interface CanaryAnalysis {
   readonly guard: RolloutGuard;
-  readonly replicaSet: ReplicaSet;
+  readonly replicaSet: Manifest<ReplicaSet>;
   /** The stable revision to roll back to. */
-  readonly fallback: ReplicaSet;
+  readonly fallback: Manifest<ReplicaSet>;
   readonly step: number | "failed";
   /** The new revision's share of requests. Undefined if there are no canary steps or all have passed. */
   readonly percent: number | undefined;
 }
 
-export const analysisStateOf = ({ metadata }: ReplicaSet): string | undefined =>
+export const analysisStateOf = ({ metadata }: Manifest<ReplicaSet>): string | undefined =>
   metadata.annotations?.[analysisAnnotation];
 
 /** Returns undefined if the current revision is not under analysis or there is no stable revision to roll back to. */
@@ -52,7 +52,7 @@ export function canaryAnalysisOf(deployment: Deployment, { current, old }: Revis
 export function canaryReplicaCounts(
   deployment: Deployment,
   analysis: CanaryAnalysis,
-  old: readonly ReplicaSet[],
+  old: readonly Manifest<ReplicaSet>[],
 ): ReplicaSetSizes {
   const wanted = replicasOf(deployment);
   // Abandoned canaries keep their pods until the stable revision is fully available.

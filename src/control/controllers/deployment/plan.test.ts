@@ -1,8 +1,9 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { findCondition } from "#api/index.ts";
+import { findCondition, type Manifest } from "#api/index.ts";
 import type { Deployment, DeploymentSpec, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { planDeployment, type DeploymentPlan } from "./plan.ts";
 import {
   availableReplicasOf,
@@ -16,7 +17,7 @@ import {
 
 const startMs = Date.UTC(2026, 0, 1);
 
-function newDeployment(spec: Partial<DeploymentSpec> = {}): Deployment {
+function newDeployment(spec: Partial<Deployment["spec"]> = {}): Deployment {
   return {
     metadata: { name: "web", namespace: "default", uid: "d", generation: 1 },
     spec: {
@@ -34,7 +35,7 @@ function newDeployment(spec: Partial<DeploymentSpec> = {}): Deployment {
 /** Simulates the API server, the ReplicaSet controller and the kubelets for one Deployment. */
 class Simulation {
   deployment: Deployment;
-  replicaSets: ReplicaSet[] = [];
+  replicaSets: Manifest<ReplicaSet>[] = [];
   nowMs = startMs;
   lastPlan: DeploymentPlan | undefined;
   #created = 0;
@@ -111,7 +112,7 @@ class Simulation {
     throw new Error("does not settle");
   }
 
-  changeSpec(change: Partial<DeploymentSpec>): void {
+  changeSpec(change: Partial<Deployment["spec"]>): void {
     const { metadata, spec } = this.deployment;
     this.deployment = {
       ...this.deployment,
@@ -138,11 +139,15 @@ class Simulation {
 
   #podsOf(uid: string): Pod[] {
     const replicaSet = this.replicaSets.find((each) => each.metadata.uid === uid);
-    const pod: Pod = { metadata: { name: "p" }, spec: { containers: [] }, status: { phase: "Running" } };
+    const pod: Pod = {
+      metadata: namespacedMeta({ name: "p" }),
+      spec: { containers: [] },
+      status: { phase: "Running" },
+    };
     return Array.from({ length: replicaSet?.status?.replicas ?? 0 }, () => pod);
   }
 
-  #mutate(index: number, change: (each: ReplicaSet) => ReplicaSet["status"]): void {
+  #mutate(index: number, change: (each: Manifest<ReplicaSet>) => Manifest<ReplicaSet>["status"]): void {
     const each = this.replicaSets[index % Math.max(1, this.replicaSets.length)];
     if (!each) return;
     const status = { ...change(each)!, observedGeneration: each.metadata.generation };
@@ -172,7 +177,8 @@ const step = fc.oneof(
 );
 
 /** The least number of available pods after a plan, for any choice of the deleted pods. */
-const surelyAvailable = (replicaSets: readonly ReplicaSet[]) => sum(replicaSets.map(retainedAvailableReplicas));
+const surelyAvailable = (replicaSets: readonly Manifest<ReplicaSet>[]) =>
+  sum(replicaSets.map(retainedAvailableReplicas));
 
 describe("rolling update", () => {
   test("respects maxSurge and maxUnavailable, and converges", () => {

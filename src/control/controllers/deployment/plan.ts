@@ -2,7 +2,7 @@
  * Plans a Deployment's next step: create the ReplicaSet for a new template, scale ReplicaSets, or delete old ones. The
  * resulting watch events trigger the next step. Pure.
  */
-import { rolloutGuardOf } from "#api/index.ts";
+import { type Manifest, rolloutGuardOf } from "#api/index.ts";
 import type { Deployment, DeploymentCondition, DeploymentStatus, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { isPodTerminal } from "../shared/pods.ts";
@@ -41,17 +41,17 @@ import {
 export interface DeploymentInput {
   readonly deployment: Deployment;
   /** ReplicaSets controlled by the Deployment. */
-  readonly replicaSets: readonly ReplicaSet[];
+  readonly replicaSets: readonly Manifest<ReplicaSet>[];
   readonly podsOf: (replicaSetUid: string) => readonly Pod[];
   readonly nowMs: number;
 }
 
 export interface DeploymentPlan {
   /** The ReplicaSet to create, at its initial size, if the template has none yet. */
-  readonly create: ReplicaSet | undefined;
+  readonly create: Manifest<ReplicaSet> | undefined;
   readonly update: readonly ReplicaSetUpdate[];
   /** Old revisions beyond `revisionHistoryLimit`. */
-  readonly remove: readonly ReplicaSet[];
+  readonly remove: readonly Manifest<ReplicaSet>[];
   /** The new value of the Deployment's revision annotation, if it changes. */
   readonly revision: string | undefined;
   readonly status: DeploymentStatus;
@@ -59,7 +59,7 @@ export interface DeploymentPlan {
 }
 
 export interface ReplicaSetUpdate {
-  readonly replicaSet: ReplicaSet;
+  readonly replicaSet: Manifest<ReplicaSet>;
   /** The previous replica count. Equals the new count if only metadata changes. */
   readonly from: number;
 }
@@ -125,7 +125,7 @@ function planRecreate(draft: Draft): DeploymentPlan {
     ({ old }) => new Map(old.filter((each) => replicasOf(each) > 0).map((each) => [each, 0])),
   );
   if (hasResized(stopped, known)) return finish(stopped, "rollout");
-  const isRunning = (each: ReplicaSet) =>
+  const isRunning = (each: Manifest<ReplicaSet>) =>
     (each.status?.replicas ?? 0) > 0 || podsOf(each.metadata.uid ?? "").some((pod) => !isPodTerminal(pod));
   if (known.revisions.old.some(isRunning)) return finish(known, "rollout");
   const ready = withCurrent(known);
@@ -139,8 +139,8 @@ interface Draft {
   readonly conditions: readonly DeploymentCondition[];
   readonly revisions: Revisions;
   /** Maps each modified ReplicaSet to its stored version. */
-  readonly original: ReadonlyMap<ReplicaSet, ReplicaSet>;
-  readonly create?: ReplicaSet;
+  readonly original: ReadonlyMap<Manifest<ReplicaSet>, Manifest<ReplicaSet>>;
+  readonly create?: Manifest<ReplicaSet>;
 }
 
 /** Adds a ReplicaSet for the current template if there is none, as large as `maxSurge` allows. */
@@ -197,9 +197,9 @@ function withSizes(draft: Draft, decide: (revisions: Revisions) => ReplicaSetSiz
   return next;
 }
 
-function replaced(draft: Draft, from: ReplicaSet, to: ReplicaSet): Draft {
+function replaced(draft: Draft, from: Manifest<ReplicaSet>, to: Manifest<ReplicaSet>): Draft {
   if (from === to) return draft;
-  const swap = (each: ReplicaSet) => (each === from ? to : each);
+  const swap = (each: Manifest<ReplicaSet>) => (each === from ? to : each);
   const { current, old } = draft.revisions;
   const original = new Map(draft.original);
   original.set(to, original.get(from) ?? from);
@@ -213,7 +213,11 @@ function hasResized(after: Draft, before: Draft): boolean {
   return sizes(before).some((size, index) => size !== left[index]);
 }
 
-function finish(draft: Draft, kind: "counted" | "rollout", remove: readonly ReplicaSet[] = []): DeploymentPlan {
+function finish(
+  draft: Draft,
+  kind: "counted" | "rollout",
+  remove: readonly Manifest<ReplicaSet>[] = [],
+): DeploymentPlan {
   const { input, conditions, revisions, create, original } = draft;
   const { deployment, nowMs } = input;
   const { current, old } = revisions;
@@ -242,7 +246,7 @@ function cleanUpIfComplete({ input: { deployment, nowMs }, revisions: { current,
 }
 
 /** Returns the oldest ReplicaSets beyond `revisionHistoryLimit`, skipping any that still have pods. */
-function cleanUp(deployment: Deployment, old: readonly ReplicaSet[]): readonly ReplicaSet[] {
+function cleanUp(deployment: Deployment, old: readonly Manifest<ReplicaSet>[]): readonly Manifest<ReplicaSet>[] {
   const limit = deployment.spec?.revisionHistoryLimit;
   if (limit === undefined || limit === null) return [];
   const kept = old.filter((each) => !each.metadata.deletionTimestamp);

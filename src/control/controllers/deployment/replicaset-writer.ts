@@ -1,5 +1,5 @@
 /** Creates, scales and deletes a Deployment's ReplicaSets, and records Events. */
-import { isNamespaceTerminating, isControlledBy, isReason, semanticallyEqual } from "#api/index.ts";
+import { isNamespaceTerminating, isControlledBy, isReason, type Manifest, semanticallyEqual } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import { resourceReferences, type Client, type EventRecorder, type WriteTracker } from "#api/client/index.ts";
 import { errorMessage, type World } from "#lib/base/index.ts";
@@ -28,7 +28,7 @@ export class ReplicaSetWriter {
   /**
    * Returns false if the rest of the plan must be skipped because the name is taken or the namespace is terminating.
    */
-  async create(key: string, deployment: Deployment, wanted: ReplicaSet): Promise<boolean> {
+  async create(key: string, deployment: Deployment, wanted: Manifest<ReplicaSet>): Promise<boolean> {
     const name = wanted.metadata.name!;
     try {
       const created = await this.#of.client.create(replicaSetResource, wanted);
@@ -56,7 +56,7 @@ export class ReplicaSetWriter {
     this.#report(deployment, `Scaled ${direction} replica set ${replicaSet.metadata.name} from ${from} to ${to}`);
   }
 
-  async remove(replicaSet: ReplicaSet): Promise<void> {
+  async remove(replicaSet: Manifest<ReplicaSet>): Promise<void> {
     await deleteObject(this.#of.client, replicaSetResource, replicaSet, { propagationPolicy: "Background" });
   }
 
@@ -65,7 +65,7 @@ export class ReplicaSetWriter {
    * template and owner, the informer was merely stale. Otherwise, incrementing `collisionCount` changes the hash for
    * the next attempt.
    */
-  async #resolveCollision(deployment: Deployment, wanted: ReplicaSet): Promise<void> {
+  async #resolveCollision(deployment: Deployment, wanted: Manifest<ReplicaSet>): Promise<void> {
     const { name, namespace } = wanted.metadata;
     const present = await this.#of.client.get(replicaSetResource, { name: name!, namespace });
     const isSameTemplate = semanticallyEqual(present.spec?.template, wanted.spec?.template);

@@ -1,6 +1,6 @@
 /** Matches a Deployment's templates to ReplicaSets, and assigns revision numbers. Pure. */
 import { cloneJson } from "#lib/base/index.ts";
-import { newControllerRef, podTemplateHash, rolloutGuardOf, semanticallyEqual } from "#api/index.ts";
+import { type Manifest, newControllerRef, podTemplateHash, rolloutGuardOf, semanticallyEqual } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { PodTemplateSpec } from "#api/types/core.v1.ts";
 import { checksumsAnnotation } from "../config-restart/plan.ts";
@@ -30,12 +30,12 @@ const nameLengthMax = 253;
 
 export interface Revisions {
   /** The current template's ReplicaSet, if it exists. */
-  readonly current: ReplicaSet | undefined;
+  readonly current: Manifest<ReplicaSet> | undefined;
   /** All other ReplicaSets, oldest first. */
-  readonly old: readonly ReplicaSet[];
+  readonly old: readonly Manifest<ReplicaSet>[];
 }
 
-export function sortRevisions(deployment: Deployment, replicaSets: readonly ReplicaSet[]): Revisions {
+export function sortRevisions(deployment: Deployment, replicaSets: readonly Manifest<ReplicaSet>[]): Revisions {
   const byAge = [...replicaSets].sort(compareAge);
   // Several ReplicaSets can match the template after a manual copy or a change in defaults. Pick the oldest so that the
   // choice is stable.
@@ -52,21 +52,21 @@ export function withoutTemplateHash(template: PodTemplateSpec | undefined): PodT
   return { ...template, metadata: { ...template?.metadata, labels } };
 }
 
-export const revisionOf = ({ metadata }: Deployment | ReplicaSet): bigint =>
+export const revisionOf = ({ metadata }: Deployment | Manifest<ReplicaSet>): bigint =>
   parseRevision(metadata.annotations?.[revisionAnnotation]);
 
 /** Revisions are 64-bit integers, and an adopted ReplicaSet can have any value. Unparsable text counts as 0. */
 const parseRevision = (text = ""): bigint => (/^\d{1,19}$/.test(text) ? BigInt(text) : 0n);
 
-export const compareRevisions = (a: ReplicaSet, b: ReplicaSet): number =>
+export const compareRevisions = (a: Manifest<ReplicaSet>, b: Manifest<ReplicaSet>): number =>
   Number(revisionOf(a) - revisionOf(b)) || compareAge(a, b);
 
 /** Returns a revision above all old ones, so that rolling back to an old template makes it the newest revision. */
-export function nextRevision(old: readonly ReplicaSet[]): bigint {
+export function nextRevision(old: readonly Manifest<ReplicaSet>[]): bigint {
   return old.map(revisionOf).reduce((highest, each) => (each > highest ? each : highest), 0n) + 1n;
 }
 
-export function newReplicaSet(deployment: Deployment, revision: bigint): ReplicaSet {
+export function newReplicaSet(deployment: Deployment, revision: bigint): Manifest<ReplicaSet> {
   const { name, namespace } = deployment.metadata;
   const template = cloneJson(deployment.spec?.template ?? {});
   const hash = podTemplateHash(template, deployment.status?.collisionCount);
@@ -93,7 +93,11 @@ export function newReplicaSet(deployment: Deployment, revision: bigint): Replica
 }
 
 /** Returns the current template's ReplicaSet with updated annotations, or the same object if nothing changed. */
-export function withRevisionAnnotations(deployment: Deployment, replicaSet: ReplicaSet, revision: bigint): ReplicaSet {
+export function withRevisionAnnotations(
+  deployment: Deployment,
+  replicaSet: Manifest<ReplicaSet>,
+  revision: bigint,
+): Manifest<ReplicaSet> {
   const annotations = annotationsFor(deployment, replicaSet.metadata.annotations ?? {}, revision);
   const minReadySeconds = deployment.spec?.minReadySeconds ?? 0;
   const isSame =

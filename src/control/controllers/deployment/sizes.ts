@@ -1,24 +1,25 @@
 /** Computes ReplicaSet sizes during a rollout, within `maxSurge` and `maxUnavailable`. Pure. */
-import { resolveIntOrPercent, semanticallyEqual } from "#api/index.ts";
+import { type Manifest, resolveIntOrPercent, semanticallyEqual } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 
 export const desiredReplicasAnnotation = "deployment.kubernetes.io/desired-replicas";
 export const maxReplicasAnnotation = "deployment.kubernetes.io/max-replicas";
 
 /** The new replica count of each ReplicaSet that changes. */
-export type ReplicaSetSizes = ReadonlyMap<ReplicaSet, number>;
+export type ReplicaSetSizes = ReadonlyMap<Manifest<ReplicaSet>, number>;
 
-export const replicasOf = (of: Deployment | ReplicaSet): number => of.spec?.replicas ?? 1;
-export const availableReplicasOf = (of: ReplicaSet): number => of.status?.availableReplicas ?? 0;
+export const replicasOf = (of: Deployment | Manifest<ReplicaSet>): number => of.spec?.replicas ?? 1;
+export const availableReplicasOf = (of: Manifest<ReplicaSet>): number => of.status?.availableReplicas ?? 0;
 /**
  * Available replicas, excluding pods that the ReplicaSet controller has yet to delete. Right after a scale-down, the
  * status still counts those pods as available, and relying on them would violate `maxUnavailable`.
  */
-export const retainedAvailableReplicas = (of: ReplicaSet): number => Math.min(availableReplicasOf(of), replicasOf(of));
-export const totalReplicas = (of: readonly ReplicaSet[]): number => sum(of.map(replicasOf));
+export const retainedAvailableReplicas = (of: Manifest<ReplicaSet>): number =>
+  Math.min(availableReplicasOf(of), replicasOf(of));
+export const totalReplicas = (of: readonly Manifest<ReplicaSet>[]): number => sum(of.map(replicasOf));
 export const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0);
 
-export function compareAge(a: ReplicaSet, b: ReplicaSet): number {
+export function compareAge(a: Manifest<ReplicaSet>, b: Manifest<ReplicaSet>): number {
   const left = a.metadata.creationTimestamp ?? "";
   const right = b.metadata.creationTimestamp ?? "";
   if (left !== right) return left < right ? -1 : 1;
@@ -51,7 +52,11 @@ function fenceposts(deployment: Deployment): { readonly surge: number; readonly 
 }
 
 /** Returns the largest size currently allowed for the current template's ReplicaSet. */
-export function newReplicaSetSize(deployment: Deployment, current: ReplicaSet, all: readonly ReplicaSet[]): number {
+export function newReplicaSetSize(
+  deployment: Deployment,
+  current: Manifest<ReplicaSet>,
+  all: readonly Manifest<ReplicaSet>[],
+): number {
   const wanted = replicasOf(deployment);
   const present = replicasOf(current);
   if (!isRollingUpdate(deployment) || present >= wanted) return wanted;
@@ -62,17 +67,17 @@ export function newReplicaSetSize(deployment: Deployment, current: ReplicaSet, a
 /** Scales down old ReplicaSets: unavailable pods first, then as many available pods as `maxUnavailable` allows. */
 export function oldReplicaSetSizes(
   deployment: Deployment,
-  current: ReplicaSet,
-  old: readonly ReplicaSet[],
+  current: Manifest<ReplicaSet>,
+  old: readonly Manifest<ReplicaSet>[],
 ): ReplicaSetSizes {
-  const sizes = new Map<ReplicaSet, number>();
+  const sizes = new Map<Manifest<ReplicaSet>, number>();
   const all = [...old, current];
   const minAvailable = replicasOf(deployment) - maxUnavailableOf(deployment);
   const newUnavailable = replicasOf(current) - retainedAvailableReplicas(current);
   const budget = totalReplicas(all) - minAvailable - newUnavailable;
   if (totalReplicas(old) === 0 || budget <= 0) return sizes;
 
-  const sizeNow = (each: ReplicaSet) => sizes.get(each) ?? replicasOf(each);
+  const sizeNow = (each: Manifest<ReplicaSet>) => sizes.get(each) ?? replicasOf(each);
   let unhealthy = budget;
   for (const each of [...old].sort(compareAge)) {
     const drop = Math.min(unhealthy, Math.max(0, replicasOf(each) - retainedAvailableReplicas(each)));
@@ -94,8 +99,8 @@ export function oldReplicaSetSizes(
  */
 export function proportionalReplicaCounts(
   deployment: Deployment,
-  current: ReplicaSet | undefined,
-  old: readonly ReplicaSet[],
+  current: Manifest<ReplicaSet> | undefined,
+  old: readonly Manifest<ReplicaSet>[],
 ): ReplicaSetSizes {
   const wanted = replicasOf(deployment);
   const all = current ? [...old, current] : [...old];
@@ -116,7 +121,7 @@ export function proportionalReplicaCounts(
 }
 
 /** Reports whether `spec.replicas` has changed since the ReplicaSets were last scaled. */
-export function isScalingEvent(deployment: Deployment, replicaSets: readonly ReplicaSet[]): boolean {
+export function isScalingEvent(deployment: Deployment, replicaSets: readonly Manifest<ReplicaSet>[]): boolean {
   return replicaSets.some((each) => {
     const noted = each.metadata.annotations?.[desiredReplicasAnnotation];
     return replicasOf(each) > 0 && noted !== undefined && noted !== String(replicasOf(deployment));
@@ -124,7 +129,7 @@ export function isScalingEvent(deployment: Deployment, replicaSets: readonly Rep
 }
 
 /** Reports whether the current template's ReplicaSet already provides all desired replicas. */
-function isSaturated(deployment: Deployment, current: ReplicaSet): boolean {
+function isSaturated(deployment: Deployment, current: Manifest<ReplicaSet>): boolean {
   const wanted = replicasOf(deployment);
   return (
     current.metadata.annotations?.[desiredReplicasAnnotation] === String(wanted) &&
@@ -134,13 +139,13 @@ function isSaturated(deployment: Deployment, current: ReplicaSet): boolean {
 }
 
 /** Distributes a change in total replicas proportionally. The largest ReplicaSet absorbs the rounding error. */
-function scaleInProportion(deployment: Deployment, active: readonly ReplicaSet[]): ReplicaSetSizes {
+function scaleInProportion(deployment: Deployment, active: readonly Manifest<ReplicaSet>[]): ReplicaSetSizes {
   const wanted = replicasOf(deployment);
   const allowed = wanted > 0 ? wanted + maxSurgeOf(deployment) : 0;
   const change = allowed - totalReplicas(active);
   const preferNewer = change > 0 ? -1 : 1;
   const bySize = [...active].sort((a, b) => replicasOf(b) - replicasOf(a) || preferNewer * compareAge(a, b));
-  const sizes = new Map<ReplicaSet, number>();
+  const sizes = new Map<Manifest<ReplicaSet>, number>();
   let shared = 0;
   for (const each of bySize) {
     const rest = change - shared;
@@ -158,7 +163,7 @@ function scaleInProportion(deployment: Deployment, active: readonly ReplicaSet[]
  * Returns how many replicas to add to or remove from the ReplicaSet so that it keeps its share of the Deployment's
  * total. The share is measured as of the last time that the Deployment was scaled.
  */
-function fractionOf(deployment: Deployment, replicaSet: ReplicaSet): number {
+function fractionOf(deployment: Deployment, replicaSet: Manifest<ReplicaSet>): number {
   const wanted = replicasOf(deployment);
   if (wanted === 0) return -replicasOf(replicaSet);
   const before = Number(replicaSet.metadata.annotations?.[maxReplicasAnnotation]) || (deployment.status?.replicas ?? 0);
@@ -167,7 +172,11 @@ function fractionOf(deployment: Deployment, replicaSet: ReplicaSet): number {
 }
 
 /** Also records the Deployment's size in annotations, as the basis for the next proportional scaling. */
-export function scaledReplicaSet(deployment: Deployment, replicaSet: ReplicaSet, replicas: number): ReplicaSet {
+export function scaledReplicaSet(
+  deployment: Deployment,
+  replicaSet: Manifest<ReplicaSet>,
+  replicas: number,
+): Manifest<ReplicaSet> {
   const annotations = {
     ...replicaSet.metadata.annotations,
     [desiredReplicasAnnotation]: String(replicasOf(deployment)),

@@ -1,5 +1,5 @@
 /** A Deployment's status: counts, and the conditions Available, Progressing and ReplicaFailure. Pure. */
-import { findCondition, formatTime, parseTime } from "#api/index.ts";
+import { findCondition, formatTime, type Manifest, parseTime } from "#api/index.ts";
 import type { Deployment, DeploymentCondition, DeploymentStatus, ReplicaSet } from "#api/types/apps.v1.ts";
 import { availableReplicasOf, maxUnavailableOf, replicasOf, sum, totalReplicas } from "./sizes.ts";
 
@@ -9,8 +9,8 @@ const canaryReason = "CanaryRunning";
 
 export interface DeploymentStatusInput {
   readonly deployment: Deployment;
-  readonly current: ReplicaSet | undefined;
-  readonly all: readonly ReplicaSet[];
+  readonly current: Manifest<ReplicaSet> | undefined;
+  readonly all: readonly Manifest<ReplicaSet>[];
   readonly nowMs: number;
 }
 
@@ -198,7 +198,7 @@ export function canaryConditions(conditions: Conditions, percent: number | undef
 }
 
 function replicaFailure({ current, all }: DeploymentStatusInput): NewCondition | undefined {
-  const failureOf = (of: ReplicaSet | undefined) => findCondition(of?.status?.conditions, "ReplicaFailure");
+  const failureOf = (of: Manifest<ReplicaSet> | undefined) => findCondition(of?.status?.conditions, "ReplicaFailure");
   const failure = failureOf(current) ?? all.map(failureOf).find((each) => each !== undefined);
   return (
     failure &&

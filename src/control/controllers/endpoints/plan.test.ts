@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import type { Draft } from "#api/index.ts";
 import type { Endpoints } from "#api/types/core.v1.ts";
 import { testPod, testService } from "../shared/test-objects.ts";
 import { endpointAddressesMax, planEndpoints } from "./plan.ts";
@@ -7,7 +8,7 @@ function endpointsOf(
   ...[service, pods, present]: [
     Parameters<typeof planEndpoints>[0]["service"],
     Parameters<typeof planEndpoints>[0]["pods"],
-    Endpoints?,
+    Draft<Endpoints>?,
   ]
 ) {
   const plan = planEndpoints({ service, pods, present });

@@ -2,7 +2,7 @@
  * Builds a Service's Endpoints object for clients that do not use EndpointSlices. Covers only the primary IP family.
  * Pure.
  */
-import { serviceIpFamiliesOf, semanticallyEqual } from "#api/index.ts";
+import { type Draft, serviceIpFamiliesOf, semanticallyEqual } from "#api/index.ts";
 import type { EndpointAddress, EndpointPort, Endpoints, EndpointSubset, Pod, Service } from "#api/types/core.v1.ts";
 import { compare, ipFamilyOf } from "#lib/base/index.ts";
 import { isPodReady } from "../shared/pods.ts";
@@ -26,11 +26,11 @@ export interface EndpointsInput {
   readonly service: Service;
   readonly pods: readonly Pod[];
   readonly metrics?: readonly MetricsEndpoint[];
-  readonly present: Endpoints | undefined;
+  readonly present: Draft<Endpoints> | undefined;
 }
 
 export type EndpointsPlan =
-  { readonly type: "none" } | { readonly type: "create" | "update"; readonly endpoints: Endpoints };
+  { readonly type: "none" } | { readonly type: "create" | "update"; readonly endpoints: Draft<Endpoints> };
 
 export function planEndpoints({ service, pods, metrics = [], present }: EndpointsInput): EndpointsPlan {
   const { subsets, truncated } = subsetsOf(service, pods, metrics);
@@ -51,7 +51,7 @@ export function planEndpoints({ service, pods, metrics = [], present }: Endpoint
     labels: wanted.labels,
     annotations: wanted.annotations,
   };
-  const endpoints: Endpoints = { apiVersion: "v1", kind: "Endpoints", metadata, subsets };
+  const endpoints: Draft<Endpoints> = { apiVersion: "v1", kind: "Endpoints", metadata, subsets };
   if (!present) return { type: "create", endpoints };
   const isSame =
     semanticallyEqual(present.subsets ?? [], subsets, "subsets") &&

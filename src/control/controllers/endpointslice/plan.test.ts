@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { testPod, testService, type TestPodOptions } from "../shared/test-objects.ts";
 import { planSlices } from "./plan.ts";
 import { endpointsPerSliceMax } from "./slices.ts";
@@ -22,7 +23,12 @@ class Slices {
     this.items = this.items
       .filter((each) => !removed.has(each.metadata.name))
       .map((each) => updated.get(each.metadata.name) ?? each)
-      .concat(plan.create.map((each) => ({ ...each, metadata: { ...each.metadata, name: `s${this.#names++}` } })));
+      .concat(
+        plan.create.map((each) => ({
+          ...each,
+          metadata: namespacedMeta({ ...each.metadata, name: `s${this.#names++}` }),
+        })),
+      );
   }
 
   get endpoints() {

@@ -3,14 +3,14 @@
  * rewrites only one slice. Pure.
  */
 import type { IpFamily } from "#lib/base/index.ts";
-import { type KubeObject, semanticallyEqual } from "#api/index.ts";
+import { type Draft, type KubeObject, semanticallyEqual } from "#api/index.ts";
 import type { Endpoint, EndpointPort, EndpointSlice } from "#api/types/discovery.v1.ts";
 
 /** Maximum endpoints per slice. */
 export const endpointsPerSliceMax = 100;
 
 export interface SlicePlan {
-  readonly create: readonly EndpointSlice[];
+  readonly create: readonly Draft<EndpointSlice>[];
   readonly update: readonly EndpointSlice[];
   readonly remove: readonly EndpointSlice[];
 }
@@ -79,7 +79,7 @@ export function distributeEndpoints(
 
   // If the plan would both delete a slice and create another, update the existing slice instead. That takes a single
   // write, and no reader sees the old and the new slice at the same time.
-  const create: EndpointSlice[] = [];
+  const create: Draft<EndpointSlice>[] = [];
   for (const content of fresh) {
     const index = empty.findIndex(({ slice }) => slice.addressType === content.addressType);
     if (index < 0) create.push(newSlice(template, content));
@@ -151,7 +151,7 @@ function fillSpareCapacity(
 function newSlice(
   { name, namespace, labels, annotations, ownerReferences }: SliceTemplate,
   { addressType, ports, endpoints }: Content,
-): EndpointSlice {
+): Draft<EndpointSlice> {
   return {
     apiVersion: "discovery.k8s.io/v1",
     kind: "EndpointSlice",

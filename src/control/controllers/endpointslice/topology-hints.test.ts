@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import type { Node } from "#api/types/core.v1.ts";
 import type { Endpoint } from "#api/types/discovery.v1.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { addTopologyHints, zoneLabel, zoneCapacitiesOf } from "./topology-hints.ts";
 
 /** Each letter is an endpoint in the zone of that name. Returns the zones of their hints, or the problem. */
@@ -43,7 +44,7 @@ test("with hints, no endpoint gets more than 1.2 times its share of traffic", ()
 
 test("zone capacity is the allocatable CPU of ready nodes without the control-plane taint", () => {
   const node = (zone: string, status = "True", taint = "other"): Node => ({
-    metadata: { labels: { [zoneLabel]: zone } },
+    metadata: liveMeta({ labels: { [zoneLabel]: zone } }),
     spec: { taints: [{ key: taint, effect: "NoSchedule" }] },
     status: { allocatable: { cpu: "2" }, conditions: [{ type: "Ready", status }] },
   });

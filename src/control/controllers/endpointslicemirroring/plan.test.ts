@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Endpoints } from "#api/types/core.v1.ts";
+import { asCreated } from "#test/support/live-objects.ts";
 import { testService } from "../shared/test-objects.ts";
 import { isMirrored, planMirroredSlices } from "./plan.ts";
 
@@ -32,8 +33,8 @@ test("mirrors one EndpointSlice per IP family and port set, and skips no-op upda
     "kubernetes.io/service-name": "svc",
     "endpointslice.kubernetes.io/managed-by": "endpointslicemirroring-controller.k8s.io",
   });
-  expect(planMirroredSlices(endpoints, create)).toEqual({ create: [], update: [], remove: [] });
-  const fewer = planMirroredSlices({ ...endpoints, subsets: endpoints.subsets!.slice(1) }, create);
+  expect(planMirroredSlices(endpoints, create.map(asCreated))).toEqual({ create: [], update: [], remove: [] });
+  const fewer = planMirroredSlices({ ...endpoints, subsets: endpoints.subsets!.slice(1) }, create.map(asCreated));
   expect([fewer.create.length, fewer.update.length, fewer.remove.length]).toEqual([0, 0, 2]);
 });
 

@@ -1,8 +1,9 @@
 import { expect, test } from "bun:test";
 import type { FlowSchema } from "#api/types/flowcontrol.v1.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { planFlowSchemaStatus } from "./plan.ts";
 
-const schema: FlowSchema = { metadata: { name: "s" }, spec: { priorityLevelConfiguration: { name: "l" } } };
+const schema: FlowSchema = { metadata: liveMeta({ name: "s" }), spec: { priorityLevelConfiguration: { name: "l" } } };
 const nowMs = Date.UTC(2026, 0, 1);
 
 test("the Dangling condition reports a missing priority level, with its transition time", () => {

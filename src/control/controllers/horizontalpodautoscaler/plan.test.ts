@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { formatTime } from "#api/index.ts";
 import type { HorizontalPodAutoscalerSpec, MetricSpec } from "#api/types/autoscaling.v2.ts";
 import type { Pod } from "#api/types/core.v1.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { type ScalingHistory, recordScalingHistory } from "./behavior.ts";
 import { planAutoscaler, planWithoutMetrics } from "./plan.ts";
 import { metricFailure, type MetricReading } from "./proposal.ts";
@@ -23,7 +24,7 @@ function podOf(use: Use, at: number): Pod {
   const since = formatTime(nowMs - (use === "starting" ? 10_000 : 600_000));
   const conditions = [{ type: "Ready", status: use === "starting" ? "False" : "True", lastTransitionTime: since }];
   return {
-    metadata: { name: `p${at}` },
+    metadata: namespacedMeta({ name: `p${at}` }),
     spec: { containers: [{ name: "c", resources: { requests: { cpu: "100m" } } }] },
     status: { phase: use === "pending" ? "Pending" : "Running", startTime: since, conditions },
   };
@@ -50,7 +51,7 @@ const specOf = (more: Partial<HorizontalPodAutoscalerSpec>): HorizontalPodAutosc
 const noHistory: ScalingHistory = { recommendations: [], changes: [] };
 
 function plan(uses: readonly Use[], spec: Partial<HorizontalPodAutoscalerSpec> = {}, readings = [usage(uses)]) {
-  const autoscaler = { metadata: {}, spec: specOf(spec) };
+  const autoscaler = { metadata: namespacedMeta(), spec: specOf(spec) };
   const counts = { replicas: uses.length, presentReplicas: uses.length };
   return planAutoscaler({ autoscaler, ...counts, pods: uses.map(podOf), readings, history: noHistory, atMs: 0, nowMs });
 }
@@ -111,11 +112,11 @@ test("missing pod metrics are not an error at zero replicas", () => {
 test("zero replicas disable autoscaling, unless the autoscaler itself scaled to zero", () => {
   const conditions = [{ type: "ScaledToZero", status: "True" }];
   const own = (minReplicas: number) => ({
-    metadata: {},
+    metadata: namespacedMeta(),
     spec: specOf({ minReplicas }),
     status: { desiredReplicas: 0, conditions },
   });
-  expect(planWithoutMetrics({ metadata: {}, spec: specOf({}) }, 0)).toMatchObject({
+  expect(planWithoutMetrics({ metadata: namespacedMeta(), spec: specOf({}) }, 0)).toMatchObject({
     replicas: 0,
     conditions: [{ 2: "ScalingDisabled" }],
   });
@@ -136,7 +137,7 @@ describe("scaling behavior", () => {
     return wishes.map((wish, at) => {
       const step = { spec, history, replicas, atMs: at * 15_000 };
       const readings: MetricReading[] = [{ type: "total", milli: wish * 10_000 }];
-      const autoscaler = { metadata: {}, spec };
+      const autoscaler = { metadata: namespacedMeta(), spec };
       const next = planAutoscaler({ ...step, autoscaler, presentReplicas: replicas, pods: [], readings, nowMs });
       history = recordScalingHistory(step, { recommended: next.recommended!, change: next.replicas! - replicas });
       return (replicas = next.replicas!);

@@ -1,5 +1,5 @@
 /** Builds Job pods and reads their indexes and results. Pure. */
-import { findCondition, isSidecar, parseTime } from "#api/index.ts";
+import { type Draft, findCondition, isSidecar, parseTime } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
 import { resourceReferences } from "#api/client/index.ts";
@@ -26,7 +26,7 @@ interface IndexToRun {
 }
 
 /** `of` is undefined if the Job is not indexed. */
-export function newJobPod(job: Job, of: IndexToRun | undefined): Pod {
+export function newJobPod(job: Job, of: IndexToRun | undefined): Draft<Pod> {
   const pod = podFromTemplate(job, resourceReferences.jobs, job.spec?.template);
   const { metadata } = pod;
   const { name } = job.metadata;

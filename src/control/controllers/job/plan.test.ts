@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { formatIndexes, formatTime, readIndexes } from "#api/index.ts";
-import type { Job, JobSpec, JobStatus } from "#api/types/batch.v1.ts";
+import type { Job, JobStatus } from "#api/types/batch.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { startMs, testPod } from "../shared/test-objects.ts";
 import type { RecentFailures } from "./backoff.ts";
@@ -18,7 +18,7 @@ class Play {
   recentFailures: RecentFailures | undefined;
   #made = 0;
 
-  constructor(spec: Partial<JobSpec> = {}, status: JobStatus = {}) {
+  constructor(spec: Partial<Job["spec"]> = {}, status: JobStatus = {}) {
     const template = { metadata: { labels: { job: "j" } }, spec: { containers: [{ name: "c", image: "i" }] } };
     this.job = {
       apiVersion: "batch/v1",

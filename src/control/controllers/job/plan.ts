@@ -5,7 +5,7 @@
  * (suspended) ⇄ running ──outcome──► SuccessCriteriaMet | FailureTarget ──all pods gone and counted──► Complete | Failed
  * ```
  */
-import { findCondition, formatTime, setCondition } from "#api/index.ts";
+import { type Draft, findCondition, formatTime, setCondition } from "#api/index.ts";
 import type { Job, JobCondition, JobStatus } from "#api/types/batch.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { isPodActive, isPodReady, isPodTerminating } from "../shared/pods.ts";
@@ -43,7 +43,7 @@ export interface JobInput {
 }
 
 export interface JobPlan {
-  readonly create: readonly Pod[];
+  readonly create: readonly Draft<Pod>[];
   /** Surplus pods. They do not count as failures. */
   readonly deleteUncounted: readonly Pod[];
   /** Pods still running when the outcome is decided. They count as failures if the Job has failed. */
@@ -63,7 +63,7 @@ export interface JobEvent {
 }
 
 interface PodsPlan {
-  readonly create: readonly Pod[];
+  readonly create: readonly Draft<Pod>[];
   readonly deleteUncounted: readonly Pod[];
   readonly waitMs?: number;
 }
@@ -151,7 +151,7 @@ function planIndexes(
 ): PodsPlan {
   const occupied = new Set(occupying.map((pod) => completionIndexOf(job, pod)));
   const waits: number[] = [];
-  const create: Pod[] = [];
+  const create: Draft<Pod>[] = [];
   for (let index = 0; index < (job.spec?.completions ?? 0) && create.length + waits.length < missing; index++) {
     if (occupied.has(index) || count.completedIndexes.has(index) || count.failedIndexes.has(index)) continue;
     const failed = count.awaitingRetry.get(index);

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type { Node, Service, ServiceSpec } from "#api/types/core.v1.ts";
+import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import { startMs, testService } from "../shared/test-objects.ts";
 import type { LoadBalancerInput } from "./input.ts";
 import { planLoadBalancers } from "./plan.ts";
@@ -76,7 +77,7 @@ describe("load balancer addresses", () => {
     const nodes = Object.entries({ cloud: "203.0.113.0/24", home: "100.64.0.0/10,192.168.1.0/24" }).map(
       ([name, segments]) => ({
         ...node(name, "100.64.0.1"),
-        metadata: { name, annotations: { "kubun.dev/network-segments": segments } },
+        metadata: liveMeta({ name, annotations: { "kubun.dev/network-segments": segments } }),
       }),
     );
     const plan = (address: string, spec: Partial<ServiceSpec> = {}) =>
@@ -137,7 +138,9 @@ test("with a third-party Service proxy, addresses with a port conflict are not a
     { ingress: [], isRefused: true, problem: "port 22/TCP of the nodes belongs to SSH" },
     balance([free])[0]!,
   ]);
-  const podsWithHostPort = () => [{ metadata: { namespace: "other" }, spec: { nodeName: "n1", containers: [] } }];
+  const podsWithHostPort = () => [
+    { metadata: namespacedMeta({ namespace: "other" }), spec: { nodeName: "n1", containers: [] } },
+  ];
   expect(addresses([free], threeNodes, [], { hasForeignProxy: true, podsWithHostPort })).toEqual([
     "203.0.113.2",
     "10.0.0.3",

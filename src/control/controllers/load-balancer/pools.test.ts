@@ -1,10 +1,11 @@
 import { describe, expect, test } from "bun:test";
 import type { AddressPool } from "#api/index.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { chooseAnnouncers } from "./announcers.ts";
 import { allocatePoolAddresses, parseAddressRange, usablePools } from "./pools.ts";
 
 const pool = (name: string, createdAt: string, ...addresses: readonly string[]): AddressPool => ({
-  metadata: { name, creationTimestamp: createdAt },
+  metadata: liveMeta({ name, creationTimestamp: createdAt }),
   spec: { addresses },
 });
 

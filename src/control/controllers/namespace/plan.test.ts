@@ -1,11 +1,12 @@
 import { describe, expect, test } from "bun:test";
 import { findCondition } from "#api/index.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { startMs } from "../shared/test-objects.ts";
 import { planNamespace, type NamespaceInput } from "./plan.ts";
 
 const plan = (input: Partial<NamespaceInput>) =>
   planNamespace({
-    namespace: { metadata: { name: "n" } },
+    namespace: { metadata: liveMeta({ name: "n" }) },
     remainders: [],
     discoveryErrors: [],
     contentErrors: [],
@@ -28,7 +29,7 @@ describe("planNamespace", () => {
 
   test("each reason that blocks deletion has its own condition, and other conditions are kept", () => {
     const { conditions } = plan({
-      namespace: { metadata: {}, status: { conditions: [{ type: "Other", status: "True" }] } },
+      namespace: { metadata: liveMeta(), status: { conditions: [{ type: "Other", status: "True" }] } },
       remainders: [{ resource: "pods.", count: 1, finalizers: new Map([["a/x", 1]]) }],
       discoveryErrors: ["a", "b"],
       contentErrors: ["c", "d"],

@@ -5,12 +5,13 @@ import { nodeLeaseNamespace } from "#api/kubun/index.ts";
 import type { Lease } from "#api/types/coordination.v1.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import { testInformer } from "../shared/test-objects.ts";
 import { HeartbeatTracker } from "./heartbeats.ts";
 
-const node: Node = { metadata: { name: "n" } };
+const node: Node = { metadata: liveMeta({ name: "n" }) };
 const leaseAt = (renewTime: string, name = "n"): Lease => ({
-  metadata: { name, namespace: nodeLeaseNamespace },
+  metadata: namespacedMeta({ name, namespace: nodeLeaseNamespace }),
   spec: { renewTime, leaseDurationSeconds: 4 },
 });
 
@@ -39,7 +40,7 @@ test("a new leader waits for an unresponsive node while other nodes reconnect, b
   const heartbeats = new HeartbeatTracker({ client: {} as Client, clock: world.clock, leases });
   const renew = (name: string, renewTime: string): void => {
     leases.set(leaseAt(renewTime, name));
-    heartbeats.silenceOf({ metadata: { name } });
+    heartbeats.silenceOf({ metadata: liveMeta({ name }) });
   };
   for (const name of ["n", "early", "late"]) renew(name, "1");
 

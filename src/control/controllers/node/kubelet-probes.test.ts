@@ -1,11 +1,12 @@
 import { expect, test } from "bun:test";
 import type { Node } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import type { OnNodeProbeResult, NodeProbeResult, ProbeTarget } from "../controller.ts";
 import { KubeletProbes } from "./kubelet-probes.ts";
 
 const node: Node = {
-  metadata: { name: "n" },
+  metadata: liveMeta({ name: "n" }),
   status: {
     addresses: [{ type: "InternalIP", address: "192.0.2.1" }],
     daemonEndpoints: { kubeletEndpoint: { Port: 10250 } },
@@ -76,5 +77,5 @@ test("a response takes effect immediately, and overrides a timeout from an earli
 
 test("a node whose port is unknown is not probed", () => {
   const probes = new KubeletProbes(createFakeWorld(), () => Promise.reject(new Error("unused")));
-  expect(probes.observe({ metadata: { name: "n" } }, silence(3_000)).probe).toBeUndefined();
+  expect(probes.observe({ metadata: liveMeta({ name: "n" }) }, silence(3_000)).probe).toBeUndefined();
 });

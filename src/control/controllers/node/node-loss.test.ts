@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { formatTime } from "#api/index.ts";
 import type { Node, Taint } from "#api/types/core.v1.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import type { NodeProbeResult } from "../controller.ts";
 import { startMs } from "../shared/test-objects.ts";
 import { isInClusterDisruption } from "./cluster-disruption.ts";
@@ -9,7 +10,7 @@ import { plannedTaints } from "./taints.ts";
 
 type Status = "True" | "False" | "Unknown";
 const nodeWith = (name: string, ready: Status, taints: Taint[] = []): Node => ({
-  metadata: { name },
+  metadata: liveMeta({ name }),
   spec: { taints },
   status: { conditions: [{ type: "Ready", status: ready }] },
 });
@@ -49,7 +50,7 @@ function changesIn({ silent: [from, to], answerAt, isDisrupted: isHeld = false }
 test("after a cluster restore, workers get a grace period to reconnect, but former servers do not", () => {
   const isExpected = (as: string, silentForMs: number) =>
     isAwaitingReconnect(
-      { metadata: { annotations: { "kubun.dev/awaiting-reconnect": as } } },
+      { metadata: liveMeta({ annotations: { "kubun.dev/awaiting-reconnect": as } }) },
       { silentForMs, graceMs, hasHeartbeat: false },
     );
   expect([isExpected("worker", 339_000), isExpected("worker", 340_000), isExpected("server", 0)]).toEqual([

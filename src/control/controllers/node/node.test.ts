@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { cidrOf } from "#lib/base/index.ts";
 import { formatTime } from "#api/index.ts";
 import type { Node, NodeCondition, Taint, Toleration } from "#api/types/core.v1.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { startMs, testPod } from "../shared/test-objects.ts";
 import { CidrPool } from "./cidr.ts";
 import { fencedPodDeletionInMs, withUnreachableNoExecute, evictingTaints, unstartedPodDeletionInMs } from "./fence.ts";
@@ -11,7 +12,7 @@ import { evictionTimeMs, plannedTaints } from "./taints.ts";
 
 const condition = (type: string, status: "True" | "False" | "Unknown"): NodeCondition => ({ type, status });
 const nodeWith = (conditions: NodeCondition[], spec: Node["spec"] = {}): Node => ({
-  metadata: { name: "n" },
+  metadata: liveMeta({ name: "n" }),
   spec,
   status: { conditions },
 });

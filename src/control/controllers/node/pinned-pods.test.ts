@@ -1,9 +1,10 @@
 import { expect, test } from "bun:test";
 import type { Node, NodeSelector, Pod, PodSpec, Toleration } from "#api/types/core.v1.ts";
+import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import { withEffectiveTolerations } from "./pinned-pods.ts";
 
 const hostname = "kubernetes.io/hostname";
-const node: Node = { metadata: { name: "n1", labels: { [hostname]: "host-1" } } };
+const node: Node = { metadata: liveMeta({ name: "n1", labels: { [hostname]: "host-1" } }) };
 const unreachable = (tolerationSeconds: number): Toleration => ({
   key: "node.kubernetes.io/unreachable",
   operator: "Exists",
@@ -26,10 +27,10 @@ const affinities: Readonly<Record<string, NodeSelector>> = {
 
 function secondsOf(spec: Partial<PodSpec>, annotations: Record<string, string> = {}, on = node) {
   const pod: Pod = {
-    metadata: {
+    metadata: namespacedMeta({
       namespace: "default",
       annotations: { "kubun.dev/default-tolerations": "node.kubernetes.io/unreachable=5", ...annotations },
-    },
+    }),
     spec: { containers: [], tolerations: [unreachable(5)], ...spec },
   };
   const effective = withEffectiveTolerations(pod, on, (_, claimName) => affinities[claimName]);

@@ -76,7 +76,9 @@ export const nodeShutdownController = defineController({
         const bound = pods.byIndex(byNodeName, name).filter((pod) => !isPodTerminal(pod));
         const movable = bound.filter((pod) => !isPodBeingEvicted(pod) && isPodReschedulable(pod, node, input));
         if (movable.length === 0) return undefined;
-        const ready = new Set([...nodes.list()].filter(isNodeReady).map(({ metadata }) => metadata.name));
+        const ready = new Set<string | undefined>(
+          [...nodes.list()].filter(isNodeReady).map(({ metadata }) => metadata.name),
+        );
         if (ready.size === 0) return { requeueAfterMs: recheckMs };
         movable.sort((a, b) => (b.spec?.priority ?? 0) - (a.spec?.priority ?? 0));
         // Reserve room for the pods that are already leaving, because their replacements may not exist yet.

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type { PersistentVolume, PersistentVolumeClaim, PersistentVolumeSpec } from "#api/types/core.v1.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { findMatchingVolume } from "./match.ts";
 
 const claim: PersistentVolumeClaim = {
@@ -9,7 +10,7 @@ const claim: PersistentVolumeClaim = {
 
 function volume(name: string, storage: string, spec: Partial<PersistentVolumeSpec> = {}): PersistentVolume {
   const base = { accessModes: ["ReadWriteOnce" as const], capacity: { storage }, storageClassName: "slow" };
-  return { metadata: { name, labels: { disk: name } }, spec: { ...base, ...spec } };
+  return { metadata: liveMeta({ name, labels: { disk: name } }), spec: { ...base, ...spec } };
 }
 
 const found = (...volumes: PersistentVolume[]) => findMatchingVolume(claim, volumes)?.metadata.name;

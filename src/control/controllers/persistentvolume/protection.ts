@@ -4,7 +4,7 @@
  *
  * @see k8s.io/kubernetes/pkg/controller/volume/{pvcprotection,pvprotection,vacprotection,ephemeral}
  */
-import { isControlledBy, keyOf, type KubeObject, pvcKeysOf } from "#api/index.ts";
+import { type Draft, isControlledBy, keyOf, type KubeObject, pvcKeysOf } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import { ignoreAlreadyExists, resourceReferences } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
@@ -136,7 +136,7 @@ export const ephemeralClaims = defineController({
       recorder.event(pod, { type: "Warning", reason: "FailedBinding", message });
 
     /** Creates the PVC, or returns the existing PVC with that name. */
-    async function create(pod: Pod, claim: PersistentVolumeClaim): Promise<PersistentVolumeClaim> {
+    async function create(pod: Pod, claim: Draft<PersistentVolumeClaim>): Promise<PersistentVolumeClaim> {
       const { name = "", namespace } = claim.metadata;
       const created = await ignoreAlreadyExists(client.create(claimResource, claim)).catch((error: unknown) => {
         warn(pod, `failed to create PVC "${name}": ${errorMessage(error)}`);
@@ -160,7 +160,7 @@ export const ephemeralClaims = defineController({
   },
 });
 
-function ephemeralClaimsOf(pod: Pod): readonly PersistentVolumeClaim[] {
+function ephemeralClaimsOf(pod: Pod): readonly Draft<PersistentVolumeClaim>[] {
   const { name: podName, namespace, uid } = pod.metadata;
   return (pod.spec?.volumes ?? []).flatMap(({ name, ephemeral }) => {
     const template = ephemeral?.volumeClaimTemplate;

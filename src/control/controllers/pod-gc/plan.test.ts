@@ -1,10 +1,11 @@
 import { expect, test } from "bun:test";
+import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import { startMs, testPod } from "../shared/test-objects.ts";
 import { isOutOfService, planPodGc } from "./plan.ts";
 
 test("a node is out of service when it has the out-of-service taint and is not ready", () => {
   const node = (status: "True" | "False" | "Unknown", key: string) => ({
-    metadata: { name: "n" },
+    metadata: liveMeta({ name: "n" }),
     spec: { taints: [{ key, effect: "NoExecute" as const }] },
     status: { conditions: [{ type: "Ready", status }] },
   });
@@ -13,7 +14,7 @@ test("a node is out of service when it has the out-of-service taint and is not r
   expect(isOutOfService(node("True", taint))).toBe(false);
   expect(isOutOfService(node("False", "other"))).toBe(false);
   const metadata = { labels: { "kubun.dev/keep-pods": "true" } };
-  expect(isOutOfService({ ...node("Unknown", taint), metadata })).toBe(false);
+  expect(isOutOfService({ ...node("Unknown", taint), metadata: liveMeta(metadata) })).toBe(false);
   expect(isOutOfService(undefined)).toBe(false);
 });
 
@@ -59,7 +60,7 @@ test("excess terminated pods are chosen by age, then name, excluding orphaned an
       done("z", 0),
       done("orphan", 0, { nodeName: "lost" }),
       done("ending", 0, { deleting: true }),
-      { metadata: { name: "unscheduled" } },
+      { metadata: namespacedMeta({ name: "unscheduled" }), spec: { containers: [] } },
     ],
     hasNode: (name) => name === "here",
     isOutOfService: () => false,

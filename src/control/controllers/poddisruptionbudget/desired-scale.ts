@@ -1,13 +1,13 @@
 /** Finds how many pods the controllers of a budget's pods want, as upstream's `pkg/controller/disruption` does. */
 import { type Informer, objectPath, resourceReferences } from "#api/client/index.ts";
-import { controllerOf, type KubeObject } from "#api/index.ts";
+import { controllerOf, type LiveObject } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { OwnerReference } from "#api/types/meta.v1.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import type { ControllerContext } from "../controller.ts";
 
 /** A workload, or its `scale` subresource. */
-type Scalable = KubeObject & { readonly spec?: { readonly replicas?: number } };
+type Scalable = LiveObject & { readonly spec?: { readonly replicas?: number } };
 
 const scaleTimeoutMs = 10_000;
 

@@ -1,11 +1,12 @@
 import { expect, test } from "bun:test";
 import { formatTime } from "#api/index.ts";
 import type { PodDisruptionBudget, PodDisruptionBudgetSpec } from "#api/types/policy.v1.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { startMs, testPod } from "../shared/test-objects.ts";
 import { planPdbStatus } from "./plan.ts";
 
 const budget = (spec: PodDisruptionBudgetSpec, disruptedPods: Record<string, string> = {}): PodDisruptionBudget => ({
-  metadata: { name: "b", generation: 2 },
+  metadata: namespacedMeta({ name: "b", generation: 2 }),
   spec,
   status: { disruptedPods },
 });

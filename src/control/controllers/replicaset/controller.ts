@@ -4,7 +4,7 @@
  * @see k8s.io/kubernetes/pkg/controller/replicaset
  * @see k8s.io/kubernetes/pkg/controller/replication
  */
-import { controllerOf } from "#api/index.ts";
+import { controllerOf, type Draft } from "#api/index.ts";
 import type { ReplicaSet, ReplicaSetStatus } from "#api/types/apps.v1.ts";
 import type { Pod, ReplicationController, ReplicationControllerStatus } from "#api/types/core.v1.ts";
 import { resourceReferences, type ResourceReference } from "#api/client/index.ts";
@@ -27,7 +27,7 @@ type Replicated = ReplicaSet | ReplicationController;
 interface ReplicatedKind<T extends Replicated> {
   readonly resource: ResourceReference<T>;
   /** Adapts the object to a ReplicaSet, which is the type that the planner works with. */
-  readonly view: (object: T) => ReplicaSet;
+  readonly view: (object: T) => Draft<ReplicaSet>;
   readonly statusOf: (status: ReplicaSetStatus) => T["status"];
 }
 
@@ -84,7 +84,7 @@ function replicatedController<T extends Replicated>(
        * Fast path that uses incremental counts. Returns undefined if the pods must be scanned: when some need to be
        * adopted or released, deletions are pending, or `minReadySeconds` is set.
        */
-      function countsOf(owner: T, replicaSet: ReplicaSet): PodCounts | undefined {
+      function countsOf(owner: T, replicaSet: Draft<ReplicaSet>): PodCounts | undefined {
         if (replicaSet.spec?.minReadySeconds || podControl.hasPendingDeletions(owner) || ownedPods.hasOrphans(owner)) {
           return undefined;
         }

@@ -1,4 +1,5 @@
 /** Counts a ReplicaSet's pods by state. Pure. */
+import type { Draft } from "#api/index.ts";
 import type { ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { availableInMs, isPodActive, isPodReady, isPodTerminating } from "../shared/pods.ts";
@@ -19,7 +20,7 @@ export interface PodCounts {
 }
 
 /** `owned` lists the pods controlled by the ReplicaSet, including terminating pods. */
-export function countPods({ spec }: ReplicaSet, owned: readonly Pod[], nowMs: number): PodCounts {
+export function countPods({ spec }: Draft<ReplicaSet>, owned: readonly Pod[], nowMs: number): PodCounts {
   const active = owned.filter(isPodActive);
   const waits = active.map((pod) => availableInMs(pod, spec?.minReadySeconds ?? 0, nowMs));
   const soonest = Math.min(...(waits.filter((each) => each !== undefined && each > 0) as number[]));

@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { findCondition } from "#api/index.ts";
 import type { ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { startMs, testPod, type TestPodOptions } from "../shared/test-objects.ts";
 import { countPods } from "./counts.ts";
 import { burstReplicas, planReplicas, planReplicaSetStatus } from "./plan.ts";
@@ -63,7 +64,9 @@ describe("planReplicas", () => {
   }
 
   test("does nothing while the ReplicaSet is being deleted", () => {
-    const leaving = replicaSet(3, { metadata: { name: "rs", uid: "rs", deletionTimestamp: "2026-01-01T00:00:00Z" } });
+    const leaving = replicaSet(3, {
+      metadata: namespacedMeta({ name: "rs", uid: "rs", deletionTimestamp: "2026-01-01T00:00:00Z" }),
+    });
     expect(planFor(leaving, [])).toEqual({ create: 0, remove: [] });
   });
 

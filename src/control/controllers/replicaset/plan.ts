@@ -1,5 +1,5 @@
 /** Decides how many pods a ReplicaSet creates and which it deletes, and computes its status. Pure. */
-import { findCondition, formatTime, removeCondition, setCondition } from "#api/index.ts";
+import { type Draft, findCondition, formatTime, removeCondition, setCondition } from "#api/index.ts";
 import type { ReplicaSet, ReplicaSetCondition, ReplicaSetStatus } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { isPodActive } from "../shared/pods.ts";
@@ -14,7 +14,7 @@ type ReplicaFailure = Pick<PodFailure, "reason" | "message">;
 export const burstReplicas = 500;
 
 export interface ReplicaSetInput {
-  readonly replicaSet: ReplicaSet;
+  readonly replicaSet: Draft<ReplicaSet>;
   readonly counts: PodCounts;
   /** Number of pods to replace before they are evicted. See `cordoned-pods.ts`. */
   readonly leaving?: number;

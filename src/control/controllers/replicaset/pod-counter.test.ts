@@ -1,12 +1,13 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
+import type { Draft } from "#api/index.ts";
 import type { ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { startMs, testInformer, testPod, type TestPodOptions } from "../shared/test-objects.ts";
 import { countPods } from "./counts.ts";
 import { PodCounter } from "./pod-counter.ts";
 
-const replicaSet: ReplicaSet = {
+const replicaSet: Draft<ReplicaSet> = {
   metadata: { namespace: "default", name: "rs", uid: "rs" },
   spec: {
     selector: { matchLabels: { app: "a" } },

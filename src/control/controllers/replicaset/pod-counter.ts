@@ -2,7 +2,7 @@
  * Maintains per-owner pod counts incrementally, so that a ReplicaSet does not scan all its pods whenever one changes.
  * Pods are tallied by label set, because selector and template matching depend on labels.
  */
-import { controllerOf, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
+import { controllerOf, type Draft, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
 import type { ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { Informer } from "#api/client/index.ts";
@@ -36,7 +36,7 @@ export class PodCounter {
    * Returns undefined if some pods no longer match the selector and must be released. Counts every ready pod as
    * available.
    */
-  countsOf({ metadata: { namespace, uid }, spec }: ReplicaSet): PodCounts | undefined {
+  countsOf({ metadata: { namespace, uid }, spec }: Draft<ReplicaSet>): PodCounts | undefined {
     const selector = selectorFromLabelSelector(spec?.selector);
     const counts = { active: 0, ready: 0, available: 0, fullyLabeled: 0, terminating: 0 };
     for (const { labels, active, ready, terminating } of this.#podCounter.get(`${namespace}/${uid}`)?.values() ?? []) {

@@ -2,13 +2,20 @@
  * Builds the ResourceClaim for a pod that requests devices as extended resources, with the same request names and
  * counts as upstream. Pure.
  */
-import { deviceFinalizer, extendedClaimAnnotation, isSidecar, parseQuantity, quantityValue } from "#api/index.ts";
+import {
+  deviceFinalizer,
+  type Draft,
+  extendedClaimAnnotation,
+  isSidecar,
+  parseQuantity,
+  quantityValue,
+} from "#api/index.ts";
 import type { Container, ContainerExtendedResourceRequest, Pod } from "#api/types/core.v1.ts";
 import type { DeviceRequest, ResourceClaim } from "#api/types/resource.v1.ts";
 import { getKey } from "#lib/base/index.ts";
 
 export interface ExtendedClaimPlan {
-  readonly claim: ResourceClaim;
+  readonly claim: Draft<ResourceClaim>;
   /** Maps the claim's requests to containers. */
   readonly mappings: readonly ContainerExtendedResourceRequest[];
 }

@@ -1,15 +1,19 @@
 import { expect, test } from "bun:test";
-import { deviceFinalizer } from "#api/index.ts";
+import { deviceFinalizer, type KubeObject } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { ResourceClaim } from "#api/types/resource.v1.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { claimFromTemplate, planResourceClaim } from "./plan.ts";
 
-const pod = (name: string): Pod => ({ metadata: { name, namespace: "ns", uid: `uid-${name}` } });
+const pod = (name: string): Pod => ({
+  metadata: { name, namespace: "ns", uid: `uid-${name}` },
+  spec: { containers: [] },
+});
 
 test("a ResourceClaim created from a template is owned by its pod and records the pod claim name", () => {
   const spec = { devices: { requests: [{ name: "gpu", exactly: { deviceClassName: "gpu" } }] } };
   const template = {
-    metadata: { name: "t" },
+    metadata: namespacedMeta({ name: "t" }),
     spec: { metadata: { labels: { team: "red" }, annotations: { why: "so" } }, spec },
   };
   const claim = claimFromTemplate(pod("p"), { name: "gpu", resourceClaimTemplateName: "t" }, template);
@@ -30,7 +34,7 @@ test("a ResourceClaim's generateName truncates both the pod name and the claim n
   const { metadata } = claimFromTemplate(
     pod("p".repeat(60)),
     { name: "c".repeat(20) },
-    { metadata: {}, spec: { spec: {} } },
+    { metadata: namespacedMeta(), spec: { spec: {} } },
   );
   expect(metadata.generateName).toBe(`${"p".repeat(41)}-${"c".repeat(13)}`);
 });
@@ -38,9 +42,13 @@ test("a ResourceClaim's generateName truncates both the pod name and the claim n
 const allocation = { devices: { results: [{ request: "r", driver: "d", pool: "p", device: "x" }] } };
 const user = (name: string) => ({ resource: "pods", name, uid: name });
 
-function claim(users: readonly string[], metadata: ResourceClaim["metadata"] = {}): ResourceClaim {
+function claim(users: readonly string[], metadata: KubeObject["metadata"] = {}): ResourceClaim {
   const finalizers = ["resource.kubernetes.io/delete-protection"];
-  return { metadata: { finalizers, ...metadata }, spec: {}, status: { allocation, reservedFor: users.map(user) } };
+  return {
+    metadata: namespacedMeta({ finalizers, ...metadata }),
+    spec: {},
+    status: { allocation, reservedFor: users.map(user) },
+  };
 }
 
 const owned = { ownerReferences: [{ apiVersion: "v1", kind: "Pod", name: "a", uid: "a", controller: true }] };

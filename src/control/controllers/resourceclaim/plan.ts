@@ -1,5 +1,5 @@
 /** Builds ResourceClaims from templates, and plans their release when their pods finish. Pure. */
-import { controllerOf, deviceFinalizer } from "#api/index.ts";
+import { controllerOf, deviceFinalizer, type Draft } from "#api/index.ts";
 import type { Pod, PodResourceClaim } from "#api/types/core.v1.ts";
 import type {
   ResourceClaim,
@@ -19,7 +19,7 @@ export function claimFromTemplate(
   pod: Pod,
   { name }: PodResourceClaim,
   template: ResourceClaimTemplate,
-): ResourceClaim {
+): Draft<ResourceClaim> {
   const { name: podName = "", namespace, uid = "" } = pod.metadata;
   const { labels, annotations } = template.spec?.metadata ?? {};
   const owner = { apiVersion: "v1", kind: "Pod", name: podName, uid, controller: true };

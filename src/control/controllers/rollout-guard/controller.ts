@@ -3,7 +3,7 @@
  * one.
  */
 import { resourceReferences } from "#api/client/index.ts";
-import { keyOf, rolloutGuardOf, serviceTraffic } from "#api/index.ts";
+import { keyOf, type Manifest, rolloutGuardOf, serviceTraffic } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import { defineController, eventPermission, watch } from "../controller.ts";
 import { type CanaryAnalysis, canaryAnalysisOf, analysisStateOf } from "../deployment/canary-analysis.ts";
@@ -49,7 +49,7 @@ export const rolloutGuard = defineController({
       });
     }
 
-    function mark(replicaSet: ReplicaSet, state: string | undefined): Promise<ReplicaSet> {
+    function mark(replicaSet: Manifest<ReplicaSet>, state: string | undefined): Promise<Manifest<ReplicaSet>> {
       const { [analysisAnnotation]: _, ...others } = replicaSet.metadata.annotations ?? {};
       const annotations = state === undefined ? others : { ...others, [analysisAnnotation]: state };
       return client.update(replicaSetResource, { ...replicaSet, metadata: { ...replicaSet.metadata, annotations } });

@@ -1,9 +1,9 @@
 /** Applies the result of claim.ts by adding and removing owner references. */
-import { conflict, isReason, newControllerRef, type KubeObject } from "#api/index.ts";
+import { conflict, isReason, type KubeObject, type LiveObject, newControllerRef } from "#api/index.ts";
 import { apiVersionOf, type Client, type ResourceReference } from "#api/client/index.ts";
 import type { OwnershipClaim } from "./claim.ts";
 
-export interface AdoptionOptions<O extends KubeObject, T extends KubeObject> {
+export interface AdoptionOptions<O extends LiveObject, T extends LiveObject> {
   readonly client: Client;
   readonly owner: O;
   readonly ownerResource: ResourceReference<O>;
@@ -19,7 +19,7 @@ export interface AdoptionOptions<O extends KubeObject, T extends KubeObject> {
  *
  * @throws Conflict if that check fails, so that the caller does not replace the objects that it could not adopt
  */
-export async function adoptAndRelease<O extends KubeObject, T extends KubeObject>(
+export async function adoptAndRelease<O extends LiveObject, T extends LiveObject>(
   options: AdoptionOptions<O, T>,
 ): Promise<readonly T[]> {
   const { client, owner, ownerResource, childResource, claim, finalizer } = options;
@@ -54,11 +54,11 @@ export async function adoptAndRelease<O extends KubeObject, T extends KubeObject
   return (await Promise.all(writes)).filter((each) => each !== undefined);
 }
 
-function otherOwnersOf({ metadata }: KubeObject, owner: KubeObject) {
+function otherOwnersOf({ metadata }: LiveObject, owner: LiveObject) {
   return (metadata.ownerReferences ?? []).filter(({ uid }) => uid !== owner.metadata.uid);
 }
 
-async function isStillThere<O extends KubeObject>(client: Client, resource: ResourceReference<O>, owner: O) {
+async function isStillThere<O extends LiveObject>(client: Client, resource: ResourceReference<O>, owner: O) {
   const { name, namespace, uid } = owner.metadata;
   try {
     const live = await client.get(resource, { name: name!, namespace });

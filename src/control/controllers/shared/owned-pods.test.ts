@@ -11,7 +11,10 @@ test("a deleted pod is left out, even if the informer sees its deletion during t
   const { metadata, ...rest } = testPod("a", { labels: { app: "a" } });
   const ownerReferences = [{ apiVersion: "apps/v1", kind: "ReplicaSet", name: "rs", uid: "rs", controller: true }];
   const pod: Pod = { ...rest, metadata: { ...metadata, ownerReferences } };
-  const owner: ReplicaSet = { metadata: { namespace: metadata.namespace, name: "rs", uid: "rs" } };
+  const owner: ReplicaSet = {
+    metadata: { namespace: metadata.namespace, name: "rs", uid: "rs" },
+    spec: { replicas: 1, selector: {}, template: { spec: pod.spec } },
+  };
   const informer = testInformer<Pod>();
   const pods = { ...informer, byIndex: (index: string) => (index === byControllerUid ? [...informer.list()] : []) };
   const client = { delete: async () => undefined } as unknown as Client;

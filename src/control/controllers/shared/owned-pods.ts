@@ -3,9 +3,9 @@ import {
   controllerOf,
   isControlledBy,
   keyOf,
+  type NamespacedObject,
   selectorFromLabelSelector,
   selectorMatches,
-  type KubeObject,
 } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
@@ -15,7 +15,7 @@ import { claimChildren } from "./claim.ts";
 import { byNamespace, childrenOf, namespaceIndex, orphansByNamespace } from "./pods.ts";
 import type { PodControl } from "./pod-control.ts";
 
-export interface OwnedPods<T extends KubeObject> {
+export interface OwnedPods<T extends NamespacedObject> {
   /**
    * Excludes pods that this controller has deleted but that are still in the informer. A controller that waits for
    * terminating pods must therefore check `PodControl.hasPendingDeletions` first.
@@ -27,7 +27,7 @@ export interface OwnedPods<T extends KubeObject> {
   keysFor(pod: Pod): string[];
 }
 
-export function createOwnedPods<T extends KubeObject>(options: {
+export function createOwnedPods<T extends NamespacedObject>(options: {
   readonly client: Client;
   readonly resource: ResourceReference<T>;
   readonly owners: Informer<T>;

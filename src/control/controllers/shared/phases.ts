@@ -3,12 +3,12 @@
  * idempotent, so a new leader resumes where the previous one stopped.
  */
 import type { Informer, ReconcileResult, ResourceReference } from "#api/client/index.ts";
-import { formatTime, type KubeObject, parseTime, semanticallyEqual } from "#api/index.ts";
+import { formatTime, type LiveObject, parseTime, semanticallyEqual } from "#api/index.ts";
 import { errorMessage, pollDelayMs } from "#lib/base/index.ts";
 import { type ControllerContext, type KindControllerImplementation, type Watch, watchChanges } from "../controller.ts";
 import { addFinalizer, deleteObject, removeFinalizer, writeStatus } from "./writes.ts";
 
-interface Operation extends KubeObject {
+interface Operation extends LiveObject {
   /** The final phases are `Succeeded` and `Failed`. */
   readonly status?: { readonly phase: string; readonly lastTransitionTime?: string };
 }
@@ -135,7 +135,7 @@ export class LongRunningReconciles {
     return this.#stopped.signal;
   }
 
-  async run<T>({ metadata }: KubeObject, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  async run<T>({ metadata }: LiveObject, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const abort = new AbortController();
     this.#runs.set(metadata.uid!, abort);
     try {
@@ -146,7 +146,7 @@ export class LongRunningReconciles {
   }
 
   /** Aborts a run when its object is deleted or `isUnwanted` returns true for it. */
-  watch<T extends KubeObject>(informer: Informer<T>, isUnwanted: (object: T) => boolean = () => false): Watch {
+  watch<T extends LiveObject>(informer: Informer<T>, isUnwanted: (object: T) => boolean = () => false): Watch {
     return watchChanges(informer, ({ type, object }) => {
       if (type === "deleted" || isUnwanted(object))
         this.#runs.get(object.metadata.uid!)?.abort(new Error("the operation was canceled"));

@@ -2,7 +2,7 @@
  * Maintains placeholder CRDs: definitions that kubun bundles for other projects' APIs, such as the Gateway API, and
  * that the project's own CRDs can replace (decision 0118).
  */
-import { isPlaceholderCrd, isReason, placeholderVersion } from "#api/index.ts";
+import { isPlaceholderCrd, isReason, type Manifest, placeholderVersion } from "#api/index.ts";
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { errorMessage, type Logger } from "#lib/base/index.ts";
@@ -19,7 +19,7 @@ export const placeholderPermission = {
 /** Creates missing CRDs and upgrades outdated placeholders. Leaves user-installed CRDs alone. */
 export async function ensurePlaceholderCrds(
   client: Client,
-  bundled: readonly CustomResourceDefinition[],
+  bundled: readonly Manifest<CustomResourceDefinition>[],
   log: Logger,
 ): Promise<void> {
   for (const wanted of bundled) {
@@ -34,7 +34,7 @@ export async function ensurePlaceholderCrds(
   }
 }
 
-async function keepPlaceholder(client: Client, wanted: CustomResourceDefinition): Promise<void> {
+async function keepPlaceholder(client: Client, wanted: Manifest<CustomResourceDefinition>): Promise<void> {
   const present = await undefinedIfNotFound(client.get(definitions, { name: wanted.metadata.name! }));
   if (present === undefined) await createIfAbsent(client, definitions, wanted);
   else if (isPlaceholderCrd(present) && isOutdated(present, wanted)) {
@@ -43,5 +43,5 @@ async function keepPlaceholder(client: Client, wanted: CustomResourceDefinition)
   }
 }
 
-const isOutdated = (present: CustomResourceDefinition, wanted: CustomResourceDefinition): boolean =>
+const isOutdated = (present: Manifest<CustomResourceDefinition>, wanted: Manifest<CustomResourceDefinition>): boolean =>
   (placeholderVersion(present) ?? "").localeCompare(placeholderVersion(wanted)!, "en", { numeric: true }) < 0;

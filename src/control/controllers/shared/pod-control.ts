@@ -2,7 +2,7 @@
  * Creates and deletes pods for controllers, records Events, and tracks writes that the informer does not reflect yet.
  */
 import { cloneJson, errorMessage } from "#lib/base/index.ts";
-import { isNamespaceTerminating, isReason, keyOf, newControllerRef, type KubeObject } from "#api/index.ts";
+import { type Draft, isNamespaceTerminating, isReason, keyOf, type LiveObject, newControllerRef } from "#api/index.ts";
 import type { Pod, PodTemplateSpec } from "#api/types/core.v1.ts";
 import {
   apiVersionOf,
@@ -31,19 +31,19 @@ export interface PodControl {
    * Creates pods in growing batches and stops at the first failure. A terminating namespace is not a failure, because
    * the owner is being deleted too.
    */
-  create(key: string, owner: KubeObject, pods: readonly Pod[]): Promise<PodFailure | undefined>;
+  create(key: string, owner: LiveObject, pods: readonly Draft<Pod>[]): Promise<PodFailure | undefined>;
   /** Deletes the pods concurrently. A pod that no longer exists is not a failure. */
-  delete(owner: KubeObject, pods: readonly Pod[]): Promise<PodFailure | undefined>;
+  delete(owner: LiveObject, pods: readonly Pod[]): Promise<PodFailure | undefined>;
   /** Reports whether this controller has deleted the pod but the informer does not reflect that yet. */
   isPendingDeletion(pod: Pod): boolean;
   /** Reports whether this controller has deleted any of the owner's pods and the informer does not reflect that yet. */
-  hasPendingDeletions(owner: KubeObject): boolean;
+  hasPendingDeletions(owner: LiveObject): boolean;
 }
 
 /** Formats an Event message. `error` is empty on success. */
 export type PodEventText = (of: {
   readonly verb: "create" | "delete";
-  readonly owner: KubeObject;
+  readonly owner: LiveObject;
   readonly name: string;
   readonly error: string;
 }) => string;
@@ -66,7 +66,7 @@ export function createPodControl(of: {
     if (type === "deleted" || object.metadata.deletionTimestamp) pendingDeletions.delete(object.metadata.uid!);
   });
 
-  function report(owner: KubeObject, what: Omit<Parameters<PodEventText>[0], "owner">): void {
+  function report(owner: LiveObject, what: Omit<Parameters<PodEventText>[0], "owner">): void {
     const verb = what.verb === "create" ? "Create" : "Delete";
     const message = eventText({ ...what, owner });
     if (what.error) recorder.event(owner, { type: "Warning", reason: `Failed${verb}`, message });
@@ -81,7 +81,7 @@ export function createPodControl(of: {
     );
   }
 
-  async function deletePod(owner: KubeObject, pod: Pod): Promise<void> {
+  async function deletePod(owner: LiveObject, pod: Pod): Promise<void> {
     const { name, namespace, uid } = pod.metadata;
     try {
       // If the informer has already seen a deletion, no further event may come to clear the entry.
@@ -146,11 +146,11 @@ class PendingDeletions {
 }
 
 /** Builds an unnamed pod from the template, with the owner as its controller. */
-export function podFromTemplate<T extends KubeObject>(
+export function podFromTemplate<T extends LiveObject>(
   owner: T,
   resource: ResourceReference<T>,
   template: PodTemplateSpec | undefined,
-): Pod {
+): Draft<Pod> {
   const { metadata, spec } = cloneJson(template) ?? {};
   const { labels, annotations, finalizers } = metadata ?? {};
   return {

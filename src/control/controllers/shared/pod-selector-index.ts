@@ -3,7 +3,14 @@
  * pod change does not depend on the number of pods in the namespace.
  */
 import { equalJson } from "#lib/base/index.ts";
-import { keyOf, labelPairs, requiredLabels, selectorMatches, type KubeObject, type Selector } from "#api/index.ts";
+import {
+  keyOf,
+  labelPairs,
+  type NamespacedObject,
+  requiredLabels,
+  selectorMatches,
+  type Selector,
+} from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { Informer } from "#api/client/index.ts";
 import { byNamespace } from "./pods.ts";
@@ -15,7 +22,7 @@ export interface PodSelectorIndex {
 }
 
 /** `pods` must have the indexes from `indexPods`. */
-export function createPodSelectorIndex<T extends KubeObject>(
+export function createPodSelectorIndex<T extends NamespacedObject>(
   selecting: Informer<T>,
   pods: Informer<Pod>,
   /** Returns undefined if the object selects no pods. */

@@ -3,7 +3,13 @@
  *
  * @see k8s.io/kubernetes/pkg/controller/history
  */
-import { controllerOf, isControlledBy, selectorFromLabelSelector, semanticallyEqual } from "#api/index.ts";
+import {
+  controllerOf,
+  isControlledBy,
+  type Manifest,
+  selectorFromLabelSelector,
+  semanticallyEqual,
+} from "#api/index.ts";
 import type { ControllerRevision } from "#api/types/apps.v1.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
 import {
@@ -31,7 +37,7 @@ export const revisionPermission: PolicyRule = {
 
 export interface WorkloadRevisions {
   /** The revision of the current template. */
-  readonly update: ControllerRevision;
+  readonly update: Manifest<ControllerRevision>;
   /** Includes `update`. */
   readonly all: readonly ControllerRevision[];
 }
@@ -81,7 +87,7 @@ export function createRevisionHistory<T extends Workload>(of: {
   }
 
   /** Returns undefined on a name collision. */
-  async function create(wanted: ControllerRevision): Promise<ControllerRevision | undefined> {
+  async function create(wanted: Manifest<ControllerRevision>): Promise<ControllerRevision | undefined> {
     const created = await ignoreAlreadyExists(client.create(controllerRevisions, wanted));
     if (created) return created;
     const { name, namespace } = wanted.metadata;

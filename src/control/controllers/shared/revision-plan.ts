@@ -5,11 +5,12 @@
 import { cloneJson, compareNumbers, type Int64, jsonInteger, parseJson } from "#lib/base/index.ts";
 import {
   canonicalJson,
+  type Manifest,
+  type NamespacedObject,
   setPodTemplateDefaults,
   newControllerRef,
   podTemplateHash,
   semanticallyEqual,
-  type KubeObject,
 } from "#api/index.ts";
 import type { ControllerRevision } from "#api/types/apps.v1.ts";
 import type { PodTemplateSpec } from "#api/types/core.v1.ts";
@@ -25,14 +26,14 @@ export const podRevisionLabel = "controller-revision-hash";
 
 const namePrefixLengthMax = 223;
 
-export interface RevisionedWorkload extends KubeObject {
+export interface RevisionedWorkload extends NamespacedObject {
   readonly spec?: { readonly template: PodTemplateSpec; readonly revisionHistoryLimit?: number };
   readonly status?: { readonly collisionCount?: number };
 }
 
 export interface RevisionPlan {
   /** The desired revision for the current template. */
-  readonly revision: ControllerRevision;
+  readonly revision: Manifest<ControllerRevision>;
   readonly write: "create" | "renumber" | "nothing";
 }
 
@@ -78,12 +79,12 @@ export function revisionsToPrune(
   return limit < 0 ? [] : history.slice(0, Math.max(0, count - limit));
 }
 
-export function revisionTemplateOf(revision: ControllerRevision): PodTemplateSpec {
+export function revisionTemplateOf(revision: Manifest<ControllerRevision>): PodTemplateSpec {
   const { $patch: _directive, ...template } = (revision.data as RevisionData).spec.template;
   return template;
 }
 
-export const hashOfRevision = ({ metadata: { labels } }: ControllerRevision): string =>
+export const hashOfRevision = ({ metadata: { labels } }: Manifest<ControllerRevision>): string =>
   labels?.[revisionHashLabel] ?? labels?.[podRevisionLabel] ?? "";
 
 /** A strategic merge patch that `kubectl rollout undo` applies to the workload. */
@@ -99,7 +100,7 @@ function newRevision<T extends RevisionedWorkload>(
   owner: T,
   resource: ResourceReference<T>,
   revision: Int64,
-): ControllerRevision {
+): Manifest<ControllerRevision> {
   const { name, namespace, annotations } = owner.metadata;
   const template = cloneJson(owner.spec?.template ?? {});
   const hash = podTemplateHash(template, owner.status?.collisionCount);

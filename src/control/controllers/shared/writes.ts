@@ -2,7 +2,7 @@
  * Read and write helpers that tolerate expected errors. An object that was modified or deleted after it was read
  * produces a watch event, so the controller does not need to retry.
  */
-import { isReason, semanticallyEqual, type KubeObject } from "#api/index.ts";
+import { type Draft, isReason, semanticallyEqual, type KubeObject } from "#api/index.ts";
 import { type Client, type DeleteOptions, ignoreAlreadyExists, type ResourceReference } from "#api/client/index.ts";
 
 export { undefinedIfNotFound } from "#api/client/index.ts";
@@ -45,7 +45,7 @@ export function deleteObject<T extends KubeObject>(
 export async function createIfAbsent<T extends KubeObject>(
   client: Client,
   resource: ResourceReference<T>,
-  object: T,
+  object: NoInfer<Draft<T>>,
 ): Promise<boolean> {
   return (await ignoreAlreadyExists(client.create(resource, object))) !== undefined;
 }

@@ -3,7 +3,7 @@
  *
  * @see k8s.io/kubernetes/pkg/controller/statefulset
  */
-import { keyOf } from "#api/index.ts";
+import { type Draft, keyOf } from "#api/index.ts";
 import type { StatefulSet } from "#api/types/apps.v1.ts";
 import type { PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
@@ -77,7 +77,7 @@ export const statefulSetController = defineController({
       // Include terminating pods: a scale-down can be undone until the pod is gone, which must save its PVCs.
       await Promise.all(members.map((pod) => claims.updateOwners(statefulSet, pod, plan.isScaleDownBlocked)));
       await Promise.all(members.map((pod) => completeMember(key, statefulSet, pod)));
-      const withClaims = new Set<Pod>();
+      const withClaims = new Set<Draft<Pod>>();
       const failedClaim = await slowStartBatch(plan.create, async (pod) => {
         if (await claims.create(statefulSet, pod)) withClaims.add(pod);
       });

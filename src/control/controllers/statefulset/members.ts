@@ -1,6 +1,6 @@
 /** Names, ordinals and PVCs of a StatefulSet's pods. Pure. */
 import { cloneJson } from "#lib/base/index.ts";
-import { newControllerRef, semanticallyEqual } from "#api/index.ts";
+import { type Draft, type Manifest, newControllerRef, semanticallyEqual } from "#api/index.ts";
 import type { ControllerRevision, StatefulSet } from "#api/types/apps.v1.ts";
 import type { OwnerReference } from "#api/types/meta.v1.ts";
 import type { PersistentVolumeClaim, Pod, Volume } from "#api/types/core.v1.ts";
@@ -15,7 +15,7 @@ export const replicasOf = ({ spec }: StatefulSet): number => spec?.replicas ?? 1
 export const startOrdinalOf = ({ spec }: StatefulSet): number => spec?.ordinals?.start ?? 0;
 
 /** Returns undefined if the name does not belong to the StatefulSet. */
-export function ordinalOf(statefulSet: StatefulSet, pod: Pod): number | undefined {
+export function ordinalOf(statefulSet: StatefulSet, pod: Draft<Pod>): number | undefined {
   const prefix = `${statefulSet.metadata.name}-`;
   const name = pod.metadata.name ?? "";
   const digits = name.startsWith(prefix) ? name.slice(prefix.length) : "";
@@ -34,7 +34,11 @@ export function usesClaim({ metadata, spec }: StatefulSet, claim: PersistentVolu
   return spec?.volumeClaimTemplates?.some((each) => prefix === `${each.metadata.name}-${metadata.name}-`) ?? false;
 }
 
-export function newStatefulSetPod(statefulSet: StatefulSet, revision: ControllerRevision, ordinal: number): Pod {
+export function newStatefulSetPod(
+  statefulSet: StatefulSet,
+  revision: Manifest<ControllerRevision>,
+  ordinal: number,
+): Draft<Pod> {
   const pod = podFromTemplate(statefulSet, resourceReferences.statefulSets, revisionTemplateOf(revision));
   const name = `${statefulSet.metadata.name}-${ordinal}`;
   const claims = statefulSetPvcsOf(statefulSet, ordinal);
@@ -73,9 +77,9 @@ export function identityLabels(name: string, ordinal: number): Record<string, st
 export function statefulSetPvcsOf(
   statefulSet: StatefulSet,
   ordinal: number,
-): ReadonlyMap<string, PersistentVolumeClaim> {
+): ReadonlyMap<string, Draft<PersistentVolumeClaim>> {
   const { metadata, spec } = statefulSet;
-  const claims = (spec?.volumeClaimTemplates ?? []).map((template): [string, PersistentVolumeClaim] => {
+  const claims = (spec?.volumeClaimTemplates ?? []).map((template): [string, Draft<PersistentVolumeClaim>] => {
     const { name, labels, annotations, finalizers, ownerReferences } = template.metadata;
     return [
       name!,
@@ -104,7 +108,7 @@ export function statefulSetPvcsOf(
  */
 export function pvcOwnerReferences(
   statefulSet: StatefulSet,
-  claim: PersistentVolumeClaim,
+  claim: Draft<PersistentVolumeClaim>,
   pod: Pod,
   isSurplus: boolean,
 ): readonly OwnerReference[] | undefined {

@@ -1,8 +1,9 @@
 import { describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { setPodTemplateDefaults } from "#api/index.ts";
-import type { ControllerRevision, StatefulSet, StatefulSetSpec } from "#api/types/apps.v1.ts";
+import { type Draft, setPodTemplateDefaults } from "#api/index.ts";
+import type { ControllerRevision, StatefulSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { startMs, testPod, type TestPodOptions } from "../shared/test-objects.ts";
 import { planRevision, revisionsToPrune } from "../shared/revision-plan.ts";
 import { statefulSetPvcsOf, newStatefulSetPod, pvcOwnerReferences } from "./members.ts";
@@ -15,7 +16,7 @@ const template = (image: string) => ({
 
 function revision(name: string, number: number): ControllerRevision {
   return {
-    metadata: { name },
+    metadata: namespacedMeta({ name }),
     revision: number,
     data: { spec: { template: { ...template(name), $patch: "replace" } } },
   };
@@ -24,7 +25,7 @@ function revision(name: string, number: number): ControllerRevision {
 const old = revision("db-old", 1);
 const present = revision("db-new", 2);
 
-function setOf(spec: Partial<StatefulSetSpec> = {}): StatefulSet {
+function setOf(spec: Partial<StatefulSet["spec"]> = {}): StatefulSet {
   return {
     apiVersion: "apps/v1",
     kind: "StatefulSet",
@@ -53,7 +54,7 @@ function podsOf(text: string): Pod[] {
 }
 
 /** The next plan as text: `+0 -2` creates pod 0 and deletes pod 2. */
-function next(pods: string, spec: Partial<StatefulSetSpec> = {}, input: Partial<StatefulSetInput> = {}): string {
+function next(pods: string, spec: Partial<StatefulSet["spec"]> = {}, input: Partial<StatefulSetInput> = {}): string {
   const plan = planStatefulSet({
     statefulSet: setOf(spec),
     pods: podsOf(pods),
@@ -62,7 +63,7 @@ function next(pods: string, spec: Partial<StatefulSetSpec> = {}, input: Partial<
     nowMs: startMs + 1_000,
     ...input,
   });
-  const ordinal = (pod: Pod) => pod.metadata.name!.slice(3);
+  const ordinal = (pod: Draft<Pod>) => pod.metadata.name!.slice(3);
   return [...plan.create.map((pod) => `+${ordinal(pod)}`), ...plan.remove.map((pod) => `-${ordinal(pod)}`)].join(" ");
 }
 
@@ -189,7 +190,9 @@ describe("status", () => {
 });
 
 describe("a StatefulSet pod", () => {
-  const volumeClaimTemplates = [{ metadata: { name: "data" }, spec: { accessModes: ["ReadWriteOnce" as const] } }];
+  const volumeClaimTemplates = [
+    { metadata: namespacedMeta({ name: "data" }), spec: { accessModes: ["ReadWriteOnce" as const] } },
+  ];
 
   test("has its own name, hostname, labels and PVCs", () => {
     const pod = newStatefulSetPod(setOf({ volumeClaimTemplates }), present, 1);

@@ -5,7 +5,7 @@
  * available, and deleted in descending order. With `podManagementPolicy: Parallel`, all steps happen concurrently and a
  * rollout respects `maxUnavailable`.
  */
-import { resolveIntOrPercent } from "#api/index.ts";
+import { type Draft, type Manifest, resolveIntOrPercent } from "#api/index.ts";
 import type { ControllerRevision, StatefulSet, StatefulSetStatus } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { podRevisionLabel } from "../shared/revision-plan.ts";
@@ -17,9 +17,9 @@ export interface StatefulSetInput {
   /** Pods controlled by the StatefulSet, including terminating pods. */
   readonly pods: readonly Pod[];
   /** The revision for pods below the partition. */
-  readonly current: ControllerRevision;
+  readonly current: Manifest<ControllerRevision>;
   /** The revision of the current template. */
-  readonly update: ControllerRevision;
+  readonly update: Manifest<ControllerRevision>;
   readonly nowMs: number;
 }
 
@@ -44,7 +44,7 @@ export function planStatefulSet(input: StatefulSetInput): StatefulSetPlan {
 }
 
 interface PodsPlan {
-  readonly create: readonly Pod[];
+  readonly create: readonly Draft<Pod>[];
   readonly remove: readonly Pod[];
   /** Set while surplus pods must stay, because a desired pod is unavailable. */
   readonly isScaleDownBlocked?: true;
@@ -60,7 +60,7 @@ function planPods(input: StatefulSetInput): PodsPlan {
   if (statefulSet.metadata.deletionTimestamp) return nothing;
   const { wanted, surplus } = byOrdinal(input);
   const isOrdered = statefulSet.spec?.podManagementPolicy !== "Parallel";
-  const create: Pod[] = [];
+  const create: Draft<Pod>[] = [];
   const remove: Pod[] = [];
   const endOrdinal = startOrdinalOf(statefulSet) + replicasOf(statefulSet);
   for (let ordinal = startOrdinalOf(statefulSet); ordinal < endOrdinal && create.length < createMax; ordinal++) {
@@ -101,7 +101,10 @@ function byOrdinal({ statefulSet, pods }: StatefulSetInput) {
  * A pod below the partition is recreated from its old revision. Without `rollingUpdate`, so is a pod that the rollout
  * has not reached.
  */
-function revisionFor({ statefulSet, current, update }: StatefulSetInput, ordinal: number): ControllerRevision {
+function revisionFor(
+  { statefulSet, current, update }: StatefulSetInput,
+  ordinal: number,
+): Manifest<ControllerRevision> {
   const { type, rollingUpdate } = statefulSet.spec?.updateStrategy ?? {};
   const oldCount =
     type === "RollingUpdate" && !rollingUpdate ? (statefulSet.status?.currentReplicas ?? 0) : partitionOf(statefulSet);
@@ -137,7 +140,7 @@ function planUpdate(input: StatefulSetInput, members: ReadonlyMap<number, Pod>):
 function planStatus(input: StatefulSetInput, removed: ReadonlySet<Pod>): StatefulSetStatus {
   const { statefulSet, pods, current, update } = input;
   const staying = pods.filter((pod) => !isTerminating(pod) && !removed.has(pod));
-  const countOf = (revision: ControllerRevision) =>
+  const countOf = (revision: Manifest<ControllerRevision>) =>
     staying.filter((pod) => revisionOf(pod) === revision.metadata.name).length;
   const ready = pods.filter((pod) => pod.status?.phase === "Running" && isPodReady(pod));
   const updatedReplicas = countOf(update);

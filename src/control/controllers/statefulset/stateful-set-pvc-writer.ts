@@ -1,5 +1,5 @@
 /** Creates the PersistentVolumeClaims for a StatefulSet's pods and maintains their owner references. */
-import { controllerOf, isControlledBy, isReason, keyOf } from "#api/index.ts";
+import { controllerOf, type Draft, isControlledBy, isReason, keyOf } from "#api/index.ts";
 import type { StatefulSet } from "#api/types/apps.v1.ts";
 import type { PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import {
@@ -28,7 +28,7 @@ export class StatefulSetPvcWriter {
   /**
    * Creates the pod's missing PVCs. Returns false while a PVC from an earlier pod with the same name is being deleted.
    */
-  async create(statefulSet: StatefulSet, pod: Pod): Promise<boolean> {
+  async create(statefulSet: StatefulSet, pod: Draft<Pod>): Promise<boolean> {
     for (const claim of statefulSetPvcsOf(statefulSet, ordinalOf(statefulSet, pod)!).values()) {
       const present = this.#claims.get(keyOf(claim));
       if (!present) await this.#createOne(statefulSet, pod, claim);
@@ -37,7 +37,7 @@ export class StatefulSetPvcWriter {
     return true;
   }
 
-  #checkUsable(statefulSet: StatefulSet, pod: Pod, claim: PersistentVolumeClaim): boolean {
+  #checkUsable(statefulSet: StatefulSet, pod: Draft<Pod>, claim: PersistentVolumeClaim): boolean {
     const { name, deletionTimestamp } = claim.metadata;
     const warn = (reason: string, message: string) =>
       this.#recorder.event(statefulSet, { type: "Warning", reason, message });
@@ -53,7 +53,7 @@ export class StatefulSetPvcWriter {
     return true;
   }
 
-  async #createOne(statefulSet: StatefulSet, pod: Pod, claim: PersistentVolumeClaim): Promise<void> {
+  async #createOne(statefulSet: StatefulSet, pod: Draft<Pod>, claim: Draft<PersistentVolumeClaim>): Promise<void> {
     const { name } = statefulSet.metadata;
     const what = `Create Claim ${claim.metadata.name} Pod ${pod.metadata.name} in StatefulSet ${name}`;
     try {
@@ -85,7 +85,7 @@ export class StatefulSetPvcWriter {
   }
 }
 
-function belongsToEarlierPod({ metadata }: PersistentVolumeClaim, pod: Pod): boolean {
+function belongsToEarlierPod({ metadata }: PersistentVolumeClaim, pod: Draft<Pod>): boolean {
   const { name: podName, uid: podUid } = pod.metadata;
   return (metadata.ownerReferences ?? []).some(
     ({ kind, name, uid }) => kind === "Pod" && name === podName && uid !== podUid,

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Node } from "#api/types/core.v1.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { fencedUnmountTimeoutMs, canDetachVolume, planAttachments, unmountTimeoutMs } from "./plan.ts";
 
 test("a volume without multi-attach support is attached to only one node at a time", () => {
@@ -16,7 +17,7 @@ test.each([
   { ready: "Unknown", unwantedForMs: 0, taint: "node.kubernetes.io/out-of-service", may: true },
 ] as const)("decides whether a mounted volume may be detached: %j", ({ ready, unwantedForMs, taint, may }) => {
   const node: Node = {
-    metadata: {},
+    metadata: liveMeta(),
     spec: { taints: [{ key: taint, effect: "NoExecute" }] },
     status: { volumesInUse: ["v"], conditions: [{ type: "Ready", status: ready }] },
   };
@@ -28,7 +29,10 @@ test.each([
   { ready: "Unknown", unwantedForMs: fencedUnmountTimeoutMs - 1, may: false },
   { ready: "False", unwantedForMs: fencedUnmountTimeoutMs, may: false },
 ])("pod fencing shortens the force-detach timeout only on an unreachable node: %j", ({ ready, unwantedForMs, may }) => {
-  const node = { metadata: {}, status: { volumesInUse: ["v"], conditions: [{ type: "Ready", status: ready }] } };
+  const node = {
+    metadata: liveMeta(),
+    status: { volumesInUse: ["v"], conditions: [{ type: "Ready", status: ready }] },
+  };
   expect(canDetachVolume({ node, volume: "v", unwantedForMs, isFenced: true })).toBe(may);
 });
 
@@ -38,6 +42,9 @@ test.each([
   { ready: "True", unwantedForMs: 0, may: false },
   { ready: "True", unwantedForMs: unmountTimeoutMs, may: true },
 ])("decides whether a volume may be detached from a deleted node: %j", ({ ready, unwantedForMs, may }) => {
-  const deletedNode = { metadata: {}, status: { volumesInUse: ["v"], conditions: [{ type: "Ready", status: ready }] } };
+  const deletedNode = {
+    metadata: liveMeta(),
+    status: { volumesInUse: ["v"], conditions: [{ type: "Ready", status: ready }] },
+  };
   expect(canDetachVolume({ node: undefined, deletedNode, volume: "v", unwantedForMs })).toBe(may);
 });

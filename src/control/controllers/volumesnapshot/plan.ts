@@ -1,6 +1,7 @@
 /** Builds a snapshot's VolumeSnapshotContent, and derives the snapshot's status from it. Pure. */
 import {
   defaultClassOf,
+  type Draft,
   formatQuantity,
   formatTime,
   quantityFromValue,
@@ -67,7 +68,7 @@ export function newSnapshotContent(
   snapshot: VolumeSnapshot,
   { spec }: PersistentVolume,
   of: VolumeSnapshotClass,
-): VolumeSnapshotContent {
+): Draft<VolumeSnapshotContent> {
   const { name, namespace, uid } = snapshot.metadata;
   return {
     metadata: {

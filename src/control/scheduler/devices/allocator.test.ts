@@ -11,6 +11,7 @@ import type {
   ResourceClaim,
   ResourceSlice,
 } from "#api/types/resource.v1.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { testNode } from "../test-objects.ts";
 import { allocateDevices } from "./allocator.ts";
 import { testClaim, testClass, testDevices, testDriver, testRequest, testSlice } from "./test-devices.ts";
@@ -282,7 +283,7 @@ describe("device pools", () => {
   const all = asking(testRequest("r", { allocationMode: "All", count: undefined }));
   const part = (name: string, devices: readonly Device[], generation: number, resourceSliceCount: number) => {
     const slice = local(devices, { pool: { name: "n1", generation, resourceSliceCount } });
-    return { ...slice, metadata: { name } };
+    return { ...slice, metadata: liveMeta({ name }) };
   };
 
   test("an incomplete pool is not used", () => {

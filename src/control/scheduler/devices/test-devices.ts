@@ -9,6 +9,7 @@ import type {
   ResourceSlice,
   ResourceSliceSpec,
 } from "#api/types/resource.v1.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { ResourceClaimCache } from "./claim-cache.ts";
 import type { DeviceLister } from "./claims.ts";
 import { DevicePools } from "./pools.ts";
@@ -26,7 +27,7 @@ export function testSlice(
 }
 
 export function testClass(name: string, spec: DeviceClass["spec"] = {}): DeviceClass {
-  return { metadata: { name }, spec };
+  return { metadata: liveMeta({ name }), spec };
 }
 
 /** Returns a request for one device of the class `gpu`, unless `exactly` says otherwise. */

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { explainPod, planPods } from "./explain.ts";
 import { withPlannedStorage } from "./planned-storage.ts";
 import { testNode, testState, testPod, type SchedulerTestPodOptions } from "../test-objects.ts";
@@ -117,7 +118,7 @@ test("a dry run takes the manifest's PVCs into account", () => {
   const { snapshot } = testState(nodes);
   const using = (claimName: string) =>
     testPod(claimName, { spec: { volumes: [{ name: "d", persistentVolumeClaim: { claimName } }] } });
-  const claim = { metadata: { name: "data", namespace: "default" }, spec: { storageClassName: "" } };
+  const claim = { metadata: namespacedMeta({ name: "data", namespace: "default" }), spec: { storageClassName: "" } };
   const planned = planPods(
     { pods: [using("data"), using("other")] },
     withPlannedStorage(snapshot, { claims: [claim], volumes: [] }),

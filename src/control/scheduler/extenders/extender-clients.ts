@@ -2,6 +2,7 @@
  * Calls HTTP extenders as kube-scheduler does (k8s.io/kube-scheduler/extender/v1). Extenders remove nodes, add to
  * scores, choose among preemptions, and bind pods.
  */
+import type { Draft } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
 import type { ScoredNode } from "../decision/decision.ts";
@@ -178,7 +179,7 @@ function throwError(answer: unknown): void {
 function applyFilter(answer: unknown, scores: Map<string, number>, reasons: Map<string, number>): void {
   throwError(answer);
   const { nodenames, nodes, failednodes, failedandunresolvablenodes } = lowerCased(answer);
-  const items = (lowerCased(nodes).items ?? []) as readonly Node[];
+  const items = (lowerCased(nodes).items ?? []) as readonly Draft<Node>[];
   const kept = new Set((nodenames as readonly string[] | undefined) ?? items.map((each) => each.metadata.name));
   const failed = { ...(failednodes as object), ...(failedandunresolvablenodes as object) } as Record<string, string>;
   for (const name of [...scores.keys()]) {

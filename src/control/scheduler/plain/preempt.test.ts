@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import type { Pod } from "#api/types/core.v1.ts";
 import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import {
   testNode,
   testState,
@@ -24,7 +25,11 @@ function pod(name: string, { priority = 0, startTime, ...input }: Placed = {}): 
 }
 
 function budget(labels: Record<string, string>, disruptionsAllowed: number): PodDisruptionBudget {
-  return { metadata: { name: "b" }, spec: { selector: { matchLabels: labels } }, status: { disruptionsAllowed } };
+  return {
+    metadata: namespacedMeta({ name: "b" }),
+    spec: { selector: { matchLabels: labels } },
+    status: { disruptionsAllowed },
+  };
 }
 
 function stateWith(pods: readonly Pod[], options: TestStateOptions = {}): TestState {

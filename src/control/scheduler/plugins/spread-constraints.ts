@@ -1,5 +1,6 @@
 /** Topology spread constraints of a pod, or the default ones of its profile, prepared for many nodes. Pure. */
 import {
+  type Draft,
   hasUntoleratedTaint,
   nodePredicateFromPod,
   selectorFromLabelSelector,
@@ -73,7 +74,7 @@ function spreadConstraint(
 ): SpreadConstraint {
   const isWanted = nodeAffinityPolicy === "Ignore" ? undefined : nodePredicateFromPod(template.pod);
   const honorsTaints = nodeTaintsPolicy === "Honor";
-  const includes = (node: Node) =>
+  const includes = (node: Draft<Node>) =>
     (!isWanted || isWanted(node)) && (!honorsTaints || !hasUntoleratedTaint(node, template.tolerations));
   return {
     topologyKey,

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import type { PluginName } from "../configuration/profile.ts";
 import fc from "fast-check";
 import type { ClusterEventType } from "../state/cluster-state.ts";
@@ -8,7 +9,7 @@ import { defaultBackoff, SchedulingQueue, unschedulableMaxMs, type QueuedPod } f
 
 const templates = new PodTemplates();
 const info = (name: string, priority = 0) =>
-  templates.podInfo({ metadata: { name, uid: name }, spec: { containers: [], priority } });
+  templates.podInfo({ metadata: namespacedMeta({ name, uid: name }), spec: { containers: [], priority } });
 const { initialMs } = defaultBackoff;
 const fit = new Set<PluginName>(["NodeResourcesFit"]);
 const event = (type: ClusterEventType) => ({ type });

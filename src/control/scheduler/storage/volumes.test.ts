@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import type { PersistentVolume, PersistentVolumeClaim, Pod, Volume } from "#api/types/core.v1.ts";
 import type { CSINode, CSIStorageCapacity, StorageClass } from "#api/types/storage.v1.ts";
+import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import { annSelectedNode, type StorageLister } from "./claims.ts";
 import { noStorage, testNode, testState, testPod } from "../test-objects.ts";
 import { planScheduling } from "../plain/plan.ts";
@@ -18,15 +19,15 @@ interface Storage {
 }
 
 const classes: readonly StorageClass[] = [
-  { metadata: { name: "late" }, provisioner: "example.test/disk", volumeBindingMode: "WaitForFirstConsumer" },
+  { metadata: liveMeta({ name: "late" }), provisioner: "example.test/disk", volumeBindingMode: "WaitForFirstConsumer" },
   {
-    metadata: { name: "local" },
+    metadata: liveMeta({ name: "local" }),
     provisioner: "kubernetes.io/no-provisioner",
     volumeBindingMode: "WaitForFirstConsumer",
   },
-  { metadata: { name: "now" }, provisioner: "example.test/disk", volumeBindingMode: "Immediate" },
+  { metadata: liveMeta({ name: "now" }), provisioner: "example.test/disk", volumeBindingMode: "Immediate" },
   {
-    metadata: { name: "only-b" },
+    metadata: liveMeta({ name: "only-b" }),
     provisioner: "example.test/disk",
     volumeBindingMode: "WaitForFirstConsumer",
     allowedTopologies: [{ matchLabelExpressions: [{ key: zone, values: ["z-b"] }] }],
@@ -42,7 +43,7 @@ function lister({ claims = [], volumes = [], csiNodes = [], capacities }: Storag
     freeVolumes: (wanted) => volumes.filter((each) => !each.spec?.claimRef && each.spec?.storageClassName === wanted),
     storageClass: (name) => classes.find((each) => each.metadata.name === name),
     csiNode: (name) => csiNodes.find((each) => each.metadata.name === name),
-    csiDriver: (name) => ({ metadata: { name }, spec: { storageCapacity: capacities !== undefined } }),
+    csiDriver: (name) => ({ metadata: liveMeta({ name }), spec: { storageCapacity: capacities !== undefined } }),
     capacities: (wanted) => (capacities ?? []).filter((each) => each.storageClassName === wanted),
   };
 }
@@ -59,7 +60,7 @@ function claim(
     resources: { requests: { storage: "1Gi" } },
     ...input,
   };
-  return { metadata: { name, namespace: "default", annotations }, spec };
+  return { metadata: namespacedMeta({ name, namespace: "default", annotations }), spec };
 }
 
 const boundClaim = (
@@ -76,7 +77,7 @@ function volume(
 ): PersistentVolume {
   const matchExpressions = [{ key: "kubernetes.io/hostname", operator: "In" as const, values: [on] }];
   return {
-    metadata: { name, labels },
+    metadata: liveMeta({ name, labels }),
     spec: {
       capacity: { storage: "2Gi" },
       accessModes: ["ReadWriteOnce"],
@@ -143,7 +144,7 @@ test("provisioning respects CSIStorageCapacity", () => {
     capacity: string,
     more: Partial<CSIStorageCapacity> = {},
   ): CSIStorageCapacity => ({
-    metadata: { name: location },
+    metadata: namespacedMeta({ name: location }),
     storageClassName: "late",
     capacity,
     nodeTopology: { matchLabels: { [zone]: `z-${location}` } },
@@ -160,7 +161,7 @@ test("provisioning respects CSIStorageCapacity", () => {
 
 test("a pod is placed where its new volumes leave the most free capacity", () => {
   const available = (location: string, capacity: string): CSIStorageCapacity => ({
-    metadata: { name: location },
+    metadata: namespacedMeta({ name: location }),
     storageClassName: "late",
     capacity,
     nodeTopology: { matchLabels: { [zone]: `z-${location}` } },
@@ -214,8 +215,8 @@ test("in-tree volumes count toward the attach limit on nodes with CSI migration"
     claims: ["one", "two", "three"].map((name) => boundClaim(name, name)),
     volumes: [disk("one"), disk("two"), disk("three")],
     csiNodes: [
-      { metadata: { name: "a", annotations }, spec: { drivers } },
-      { metadata: { name: "b" }, spec: { drivers } },
+      { metadata: liveMeta({ name: "a", annotations }), spec: { drivers } },
+      { metadata: liveMeta({ name: "b" }), spec: { drivers } },
     ],
   };
   const others = [using("o", claimed("one"), "a"), using("o2", claimed("two"), "b")];

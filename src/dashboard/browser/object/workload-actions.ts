@@ -5,7 +5,7 @@ import type { Deployment } from "#api/types/apps.v1.ts";
 import type { CronJob } from "#api/types/batch.v1.ts";
 import { imagePatch, jobFromCronJob, restartPatch, specPatch } from "../../model/changes.ts";
 import { wellKnownResources } from "../../model/resources.ts";
-import { type Workload } from "../../model/summaries.ts";
+import type { Workload } from "../../model/summaries.ts";
 import { showConfirmation } from "../components/dialogs.tsx";
 import { create } from "../state/api.ts";
 import { clock } from "../state/clock.ts";

@@ -8,7 +8,7 @@ import {
   readyColumn,
   stringProperty,
 } from "#api/bundled/index.ts";
-import type { KubeObject } from "#api/index.ts";
+import type { LiveObject } from "#api/index.ts";
 import type { Condition } from "#api/types/meta.v1.ts";
 
 const alertFormats = ["ntfy", "slack", "alertmanager", "heartbeat"] as const;
@@ -17,7 +17,7 @@ export type AlertFormat = (typeof alertFormats)[number];
 /** Namespace of the Secret that holds the URL, under the key `url`. */
 export const alertSecretNamespace = "kube-system";
 
-export interface AlertReceiver extends KubeObject {
+export interface AlertReceiver extends LiveObject {
   readonly spec: {
     readonly format: AlertFormat;
     readonly secretName: string;

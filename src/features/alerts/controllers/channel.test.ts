@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld, withoutJitter } from "#lib/base/fake-world.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import type { AlertReceiver, AlertReceiverStatus } from "../api/alert-receiver.ts";
 import { AlertChannel } from "./channel.ts";
 import type { AlertPayload } from "./formats.ts";
@@ -21,7 +22,10 @@ const alert = (name: string, more: Partial<Alert> = {}): Alert => ({
 /** The receiver has had its greeting. */
 async function setUp(spec: Partial<AlertReceiver["spec"]> = {}) {
   const world = withoutJitter(createFakeWorld());
-  const receiver: AlertReceiver = { metadata: { name: "home" }, spec: { format: "ntfy", secretName: "s", ...spec } };
+  const receiver: AlertReceiver = {
+    metadata: liveMeta({ name: "home" }),
+    spec: { format: "ntfy", secretName: "s", ...spec },
+  };
   const server = { isDown: false, attempts: 0 };
   let posted: AlertPayload[] = [];
   const post = async (_destination: unknown, payload: AlertPayload) => {

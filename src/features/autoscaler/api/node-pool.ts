@@ -7,12 +7,12 @@ import {
   readyColumn,
   stringProperty,
 } from "#api/bundled/index.ts";
-import type { KubeObject } from "#api/index.ts";
+import type { LiveObject } from "#api/index.ts";
 import type { JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
 import type { Taint } from "#api/types/core.v1.ts";
 import type { Condition } from "#api/types/meta.v1.ts";
 
-export interface NodePool extends KubeObject {
+export interface NodePool extends LiveObject {
   readonly spec: NodePoolSpec;
   readonly status?: NodePoolStatus;
 }

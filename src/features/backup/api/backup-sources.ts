@@ -4,6 +4,7 @@
  */
 import {
   containersOf,
+  type Draft,
   fnv1a32,
   hostMountsOf,
   hostPathId,
@@ -12,6 +13,7 @@ import {
   isLocalVolume,
   keyOf,
   localVolumeNodeOf,
+  type Manifest,
   normalizeHostPath,
   parseHostPathId,
   pathsOverlap,
@@ -68,7 +70,7 @@ export function withoutSpecialFiles(sources: readonly BackupSource[], all: reado
 }
 
 /** Returns a rule whose name is derived from its source, so that a later decision replaces an earlier one. */
-export function newBackupRule(spec: BackupRule["spec"]): BackupRule {
+export function newBackupRule(spec: Manifest<BackupRule>["spec"]): Manifest<BackupRule> {
   const words = spec.source.toLowerCase().replace(/[^a-z0-9]+/g, "-");
   const name = `${words.slice(-60)}-${fnv1a32(spec.source).toString(16)}`.replace(/^-+/, "");
   return { apiVersion: "kubun.dev/v1alpha1", kind: "BackupRule", metadata: { name }, spec };
@@ -78,7 +80,7 @@ export const claimOfVolume = ({ spec }: PersistentVolume): string =>
   spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : "";
 
 /** Reports whether a volume, or its name, has passed to another namespace since the backup. */
-export const hasChangedNamespace = ({ claim }: BackedUpVolume, { spec }: PersistentVolume): boolean =>
+export const hasChangedNamespace = ({ claim }: BackedUpVolume, { spec }: Draft<PersistentVolume>): boolean =>
   claim !== "" && spec?.claimRef !== undefined && !claim.startsWith(`${spec.claimRef.namespace}/`);
 
 export const nfsShareId = ({ server, path }: { readonly server?: string; readonly path?: string }): string =>

@@ -1,4 +1,5 @@
 /** The backup kinds, and the pure functions that the rest of the feature shares. */
+import type { Manifest } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { backupRuleDefinition } from "./kinds/backup-rule.ts";
 import { backupDefinition, backupScheduleDefinition } from "./kinds/backup.ts";
@@ -10,7 +11,7 @@ export * from "./kinds/backup-rule.ts";
 export * from "./kinds/backup.ts";
 export * from "./kinds/restore.ts";
 
-export const backupKinds: readonly CustomResourceDefinition[] = [
+export const backupKinds: readonly Manifest<CustomResourceDefinition>[] = [
   backupDefinition,
   backupRuleDefinition,
   backupScheduleDefinition,

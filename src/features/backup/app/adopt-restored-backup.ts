@@ -5,7 +5,7 @@
  */
 import * as v from "valibot";
 import { type Client, ignoreAlreadyExists, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
-import { hostMountsOf, pinnedByAnnotation } from "#api/index.ts";
+import { type Draft, hostMountsOf, pinnedByAnnotation } from "#api/index.ts";
 import { dictionary, opaqueObject } from "#lib/base/schema/index.ts";
 import {
   backupSecretNamespace,
@@ -86,7 +86,7 @@ export async function adoptRestoredBackup(
     volumes.filter(({ name, hostPath, external }) => present.has(name) && !hostPath && !external),
     ({ group }) => group,
   );
-  const wanted: Restore[] = Array.from(groups.values(), (group, index) => ({
+  const wanted: Draft<Restore>[] = Array.from(groups.values(), (group, index) => ({
     metadata: { name: `${backupName}-${index + 1}` },
     spec: { backupName, policy: "Missing", volumes: group.map(({ name }) => ({ source: name, volumeName: name })) },
   }));

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Pod } from "#api/types/core.v1.ts";
+import { asCreated, liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import { type Backup, type BackupSchedule, type BackupStatus, newBackupRule } from "../api/index.ts";
 import { type BackupLeaveInput, leaveBlockersOf } from "./leave-blockers.ts";
 
@@ -17,14 +18,14 @@ const scheduleAt = (location: string) => ({
   schedules: [{ metadata: { name: "daily" }, spec: { target: { location } } } as BackupSchedule],
 });
 const writer = (kind: string): Pod => ({
-  metadata: { ownerReferences: [{ apiVersion: "v1", kind, name: "a", uid: "1", controller: true }] },
+  metadata: namespacedMeta({ ownerReferences: [{ apiVersion: "v1", kind, name: "a", uid: "1", controller: true }] }),
   spec: {
     nodeName: "m1",
     volumes: [{ name: "data", hostPath: { path: "/srv/db" } }],
     containers: [{ name: "db", volumeMounts: [{ name: "data", mountPath: "/data" }] }],
   },
 });
-const included = (source: string) => ({ rules: [newBackupRule({ source, action: "Include" })] });
+const included = (source: string) => ({ rules: [asCreated(newBackupRule({ source, action: "Include" }))] });
 
 test.each<[string, Partial<BackupLeaveInput>, string[]]>([
   ["the only copy of a backup", backupAt(["node:m1:/mnt/disk"]), ["backup monday"]],
@@ -44,7 +45,7 @@ test.each<[string, Partial<BackupLeaveInput>, string[]]>([
   ["a backed-up host path without a pod", included("m1:/srv/db"), ["/srv/db"]],
   ["another node's host path", included("m2:/srv/db"), []],
 ])("determines what blocks a node from leaving, given %s", (_title, input, named) => {
-  const nodes = ["m1", "m2"].map((name) => ({ metadata: { name } }));
+  const nodes = ["m1", "m2"].map((name) => ({ metadata: liveMeta({ name }) }));
   const blockers = leaveBlockersOf({
     nodeName: "m1",
     nodes,

@@ -9,6 +9,7 @@ import {
 } from "#api/index.ts";
 import { nodePoolLabel } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import type { Backup, BackupSchedule, BackedUpVolume } from "../api/kinds/backup.ts";
 import { type BackupInput, groupBackupSources, planBackup, planImageBackup } from "./backup/plan.ts";
 import { planNamespaceRestore } from "./restore/namespace-plan.ts";
@@ -21,7 +22,7 @@ const nowMs = Date.parse("2026-12-26T12:00:00Z");
 function backup(hoursAgo: number, status: object = {}): Backup {
   const time = formatTime(nowMs - hoursAgo * hourMs);
   return {
-    metadata: { name: `${hoursAgo}h` },
+    metadata: liveMeta({ name: `${hoursAgo}h` }),
     spec: { target },
     status: { phase: "Completed", startTime: time, completionTime: time, ...status },
   };
@@ -29,7 +30,7 @@ function backup(hoursAgo: number, status: object = {}): Backup {
 
 describe("a backup", () => {
   const node = (name: string, ready = "True"): Node => ({
-    metadata: { name, labels: name.startsWith("s") ? { [serverLabel]: "" } : {} },
+    metadata: liveMeta({ name, labels: name.startsWith("s") ? { [serverLabel]: "" } : {} }),
     status: { conditions: [{ type: "Ready", status: ready }] },
   });
   const volume = (
@@ -115,7 +116,7 @@ describe("a backup schedule", () => {
     more: Partial<BackupScheduleInput> = {},
   ) => {
     const schedule = {
-      metadata: { creationTimestamp: formatTime(nowMs - hourMs) },
+      metadata: liveMeta({ creationTimestamp: formatTime(nowMs - hourMs) }),
       spec: { schedule: "0 3 * * *", target, ...spec },
     };
     return planBackupSchedule({ schedule, backups, volumeNames: new Set(), inUse: new Set(), nowMs, ...more });
@@ -188,7 +189,7 @@ describe("a backup schedule", () => {
     const ahead = backup(-30 * 24, { sequence: 1 });
     const wrong = { lastScheduleTime: ahead.status!.startTime, overdueTime: ahead.status!.startTime };
     const at = (hours: number, status: object) => {
-      const schedule = { metadata: {}, spec: { schedule: "0 3 * * *", target }, status };
+      const schedule = { metadata: liveMeta(), spec: { schedule: "0 3 * * *", target }, status };
       return plan([ahead], {}, { schedule, nowMs: nowMs + hours * hourMs });
     };
     const { status, isDue } = at(0, wrong);
@@ -284,7 +285,7 @@ describe("a backup schedule", () => {
     const time = formatTime(nowMs - hourMs);
     const status = { lastScheduleTime: time, lastSuccessfulTime: time, lastVerificationTime: time };
     const statusOf = (schedule: string) =>
-      plan([], {}, { schedule: { metadata: {}, spec: { schedule, target }, status } }).status;
+      plan([], {}, { schedule: { metadata: liveMeta(), spec: { schedule, target }, status } }).status;
     expect(statusOf("0 3 * * *")).toMatchObject(status);
     expect(statusOf("0 0 31 2 *")).toEqual({ ...status, message: "the schedule never fires" });
     expect(statusOf("often").message).toContain("often");

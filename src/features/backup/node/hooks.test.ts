@@ -1,15 +1,17 @@
 import { expect, test } from "bun:test";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { backupHookOf } from "./hooks.ts";
 import { HostedRepositories } from "./hosted-repositories.ts";
 
 const pod = (prefix: string, fields: Record<string, string>) => ({
-  metadata: {
+  metadata: namespacedMeta({
     namespace: "shop",
     name: "db",
     annotations: Object.fromEntries(
       Object.entries(fields).map(([name, value]) => [`${prefix}hook.backup.velero.io/${name}`, value]),
     ),
-  },
+  }),
+  spec: { containers: [] },
 });
 
 test("hooks use Velero's annotations and defaults", () => {

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Pod } from "#api/types/core.v1.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import type { VolumeBackupJob } from "../api/backups.ts";
 import type { ResticBackupOptions } from "../restic/index.ts";
 import { VolumeBackups, type VolumeBackupsOptions } from "./volume-backups.ts";
@@ -39,7 +40,7 @@ function start() {
   const backups = new VolumeBackups({
     volumes,
     restic: { open: () => ({ saveDirectory }) },
-    pods: (): Pod[] => [{ metadata: { uid: "uid" } }],
+    pods: (): Pod[] => [{ metadata: namespacedMeta({ uid: "uid" }), spec: { containers: [] } }],
     started: Promise.resolve(),
   } as unknown as VolumeBackupsOptions);
   return async (next: Activity) => {

@@ -10,6 +10,7 @@ import {
 } from "#api/index.ts";
 import { keepPodsLabel, hasKeepPodsLabel } from "#api/kubun/index.ts";
 import { withDescribeCommand, type RuleContext } from "#api/problems/index.ts";
+import type { PersistentVolume } from "#api/types/core.v1.ts";
 import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 import {
   backupSecretNamespace,
@@ -212,7 +213,9 @@ export function* failoverProblems(state: BackupState): Iterable<BackupFinding> {
   );
   if (asking.length === 0 || backups === undefined) return;
   const copies = latestVolumeCopies(backups);
-  const volumes = new Map(persistentVolumes.map((volume) => [volume.metadata.name, volume]));
+  const volumes = new Map<string | undefined, PersistentVolume>(
+    persistentVolumes.map((volume) => [volume.metadata.name, volume]),
+  );
   const podsByNamespace = Map.groupBy(pods, ({ metadata }) => metadata.namespace);
   for (const claim of asking) {
     const volume = volumes.get(claim.spec?.volumeName);

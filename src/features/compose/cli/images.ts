@@ -1,7 +1,7 @@
 import type { Pod } from "#api/types/core.v1.ts";
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { listLoadedImages } from "#api/client/index.ts";
-import { pinnedDigestOf } from "#api/index.ts";
+import { type Draft, pinnedDigestOf } from "#api/index.ts";
 import {
   composeServiceOf,
   displayImageOf,
@@ -34,7 +34,7 @@ async function composeImages(io: Io, args: readonly string[], options: Options):
   const rows = workloadsOf(snapshot, args).flatMap((workload) => {
     const service = composeServiceOf(workload)!;
     const pods = servicePodsOf(snapshot, service);
-    const containers: readonly Partial<Pod>[] = pods.length > 0 ? pods : [serviceTemplateOf(workload)];
+    const containers: readonly Partial<Draft<Pod>>[] = pods.length > 0 ? pods : [serviceTemplateOf(workload)];
     return containers.map(({ spec, status }, index) => {
       const image = spec!.containers[0]!.image!;
       const [, Repository, Tag = "latest"] = /^(.*?)(?::([^/:]+))?$/.exec(displayImageOf(image))!;

@@ -1,6 +1,6 @@
 import { escapeEnvReferences } from "#api/application/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
-import { aliasesAnnotation } from "#api/index.ts";
+import { aliasesAnnotation, type Draft } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { podStreamPath, runRemoteCommand } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, parseEnvVariable, UsageError, withProgress } from "#cli/index.ts";
@@ -125,7 +125,7 @@ function withFlags(
 }
 
 /** The pod has the service's volumes and networks, but not its ports or its name. */
-function oneOffPod({ services, namespace }: ConvertedProject, name: string, options: Options): Pod {
+function oneOffPod({ services, namespace }: ConvertedProject, name: string, options: Options): Draft<Pod> {
   const { metadata, spec } = serviceTemplateOf(services.get(name)!.workload);
   const { [composeLabels.service]: label, ...labels } = metadata!.labels!;
   // The service's names must lead to the service, as in `run db psql -h db`.

@@ -3,6 +3,7 @@
  * credentials, so they are stored in a Secret. It has the project label, so `down` deletes it.
  */
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
+import type { Draft } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { decodeSecretText } from "#features/releases/api/index.ts";
 import { getKey } from "#lib/base/index.ts";
@@ -76,7 +77,7 @@ export async function storeComposeFile(
     ...(previous && { "previous.compose.yaml": previous.file, "previous.env": previous.variables }),
   };
   const labels = { [composeLabels.project]: projectLabel(project) };
-  const secret: Secret = {
+  const secret: Draft<Secret> = {
     metadata: { name: secretNameOf(handle), namespace, labels, resourceVersion: replaced?.resourceVersion },
     data: Object.fromEntries(
       Object.entries(texts).map(([key, text]) => [key, toBase64(new TextEncoder().encode(text))]),

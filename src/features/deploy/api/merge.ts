@@ -1,6 +1,6 @@
 /** Combines an application's manifests with its live objects. Pure. */
 import { evictOneAtATimeAnnotation, imageIdsAnnotation } from "#api/application/index.ts";
-import { type KubeObject, localVolumeAnnotations, storageBytes } from "#api/index.ts";
+import { type Draft, type KubeObject, localVolumeAnnotations, storageBytes } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { PersistentVolumeClaim, PodTemplateSpec } from "#api/types/core.v1.ts";
 
@@ -14,7 +14,11 @@ function overlay<T extends KubeObject & { readonly spec?: object }>(live: T, { m
   return { ...live, metadata: { ...live.metadata, labels }, spec: { ...live.spec, ...spec } };
 }
 
-function withTemplate(live: Deployment, manifest: Deployment, template: PodTemplateSpec): Deployment {
+function withTemplate(
+  live: Draft<Deployment>,
+  manifest: Draft<Deployment>,
+  template: PodTemplateSpec,
+): Draft<Deployment> {
   return overlay(live, { ...manifest, spec: { minReadySeconds: undefined, ...manifest.spec!, template } });
 }
 
@@ -23,12 +27,12 @@ function withTemplate(live: Deployment, manifest: Deployment, template: PodTempl
  * volumes that `rollout undo` has restored.
  */
 export const mergeFlags: Merge = (live, manifest) => {
-  const sizeOf = ({ spec }: PersistentVolumeClaim) => storageBytes(spec!.resources?.requests);
+  const sizeOf = ({ spec }: Draft<PersistentVolumeClaim>) => storageBytes(spec!.resources?.requests);
   if (live.metadata.annotations?.[localVolumeAnnotations.imported] && sizeOf(live) > sizeOf(manifest))
     return overlay(live, { metadata: manifest.metadata });
   if (live.kind !== "Deployment") return overlay(live, manifest);
-  const old = (live as Deployment).spec!.template;
-  const next = (manifest as Deployment).spec!.template;
+  const old = (live as Draft<Deployment>).spec!.template;
+  const next = (manifest as Draft<Deployment>).spec!.template;
   const {
     [evictOneAtATimeAnnotation]: _,
     [imageIdsAnnotation]: _ids,
@@ -72,8 +76,8 @@ export const mergeFlags: Merge = (live, manifest) => {
 /** Restores a release's whole pod template. Dropping the time of the last restart would cause another restart. */
 export const mergeRelease: Merge = (live, manifest) => {
   if (live.kind !== "Deployment") return overlay(live, manifest);
-  const { metadata, spec } = (manifest as Deployment).spec!.template;
-  const time = (live as Deployment).spec!.template.metadata?.annotations?.[restartedAt];
+  const { metadata, spec } = (manifest as Draft<Deployment>).spec!.template;
+  const time = (live as Draft<Deployment>).spec!.template.metadata?.annotations?.[restartedAt];
   const annotations = { ...metadata?.annotations, ...(time && { [restartedAt]: time }) };
   return withTemplate(live, manifest, { metadata: { ...metadata, annotations }, spec });
 };

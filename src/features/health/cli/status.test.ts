@@ -1,6 +1,7 @@
 import { problemCatalog } from "#cmd/agent/problems.ts";
 import { expect, test } from "bun:test";
 import { podPathsAnnotation } from "#api/kubun/index.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { formatStatus, summarizeNodes, summarizePods } from "./status.ts";
 
 const pod = (name: string, phase: string, ready: boolean, more: object = {}) =>
@@ -36,7 +37,10 @@ test("pod network paths omit nodes that have left the cluster", () => {
     nodes,
   });
   const annotations = { [podPathsAnnotation]: JSON.stringify([path("n2", "n3"), path("n4")]) };
-  const [first] = summarizeNodes([{ metadata: { name: "n1", annotations } }, { metadata: { name: "n2" } }]);
+  const [first] = summarizeNodes([
+    { metadata: liveMeta({ name: "n1", annotations }) },
+    { metadata: liveMeta({ name: "n2" }) },
+  ]);
   expect(first!.podNetwork).toEqual([path("n2")]);
 });
 

@@ -20,7 +20,7 @@ export function withEffects<Code extends string>(
   const mayHaveEffect = ({ object, severity, code }: Problem) =>
     object.namespace !== undefined && (severity === "critical" || code === "PodNodeDown");
   if (!hasAllWorkloads(state) || !problems.some(mayHaveEffect)) return problems;
-  const nodes = new Map(state.nodes?.map((node) => [node.metadata.name, node]));
+  const nodes = new Map<string | undefined, Node>(state.nodes?.map((node) => [node.metadata.name, node]));
   const effects = effectsByObject(state, nodes);
   return problems.map((problem) => {
     const effect = mayHaveEffect(problem) && effects.get(problemObjectKeyOf(problem.object));

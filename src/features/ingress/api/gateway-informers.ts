@@ -5,13 +5,13 @@
 import type { InformerSet } from "#api/client/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import type { Informer, InformerChange } from "#api/client/index.ts";
-import type { KubeObject } from "#api/index.ts";
+import type { LiveObject } from "#api/index.ts";
 import { thirdPartyKeys } from "#api/kubun/index.ts";
 import { gatewayResources } from "./kinds/gateway-api.ts";
 import type { ThirdPartyPolicy } from "./routing/gateway/third-party-policies.ts";
 
 /** Called without a change when an informer finishes its initial sync. */
-type Handler = (change?: InformerChange<KubeObject>) => void;
+type Handler = (change?: InformerChange<LiveObject>) => void;
 type Others = ReturnType<typeof open>;
 
 export class GatewayInformers {
@@ -68,7 +68,7 @@ export class GatewayInformers {
   #open(): Others {
     const others = open(this.#informers);
     const { definitions, ...routing } = others;
-    const informers: readonly Informer<KubeObject>[] = Object.values(routing);
+    const informers: readonly Informer<LiveObject>[] = Object.values(routing);
     for (const each of informers) this.#follow(each);
     definitions.subscribe(({ object }) => this.#followPolicies(object.metadata.name!));
     void definitions.synced.then(() => this.#changed());
@@ -83,12 +83,12 @@ export class GatewayInformers {
     this.#follow(policies);
   }
 
-  #follow(informer: Informer<KubeObject>): void {
+  #follow(informer: Informer<LiveObject>): void {
     informer.subscribe((change) => this.#changed(change));
     void informer.synced.then(() => this.#changed());
   }
 
-  #changed(change?: InformerChange<KubeObject>): void {
+  #changed(change?: InformerChange<LiveObject>): void {
     for (const handler of this.#handlers) handler(change);
   }
 }
@@ -100,6 +100,6 @@ const open = (informers: InformerSet) => ({
   tlsRoutes: informers.informer(gatewayResources.tlsRoutes, { isOptional: true }),
   tlsPolicies: informers.informer(gatewayResources.tlsPolicies, { isOptional: true }),
   grants: informers.informer(gatewayResources.grants),
-  namespaces: informers.informer<KubeObject>(resourceReferences.namespaces, { metadataOnly: true }),
-  definitions: informers.informer<KubeObject>(resourceReferences.customResourceDefinitions, { metadataOnly: true }),
+  namespaces: informers.informer<LiveObject>(resourceReferences.namespaces, { metadataOnly: true }),
+  definitions: informers.informer<LiveObject>(resourceReferences.customResourceDefinitions, { metadataOnly: true }),
 });

@@ -1,4 +1,5 @@
 /** The Gateway API kinds and kubun's own ingress kinds. `routing/` derives the route table from them. */
+import type { Manifest } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { hostClaimDefinition } from "./kinds/host-claim.ts";
 import { routeReportDefinition } from "./kinds/route-report.ts";
@@ -8,4 +9,4 @@ export * from "./kinds/gateway-api.ts";
 export * from "./kinds/host-claim.ts";
 export * from "./kinds/route-report.ts";
 
-export const ingressKinds: readonly CustomResourceDefinition[] = [hostClaimDefinition, routeReportDefinition];
+export const ingressKinds: readonly Manifest<CustomResourceDefinition>[] = [hostClaimDefinition, routeReportDefinition];

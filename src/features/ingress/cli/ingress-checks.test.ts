@@ -1,12 +1,17 @@
 import { expect, test } from "bun:test";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import { nginxPrefix } from "#features/ingress/api/routing/index.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { checkIngresses } from "./ingress-checks.ts";
 
 function ingress(namespace: string, host: string, annotation?: string, ingressClassName = "nginx"): Ingress {
   const backend = { service: { name: "web", port: { number: 80 } } };
   return {
-    metadata: { namespace, name: "web", annotations: annotation ? { [nginxPrefix + annotation]: "1" } : {} },
+    metadata: namespacedMeta({
+      namespace,
+      name: "web",
+      annotations: annotation ? { [nginxPrefix + annotation]: "1" } : {},
+    }),
     spec: { ingressClassName, rules: [{ host, http: { paths: [{ path: "/", pathType: "Prefix", backend }] } }] },
   };
 }
@@ -34,7 +39,7 @@ test("the check reports an internal IngressClass and a global allow list in the 
   const data = { "whitelist-source-range": "10.0.0.0/8", "use-gzip": "true", "enable-modsecurity": "false" };
   const lines = linesOf(
     [ingress("a", "a.test"), ingress("b", "b.test", "", "internal")],
-    [{ metadata: { name: "c" }, data }],
+    [{ metadata: namespacedMeta({ name: "c" }), data }],
   );
   expect(lines.slice(2)).toEqual([
     expect.stringMatching(/^warning .*internal, nginx.*allow list/),

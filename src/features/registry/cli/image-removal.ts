@@ -1,6 +1,6 @@
 /** What `agent image prune` and `agent image rm` share. */
 import { type Client, deleteNamespaceImage, readImagesInUse } from "#api/client/index.ts";
-import { type ClusterImage, clusterImages, imageNamespaceOf, isReason } from "#api/index.ts";
+import { type ClusterImage, clusterImages, imageNamespaceOf, isReason, type Manifest } from "#api/index.ts";
 import type { Io } from "#cli/index.ts";
 import { listLockedApplications } from "#features/releases/api/index.ts";
 
@@ -15,14 +15,14 @@ export async function readImageUsage({ clock }: Io, client: Client, namespace: s
   return {
     users,
     /** Returns a running deployment that could be about to use the image. */
-    deploymentOf({ spec }: ClusterImage): string | undefined {
+    deploymentOf({ spec }: Manifest<ClusterImage>): string | undefined {
       const found = locked.find((each) => [undefined, each.namespace].includes(imageNamespaceOf(spec.reference)));
       return found && `running deployment of ${found.namespace}/${found.application}`;
     },
   };
 }
 
-export async function deleteIfUnchanged(client: Client, image: ClusterImage): Promise<boolean> {
+export async function deleteIfUnchanged(client: Client, image: Manifest<ClusterImage>): Promise<boolean> {
   const { name = "", resourceVersion } = image.metadata;
   try {
     if (imageNamespaceOf(image.spec.reference)) await deleteNamespaceImage(client, image);

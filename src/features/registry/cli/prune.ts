@@ -3,6 +3,7 @@ import {
   type ClusterImage,
   imageNamespaceOf,
   isDigestReference,
+  type Manifest,
   pinnedDigestOf,
   withoutTaggedDigests,
 } from "#api/index.ts";
@@ -31,7 +32,7 @@ export const imagePruneCommand = syntax.plans(planPrune);
 
 async function planPrune(io: Io, options: Options): Promise<Plan> {
   const session = await openSession(io, options);
-  const tryRemove = (image: ClusterImage) => deleteIfUnchanged(session.client, image);
+  const tryRemove = (image: Manifest<ClusterImage>) => deleteIfUnchanged(session.client, image);
   return {
     interaction: "quiet",
     describe: async () => reportOf("would remove", await prune(io, session, options, async () => true)),
@@ -44,16 +45,16 @@ async function prune(
   io: Io,
   session: Session,
   options: Options,
-  tryRemove: (image: ClusterImage) => Promise<boolean>,
-): Promise<readonly ClusterImage[]> {
+  tryRemove: (image: Manifest<ClusterImage>) => Promise<boolean>,
+): Promise<readonly Manifest<ClusterImage>[]> {
   const { images, namespace } = await listVisibleImages(io, session, options.namespace);
   const owned = images.filter(({ spec }) => namespace === undefined || imageNamespaceOf(spec.reference) === namespace);
-  const removed: ClusterImage[] = [];
+  const removed: Manifest<ClusterImage>[] = [];
   const deployments = new Set<string>();
   await withProgress(io, "pruning images", async () => {
     const usage = await readImageUsage(io, session.client, namespace);
     const used = new Set(usage.users.keys());
-    const remove = async (unused: readonly ClusterImage[]) => {
+    const remove = async (unused: readonly Manifest<ClusterImage>[]) => {
       for (const image of unused) {
         const deployment = usage.deploymentOf(image);
         if (deployment) deployments.add(deployment);
@@ -75,7 +76,7 @@ async function prune(
   return withoutTaggedDigests(removed);
 }
 
-function reportOf(verb: string, images: readonly ClusterImage[]): Report {
+function reportOf(verb: string, images: readonly Manifest<ClusterImage>[]): Report {
   const data = images.map(({ spec: { reference, id, sizeBytes } }) => ({ reference, id, sizeBytes }));
   if (data.length === 0) return { text: "", data };
   const rows = data.map(({ reference, id, sizeBytes }) => [reference, shortImageId(id), formatBytes(sizeBytes)]);
@@ -84,9 +85,12 @@ function reportOf(verb: string, images: readonly ClusterImage[]): Report {
 }
 
 /** An image that is used by digest or ID keeps its tags, because the next deployment resolves them. */
-function findUnusedTags(images: readonly ClusterImage[], used: ReadonlySet<string>): readonly ClusterImage[] {
+function findUnusedTags(
+  images: readonly Manifest<ClusterImage>[],
+  used: ReadonlySet<string>,
+): readonly Manifest<ClusterImage>[] {
   const names = new Set([...used].flatMap((each) => [normalizeImageName(each), each.split("@").at(-1)]));
-  const isUsed = ({ spec }: ClusterImage) =>
+  const isUsed = ({ spec }: Manifest<ClusterImage>) =>
     [spec.reference, spec.id, spec.digest, pinnedDigestOf(spec)].some((name) => names.has(name));
   const usedIds = new Set(images.filter(isUsed).map(({ spec }) => spec.id));
   return images.filter(({ spec }) => !isDigestReference(spec.reference) && !usedIds.has(spec.id));

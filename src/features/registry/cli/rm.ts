@@ -1,5 +1,5 @@
 import { type Client, findDanglingImages, listLoadedImages } from "#api/client/index.ts";
-import { type ClusterImage, imageNamespaceOf, isDigestReference, qualifyImageName } from "#api/index.ts";
+import { type ClusterImage, imageNamespaceOf, isDigestReference, type Manifest, qualifyImageName } from "#api/index.ts";
 import { callAdminSocket } from "#app/index.ts";
 import { adminTargetOf } from "#cli/commands/index.ts";
 import { openSession } from "#cli/connection/index.ts";
@@ -105,7 +105,7 @@ async function prepareRemoteRemoval(io: Io, image: string, options: Options): Pr
 }
 
 /** An ID stands for the image's tags, or for its digests if it has no tag. */
-function selectNames<T extends { readonly spec: Pick<ClusterImage["spec"], "id" | "reference"> }>(
+function selectNames<T extends { readonly spec: Pick<Manifest<ClusterImage>["spec"], "id" | "reference"> }>(
   entries: readonly T[],
   image: string,
 ): readonly T[] {
@@ -116,7 +116,11 @@ function selectNames<T extends { readonly spec: Pick<ClusterImage["spec"], "id" 
   return tags.length > 0 ? tags : names;
 }
 
-async function findUser(io: Io, client: Client, images: readonly ClusterImage[]): Promise<string | undefined> {
+async function findUser(
+  io: Io,
+  client: Client,
+  images: readonly Manifest<ClusterImage>[],
+): Promise<string | undefined> {
   for (const [namespace, owned] of Map.groupBy(images, ({ spec }) => imageNamespaceOf(spec.reference))) {
     const usage = await readImageUsage(io, client, namespace);
     for (const [reference, user] of usage.users) if (owned.some((each) => refersTo(reference, each))) return user;
@@ -127,7 +131,7 @@ async function findUser(io: Io, client: Client, images: readonly ClusterImage[])
   return undefined;
 }
 
-const refersTo = (reference: string, image: ClusterImage): boolean =>
+const refersTo = (reference: string, image: Manifest<ClusterImage>): boolean =>
   isDigestReference(image.spec.reference)
     ? findDanglingImages([image], [reference]).length === 0
     : qualifyImageName(reference) === image.spec.reference;

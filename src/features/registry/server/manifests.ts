@@ -5,6 +5,7 @@ import {
   clusterImageNameOf,
   clusterImages,
   digestReferenceOf,
+  type Draft,
   isDigestReference,
   isReason,
   loadedAtAnnotation,
@@ -286,7 +287,7 @@ export class ManifestService {
  */
 async function reserveDigests(
   client: Client,
-  added: readonly ClusterImage[],
+  added: readonly Draft<ClusterImage>[],
   verify: () => Promise<void>,
 ): Promise<void> {
   const created: ClusterImage[] = [];

@@ -1,6 +1,6 @@
 /** Limits the disk space that a namespace's images take (decision 0214). Pure. */
 import * as v from "valibot";
-import { type ClusterImage, storageBytes } from "#api/index.ts";
+import { type ClusterImage, type Draft, storageBytes } from "#api/index.ts";
 import type { Namespace } from "#api/types/core.v1.ts";
 import { formatBytes } from "#lib/base/index.ts";
 import { dictionary, tryDecodeJson } from "#lib/base/schema/index.ts";
@@ -20,11 +20,11 @@ export class QuotaExceededError extends RegistryError {}
 
 export class ImageQuota {
   readonly #namespace: Namespace;
-  readonly images: readonly ClusterImage[];
+  readonly images: readonly Draft<ClusterImage>[];
   readonly #storedBytes: number;
 
   /** @param images the namespace's images, with or without a tag */
-  constructor(namespace: Namespace, images: readonly ClusterImage[]) {
+  constructor(namespace: Namespace, images: readonly Draft<ClusterImage>[]) {
     this.#namespace = namespace;
     this.images = images;
     this.#storedBytes = totalBytesOf(images);
@@ -36,7 +36,7 @@ export class ImageQuota {
   }
 
   /** Throws unless these entries fit beside the images. */
-  checkAdded(added: readonly ClusterImage[]): void {
+  checkAdded(added: readonly Draft<ClusterImage>[]): void {
     const all = [...this.images, ...added];
     if (added.some(({ metadata }) => JSON.stringify(metadata.annotations ?? {}).length > annotationsLengthMax))
       throw new RegistryError("MANIFEST_INVALID", "the image has too many layers or platforms");
@@ -47,7 +47,7 @@ export class ImageQuota {
   }
 
   /** Returns the bytes that remain once these entries are added. */
-  freeBytesAfter(added: readonly ClusterImage[]): number {
+  freeBytesAfter(added: readonly Draft<ClusterImage>[]): number {
     return Math.max(0, quotaBytesOf(this.#namespace) - totalBytesOf([...this.images, ...added]));
   }
 
@@ -83,7 +83,7 @@ function quotaBytesOf({ metadata: { name, annotations } }: Namespace): number {
 
 const blobSizesSchema = dictionary(v.number());
 
-function totalBytesOf(images: readonly ClusterImage[]): number {
+function totalBytesOf(images: readonly Draft<ClusterImage>[]): number {
   const blobs = images.flatMap(({ metadata, spec }) =>
     Object.entries(
       tryDecodeJson(blobSizesSchema, metadata.annotations?.[blobSizesAnnotation]) ?? { [spec.digest]: spec.sizeBytes },

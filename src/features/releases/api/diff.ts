@@ -1,5 +1,5 @@
 /** Compares two sets of manifests, without revealing secret values. Pure. */
-import { type KubeObject, podTemplateOf, virtualIpAnnotation } from "#api/index.ts";
+import { type Draft, type KubeObject, podTemplateOf, virtualIpAnnotation } from "#api/index.ts";
 import type { ConfigMap, PodTemplateSpec } from "#api/types/core.v1.ts";
 import { isConfig, isImmutableConfig, kindNameKey, referencedBy } from "./manifests.ts";
 import type { ReleaseChange } from "./release.ts";
@@ -71,7 +71,7 @@ function fieldsByObject(manifests: readonly KubeObject[]): ReadonlyMap<string, {
 }
 
 /** Describes a pod as its first container sees it: variables by name, and files and volumes by mount path. */
-function inlineConfigs({ metadata, spec }: PodTemplateSpec, configs: readonly ConfigMap[]): object {
+function inlineConfigs({ metadata, spec }: PodTemplateSpec, configs: readonly Draft<ConfigMap>[]): object {
   const { containers, volumes = [], ...pod } = spec!;
   const { env = [], envFrom = [], volumeMounts = [], command, args, ...container } = containers[0]!;
   const configsIn = (source: unknown) => configs.filter(referencedBy([source]));

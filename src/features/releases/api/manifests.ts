@@ -1,5 +1,5 @@
 /** Reduces objects from the API server to the manifests that a release restores. Pure. */
-import { type KubeObject, podTemplateOf } from "#api/index.ts";
+import { type Draft, type KubeObject, podTemplateOf } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { Secret, Service } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
@@ -14,7 +14,7 @@ export const decodeSecretText = (base64 = ""): string =>
   new TextDecoder().decode(Uint8Array.from(atob(base64), (character) => character.charCodeAt(0)));
 
 /** Such an object is named after its content, so releases share it instead of copying it. */
-export const isImmutableConfig = (object: KubeObject): boolean => (object as Secret).immutable === true;
+export const isImmutableConfig = (object: KubeObject): boolean => (object as Draft<Secret>).immutable === true;
 
 export function workloadImagesOf(object: KubeObject): readonly string[] {
   const { containers = [], initContainers = [], volumes = [] } = podTemplateOf(object)?.spec ?? {};
@@ -42,11 +42,11 @@ function releaseManifestOf(object: KubeObject): KubeObject {
     metadata.labels = withoutGeneratedKeys(metadata.labels);
     metadata.annotations = withoutGeneratedKeys(metadata.annotations);
   }
-  if (manifest.kind === "Job") delete (manifest as Job).spec!.selector;
+  if (manifest.kind === "Job") delete (manifest as Draft<Job>).spec!.selector;
   // Admission sets the class only on creation. If a rollback applied it, the next deployment would remove it.
-  if (manifest.kind === "Ingress") delete (manifest as Ingress).spec!.ingressClassName;
+  if (manifest.kind === "Ingress") delete (manifest as Draft<Ingress>).spec!.ingressClassName;
   if (manifest.kind === "Service") {
-    const spec = (manifest as Service).spec!;
+    const spec = (manifest as Draft<Service>).spec!;
     if (spec.clusterIP !== "None") delete spec.clusterIP;
     delete spec.clusterIPs;
     delete spec.ipFamilies;

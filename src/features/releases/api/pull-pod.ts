@@ -1,7 +1,7 @@
 /** The API has no pull operation, so a pod obtains the image. The kubelet describes the image instead of running it. */
 import * as v from "valibot";
 import { resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
-import { containerOptionsPrefix, findCondition, imageInspectedReason, isReason } from "#api/index.ts";
+import { containerOptionsPrefix, type Draft, findCondition, imageInspectedReason, isReason } from "#api/index.ts";
 import type { Event, Pod, PodSpec, PullPolicy } from "#api/types/core.v1.ts";
 import { sleep } from "#lib/base/index.ts";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
@@ -88,7 +88,7 @@ function pullPodOf(
   { namespace, application }: ReleaseContext,
   image: string,
   { podSpec, policy, preferredNode }: PullOptions,
-): Pod {
+): Draft<Pod> {
   const { imagePullPolicy = "IfNotPresent", resources } = podSpec?.containers[0] ?? {};
   const preference = { matchFields: [{ key: "metadata.name", operator: "In" as const, values: [preferredNode!] }] };
   const preferred =

@@ -1,4 +1,5 @@
 /** Makes the objects of a workload from its description and an index. */
+import type { Draft } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from "#api/types/core.v1.ts";
 import type { DeviceClass, ResourceClaimTemplate, ResourceSlice } from "#api/types/resource.v1.ts";
 import type { CSINode } from "#api/types/storage.v1.ts";
@@ -11,7 +12,7 @@ export function newBenchNode({ node }: SchedulerWorkload, index: number): Hollow
   return { ...nodeDefaults, name: `node-${index}`, ...node?.(index) };
 }
 
-export function newBenchCsiNode({ driver, count, replaces }: CsiAttachLimit, nodeName: string): CSINode {
+export function newBenchCsiNode({ driver, count, replaces }: CsiAttachLimit, nodeName: string): Draft<CSINode> {
   return {
     metadata: {
       name: nodeName,
@@ -40,7 +41,7 @@ function objectKeyOf(group: PodBatch, index: number) {
   };
 }
 
-export function newBenchPod(group: PodBatch, index: number): Pod {
+export function newBenchPod(group: PodBatch, index: number): Draft<Pod> {
   const { metadata, spec } = group.template(index);
   const location = objectKeyOf(group, index);
   const claim = { name: "data", persistentVolumeClaim: { claimName: location.name } };
@@ -57,17 +58,17 @@ export function newBenchPod(group: PodBatch, index: number): Pod {
 const driver = "test-driver.cdi.k8s.io";
 const templateName = "device";
 
-export const deviceClass: DeviceClass = {
+export const deviceClass: Draft<DeviceClass> = {
   metadata: { name: "test-class" },
   spec: { selectors: [{ cel: { expression: `device.driver == "${driver}"` } }] },
 };
 
-export function newResourceClaimTemplate(namespace: string): ResourceClaimTemplate {
+export function newResourceClaimTemplate(namespace: string): Draft<ResourceClaimTemplate> {
   const requests = [{ name: "req-0", exactly: { deviceClassName: deviceClass.metadata.name! } }];
   return { metadata: { name: templateName, namespace }, spec: { spec: { devices: { requests } } } };
 }
 
-export function newBenchResourceSlice(nodeName: string, count: number): ResourceSlice {
+export function newBenchResourceSlice(nodeName: string, count: number): Draft<ResourceSlice> {
   const pool = { name: nodeName, generation: 1, resourceSliceCount: 1 };
   const devices = Array.from({ length: count }, (_, index) => ({ name: `device-${index}` }));
   return { metadata: { name: nodeName }, spec: { driver, nodeName, pool, devices } };
@@ -77,7 +78,7 @@ export function newBenchResourceSlice(nodeName: string, count: number): Resource
 export function boundClaimAndVolume(
   group: PodBatch,
   index: number,
-): { readonly claim: PersistentVolumeClaim; readonly volume: PersistentVolume } | undefined {
+): { readonly claim: Draft<PersistentVolumeClaim>; readonly volume: Draft<PersistentVolume> } | undefined {
   const spec = group.volume?.(index);
   if (!spec) return undefined;
   const { name, namespace } = objectKeyOf(group, index);

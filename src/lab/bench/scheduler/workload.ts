@@ -1,4 +1,5 @@
 /** Types and shared building blocks for scheduler benchmark workloads. */
+import type { Draft } from "#api/index.ts";
 import type {
   Container,
   NodeSelectorTerm,
@@ -17,7 +18,7 @@ export interface WorkloadSize {
   readonly pods: number;
 }
 
-export type PodTemplate = (index: number) => { readonly metadata?: Pod["metadata"]; readonly spec: PodSpec };
+export type PodTemplate = (index: number) => { readonly metadata?: Draft<Pod>["metadata"]; readonly spec: PodSpec };
 
 /** Pods that share a template. */
 export interface PodBatch {

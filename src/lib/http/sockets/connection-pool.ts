@@ -286,7 +286,7 @@ function refusalOf(
   if (names === undefined) return undefined;
   const isOtherName = (error as NodeJS.ErrnoException | null)?.code === "ERR_TLS_CERT_ALTNAME_INVALID";
   if (error && !isOtherName) return `its certificate is not trusted: ${error.message}`;
-  const others = certificate.subjectAltName?.split(", ") ?? [];
+  const others: readonly string[] = certificate.subjectAltName?.split(", ") ?? [];
   const fits = (name: string): boolean =>
     name.includes("://") ? others.includes(`URI:${name}`) : certificate.checkHost(name) !== undefined;
   return names.some(fits) ? undefined : `its certificate is not for ${names.join(" or ")}`;

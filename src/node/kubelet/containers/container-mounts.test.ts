@@ -1,11 +1,12 @@
 import { expect, test } from "bun:test";
 import type { Pod, VolumeMount } from "#api/types/core.v1.ts";
 import type { RuntimeVersion } from "#node/runtime/index.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { checkMountsSupported, imageVolumeMountsOf, isRecursiveReadOnly } from "./container-mounts.ts";
 
 const source = { reference: "model:1" };
 const pod: Pod = {
-  metadata: {},
+  metadata: namespacedMeta(),
   spec: {
     containers: [],
     volumes: [
@@ -20,7 +21,7 @@ const model = { name: "model", mountPath: "/model" };
 test("finds the mounts of image volumes", () => {
   const container = { name: "app", volumeMounts: [data, model, { name: "unknown", mountPath: "/unknown" }] };
   expect(imageVolumeMountsOf(pod, container)).toEqual([{ mount: model, source }]);
-  expect(imageVolumeMountsOf({ metadata: {}, spec: { containers: [] } }, container)).toEqual([]);
+  expect(imageVolumeMountsOf({ metadata: namespacedMeta(), spec: { containers: [] } }, container)).toEqual([]);
 });
 
 test.each([

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { resourceFieldValue } from "./downward-api.ts";
 
 test.each([
@@ -7,5 +8,7 @@ test.each([
 ])("resourceFieldRef %s defaults to %s if the container sets no limit", (resource, expected) => {
   const container = { name: "app", resources: { limits: { cpu: "0" } } };
   const input = { nodeName: "", hostIps: [], podIps: [], allocatable: { cpu: "4", "hugepages-2Mi": "1Gi" } };
-  expect(resourceFieldValue({ metadata: {} }, container, { resource }, input)).toBe(expected);
+  expect(
+    resourceFieldValue({ metadata: namespacedMeta(), spec: { containers: [] } }, container, { resource }, input),
+  ).toBe(expected);
 });

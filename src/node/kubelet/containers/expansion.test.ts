@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Container, Pod } from "#api/types/core.v1.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { containerEnvOf } from "./environment.ts";
 import { VariableExpander, findVariableReferences } from "./expansion.ts";
 
@@ -18,7 +19,7 @@ test("expands variable references, keeps unknown names, and honors escapes", () 
 test("exponential variable expansion stops at the kernel's size limit", () => {
   const doubled = Array.from({ length: 40 }, (_, n) => ({ name: `V${n + 1}`, value: `$(V${n})$(V${n})` }));
   const container: Container = { name: "c", env: [{ name: "V0", value: "0123456789" }, ...doubled] };
-  const pod: Pod = { metadata: { name: "p", namespace: "n" }, spec: { containers: [container] } };
+  const pod: Pod = { metadata: namespacedMeta({ name: "p", namespace: "n" }), spec: { containers: [container] } };
   const references = { configMap: () => undefined, secret: () => undefined };
   const input = { nodeName: "", hostIps: [], podIps: [] } as never;
   expect(() => containerEnvOf({ pod, container, references, services: [], input })).toThrow("argument list too long");
@@ -42,12 +43,12 @@ test("a megabyte of unclosed references does not block the agent", () => {
 test.each(["", "x".repeat(100_000)])("envFrom stops reading its sources at the kernel's limit (%#)", (value) => {
   const envFrom = Array.from({ length: 1_000 }, () => ({ prefix: "P".repeat(10_000), configMapRef: { name: "m" } }));
   const container: Container = { name: "c", envFrom };
-  const pod: Pod = { metadata: { name: "p", namespace: "n" }, spec: { containers: [container] } };
+  const pod: Pod = { metadata: namespacedMeta({ name: "p", namespace: "n" }), spec: { containers: [container] } };
   let reads = 0;
   const references = {
     configMap: () => {
       reads++;
-      return { metadata: {}, data: { A: value } };
+      return { metadata: namespacedMeta(), data: { A: value } };
     },
     secret: () => undefined,
   };

@@ -1,9 +1,10 @@
 import { expect, test } from "bun:test";
 import type { Secret } from "#api/types/core.v1.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { credentialsFor } from "./registry-auth.ts";
 
 const secretOf = (uid: string, auths: object): Secret => ({
-  metadata: { uid },
+  metadata: namespacedMeta({ uid }),
   type: "kubernetes.io/dockerconfigjson",
   data: { ".dockerconfigjson": btoa(JSON.stringify({ auths })) },
 });

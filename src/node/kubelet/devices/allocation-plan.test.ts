@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Pod } from "#api/types/core.v1.ts";
+import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import { type DeviceAssignment, deviceCandidatesOf, chooseDevices, deviceRequestsOf } from "./allocation-plan.ts";
 
 const gpus = (name: string, count: number) => ({
@@ -20,7 +21,7 @@ function assign(pod: Pod, healthy: readonly string[]): Record<string, string> {
 test("an init container's devices are reused and a sidecar's are not, so the pod needs no more than the scheduler counted", () => {
   const initContainers = [gpus("first", 2), { ...gpus("sidecar", 1), restartPolicy: "Always" }, gpus("second", 1)];
   const pod = {
-    metadata: {},
+    metadata: liveMeta(),
     spec: { initContainers, containers: [gpus("one", 1), gpus("two", 1), gpus("none", 0)] },
   } as Pod;
   expect(assign(pod, [..."abcd"])).toEqual({ first: "bc", sidecar: "b", second: "c", one: "c", two: "d" });
@@ -29,7 +30,7 @@ test("an init container's devices are reused and a sidecar's are not, so the pod
 test("a resource backed by a ResourceClaim is not requested from a device plugin", () => {
   const requestMappings = [{ containerName: "one", resourceName: "example.com/gpu", requestName: "r" }];
   const status = { extendedResourceClaimStatus: { resourceClaimName: "c", requestMappings } };
-  expect(deviceRequestsOf({ metadata: {}, spec: { containers: [gpus("one", 1)] }, status })).toEqual([]);
+  expect(deviceRequestsOf({ metadata: namespacedMeta(), spec: { containers: [gpus("one", 1)] }, status })).toEqual([]);
 });
 
 test("a device plugin's preferred allocation cannot include in-use or duplicate devices", () => {

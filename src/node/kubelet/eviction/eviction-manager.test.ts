@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import type { KubeletEvents } from "../events.ts";
 import { defaultEvictionPolicy } from "./defaults.ts";
 import { EvictionManager } from "./eviction-manager.ts";
@@ -42,7 +43,7 @@ async function evictedWith(names: readonly string[], read: (at: Moment) => { isS
       names
         .filter((name) => !evicted.includes(name))
         .map((name) => ({
-          pod: { metadata: { name }, spec: { containers: [] } },
+          pod: { metadata: namespacedMeta({ name }), spec: { containers: [] } },
           evict: async () => void evicted.push(name),
         })),
     reclaimPods: async () => {},
@@ -87,7 +88,10 @@ describe("a pod whose disk usage measurement hangs", () => {
     const pods = () =>
       names
         .filter((name) => !evicted.includes(name))
-        .map((name) => ({ pod: { metadata: { name, uid: name }, spec }, evict: async () => void evicted.push(name) }));
+        .map((name) => ({
+          pod: { metadata: namespacedMeta({ name, uid: name }), spec },
+          evict: async () => void evicted.push(name),
+        }));
     return { world: createFakeWorld(), evicted, measurePod, pods };
   }
 
@@ -176,7 +180,10 @@ test("retained data is freed before any pod is evicted, and only as much as need
     policy: defaultEvictionPolicy,
     measurePod: () => Promise.reject(new Error("unused")),
     pods: () => [
-      { pod: { metadata: { name: "web" }, spec: { containers: [] } }, evict: async () => void evicted.push("web") },
+      {
+        pod: { metadata: namespacedMeta({ name: "web" }), spec: { containers: [] } },
+        evict: async () => void evicted.push("web"),
+      },
     ],
     reclaimPods: async () => {},
     reclaimImages: async () => {},

@@ -2,6 +2,7 @@ import { expect, mock, test } from "bun:test";
 import type { Pod } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import type { ImageStatus, Runtime } from "#node/runtime/index.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import type { KubeletEvents } from "../events.ts";
 import { ImageGcManager, type ImageGcManagerOptions } from "./image-gc-manager.ts";
 
@@ -94,8 +95,8 @@ test("disk pressure removes new images too, but none that a container, a pod or 
   const containers = ["INVALID", "not-pulled", "app"].map((image) => ({ name: "c", image }));
   const volumes = [{ name: "a" }, { name: "b", image: { reference: "volume" } }];
   const pods: Pod[] = [
-    { metadata: {}, spec: { containers } },
-    { metadata: {}, spec: { containers: [], initContainers: [{ name: "i", image: "init" }], volumes } },
+    { metadata: namespacedMeta(), spec: { containers } },
+    { metadata: namespacedMeta(), spec: { containers: [], initContainers: [{ name: "i", image: "init" }], volumes } },
   ];
   const kept = ["by-id", "by-tag", "app", "init", "volume", "last-copy", "pinned"];
   const { collector, put, left } = await start(["old", ...kept], {

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type { Pod, PodSpec } from "#api/types/core.v1.ts";
 import type { EvictionSignal } from "#node/runtime/index.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { type EvictionCandidate, evictionMessage, rankForEviction } from "./ranking.ts";
 import { exceededStorageLimit, hasStorageLimit } from "./storage-limits.ts";
 import type { Threshold } from "./thresholds.ts";
@@ -10,7 +11,7 @@ const mebibyte = 2 ** 20;
 const nothing = { bytes: 0, inodes: 0 };
 
 const pod = (name: string, spec: Partial<PodSpec> = {}): Pod => ({
-  metadata: { name, namespace: "default" },
+  metadata: namespacedMeta({ name, namespace: "default" }),
   spec: { containers: [{ name: "app" }], ...spec },
 });
 

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { type NodeLayout, findHostPathMismatches } from "./expectations.ts";
 
 const usual: NodeLayout = { runtimeName: "kubun", driverDirectory: "/var/lib/kubelet", logRoot: "/var/log/pods" };
@@ -6,7 +7,7 @@ const moved = { driverDirectory: "/data/kubelet", logRoot: "/data/kubelet/logs" 
 
 function check(paths: readonly string[], node: Partial<NodeLayout>, args: string[] = []): string {
   const volumes = paths.map((path, index) => ({ name: `v${index}`, hostPath: { path } }));
-  const pod = { metadata: {}, spec: { volumes, containers: [{ name: "agent", args }] } };
+  const pod = { metadata: namespacedMeta(), spec: { volumes, containers: [{ name: "agent", args }] } };
   return findHostPathMismatches(pod, { ...usual, ...node })
     .map(({ message, isEssential }) => `${isEssential ? "essential" : "optional"} ${message}`)
     .join("\n");

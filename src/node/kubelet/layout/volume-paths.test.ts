@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type { PersistentVolumeSpec, Volume } from "#api/types/core.v1.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { volumePathOf } from "./volume-paths.ts";
 
 const csi = { driver: "d", volumeHandle: "h" };
@@ -13,7 +14,7 @@ test.each<[PersistentVolumeSpec, string | undefined]>([
   [{ hostPath: { path: "/disk" } }, undefined],
 ])("the volume path of a PVC backed by %j uses the PersistentVolume's name", (spec, path) => {
   const volume = { name: "v", persistentVolumeClaim: { claimName: "claim" } };
-  expect(volumePathOf(volume, { metadata: { name: "pv" }, spec })).toBe(path);
+  expect(volumePathOf(volume, { metadata: liveMeta({ name: "pv" }), spec })).toBe(path);
 });
 
 test.each<[Partial<Volume>, string | undefined]>([

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import type { Client } from "#api/client/index.ts";
 import type { Lease } from "#api/types/coordination.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import { NodeHeartbeats } from "./node-heartbeats.ts";
 
 test.each([
@@ -22,7 +23,7 @@ test.each([
   const instance = { id: "a", address: "192.0.2.1", isOnlyServer: false };
   const heartbeats = new NodeHeartbeats({ world, client, instance, graceSeconds: 10, alignsWrites: () => isAligned });
   for (let count = 0; count <= 60; count++) {
-    await heartbeats.send({ metadata: { name: "m1" } });
+    await heartbeats.send({ metadata: liveMeta({ name: "m1" }) });
     await world.advance(1000);
   }
   expect(seconds).toEqual(expectedSeconds);

@@ -4,7 +4,7 @@
  * heartbeats, the lease is renewed in place of every heartbeat.
  */
 import { type Client, resourceReferences } from "#api/client/index.ts";
-import { ApiError, formatMicroTime, isReason } from "#api/index.ts";
+import { ApiError, type Draft, formatMicroTime, isReason } from "#api/index.ts";
 import {
   graceSecondsAnnotation,
   type NodeHeartbeatResponse,
@@ -160,7 +160,7 @@ export class NodeHeartbeats {
     this.#hasRenewed = true;
   }
 
-  #renewed({ metadata, spec }: Lease, hasHeartbeats: boolean): Lease {
+  #renewed({ metadata, spec }: Draft<Lease>, hasHeartbeats: boolean): Draft<Lease> {
     const { world, graceSeconds, instance } = this.#options;
     const {
       [graceSecondsAnnotation]: _grace,

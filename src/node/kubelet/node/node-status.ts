@@ -3,7 +3,7 @@
  *
  * @see k8s.io/kubernetes/pkg/kubelet/nodestatus
  */
-import { formatTime, isExtendedResource } from "#api/index.ts";
+import { type Draft, formatTime, isExtendedResource } from "#api/index.ts";
 import type { ContainerImage, Node, NodeCondition, NodeStatus, Taint } from "#api/types/core.v1.ts";
 import type { ImageStatus, RuntimeVersion } from "#node/runtime/index.ts";
 import type { PressureCondition } from "../eviction/pressure.ts";
@@ -154,7 +154,7 @@ export function significantNodeStatus(status: NodeStatus | undefined): unknown {
   return { ...status, conditions: status?.conditions?.map((each) => ({ ...each, lastHeartbeatTime: undefined })) };
 }
 
-export function newNode(input: NodeStatusInput, nowMs: number): Node {
+export function newNode(input: NodeStatusInput, nowMs: number): Draft<Node> {
   return {
     apiVersion: "v1",
     kind: "Node",

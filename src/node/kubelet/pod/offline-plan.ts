@@ -1,11 +1,11 @@
 /** Decides which pods the kubelet runs from its offline cache. Pure. See decision 0130 for the reasoning. */
-import { controllerOf, fenceTimeoutMsOf, isLocalVolume, isPinnedToNode } from "#api/index.ts";
+import { controllerOf, type Draft, fenceTimeoutMsOf, isLocalVolume, isPinnedToNode } from "#api/index.ts";
 import { keepPodsLabel, hasKeepPodsLabel } from "#api/kubun/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 
 export interface OfflinePodInput {
   readonly pod: Pod;
-  readonly node: Node;
+  readonly node: Draft<Node>;
   /** The pod's volumes by claim name. Undefined if the volume is not cached. */
   readonly volumes: ReadonlyMap<string, PersistentVolume | undefined>;
   /** The pod was deleted or has finished, possibly after the cache was written. */

@@ -1,5 +1,6 @@
 /** Helpers that derive facts from a pod spec: container roles, restart policy, QoS class and requests. */
 import {
+  type Draft,
   fnv1a32,
   parseQuantity,
   podResourceAmounts,
@@ -17,10 +18,10 @@ export interface ContainerWithRole {
   readonly role: ContainerRole;
 }
 
-export const specOf = (pod: Pod): PodSpec => pod.spec ?? { containers: [], initContainers: [] };
+export const specOf = (pod: Draft<Pod>): PodSpec => pod.spec ?? { containers: [], initContainers: [] };
 
 /** Returns all containers: init containers and sidecars in their order, then app containers, then ephemeral ones. */
-export function containersOf(pod: Pod): readonly ContainerWithRole[] {
+export function containersOf(pod: Draft<Pod>): readonly ContainerWithRole[] {
   const spec = specOf(pod);
   return [
     ...(spec.initContainers ?? []).map((container) => ({ container, role: initRole(container) })),

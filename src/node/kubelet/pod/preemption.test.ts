@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Container, Pod } from "#api/types/core.v1.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { selectVictims } from "./preemption.ts";
 
 const critical = 2_000_000_000;
@@ -7,7 +8,7 @@ const ports = [{ containerPort: 80, hostPort: 80 }];
 const fixed = { cpu: "1", memory: "1Gi" };
 
 const pod = (name: string, cpu: string, priority = 0, fields: Partial<Container> = {}): Pod => ({
-  metadata: { name },
+  metadata: namespacedMeta({ name }),
   spec: { priority, containers: [{ name, resources: { requests: { cpu } }, ...fields }] },
 });
 

@@ -4,7 +4,7 @@
  * @see k8s.io/kubernetes/pkg/probe
  * @see k8s.io/kubernetes/pkg/kubelet/lifecycle
  */
-import { kubernetesRelease } from "#api/index.ts";
+import { type Draft, kubernetesRelease } from "#api/index.ts";
 import type {
   Container,
   ExecAction,
@@ -30,7 +30,7 @@ export interface ProbeOrHookHandler {
 }
 
 export interface HandlerTarget {
-  readonly pod: Pod;
+  readonly pod: Draft<Pod>;
   readonly container: Container;
   readonly containerId: string;
   readonly podIp: string;

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { createSimulatedRuntime } from "#node/runtime/index.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { createInMemoryKubeletHost } from "../memory-host.ts";
 import { PodFreezeTracker } from "../storage/freezes.ts";
 import { createProbeManager } from "./probe-manager.ts";
@@ -24,7 +25,7 @@ test("probe failures are ignored only while the pod is frozen", async () => {
   const thaw = freezes.begin(["pod"]);
   probes.watch("pod", [
     {
-      pod: { metadata: {} },
+      pod: { metadata: namespacedMeta(), spec: { containers: [] } },
       containerId: "c",
       container,
       podIp: "10.0.0.1",

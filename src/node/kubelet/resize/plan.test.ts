@@ -1,11 +1,12 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import type { Pod } from "#api/types/core.v1.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { planResize } from "./plan.ts";
 import { containerCgroupOf, containerAllocationOf, podCgroupOf } from "./sizes.ts";
 
 const podOf = (limits: readonly number[]): Pod => ({
-  metadata: {},
+  metadata: namespacedMeta(),
   spec: {
     containers: limits.map((milliCpu, index) => ({
       name: `c${index}`,

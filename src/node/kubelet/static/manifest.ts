@@ -6,6 +6,7 @@
 import {
   canonicalJson,
   decodeBody,
+  type Draft,
   fenceTimeoutMsOf,
   fnv1a32,
   hasResourceClaims,
@@ -24,7 +25,7 @@ import { referencedObjectsOf } from "../volumes/configmaps-and-secrets.ts";
  * if the file is not a valid pod, or if the pod needs the API.
  */
 export function staticPodOf(bytes: Uint8Array, nodeName: string): Pod {
-  const { object, problems } = decodeBody<Pod>({ bytes, contentType: yamlMediaType, type: kinds.pods.type });
+  const { object, problems } = decodeBody<Draft<Pod>>({ bytes, contentType: yamlMediaType, type: kinds.pods.type });
   if (object.kind !== "Pod") throw new Error("the file must have one object with apiVersion v1 and kind Pod");
   if (problems.length > 0) throw new Error(problems.join(", "));
   const { name, namespace = "default", labels, annotations } = object.metadata ?? {};
@@ -82,7 +83,7 @@ function needOfApi(pod: Pod): string | undefined {
 }
 
 /** The Node owns the mirror pod, which is therefore deleted with the Node. */
-export function mirrorPodOf({ metadata, spec }: Pod, node: Node): Pod {
+export function mirrorPodOf({ metadata, spec }: Pod, node: Node): Draft<Pod> {
   const { name, namespace, labels, uid = "" } = metadata;
   const owner = {
     apiVersion: "v1",

@@ -86,7 +86,7 @@ async function takeSample({ nodeName, host, runtime, pods, ...options }: Sampler
   if (machine === undefined) throw new Error("the kubelet is starting");
   const [usage, used] = await Promise.all([host.usage(), runtime.usage()]);
   const [sandboxes, containers] = await Promise.all([runtime.listSandboxes(), runtime.listContainers()]);
-  const podByUid = new Map([...pods()].map((pod) => [pod.metadata.uid, pod]));
+  const podByUid = new Map<string | undefined, Pod>([...pods()].map((pod) => [pod.metadata.uid, pod]));
   const sandboxById = new Map(sandboxes.map((sandbox) => [sandbox.id, sandbox]));
   const statusById = new Map(containers.map((container) => [container.id, container]));
   const samples = used.flatMap((each): PodSample[] => {

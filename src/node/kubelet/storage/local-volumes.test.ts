@@ -3,6 +3,7 @@ import { volumeNodeAffinityFor, localVolumeAnnotations, localVolumeDriver } from
 import type { Pod } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { PointInTimeVolumeCopies } from "#features/backup/node/point-in-time-volume-copies.ts";
+import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import type { KubeletEvents } from "../events.ts";
 import { createInMemoryKubeletHost } from "../memory-host.ts";
 import { PodFreezeTracker } from "./freezes.ts";
@@ -11,7 +12,7 @@ import type { VolumeConsumer } from "./pod-storage.ts";
 import { InconsistentCopyError, type VolumeWriters } from "./storage-host.ts";
 
 const source = { from: { kind: "localVolumes", handle: "data" }, sizeBytes: 0, mayBeMissing: false } as const;
-const pod: Pod = { metadata: { namespace: "shop", name: "db", uid: "uid-of-db" } };
+const pod: Pod = { metadata: { namespace: "shop", name: "db", uid: "uid-of-db" }, spec: { containers: [] } };
 
 interface RunningCopy extends PromiseWithResolvers<void> {
   readonly writers: VolumeWriters;
@@ -62,7 +63,7 @@ function start(users: readonly VolumeConsumer[] = [], options: Partial<LocalVolu
   const setUp = (annotations: Record<string, string>, nodeName = "n1", more: object = {}) => {
     const csi = { driver: localVolumeDriver, volumeHandle: "data" };
     const spec = { csi, claimRef: { name: "files" }, nodeAffinity: volumeNodeAffinityFor(nodeName), ...more };
-    const persistent = { metadata: { name: "data", annotations }, spec };
+    const persistent = { metadata: liveMeta({ name: "data", annotations }), spec };
     return volumes.setUp({
       pod,
       persistent,
@@ -76,7 +77,7 @@ function start(users: readonly VolumeConsumer[] = [], options: Partial<LocalVolu
 
 const userWith = (annotations: Record<string, string> = {}): VolumeConsumer => ({
   pod,
-  claim: { metadata: { name: "files", annotations } },
+  claim: { metadata: namespacedMeta({ name: "files", annotations }), spec: {} },
   readOnly: false,
 });
 
@@ -233,7 +234,7 @@ describe("setting up a volume", () => {
     const ready = await setUp({});
     expect(ready).toMatchObject({ readOnly: false, appliesFsGroup: true, isInDataDirectory: true });
     const spec = { claimRef: { name: "files" }, capacity: { storage: "2Ki" } };
-    await ready.expand!({ metadata: {}, spec }, { isWithdrawn: false });
+    await ready.expand!({ metadata: liveMeta(), spec }, { isWithdrawn: false });
     expect(write.mock.calls.map(([, text]) => text)).toEqual(
       [0, 2048].map((bytes) => `{"claim":"shop/files","capacityBytes":${bytes}}`),
     );
@@ -323,8 +324,14 @@ describe("a backup", () => {
 
   test("freezes the writers of a host path, but not pods that only read", async () => {
     const reader = { ...userWith(), readOnly: true };
-    const { world, captures, running, reported } = start([reader, { ...reader, pod: { metadata: { uid: "other" } } }]);
-    const writer = { metadata: { uid: "writer", annotations: { [localVolumeAnnotations.freezeTimeout]: "10m" } } };
+    const { world, captures, running, reported } = start([
+      reader,
+      { ...reader, pod: { metadata: namespacedMeta({ uid: "other" }), spec: { containers: [] } } },
+    ]);
+    const writer = {
+      metadata: namespacedMeta({ uid: "writer", annotations: { [localVolumeAnnotations.freezeTimeout]: "10m" } }),
+      spec: { containers: [] },
+    };
     const staged = captures.stage(origins, [pod, writer], signal);
     await world.settle();
     const copy = running.get("volume")!;

@@ -4,7 +4,7 @@
  *
  * @see docs/decisions/0191-broken-mounts.md
  */
-import { keyOf } from "#api/index.ts";
+import { keyOf, type KubeObject } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { type Cancel, type Clock, errorMessage, repeat } from "#lib/base/index.ts";
@@ -123,7 +123,7 @@ export class MountMonitor {
 
 const byVolume = (entries: readonly Entry[]) => Map.groupBy(entries, ({ volume }) => volume);
 
-export function describePods(users: readonly { readonly pod: Pod }[]): string {
+export function describePods(users: readonly { readonly pod: KubeObject }[]): string {
   const names = users.map(({ pod }) => keyOf(pod));
   return `${new Set(names).size > 1 ? "pods" : "pod"} ${nameSome(names)}`;
 }

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Volume } from "#api/types/core.v1.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { tokenKey, volumeContent, type VolumeContentInput } from "./volume-content.ts";
 
 const megabyte = "x".repeat(2 ** 20);
@@ -24,7 +25,10 @@ test.each<Volume>([
 
 test("the pod's user owns only the credential files in a projected volume", () => {
   const serviceAccountToken = { path: "token" };
-  const pod = { metadata: {}, spec: { securityContext: { runAsUser: 7 }, containers: [{ name: "app" }] } };
+  const pod = {
+    metadata: namespacedMeta(),
+    spec: { securityContext: { runAsUser: 7 }, containers: [{ name: "app" }] },
+  };
   const sources = [{ serviceAccountToken }, { configMap: { name: "m", items: [{ key: "small", path: "small" }] } }];
   const tokens = new Map([[tokenKey(serviceAccountToken), "t"]]);
   const { files, owner } = volumeContent({ name: "v", projected: { sources } }, { ...input, pod, tokens });

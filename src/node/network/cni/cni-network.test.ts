@@ -44,7 +44,7 @@ function setUp(scripts: Record<string, string>) {
     await network.start();
     return network;
   };
-  const calls = () =>
+  const calls = (): string[] =>
     existsSync(join(root, "calls")) ? readFileSync(join(root, "calls"), "utf8").trim().split("\n") : [];
   const inputOf = (type: string): unknown => JSON.parse(readFileSync(join(root, `${type}.input`), "utf8"));
   const records = () => readdirSync(join(root, "state/cni"));

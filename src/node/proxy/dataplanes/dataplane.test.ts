@@ -17,6 +17,7 @@ import { thrownErrorCode, Connection, connectMachines, isRoot, Listener, TestNam
 import type { HammerReport } from "#test/netns/hammer.ts";
 import { MemoryInformer } from "#test/netns/memory-informer.ts";
 import { notReady, service, slice, terminating, testNode } from "#test/netns/objects.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import type { Dataplane } from "../dataplane.ts";
 import { supportsNftSocket } from "./create-dataplane.ts";
 import { IptablesDataplane } from "./iptables.ts";
@@ -564,7 +565,7 @@ describe.skipIf(cannotRun(noRoot)).each(runnable)("$name dataplane of $family", 
         const server = await pod("server");
         const listener = serve(server);
         const status = { addresses: [{ type: "InternalIP", address: nodeAddress }] };
-        const nodes = new MemoryInformer<Node>().put({ metadata: { name: testNode }, status });
+        const nodes = new MemoryInformer<Node>().put({ metadata: liveMeta({ name: testNode }), status });
         await proxy.destroy();
         const reserved = { nodes, ports: [] };
         const dataplane = new NftDataplane({ ...layout, seesSockets: true });

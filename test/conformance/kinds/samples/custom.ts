@@ -1,4 +1,5 @@
 /** A sample of a custom resource. */
+import type { Draft } from "#api/index.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { crdResourcesOf } from "#api/crd/index.ts";
 import { storageVersionMigrations } from "#api/kinds/storagemigration/v1/storageversionmigration.ts";
@@ -7,7 +8,7 @@ import type { KindSample } from "./sample.ts";
 const condition = { lastTransitionTime: "2026-11-22T10:00:00Z", message: "", reason: "Test", status: "True" };
 
 /** The definition after its names were accepted. */
-const definition: CustomResourceDefinition = {
+const definition: Draft<CustomResourceDefinition> = {
   apiVersion: "apiextensions.k8s.io/v1",
   kind: "CustomResourceDefinition",
   metadata: { name: "crontabs.stable.example.com" },

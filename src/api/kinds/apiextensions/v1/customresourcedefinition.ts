@@ -2,6 +2,7 @@
  * CustomResourceDefinitions. Schema validation needs CEL, so it is in `api/crd`, and the API server adds it to this
  * resource definition.
  */
+import type { Draft } from "#api/meta/object.ts";
 import { createdAtColumn, nameColumn } from "../../columns.ts";
 import { defineResource, keepField, statusSubresource } from "../../resource-definition.ts";
 import type { CustomResourceDefinition, CustomResourceDefinitionSpec } from "#api/types/apiextensions.v1.ts";
@@ -47,7 +48,7 @@ export const customResourceDefinitions = defineResource<CustomResourceDefinition
  * Adds the storage version to `status.storedVersions`, which lists all versions in which objects may be stored. A
  * client removes a version after it has rewritten the objects.
  */
-function noteStorage(definition: CustomResourceDefinition): void {
+function noteStorage(definition: Draft<CustomResourceDefinition>): void {
   const { versions = [] }: Partial<CustomResourceDefinitionSpec> = definition.spec ?? {};
   const storage = versions.find((version) => version.storage)?.name;
   const stored = definition.status?.storedVersions ?? [];

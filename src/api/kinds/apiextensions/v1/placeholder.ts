@@ -3,7 +3,7 @@
  * (decision 0118).
  */
 import { equalJson, getKey, type JsonObject } from "#lib/base/index.ts";
-import type { KubeObject } from "#api/meta/object.ts";
+import type { Draft, KubeObject } from "#api/meta/object.ts";
 import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import type { ManagedFieldsEntry } from "#api/types/meta.v1.ts";
 
@@ -17,7 +17,10 @@ export const isPlaceholderCrd = (definition: Partial<KubeObject>): boolean =>
   placeholderVersion(definition) !== undefined && definition.metadata?.deletionTimestamp === undefined;
 
 /** Turns `next` into an ordinary CRD if a user changed a placeholder's spec. */
-export function unmarkEditedPlaceholder(next: CustomResourceDefinition, old: CustomResourceDefinition): void {
+export function unmarkEditedPlaceholder(
+  next: Draft<CustomResourceDefinition>,
+  old: Draft<CustomResourceDefinition>,
+): void {
   if (!isPlaceholderCrd(old)) return;
   const isNewPlaceholder = isPlaceholderCrd(next) && placeholderVersion(next) !== placeholderVersion(old);
   if (isNewPlaceholder || equalJson(next.spec, old.spec)) return;
@@ -38,7 +41,10 @@ function ownsAnnotation({ fieldsV1 }: ManagedFieldsEntry): boolean {
 }
 
 /** Warns if the new CRD does not serve the placeholder's storage version, which kubun's controllers read. */
-export function placeholderWarnings(next: CustomResourceDefinition, old: CustomResourceDefinition): string[] {
+export function placeholderWarnings(
+  next: Draft<CustomResourceDefinition>,
+  old: Draft<CustomResourceDefinition>,
+): string[] {
   if (!isPlaceholderCrd(old)) return [];
   const used = old.spec.versions.find(({ storage }) => storage)?.name;
   if (next.spec.versions.some(({ name, served }) => name === used && served)) return [];

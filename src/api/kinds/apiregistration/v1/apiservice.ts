@@ -1,4 +1,5 @@
 /** An APIService maps an API group version to the Service that serves it. Without a Service, it is served locally. */
+import type { Draft } from "#api/meta/object.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { toInvalidFieldErrors, validateDns1123Subdomain, validateRequired } from "#api/meta/checks.ts";
 import { findCondition } from "#api/meta/conditions.ts";
@@ -59,7 +60,7 @@ export const apiServices = defineResource<APIService>({
   ],
 });
 
-function availableText({ status }: APIService): string {
+function availableText({ status }: Draft<APIService>): string {
   const condition = findCondition(status?.conditions, "Available");
   if (!condition) return "Unknown";
   if (condition.status === "True" || !condition.reason) return condition.status;

@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { ageColumn, nameColumn, numberColumn, orNone, textColumn } from "../../columns.ts";
 import { controllerOf } from "#api/meta/owners.ts";
 import { required } from "#api/meta/status.ts";
@@ -25,7 +26,7 @@ export const controllerRevisions = defineResource<ControllerRevision>({
   ],
 });
 
-function controllerText(revision: ControllerRevision): string | undefined {
+function controllerText(revision: Draft<ControllerRevision>): string | undefined {
   const owner = controllerOf(revision);
   if (!owner) return undefined;
   const slash = owner.apiVersion.indexOf("/");

@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { ageColumn, nameColumn, numberColumn, orNone, textColumn } from "../../columns.ts";
 import { validateAtMost100Percent, validateCountOrPercent, validateCounts } from "#api/meta/checks.ts";
 import { semanticallyEqual } from "#api/meta/equality.ts";
@@ -105,16 +106,16 @@ function defaultSpec(spec: DaemonSetSpec): void {
   setPodTemplateDefaults(spec.template);
 }
 
-function templateGeneration({ metadata }: DaemonSet): number {
+function templateGeneration({ metadata }: Draft<DaemonSet>): number {
   const text = metadata.annotations?.[generationAnnotation] ?? "";
   return /^\d{1,15}$/.test(text) ? Number(text) : 0;
 }
 
-function setTemplateGeneration({ metadata }: DaemonSet, generation: number): void {
+function setTemplateGeneration({ metadata }: Draft<DaemonSet>, generation: number): void {
   metadata.annotations = { ...metadata.annotations, [generationAnnotation]: String(generation) };
 }
 
-function validate({ spec = {} as DaemonSetSpec }: DaemonSet): FieldError[] {
+function validate({ spec = {} as DaemonSetSpec }: Draft<DaemonSet>): FieldError[] {
   return [
     // A missing selector is reported as one that does not match the template.
     ...(spec.selector ? validateNonEmptySelector(spec.selector, "spec.selector", "daemonset") : []),

@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { ageColumn, nameColumn, numberColumn, textColumn } from "../../columns.ts";
 import { validateAtMost100Percent, validateCountOrPercent } from "#api/meta/checks.ts";
 import { isZeroCount } from "#api/meta/intstr.ts";
@@ -72,7 +73,7 @@ export const deployments = defineResource<Deployment>({
 
 const defaultRollingUpdate = { maxUnavailable: "25%", maxSurge: "25%" };
 
-function defaults(deployment: Deployment): void {
+function defaults(deployment: Draft<Deployment>): void {
   const spec = (deployment.spec ??= {} as DeploymentSpec);
   spec.replicas ??= 1;
   spec.revisionHistoryLimit ??= 10;
@@ -85,7 +86,7 @@ function defaults(deployment: Deployment): void {
   setPodTemplateDefaults((spec.template ??= {}));
 }
 
-function validate(deployment: Deployment): FieldError[] {
+function validate(deployment: Draft<Deployment>): FieldError[] {
   const { spec = {} as DeploymentSpec } = deployment;
   const { minReadySeconds = 0, progressDeadlineSeconds } = spec;
   const errors = [
@@ -140,7 +141,7 @@ function validateRollingUpdate(
   return [...errors, ...validateAtMost100Percent(maxUnavailable, `${path}.maxUnavailable`)];
 }
 
-function validateStatusUpdate({ status = {} }: Deployment, old: Deployment): FieldError[] {
+function validateStatusUpdate({ status = {} }: Draft<Deployment>, old: Draft<Deployment>): FieldError[] {
   const errors = validateReplicaCounts(status, {
     all: [
       "observedGeneration",

@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { ageColumn, nameColumn, numberColumn } from "../../columns.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { validateImmutable, validateNonnegative } from "#api/meta/validate-meta.ts";
@@ -54,7 +55,7 @@ export const replicaSets = defineResource<ReplicaSet>({
   ],
 });
 
-function validate({ spec = {} as ReplicaSetSpec }: ReplicaSet): FieldError[] {
+function validate({ spec = {} as ReplicaSetSpec }: Draft<ReplicaSet>): FieldError[] {
   return [
     ...validateNonnegative(spec.replicas ?? 0, "spec.replicas"),
     ...validateNonnegative(spec.minReadySeconds ?? 0, "spec.minReadySeconds"),

@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { validateAtMost100Percent, validateCountOrPercent, validateCounts, validateOneOf } from "#api/meta/checks.ts";
 import { toInvalidFieldErrors } from "#api/meta/checks.ts";
@@ -111,7 +112,7 @@ function defaultSpec(spec: StatefulSetSpec): void {
   }
 }
 
-function validate({ spec = {} as StatefulSetSpec }: StatefulSet): FieldError[] {
+function validate({ spec = {} as StatefulSetSpec }: Draft<StatefulSet>): FieldError[] {
   const errors: FieldError[] = [];
   const policy: string | undefined = spec.podManagementPolicy;
   if (!policy) errors.push(required("spec.podManagementPolicy"));
@@ -151,7 +152,7 @@ function templateOfPods({ template, volumeClaimTemplates = [] }: StatefulSetSpec
   return { ...template, spec: { ...spec, volumes: [...volumes, ...claimed] } };
 }
 
-function claimVolume({ metadata }: PersistentVolumeClaim): Volume {
+function claimVolume({ metadata }: Draft<PersistentVolumeClaim>): Volume {
   const name = metadata?.name ?? "";
   return { name, persistentVolumeClaim: { claimName: name } };
 }
@@ -192,7 +193,7 @@ const mutable = [
   "minReadySeconds",
 ] as const;
 
-function validateUpdate(next: StatefulSet, old: StatefulSet): FieldError[] {
+function validateUpdate(next: Draft<StatefulSet>, old: Draft<StatefulSet>): FieldError[] {
   if (semanticallyEqual(frozenPart(next.spec), frozenPart(old.spec))) return [];
   const names = mutable.map((each) => `'${each}'`);
   const list = `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;

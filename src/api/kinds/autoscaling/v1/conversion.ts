@@ -2,7 +2,7 @@
  * Converts HorizontalPodAutoscalers between autoscaling/v1 and v2. They are stored as v2. Annotations hold what v1 has
  * no fields for.
  */
-import type { KubeObject } from "#api/meta/object.ts";
+import type { Draft, KubeObject } from "#api/meta/object.ts";
 import type * as v1 from "#api/types/autoscaling.v1.ts";
 import type * as v2 from "#api/types/autoscaling.v2.ts";
 import { cpuMetric, setHpaSpecDefaults } from "../v2/horizontalpodautoscaler.ts";
@@ -14,10 +14,10 @@ const annotations = {
   behavior: "autoscaling.alpha.kubernetes.io/behavior",
 } as const;
 
-export function convertHpaToV2(stored: v1.HorizontalPodAutoscaler): v2.HorizontalPodAutoscaler {
+export function convertHpaToV2(stored: Draft<v1.HorizontalPodAutoscaler>): Draft<v2.HorizontalPodAutoscaler> {
   const { metadata, spec, status } = stored;
   const read = <T>(name: string): T | undefined => parse<T>(metadata.annotations?.[name]);
-  const result: v2.HorizontalPodAutoscaler = { ...withType(stored), metadata: withoutAnnotations(metadata) };
+  const result: Draft<v2.HorizontalPodAutoscaler> = { ...withType(stored), metadata: withoutAnnotations(metadata) };
   if (spec) {
     const { targetCPUUtilizationPercentage: cpu, ...rest } = spec;
     const metrics = (read<v1.MetricSpec[]>(annotations.metrics) ?? []).map(metricToV2);
@@ -43,9 +43,9 @@ export function convertHpaToV2(stored: v1.HorizontalPodAutoscaler): v2.Horizonta
   return result;
 }
 
-export function convertHpaFromV2(stored: KubeObject): v1.HorizontalPodAutoscaler {
-  const { metadata, spec, status } = stored as v2.HorizontalPodAutoscaler;
-  const result: v1.HorizontalPodAutoscaler = { ...withType(stored), metadata: withoutAnnotations(metadata) };
+export function convertHpaFromV2(stored: KubeObject): Draft<v1.HorizontalPodAutoscaler> {
+  const { metadata, spec, status } = stored as Draft<v2.HorizontalPodAutoscaler>;
+  const result: Draft<v1.HorizontalPodAutoscaler> = { ...withType(stored), metadata: withoutAnnotations(metadata) };
   const write = (name: string, value: unknown): void => {
     result.metadata.annotations = { ...result.metadata.annotations, [name]: JSON.stringify(value) };
   };

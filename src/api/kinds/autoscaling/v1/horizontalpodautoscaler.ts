@@ -1,5 +1,6 @@
 /** The old version of HorizontalPodAutoscaler, which has fields for CPU only. Annotations hold the rest. */
 import { validateCounts } from "#api/meta/checks.ts";
+import type { Draft } from "#api/meta/object.ts";
 import { defineResource, separateStatusStrategy, statusSubresource, initialStatus } from "../../resource-definition.ts";
 import type { HorizontalPodAutoscaler } from "#api/types/autoscaling.v1.ts";
 import { horizontalPodAutoscalers } from "../v2/horizontalpodautoscaler.ts";
@@ -30,6 +31,7 @@ export const horizontalPodAutoscalersV1 = defineResource<HorizontalPodAutoscaler
   validateStatusUpdate: ({ status }) => validateCounts(status, ["currentReplicas", "desiredReplicas"], "status"),
   columns: horizontalPodAutoscalers.columns.map((column) => ({
     ...column,
-    value: (autoscaler: HorizontalPodAutoscaler, nowMs: number) => column.value(convertHpaToV2(autoscaler), nowMs),
+    value: (autoscaler: Draft<HorizontalPodAutoscaler>, nowMs: number) =>
+      column.value(convertHpaToV2(autoscaler), nowMs),
   })),
 });

@@ -1,5 +1,6 @@
 /** Validation of HorizontalPodAutoscalers. v1 objects are converted first. */
 import { validateDns1123Label, validateRequiredSegment } from "#api/meta/checks.ts";
+import type { Draft } from "#api/meta/object.ts";
 import { tryParseQuantity } from "#api/meta/quantity.ts";
 import { forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
@@ -57,7 +58,10 @@ function validateReference(reference: Partial<CrossVersionObjectReference> | und
 /**
  * Validates the apiVersions of referenced objects. An invalid value that is already stored does not block an update.
  */
-export function validateApiVersions({ spec }: HorizontalPodAutoscaler, old?: HorizontalPodAutoscaler): FieldError[] {
+export function validateApiVersions(
+  { spec }: Draft<HorizontalPodAutoscaler>,
+  old?: Draft<HorizontalPodAutoscaler>,
+): FieldError[] {
   const target = spec?.scaleTargetRef;
   const before = old?.spec?.scaleTargetRef;
   const isSameTarget = old !== undefined && target?.apiVersion === before?.apiVersion && target?.kind === before?.kind;

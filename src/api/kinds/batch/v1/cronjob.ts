@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { ageColumn, nameColumn, numberColumn, orNone, textColumn } from "../../columns.ts";
 import { validateCounts, validateOneOf } from "#api/meta/checks.ts";
 import { invalidValue, notSupported, required } from "#api/meta/status.ts";
@@ -73,7 +74,7 @@ export const cronJobs = defineResource<CronJob>({
     ageColumn,
     ...templateColumns.map((column) => ({
       ...column,
-      value: ({ spec }: CronJob, nowMs: number) =>
+      value: ({ spec }: Draft<CronJob>, nowMs: number) =>
         column.value(spec?.jobTemplate?.spec ? { spec: spec.jobTemplate.spec } : {}, nowMs),
     })),
   ],

@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { findCondition, isConditionTrue } from "#api/meta/conditions.ts";
 import { checkDns1123Label } from "#api/meta/names.ts";
@@ -71,13 +72,13 @@ function defaultSpec(spec: JobSpec): void {
 }
 
 /** A Job without labels inherits its template's labels, including the generated ones. */
-function defaultLabels({ metadata, spec }: Job): void {
+function defaultLabels({ metadata, spec }: Draft<Job>): void {
   const labels = spec?.template?.metadata?.labels;
   if (labels && !Object.keys(metadata.labels ?? {}).length) metadata.labels = { ...labels };
 }
 
 /** Selects pods by the uid of the Job. Labels that the user set are kept; validation reports wrong ones. */
-function generateSelector({ metadata }: Job, spec: JobSpec): void {
+function generateSelector({ metadata }: Draft<Job>, spec: JobSpec): void {
   const template = (spec.template ??= {});
   const meta = (template.metadata ??= {});
   meta.labels = {
@@ -93,7 +94,7 @@ function generateSelector({ metadata }: Job, spec: JobSpec): void {
   };
 }
 
-function validate({ spec = {} as JobSpec }: Job): FieldError[] {
+function validate({ spec = {} as JobSpec }: Draft<Job>): FieldError[] {
   const errors = [
     ...validateJobSpec(spec, "spec"),
     ...(spec.selector
@@ -108,7 +109,7 @@ function validate({ spec = {} as JobSpec }: Job): FieldError[] {
   return errors;
 }
 
-function validateGeneratedSelector({ metadata, spec }: Job): FieldError[] {
+function validateGeneratedSelector({ metadata, spec }: Draft<Job>): FieldError[] {
   if (spec?.manualSelector || !spec?.selector) return [];
   const errors: FieldError[] = [];
   const { name = "", uid = "" } = metadata;
@@ -131,7 +132,7 @@ function validateGeneratedSelector({ metadata, spec }: Job): FieldError[] {
 }
 
 /** Checks that the pod hostnames of an indexed Job, `<job name>-<index>`, are valid. */
-function validateHostnames({ metadata, spec }: Job): FieldError[] {
+function validateHostnames({ metadata, spec }: Draft<Job>): FieldError[] {
   const { completionMode, completions = 0 } = spec ?? {};
   if (completionMode !== "Indexed" || completions <= 0) return [];
   const hostname = `${metadata.name ?? ""}-${completions - 1}`;
@@ -143,7 +144,7 @@ function validateHostnames({ metadata, spec }: Job): FieldError[] {
 const finalConditions = ["Complete", "Failed"];
 const interimConditions = ["Suspended", "FailureTarget", "SuccessCriteriaMet"];
 
-function statusText({ metadata, status }: Job): string {
+function statusText({ metadata, status }: Draft<Job>): string {
   const isTrue = (type: string): boolean => isConditionTrue(status?.conditions, type);
   const final = finalConditions.find(isTrue);
   if (final) return final;
@@ -151,14 +152,14 @@ function statusText({ metadata, status }: Job): string {
   return interimConditions.find(isTrue) ?? "Running";
 }
 
-function completionsText({ spec, status }: Job): string {
+function completionsText({ spec, status }: Draft<Job>): string {
   const succeeded = status?.succeeded ?? 0;
   if (spec?.completions !== undefined) return `${succeeded}/${spec.completions}`;
   const parallelism = spec?.parallelism ?? 0;
   return parallelism > 1 ? `${succeeded}/1 of ${parallelism}` : `${succeeded}/1`;
 }
 
-function durationText({ status }: Job, nowMs: number): string {
+function durationText({ status }: Draft<Job>, nowMs: number): string {
   const start = parseTime(status?.startTime);
   if (start === undefined) return "";
   const failed = findCondition(status?.conditions, "Failed");

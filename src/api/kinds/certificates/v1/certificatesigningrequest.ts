@@ -4,7 +4,7 @@
  */
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { checkPathSegment } from "#api/meta/names.ts";
-import type { KubeObject } from "#api/meta/object.ts";
+import type { Draft, KubeObject } from "#api/meta/object.ts";
 import { formatHumanDuration } from "#api/meta/time.ts";
 import { defineResource, keepField, statusSubresource, statusVerbs } from "../../resource-definition.ts";
 import type { StrategyContext } from "../../resource-definition.ts";
@@ -12,9 +12,9 @@ import type { CertificateSigningRequest } from "#api/types/certificates.v1.ts";
 import { isApprovedOrDeniedCondition, preserveCsrConditions, setConditionTimes } from "./conditions.ts";
 import { validateCsr, validateCsrUpdate } from "./validate.ts";
 
-type Request = CertificateSigningRequest;
+type Request = Draft<CertificateSigningRequest>;
 
-export const certificateSigningRequests = defineResource<Request>({
+export const certificateSigningRequests = defineResource<CertificateSigningRequest>({
   group: "certificates.k8s.io",
   version: "v1",
   kind: "CertificateSigningRequest",

@@ -1,5 +1,6 @@
 /** Trust anchors that every ServiceAccount can read and pods can mount (KEP-3257). */
 import { byteLength, checkDns1123Subdomain } from "#api/meta/names.ts";
+import type { Draft } from "#api/meta/object.ts";
 import { type FieldError, invalidValue, tooLong } from "#api/meta/status.ts";
 import { validateImmutable } from "#api/meta/validate-meta.ts";
 import type { ClusterTrustBundle } from "#api/types/certificates.v1.ts";
@@ -35,7 +36,7 @@ export const clusterTrustBundles = defineResource<ClusterTrustBundle>({
 });
 
 /** The name is prefixed with the signer, so that only users who may attest for that signer can claim it. */
-function validatePrefix({ metadata: { name = "" }, spec }: ClusterTrustBundle): FieldError[] {
+function validatePrefix({ metadata: { name = "" }, spec }: Draft<ClusterTrustBundle>): FieldError[] {
   const signer = spec?.signerName;
   const prefix = signer ? `${signer.replaceAll("/", ":")}:` : "";
   if (name.startsWith(prefix) && name !== prefix && !name.includes(":", prefix.length)) return [];

@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { formatTime } from "#api/meta/time.ts";
 import type { CertificateSigningRequest, CertificateSigningRequestCondition } from "#api/types/certificates.v1.ts";
 
@@ -10,8 +11,8 @@ export function isApprovedOrDeniedCondition({ type }: CertificateSigningRequestC
  * before these existed.
  */
 export function preserveCsrConditions(
-  next: CertificateSigningRequest,
-  old: CertificateSigningRequest,
+  next: Draft<CertificateSigningRequest>,
+  old: Draft<CertificateSigningRequest>,
   keeps: (condition: CertificateSigningRequestCondition) => boolean,
 ): void {
   const kept = (old.status?.conditions ?? []).filter(keeps);
@@ -25,8 +26,8 @@ export function preserveCsrConditions(
 
 /** Sets missing times. A condition whose status did not change keeps its lastTransitionTime. */
 export function setConditionTimes(
-  next: CertificateSigningRequest,
-  old: CertificateSigningRequest,
+  next: Draft<CertificateSigningRequest>,
+  old: Draft<CertificateSigningRequest>,
   nowMs: number,
 ): void {
   const now = formatTime(nowMs);

@@ -5,6 +5,7 @@
 import { validateDns1123Subdomain } from "#api/meta/checks.ts";
 import { semanticallyEqual } from "#api/meta/equality.ts";
 import { byteLength } from "#api/meta/names.ts";
+import type { Draft } from "#api/meta/object.ts";
 import { type FieldError, invalidValue, notSupported, required, tooLong } from "#api/meta/status.ts";
 import { parseTime } from "#api/meta/time.ts";
 import { validateConditions } from "#api/meta/validate-conditions.ts";
@@ -18,7 +19,7 @@ import { readCsrDer } from "./requested.ts";
 import { certificateLifetimeRangeOf, validateSignerAnnotations, validateSignerName } from "./signer.ts";
 import { type CertificateContent, keyTypeOf, keyTypes, readCertificate } from "./x509.ts";
 
-type Request = PodCertificateRequest;
+type Request = Draft<PodCertificateRequest>;
 
 const outcomes = ["Issued", "Denied", "Failed"];
 const uidBytesMax = 128;
@@ -27,7 +28,7 @@ const chainBytesMax = 100 * 1024;
 /** Minimum distance of `beginRefreshAt` from both ends of the validity period. */
 const refreshMarginMs = 10 * 60_000;
 
-export const podCertificateRequests = defineResource<Request>({
+export const podCertificateRequests = defineResource<PodCertificateRequest>({
   group: "certificates.k8s.io",
   version: "v1",
   kind: "PodCertificateRequest",

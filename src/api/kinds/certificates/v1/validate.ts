@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { firstIndexByElement, duplicateChecker } from "#lib/base/index.ts";
 import { describeDifferences, semanticallyEqual } from "#api/meta/equality.ts";
 import { duplicate, forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
@@ -41,7 +42,7 @@ const usages: readonly string[] = [
   "timestamping",
 ] satisfies readonly KeyUsage[];
 
-export function validateCsr({ spec, status }: CertificateSigningRequest): FieldError[] {
+export function validateCsr({ spec, status }: Draft<CertificateSigningRequest>): FieldError[] {
   return [...validateSpec(spec ?? {}, "spec"), ...validateConditions(status?.conditions ?? [], "status.conditions")];
 }
 
@@ -99,8 +100,8 @@ interface RequestWriter {
 
 /** Validates an update of a request by an approver, by a signer, or by any other client. */
 export function validateCsrUpdate(
-  next: CertificateSigningRequest,
-  old: CertificateSigningRequest,
+  next: Draft<CertificateSigningRequest>,
+  old: Draft<CertificateSigningRequest>,
   { approves = false, signs = false }: RequestWriter,
 ): FieldError[] {
   const errors = approves || signs ? validateConditions(next.status?.conditions ?? [], "status.conditions") : [];
@@ -121,13 +122,13 @@ export function validateCsrUpdate(
   return [...errors, ...validateCertificate(next, old, signs)];
 }
 
-function ofType({ status }: CertificateSigningRequest, type: string): CertificateSigningRequestCondition[] {
+function ofType({ status }: Draft<CertificateSigningRequest>, type: string): CertificateSigningRequestCondition[] {
   return (status?.conditions ?? []).filter((each) => each.type === type);
 }
 
 function validateCertificate(
-  next: CertificateSigningRequest,
-  old: CertificateSigningRequest,
+  next: Draft<CertificateSigningRequest>,
+  old: Draft<CertificateSigningRequest>,
   signs: boolean,
 ): FieldError[] {
   const path = "status.certificate";

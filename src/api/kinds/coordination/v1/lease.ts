@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { checkQualifiedName } from "#api/meta/names.ts";
 import { forbiddenField, invalidValue } from "#api/meta/status.ts";
@@ -22,7 +23,7 @@ export const leases = defineResource<Lease>({
   ],
 });
 
-function validate({ spec }: Lease): FieldError[] {
+function validate({ spec }: Draft<Lease>): FieldError[] {
   if (!spec) return [];
   const errors: FieldError[] = [];
   if (spec.leaseDurationSeconds !== undefined && spec.leaseDurationSeconds <= 0) {

@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { ageColumn, nameColumn, numberColumn } from "../../columns.ts";
 import { byteLength } from "#api/meta/names.ts";
 import { invalidValue, tooLong } from "#api/meta/status.ts";
@@ -31,7 +32,7 @@ export const configMaps = defineResource<ConfigMap>({
   ],
 });
 
-function validate(configMap: ConfigMap): FieldError[] {
+function validate(configMap: Draft<ConfigMap>): FieldError[] {
   const errors = [
     ...validateDataKeys(configMap.data, "data"),
     ...validateDataKeys(configMap.binaryData, "binaryData"),

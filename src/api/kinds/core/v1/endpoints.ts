@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { isIp, joinHostPort } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import {
@@ -33,7 +34,7 @@ export const endpoints = defineResource<Endpoints>({
 
 const shownMax = 3;
 
-function endpointsText(object: Endpoints): string {
+function endpointsText(object: Draft<Endpoints>): string {
   const all = (object.subsets ?? []).flatMap(({ addresses = [], ports = [] }) =>
     ports.length === 0
       ? addresses.map(({ ip }) => ip)
@@ -44,7 +45,7 @@ function endpointsText(object: Endpoints): string {
   return all.length > shownMax ? `${shown} + ${all.length - shownMax} more...` : shown;
 }
 
-function validate(object: Endpoints): FieldError[] {
+function validate(object: Draft<Endpoints>): FieldError[] {
   return (object.subsets ?? []).flatMap((subset, index) => {
     const path = `subsets[${index}]`;
     const { addresses = [], notReadyAddresses = [], ports = [] } = subset;

@@ -1,4 +1,5 @@
 /** Events in the core group. events.k8s.io/v1 serves the same stored objects, with some fields renamed. */
+import type { Draft } from "#api/meta/object.ts";
 import { nameColumn, numberColumn, textColumn } from "../../columns.ts";
 import { checkQualifiedName, byteLength } from "#api/meta/names.ts";
 import { toInvalidFieldErrors, validateDns1123Subdomain } from "#api/meta/checks.ts";
@@ -26,7 +27,7 @@ export const events = defineResource<Event>({
   columns: eventColumns(),
 });
 
-export function eventFields(event: Event): Record<string, string> {
+export function eventFields(event: Draft<Event>): Record<string, string> {
   const object = event.involvedObject ?? {};
   return {
     "involvedObject.apiVersion": object.apiVersion ?? "",
@@ -43,7 +44,7 @@ export function eventFields(event: Event): Record<string, string> {
   };
 }
 
-export function eventColumns(): readonly TableColumn<Event>[] {
+export function eventColumns(): readonly TableColumn<Draft<Event>>[] {
   return [
     textColumn("Last Seen", "Time since the last occurrence", lastSeen),
     textColumn("Type", "Normal or Warning", (event) => event.type ?? ""),
@@ -62,21 +63,21 @@ export function eventColumns(): readonly TableColumn<Event>[] {
   ];
 }
 
-function firstSeen(event: Event, nowMs: number): string {
+function firstSeen(event: Draft<Event>, nowMs: number): string {
   return formatAge(event.firstTimestamp || event.eventTime, nowMs);
 }
 
-function lastSeen(event: Event, nowMs: number): string {
+function lastSeen(event: Draft<Event>, nowMs: number): string {
   if (event.series) return formatAge(event.series.lastObservedTime, nowMs);
   return event.lastTimestamp ? formatAge(event.lastTimestamp, nowMs) : firstSeen(event, nowMs);
 }
 
-function objectText({ involvedObject }: Event): string {
+function objectText({ involvedObject }: Draft<Event>): string {
   const kind = (involvedObject?.kind ?? "").toLowerCase();
   return involvedObject?.name ? `${kind}/${involvedObject.name}` : kind;
 }
 
-function sourceText(event: Event): string {
+function sourceText(event: Draft<Event>): string {
   const component = event.source?.component || event.reportingComponent || "";
   const instance = event.source?.host || event.reportingInstance || "";
   return instance === "" ? component : `${component}, ${instance}`;
@@ -86,28 +87,28 @@ const shortTextMax = 128;
 const messageMax = 1024;
 
 /** Events with an eventTime follow the stricter rules of events.k8s.io. Older clients do not set it. */
-export function validateEvent(event: Event): FieldError[] {
+export function validateEvent(event: Draft<Event>): FieldError[] {
   return [...(event.eventTime ? validateNewStyle(event) : validateOldStyle(event)), ...validateNamespace(event)];
 }
 
-function validateNamespace({ metadata }: Event): FieldError[] {
+function validateNamespace({ metadata }: Draft<Event>): FieldError[] {
   return validateDns1123Subdomain(metadata.namespace ?? "", "namespace");
 }
 
-function mismatch(event: Event): FieldError {
+function mismatch(event: Draft<Event>): FieldError {
   const value = event.involvedObject?.namespace ?? "";
   return invalidValue("involvedObject.namespace", value, "does not match event.namespace");
 }
 
 /** Events for objects without a namespace are in the namespace `default`. */
-function validateOldStyle(event: Event): FieldError[] {
+function validateOldStyle(event: Draft<Event>): FieldError[] {
   const about = event.involvedObject?.namespace ?? "";
   const namespace = event.metadata.namespace ?? "";
   const matches = about === "" ? namespace === "" || namespace === "default" : namespace === about;
   return matches ? [] : [mismatch(event)];
 }
 
-function validateNewStyle(event: Event): FieldError[] {
+function validateNewStyle(event: Draft<Event>): FieldError[] {
   const errors: FieldError[] = [];
   const namespace = event.metadata.namespace ?? "";
   if (!event.involvedObject?.namespace && namespace !== "default" && namespace !== "kube-system") {

@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { getKey } from "#lib/base/index.ts";
 import { createdAtColumn, nameColumn } from "../../columns.ts";
 import { validateQualifiedName } from "#api/meta/checks.ts";
@@ -44,7 +45,7 @@ function defaultItem(item: LimitRangeItem): void {
   item.defaultRequest = { ...item.min, ...item.default, ...item.defaultRequest };
 }
 
-function validate({ spec }: LimitRange): FieldError[] {
+function validate({ spec }: Draft<LimitRange>): FieldError[] {
   const seen = new Set<string>();
   return (spec?.limits ?? []).flatMap((item, index) => {
     const path = `spec.limits[${index}]`;

@@ -1,6 +1,6 @@
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { checkDns1123Label } from "#api/meta/names.ts";
-import type { KubeObject } from "#api/meta/object.ts";
+import type { Draft, KubeObject } from "#api/meta/object.ts";
 import { invalidValue } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { validateFinalizerName } from "#api/meta/validate-meta.ts";
@@ -27,10 +27,10 @@ export const namespaces = defineResource<Namespace>({
       kind: "Namespace",
       verbs: ["update"],
       prepareForUpdate: (next: KubeObject, old: KubeObject) => {
-        setNameLabel(next as Namespace);
+        setNameLabel(next as Draft<Namespace>);
         separateStatusStrategy.prepareForUpdate(next, old);
       },
-      validateUpdate: (next: KubeObject) => validate(next as Namespace),
+      validateUpdate: (next: KubeObject) => validate(next as Draft<Namespace>),
       resetFields: ["status"],
     },
     statusSubresource("Namespace"),
@@ -76,10 +76,10 @@ export const namespaces = defineResource<Namespace>({
   ],
 });
 
-function setNameLabel({ metadata }: Namespace): void {
+function setNameLabel({ metadata }: Draft<Namespace>): void {
   if (metadata.name) metadata.labels = { ...metadata.labels, [nameLabel]: metadata.name };
 }
 
-function validate(namespace: Namespace): FieldError[] {
+function validate(namespace: Draft<Namespace>): FieldError[] {
   return (namespace.spec?.finalizers ?? []).flatMap((each) => validateFinalizerName(each, "spec.finalizers"));
 }

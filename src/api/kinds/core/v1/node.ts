@@ -1,4 +1,5 @@
 import { selfCordonedAnnotation } from "#api/kubun/nodes.ts";
+import type { Draft } from "#api/meta/object.ts";
 import { parseCidr, duplicateChecker } from "#lib/base/index.ts";
 import { validateCidr } from "#api/meta/checks.ts";
 import { ageColumn, nameColumn, orNone, textColumn } from "../../columns.ts";
@@ -85,7 +86,7 @@ function defaultRequiredFields({ addresses = [], conditions = [] }: NodeStatus):
   for (const entry of conditions) Object.assign(entry, { type: entry.type ?? "", status: entry.status ?? "" });
 }
 
-function statusText(node: Node): string {
+function statusText(node: Draft<Node>): string {
   const ready = findCondition(node.status?.conditions, "Ready");
   const text = ready ? (ready.status === "True" ? "Ready" : "NotReady") : "Unknown";
   return node.spec?.unschedulable ? `${text},SchedulingDisabled` : text;
@@ -93,7 +94,7 @@ function statusText(node: Node): string {
 
 const rolePrefix = "node-role.kubernetes.io/";
 
-function rolesText(node: Node): string {
+function rolesText(node: Draft<Node>): string {
   const roles = new Set<string>();
   for (const [key, value] of Object.entries(node.metadata.labels ?? {})) {
     if (key.startsWith(rolePrefix) && key.length > rolePrefix.length) roles.add(key.slice(rolePrefix.length));
@@ -102,11 +103,11 @@ function rolesText(node: Node): string {
   return orNone([...roles].sort().join(","));
 }
 
-function addressOf(node: Node, type: string): string {
+function addressOf(node: Draft<Node>, type: string): string {
   return orNone(node.status?.addresses?.find((each) => each.type === type)?.address);
 }
 
-function validate(node: Node): FieldError[] {
+function validate(node: Draft<Node>): FieldError[] {
   return [
     ...validateTaints(node.spec?.taints),
     ...validateResources(node),
@@ -134,7 +135,7 @@ function validateTaints(taints: readonly Taint[] | undefined): FieldError[] {
   return errors;
 }
 
-function validateResources({ status }: Node): FieldError[] {
+function validateResources({ status }: Draft<Node>): FieldError[] {
   return (["capacity", "allocatable"] as const).flatMap((list) =>
     Object.entries(status?.[list] ?? {}).flatMap(([name, text]) =>
       validateResourceQuantity(name, text, `status.${list}.${name}`),
@@ -142,7 +143,7 @@ function validateResources({ status }: Node): FieldError[] {
   );
 }
 
-function validatePodCidrs({ spec }: Node): FieldError[] {
+function validatePodCidrs({ spec }: Draft<Node>): FieldError[] {
   const cidrs = spec?.podCIDRs ?? [];
   const errors: FieldError[] = [];
   const families = new Set<string>();
@@ -158,7 +159,7 @@ function validatePodCidrs({ spec }: Node): FieldError[] {
   return errors;
 }
 
-function validateUpdate(next: Node, old: Node): FieldError[] {
+function validateUpdate(next: Draft<Node>, old: Draft<Node>): FieldError[] {
   const errors: FieldError[] = [];
   const cidrs = old.spec?.podCIDRs ?? [];
   if (cidrs.length > 0 && cidrs.join() !== (next.spec?.podCIDRs ?? []).join()) {
@@ -175,7 +176,7 @@ function validateUpdate(next: Node, old: Node): FieldError[] {
   return errors;
 }
 
-function validateAddresses({ status }: Node): FieldError[] {
+function validateAddresses({ status }: Draft<Node>): FieldError[] {
   const addresses = status?.addresses ?? [];
   const isRepeated = duplicateChecker(addresses.map((each) => `${each.type}/${each.address}`));
   return addresses.flatMap((address, index) =>

@@ -1,5 +1,6 @@
 import { validateRequired } from "#api/meta/checks.ts";
 import { describeDifferences, semanticallyEqual } from "#api/meta/equality.ts";
+import type { Draft } from "#api/meta/object.ts";
 import { type FieldError, forbiddenField, notSupported, required } from "#api/meta/status.ts";
 import { formatTime } from "#api/meta/time.ts";
 import { validateImmutable } from "#api/meta/validate-meta.ts";
@@ -235,7 +236,7 @@ function validateAttributesClass(spec: PersistentVolumeSpec, path: string): Fiel
 }
 
 /** The source of a volume is immutable, except that `controllerExpandSecretRef` may be added. */
-function validateUpdate(next: PersistentVolume, old: PersistentVolume): FieldError[] {
+function validateUpdate(next: Draft<PersistentVolume>, old: Draft<PersistentVolume>): FieldError[] {
   const after = sourceOf(next.spec);
   const before = sourceOf(old.spec);
   const errors: FieldError[] = [];

@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { describeDifferences, semanticallyEqual } from "#api/meta/equality.ts";
 import { compareQuantities, tryParseQuantity, zeroQuantity } from "#api/meta/quantity.ts";
@@ -61,7 +62,7 @@ export const persistentVolumeClaims = defineResource<PersistentVolumeClaim>({
 });
 
 /** Also applies to the claim templates of StatefulSets. */
-export function setPvcDefaults(claim: PersistentVolumeClaim): void {
+export function setPvcDefaults(claim: Draft<PersistentVolumeClaim>): void {
   setPvcSpecDefaults((claim.spec ??= {}));
   claim.status ??= {};
   claim.status.phase ||= "Pending";
@@ -85,7 +86,7 @@ function alignDataSources(spec: PersistentVolumeClaimSpec): void {
  * The spec is immutable, because quota and binding depend on it. Exceptions: the size and attributes class of a bound
  * claim, and the names of volume and StorageClass, which may be set once.
  */
-function validateUpdate(next: PersistentVolumeClaim, old: PersistentVolumeClaim): FieldError[] {
+function validateUpdate(next: Draft<PersistentVolumeClaim>, old: Draft<PersistentVolumeClaim>): FieldError[] {
   const after = next.spec ?? {};
   const before = old.spec ?? {};
   const errors: FieldError[] = [];
@@ -116,7 +117,7 @@ function validateUpdate(next: PersistentVolumeClaim, old: PersistentVolumeClaim)
 }
 
 /** After a failed expansion the request may be reduced, but must stay above the current capacity. */
-function validateSize(next: PersistentVolumeClaim, old: PersistentVolumeClaim): FieldError[] {
+function validateSize(next: Draft<PersistentVolumeClaim>, old: Draft<PersistentVolumeClaim>): FieldError[] {
   const size = quantityOf(next.spec?.resources?.requests);
   if (compareQuantities(size, quantityOf(old.spec?.resources?.requests)) >= 0) return [];
   if (compareQuantities(size, quantityOf(old.status?.capacity)) > 0) return [];

@@ -1,5 +1,6 @@
 /** Pods. Defaulting and validation are in `pod/`. This file wires them to each type of request. */
 import { setCondition } from "#api/meta/conditions.ts";
+import type { Draft } from "#api/meta/object.ts";
 import { forbiddenField } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { formatTime } from "#api/meta/time.ts";
@@ -78,11 +79,11 @@ export const pods = defineResource<Pod>({
  * Returns whether defaulting and validation are independent of the pod's name and creation time. They are not for a
  * gated pod, whose condition has a timestamp, or for an ephemeral volume, whose claim is named after the pod.
  */
-function isSameForAllNames({ spec }: Pod): boolean {
+function isSameForAllNames({ spec }: Draft<Pod>): boolean {
   return !spec?.schedulingGates?.length && !spec?.volumes?.some(({ ephemeral }) => ephemeral);
 }
 
-function prepareForCreate(pod: Pod, context: StrategyContext): void {
+function prepareForCreate(pod: Draft<Pod>, context: StrategyContext): void {
   if (pod.spec) setPodLevelResourceDefaults(pod.spec);
   const status = { phase: "Pending", qosClass: qosClass(pod.spec ?? ({} as PodSpec)) } as PodStatus;
   if (pod.spec?.schedulingGates?.length) {
@@ -98,13 +99,13 @@ function prepareForCreate(pod: Pod, context: StrategyContext): void {
 }
 
 /** Clients that predate pod-level resources omit them. */
-function prepareForUpdate(next: Pod, old: Pod): void {
+function prepareForUpdate(next: Draft<Pod>, old: Draft<Pod>): void {
   separateStatusStrategy.prepareForUpdate(next, old);
   if (next.spec && !next.spec.resources && old.spec?.resources) next.spec.resources = old.spec.resources;
 }
 
 /** Kubelets write the status. They must not change the owners of a pod or the time of its deletion. */
-function prepareForStatusUpdate(next: Pod, old: Pod): void {
+function prepareForStatusUpdate(next: Draft<Pod>, old: Draft<Pod>): void {
   separateStatusStrategy.prepareForStatusUpdate(next, old);
   for (const field of ["deletionTimestamp", "deletionGracePeriodSeconds", "ownerReferences"] as const) {
     keepField(next.metadata, old.metadata, field);
@@ -120,7 +121,7 @@ function alignAddresses(status: PodStatus): void {
   else if (!status.podIP && status.podIPs?.[0]?.ip) status.podIP = status.podIPs[0].ip;
 }
 
-function validate(pod: Pod): FieldError[] {
+function validate(pod: Draft<Pod>): FieldError[] {
   const spec = pod.spec ?? ({ containers: [] } as unknown as PodSpec);
   const errors = [
     ...validatePodAnnotations(pod.metadata.annotations, spec, "metadata.annotations"),
@@ -146,7 +147,7 @@ function validateNoTokens(spec: PodSpec): FieldError[] {
   );
 }
 
-function validateCreate(pod: Pod): FieldError[] {
+function validateCreate(pod: Draft<Pod>): FieldError[] {
   const errors: FieldError[] = [];
   if (pod.spec?.ephemeralContainers?.length) {
     errors.push(forbiddenField("spec.ephemeralContainers", "cannot be set on create"));
@@ -161,7 +162,7 @@ function validateCreate(pod: Pod): FieldError[] {
  * Unscheduled and finished pods are deleted immediately. A negative period, which old clients may have stored, means
  * one second.
  */
-function deletionGraceSeconds(pod: Pod, requested: number | undefined): number {
+function deletionGraceSeconds(pod: Draft<Pod>, requested: number | undefined): number {
   const phase = pod.status?.phase;
   if (!pod.spec?.nodeName || phase === "Succeeded" || phase === "Failed") return 0;
   const override = gracePeriodOverrideOf(pod);

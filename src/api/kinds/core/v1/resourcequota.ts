@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { getKey, lookupTable } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { validateQualifiedName } from "#api/meta/checks.ts";
@@ -43,7 +44,7 @@ export const resourceQuotas = defineResource<ResourceQuota>({
 
 const isLimit = (name: string): boolean => name.startsWith("limits.");
 
-function usage({ status }: ResourceQuota, shows: (name: string) => boolean): string {
+function usage({ status }: Draft<ResourceQuota>, shows: (name: string) => boolean): string {
   const names = Object.keys(status?.hard ?? {})
     .filter(shows)
     .sort();

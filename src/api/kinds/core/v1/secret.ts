@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { ageColumn, nameColumn, numberColumn, textColumn } from "../../columns.ts";
 import { invalidValue, required, tooLong } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
@@ -35,13 +36,13 @@ export const secrets = defineResource<Secret>({
 
 const serviceAccountAnnotation = "kubernetes.io/service-account.name";
 
-function validate(secret: Secret): FieldError[] {
+function validate(secret: Draft<Secret>): FieldError[] {
   const errors = [...validateDataKeys(secret.data, "data"), ...validateBase64(secret.data, "data")];
   if (base64Size(secret.data) > dataSizeMax) errors.push(tooLong("data", dataSizeMax));
   return [...errors, ...validateType(secret)];
 }
 
-function validateType(secret: Secret): FieldError[] {
+function validateType(secret: Draft<Secret>): FieldError[] {
   switch (secret.type) {
     case "kubernetes.io/service-account-token":
       if (secret.metadata.annotations?.[serviceAccountAnnotation]) return [];
@@ -63,9 +64,9 @@ function validateType(secret: Secret): FieldError[] {
   }
 }
 
-const has = (secret: Secret, key: string): boolean => Object.hasOwn(secret.data ?? {}, key);
+const has = (secret: Draft<Secret>, key: string): boolean => Object.hasOwn(secret.data ?? {}, key);
 
-function validateJson(secret: Secret, key: string): FieldError[] {
+function validateJson(secret: Draft<Secret>, key: string): FieldError[] {
   const path = `data[${key}]`;
   const value = secret.data?.[key];
   if (value === undefined) return [required(path)];

@@ -1,4 +1,5 @@
 /** Services. The API server allocates cluster IPs and node ports. */
+import type { Draft } from "#api/meta/object.ts";
 import { ageColumn, nameColumn, orNone, textColumn } from "../../columns.ts";
 import { formatSelector, selectorFromLabels } from "#api/meta/labels.ts";
 import { checkDns1123Label } from "#api/meta/names.ts";
@@ -51,7 +52,7 @@ export const services = defineResource<Service>({
   ],
 });
 
-function externalText({ spec, status }: Service): string {
+function externalText({ spec, status }: Draft<Service>): string {
   const addresses = spec?.externalIPs ?? [];
   if (spec?.type === "ExternalName") return spec.externalName ?? "";
   if (spec?.type !== "LoadBalancer") return orNone(addresses.join(","));

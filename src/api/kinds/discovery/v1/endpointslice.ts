@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { parseIp } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import {
@@ -48,7 +49,7 @@ export const endpointSlices = defineResource<EndpointSlice>({
 });
 
 /** Only the removed version v1beta1 could write this field. */
-function dropTopology({ endpoints = [] }: EndpointSlice): void {
+function dropTopology({ endpoints = [] }: Draft<EndpointSlice>): void {
   for (const endpoint of endpoints) delete endpoint.deprecatedTopology;
 }
 
@@ -65,7 +66,7 @@ const addressesMax = 100;
 const portsMax = 100;
 const hintsMax = 8;
 
-function validate(slice: EndpointSlice): FieldError[] {
+function validate(slice: Draft<EndpointSlice>): FieldError[] {
   return [
     ...validateOneOf("addressType", slice.addressType, ["FQDN", "IPv4", "IPv6"]),
     ...validateEndpoints(slice, "endpoints"),
@@ -73,7 +74,7 @@ function validate(slice: EndpointSlice): FieldError[] {
   ];
 }
 
-function validateEndpoints({ endpoints = [], addressType }: EndpointSlice, path: string): FieldError[] {
+function validateEndpoints({ endpoints = [], addressType }: Draft<EndpointSlice>, path: string): FieldError[] {
   if (endpoints.length > endpointsMax) return [tooMany(path, endpoints.length, endpointsMax)];
   return endpoints.flatMap((endpoint, index) => validateEndpoint(endpoint, addressType, `${path}[${index}]`));
 }

@@ -1,7 +1,7 @@
 /** Events in the group events.k8s.io: the same stored objects as core/v1, with other field names and stricter rules. */
 import { getKey } from "#lib/base/index.ts";
 import { eventColumns, eventFields, validateEvent } from "../../core/v1/event.ts";
-import type { KubeObject } from "#api/meta/object.ts";
+import type { Draft, KubeObject } from "#api/meta/object.ts";
 import { invalidValue, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { semanticallyEqual } from "#api/meta/equality.ts";
@@ -38,7 +38,7 @@ export const newEvents = defineResource<Event>({
     }
     return named;
   },
-  columns: eventColumns().map((column): TableColumn<Event> => ({
+  columns: eventColumns().map((column): TableColumn<Draft<Event>> => ({
     ...column,
     value: (event, nowMs) => column.value(toStored(event), nowMs),
   })),
@@ -53,24 +53,24 @@ const renamed = {
   deprecatedFirstTimestamp: "firstTimestamp",
   deprecatedLastTimestamp: "lastTimestamp",
   deprecatedCount: "count",
-} as const satisfies { readonly [name in keyof Event]?: keyof CoreEvent };
+} as const satisfies { readonly [name in keyof Draft<Event>]?: keyof CoreEvent };
 
 const restored = Object.fromEntries(Object.entries(renamed).map(([here, stored]) => [stored, here]));
 
-function toStored(event: Event): CoreEvent {
+function toStored(event: Draft<Event>): Draft<CoreEvent> {
   const stored = rename(event, renamed);
-  return { ...stored, apiVersion: "v1", kind: "Event" } as unknown as CoreEvent;
+  return { ...stored, apiVersion: "v1", kind: "Event" } as unknown as Draft<CoreEvent>;
 }
 
-function fromStored(stored: KubeObject): Event {
-  return { ...rename(stored, restored), apiVersion: "events.k8s.io/v1", kind: "Event" } as unknown as Event;
+function fromStored(stored: KubeObject): Draft<Event> {
+  return { ...rename(stored, restored), apiVersion: "events.k8s.io/v1", kind: "Event" } as unknown as Draft<Event>;
 }
 
 function rename(object: object, names: Readonly<Record<string, string>>): Record<string, unknown> {
   return Object.fromEntries(Object.entries(object).map(([field, value]) => [getKey(names, field) ?? field, value]));
 }
 
-function validateCreate(event: Event): FieldError[] {
+function validateCreate(event: Draft<Event>): FieldError[] {
   const errors = validateSeries(event);
   if (!event.eventTime) errors.push(required("eventTime"));
   if (event.type !== "Normal" && event.type !== "Warning") {
@@ -84,7 +84,7 @@ function validateCreate(event: Event): FieldError[] {
   return errors;
 }
 
-function validateSeries({ series }: Event): FieldError[] {
+function validateSeries({ series }: Draft<Event>): FieldError[] {
   if (!series) return [];
   const errors: FieldError[] = [];
   if ((series.count ?? 0) < 2) errors.push(invalidValue("series.count", "", "should be at least 2"));
@@ -107,7 +107,7 @@ const fixedFields = [
   "related",
 ] as const;
 
-function validateUpdate(next: Event, old: Event): FieldError[] {
+function validateUpdate(next: Draft<Event>, old: Draft<Event>): FieldError[] {
   const after = toStored(next);
   const before = toStored(old);
   return [

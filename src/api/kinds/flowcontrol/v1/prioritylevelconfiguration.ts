@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { checkRange } from "#api/meta/names.ts";
 import { forbiddenField, invalidValue, notSupported, required } from "#api/meta/status.ts";
@@ -57,7 +58,7 @@ export const priorityLevelConfigurations = defineResource<PriorityLevelConfigura
   ],
 });
 
-type Level = PriorityLevelConfiguration;
+type Level = Draft<PriorityLevelConfiguration>;
 
 function limitColumn(
   name: string,

@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { isIp } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, orNone, textColumn } from "../../columns.ts";
 import { toInvalidFieldErrors, validateDns1123Subdomain, validateIp } from "#api/meta/checks.ts";
@@ -69,7 +70,7 @@ function hostsText(rules: readonly IngressRule[]): string {
   return hosts.length > hostsShownMax ? `${shown} + ${rules.length - hostsShownMax} more...` : shown;
 }
 
-function addressText({ status }: Ingress): string {
+function addressText({ status }: Draft<Ingress>): string {
   const addresses = (status?.loadBalancer?.ingress ?? []).map(({ ip, hostname }) => ip || hostname || "");
   return [...new Set(addresses.filter((each) => each !== ""))].sort().join(",");
 }

@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { parseCidr } from "#lib/base/index.ts";
 import { validateCidr } from "#api/meta/checks.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
@@ -45,7 +46,7 @@ function validateCidrs(cidrs: readonly string[]): FieldError[] {
  * A range of the other IP family may be added. Existing ranges are immutable, because addresses are allocated from
  * them.
  */
-function validateUpdate(next: ServiceCIDR, old: ServiceCIDR): FieldError[] {
+function validateUpdate(next: Draft<ServiceCIDR>, old: Draft<ServiceCIDR>): FieldError[] {
   const after = next.spec?.cidrs ?? [];
   const before = old.spec?.cidrs ?? [];
   const isExtended = before.length === 1 && after.length === 2;

@@ -1,4 +1,5 @@
 /** Validation of ResourceClaim status: allocation, consumers and devices. */
+import type { Draft } from "#api/meta/object.ts";
 import { parseCidr } from "#lib/base/index.ts";
 import { validateNodeSelector } from "../../core/v1/pod/validate-scheduling.ts";
 import { validateOneOf, validateRequired } from "#api/meta/checks.ts";
@@ -39,11 +40,11 @@ type DeviceId = Pick<AllocatedDeviceStatus, "driver" | "pool" | "device" | "shar
 const idOf = ({ driver, pool, device, shareID }: DeviceId): string =>
   [driver, pool, device, ...(shareID ? [shareID] : [])].join("/");
 
-const allocatedIn = ({ status }: ResourceClaim): ReadonlySet<string> =>
+const allocatedIn = ({ status }: Draft<ResourceClaim>): ReadonlySet<string> =>
   new Set((status?.allocation?.devices?.results ?? []).map(idOf));
 
 /** Removes the status of devices that are no longer allocated. */
-export function dropDeallocatedDeviceStatus(next: ResourceClaim, old: ResourceClaim): void {
+export function dropDeallocatedDeviceStatus(next: Draft<ResourceClaim>, old: Draft<ResourceClaim>): void {
   const devices = next.status?.devices;
   if (!devices) return;
   const before = allocatedIn(old);
@@ -53,7 +54,7 @@ export function dropDeallocatedDeviceStatus(next: ResourceClaim, old: ResourceCl
   else delete next.status!.devices;
 }
 
-export function validateClaimStatus(next: ResourceClaim, old: ResourceClaim): FieldError[] {
+export function validateClaimStatus(next: Draft<ResourceClaim>, old: Draft<ResourceClaim>): FieldError[] {
   const { allocation, reservedFor = [], devices } = next.status ?? {};
   const before = old.status ?? {};
   const allocated = allocatedIn(next);

@@ -3,6 +3,7 @@
  * (KEP-5055).
  */
 import { validateDns1123Label } from "#api/meta/checks.ts";
+import type { Draft } from "#api/meta/object.ts";
 import { type FieldError, tooMany } from "#api/meta/status.ts";
 import { formatAge, formatTime } from "#api/meta/time.ts";
 import { validateConditions } from "#api/meta/validate-conditions.ts";
@@ -57,7 +58,7 @@ export const deviceTaintRules = defineResource<DeviceTaintRule>({
 });
 
 /** A rule without a selector selects no devices, and an empty selector selects all. */
-export function selectsDevice({ spec }: DeviceTaintRule, id: Required<DeviceTaintSelector>): boolean {
+export function selectsDevice({ spec }: Draft<DeviceTaintRule>, id: Required<DeviceTaintSelector>): boolean {
   const selector = spec.deviceSelector;
   if (!selector) return false;
   return (["driver", "pool", "device"] as const).every((key) => (selector[key] ?? id[key]) === id[key]);

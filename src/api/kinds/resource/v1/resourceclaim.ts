@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { validateImmutable } from "#api/meta/validate-meta.ts";
 import { defineResource, statusOnlyStrategy, statusSubresource } from "../../resource-definition.ts";
@@ -30,7 +31,7 @@ export const resourceClaims = defineResource<ResourceClaim>({
   ],
 });
 
-function stateOf({ metadata, status = {} }: ResourceClaim): string {
+function stateOf({ metadata, status = {} }: Draft<ResourceClaim>): string {
   const isDeleted = metadata.deletionTimestamp !== undefined;
   const states = isDeleted ? ["deleted"] : [];
   if (status.allocation === undefined) return [...states, ...(isDeleted ? [] : ["pending"])].join(",");

@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { validateDriverName } from "../../core/v1/driver-name.ts";
 import { validateNodeSelector } from "../../core/v1/pod/validate-scheduling.ts";
@@ -48,7 +49,7 @@ export const resourceSlices = defineResource<ResourceSlice>({
 });
 
 /** A worker can omit these fields, which the scheduler reads. Go's decoder also sets them to zero. */
-function defaultRequiredFields({ spec }: ResourceSlice): void {
+function defaultRequiredFields({ spec }: Draft<ResourceSlice>): void {
   if (spec?.pool) spec.pool.generation ??= 0;
   const { devices = [], sharedCounters = [] } = spec ?? {};
   const counterSets = [...sharedCounters, ...devices.flatMap(({ consumesCounters = [] }) => consumesCounters)];
@@ -56,7 +57,7 @@ function defaultRequiredFields({ spec }: ResourceSlice): void {
   for (const byName of amounts) for (const amount of Object.values(byName ?? {})) amount.value ??= "0";
 }
 
-function datedTaints({ spec }: ResourceSlice, nowMs: number): void {
+function datedTaints({ spec }: Draft<ResourceSlice>, nowMs: number): void {
   for (const { taints = [] } of spec?.devices ?? []) for (const taint of taints) taint.timeAdded ??= formatTime(nowMs);
 }
 

@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { lookupTable } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, numberColumn, textColumn } from "../../columns.ts";
 import { validateOneOf } from "#api/meta/checks.ts";
@@ -53,7 +54,7 @@ export const priorityClasses = defineResource<PriorityClass>({
   ],
 });
 
-function validateValue({ metadata, value = 0, globalDefault = false }: PriorityClass): FieldError[] {
+function validateValue({ metadata, value = 0, globalDefault = false }: Draft<PriorityClass>): FieldError[] {
   const name = metadata.name ?? "";
   if (!name.startsWith(systemPrefix)) {
     if (value <= userPriorityMax) return [];

@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { duplicateChecker } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { validateOptionalOneOf } from "#api/meta/checks.ts";
@@ -66,7 +67,11 @@ export const csiDrivers = defineResource<CSIDriver>({
   ],
 });
 
-function flag(name: string, description: string, value: (spec: CSIDriverSpec) => boolean): TableColumn<CSIDriver> {
+function flag(
+  name: string,
+  description: string,
+  value: (spec: CSIDriverSpec) => boolean,
+): TableColumn<Draft<CSIDriver>> {
   return { name, type: "boolean", description, priority: 0, value: ({ spec }) => value(spec ?? {}) };
 }
 

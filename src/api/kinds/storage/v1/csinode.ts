@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { duplicateChecker } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, numberColumn } from "../../columns.ts";
 import { validateCounts, validateQualifiedName } from "#api/meta/checks.ts";
@@ -59,7 +60,7 @@ function validateDriver(
 }
 
 /** The entry of a driver is immutable, except for the number of allocatable volumes. */
-function validateUpdate(next: CSINode, old: CSINode): FieldError[] {
+function validateUpdate(next: Draft<CSINode>, old: Draft<CSINode>): FieldError[] {
   const before = new Map((old.spec?.drivers ?? []).map((driver) => [driver.name, frozenPart(driver)]));
   return (next.spec?.drivers ?? [])
     .filter((driver) => before.has(driver.name) && !semanticallyEqual(frozenPart(driver), before.get(driver.name)))

@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { duplicateChecker } from "#lib/base/index.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { validateOneOf } from "#api/meta/checks.ts";
@@ -65,7 +66,7 @@ export const storageClasses = defineResource<StorageClass>({
   ],
 });
 
-function nameText({ metadata }: StorageClass): string {
+function nameText({ metadata }: Draft<StorageClass>): string {
   const isDefault = defaultAnnotations.some((each) => metadata.annotations?.[each] === "true");
   return `${metadata.name ?? ""}${isDefault ? " (default)" : ""}`;
 }

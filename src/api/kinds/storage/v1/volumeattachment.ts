@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { ageColumn, nameColumn, textColumn } from "../../columns.ts";
 import { validateDns1123Subdomain } from "#api/meta/checks.ts";
 import { byteLength } from "#api/meta/names.ts";
@@ -41,7 +42,7 @@ export const volumeAttachments = defineResource<VolumeAttachment>({
       ...textColumn(
         "Attacher",
         "Driver that attaches the volume",
-        ({ spec }: VolumeAttachment) => spec?.attacher ?? "",
+        ({ spec }: Draft<VolumeAttachment>) => spec?.attacher ?? "",
       ),
       format: "name",
     },

@@ -2,6 +2,7 @@
 import { toInvalidFieldErrors, validateDns1123Subdomain } from "#api/meta/checks.ts";
 import { isConditionTrue } from "#api/meta/conditions.ts";
 import { checkDns1035Label } from "#api/meta/names.ts";
+import type { Draft } from "#api/meta/object.ts";
 import { type FieldError, invalidValue, required } from "#api/meta/status.ts";
 import { validateConditions } from "#api/meta/validate-conditions.ts";
 import { validateImmutable } from "#api/meta/validate-meta.ts";
@@ -9,9 +10,9 @@ import type { StorageVersionMigration } from "#api/types/storagemigration.v1.ts"
 import { nameColumn, textColumn } from "../../columns.ts";
 import { defineResource, statusOnlyStrategy, statusSubresource } from "../../resource-definition.ts";
 
-type Migration = StorageVersionMigration;
+type Migration = Draft<StorageVersionMigration>;
 
-export const storageVersionMigrations = defineResource<Migration>({
+export const storageVersionMigrations = defineResource<StorageVersionMigration>({
   group: "storagemigration.k8s.io",
   version: "v1",
   kind: "StorageVersionMigration",

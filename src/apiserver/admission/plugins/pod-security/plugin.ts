@@ -4,7 +4,7 @@
  *
  * @see k8s.io/pod-security-admission/admission
  */
-import { forbidden, invalid, type KubeObject, notFound, podTemplateOf } from "#api/index.ts";
+import { type Draft, forbidden, invalid, type KubeObject, notFound, podTemplateOf } from "#api/index.ts";
 import type { Namespace, Pod, PodTemplate } from "#api/types/core.v1.ts";
 import { resourceName } from "#apiserver/registry/keys.ts";
 import { type DeepReadonly, equalJson } from "#lib/base/index.ts";
@@ -56,7 +56,7 @@ export function podSecurity(context: PluginContext): AdmissionPlugin {
       if (definition.plural === "services") return;
       if (definition.plural === "namespaces") return checkNamespace(context, request, { defaults, exemptions });
       const isPod = definition.plural === "pods";
-      const pod = isPod ? (request.object as Pod) : templateOf(request.object!);
+      const pod = isPod ? (request.object as Draft<Pod>) : templateOf(request.object!);
       if (pod?.spec === undefined) return;
       const exemption = exemptionOf(exemptions, request, pod.spec);
       if (exemption !== undefined) request.client?.annotate(`${annotationPrefix}exempt`, exemption);
@@ -72,7 +72,7 @@ const annotationPrefix = "pod-security.kubernetes.io/";
 function exemptionOf(
   { namespaces, usernames, runtimeClasses }: Exemptions,
   { namespace, user }: AdmissionRequest,
-  { runtimeClassName }: Pick<NonNullable<Pod["spec"]>, "runtimeClassName">,
+  { runtimeClassName }: Pick<NonNullable<Draft<Pod>["spec"]>, "runtimeClassName">,
 ): string | undefined {
   if (namespaces.includes(namespace)) return "namespace";
   if (usernames.includes(user.username)) return "user";
@@ -91,7 +91,7 @@ function checkPod(
     throw notFound({ group: "", resource: "namespaces" }, request.namespace);
   const policy = podSecurityPolicyOf(namespace?.metadata.labels, defaults);
   const { enforce } = policy.modes;
-  const pod = subjectOf(object as Pod);
+  const pod = subjectOf(object as Draft<Pod>);
   if (pod === undefined) return;
   const wrong = podSecurityViolations(pod, enforce);
   // A pod that passes a level needs no second check for it, and a rejected pod needs no warning.
@@ -108,7 +108,7 @@ function checkPod(
  */
 function needsCheck({ subresource, object, old }: AdmissionRequest): boolean {
   if (subresource === "ephemeralcontainers") return true;
-  const images = (pod: KubeObject) => podImagesOf(pod as Pod).map(({ reference }) => reference);
+  const images = (pod: KubeObject) => podImagesOf(pod as Draft<Pod>).map(({ reference }) => reference);
   if (!equalJson(images(object!), images(old!))) return true;
   const relevant = ({ metadata }: KubeObject) =>
     Object.entries(metadata.annotations ?? {})
@@ -128,7 +128,7 @@ function report({ client, warn }: AdmissionRequest, pod: PodSecuritySubject, { m
   if (audited !== undefined) client?.annotate(`${annotationPrefix}audit-violations`, audited);
 }
 
-function subjectOf({ metadata, spec }: Pod): PodSecuritySubject | undefined {
+function subjectOf({ metadata, spec }: Draft<Pod>): PodSecuritySubject | undefined {
   return spec && { metadata, spec };
 }
 
@@ -140,7 +140,7 @@ function checkNamespace(
   { object, old, name, warn: tell }: AdmissionRequest,
   { defaults, exemptions }: { readonly defaults: PodSecurityModes; readonly exemptions: Exemptions },
 ): void {
-  const next = podSecurityPolicyOf((object as Namespace).metadata.labels, defaults);
+  const next = podSecurityPolicyOf((object as Draft<Namespace>).metadata.labels, defaults);
   const before = old && podSecurityPolicyOf(old.metadata.labels, defaults);
   const isNew = (message: string) => !before?.errors.some(({ field, value }) => `${field}${String(value)}` === message);
   const errors = next.errors.filter(({ field, value }) => isNew(`${field}${String(value)}`));
@@ -182,7 +182,7 @@ function podsText([first = "", ...others]: readonly string[]): string {
 }
 
 const keyOf = ({ group, plural }: { readonly group: string; readonly plural: string }): string => `${plural}.${group}`;
-const templateOf = (object: PodTemplate) => object.template ?? podTemplateOf(object);
+const templateOf = (object: Draft<PodTemplate>) => object.template ?? podTemplateOf(object);
 
 /** Violations in a pod template only cause warnings, because the pods themselves are checked later. */
 const withTemplates = new Set([

@@ -1,5 +1,11 @@
 /** The annotations that the `baseline` and `restricted` levels override, because they reach outside the namespace. */
-import { hasLoopbackHost, networkNamesAnnotation, onLoopbackAnnotation, imagesAndNfsServersOf } from "#api/index.ts";
+import {
+  type Draft,
+  hasLoopbackHost,
+  networkNamesAnnotation,
+  onLoopbackAnnotation,
+  imagesAndNfsServersOf,
+} from "#api/index.ts";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { AdmissionRequest } from "../../plugin.ts";
 
@@ -12,9 +18,9 @@ interface TenantRestriction {
 /** Processes on a node trust its loopback address, so a tenant may neither listen on it nor connect to it. */
 const loopback: TenantRestriction = {
   applies({ definition, object }) {
-    if (definition.plural === "pods") return imagesAndNfsServersOf(object as Pod).some(hasLoopbackHost);
+    if (definition.plural === "pods") return imagesAndNfsServersOf(object as Draft<Pod>).some(hasLoopbackHost);
     if (definition.plural !== "services") return false;
-    const { metadata, spec } = object as Service;
+    const { metadata, spec } = object as Draft<Service>;
     const hasNodePorts = spec?.type === "NodePort" || spec?.type === "LoadBalancer";
     return hasNodePorts || metadata.annotations?.[onLoopbackAnnotation] !== undefined;
   },

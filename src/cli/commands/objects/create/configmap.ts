@@ -1,3 +1,4 @@
+import type { Draft } from "#api/index.ts";
 import type { ConfigMap } from "#api/types/core.v1.ts";
 import { createFlags, createObject } from "#cli/changes/create-object.ts";
 import { defineCommand } from "#cli/program/syntax.ts";
@@ -12,7 +13,7 @@ export const createConfigMapCommand = defineCommand("configmap <name>", "create 
     await createObject(io, options, { object: configMapOf(name, await readDataSources(io, options)) });
   });
 
-function configMapOf(name: string, values: ReadonlyMap<string, Uint8Array>): ConfigMap {
+function configMapOf(name: string, values: ReadonlyMap<string, Uint8Array>): Draft<ConfigMap> {
   const texts: [string, string][] = [];
   const binaries: [string, string][] = [];
   for (const [key, bytes] of values) {

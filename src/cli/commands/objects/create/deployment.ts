@@ -1,3 +1,4 @@
+import type { Draft } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Container } from "#api/types/core.v1.ts";
 import { parseList } from "#cli/arguments/lists.ts";
@@ -21,7 +22,11 @@ export const createDeploymentCommand = syntax.runs("non-destructive", async (io,
   await createObject(io, options, { object: deploymentOf(name, command, options) });
 });
 
-function deploymentOf(name: string, command: readonly string[], { image, replicas = "1", port }: Options): Deployment {
+function deploymentOf(
+  name: string,
+  command: readonly string[],
+  { image, replicas = "1", port }: Options,
+): Draft<Deployment> {
   const images = parseList(image);
   if (images.length === 0) throw new UsageError(`specify an image: agent create deployment ${name} --image nginx`);
   if (images.length > 1 && command.length > 0) throw new UsageError("a command needs exactly one --image");

@@ -1,3 +1,4 @@
+import type { Draft } from "#api/index.ts";
 import type { HTTPIngressPath, Ingress, IngressBackend, IngressTLS } from "#api/types/networking.v1.ts";
 import { parseKeyValueFlag } from "#cli/arguments/lists.ts";
 import { createFlags, createObject } from "#cli/changes/create-object.ts";
@@ -17,7 +18,7 @@ export const createIngressCommand = syntax.runs("non-destructive", async (io, na
   await createObject(io, options, { object: ingressOf(name, options) });
 });
 
-function ingressOf(name: string, options: OptionsOf<typeof syntax>): Ingress {
+function ingressOf(name: string, options: OptionsOf<typeof syntax>): Draft<Ingress> {
   const parsed = options.rule.map(parseRule);
   if (parsed.length === 0 && !options.defaultBackend) throw new UsageError("specify --rule or --default-backend");
 

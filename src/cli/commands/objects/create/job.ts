@@ -1,5 +1,6 @@
 /** `agent create job` and `agent create cronjob`. */
 import { resourceReferences } from "#api/client/index.ts";
+import type { Draft } from "#api/index.ts";
 import type { CronJob, Job, JobSpec } from "#api/types/batch.v1.ts";
 import { targetObjectName, parseResourceTargets } from "#cli/arguments/targets.ts";
 import { createFlags, createObject } from "#cli/changes/create-object.ts";
@@ -17,7 +18,7 @@ export const createJobCommand = defineCommand("job <name> [command...]", "create
     const { image, from } = options;
     if (from === undefined) {
       const spec = jobSpecOf(name, image, command, "Never");
-      const object: Job = { apiVersion: "batch/v1", kind: "Job", metadata: { name }, spec, status: {} };
+      const object: Draft<Job> = { apiVersion: "batch/v1", kind: "Job", metadata: { name }, spec, status: {} };
       await createObject(io, options, { object });
       return;
     }
@@ -38,7 +39,7 @@ export const createCronJobCommand = defineCommand("cronjob <name> [command...]",
     const { image, schedule, restart = "OnFailure" } = options;
     if (schedule === undefined) throw new UsageError("specify when to run, as in --schedule '0 6 * * *'");
     const spec = { schedule, jobTemplate: { metadata: { name }, spec: jobSpecOf(name, image, command, restart) } };
-    const object: CronJob = { apiVersion: "batch/v1", kind: "CronJob", metadata: { name }, spec, status: {} };
+    const object: Draft<CronJob> = { apiVersion: "batch/v1", kind: "CronJob", metadata: { name }, spec, status: {} };
     await createObject(io, options, { object });
   });
 
@@ -60,7 +61,7 @@ async function readCronJob(session: Session, reference: string): Promise<CronJob
   return session.client.get(resourceReferences.cronJobs, targetObjectName(session, { ...target, name: target.name }));
 }
 
-function jobFrom(name: string, cronJob: CronJob): Job {
+function jobFrom(name: string, cronJob: CronJob): Draft<Job> {
   const { metadata: { labels, annotations } = {}, spec } = cronJob.spec!.jobTemplate;
   const owner = { apiVersion: "batch/v1", kind: "CronJob", name: cronJob.metadata.name!, uid: cronJob.metadata.uid! };
   const metadata = {

@@ -1,3 +1,4 @@
+import type { Draft } from "#api/index.ts";
 import type { Namespace } from "#api/types/core.v1.ts";
 import { createFlags, createObject } from "#cli/changes/create-object.ts";
 import { defineCommand } from "#cli/program/syntax.ts";
@@ -7,6 +8,6 @@ export const createNamespaceCommand = defineCommand("namespace <name>", "create 
   .with(createFlags)
   .examples("agent create namespace shop")
   .runs("non-destructive", async (io, name, options) => {
-    const object: Namespace = { apiVersion: "v1", kind: "Namespace", metadata: { name }, spec: {}, status: {} };
+    const object: Draft<Namespace> = { apiVersion: "v1", kind: "Namespace", metadata: { name }, spec: {}, status: {} };
     await createObject(io, options, { object });
   });

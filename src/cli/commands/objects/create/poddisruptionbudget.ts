@@ -1,4 +1,4 @@
-import { parseLabelSelector } from "#api/index.ts";
+import { type Draft, parseLabelSelector } from "#api/index.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
 import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
 import { parseIntOrString } from "#cli/arguments/whole-number.ts";
@@ -22,7 +22,7 @@ export const createPodDisruptionBudgetCommand = defineCommand(
     if (!selector || !minAvailable === !maxUnavailable)
       throw new UsageError("specify --selector, and either --min-available or --max-unavailable");
 
-    const object: PodDisruptionBudget = {
+    const object: Draft<PodDisruptionBudget> = {
       apiVersion: "policy/v1",
       kind: "PodDisruptionBudget",
       metadata: { name },

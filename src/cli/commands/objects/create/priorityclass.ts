@@ -1,3 +1,4 @@
+import type { Draft } from "#api/index.ts";
 import type { PriorityClass } from "#api/types/scheduling.v1.ts";
 import { parseIntegerFlag } from "#cli/arguments/whole-number.ts";
 import { createFlags, createObject } from "#cli/changes/create-object.ts";
@@ -12,7 +13,7 @@ export const createPriorityClassCommand = defineCommand("priorityclass <name>", 
   .with(createFlags)
   .examples("agent create priorityclass high --value 1000")
   .runs("non-destructive", async (io, name, options) => {
-    const object: PriorityClass = {
+    const object: Draft<PriorityClass> = {
       apiVersion: "scheduling.k8s.io/v1",
       kind: "PriorityClass",
       metadata: { name },

@@ -1,4 +1,5 @@
 /** `agent create role` and `agent create clusterrole`. */
+import type { Draft } from "#api/index.ts";
 import type { PolicyRule, Role } from "#api/types/rbac.v1.ts";
 import { parseList } from "#cli/arguments/lists.ts";
 import { createFlags, createObject } from "#cli/changes/create-object.ts";
@@ -33,7 +34,7 @@ export function createRoleCommand(kind: "Role" | "ClusterRole"): CommandDefiniti
         if (!resourceVerbs.has(verb)) printWarning(io, `'${verb}' is not a standard resource verb`);
       const session = await openSession(io, options);
       const rules = rulesOf(await session.catalogue(), options);
-      const object: Role = { apiVersion: "rbac.authorization.k8s.io/v1", kind, metadata: { name }, rules };
+      const object: Draft<Role> = { apiVersion: "rbac.authorization.k8s.io/v1", kind, metadata: { name }, rules };
       await createObject(io, options, { object, session });
     });
 }

@@ -1,4 +1,5 @@
 /** `agent create rolebinding` and `agent create clusterrolebinding`. */
+import type { Draft } from "#api/index.ts";
 import type { RoleBinding, Subject } from "#api/types/rbac.v1.ts";
 import { createFlags, createObject } from "#cli/changes/create-object.ts";
 import { UsageError } from "#cli/errors.ts";
@@ -27,7 +28,7 @@ export function createRoleBindingCommand(kind: "RoleBinding" | "ClusterRoleBindi
         ...options.group.map((group) => ({ kind: "Group", apiGroup, name: group })),
         ...options.serviceaccount.map(serviceAccountOf),
       ];
-      const object: RoleBinding = {
+      const object: Draft<RoleBinding> = {
         apiVersion: `${apiGroup}/v1`,
         kind,
         metadata: { name },

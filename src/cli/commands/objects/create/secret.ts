@@ -1,3 +1,4 @@
+import type { Draft } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { createFlags, createObject } from "#cli/changes/create-object.ts";
 import { UsageError } from "#cli/errors.ts";
@@ -52,7 +53,7 @@ export const createSecretCommand = defineCommand("secret", "create a Secret").su
   dockerRegistry,
 ]);
 
-function secretOf(name: string, type: string | undefined, values: ReadonlyMap<string, Uint8Array>): Secret {
+function secretOf(name: string, type: string | undefined, values: ReadonlyMap<string, Uint8Array>): Draft<Secret> {
   const data = Object.fromEntries(Array.from(values, ([key, bytes]) => [key, bytes.toBase64()]));
   return {
     apiVersion: "v1",

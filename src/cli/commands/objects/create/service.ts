@@ -1,3 +1,4 @@
+import type { Draft } from "#api/index.ts";
 import type { Service, ServicePort, ServiceSpec } from "#api/types/core.v1.ts";
 import { parseList } from "#cli/arguments/lists.ts";
 import { parseIntOrString, parsePort } from "#cli/arguments/whole-number.ts";
@@ -50,7 +51,7 @@ async function createService(io: Io, name: string, options: Options, spec: Servi
     throw new UsageError("specify a port, as in --tcp 80:8080");
 
   const labels = { app: name };
-  const object: Service = {
+  const object: Draft<Service> = {
     apiVersion: "v1",
     kind: "Service",
     metadata: { name, labels },

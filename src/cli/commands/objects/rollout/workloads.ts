@@ -1,6 +1,6 @@
 /** The workloads that `agent rollout` works on, with their progress and their revisions. */
 import { type Client, type ObjectName, type ResourceReference, resourceReferences } from "#api/client/index.ts";
-import { controllerOf } from "#api/index.ts";
+import { controllerOf, type Draft } from "#api/index.ts";
 import type { ControllerRevision, DaemonSet, Deployment, ReplicaSet, StatefulSet } from "#api/types/apps.v1.ts";
 import { manifestFlags } from "#cli/arguments/manifests.ts";
 import { fetchObjects, resolveTargets, targetObjectName } from "#cli/arguments/targets.ts";
@@ -184,7 +184,7 @@ export async function listRevisions(client: Client, workload: Workload): Promise
     .map((each) => {
       const { annotations } = each.metadata;
       // A ControllerRevision holds a patch for its workload.
-      const { metadata, spec } = (("data" in each ? each.data : each) as ReplicaSet).spec?.template ?? {};
+      const { metadata, spec } = (("data" in each ? each.data : each) as Draft<ReplicaSet>).spec?.template ?? {};
       const revision = Number("revision" in each ? each.revision : annotations?.[revisionAnnotation]);
       return { revision, template: { metadata, spec }, cause: annotations?.[changeCauseAnnotation] };
     })

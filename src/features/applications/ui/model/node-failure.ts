@@ -4,6 +4,7 @@ import {
   hasUntoleratedTaint,
   isLocalVolume,
   isPinnedToNode,
+  type KubeObject,
   localVolumeAnnotations,
   pinnedByAnnotation,
   selectorFromLabels,
@@ -104,7 +105,7 @@ function outcomeFor(
   return { outcome: hostPathsOf(part).length > 0 ? "movesWithoutFiles" : "moves" };
 }
 
-const isServer = ({ metadata }: Node): boolean => metadata.labels?.[serverLabel] !== undefined;
+const isServer = ({ metadata }: KubeObject): boolean => metadata.labels?.[serverLabel] !== undefined;
 const isUp = (node: Node): boolean => nodeState(node).state !== "notReady";
 
 /** Does not check affinities or free capacity. */

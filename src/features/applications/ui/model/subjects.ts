@@ -1,5 +1,5 @@
 /** Finds the objects whose history belongs to a workload. */
-import type { KubeObject } from "#api/index.ts";
+import type { NamespacedObject } from "#api/index.ts";
 import type { StatefulSet } from "#api/types/apps.v1.ts";
 import type { MonitoringSubject } from "#features/monitoring/ui/model/subject.ts";
 import { type ApplicationId, applicationIdOf, type ApplicationService } from "./applications.ts";
@@ -10,7 +10,7 @@ export interface WorkloadSubject extends MonitoringSubject {
 }
 
 /** An HTTPRoute or a GRPCRoute. */
-export interface GatewayRoute extends KubeObject {
+export interface GatewayRoute extends NamespacedObject {
   readonly spec?: { readonly rules?: readonly { readonly backendRefs?: readonly { readonly name: string }[] }[] };
 }
 

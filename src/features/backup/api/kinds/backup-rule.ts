@@ -1,8 +1,8 @@
 /** The BackupRule kind, which includes a volume or host path in backups or excludes it (decision 0147). */
 import { defineBundledKind, describedStringProperty, objectProperty } from "#api/bundled/index.ts";
-import type { KubeObject } from "#api/index.ts";
+import type { LiveObject } from "#api/index.ts";
 
-export interface BackupRule extends KubeObject {
+export interface BackupRule extends LiveObject {
   readonly spec: {
     /** `NAMESPACE/CLAIM`, `NODE:/PATH`, `*:/PATH` for all nodes, or `nfs://SERVER/PATH`. A path includes its subdirectories. */
     readonly source: string;

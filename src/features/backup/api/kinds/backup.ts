@@ -10,7 +10,7 @@ import {
   objectProperty,
   stringProperty,
 } from "#api/bundled/index.ts";
-import type { KubeObject } from "#api/index.ts";
+import type { LiveObject } from "#api/index.ts";
 import type { JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
 
 export interface BackupTarget {
@@ -29,7 +29,7 @@ export interface BackupTarget {
 export const backupLimitDefaults = { hookBudgetSeconds: 600, timeoutSeconds: 6 * 3600 } as const;
 export const backupLimitSecondsMax = 7 * 24 * 3600;
 
-export interface Backup extends KubeObject {
+export interface Backup extends LiveObject {
   readonly spec: {
     readonly target: BackupTarget;
     readonly scheduleName?: string;
@@ -149,7 +149,7 @@ export interface BackedUpVolume {
   readonly copies: readonly SnapshotCopy[];
 }
 
-export interface BackupSchedule extends KubeObject {
+export interface BackupSchedule extends LiveObject {
   readonly spec: {
     /** Uses CronJob syntax. */
     readonly schedule: string;

@@ -7,9 +7,9 @@ import {
   objectProperty,
   stringProperty,
 } from "#api/bundled/index.ts";
-import type { KubeObject } from "#api/index.ts";
+import type { LiveObject } from "#api/index.ts";
 
-export interface Restore extends KubeObject {
+export interface Restore extends LiveObject {
   readonly spec: {
     readonly backupName: string;
     /** Volumes to restore, all to one node. A missing volume is created for the claim that references it. */

@@ -1,4 +1,4 @@
-import { formatQuantity, type LocalDirectory, quantityFromValue } from "#api/index.ts";
+import { type Draft, formatQuantity, type LocalDirectory, quantityFromValue } from "#api/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 
 /** Claim size for a volume directory whose recorded capacity is lost. */
@@ -8,7 +8,7 @@ const capacityBytesDefault = 2 ** 30;
 export function newClaim(
   metadata: { namespace: string; name: string },
   { capacityBytes }: Pick<LocalDirectory, "capacityBytes">,
-): PersistentVolumeClaim {
+): Draft<PersistentVolumeClaim> {
   const resources = {
     requests: {
       storage: formatQuantity(quantityFromValue(capacityBytes ?? capacityBytesDefault, "BinarySI")),

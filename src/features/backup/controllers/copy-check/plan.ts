@@ -1,5 +1,5 @@
 /** Determines which copies of a backup are lost, and whether to start a replacement backup. Pure. */
-import { isNodeReady } from "#api/index.ts";
+import { isNodeReady, type Manifest } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import {
   clusterRepository,
@@ -74,7 +74,7 @@ export interface ReplacementBackupInput {
  */
 export function planReplacementBackup(
   input: ReplacementBackupInput,
-): { readonly backup: Backup; readonly lost: Backup } | undefined {
+): { readonly backup: Manifest<Backup>; readonly lost: Backup } | undefined {
   const { location, nowMs } = input;
   const isHere = ({ spec }: Backup | BackupSchedule) => spec.target.location === location;
   const here = input.backups.filter(isHere);

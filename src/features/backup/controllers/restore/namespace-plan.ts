@@ -1,5 +1,5 @@
 /** Plans which objects a namespace restore creates, in which order and with which changes. Pure. */
-import { controllerOf, hostMountsOf, isMirrorPod, type KubeObject, podSpecOf } from "#api/index.ts";
+import { controllerOf, type Draft, hostMountsOf, isMirrorPod, type KubeObject, podSpecOf } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { PersistentVolumeClaim, Pod, Secret, Service } from "#api/types/core.v1.ts";
 import type { RoleBinding } from "#api/types/rbac.v1.ts";
@@ -57,14 +57,18 @@ function isWanted(object: KubeObject, { objects }: NamespaceRestoreInput): boole
   if (metadata.deletionTimestamp || (controller && derivedKinds.includes(kind))) return false;
   switch (kind) {
     case "Pod":
-      return !isMirrorPod(object as Pod) && !["Succeeded", "Failed"].includes((object as Pod).status?.phase ?? "");
+      return (
+        !isMirrorPod(object as Draft<Pod>) &&
+        !["Succeeded", "Failed"].includes((object as Draft<Pod>).status?.phase ?? "")
+      );
     case "Job":
-      return !(object as Job).status?.conditions?.some(
+      return !(object as Draft<Job>).status?.conditions?.some(
         ({ type, status }) => ["Complete", "Failed"].includes(type) && status === "True",
       );
     case "Endpoints":
       return !objects.some(
-        (each) => each.kind === "Service" && each.metadata.name === metadata.name && (each as Service).spec?.selector,
+        (each) =>
+          each.kind === "Service" && each.metadata.name === metadata.name && (each as Draft<Service>).spec?.selector,
       );
     case "PersistentVolumeClaim":
       return controller?.kind !== "Pod";
@@ -88,25 +92,25 @@ function planObject(saved: KubeObject, input: NamespaceRestoreInput): PlannedObj
       return {
         saved,
         wanted,
-        ...rebindClaim(wanted as PersistentVolumeClaim, ownVolumesOf(saved, input), input.unique),
+        ...rebindClaim(wanted as Draft<PersistentVolumeClaim>, ownVolumesOf(saved, input), input.unique),
       };
     case "Service":
-      releaseAddresses(wanted as Service, { keepsPorts: source === namespace });
+      releaseAddresses(wanted as Draft<Service>, { keepsPorts: source === namespace });
       break;
     case "Pod":
-      delete (wanted as Pod).spec!.nodeName;
-      delete (wanted as Pod).spec!.ephemeralContainers;
+      delete (wanted as Draft<Pod>).spec!.nodeName;
+      delete (wanted as Draft<Pod>).spec!.ephemeralContainers;
       break;
     case "Job":
-      forgetUid(wanted as Job);
+      forgetUid(wanted as Draft<Job>);
       break;
     case "Secret":
-      if ((wanted as Secret).type !== "kubernetes.io/service-account-token") break;
-      delete (wanted as Secret).data;
+      if ((wanted as Draft<Secret>).type !== "kubernetes.io/service-account-token") break;
+      delete (wanted as Draft<Secret>).data;
       delete annotations["kubernetes.io/service-account.uid"];
       break;
     case "RoleBinding":
-      for (const subject of (wanted as RoleBinding).subjects ?? [])
+      for (const subject of (wanted as Draft<RoleBinding>).subjects ?? [])
         if (subject.namespace === source) subject.namespace = namespace;
       break;
     default:
@@ -129,7 +133,7 @@ const ownVolumesOf = ({ metadata: { name, uid } }: KubeObject, { source, volumes
  * keep waiting if the restore fails.
  */
 function rebindClaim(
-  { metadata, spec }: PersistentVolumeClaim,
+  { metadata, spec }: Draft<PersistentVolumeClaim>,
   volumes: readonly BackedUpVolume[],
   unique: string,
 ): Pick<PlannedObject, "volume" | "warning"> {
@@ -150,7 +154,7 @@ function rebindClaim(
   return { volume };
 }
 
-function releaseAddresses({ spec = {} }: Service, { keepsPorts }: { readonly keepsPorts: boolean }): void {
+function releaseAddresses({ spec = {} }: Draft<Service>, { keepsPorts }: { readonly keepsPorts: boolean }): void {
   if (spec.clusterIP !== "None") {
     delete spec.clusterIP;
     delete spec.clusterIPs;
@@ -160,7 +164,7 @@ function releaseAddresses({ spec = {} }: Service, { keepsPorts }: { readonly kee
   for (const port of spec.ports ?? []) delete port.nodePort;
 }
 
-function forgetUid({ metadata, spec }: Job): void {
+function forgetUid({ metadata, spec }: Draft<Job>): void {
   if (spec!.manualSelector) return;
   delete spec!.selector;
   for (const labels of [metadata.labels, spec!.template.metadata?.labels]) {

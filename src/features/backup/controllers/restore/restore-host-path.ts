@@ -153,7 +153,7 @@ export class HostPathRestore {
   /** Returns the paths in the destination that pods mount or will mount, relative to it. */
   async #mountPoints(): Promise<readonly string[]> {
     const { client } = this.#context;
-    const specs = (await client.list(pods, {})).items.map(({ spec }) => spec);
+    const specs: (PodSpec | undefined)[] = (await client.list(pods, {})).items.map(({ spec }) => spec);
     for (const resource of workloadResources)
       for (const workload of (await client.list(resource, {})).items) specs.push(podSpecOf(workload));
     const paths = new Set([

@@ -7,7 +7,14 @@ import {
   resourceReferences,
   undefinedIfNotFound,
 } from "#api/client/index.ts";
-import { imageNamespaceOf, isDigestReference, isReason, type KubeObject, namespaceImagePrefix } from "#api/index.ts";
+import {
+  type Draft,
+  imageNamespaceOf,
+  isDigestReference,
+  isReason,
+  type KubeObject,
+  namespaceImagePrefix,
+} from "#api/index.ts";
 import type { PersistentVolumeClaim, Secret } from "#api/types/core.v1.ts";
 import { createIfAbsent, PermanentError } from "#control/controllers/public.ts";
 import { errorMessage, linesOf, parseJson } from "#lib/base/index.ts";
@@ -111,13 +118,13 @@ function withImagesOf(target: string, object: KubeObject): KubeObject {
   const { namespace = target, labels } = object.metadata;
   if (namespace === target) return object;
   const rename = (text: string) => text.replaceAll(namespaceImagePrefix(namespace), namespaceImagePrefix(target));
-  const renamed = parseJson(rename(JSON.stringify(object))) as Secret;
+  const renamed = parseJson(rename(JSON.stringify(object))) as Draft<Secret>;
   if (object.kind === "Secret" && labels?.[releaseOfLabel] && renamed.data)
     for (const [key, value] of Object.entries(renamed.data)) renamed.data[key] = btoa(rename(atob(value)));
   return renamed;
 }
 
-const volumeNameOf = (claim: KubeObject): string => (claim as PersistentVolumeClaim).spec!.volumeName ?? "";
+const volumeNameOf = (claim: KubeObject): string => (claim as Draft<PersistentVolumeClaim>).spec!.volumeName ?? "";
 
 async function restoreClaims(
   { client }: BackupContext,

@@ -18,6 +18,7 @@ import {
   localDirectoryOf,
   localVolumeNodeOf,
   volumeNodeAffinityFor,
+  type Manifest,
   mustRestartForVolume,
   newVolumeDirectoryName,
   newLocalVolume,
@@ -47,7 +48,7 @@ const { nodes, persistentVolumeClaims: claims, persistentVolumes: volumes, pods 
 interface Destination {
   readonly saved: BackedUpVolume;
   /** If the claim is still waiting for its volume, the volume that will be created. */
-  readonly volume: PersistentVolume;
+  readonly volume: Manifest<PersistentVolume>;
   readonly exists: boolean;
 }
 
@@ -217,7 +218,7 @@ export class VolumeRestore {
   }
 
   /** Requires exactly one claim to reference the volume. A second claim could be a tenant trying to steal the files. */
-  async #newVolume(name: string, claimUid: string | undefined): Promise<PersistentVolume> {
+  async #newVolume(name: string, claimUid: string | undefined): Promise<Manifest<PersistentVolume>> {
     const { client } = this.#context;
     const naming = (await client.list(claims, {})).items.filter(
       ({ metadata: { uid }, spec }) => spec?.volumeName === name && (claimUid ?? uid) === uid,

@@ -2,20 +2,21 @@
  * Decides which claim backs an anonymous volume (decision 0184). As in Docker, a new container inherits the volumes of
  * the container that it replaces, and otherwise gets new ones. Pure.
  */
+import type { Manifest } from "#api/index.ts";
 import type { DaemonSet, Deployment } from "#api/types/apps.v1.ts";
 import type { CronJob, Job } from "#api/types/batch.v1.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { composeAnnotations, toDnsLabel, composeServiceOf, shortHash } from "../names.ts";
 import { serviceTemplateOf } from "./pod-template.ts";
 
-type Workload = Deployment | Job | DaemonSet | CronJob;
+type Workload = Manifest<Deployment | Job | DaemonSet | CronJob>;
 
 /** What the cluster already has of a project. */
 export interface DeployedObjects {
   readonly workloads: readonly Workload[];
   /** The last recorded workload of each service that has none now, as after `down`. */
   readonly removed?: readonly Workload[];
-  readonly claims: readonly PersistentVolumeClaim[];
+  readonly claims: readonly Manifest<PersistentVolumeClaim>[];
 }
 
 /** What a node has read from an image's configuration. */

@@ -1,6 +1,6 @@
 /** Converts a service's process settings into a container and its options (decision 0113). */
 import { escapeEnvReferences } from "#api/application/index.ts";
-import { type ContainerOptions, isNamespacedSysctl, ulimitNames } from "#api/index.ts";
+import { type ContainerOptions, isNamespacedSysctl, type Manifest, ulimitNames } from "#api/index.ts";
 import type { Container, Probe, ResourceRequirements, Secret, SecurityContext, Signal } from "#api/types/core.v1.ts";
 import { parseComposeDuration } from "../load/short-forms.ts";
 import { toDnsLabel, shortHash } from "../names.ts";
@@ -11,7 +11,7 @@ export interface ConvertedContainer {
   readonly container: Container;
   readonly options: ContainerOptions;
   /** Holds the environment variables, because Compose files often put passwords in them. */
-  readonly secret: Secret | undefined;
+  readonly secret: Manifest<Secret> | undefined;
 }
 
 /** For a service with `build` but no `image`, returns the name that Docker Compose would give the image. */
@@ -44,7 +44,7 @@ export function convertContainer(
   const data = Object.fromEntries(
     variables.filter(isKey).map(([key, value]) => [key, toBase64(new TextEncoder().encode(value))]),
   );
-  const secret: Secret | undefined = variables.some(isKey)
+  const secret: Manifest<Secret> | undefined = variables.some(isKey)
     ? {
         apiVersion: "v1",
         kind: "Secret",

@@ -1,5 +1,5 @@
 /** Types and helpers shared by all steps of the conversion. */
-import type { KubeObject } from "#api/index.ts";
+import type { NamedObject } from "#api/index.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import type { ImagePins } from "#features/releases/api/index.ts";
 import type { ComposeService, Environment, ProjectFileSystem, YamlPath, Project } from "../model.ts";
@@ -75,7 +75,7 @@ export interface ServiceExtension {
   readonly timezone?: string;
 }
 
-export function projectMetadata({ project, target }: ConversionContext, name: string): ObjectMeta {
+export function projectMetadata({ project, target }: ConversionContext, name: string): NamedObject["metadata"] {
   return { name, namespace: target.namespace, labels: { [composeLabels.project]: projectLabel(project.name) } };
 }
 
@@ -89,7 +89,7 @@ export function serviceMetadata(
   context: ServiceContext,
   suffix = "",
   annotations: ObjectMeta["annotations"] = {},
-): KubeObject["metadata"] {
+): NamedObject["metadata"] {
   return {
     name: toDnsLabel(context.name) + suffix,
     namespace: context.target.namespace,

@@ -1,5 +1,5 @@
 /** What every kind of mount is converted into. */
-import type { KubeObject } from "#api/index.ts";
+import type { KubeObject, Manifest } from "#api/index.ts";
 import type { PersistentVolumeClaim, Volume, VolumeMount } from "#api/types/core.v1.ts";
 import type { YamlPath } from "../model.ts";
 import { omitEmptyFields, projectMetadata, type ServiceContext } from "./context.ts";
@@ -41,7 +41,7 @@ export function claimOf(
   name: string,
   { size = defaultClaimSize, storageClass }: VolumeExtension,
 ) {
-  const object: PersistentVolumeClaim = {
+  const object: Manifest<PersistentVolumeClaim> = {
     apiVersion: "v1",
     kind: "PersistentVolumeClaim",
     metadata: projectMetadata(context, name),

@@ -4,6 +4,8 @@ import {
   allPortsAnnotation,
   dockerDnsAnnotation,
   type KubeObject,
+  type Manifest,
+  type NamedObject,
   networkNamesAnnotation,
   networksAnnotation,
   onLoopbackAnnotation,
@@ -152,7 +154,7 @@ export function newServiceObject(
   suffix: string,
   spec: ServiceSpec,
   annotations = {},
-): Service {
+): Manifest<Service> {
   const metadata = serviceMetadata(context, suffix, annotations);
   return { apiVersion: "v1", kind: "Service", metadata, spec: { ...spec, selector: serviceSelectorOf(context) } };
 }
@@ -164,7 +166,7 @@ const virtualIpSuffix = "--vip";
  * Returns the Services behind a service's name. The headless Service works on any cluster, where the name resolves to
  * the pods. kubun's DNS answers with the other Service's cluster IP instead, which outlives the pods (decision 0180).
  */
-function nameServicesOf(context: ServiceContext): readonly Service[] {
+function nameServicesOf(context: ServiceContext): readonly Manifest<Service>[] {
   const { project, service, name, notes, at } = context;
   if (!["vip", "dnsrr", undefined].includes(service.deploy?.endpoint_mode))
     notes.reject(at("deploy", "endpoint_mode"), "use vip or dnsrr");
@@ -238,7 +240,7 @@ export const networkLabelsOf = ({ project, service }: ServiceContext): Readonly<
   Object.assign({}, ...networksOf(project, service).map(([, network]) => labelOf(network))) as Record<string, string>;
 
 /** NetworkPolicies are additive, like Compose networks: a pod is reachable from every network that it is in. */
-export function networkPoliciesOf(context: ConversionContext): readonly NetworkPolicy[] {
+export function networkPoliciesOf(context: ConversionContext): readonly Manifest<NetworkPolicy>[] {
   const { project, notes } = context;
   const networks = new Map(Object.values(project.services).flatMap((service) => networksOf(project, service)));
   const limitsEgress = [...networks.values()].some(({ internal }) => internal);
@@ -267,7 +269,7 @@ export function networkPoliciesOf(context: ConversionContext): readonly NetworkP
   });
 }
 
-const policyOf = (metadata: KubeObject["metadata"], spec: NetworkPolicySpec): NetworkPolicy => ({
+const policyOf = (metadata: NamedObject["metadata"], spec: NetworkPolicySpec): Manifest<NetworkPolicy> => ({
   apiVersion: "networking.k8s.io/v1",
   kind: "NetworkPolicy",
   metadata,

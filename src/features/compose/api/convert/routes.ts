@@ -1,5 +1,5 @@
 /** Converts `x-kubun.host` and the labels of other reverse proxies into Ingresses with HTTPS. */
-import { checkDns1123Subdomain, type KubeObject } from "#api/index.ts";
+import { checkDns1123Subdomain, type KubeObject, type Manifest } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import { shortHash, toDnsLabel } from "../names.ts";
@@ -150,7 +150,7 @@ function ingressOf(
   name: string,
 ): readonly KubeObject[] {
   const { allowedRanges, users, forwardAuth, headers, backend } = entries[0]!;
-  const secret: Secret | undefined =
+  const secret: Manifest<Secret> | undefined =
     users === undefined
       ? undefined
       : {
@@ -189,7 +189,7 @@ function ingressOf(
     }),
   );
   const hosts = [...new Set(entries.filter(({ needsTls }) => needsTls).map(({ host }) => host))];
-  const ingress: Ingress = {
+  const ingress: Manifest<Ingress> = {
     apiVersion: "networking.k8s.io/v1",
     kind: "Ingress",
     metadata: serviceMetadata(context, suffix, annotations),

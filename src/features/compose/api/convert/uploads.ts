@@ -1,5 +1,6 @@
 /** Copies files and directories from the user's machine into immutable Secrets and ConfigMaps. */
 import { basename, join, posix } from "node:path";
+import type { Manifest } from "#api/index.ts";
 import type { ConfigMap, Secret } from "#api/types/core.v1.ts";
 import { errorMessage, isWithin } from "#lib/base/index.ts";
 import { isWithinDirectory, portablePath } from "../load/local-paths.ts";
@@ -40,7 +41,7 @@ export function uploadOf(context: ServiceContext, source: string, mountPath: str
   // The top level of a Secret volume consists of symlinks, so the files go into a subdirectory.
   const items = all.map(({ path, mode }, index) => ({ key: String(index), path: `content/${path}`, mode }));
   const metadata = serviceMetadata(context, `-files-${shortHash([data, items])}`);
-  const object: Secret = { apiVersion: "v1", kind: "Secret", metadata, immutable: true, data };
+  const object: Manifest<Secret> = { apiVersion: "v1", kind: "Secret", metadata, immutable: true, data };
   const mount = { mountPath, subPath: "content", readOnly: true };
   return { mount, source: { secret: { secretName: metadata.name!, items } }, object, copyName };
 }
@@ -127,7 +128,7 @@ export function copyOf(
 ): ConvertedMount {
   const data = { content: toBase64(content) };
   const metadata = serviceMetadata(context, `-file-${shortHash([data, location.mode])}`);
-  const object: Secret | ConfigMap =
+  const object: Manifest<Secret> | Manifest<ConfigMap> =
     section === "secrets"
       ? { apiVersion: "v1", kind: "Secret", metadata, immutable: true, data }
       : { apiVersion: "v1", kind: "ConfigMap", metadata, immutable: true, binaryData: data };

@@ -7,6 +7,7 @@ import {
   type ContainerOptions,
   containerOptionsOf,
   containerOptionsPrefix,
+  type Manifest,
   nodeAliasesAnnotation,
   pinnedByAnnotation,
 } from "#api/index.ts";
@@ -32,7 +33,7 @@ import { cronJobSpecOf, hasSchedule } from "./schedule.ts";
 import type { ConvertedMount } from "./mounts.ts";
 import { hostCheckoutAnnotationOf } from "./bind-mounts.ts";
 
-export type Workload = Deployment | Job | DaemonSet | CronJob;
+export type Workload = Manifest<Deployment | Job | DaemonSet | CronJob>;
 
 export interface WorkloadParts {
   readonly process: ConvertedContainer;

@@ -1,6 +1,6 @@
 /** The steps that `up` and `rollback` share: checking a set of changes, applying it in a safe order, and cleaning up. */
 import { undefinedIfNotFound } from "#api/client/index.ts";
-import { isReason, type KubeObject } from "#api/index.ts";
+import { isReason, type KubeObject, type Manifest } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import { findUnusedConfigs, isConfig, kindNameKey } from "#features/releases/api/index.ts";
 import { changeCauseAnnotation } from "#api/application/index.ts";
@@ -91,7 +91,7 @@ async function dryRun(handle: ProjectHandle, object: KubeObject, old: KubeObject
 
 const isNewRevision = (old: Workload, next: Workload): boolean =>
   revisionOf(serviceTemplateOf(old)) !== revisionOf(serviceTemplateOf(next)) ||
-  (old as Deployment).spec!.strategy?.type !== (next as Deployment).spec!.strategy?.type;
+  (old as Manifest<Deployment>).spec!.strategy?.type !== (next as Manifest<Deployment>).spec!.strategy?.type;
 
 /** Server-side apply would keep the fields that another manager has set, such as those from `rollout undo`. */
 function replaceSpec(

@@ -1,6 +1,6 @@
 /** Lets a project take over the claims that `agent volume import` created before its first `up`. */
 import { resourceReferences } from "#api/client/index.ts";
-import { type KubeObject, localVolumeAnnotations, storageBytes } from "#api/index.ts";
+import { type Draft, type KubeObject, localVolumeAnnotations, storageBytes } from "#api/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { kindNameKey } from "#features/releases/api/index.ts";
 import { managedByDeployLabel } from "#api/application/index.ts";
@@ -31,7 +31,7 @@ export async function adoptImportedClaims(
   if (unused.length > 0 && created.length > 0)
     warn(`data was imported into ${namesOf(unused)}, but not into ${namesOf(created)}, which will start empty`);
   // The import did not know `x-kubun.size`, and a claim cannot shrink.
-  const keepSize = (object: PersistentVolumeClaim): PersistentVolumeClaim => {
+  const keepSize = (object: Draft<PersistentVolumeClaim>): Draft<PersistentVolumeClaim> => {
     const resources = find(imported, object)?.spec!.resources;
     const isLarger = resources && storageBytes(resources.requests) > storageBytes(object.spec!.resources?.requests);
     return isLarger ? { ...object, spec: { ...object.spec, resources } } : object;

@@ -1,6 +1,6 @@
 /** Lists, applies and deletes a project's objects. */
 import { undefinedIfNotFound, type ResourceReference, resourceReferences } from "#api/client/index.ts";
-import type { KubeObject } from "#api/index.ts";
+import type { Draft, KubeObject } from "#api/index.ts";
 import type { PodTemplateSpec, Service } from "#api/types/core.v1.ts";
 import type { NetworkPolicy } from "#api/types/networking.v1.ts";
 import { projectSelector } from "../names.ts";
@@ -35,7 +35,7 @@ export const isClaim = ({ kind }: KubeObject): boolean => kind === "PersistentVo
 export const isProjectKind = ({ kind }: KubeObject): boolean => resources.some((each) => each.kind === kind);
 
 export const isPublic = (object: KubeObject): boolean =>
-  object.kind === "Ingress" || (object as Service).spec?.type === "LoadBalancer";
+  object.kind === "Ingress" || (object as Draft<Service>).spec?.type === "LoadBalancer";
 
 /** Does not include pods. */
 export async function listObjects({ client, project, namespace }: ProjectHandle): Promise<readonly KubeObject[]> {
@@ -75,7 +75,7 @@ export function isInUse(object: KubeObject, { pods, workloads }: Pick<ProjectSna
   ];
   if (object.kind !== "NetworkPolicy")
     return users.some((user) => referencesOf(user, object.kind).includes(object.metadata.name));
-  const selector = Object.entries((object as NetworkPolicy).spec?.podSelector?.matchLabels ?? {});
+  const selector = Object.entries((object as Draft<NetworkPolicy>).spec?.podSelector?.matchLabels ?? {});
   return users.some(({ metadata }) => selector.every(([key, value]) => metadata?.labels?.[key] === value));
 }
 

@@ -1,5 +1,5 @@
 /** Describes a project in the terms of the release history. */
-import { type KubeObject, podTemplateOf } from "#api/index.ts";
+import { type KubeObject, type Manifest, podTemplateOf } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import {
@@ -29,9 +29,10 @@ export function releaseContextOf(handle: ProjectHandle): ReleaseContext {
 export function projectManifestsOf(objects: readonly KubeObject[]): readonly KubeObject[] {
   const manifests = releaseManifestsOf(objects.filter(({ metadata }) => !metadata.ownerReferences?.length));
   for (const manifest of manifests) {
-    if (manifest.kind === "Deployment") (manifest as Deployment).spec!.replicas = replicasToRun(manifest as Deployment);
+    if (manifest.kind === "Deployment")
+      (manifest as Manifest<Deployment>).spec!.replicas = replicasToRun(manifest as Manifest<Deployment>);
     delete manifest.metadata.annotations?.[composeAnnotations.skipped];
-    delete (manifest as Job).spec?.suspend;
+    delete (manifest as Manifest<Job>).spec?.suspend;
     delete podTemplateOf(manifest)?.spec!.nodeSelector?.[composeLabels.stopped];
   }
   return manifests;
@@ -39,7 +40,7 @@ export function projectManifestsOf(objects: readonly KubeObject[]): readonly Kub
 
 /** Adds the last recorded workloads of the services that were removed, because their data is still there. */
 export async function withRemovedWorkloads(handle: ProjectHandle, deployed: DeployedObjects): Promise<DeployedObjects> {
-  const recorded = (await readAllReleaseManifests(releaseContextOf(handle))).filter(isWorkload) as readonly Workload[];
+  const recorded = (await readAllReleaseManifests(releaseContextOf(handle))).filter(isWorkload) as Workload[];
   const byService = Map.groupBy(recorded, composeServiceOf);
   for (const workload of deployed.workloads) byService.delete(composeServiceOf(workload));
   return { ...deployed, removed: Array.from(byService.values(), ([newest]) => newest!) };

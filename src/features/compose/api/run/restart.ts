@@ -1,4 +1,5 @@
 /** Starts, restarts and scales the services that a project already has. It does not need the Compose files. */
+import type { KubeObject } from "#api/index.ts";
 import { anonymousClaimsOf } from "../convert/anonymous-volumes.ts";
 import type { ConvertedProject } from "../convert/convert.ts";
 import { editedFilesOf } from "../convert/copied-files.ts";
@@ -156,7 +157,7 @@ const reach = (operation: ComposeOperation, service: string, condition: WaitCond
   waitForService(operation, service, (snapshot) => evaluateWaitCondition(snapshot, service, condition));
 
 /** Returns the services that must reach a condition before the workload starts. */
-export const awaitedBy = ({ metadata }: Pick<Workload, "metadata">) =>
+export const awaitedBy = ({ metadata }: KubeObject) =>
   (metadata.annotations?.[composeAnnotations.awaits]?.split(",") ?? []).map(
     (pair) => pair.split("=") as [string, WaitCondition],
   );

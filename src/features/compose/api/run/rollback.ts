@@ -1,5 +1,11 @@
 /** Restores a recorded release. It needs no Compose files, changes no volume, and reruns no migration. */
-import { findDeletedPodDependencies, type KubeObject, type PodDependency, podTemplateOf } from "#api/index.ts";
+import {
+  findDeletedPodDependencies,
+  type KubeObject,
+  type Manifest,
+  type PodDependency,
+  podTemplateOf,
+} from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import {
   defaultHistoryLimit,
@@ -69,7 +75,7 @@ export async function planRollback(
     : live;
   const baseline = lastRun ?? worstCaseBaselineOf(manifests);
 
-  const workloads = changeSet.applied.filter(isWorkload) as readonly Workload[];
+  const workloads = changeSet.applied.filter(isWorkload) as Workload[];
   const tasks = workloads.filter((each) => runsToCompletion(each, recorded, before.workloads));
   const started = workloads.filter((each) => !tasks.includes(each));
   const isOfTask = ({ kind, name }: ReleaseChange) => tasks.some((each) => kindNameKey(each) === `${kind}/${name}`);
@@ -95,7 +101,7 @@ export async function planRollback(
         // After `failure_action`, another `up` must retry the new image instead of succeeding with the old one.
         if (!services) await (await ImagePins.read(context)).rollBack(context, workloads.flatMap(workloadImagesOf));
         await applyResources(operation, changeSet);
-        await Promise.all(tasks.map((task) => restoreSuspended(operation, task as Job)));
+        await Promise.all(tasks.map((task) => restoreSuspended(operation, task as Manifest<Job>)));
         await restoreWorkloads({ ...operation, changeCause }, started);
       });
       await removeUnused(handle, changeSet, await takeProjectSnapshot(handle, before.silentNodes));
@@ -173,12 +179,12 @@ function runsToCompletion(workload: Workload, recorded: readonly KubeObject[], l
   const isAwaited = [...recorded, ...live].some((each) =>
     awaitedBy(each).some(([other, condition]) => other === name && condition === "service_completed_successfully"),
   );
-  const isRunning = live.some((each) => composeServiceOf(each) === name && (each as Job).status?.active);
+  const isRunning = live.some((each) => composeServiceOf(each) === name && (each as Manifest<Job>).status?.active);
   return isAwaited || !(isRunning || recorded.some((each) => composeServiceOf(each) === name && isPublic(each)));
 }
 
 /** Replaces a Job without running it, so that neither a retry nor `start` runs the code that was rolled back. */
-async function restoreSuspended(operation: ComposeOperation, job: Job): Promise<void> {
+async function restoreSuspended(operation: ComposeOperation, job: Manifest<Job>): Promise<void> {
   const old = operation.before.workloads.find((each) => kindNameKey(each) === kindNameKey(job));
   if (old && revisionOf(serviceTemplateOf(old)) === revisionOf(serviceTemplateOf(job)) && !(old as Job).status?.failed)
     return;
@@ -187,7 +193,7 @@ async function restoreSuspended(operation: ComposeOperation, job: Job): Promise<
     ...job.metadata,
     annotations: { ...job.metadata.annotations, [composeAnnotations.skipped]: "true" },
   };
-  await applyObject(operation.handle, { ...job, metadata, spec: { ...job.spec!, suspend: true } } as Job);
+  await applyObject(operation.handle, { ...job, metadata, spec: { ...job.spec!, suspend: true } } as Manifest<Job>);
 }
 
 /** A service that fails does not hold up the others, because a rollback is usually urgent. */

@@ -5,7 +5,7 @@
  *                        ─► for each service: wait for its dependencies ─► apply its workload ─► wait until it has started
  */
 import { ignoreAlreadyExists, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
-import { isReason, type KubeObject } from "#api/index.ts";
+import { isReason, type KubeObject, type Manifest } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import {
@@ -277,7 +277,8 @@ export async function ensureNamespace({ client, namespace: name }: ProjectHandle
 /** A claim that the user has expanded must not be reset to the default size. */
 function isKeptClaim(object: KubeObject, present: readonly KubeObject[]): boolean {
   const hasDefaultSize =
-    isClaim(object) && (object as PersistentVolumeClaim).spec?.resources?.requests?.["storage"] === defaultClaimSize;
+    isClaim(object) &&
+    (object as Manifest<PersistentVolumeClaim>).spec?.resources?.requests?.["storage"] === defaultClaimSize;
   return (
     hasDefaultSize &&
     present.some((each) => kindNameKey(each) === kindNameKey(object) && !each.metadata.deletionTimestamp)
@@ -404,7 +405,7 @@ class Starter {
     const outcome = await (kept ? this.#startKept(kept) : applyWorkload(this.#of, workload, mustRestart));
     await this.#waitFor(name, "service_started");
     handle.report(name, outcome);
-    const isUnchecked = (workload as Deployment).spec?.minReadySeconds !== undefined;
+    const isUnchecked = (workload as Manifest<Deployment>).spec?.minReadySeconds !== undefined;
     if (outcome === "Updated" && isUnchecked && objects.some(isPublic))
       handle.warn(`${name} has no healthcheck, so its new container got requests without proof that it works; add one`);
     const isRenewed = outcome === "Started" || outcome === "Updated";

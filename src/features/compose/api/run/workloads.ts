@@ -3,7 +3,7 @@
  * a Deployment has no replicas, a Job or CronJob is suspended, and a DaemonSet selects no node.
  */
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
-import { controllerOf, gracePeriodAnnotation, isConditionTrue, type KubeObject } from "#api/index.ts";
+import { controllerOf, type Draft, gracePeriodAnnotation, isConditionTrue, type KubeObject } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { Pod, Volume } from "#api/types/core.v1.ts";
 import type { Workload } from "../convert/workload.ts";
@@ -137,7 +137,7 @@ export const rolloutRestartPatch = ({ clock }: ProjectHandle) => ({
 function copyOfJob(
   { metadata: { name, namespace, labels, annotations }, spec }: Job,
   volumes?: readonly Volume[],
-): Job {
+): Draft<Job> {
   const { selector: _, suspend: __, template, ...rest } = spec!;
   const { [composeAnnotations.skipped]: ___, ...kept } = annotations ?? {};
   const own = Object.entries(template.metadata!.labels!).filter(

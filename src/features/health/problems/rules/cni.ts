@@ -14,7 +14,9 @@ export function* podAnnotationProblems(
   { pods = [], nodes = [] }: CoreClusterState,
   context: RuleContext,
 ): Iterable<HealthFinding> {
-  const pluginsByNode = new Map(nodes.map((node) => [node.metadata.name, cniPluginsOf(node)]));
+  const pluginsByNode = new Map<string | undefined, ReturnType<typeof cniPluginsOf>>(
+    nodes.map((node) => [node.metadata.name, cniPluginsOf(node)]),
+  );
   const reported = new Set<string>();
   for (const { metadata, spec, status } of pods) {
     const { annotations } = metadata;

@@ -53,7 +53,9 @@ export function* deadNodeProblems(state: CoreClusterState, context: RuleContext)
  */
 export function findBlockedPods(state: CoreClusterState, context: RuleContext): readonly BlockedPod[] {
   const { nodes = [], pods = [] } = state;
-  const unreachable = new Map(nodes.filter(canBeReleased).map((node) => [node.metadata.name, node]));
+  const unreachable = new Map<string | undefined, Node>(
+    nodes.filter(canBeReleased).map((node) => [node.metadata.name, node]),
+  );
   if (unreachable.size === 0) return [];
   const storage = lookupOf(state);
   const waits: BlockedPod[] = [];

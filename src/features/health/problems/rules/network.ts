@@ -116,7 +116,9 @@ function* closedPortProblems(service: Service, pods: readonly Pod[], context: Ru
  */
 function nodesBehindNat(nodes: readonly Node[]): ReadonlyMap<string | undefined, { readonly sharesAddress: boolean }> {
   const addressOf = ({ status }: Node) => status?.addresses?.find(({ type }) => type === "InternalIP")?.address;
-  const addresses = new Map(nodes.map((node) => [node.metadata.name, addressOf(node)]));
+  const addresses = new Map<string | undefined, string | undefined>(
+    nodes.map((node) => [node.metadata.name, addressOf(node)]),
+  );
   const differs = (name: string | undefined, address: unknown) =>
     typeof address === "string" && address !== addresses.get(name) && !/^127\.|:/.test(address);
   const names = nodes.flatMap((node) =>

@@ -57,7 +57,7 @@ export function* podProblems(state: BackupState, context: RuleContext): Iterable
   const { pods = [], nodes = [] } = state;
   const unavailable = unavailableVolumes(state, context);
   const waitingForNodes = new Set(findBlockedPods(state, context).map(({ pod }) => pod));
-  const downNodes = new Map(
+  const downNodes = new Map<string | undefined, Node>(
     nodes
       .filter(({ status }) => !isConditionTrue(status?.conditions, "Ready"))
       .map((node) => [node.metadata.name, node]),

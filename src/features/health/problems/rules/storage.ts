@@ -1,5 +1,13 @@
 /** Rules for PersistentVolumeClaims, released volumes and objects that are stuck terminating. */
-import { isLocalVolume, keyOf, type KubeObject, localVolumeDriver, localVolumeNodeOf, pvcKeysOf } from "#api/index.ts";
+import {
+  type Draft,
+  isLocalVolume,
+  keyOf,
+  type KubeObject,
+  localVolumeDriver,
+  localVolumeNodeOf,
+  pvcKeysOf,
+} from "#api/index.ts";
 import { type CoreClusterState, withDescribeCommand, type RuleContext } from "#api/problems/index.ts";
 import type { Namespace, PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import type { HealthFinding } from "../definitions.ts";
@@ -106,7 +114,7 @@ export function* deletionProblems(state: CoreClusterState, context: RuleContext)
     for (const object of objects) {
       const { deletionTimestamp: since, finalizers = [] } = object.metadata;
       if (context.ageMs(since) < deletionMsMax) continue;
-      const { spec, status }: Partial<Namespace> = kind === "Namespace" ? object : {};
+      const { spec, status }: Partial<Draft<Namespace>> = kind === "Namespace" ? object : {};
       const blockers = (status?.conditions ?? []).filter((each) => each.status === "True");
       yield {
         code: "StuckTerminating",

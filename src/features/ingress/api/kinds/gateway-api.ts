@@ -1,11 +1,11 @@
 /** Gateway API types, limited to the fields that kubun uses. */
-import { type KubeObject, placeholderAnnotation } from "#api/index.ts";
+import { type LiveObject, type Manifest, type NamespacedObject, placeholderAnnotation } from "#api/index.ts";
 import { gatewayGroup } from "#api/kubun/index.ts";
 import type { CustomResourceDefinition, JSONSchemaProps } from "#api/types/apiextensions.v1.ts";
 import type { Condition, LabelSelector } from "#api/types/meta.v1.ts";
 import text from "./gateway-api.jsonl" with { type: "text" };
 
-export interface GatewayClass extends KubeObject {
+export interface GatewayClass extends LiveObject {
   readonly spec: { readonly controllerName: string };
   readonly status?: {
     readonly conditions?: readonly Condition[];
@@ -13,7 +13,7 @@ export interface GatewayClass extends KubeObject {
   };
 }
 
-export interface Gateway extends KubeObject {
+export interface Gateway extends NamespacedObject {
   readonly spec: {
     readonly gatewayClassName: string;
     readonly listeners: readonly GatewayListener[];
@@ -34,7 +34,7 @@ interface FrontendTls {
   readonly validation?: { readonly caCertificateRefs: readonly ObjectReference[]; readonly mode?: string };
 }
 
-export interface BackendTlsPolicy extends KubeObject {
+export interface BackendTlsPolicy extends NamespacedObject {
   readonly spec: {
     readonly targetRefs: readonly (ObjectReference & { readonly sectionName?: string })[];
     readonly validation: {
@@ -91,7 +91,7 @@ export interface ParentReference extends ObjectReference {
   readonly port?: number;
 }
 
-export interface GatewayRoute<Rule = HttpRouteRule | GrpcRouteRule> extends KubeObject {
+export interface GatewayRoute<Rule = HttpRouteRule | GrpcRouteRule> extends NamespacedObject {
   readonly spec: {
     readonly parentRefs?: readonly ParentReference[];
     readonly hostnames?: readonly string[];
@@ -180,7 +180,7 @@ export interface PathModifier {
   readonly replacePrefixMatch?: string;
 }
 
-export interface ReferenceGrant extends KubeObject {
+export interface ReferenceGrant extends NamespacedObject {
   readonly spec: {
     readonly from: readonly { readonly group: string; readonly kind: string; readonly namespace: string }[];
     readonly to: readonly { readonly group: string; readonly kind: string; readonly name?: string }[];
@@ -219,14 +219,14 @@ export const gatewayResources = {
 interface DefinitionLine {
   readonly name: string;
   readonly annotations: Record<string, string>;
-  readonly names: CustomResourceDefinition["spec"]["names"];
+  readonly names: Manifest<CustomResourceDefinition>["spec"]["names"];
   readonly scope: string;
-  readonly versions: CustomResourceDefinition["spec"]["versions"];
+  readonly versions: Manifest<CustomResourceDefinition>["spec"]["versions"];
   readonly schema: JSONSchemaProps;
 }
 
 /** Returns the bundled Gateway API CRDs. They are needed only at startup, so the parsed result is not cached. */
-export function gatewayDefinitions(): readonly CustomResourceDefinition[] {
+export function gatewayDefinitions(): readonly Manifest<CustomResourceDefinition>[] {
   const lines = text.trimEnd().split("\n");
   return lines.map((line) => {
     const { name, annotations, names, scope, versions, schema } = JSON.parse(line) as DefinitionLine;

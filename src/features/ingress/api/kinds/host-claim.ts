@@ -6,10 +6,10 @@ import {
   objectProperty,
   stringProperty,
 } from "#api/bundled/index.ts";
-import type { KubeObject } from "#api/index.ts";
+import type { LiveObject } from "#api/index.ts";
 
 /** See the schema below for field descriptions. */
-export interface HostClaim extends KubeObject {
+export interface HostClaim extends LiveObject {
   readonly spec: { readonly host: string; readonly namespace: string; readonly sharedWith?: readonly string[] };
   readonly status?: { readonly unusedSinceTime?: string };
 }

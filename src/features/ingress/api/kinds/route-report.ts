@@ -9,10 +9,10 @@ import {
   objectProperty,
   stringProperty,
 } from "#api/bundled/index.ts";
-import type { KubeObject } from "#api/index.ts";
+import type { NamespacedObject } from "#api/index.ts";
 
 /** See the schema below for field descriptions. */
-export interface RouteReport extends KubeObject {
+export interface RouteReport extends NamespacedObject {
   readonly spec: {
     readonly kind: string;
     readonly name: string;

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type { HTTPIngressPath, Ingress, IngressSpec } from "#api/types/networking.v1.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { planRouting } from "./plan.ts";
 import type { Route } from "./route.ts";
 import { isManagedIngress } from "./settings.ts";
@@ -14,7 +15,7 @@ const path = (text: string, service: string, pathType = "Prefix"): HTTPIngressPa
 });
 const ingress = (key: string, spec: IngressSpec, created = "2026-01-01T00:00:00Z"): Ingress => {
   const [namespace = "", name = ""] = key.split("/");
-  return { metadata: { namespace, name, creationTimestamp: created }, spec };
+  return { metadata: namespacedMeta({ namespace, name, creationTimestamp: created }), spec };
 };
 const rule = (host: string, ...paths: HTTPIngressPath[]) => ({ host, http: { paths } });
 

@@ -1,4 +1,5 @@
 /** Cluster-wide HTTP proxy settings, which are annotations on the IngressClass `kubun`. Pure. */
+import type { Draft } from "#api/index.ts";
 import { builtInIngressClassName } from "#api/kubun/index.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import type { Cidr } from "#lib/base/index.ts";
@@ -32,11 +33,11 @@ export interface ProxySettings {
 }
 
 export interface IngressClassLister {
-  get(name: string): IngressClass | undefined;
+  get(name: string): Draft<IngressClass> | undefined;
 }
 
-const known = new WeakMap<IngressClass, ProxySettings>();
-const noClass: IngressClass = { metadata: {} };
+const known = new WeakMap<Draft<IngressClass>, ProxySettings>();
+const noClass: Draft<IngressClass> = { metadata: {} };
 
 export function proxySettingsOf(classes: IngressClassLister): ProxySettings {
   const own = classes.get(builtInIngressClassName) ?? noClass;
@@ -44,7 +45,7 @@ export function proxySettingsOf(classes: IngressClassLister): ProxySettings {
   return known.get(own)!;
 }
 
-export function readProxySettings({ metadata }: IngressClass): ProxySettings {
+export function readProxySettings({ metadata }: Draft<IngressClass>): ProxySettings {
   const given = new AnnotationReader(metadata, classAnnotations);
   for (const name of ["acme-email", "acme-server", "acme-thumbprint", "acme-tls-challenge"] as const) {
     given.own(name, values.text);

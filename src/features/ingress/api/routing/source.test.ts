@@ -3,6 +3,7 @@ import type { Service } from "#api/types/core.v1.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { MemoryInformer } from "#test/netns/memory-informer.ts";
+import { liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import type { HostClaim } from "../kinds/host-claim.ts";
 import { ingressControllerName } from "./settings.ts";
 import { RoutingSource } from "./source.ts";
@@ -19,11 +20,14 @@ function createSource() {
 /** Returns how many calls a thousand changes cause by 179 ms and by 180 ms after a plan that took 20 ms. */
 async function callsAfterPlanOf(hosts: number): Promise<readonly number[]> {
   const { world, ingresses, classes, source } = createSource();
-  classes.put({ metadata: { name: "kubun" }, spec: { controller: ingressControllerName } });
+  classes.put({ metadata: liveMeta({ name: "kubun" }), spec: { controller: ingressControllerName } });
   const backend = { service: { name: "web", port: { number: 80 } } };
   const http = { paths: [{ path: "/", pathType: "Prefix" as const, backend }] };
   const rules = Array.from({ length: hosts }, (_, index) => ({ host: `h${index}.test`, http }));
-  ingresses.put({ metadata: { namespace: "n", name: "first" }, spec: { ingressClassName: "kubun", rules } });
+  ingresses.put({
+    metadata: namespacedMeta({ namespace: "n", name: "first" }),
+    spec: { ingressClassName: "kubun", rules },
+  });
   let calls = 0;
   source.subscribe(() => calls++);
   calls = 0;
@@ -31,7 +35,8 @@ async function callsAfterPlanOf(hosts: number): Promise<readonly number[]> {
   source.plan({ ports: [80, 443], userOfPort: () => undefined });
   await world.advance(20);
   source.pauseAfter(beganMs);
-  for (let index = 0; index < 1_000; index++) ingresses.put({ metadata: { namespace: "n", name: `a${index}` } });
+  for (let index = 0; index < 1_000; index++)
+    ingresses.put({ metadata: namespacedMeta({ namespace: "n", name: `a${index}` }), spec: {} });
   await world.advance(179);
   const early = calls;
   await world.advance(1);
@@ -52,16 +57,16 @@ test("subscribers are notified only of changes that can affect the plan", () => 
   source.subscribe(() => calls.plain++);
   source.subscribe(() => calls.withStatus++, { withStatus: true });
   const metadata = { namespace: "n", name: "a", generation: 1 };
-  ingresses.put({ metadata });
-  ingresses.put({ metadata, status: { loadBalancer: {} } });
+  ingresses.put({ metadata: namespacedMeta(metadata), spec: {} });
+  ingresses.put({ metadata: namespacedMeta(metadata), spec: {}, status: { loadBalancer: {} } });
   expect(calls).toEqual({ plain: 1, withStatus: 2 });
-  ingresses.put({ metadata: { ...metadata, annotations: { a: "b" } } });
-  ingresses.put({ metadata: { ...metadata, annotations: { a: "b" }, generation: 2 } });
+  ingresses.put({ metadata: namespacedMeta({ ...metadata, annotations: { a: "b" } }), spec: {} });
+  ingresses.put({ metadata: namespacedMeta({ ...metadata, annotations: { a: "b" }, generation: 2 }), spec: {} });
   expect(calls.plain).toBe(3);
 
-  services.put({ metadata });
+  services.put({ metadata: namespacedMeta(metadata), spec: {} });
   expect(calls.plain).toBe(3);
   source.findService("n/a");
-  services.put({ metadata });
+  services.put({ metadata: namespacedMeta(metadata), spec: {} });
   expect(calls.plain).toBe(4);
 });

@@ -2,7 +2,7 @@
  * Manages the LoadBalancer Services of Gateways, which provide an address from an AddressPool or ports on the nodes.
  */
 import { type Client, ignoreAlreadyExists, type Informer, resourceReferences } from "#api/client/index.ts";
-import { type AddressPool, isControlledBy, isReason } from "#api/index.ts";
+import { type AddressPool, isControlledBy, isReason, type Manifest } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { deleteObject, ignoreConflictOrNotFound } from "#control/controllers/public.ts";
@@ -71,7 +71,7 @@ export class GatewayServices {
       await ignoreAlreadyExists(client.create(resources.services, wanted));
       return false;
     }
-    const essentialsOf = ({ metadata, spec }: Service) => [spec!.ports, metadata.annotations ?? {}];
+    const essentialsOf = ({ metadata, spec }: Manifest<Service>) => [spec!.ports, metadata.annotations ?? {}];
     if (!equalJson(essentialsOf(before), essentialsOf(wanted))) {
       await ignoreConflictOrNotFound(client.update(resources.services, wanted));
       return false;

@@ -1,6 +1,6 @@
 /** Records each host's owner in a HostClaim, so that a later edit to an older object cannot steal the host. */
 import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
-import type { KubeObject } from "#api/index.ts";
+import type { LiveObject } from "#api/index.ts";
 import {
   staleCacheRequeueMs,
   type ControllerDescriptor,
@@ -27,7 +27,7 @@ export const hostClaimController: ControllerDescriptor<RoutingOptions> = {
   setUp(context) {
     const { client, informers, world, options } = context;
     const { source, claims, gateways, gatewaysKnown, watch: routing } = watchRouting(context, [all]);
-    const namespaces = informers.informer<KubeObject>(resourceReferences.namespaces, { metadataOnly: true });
+    const namespaces = informers.informer<LiveObject>(resourceReferences.namespaces, { metadataOnly: true });
     const written = createWriteTracker(claims);
     const hasWork = (): boolean =>
       source.served.length > 0 || gateways.objects !== undefined || [...claims.list()].length > 0;

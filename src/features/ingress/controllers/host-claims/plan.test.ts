@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { formatTime } from "#api/index.ts";
+import { liveMeta } from "#test/support/live-objects.ts";
 import type { HostClaim } from "../../api/kinds/host-claim.ts";
 import { HostOwners, type HostnameUsage } from "../../api/routing/index.ts";
 import { planHostClaims, hostClaimUnusedMsMax } from "./plan.ts";
@@ -17,7 +18,10 @@ function reconcile(claims: readonly HostClaim[], uses: readonly HostnameUsage[],
   const owners = new HostOwners(claims, uses);
   const { create, update, remove } = planHostClaims({ owners, uses, claims, namespaceOf, nowMs });
   const kept = claims.filter((claim) => !remove.includes(claim));
-  return [...kept.map((claim) => update.find(({ metadata }) => metadata === claim.metadata) ?? claim), ...create];
+  return [
+    ...kept.map((claim) => update.find(({ metadata }) => metadata === claim.metadata) ?? claim),
+    ...create.map((claim) => ({ ...claim, metadata: liveMeta(claim.metadata) })),
+  ];
 }
 
 const ownersIn = (claims: readonly HostClaim[]) => claims.map(({ spec }) => `${spec.host} ${spec.namespace}`);
@@ -53,7 +57,10 @@ test("a HostClaim outlives its Ingress for a day, while another namespace waits 
 });
 
 test("an administrator's HostClaim replaces an automatic one, never expires, and reserves a wildcard's subdomains", () => {
-  const reserve = (host: string): HostClaim => ({ metadata: { name: "admin" }, spec: { host, namespace: "admin" } });
+  const reserve = (host: string): HostClaim => ({
+    metadata: liveMeta({ name: "admin" }),
+    spec: { host, namespace: "admin" },
+  });
   const uses = [use("a.test", "shop")];
   expect(ownersIn(reconcile([...reconcile([], uses), reserve("a.test")], uses))).toEqual(["a.test admin"]);
   expect(ownersIn(reconcile([reserve("*.test")], uses, 9 * hostClaimUnusedMsMax))).toEqual(["*.test admin"]);

@@ -2,7 +2,7 @@
  * Plans which HostClaims to create and delete. A claim is kept for a day after the last object stops using its host, so
  * that an Ingress that is deleted and recreated keeps the host. Pure.
  */
-import { fnv1a32, formatTime, type KubeObject } from "#api/index.ts";
+import { type Draft, fnv1a32, formatTime, type KubeObject } from "#api/index.ts";
 import { automaticClaimLabel, type HostClaim } from "../../api/kinds/host-claim.ts";
 import { type HostOwner, isAutoCreatedClaim, type RoutingPlan } from "../../api/routing/index.ts";
 
@@ -18,7 +18,7 @@ export interface HostClaimInput extends Pick<RoutingPlan, "owners" | "uses"> {
 }
 
 export interface HostClaimChanges {
-  readonly create: readonly HostClaim[];
+  readonly create: readonly Draft<HostClaim>[];
   /** Claims whose status changed. */
   readonly update: readonly HostClaim[];
   readonly remove: readonly HostClaim[];
@@ -66,7 +66,7 @@ function claimOf(
   { host, namespace }: HostOwner,
   { metadata: { uid = "" } }: KubeObject,
   taken: Set<string>,
-): HostClaim {
+): Draft<HostClaim> {
   const plain = host.replace("*", "wildcard");
   let name = plain;
   for (let attempt = 0; taken.has(name) || name.length > nameLengthMax; attempt++) {

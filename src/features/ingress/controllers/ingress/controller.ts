@@ -1,6 +1,6 @@
 /** Writes addresses to the status of each Ingress, and records Events for missing Services. */
 import { ignoreAlreadyExists, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
-import { keyOf } from "#api/index.ts";
+import { type Draft, keyOf } from "#api/index.ts";
 import { builtInIngressClassName } from "#api/kubun/index.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import {
@@ -106,7 +106,7 @@ const hasOwnStatus = ({ metadata }: Ingress): boolean =>
   metadata.managedFields?.some(({ manager }) => manager === fieldManager) ?? false;
 
 /** This is the default class for Ingresses, unless a newer class is also marked as the default. */
-function ownClass(): IngressClass {
+function ownClass(): Draft<IngressClass> {
   return {
     apiVersion: "networking.k8s.io/v1",
     kind: "IngressClass",

@@ -1,5 +1,5 @@
 /** Computes the RouteReport of each Ingress, Gateway and route. Pure. */
-import { fnv1a32, keyOf, type KubeObject } from "#api/index.ts";
+import { type Draft, fnv1a32, keyOf, type KubeObject } from "#api/index.ts";
 import { gatewayGroup } from "#api/kubun/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
@@ -210,7 +210,7 @@ export function routeReportOf(
   { object, apiVersion, spec }: RouteReportSubject,
   before: RouteReport | undefined,
   now: string,
-): RouteReport {
+): Draft<RouteReport> {
   const { namespace, name = "", uid = "" } = object.metadata;
   const sinceOf = ({ message }: ReportedProblem) =>
     before?.spec.problems?.find((each) => each.message === message)?.startTime;
@@ -228,10 +228,10 @@ export function routeReportOf(
 
 /** Returns the warnings that are new in `next`, except those for which another controller records an Event. */
 export function newWarnings(
-  before: RouteReport | undefined,
-  next: RouteReport,
+  before: Draft<RouteReport> | undefined,
+  next: Draft<RouteReport>,
 ): readonly Pick<ReportedProblem, "reason" | "message">[] {
-  const warningsOf = ({ spec: { kind, problems = [], annotations = [] } }: RouteReport) => [
+  const warningsOf = ({ spec: { kind, problems = [], annotations = [] } }: Draft<RouteReport>) => [
     ...problems.filter(({ reason }) => kind === "Ingress" || reason === "DataUnusable" || reason === "PortTaken"),
     ...annotations.flatMap((each) =>
       each.outcome === "ignored" ? { reason: "AnnotationIgnored", message: annotationSupportMessage(each) } : [],

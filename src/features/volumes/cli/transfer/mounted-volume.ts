@@ -1,6 +1,13 @@
 /** Reaches a volume's files through a pod that mounts it, but needs no image (decision 0217). */
 import { resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
-import { containerOptionsPrefix, isReason, pvcResyncPatchOf, volumeCommand, volumesMountedReason } from "#api/index.ts";
+import {
+  containerOptionsPrefix,
+  type Draft,
+  isReason,
+  pvcResyncPatchOf,
+  volumeCommand,
+  volumesMountedReason,
+} from "#api/index.ts";
 import type { PersistentVolumeClaim, Pod, ResourceRequirements } from "#api/types/core.v1.ts";
 import {
   type ConnectionOptions,
@@ -124,7 +131,7 @@ async function runAction(io: Io, session: Session, pod: Pod, action: string, { i
 }
 
 /** The pod meets the restricted Pod Security Standard. */
-function podOf({ claim, nodeName }: MountRequest, resources: ResourceRequirements): Pod {
+function podOf({ claim, nodeName }: MountRequest, resources: ResourceRequirements): Draft<Pod> {
   const annotations = { [containerOptionsPrefix + container]: JSON.stringify({ mountOnly: true }) };
   return {
     metadata: { namespace: claim.metadata.namespace, generateName: "volume-transfer-", annotations },

@@ -3,7 +3,7 @@
  * scheduler and CSI sidecars read node IDs, limits and topology from those two objects.
  */
 import { type Client, undefinedIfNotFound, isOffline, resourceReferences } from "#api/client/index.ts";
-import { semanticallyEqual } from "#api/index.ts";
+import { type Draft, semanticallyEqual } from "#api/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import type { CSINode, CSINodeDriver } from "#api/types/storage.v1.ts";
 import { type Cancel, getKey, KeyedLock, type World } from "#lib/base/index.ts";
@@ -176,7 +176,7 @@ const entryOf = (name: string, { nodeId, maxVolumesPerNode, topology }: NodeInfo
   ...(maxVolumesPerNode > 0 ? { allocatable: { count: Math.min(maxVolumesPerNode, int32Max) } } : {}),
 });
 
-const newCsiNode = ({ metadata: { name = "", uid = "" } }: Node): CSINode => ({
+const newCsiNode = ({ metadata: { name = "", uid = "" } }: Node): Draft<CSINode> => ({
   metadata: { name, ownerReferences: [{ apiVersion: "v1", kind: "Node", name, uid }] },
   spec: { drivers: [] },
 });

@@ -4,8 +4,7 @@
  */
 import { relative, resolve } from "node:path/posix";
 import * as v from "valibot";
-import { pathsOverlap } from "#api/index.ts";
-import type { Pod } from "#api/types/core.v1.ts";
+import { type KubeObject, pathsOverlap } from "#api/index.ts";
 import { isWithin, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import type { KubeletDependencies } from "../../base.ts";
@@ -23,7 +22,7 @@ export interface DirectoryMount {
 /** A mount of a running container. */
 export interface LiveMount extends DirectoryMount {
   readonly containerId: string;
-  readonly pod: Pick<Pod, "metadata">;
+  readonly pod: KubeObject;
   /** What `path` led to when the container was created. */
   readonly file: FileId;
 }

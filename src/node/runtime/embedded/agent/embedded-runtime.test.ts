@@ -355,7 +355,7 @@ describe("a sandbox with a user namespace", () => {
       mknod /tmp/disk b 8 0 2>&1; echo fine > /dev/null; head -c 2 /dev/zero | wc -c
       ping -c 1 127.0.0.1 | grep -c "1 packets received"`;
     const lines = (await execText(runtime, containerId, script)).trim().split("\n");
-    expect(lines).toEqual([..."0000", "fine", "0", "mknod: /tmp/disk: Operation not permitted", "2", "1"]);
+    expect<string[]>(lines).toEqual([..."0000", "fine", "0", "mknod: /tmp/disk: Operation not permitted", "2", "1"]);
     expect(statSync(join(hostPath, "new")).uid).toBe(0);
     expect(await firstId(runtime, containerId)).toMatch(/^( 0 1[89]\d{8} 65536\n){2}$/);
   });
@@ -504,9 +504,9 @@ describe("resources", () => {
     const files = readdirSync(join(config(id).logDirectory, "main")).sort();
     expect(files).toEqual(["0.log", "0.log.1"]);
     const all = (await collectLog(runtime.readLog(containerId, { follow: false }))).trim().split("\n");
-    expect(all).toEqual(Array.from({ length: 600 }, (_, index) => `line ${index}`));
+    expect<string[]>(all).toEqual(Array.from({ length: 600 }, (_, index) => `line ${index}`));
     const tail = (await collectLog(runtime.readLog(containerId, { follow: false, tailLines: 500 }))).trim().split("\n");
-    expect(tail).toEqual(all.slice(100));
+    expect<string[]>(tail).toEqual(all.slice(100));
   });
 });
 

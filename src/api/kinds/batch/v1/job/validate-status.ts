@@ -4,13 +4,14 @@
  */
 import { validateCounts } from "#api/meta/checks.ts";
 import { isConditionTrue } from "#api/meta/conditions.ts";
+import type { Draft } from "#api/meta/object.ts";
 import { duplicate, fieldErrorBody, invalidValue, required } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { parseTime } from "#api/meta/time.ts";
 import type { Job, JobStatus } from "#api/types/batch.v1.ts";
 import { firstOverlappingIndex, parseIndexes } from "../indexes.ts";
 
-export function validateJobStatusUpdate(next: Job, old: Job): FieldError[] {
+export function validateJobStatusUpdate(next: Draft<Job>, old: Draft<Job>): FieldError[] {
   // Errors already present in the old status do not block an update.
   const known = new Set(statusErrors(old).map(textOf));
   return [...statusErrors(next).filter((each) => !known.has(textOf(each))), ...transitionErrors(next, old)];
@@ -30,7 +31,7 @@ interface JobState {
   readonly isFinished: boolean;
 }
 
-function stateOf({ status = {} }: Job): JobState {
+function stateOf({ status = {} }: Draft<Job>): JobState {
   const isTrue = (type: string): boolean => isConditionTrue(status.conditions, type);
   const isComplete = isTrue("Complete");
   const isFailed = isTrue("Failed");
@@ -44,7 +45,7 @@ function stateOf({ status = {} }: Job): JobState {
   };
 }
 
-function statusErrors(job: Job): FieldError[] {
+function statusErrors(job: Draft<Job>): FieldError[] {
   const state = stateOf(job);
   return [
     ...validateCounts(state.status, ["active", "succeeded", "failed", "ready", "terminating"], "status"),
@@ -116,7 +117,7 @@ function finishedErrors({ status, isFinished }: JobState): FieldError[] {
   return errors;
 }
 
-function indexErrors({ spec, status }: Job): FieldError[] {
+function indexErrors({ spec, status }: Draft<Job>): FieldError[] {
   const { completedIndexes = "", failedIndexes } = status ?? {};
   const completions = spec?.completions;
   const errors: FieldError[] = [];
@@ -147,7 +148,7 @@ function indexErrors({ spec, status }: Job): FieldError[] {
   return errors;
 }
 
-function transitionErrors(next: Job, old: Job): FieldError[] {
+function transitionErrors(next: Draft<Job>, old: Draft<Job>): FieldError[] {
   const errors: FieldError[] = [];
   const after = next.status ?? {};
   const before = old.status ?? {};

@@ -3,6 +3,7 @@
  */
 import { isConditionTrue } from "#api/meta/conditions.ts";
 import { semanticallyEqual } from "#api/meta/equality.ts";
+import type { Draft } from "#api/meta/object.ts";
 import { invalidValue } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import { validateImmutable } from "#api/meta/validate-meta.ts";
@@ -11,7 +12,7 @@ import type { Container, PodSpec, PodTemplateSpec } from "#api/types/core.v1.ts"
 
 const immutable = ["completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"] as const;
 
-export function validateJobUpdate(next: Job, old: Job): FieldError[] {
+export function validateJobUpdate(next: Draft<Job>, old: Draft<Job>): FieldError[] {
   const spec = next.spec ?? ({} as JobSpec);
   const before = old.spec ?? ({} as JobSpec);
   return [
@@ -36,7 +37,7 @@ function validateCompletions(next: JobSpec, old: JobSpec): FieldError[] {
  * Returns the template without its mutable fields. Only a suspended Job without running pods has any: queue controllers
  * set pod placement before resuming it.
  */
-function frozenTemplate(template: PodTemplateSpec | undefined, old: Job): PodTemplateSpec | undefined {
+function frozenTemplate(template: PodTemplateSpec | undefined, old: Draft<Job>): PodTemplateSpec | undefined {
   const isSuspended = old.spec?.suspend === true;
   const hasStopped = old.status?.startTime === undefined || isConditionTrue(old.status.conditions, "Suspended");
   if (!template?.spec || !isSuspended || !hasStopped) return template;

@@ -2,6 +2,7 @@
  * Validation of well-known pod annotations: mirror pods, deletion cost, fencing, container options, and seccomp and
  * AppArmor profiles.
  */
+import type { Draft } from "#api/meta/object.ts";
 import { forbiddenField, invalidValue } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 import type { Pod, PodSpec } from "#api/types/core.v1.ts";
@@ -13,7 +14,8 @@ type Annotations = Readonly<Record<string, string>> | undefined;
 
 /** Marks the mirror pod of a static pod. The value is the static pod's UID on its node. */
 export const mirrorAnnotation = "kubernetes.io/config.mirror";
-export const isMirrorPod = ({ metadata }: Pod): boolean => metadata.annotations?.[mirrorAnnotation] !== undefined;
+export const isMirrorPod = ({ metadata }: Draft<Pod>): boolean =>
+  metadata.annotations?.[mirrorAnnotation] !== undefined;
 
 const deletionCost = "controller.kubernetes.io/pod-deletion-cost";
 const seccompPod = "seccomp.security.alpha.kubernetes.io/pod";

@@ -1,12 +1,13 @@
 /** The columns of `kubectl get pods`. The text for STATUS is derived from many fields. */
 import { ageColumn, nameColumn, orNone, textColumn } from "#api/kinds/columns.ts";
 import { findCondition, isConditionTrue } from "#api/meta/conditions.ts";
+import type { Draft } from "#api/meta/object.ts";
 import { formatHumanDuration, parseTime } from "#api/meta/time.ts";
 import type { TableColumn } from "#api/kinds/resource-definition.ts";
 import type { ContainerStateTerminated, ContainerStatus, Pod } from "#api/types/core.v1.ts";
 import { isSidecar } from "./sidecar.ts";
 
-export const podColumns: readonly TableColumn<Pod>[] = [
+export const podColumns: readonly TableColumn<Draft<Pod>>[] = [
   nameColumn,
   textColumn("Ready", "Ready containers and all containers", (pod) => podSummary(pod).ready),
   textColumn("Status", "Status of the pod", (pod) => podSummary(pod).status),
@@ -43,7 +44,7 @@ export interface PodSummary {
   readonly lastRestartMs: number | undefined;
 }
 
-export function podSummary(pod: Pod): PodSummary {
+export function podSummary(pod: Draft<Pod>): PodSummary {
   const tally = new Tally();
   let status = pod.status?.reason || pod.status?.phase || "";
   if (findCondition(pod.status?.conditions, "PodScheduled")?.reason === "SchedulingGated") status = "SchedulingGated";
@@ -79,7 +80,7 @@ class Tally {
 }
 
 /** Returns the status text while the pod waits for an init container; otherwise undefined. */
-function initStatus(pod: Pod, tally: Tally): string | undefined {
+function initStatus(pod: Draft<Pod>, tally: Tally): string | undefined {
   const specs = new Map((pod.spec?.initContainers ?? []).map((each) => [each.name, each]));
   const sidecars: ContainerStatus[] = [];
   let holding: string | undefined;
@@ -107,7 +108,7 @@ function initStatus(pod: Pod, tally: Tally): string | undefined {
   return holding;
 }
 
-function containersStatus(pod: Pod, tally: Tally, before: string): string {
+function containersStatus(pod: Draft<Pod>, tally: Tally, before: string): string {
   let status = before;
   let running = false;
   for (const container of [...(pod.status?.containerStatuses ?? [])].reverse()) {
@@ -131,25 +132,25 @@ function terminatedText(terminated: ContainerStateTerminated): string {
   return terminated.signal ? `Signal:${terminated.signal}` : `ExitCode:${terminated.exitCode ?? 0}`;
 }
 
-function terminatingStatus(pod: Pod): string | undefined {
+function terminatingStatus(pod: Draft<Pod>): string | undefined {
   if (!pod.metadata.deletionTimestamp) return undefined;
   if (pod.status?.reason === "NodeLost") return "Unknown";
   const phase = pod.status?.phase;
   return phase === "Failed" || phase === "Succeeded" ? undefined : "Terminating";
 }
 
-function containerTotal(pod: Pod): number {
+function containerTotal(pod: Draft<Pod>): number {
   const sidecars = (pod.spec?.initContainers ?? []).filter((each) => isSidecar(each));
   return (pod.spec?.containers?.length ?? 0) + sidecars.length;
 }
 
-function restartsText(pod: Pod, nowMs: number): string {
+function restartsText(pod: Draft<Pod>, nowMs: number): string {
   const { restarts, lastRestartMs } = podSummary(pod);
   if (restarts === 0 || lastRestartMs === undefined) return String(restarts);
   return `${restarts} (${formatHumanDuration(nowMs - lastRestartMs)} ago)`;
 }
 
-function readinessGatesText(pod: Pod): string {
+function readinessGatesText(pod: Draft<Pod>): string {
   const gates = pod.spec?.readinessGates ?? [];
   if (gates.length === 0) return "<none>";
   const open = gates.filter((gate) => isConditionTrue(pod.status?.conditions, gate.conditionType));

@@ -3,6 +3,7 @@
  * `container.kubun.dev/<container name>` (docs/guides/pods.md, decision 0113).
  */
 import { shutdownReason } from "#api/kubun/node-shutdown.ts";
+import type { Draft } from "#api/meta/object.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 
@@ -154,7 +155,7 @@ export function preventsRestart(
 }
 
 /** Reports whether the pod only holds its volumes, and has never had a container that could write to them. */
-export function isMountOnlyPod(pod: Pod): boolean {
+export function isMountOnlyPod(pod: Draft<Pod>): boolean {
   const { containers = [], initContainers = [], ephemeralContainers = [] } = pod.spec ?? {};
   return (
     containers.length + initContainers.length + ephemeralContainers.length === 1 &&

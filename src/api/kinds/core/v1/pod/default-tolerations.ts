@@ -2,6 +2,7 @@
  * Distinguishes tolerations that admission added from those the user wrote. Only the former are extended for a pod that
  * is pinned to one node (decision 0093).
  */
+import type { Draft } from "#api/meta/object.ts";
 import type { Pod, Toleration } from "#api/types/core.v1.ts";
 
 export const notReadyTaint = "node.kubernetes.io/not-ready";
@@ -25,7 +26,7 @@ const entryOf = ({ key, tolerationSeconds }: Toleration): string => `${key}=${to
 
 export const formatDefaultTolerations = (added: readonly Toleration[]): string => added.map(entryOf).join();
 
-export function isDefaultToleration({ metadata }: Pod, toleration: Toleration): boolean {
+export function isDefaultToleration({ metadata }: Draft<Pod>, toleration: Toleration): boolean {
   const entries = metadata.annotations?.[defaultTolerationsAnnotation] ?? impliedDefaultTolerations;
   return entries.split(",").includes(entryOf(toleration));
 }

@@ -1,4 +1,5 @@
 /** Defaults for pods and pod templates. `setPodDefaults` applies only to pods. */
+import type { Draft } from "#api/meta/object.ts";
 import type {
   Container,
   EphemeralContainer,
@@ -24,7 +25,7 @@ const defaultFileMode = 0o644;
 const defaultTokenExpirationSeconds = 3600;
 
 /** Idempotent, like all defaulting. */
-export function setPodDefaults(pod: Pod): void {
+export function setPodDefaults(pod: Draft<Pod>): void {
   const spec = (pod.spec ??= { containers: [] } as unknown as PodSpec);
   defaultPodSpec(spec);
   if (spec.terminationGracePeriodSeconds! < 0) spec.terminationGracePeriodSeconds = 1;

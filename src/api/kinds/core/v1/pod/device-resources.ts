@@ -2,6 +2,7 @@
  * Extended resources backed by dynamic resource allocation (KEP-5004): `nvidia.com/gpu: 1` requests a device from a
  * DeviceClass. A ResourceClaim is created for the pod, and the pod's status maps its requests to that claim.
  */
+import type { Draft } from "#api/meta/object.ts";
 import { containersOf } from "#api/meta/workloads.ts";
 import type { DeviceClass } from "#api/types/resource.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
@@ -15,7 +16,7 @@ export const deviceClassResourcePrefix = "deviceclass.resource.kubernetes.io/";
 export const extendedClaimAnnotation = "resource.kubernetes.io/extended-resource-claim";
 
 /** Returns the extended resources that the pod requests and that are not in its claim yet. */
-export function deviceResources({ spec, status }: Pod): readonly string[] {
+export function deviceResources({ spec, status }: Draft<Pod>): readonly string[] {
   const containers = containersOf(spec);
   // This runs for every pod, and most request no such resource.
   if (!containers.some(({ resources }) => Object.keys(resources?.requests ?? {}).some(isDeviceResource))) return none;

@@ -1,4 +1,5 @@
 /** The resources that a pod holds during a resize (KEP-1287), which the scheduler and quotas must treat as in use. */
+import type { Draft } from "#api/meta/object.ts";
 import { parseQuantity } from "#api/meta/quantity.ts";
 import type { Container, ContainerStatus, Pod, PodSpec, ResourceRequirements } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
@@ -10,7 +11,7 @@ type Reported = Pick<ContainerStatus, "allocatedResources" | "resources">;
  * Returns the spec with each resource set to the maximum of its desired, allocated and actual amounts. Set
  * `isWantedIgnored` if the kubelet will never allocate the desired amounts.
  */
-export function withEffectiveResources({ spec, status }: Pod, { isWantedIgnored = false } = {}): PodSpec {
+export function withEffectiveResources({ spec, status }: Draft<Pod>, { isWantedIgnored = false } = {}): PodSpec {
   if (spec === undefined) return { containers: [] };
   const statuses = [...(status?.containerStatuses ?? []), ...(status?.initContainerStatuses ?? [])];
   if (statuses.length === 0) return spec;

@@ -2,6 +2,7 @@
  * `kubun.dev/fence-after: 10s` guarantees that a pod never runs twice. A node that has been disconnected from the
  * cluster for that long stops the pod, and only then is the pod replaced.
  */
+import type { Draft } from "#api/meta/object.ts";
 import { parseDuration } from "#lib/base/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 
@@ -10,7 +11,7 @@ export const fenceAnnotation = "kubun.dev/fence-after";
 const fenceMsMin = 5_000;
 
 /** Returns the pod's fencing timeout, or undefined if it has none. */
-export function fenceTimeoutMsOf(pod: Pod): number | undefined {
+export function fenceTimeoutMsOf(pod: Draft<Pod>): number | undefined {
   const value = pod.metadata.annotations?.[fenceAnnotation];
   return value === undefined ? undefined : parseFenceTimeout(value);
 }

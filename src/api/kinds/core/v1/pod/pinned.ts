@@ -1,4 +1,5 @@
 /** Detects pinned pods: pods that, like their replacements, can run on only one node. */
+import type { Draft } from "#api/meta/object.ts";
 import type { Node, NodeSelector, NodeSelectorRequirement, Pod } from "#api/types/core.v1.ts";
 
 const hostnameLabel = "kubernetes.io/hostname";
@@ -13,7 +14,11 @@ export const pinnedByAnnotation = "kubun.dev/pinned-by";
 export type PvcAffinityLookup = (namespace: string, claimName: string) => NodeSelector | undefined;
 
 /** Ephemeral volumes do not pin a pod, because its replacement gets new ones. */
-export function isPinnedToNode({ metadata, spec }: Pod, node: Node, affinityOfClaim: PvcAffinityLookup): boolean {
+export function isPinnedToNode(
+  { metadata, spec }: Pod,
+  node: Draft<Node>,
+  affinityOfClaim: PvcAffinityLookup,
+): boolean {
   const { nodeSelector = {}, affinity, volumes = [] } = spec!;
   const selectors = [
     affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution,
@@ -28,7 +33,7 @@ export function isPinnedToNode({ metadata, spec }: Pod, node: Node, affinityOfCl
 }
 
 /** Terms are ORed, so every term must exclude all other nodes. */
-function selectsOnly(selector: NodeSelector | undefined, node: Node): boolean {
+function selectsOnly(selector: NodeSelector | undefined, node: Draft<Node>): boolean {
   const terms = selector?.nodeSelectorTerms ?? [];
   return (
     terms.length > 0 &&
@@ -39,7 +44,7 @@ function selectsOnly(selector: NodeSelector | undefined, node: Node): boolean {
 }
 
 /** Local volume drivers use their own labels, whose value is the node name. */
-function namesOnly({ key, operator, values = [] }: NodeSelectorRequirement, { metadata }: Node): boolean {
+function namesOnly({ key, operator, values = [] }: NodeSelectorRequirement, { metadata }: Draft<Node>): boolean {
   const name = key === hostnameLabel ? (metadata.labels?.[key] ?? metadata.name) : metadata.name;
   return operator === "In" && values.length > 0 && values.every((value) => value === name);
 }

@@ -1,4 +1,5 @@
 /** The Secrets, ConfigMaps and PersistentVolumeClaims that a pod's environment and volumes come from. */
+import type { Draft } from "#api/meta/object.ts";
 import { isReason } from "#api/meta/status.ts";
 import type { Container, EnvVar, Pod, PodSpec, Volume } from "#api/types/core.v1.ts";
 
@@ -28,7 +29,7 @@ export const volumeDependencyOf = ({ secret, configMap, persistentVolumeClaim }:
 const none: readonly string[] = [];
 
 /** Returns the `namespace/name` of each of the pod's PersistentVolumeClaims. */
-export function pvcKeysOf({ metadata, spec }: Pod): readonly string[] {
+export function pvcKeysOf({ metadata, spec }: Draft<Pod>): readonly string[] {
   // Fast path: this runs for every pod, and most pods have no PVCs.
   if (!spec?.volumes?.some((each) => each.persistentVolumeClaim ?? each.ephemeral)) return none;
   return spec.volumes.flatMap(({ name, persistentVolumeClaim, ephemeral }) => {

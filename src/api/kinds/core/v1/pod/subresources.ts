@@ -1,4 +1,5 @@
 /** The two subresources that change an existing pod's spec: `ephemeralcontainers` and `resize`. */
+import type { Draft } from "#api/meta/object.ts";
 import { cloneJson } from "#lib/base/index.ts";
 import { describeDifferences, semanticallyEqual } from "#api/meta/equality.ts";
 import { type FieldError, forbiddenField } from "#api/meta/status.ts";
@@ -9,7 +10,7 @@ import { setPodDefaults } from "./defaults.ts";
 import { setPodLevelResourceDefaults } from "./pod-level-resources.ts";
 import { validateResize } from "./validate-resize.ts";
 
-type ValidatePod = (pod: Pod) => FieldError[];
+type ValidatePod = (pod: Draft<Pod>) => FieldError[];
 /**
  * Copies the fields that the subresource may change from the requested spec. May mutate `kept`, a copy of the old spec.
  */
@@ -35,7 +36,7 @@ const specSubresource = (name: string, merge: Merge): Subresource => ({
 
 const keptMetadata = ["annotations", "finalizers", "labels", "ownerReferences"] as const;
 
-function keepAllButSpec(next: Pod, old: Pod, merge: Merge): void {
+function keepAllButSpec(next: Draft<Pod>, old: Draft<Pod>, merge: Merge): void {
   // Mutating admission may have added fields without their defaults.
   setPodDefaults(next);
   next.spec = merge(next.spec!, cloneJson(old.spec!));
@@ -49,7 +50,7 @@ function withEphemeralContainers(given: PodSpec, kept: PodSpec): PodSpec {
 }
 
 /** Ephemeral containers can only be added (KEP-277). */
-function validateEphemeralUpdate(next: Pod, old: Pod): FieldError[] {
+function validateEphemeralUpdate(next: Draft<Pod>, old: Draft<Pod>): FieldError[] {
   if (isMirrorPod(old)) return [forbiddenField("", "static pods do not support ephemeral containers")];
   const path = "spec.ephemeralContainers";
   const byName = new Map(next.spec?.ephemeralContainers?.map((each) => [each.name, each]));

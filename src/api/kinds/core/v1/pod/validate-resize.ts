@@ -1,5 +1,6 @@
 /** What a write to `pods/resize` may change: amounts of CPU and memory, within the pod's QoS class (KEP-1287). */
 import { semanticallyEqual } from "#api/meta/equality.ts";
+import type { Draft } from "#api/meta/object.ts";
 import { type FieldError, forbiddenField, invalidValue } from "#api/meta/status.ts";
 import type { Container, Pod, PodSpec, ResourceRequirements } from "#api/types/core.v1.ts";
 import { getKey } from "#lib/base/index.ts";
@@ -9,7 +10,7 @@ import { isSidecar } from "./sidecar.ts";
 
 const lists = ["containers", "initContainers"] as const;
 
-export function validateResize(next: Pod, old: Pod): FieldError[] {
+export function validateResize(next: Draft<Pod>, old: Draft<Pod>): FieldError[] {
   const after = next.spec!;
   const before = old.spec!;
   if (isMirrorPod(old)) return [forbiddenField("", "static pods cannot be resized")];

@@ -1,5 +1,6 @@
 /** Validation of pod updates: few spec fields may change, and finished containers must stay finished. */
 import { keepField } from "#api/kinds/resource-definition.ts";
+import type { Draft } from "#api/meta/object.ts";
 import { containersOf } from "#api/meta/workloads.ts";
 import { parseIp } from "#lib/base/index.ts";
 import { validateDns1123Subdomain, validateIp, validateQualifiedName } from "#api/meta/checks.ts";
@@ -31,7 +32,7 @@ const updatableFields = [
   "`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)",
 ].join(",");
 
-export function validatePodUpdate(next: Pod, old: Pod): FieldError[] {
+export function validatePodUpdate(next: Draft<Pod>, old: Draft<Pod>): FieldError[] {
   const errors = validatePodAnnotationUpdate(
     next.metadata.annotations,
     old.metadata.annotations,
@@ -185,14 +186,14 @@ function onlyAdds(next: NodeSelectorTerm, old: NodeSelectorTerm): boolean {
 
 const systemConditions: ReadonlySet<string> = new Set(["PodScheduled", "Ready", "Initialized"]);
 
-export function validatePodStatusUpdate(next: Pod, old: Pod): FieldError[] {
+export function validatePodStatusUpdate(next: Draft<Pod>, old: Draft<Pod>): FieldError[] {
   const errors = validatePodAnnotationUpdate(
     next.metadata.annotations,
     old.metadata.annotations,
     "metadata.annotations",
   );
-  const status = next.status ?? ({} as NonNullable<Pod["status"]>);
-  const before = old.status ?? ({} as NonNullable<Pod["status"]>);
+  const status = next.status ?? ({} as NonNullable<Draft<Pod>["status"]>);
+  const before = old.status ?? ({} as NonNullable<Draft<Pod>["status"]>);
   for (const [index, condition] of (status.conditions ?? []).entries()) {
     if (systemConditions.has(condition.type)) continue;
     errors.push(...validateQualifiedName(condition.type ?? "", `metadata.conditions[${index}].Type`));
@@ -215,7 +216,7 @@ export function validatePodStatusUpdate(next: Pod, old: Pod): FieldError[] {
 }
 
 /** A terminated container that is not restarted cannot be waiting or running again. */
-function validateTransitions(next: Pod, old: Pod): FieldError[] {
+function validateTransitions(next: Draft<Pod>, old: Draft<Pod>): FieldError[] {
   const errors: FieldError[] = [];
   const compare = (
     list: "containerStatuses" | "initContainerStatuses" | "ephemeralContainerStatuses",
@@ -241,7 +242,7 @@ function validateTransitions(next: Pod, old: Pod): FieldError[] {
  * Returns a predicate for whether a terminated init or app container in `pod` may transition back to waiting or
  * running.
  */
-export function restartPredicateOf(pod: Pod): (status: ContainerStatus) => boolean {
+export function restartPredicateOf(pod: Draft<Pod>): (status: ContainerStatus) => boolean {
   const policy = pod.spec?.restartPolicy ?? "Always";
   const specOf = new Map(containersOf(pod.spec).map((each) => [each.name, each]));
   const restartsAll = [...specOf.values()].some(({ restartPolicyRules }) =>

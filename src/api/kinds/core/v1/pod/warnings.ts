@@ -3,12 +3,12 @@
  */
 import { firstIndexByElement, lookupTable, duplicateChecker } from "#lib/base/index.ts";
 import { checkDns1123Label } from "#api/meta/names.ts";
-import type { KubeObject } from "#api/meta/object.ts";
+import type { Draft, KubeObject } from "#api/meta/object.ts";
 import { semanticallyEqual } from "#api/meta/equality.ts";
 import { quantityMilliValue, tryParseQuantity } from "#api/meta/quantity.ts";
 import type { Container, Pod, PodSpec, PodTemplateSpec } from "#api/types/core.v1.ts";
 
-export function podWarnings(pod: Pod, old: Pod | undefined): string[] {
+export function podWarnings(pod: Draft<Pod>, old: Draft<Pod> | undefined): string[] {
   const warnings: string[] = [];
   const name = pod.metadata.name ?? "";
   const messages = checkDns1123Label(name);

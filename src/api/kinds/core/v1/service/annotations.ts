@@ -2,6 +2,7 @@
  * Service annotations that provide the behavior of Docker networks and published ports (docs/guides/services.md,
  * decisions 0113 and 0180).
  */
+import type { Draft } from "#api/meta/object.ts";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 
 /**
@@ -50,21 +51,24 @@ export const onLoopbackAnnotation = "kubun.dev/publish-on-loopback";
 const namesMax = 64;
 
 /** Returns the names in lower case. */
-function namesIn({ metadata }: Service | Pod, annotation: string): readonly string[] {
+function namesIn({ metadata }: Draft<Service> | Draft<Pod>, annotation: string): readonly string[] {
   const names = metadata.annotations?.[annotation]?.toLowerCase().split(",", namesMax) ?? [];
   return names.map((name) => name.trim()).filter((name) => /^\S{1,253}$/.test(name));
 }
 
-export const serviceAliasesOf = (object: Service | Pod): readonly string[] => namesIn(object, aliasesAnnotation);
+export const serviceAliasesOf = (object: Draft<Service> | Draft<Pod>): readonly string[] =>
+  namesIn(object, aliasesAnnotation);
 
 /** On a pod, comma-separated names that its `/etc/hosts` maps to its node, like Docker's `host-gateway`. */
 export const nodeAliasesAnnotation = "kubun.dev/node-aliases";
 
-export const nodeAliasesOf = (pod: Pod): readonly string[] => namesIn(pod, nodeAliasesAnnotation);
+export const nodeAliasesOf = (pod: Draft<Pod>): readonly string[] => namesIn(pod, nodeAliasesAnnotation);
 
-export const joinedNetworksOf = (service: Service): readonly string[] => namesIn(service, networksAnnotation);
+export const joinedNetworksOf = (service: Draft<Service>): readonly string[] => namesIn(service, networksAnnotation);
 
-export const networkNamesOf = (service: Service): readonly { readonly network: string; readonly name: string }[] =>
+export const networkNamesOf = (
+  service: Draft<Service>,
+): readonly { readonly network: string; readonly name: string }[] =>
   namesIn(service, networkNamesAnnotation).flatMap((pair) => {
     const [network, name] = pair.split("/");
     return network && name ? { network, name } : [];
@@ -74,7 +78,7 @@ export const networkNamesOf = (service: Service): readonly { readonly network: s
 export const sourceRangesAnnotation = "service.beta.kubernetes.io/load-balancer-source-ranges";
 
 /** Returns the CIDRs of the clients that may use a Service's load balancer. An empty list admits all clients. */
-export function sourceRangesOf({ spec, metadata }: Service): readonly string[] {
+export function sourceRangesOf({ spec, metadata }: Draft<Service>): readonly string[] {
   const fromAnnotation = metadata.annotations?.[sourceRangesAnnotation]?.split(",") ?? [];
   return (spec?.loadBalancerSourceRanges?.length ? spec.loadBalancerSourceRanges : fromAnnotation)
     .map((range) => range.trim())

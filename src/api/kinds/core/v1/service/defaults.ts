@@ -1,3 +1,4 @@
+import type { Draft } from "#api/meta/object.ts";
 import { canonicalIp } from "#lib/base/index.ts";
 import type { Service, ServiceSpec } from "#api/types/core.v1.ts";
 import { isExternallyAccessible } from "./kinds.ts";
@@ -7,7 +8,7 @@ const clientAffinitySeconds = 10800;
 
 const canonical = (address: string): string => canonicalIp(address) ?? address;
 
-export function setServiceDefaults(service: Service): void {
+export function setServiceDefaults(service: Draft<Service>): void {
   const spec = (service.spec ??= {} as ServiceSpec);
   spec.sessionAffinity ||= "None";
   if (spec.sessionAffinity === "None") delete spec.sessionAffinityConfig;

@@ -4,16 +4,17 @@
  */
 import { keepField } from "#api/kinds/resource-definition.ts";
 import { semanticallyEqual } from "#api/meta/equality.ts";
+import type { Draft } from "#api/meta/object.ts";
 import type { Service, ServicePort, ServiceSpec } from "#api/types/core.v1.ts";
 import { hasClusterIp, hasNodePorts, isExternallyAccessible, isLoadBalancer, needsHealthCheckPort } from "./kinds.ts";
 
-export function prepareServiceForCreate(service: Service): void {
+export function prepareServiceForCreate(service: Draft<Service>): void {
   service.status = { loadBalancer: {} };
   const spec = service.spec;
   if (spec?.clusterIP && !spec.clusterIPs?.length) spec.clusterIPs = [spec.clusterIP];
 }
 
-export function prepareServiceForUpdate(next: Service, old: Service): void {
+export function prepareServiceForUpdate(next: Draft<Service>, old: Draft<Service>): void {
   keepField(next, old, "status");
   if (!next.spec || !old.spec) return;
   alignClusterIps(next.spec, old.spec);
@@ -46,7 +47,7 @@ function alignClusterIps(next: ServiceSpec, old: ServiceSpec): void {
   }
 }
 
-function keepAllocated(next: Service, old: Service, spec: ServiceSpec, before: ServiceSpec): void {
+function keepAllocated(next: Draft<Service>, old: Draft<Service>, spec: ServiceSpec, before: ServiceSpec): void {
   if (hasClusterIp(old) && hasClusterIp(next)) {
     if (!spec.clusterIP && before.clusterIP) spec.clusterIP = before.clusterIP;
     if (!spec.clusterIPs?.length && spec.clusterIP === before.clusterIP) copyField(spec, before, "clusterIPs");
@@ -73,8 +74,8 @@ function keepNodePorts(next: readonly ServicePort[], old: readonly ServicePort[]
 }
 
 /** Removes only values that the client did not change. Validation reports the others. */
-function dropForeignFields(next: Service, old: Service, spec: ServiceSpec, before: ServiceSpec): void {
-  const lost = (has: (service: Service) => boolean): boolean => has(old) && !has(next);
+function dropForeignFields(next: Draft<Service>, old: Draft<Service>, spec: ServiceSpec, before: ServiceSpec): void {
+  const lost = (has: (service: Draft<Service>) => boolean): boolean => has(old) && !has(next);
   const drop = (...fields: readonly (keyof ServiceSpec)[]): void => {
     for (const field of fields) {
       if (semanticallyEqual(spec[field], before[field], field)) delete spec[field];

@@ -1,4 +1,5 @@
 /** Validation of a Service's cluster IPs: `clusterIP`, `clusterIPs`, `ipFamilies` and `ipFamilyPolicy` must agree. */
+import type { Draft } from "#api/meta/object.ts";
 import { parseIp, duplicateChecker } from "#lib/base/index.ts";
 import { validateIp } from "#api/meta/checks.ts";
 import { validateOptionalOneOf } from "#api/meta/checks.ts";
@@ -11,7 +12,7 @@ const families = ["IPv4", "IPv6"];
 const policies = ["PreferDualStack", "RequireDualStack", "SingleStack"];
 const listPath = "spec.clusterIPs";
 
-export function validateClusterIps(service: Service): FieldError[] {
+export function validateClusterIps(service: Draft<Service>): FieldError[] {
   const spec = service.spec ?? ({} as ServiceSpec);
   const addresses = spec.clusterIPs ?? [];
   const errors = [
@@ -70,7 +71,7 @@ function validateEach(addresses: readonly string[]): FieldError[] {
 /**
  * The first cluster IP of a Service is immutable. The second may be added and removed. ExternalName Services have none.
  */
-export function validateClusterIpsUpdate(next: Service, old: Service): FieldError[] {
+export function validateClusterIpsUpdate(next: Draft<Service>, old: Draft<Service>): FieldError[] {
   if (next.spec?.type === "ExternalName" || old.spec?.type === "ExternalName") return [];
   if (isHeadless(old) && isHeadless(next)) return [];
   const errors = compareLists({

@@ -1,4 +1,5 @@
 /** Validation of Services. */
+import type { Draft } from "#api/meta/object.ts";
 import { isIp } from "#lib/base/index.ts";
 import { validateCidr } from "#api/meta/checks.ts";
 import {
@@ -32,7 +33,7 @@ const affinitySecondsMax = 86400;
 /** Each node holds one rule for each pair of a port and a source range. Kubernetes has no such limit. */
 const sourceRulesMax = 20_000;
 
-export function validateService(service: Service): FieldError[] {
+export function validateService(service: Draft<Service>): FieldError[] {
   const spec = service.spec ?? ({} as ServiceSpec);
   const errors: FieldError[] = [];
   if (!spec.ports?.length && !isHeadless(service) && spec.type !== "ExternalName") errors.push(required("spec.ports"));
@@ -52,7 +53,7 @@ export function validateService(service: Service): FieldError[] {
   return errors;
 }
 
-function validateType(service: Service, spec: ServiceSpec): FieldError[] {
+function validateType(service: Draft<Service>, spec: ServiceSpec): FieldError[] {
   if ((spec.type === "LoadBalancer" || spec.type === "NodePort") && isHeadless(service)) {
     return [invalidValue("spec.clusterIPs[0]", "None", `may not be set to 'None' for ${spec.type} services`)];
   }
@@ -129,7 +130,7 @@ function validateExternalIps(addresses: readonly string[], path: string): FieldE
   });
 }
 
-function validateSourceRanges(service: Service): FieldError[] {
+function validateSourceRanges(service: Draft<Service>): FieldError[] {
   const ranges = service.spec?.loadBalancerSourceRanges ?? [];
   const annotation = service.metadata.annotations?.[sourceRangesAnnotation];
   const errors: FieldError[] = [];
@@ -155,7 +156,7 @@ function validateSourceRanges(service: Service): FieldError[] {
   return errors;
 }
 
-function validateLoadBalancerFields(service: Service, spec: ServiceSpec): FieldError[] {
+function validateLoadBalancerFields(service: Draft<Service>, spec: ServiceSpec): FieldError[] {
   const detail = "may only be used when `type` is 'LoadBalancer'";
   if (isLoadBalancer(service)) {
     return [
@@ -173,7 +174,7 @@ function validateLoadBalancerFields(service: Service, spec: ServiceSpec): FieldE
   return errors;
 }
 
-function validateTrafficPolicies(service: Service, spec: ServiceSpec): FieldError[] {
+function validateTrafficPolicies(service: Draft<Service>, spec: ServiceSpec): FieldError[] {
   const errors: FieldError[] = [];
   if (isExternallyAccessible(service)) {
     errors.push(...validateOneOf("spec.externalTrafficPolicy", spec.externalTrafficPolicy, ["Cluster", "Local"]));
@@ -202,7 +203,7 @@ function validateTrafficPolicies(service: Service, spec: ServiceSpec): FieldErro
   return errors;
 }
 
-export function validateServiceUpdate(next: Service, old: Service): FieldError[] {
+export function validateServiceUpdate(next: Draft<Service>, old: Draft<Service>): FieldError[] {
   const errors = validateClusterIpsUpdate(next, old);
   if (isLoadBalancer(old) && isLoadBalancer(next) && next.spec?.loadBalancerClass !== old.spec?.loadBalancerClass) {
     const value = next.spec?.loadBalancerClass ?? null;
@@ -215,7 +216,7 @@ export function validateServiceUpdate(next: Service, old: Service): FieldError[]
   return errors;
 }
 
-export function validateServiceStatusUpdate(service: Service): FieldError[] {
+export function validateServiceStatusUpdate(service: Draft<Service>): FieldError[] {
   const ingress = service.status?.loadBalancer?.ingress ?? [];
   const path = "status.loadBalancer.ingress";
   if (ingress.length > 0 && !isLoadBalancer(service)) {

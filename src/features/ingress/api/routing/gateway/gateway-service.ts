@@ -4,6 +4,8 @@
  * to the port allocator (decision 0139). Pure.
  */
 import {
+  type Draft,
+  type Manifest,
   serviceIpFamiliesOf,
   fnv1a32,
   isControlledBy,
@@ -64,7 +66,7 @@ export function newGatewayService(
   gateway: Gateway,
   before: Service | undefined,
   wanted: GatewayServiceRequest = { purpose: "address", ports: gateway.spec.listeners.map(({ port }) => port) },
-): Service {
+): Manifest<Service> {
   const { namespace = "", name = "" } = gateway.metadata;
   const serviceName = gatewayServiceName(gateway, wanted.purpose);
   const ports = [...new Set(wanted.ports)].map((port): ServicePort => {
@@ -104,7 +106,7 @@ function withAddressRequests(annotations: Readonly<Record<string, string>> = {},
 const gatewayKind = { apiVersion: "gateway.networking.k8s.io/v1", kind: "Gateway" };
 
 /** Builds the EndpointSlice that sends the Service's traffic to the proxies on the nodes. */
-export function gatewayEndpointSlice(service: Service, nodes: readonly Node[]): EndpointSlice {
+export function gatewayEndpointSlice(service: Service, nodes: readonly Node[]): Draft<EndpointSlice> {
   const { namespace, name = "" } = service.metadata;
   const family = serviceIpFamiliesOf(service)[0]!;
   return {

@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import type { KubeObject } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import { mulberry32 } from "#lib/base/index.ts";
+import { asCreated, liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import { firstSeed } from "#test/support/seed.ts";
 import type {
   BackendReference,
@@ -39,7 +40,7 @@ const collection = <T extends KubeObject>(...objects: readonly T[]) => ({
 });
 const http: GatewayListener = { name: "http", port: 80, protocol: "HTTP" };
 const gateway = (key: string, ...listeners: GatewayListener[]): Gateway => ({
-  metadata: metadata(key),
+  metadata: namespacedMeta(metadata(key)),
   spec: { gatewayClassName: "kubun", listeners: listeners.length === 0 ? [http] : listeners },
 });
 const backend = (name: string, more: Partial<BackendReference> = {}): BackendReference => ({ name, port: 80, ...more });
@@ -48,10 +49,13 @@ const route = (
   spec: GatewayRoute<HttpRouteRule>["spec"],
   created?: string,
 ): GatewayRoute<HttpRouteRule> => ({
-  metadata: metadata(key, created),
+  metadata: namespacedMeta(metadata(key, created)),
   spec: { parentRefs: [{ name: "g" }], ...spec },
 });
-const service = (key: string): Service => ({ metadata: metadata(key), spec: { ports: [{ port: 80 }] } });
+const service = (key: string): Service => ({
+  metadata: namespacedMeta(metadata(key)),
+  spec: { ports: [{ port: 80 }] },
+});
 
 type Objects = { gateways: Gateway[]; httpRoutes?: GatewayRoute<HttpRouteRule>[]; grants?: ReferenceGrant[] };
 
@@ -60,8 +64,8 @@ const plan = (objects: Objects, more: Partial<GatewayInput> = {}): GatewayPlan =
 
 function inputOf({ gateways, httpRoutes = [], grants = [] }: Objects, more: Partial<GatewayInput> = {}): GatewayInput {
   const classes: GatewayClass[] = [
-    { metadata: { name: "kubun" }, spec: { controllerName: gatewayControllerName } },
-    { metadata: { name: "other" }, spec: { controllerName: "example.com/other" } },
+    { metadata: liveMeta({ name: "kubun" }), spec: { controllerName: gatewayControllerName } },
+    { metadata: liveMeta({ name: "other" }), spec: { controllerName: "example.com/other" } },
   ];
   return {
     gateways: collection(...gateways),
@@ -193,13 +197,13 @@ describe("route attachment", () => {
 describe("backendRefs", () => {
   const toB = backend("web", { namespace: "b" });
   const grant: ReferenceGrant = {
-    metadata: metadata("b/g"),
+    metadata: namespacedMeta(metadata("b/g")),
     spec: {
       from: [{ group: "gateway.networking.k8s.io", kind: "HTTPRoute", namespace: "a" }],
       to: [{ group: "", kind: "Service", name: "web" }],
     },
   };
-  const elsewhere: ReferenceGrant = { ...grant, metadata: metadata("a/g") };
+  const elsewhere: ReferenceGrant = { ...grant, metadata: namespacedMeta(metadata("a/g")) };
   const cases: readonly (readonly [string, BackendReference, readonly ReferenceGrant[], readonly string[]])[] = [
     ["in the same namespace", backend("web"), [], []],
     ["that does not exist", backend("none"), [], ["ResolvedRefs=False:BackendNotFound"]],
@@ -260,7 +264,10 @@ describe("rules", () => {
     const methods = [{ method: "Get" }, { service: "a.S" }, { service: "a.S", method: "Put" }, {}];
     const all = [...methods, { type: "RegularExpression", service: "^b\\..*$", method: "List|Watch" }];
     const rules = all.map((method, index): GrpcRouteRule => ({ ...weighted(index), matches: [{ method }] }));
-    const grpcRoutes = collection({ metadata: metadata("a/r"), spec: { parentRefs: [{ name: "g" }], rules } });
+    const grpcRoutes = collection({
+      metadata: namespacedMeta(metadata("a/r")),
+      spec: { parentRefs: [{ name: "g" }], rules },
+    });
     const find = finder(plan({ gateways: [gateway("a/g")] }, { grpcRoutes }));
     const calls = ["/x.S/Get", "/a.S/Get", "/a.S/Put", "/x.S/ForGet", "/b.S/Watch", "/x.S/Watch"];
     expect(calls.map((each) => find(each))).toEqual([0, 1, 2, 3, 4, 3]);
@@ -323,7 +330,7 @@ describe("Gateways that share node addresses", () => {
   });
 
   test("a HostClaim takes precedence over route age", () => {
-    const claims = [{ metadata: { name: "shop" }, spec: { host: "shop.test", namespace: "b" } }];
+    const claims = [{ metadata: liveMeta({ name: "shop" }), spec: { host: "shop.test", namespace: "b" } }];
     const input = inputOf({ gateways: [gateway("a/g"), gateway("b/g")], httpRoutes: [own("a/r"), own("b/r")] });
     const found = planRouting([], input, claims).gateways!;
     expect([ofRoute(found, 0), ofRoute(found, 1)]).toEqual([[["Accepted=False:HostConflict"]], [[]]]);
@@ -346,7 +353,7 @@ describe("Gateways that share node addresses", () => {
 
   test("a newer Ingress in another namespace cannot take over a route's hostname", () => {
     const ingress = {
-      metadata: metadata("b/thief", "2026-02-01T00:00:00Z"),
+      metadata: namespacedMeta(metadata("b/thief", "2026-02-01T00:00:00Z")),
       spec: { rules: [{ host: "shop.test" }], defaultBackend: { service: { name: "web", port: { number: 80 } } } },
     };
     const { ingresses, gateways } = planRouting(
@@ -365,7 +372,7 @@ test("Gateways with dedicated addresses do not share ports", () => {
     return { ...rest, metadata: { ...known, uid: key } };
   });
   const services = gateways.map((each, index): Service => {
-    const wanted = newGatewayService(each, undefined);
+    const wanted = asCreated(newGatewayService(each, undefined));
     const ports = wanted.spec!.ports!.map((port) => ({ ...port, nodePort: 30_000 + 1_000 * index + port.port }));
     return { ...wanted, spec: { ...wanted.spec, ports } };
   });
@@ -408,8 +415,8 @@ describe("an HTTPS listener without certificateRefs", () => {
   });
 
   test("gets no certificate for another namespace's host, even with a dedicated address", () => {
-    const thief = { ...gateway("b/g", https), metadata: { ...metadata("b/g"), uid: "b" } };
-    const wanted = newGatewayService(thief, undefined);
+    const thief = { ...gateway("b/g", https), metadata: namespacedMeta({ ...metadata("b/g"), uid: "b" }) };
+    const wanted = asCreated(newGatewayService(thief, undefined));
     const services = collection({ ...wanted, spec: { ...wanted.spec, ports: [{ port: 443, nodePort: 30_443 }] } });
     const httpRoutes = ["a/r", "b/r"].map((key) => route(key, { hostnames: ["a.test"] }));
     const found = plan({ gateways: [gateway("a/g", https), thief], httpRoutes }, { services });
@@ -424,12 +431,14 @@ describe("a third-party security policy", () => {
     httpRoutes: [
       {
         ...route("a/r", { rules: [{ backendRefs: [backend("web")] }] }),
-        metadata: { ...metadata("a/r"), labels: { team: "x" } },
+        metadata: namespacedMeta({ ...metadata("a/r"), labels: { team: "x" } }),
       },
     ],
   };
   const planWith = (key: string, spec: object) =>
-    plan(objects, { foreignPolicies: collection({ kind: "SecurityPolicy", metadata: metadata(key), spec }) });
+    plan(objects, {
+      foreignPolicies: collection({ kind: "SecurityPolicy", metadata: namespacedMeta(metadata(key)), spec }),
+    });
 
   test.each([
     ["names the route", { targetRefs: [{ kind: "HTTPRoute", name: "r" }] }],
@@ -458,7 +467,7 @@ test("the Cilium LB IPAM annotation propagates from a Gateway to its Service, as
   const annotations = { "lbipam.cilium.io/ips": "192.0.2.7" };
   const fixed = newGatewayService({ ...plain, spec: { ...plain.spec, infrastructure: { annotations } } }, undefined);
   expect(fixed.metadata.annotations).toEqual(annotations);
-  expect(newGatewayService(plain, fixed).metadata.annotations).toEqual({});
+  expect(newGatewayService(plain, asCreated(fixed)).metadata.annotations).toEqual({});
 });
 
 describe("the incremental planner", () => {
@@ -479,21 +488,21 @@ describe("the incremental planner", () => {
       const tls = pick({}, { certificateRefs: [{ name: "s" }] });
       const https = { name: "https", port: 443, protocol: "HTTPS", allowedRoutes, tls };
       const { spec } = gateway("a/g", ...some<GatewayListener>(https, { ...http, allowedRoutes, hostname: host() }));
-      return { metadata: { ...metadata("a/g"), labels: { tier: pick("open", "closed") } }, spec };
+      return { metadata: namespacedMeta({ ...metadata("a/g"), labels: { tier: pick("open", "closed") } }), spec };
     };
     const grant = {
-      metadata: metadata("b/grant"),
+      metadata: namespacedMeta(metadata("b/grant")),
       spec: {
         from: [{ group: "gateway.networking.k8s.io", kind: "HTTPRoute", namespace: "a" }],
         to: [{ group: "", kind: "Service" }],
       },
     };
     const policy = {
-      metadata: metadata("a/login"),
+      metadata: namespacedMeta(metadata("a/login")),
       spec: { targetSelectors: [{ kind: "Gateway", matchLabels: { tier: "closed" } }] },
     };
     const tlsPolicy = {
-      metadata: metadata("a/tls"),
+      metadata: namespacedMeta(metadata("a/tls")),
       spec: {
         targetRefs: [{ group: "", kind: "Service", name: "web" }],
         validation: { hostname: "web", wellKnownCACertificates: "System" as const },
@@ -521,7 +530,8 @@ describe("the incremental planner", () => {
     let input = inputOf({ gateways: [randomGateway()], httpRoutes: routes });
     let claims: HostClaim[] = [];
     for (let step = 0; step < 1_000; step++) {
-      if (random() < 0.1) claims = some({ metadata: { name: "c" }, spec: { host: host(), namespace: pick("a", "b") } });
+      if (random() < 0.1)
+        claims = some({ metadata: liveMeta({ name: "c" }), spec: { host: host(), namespace: pick("a", "b") } });
       else input = { ...input, ...pick(...changes)() };
       expect(planner.plan([], input, claims)).toEqual(planRouting([], input, claims));
     }

@@ -4,7 +4,7 @@
  *
  * @see https://gateway-api.sigs.k8s.io/geps/gep-713/ for policy attachment
  */
-import { type KubeObject, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
+import { type KubeObject, type NamespacedObject, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
 import type { LabelSelector } from "#api/types/meta.v1.ts";
 
 interface Target {
@@ -13,7 +13,7 @@ interface Target {
   readonly sectionName?: string;
 }
 
-export interface ThirdPartyPolicy extends KubeObject {
+export interface ThirdPartyPolicy extends NamespacedObject {
   readonly spec?: {
     readonly targetRef?: Target;
     readonly targetRefs?: readonly Target[];
