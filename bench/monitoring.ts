@@ -51,7 +51,7 @@ async function startCluster(machine: SegmentMachine, { isMonitored }: { readonly
   await importBusybox(agent);
   const { metadata } = await (await adminClientOf(agent)).get(resourceReferences.namespaces, { name: "default" });
   await agent.stop();
-  if (isMonitored) writeWeek(dataPaths(agent.dataDirectory).metrics, metadata.uid!);
+  if (isMonitored) writeWeek(dataPaths(agent.dataDirectory).metrics, metadata.uid);
   await agent.start();
   for (const name of names)
     await agent.must(["create", "deployment", name, "--image", busyboxImage, "--", "httpd", "-f"]);

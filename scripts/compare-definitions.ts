@@ -114,7 +114,7 @@ function report(version: string, differences: readonly DocumentDifference[]): vo
   );
   for (const kind of [...kinds.keys()].sort()) {
     const all = kinds.get(kind)!;
-    const { path, theirs, ours } = all[0]!;
+    const { path, theirs, ours } = all[0];
     console.log(`${version}, ${kind} (${all.length})\n    ${path.join(" ")}: ${brief(theirs)}, ${brief(ours)}`);
   }
   console.log(

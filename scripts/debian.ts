@@ -54,7 +54,7 @@ export async function unpackDebianPackages(request: DebianRequest): Promise<stri
       await must(["dpkg", "-x", join(debs, deb), root], work);
       if (request.withStatus) {
         const description = await mustRun(["dpkg", "--field", join(debs, deb)]);
-        await Bun.write(join(root, "var/lib/dpkg/status.d", deb.split("_")[0]!), description);
+        await Bun.write(join(root, "var/lib/dpkg/status.d", deb.split("_")[0]), description);
       }
     }
     renameSync(root, request.into);

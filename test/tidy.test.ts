@@ -523,8 +523,8 @@ describe("repository conventions", () => {
 
   test("imports follow the layer order in the ARCHITECTURE.md diagram", async () => {
     const [, diagram = ""] = /```text\n(cmd\b[^`]*)/.exec(await Bun.file("ARCHITECTURE.md").text()) ?? [];
-    const rows = diagram.split("\n").map((line) => line.split("│")[0]!.trim().split(/ +/));
-    const layerOf = (path: string) => path.replace(/^src\//, "").split("/")[0]!;
+    const rows = diagram.split("\n").map((line) => line.split("│")[0].trim().split(/ +/));
+    const layerOf = (path: string) => path.replace(/^src\//, "").split("/")[0];
     const rowOf = (path: string) => rows.findIndex((row) => row.includes(layerOf(path)));
     expect(production.filter(({ path }) => rowOf(path) < 0).map(({ path }) => path)).toEqual([]);
     const goesDown = (from: string, to: string) => layerOf(to) === layerOf(from) || rowOf(to) > rowOf(from);

@@ -175,7 +175,7 @@ async function runKubeadm(): Promise<readonly (readonly string[])[]> {
   writeConfig("/etc/kubernetes/proxy.conf", await kubeadm("kubeconfig user --client-name system:kube-proxy"));
   return ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"].map((name) => {
     const [pod] = parseYamlDocuments(readFileSync(`/etc/kubernetes/manifests/${name}.yaml`, "utf8")) as Pod[];
-    return pod!.spec!.containers[0]!.command!;
+    return pod!.spec.containers[0]!.command!;
   });
 }
 

@@ -19,7 +19,7 @@ export const decisionsFile = "docs/decisions/README.md";
 
 export function readNavigation(): readonly NavigationSection[] {
   const [, ...sections] = readFileSync(homeFile, "utf8").split(/^## /m);
-  return sections.map((text) => ({ title: text.split("\n", 1)[0]!, entries: entriesOf(text) }));
+  return sections.map((text) => ({ title: text.split("\n", 1)[0], entries: entriesOf(text) }));
 }
 
 function entriesOf(text: string): readonly NavigationEntry[] {

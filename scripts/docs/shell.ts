@@ -27,9 +27,9 @@ export function readTranscript(text: string): readonly DocShellCommand[] {
   const lines = text.trimEnd().split("\n");
   const steps: DocShellCommand[] = [];
   while (lines.length > 0) {
-    const [prompt] = promptPattern.exec(lines[0]!) ?? [];
+    const [prompt] = promptPattern.exec(lines[0]) ?? [];
     if (prompt === undefined) throw new Error(`a console block must begin with "$ ", not with "${lines[0]}"`);
-    lines[0] = lines[0]!.slice(prompt.length);
+    lines[0] = lines[0].slice(prompt.length);
     const command = takeCommand(lines);
     const next = lines.findIndex((line) => promptPattern.test(line));
     steps.push({ prompt, command, output: lines.splice(0, next < 0 ? lines.length : next).join("\n") });

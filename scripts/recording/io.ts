@@ -14,7 +14,7 @@ export async function readRunConditions(): Promise<RunConditions> {
     cores: cpus().length,
     cpu: cpus()[0]!.model.trim(),
     memoryGiB: Math.round(totalmem() / 2 ** 30),
-    kernel: release().split("-")[0]!,
+    kernel: release().split("-")[0],
     load: await measureLoad(),
     date: new Date().toISOString().slice(0, 10),
   };

@@ -55,7 +55,7 @@ export function groupTestFiles(files: readonly string[]): readonly Group[] {
     (file) => `${tierRuleIndexOf(file)} ${testFileConfigOf(file).environment === "shared" ? directoryOf(file) : file}`,
   );
   return [...groups.values()].map((group) => ({
-    name: group.length === 1 ? group[0]! : `${directoryOf(group[0]!)} (${group.length} files)`,
+    name: group.length === 1 ? group[0] : `${directoryOf(group[0])} (${group.length} files)`,
     files: group,
   }));
 }

@@ -125,7 +125,7 @@ function readField(line: string, markers: readonly GoMarker[], resolve: (type: s
   const [name, ...flags] = json.split(",");
   const number = /protobuf:"\w+,(\d+)/.exec(tag!)?.[1];
   return {
-    json: name!,
+    json: name,
     type: resolve(type!),
     inline: flags.includes("inline") || name === "",
     omitempty: flags.includes("omitempty") || flags.includes("omitzero"),

@@ -28,7 +28,7 @@ const WITHOUT_KINDS = [
 ];
 /** Maps the short names of served packages and `WITHOUT_KINDS` to directories, in output order. */
 const PACKAGES: Readonly<Record<string, string>> = Object.fromEntries(
-  [...new Set([...resources.map(({ type }) => String(type).split(".")[0]!), ...WITHOUT_KINDS])]
+  [...new Set([...resources.map(({ type }) => String(type).split(".")[0]), ...WITHOUT_KINDS])]
     .sort()
     .map((name) => [name, DIRECTORIES[name] ?? `api/${name}`]),
 );
@@ -97,12 +97,12 @@ function borrowedTypes(served: readonly PackageTypes[], read: (name: string) => 
   const foreignTypesOf = ({ type, fields = [] }: TypeLine) =>
     [type ?? "", ...fields.map((field) => field.type)]
       .flatMap((text) => text.match(/\w+\/\w+\.\w+/g) ?? [])
-      .filter((name) => !(name.split(".")[0]! in PACKAGES));
+      .filter((name) => !(name.split(".")[0] in PACKAGES));
   const wanted = new Set(served.flatMap(({ types }) => types.flatMap(foreignTypesOf)));
   const packages = new Map<string, PackageTypes>();
   // The loop also visits the names that it adds.
   for (const name of wanted) {
-    const { types } = packages.getOrInsertComputed(name.split(".")[0]!, read);
+    const { types } = packages.getOrInsertComputed(name.split(".")[0], read);
     for (const next of foreignTypesOf(types.find((type) => type.name === name)!)) wanted.add(next);
   }
   return [...packages.values()].map((each) => ({ ...each, types: each.types.filter(({ name }) => wanted.has(name)) }));

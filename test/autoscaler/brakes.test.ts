@@ -29,7 +29,7 @@ class Site {
 
   constructor(own: NodePool, given: Given) {
     this.pool = own;
-    this.nodes = new Map(given.nodes?.map((each) => [each.metadata.name!, each]));
+    this.nodes = new Map(given.nodes?.map((each) => [each.metadata.name, each]));
     this.#given = given;
   }
 
@@ -149,7 +149,7 @@ describe("lost machines", () => {
 
   test("are kept while the machine for their pods is starting", () => {
     const nodes = [lost("m0"), lost("m1"), ...namesOf("full", 3).map((name) => node(name, 0))];
-    const machines = nodes.map(({ metadata }) => machine(metadata.name!));
+    const machines = nodes.map(({ metadata }) => machine(metadata.name));
     const site = new Site(pool("a", { minNodes: 3, maxNodes: 5 }, machines), { nodes, pods: [pod("p", "5")] });
     site.pool = { ...site.pool, spec: { ...site.pool.spec, capacity: { cpu: 8, memory: "1Gi" } } };
     site.canJoin = false;

@@ -109,7 +109,7 @@ class Day {
       for (let count = 0; count < missing; count++) this.#create(name as Workload);
       const ranked = own.map((each) => ({ each, rank: each.spec?.nodeName ? this.#random() : -1 }));
       const surplus = ranked.sort((a, b) => a.rank - b.rank).slice(0, Math.max(0, -missing));
-      for (const { each } of surplus) this.#pods.delete(each.metadata.name!);
+      for (const { each } of surplus) this.#pods.delete(each.metadata.name);
     }
   }
 
@@ -133,10 +133,10 @@ class Day {
     if (pending.length === 0) return;
     const scheduler = whatIfOf(this.#nodes.values(), this.#pods.values());
     for (const each of pending) {
-      const name = each.metadata.name!;
+      const name = each.metadata.name;
       const nodeName = scheduler.place(each);
       const isReplacement = this.#replacements.delete(name);
-      if (nodeName !== undefined) this.#pods.set(name, { ...each, spec: { ...each.spec!, nodeName }, status: {} });
+      if (nodeName !== undefined) this.#pods.set(name, { ...each, spec: { ...each.spec, nodeName }, status: {} });
       else if (isReplacement && this.#lastRise < this.seconds) this.report.violations.oscillations++;
       this.report.longestWaitSeconds = Math.max(
         this.report.longestWaitSeconds,
@@ -159,7 +159,7 @@ class Day {
     }
     // Each workload has a budget of one pod, and a replacement takes one step.
     for (const [workload, [first]] of Map.groupBy(evictions, ({ metadata }) => metadata.labels!["app"] as Workload)) {
-      this.#pods.delete(first!.metadata.name!);
+      this.#pods.delete(first.metadata.name);
       this.#replacements.add(this.#create(workload));
       this.report.evictions++;
     }
@@ -182,11 +182,11 @@ class Day {
       ({ spec, status }) => status!.machines!.length < spec.maxNodes && !(Date.parse(status!.retryTime ?? "") > nowMs),
     );
     const neededCpu = this.#pending().reduce(
-      (sum, { spec }) => sum + cpuOf(spec!.containers[0]!.resources!.requests!["cpu"]!),
+      (sum, { spec }) => sum + cpuOf(spec.containers[0]!.resources!.requests!["cpu"]!),
       0,
     );
     const comingCpu = 4 * poolMachines.filter(({ machine }) => machine.state === "Starting").length;
-    const old = this.#pending().filter(({ metadata }) => !this.#replacements.has(metadata.name!));
+    const old = this.#pending().filter(({ metadata }) => !this.#replacements.has(metadata.name));
     if (canGrow && this.#replacements.size === 0 && neededCpu > comingCpu)
       report.violations.pendingTooLong += old.length;
     for (const { pool: own, machine } of poolMachines) {

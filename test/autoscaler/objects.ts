@@ -78,7 +78,7 @@ export function scalingInputOf(
     nodesWithBackups: new Set<string>(),
     loadedImages: [],
     outcomes: new Map(),
-    nodes: new Map(nodes.map((each) => [each.metadata.name!, each])),
+    nodes: new Map(nodes.map((each) => [each.metadata.name, each])),
     pending: pods.filter(({ spec }) => !spec?.nodeName),
     whatIf: whatIfOf(nodes, pods),
     newSuffix: () => String(suffix++),

@@ -45,7 +45,7 @@ describe("scale-up", () => {
   });
 
   test("reserves capacity for DaemonSets", () => {
-    const spec = { selector: {}, template: { spec: pod("d", "1").spec! } };
+    const spec = { selector: {}, template: { spec: pod("d", "1").spec } };
     const daemonSets: DaemonSet[] = [{ metadata: { name: "d", namespace: "default", uid: "d" }, spec }];
     expect(added({ pools: [pool("a")], daemonSets, pods: pods(4, "1") })).toEqual(["a:3", "a:1"]);
   });

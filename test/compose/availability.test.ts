@@ -119,7 +119,7 @@ describe.skipIf(cannotRun(skipReason, noTool("applications")))("a Compose stack 
     "the site recovers when the application's pod is replaced, and nginx is not restarted",
     async () => {
       const [proxy, app] = await Promise.all([podOf("proxy"), podOf("app")]);
-      await cli("delete", "pod", app.metadata.name!, "-n", "shop");
+      await cli("delete", "pod", app.metadata.name, "-n", "shop");
       await recovered("one");
       expect((await podOf("app")).status!.podIP).not.toBe(app.status!.podIP);
       expect((await podOf("proxy")).status!.containerStatuses).toEqual(proxy.status!.containerStatuses);
@@ -143,11 +143,11 @@ describe.skipIf(cannotRun(skipReason, noTool("applications")))("a Compose stack 
     "the site recovers when the nodes of the application and the database are drained",
     async () => {
       for (const service of ["app", "db"]) {
-        const node = (await podOf(service)).spec!.nodeName!;
+        const node = (await podOf(service)).spec.nodeName!;
         await cli("drain", node);
         await cli("uncordon", node);
         await recovered("two");
-        expect((await podOf(service)).spec!.nodeName).not.toBe(node);
+        expect((await podOf(service)).spec.nodeName).not.toBe(node);
       }
     },
     4 * waitMs,

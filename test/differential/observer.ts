@@ -105,7 +105,7 @@ export class ObjectStateObserver implements Disposable {
 
   /** Abbreviates the status, which the scenario itself has written. */
   #podView(pod: Pod): object {
-    const { nodeName, ...podSpec } = pod.spec!;
+    const { nodeName, ...podSpec } = pod.spec;
     // A DaemonSet may update its nodes in any order, so a node is described by its active pods.
     const isDaemon = pod.metadata.labels?.["pod-template-generation"] !== undefined;
     const active = isDaemon && isPodActive(pod) ? this.#allPods().filter(isPodActive) : [];

@@ -115,12 +115,12 @@ export class ScenarioRun {
 
   patchPod(index: number, patch: object, filter = isPodActive): Promise<void> {
     return this.#onPod(`patch ${summary(patch)} on`, index, filter, ({ metadata }) =>
-      this.#send("PATCH", "Pod", metadata.name!, patch),
+      this.#send("PATCH", "Pod", metadata.name, patch),
     );
   }
 
   deletePod(index: number, filter = isPodActive): Promise<void> {
-    return this.#onPod("delete", index, filter, ({ metadata }) => this.#send("DELETE", "Pod", metadata.name!, {}));
+    return this.#onPod("delete", index, filter, ({ metadata }) => this.#send("DELETE", "Pod", metadata.name, {}));
   }
 
   evict(index: number, filter = isPodActive): Promise<void> {

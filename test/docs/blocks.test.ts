@@ -74,7 +74,7 @@ function unknownWords(command: Command, [word, ...rest]: readonly string[], path
     return /^[a-z]/.test(word) && word !== "help" ? [`${path} has no command ${word}`] : [];
   }
   const isLong = word.startsWith("--");
-  const flag = isLong ? word.split("=")[0]! : word.slice(0, 2);
+  const flag = isLong ? word.split("=")[0] : word.slice(0, 2);
   const option = command.options.find(({ long, short }) => [long, short, long?.replace("--no-", "--")].includes(flag));
   if (!option) return flag === "--help" || flag === "-h" ? [] : [`${path} has no flag ${flag}`];
   if (option.required) return unknownWords(command, word === flag ? rest.slice(1) : rest, path);

@@ -30,8 +30,7 @@ export function shellCommandsOf({ language, marks, text }: CodeBlock): readonly 
   const filled = values
     .map((pair) => pair.split("="))
     .reduce(
-      (before, [word, value]) =>
-        before.replace(new RegExp(`(?<!\\w)${RegExp.escape(word!)}(?!\\w)`, "g"), () => value!),
+      (before, [word, value]) => before.replace(new RegExp(`(?<!\\w)${RegExp.escape(word)}(?!\\w)`, "g"), () => value!),
       text,
     );
   return language === "console" ? readTranscript(filled) : parseShellScript(filled);

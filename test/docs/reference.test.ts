@@ -7,7 +7,7 @@ import { readSection } from "#scripts/recording/sections.ts";
 const sections = await generateReference();
 
 test.each([...sections.keys()])('%s is up to date; "npm run docs" regenerates it', (path) => {
-  expect(readSection(readFileSync(path, "utf8"), referenceGeneratorName)).toBe(sections.get(path)!);
+  expect(readSection(readFileSync(path, "utf8"), referenceGeneratorName)).toBe(sections.get(path));
 });
 
 test.each([

@@ -49,7 +49,7 @@ describe.skipIf(cannotRun(skipReason))("address pools", () => {
     through.must(["get", `service/${service}`, "-o", `jsonpath={${path}}`]);
   const addressOf = (service: string, through = first) => read(through, service, ".status.loadBalancer.ingress[0].ip");
   const announcerOf = async (through: Cluster) =>
-    (await read(through, "web", ".metadata.annotations.kubun\\.dev/announced-by")).split(",")[0]!;
+    (await read(through, "web", ".metadata.annotations.kubun\\.dev/announced-by")).split(",")[0];
   const messages = (kind: string, name: string) =>
     first.must([
       "get",

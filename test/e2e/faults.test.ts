@@ -304,7 +304,7 @@ describe.skipIf(cannotRun(skipReason))("component failures", () => {
       "*.log",
     ]);
     const [path] = found.stdout.trim().split("\n");
-    await run(["rm", path!]);
+    await run(["rm", path]);
     expect((await cluster.kubectl(["logs", pod.metadata.name])).stderr).not.toContain("Internal");
     await once();
   });
@@ -444,7 +444,7 @@ describe.skipIf(cannotRun(skipReason))("the write-ahead log", () => {
     expect(failure).toContain(path);
     // The failed start must not modify the log.
     expect(readFileSync(path).equals(bytes)).toBe(true);
-    bytes[middle] = bytes[middle]! ^ 0x10;
+    bytes[middle] = bytes[middle] ^ 0x10;
     writeFileSync(path, bytes);
     await cluster.start();
     expect((await node.list(cluster, configMaps)).filter((each) => each.metadata.name.startsWith("c-")).length).toBe(

@@ -77,10 +77,10 @@ describe.skipIf(cannotRun(skipReason, noIpv6)).each([...clusters])("$name", ({ f
     const internal = node.status!.addresses!.filter(({ type }) => type === "InternalIP").map(({ address }) => address);
     expect(internal).toEqual([...segment.machines[1]!.addresses]);
     expect(node.spec!.podCIDRs!.at(-1)).toBe("fd00:42:0:1::/64");
-    expect([client.map(ipFamilyOf), spec!.clusterIPs!.map(ipFamilyOf)]).toEqual([[...families], [...families]]);
-    for (const [index, clusterIp] of spec!.clusterIPs!.entries()) {
+    expect([client.map(ipFamilyOf), spec.clusterIPs!.map(ipFamilyOf)]).toEqual([[...families], [...families]]);
+    for (const [index, clusterIp] of spec.clusterIPs!.entries()) {
       expect(await askFromPod(clusterIp, 80)).toBe(client[index]!);
-      for (const { addresses } of segment.machines) await askFromOutside(addresses[index]!, spec!.ports![0]!.nodePort!);
+      for (const { addresses } of segment.machines) await askFromOutside(addresses[index]!, spec.ports![0]!.nodePort!);
       await askFromOutside(segment.machines[0]!.addresses[index]!, 80);
     }
     expect(await first.must(["exec", "web", "--", "cat", "/etc/hosts"])).toContain(
@@ -105,7 +105,7 @@ describe.skipIf(cannotRun(skipReason, noIpv6)).each([...clusters])("$name", ({ f
   });
 
   test("DNS has AAAA and PTR records", async () => {
-    const clusterIp = (await get<Service>("service/web")).spec!.clusterIPs!.at(-1)!;
+    const clusterIp = (await get<Service>("service/web")).spec.clusterIPs!.at(-1)!;
     const hasAnswer = (question: string, answer: string) =>
       eventually(`an answer to ${question}`, async () => (await inClient(`nslookup ${question}`)).includes(answer));
     await hasAnswer("-type=AAAA web.default.svc.cluster.local", clusterIp);

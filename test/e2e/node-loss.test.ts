@@ -126,7 +126,7 @@ describe.skipIf(cannotRun(skipReason))("a server with two workers", () => {
     const list = async <T>(resource: string): Promise<readonly T[]> =>
       JSON.parse(await server!.must(["get", resource, "-o", "json"])).items;
     const podsOfWorkers = async () =>
-      (await list<Pod>("pods")).filter(({ spec }) => spec!.nodeName !== segment.machines[0]!.name);
+      (await list<Pod>("pods")).filter(({ spec }) => spec.nodeName !== segment.machines[0]!.name);
     expect(await podsOfWorkers()).not.toBeEmpty();
     const before = await pods();
     segment.machines[0]!.setConnected(false);

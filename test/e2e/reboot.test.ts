@@ -112,7 +112,7 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("a shutdown", () => {
       ...webServer("single", { replicas: 1, node: "m1", nodePort: 30002 }),
     );
     const onM1 = (pods: readonly Pod[]) => pods.filter(({ spec }) => spec?.nodeName === "m1");
-    const staying = onM1(await untilReady(m1, 6)).filter(({ metadata }) => /^(bare|everywhere)/.test(metadata.name!));
+    const staying = onM1(await untilReady(m1, 6)).filter(({ metadata }) => /^(bare|everywhere)/.test(metadata.name));
     await until("the cluster is healthy", async () => (await statusOn(m2)).healthy);
     const traffic = await startTraffic(`http://${m2.address}:30001`);
     await m1.shutDown();

@@ -82,7 +82,7 @@ describe.skipIf(cannotRun(noTool("etcdctl")))("etcdctl", () => {
     await serve();
     expect(await run(["put", "a", "1"])).toBe("OK");
     expect(await run(["put", "a", "2", "--prev-kv"])).toBe("OK\na\n1");
-    for (const [key, value] of ["b 9", "c 5", "d 7"].map((pair) => pair.split(" "))) await run(["put", key!, value!]);
+    for (const [key, value] of ["b 9", "c 5", "d 7"].map((pair) => pair.split(" "))) await run(["put", key, value!]);
     expect(await run(["get", "a"])).toBe("a\n2");
     expect(await run(["get", "a", "--rev", "2", "--print-value-only"])).toBe("1");
     expect(await run(["get", "", "--prefix", "--keys-only"])).toBe("a\n\nb\n\nc\n\nd");

@@ -79,7 +79,7 @@ let stopZone: () => Promise<void>;
 
 async function startResolved(host: Host): Promise<void> {
   const program = cachedTool("resolved")!;
-  const libraries = resolve(program.split("/resolved/")[0]!, "resolved/usr/lib", debianArchitecture, "systemd");
+  const libraries = resolve(program.split("/resolved/")[0], "resolved/usr/lib", debianArchitecture, "systemd");
   await host.sh(`
     grep -q ^systemd-resolve: /etc/passwd || echo systemd-resolve:x:64053:64053::/:/bin/false >> /etc/passwd
     mkdir -p /etc/systemd /run/systemd

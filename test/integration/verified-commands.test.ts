@@ -99,7 +99,7 @@ describe("volumes", () => {
 
   test("a restore to another node names the pod's other claim, which it restores too", async () => {
     const names = ["data", "logs"];
-    const claimRef = { ...volume.spec!.claimRef, name: "logs" };
+    const claimRef = { ...volume.spec.claimRef, name: "logs" };
     const other = { metadata: { name: "pv2" }, spec: { ...volume.spec, claimRef }, status: { phase: "Bound" } };
     const volumes = names.map((name) => ({ name, persistentVolumeClaim: { claimName: name } }));
     const pod = { metadata: { namespace: "default", name: "db" }, spec: { nodeName: "m1", volumes } };

@@ -48,7 +48,7 @@ describe("objects", () => {
     const { client } = cluster;
     await cluster.apply(deploymentOf(3, "web"));
     const pods = await waitForReadyPods(cluster, 3);
-    expect(pods.map(({ spec }) => spec!.nodeName).sort()).toEqual(["node-1", "node-2", "node-3"]);
+    expect(pods.map(({ spec }) => spec.nodeName).sort()).toEqual(["node-1", "node-2", "node-3"]);
     await client.delete(resources.deployments, inDefault("web"));
     await cluster.apply([{ apiVersion: "v1", kind: "Namespace", metadata: { name: "team" } }, podOf("a")], {
       namespace: "team",
@@ -258,7 +258,7 @@ describe("nodes", () => {
       await waitForReadyPods(cluster, 4);
       const former = cluster.leader!;
       former[fault]();
-      await waitForReadyPods(cluster, 4, ({ spec }) => spec!.nodeName !== former.name);
+      await waitForReadyPods(cluster, 4, ({ spec }) => spec.nodeName !== former.name);
       expect(cluster.leader!.name).not.toBe(former.name);
       former.start();
       former.reconnect();
@@ -299,7 +299,7 @@ describe("nodes", () => {
     const minority = [cluster.leader!, cluster.node("node-4")];
     const majority = cluster.nodes.filter((node) => !minority.includes(node));
     for (const node of minority) node.partition(majority);
-    await waitForReadyPods(cluster, 4, ({ spec }) => majority.some(({ name }) => name === spec!.nodeName));
+    await waitForReadyPods(cluster, 4, ({ spec }) => majority.some(({ name }) => name === spec.nodeName));
     for (const node of minority) node.reconnect();
     await cluster.waitFor(async () => (await listClusterPods(cluster)).length === 4);
     expect(() => minority[0]!.partition(["node-4"] as never)).toThrow("takes a list of nodes");
@@ -394,6 +394,6 @@ describe("nodes", () => {
     await using cluster = await start();
     await cluster.apply(podOf("large", { resources: { requests: { cpu: "10" } } }));
     await cluster.addNode({ name: "big", cpus: 16 });
-    expect((await waitForReadyPods(cluster, 1))[0]!.spec!.nodeName).toBe("big");
+    expect((await waitForReadyPods(cluster, 1))[0]!.spec.nodeName).toBe("big");
   });
 });

@@ -38,7 +38,7 @@ test("a request paused by onMessage has no effect until it is resumed", async ()
   await cluster.apply(podOf("web"));
   await arrived.promise;
   await cluster.clock.advance("1s");
-  expect((await listClusterPods(cluster))[0]!.spec!.nodeName).toBeUndefined();
+  expect((await listClusterPods(cluster))[0]!.spec.nodeName).toBeUndefined();
   released.resolve();
   await waitForReadyPods(cluster, 1);
 });

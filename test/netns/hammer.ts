@@ -63,7 +63,7 @@ async function connect(address: string, port: number, namespace: string): Promis
 
 function tcpCounter(name: string): number {
   const [names, values] = readFileSync("/proc/thread-self/net/netstat", "utf8").split("\n");
-  return Number(values!.split(" ")[names!.split(" ").indexOf(name)]);
+  return Number(values!.split(" ")[names.split(" ").indexOf(name)]);
 }
 
 if (mode === "serve") await serve(Number(args[0]), args.slice(1));

@@ -541,7 +541,7 @@ export class RandomHistory {
   #check(id: MemberId, node: Node): void {
     const { role, term, committed, firstIndex, lastIndex } = node.raft.status();
     for (let index = Math.max(node.seenCommit + 1, firstIndex); index <= committed; index++) {
-      this.#note(index, undefined, node.raft.termAt(index)!);
+      this.#note(index, undefined, node.raft.termAt(index));
     }
     node.seenCommit = Math.max(node.seenCommit, committed);
     if (role !== "leader") return;

@@ -107,10 +107,10 @@ describe.skipIf(cannotRun(skipReason, ...missingTools))("releases", () => {
       "json",
     );
     const pods = (JSON.parse(list) as KubeList<Pod>).items.filter(
-      ({ metadata, spec }) => !metadata.deletionTimestamp && spec!.nodeName !== servers.lostNode,
+      ({ metadata, spec }) => !metadata.deletionTimestamp && spec.nodeName !== servers.lostNode,
     );
     return Promise.all(
-      pods.map(({ metadata }) => servers.admin("exec", "-n", namespace, metadata.name!, "--", "sh", "-c", script)),
+      pods.map(({ metadata }) => servers.admin("exec", "-n", namespace, metadata.name, "--", "sh", "-c", script)),
     );
   }
 

@@ -65,8 +65,8 @@ export function compareWithReference(example: SchedulerTestCase): SchedulingDiff
   }
 
   function place(pod: Pod, nodeName: string): void {
-    placed.push(pod.metadata.uid!);
-    inBoth((cluster) => cluster.putPod({ ...pod, spec: { ...pod.spec!, nodeName } }));
+    placed.push(pod.metadata.uid);
+    inBoth((cluster) => cluster.putPod({ ...pod, spec: { ...pod.spec, nodeName } }));
   }
 
   function nominate(pod: Pod, nodeName: string): void {
@@ -123,7 +123,7 @@ export function compareWithReference(example: SchedulerTestCase): SchedulingDiff
     if (seed % 8 === 0) nominate(asked, `n${(seed % 6) + 1}`);
     const decision = fast.engine.decide(fast.cluster.podInfo(asked), { seed });
     const planned = planScheduling(plain.cluster.podInfo(asked), plain, { seed });
-    inBoth((cluster) => cluster.unnominate(asked.metadata.uid!));
+    inBoth((cluster) => cluster.unnominate(asked.metadata.uid));
     const expected = comparable(planned);
     const actual = comparable(decision);
     const isSame = JSON.stringify(expected) === JSON.stringify(actual);

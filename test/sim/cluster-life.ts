@@ -50,7 +50,7 @@ export class ClusterChurnSimulation {
       heartbeats: client(),
       heartbeatMs,
       nodes: names.map((name) => ({ name, resources: nodeResources })),
-      lifeOf: (pod) => (lives[pod.spec!.containers[0]!.image!] ?? well)(pod),
+      lifeOf: (pod) => (lives[pod.spec.containers[0]!.image!] ?? well)(pod),
     });
     await passing(world, hollow.registered);
     return new ClusterChurnSimulation(world, cluster, hollow, names);

@@ -16,7 +16,7 @@ test("a simulation is deterministic for a given seed", () => {
     return { report, lines };
   });
   expect(runs[0]!.lines.length).toBeGreaterThan(500);
-  expect(runs[1]).toEqual(runs[0]!);
+  expect(runs[1]).toEqual(runs[0]);
 });
 
 test(`${seeds} random runs with faults violate no invariant`, async () => {

@@ -122,7 +122,7 @@ export function startFakeAttacher(client: Client): () => void {
     if (type === "deleted" || status?.attached) return;
     const patch = { status: { attached: true, attachmentMetadata: { lun: "3" } } };
     client
-      .patch(resource, { name: metadata.name! }, patch, { type: "merge", subresource: "status" })
+      .patch(resource, { name: metadata.name }, patch, { type: "merge", subresource: "status" })
       .catch(() => undefined);
   });
   informer.start();

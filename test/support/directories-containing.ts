@@ -7,5 +7,5 @@ export function directoriesContaining(root: string, text: string): readonly stri
     statSync(join(root, path), { throwIfNoEntry: false })?.isFile(),
   );
   const found = files.filter((path) => readFileSync(join(root, path)).includes(text));
-  return [...new Set(found.map((path) => path.split("/")[0]!))].sort();
+  return [...new Set(found.map((path) => path.split("/")[0]))].sort();
 }

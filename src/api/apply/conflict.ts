@@ -22,7 +22,7 @@ function messageOf(conflicts: readonly FieldConflict[]): string {
   }
   const byOwner = Map.groupBy(conflicts, ({ owner }) => managerIdOf(owner));
   const lines = [...byOwner.values()].flatMap((each) => [
-    `conflicts with ${describe(each[0]!.owner)}:`,
+    `conflicts with ${describe(each[0].owner)}:`,
     ...each.map(({ path }) => `- ${formatFieldSetPath(path)}`),
   ]);
   return `Apply failed with ${conflicts.length} conflicts: ${lines.join("\n")}`;

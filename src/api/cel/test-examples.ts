@@ -8,7 +8,7 @@ const steps = 1_000_000;
 export function evaluateExample(expression: string, json: Readonly<Record<string, unknown>> = {}): CelValue {
   const variables = Object.fromEntries(Object.keys(json).map((name) => [name, dynType as CelType]));
   const { program, text } = compileCel(expression, { variables, functions: kubernetesFunctions });
-  if (!program) return text.split("\n")[0]!;
+  if (!program) return text.split("\n")[0];
   const values = Object.entries(json).map(([name, value]) => [name, fromJson(value, dynType)] as const);
   try {
     return evaluateCel(program, Object.fromEntries(values), new CostBudget(steps));

@@ -52,7 +52,7 @@ test("lists and watches with a client certificate and a token", async () => {
   const client = createClient({ transport, baseUrl: server.baseUrl, userAgent: "test" });
   expect((await client.list(resourceReferences.nodes)).items).toEqual([]);
   const names: string[] = [];
-  for await (const event of client.watch(resourceReferences.pods)) names.push(event.object.metadata.name!);
+  for await (const event of client.watch(resourceReferences.pods)) names.push(event.object.metadata.name);
   expect(names).toEqual(["a", "b"]);
   expect(server.seen).toEqual(["GET /api/v1/nodes Bearer secret", "GET /api/v1/pods?watch=true Bearer secret"]);
 });

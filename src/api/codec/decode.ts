@@ -52,7 +52,7 @@ export const supportedMediaTypes: readonly string[] = [jsonMediaType, yamlMediaT
 
 /** Throws a 400 error for a malformed body, and 415 for an unknown content type. */
 export function decodeBody<T extends object = KubeObject>(options: DecodeOptions): DecodeResult<T> {
-  const mediaType = (options.contentType ?? "").split(";", 1)[0]!.trim().toLowerCase();
+  const mediaType = (options.contentType ?? "").split(";", 1)[0].trim().toLowerCase();
   switch (mediaType) {
     case "":
     case jsonMediaType:

@@ -83,4 +83,4 @@ export function groupVersion(of: { readonly group: string; readonly version: str
  * Returns the short group name used in type names and operation IDs: `rbac` for rbac.authorization.k8s.io, `core` for
  * the core group.
  */
-export const shortGroup = (group: string): string => (group === "" ? "core" : group.split(".")[0]!);
+export const shortGroup = (group: string): string => (group === "" ? "core" : group.split(".")[0]);

@@ -99,7 +99,7 @@ export function buildOpenApiV2(
   const parts: OpenApiV2Part[] = [];
   for (const [name, own] of byPart) {
     const part = partOf(name, own, [...builtIn]);
-    if (own[0]!.custom === undefined) builtIn.push(part);
+    if (own[0].custom === undefined) builtIn.push(part);
     parts.push(part);
   }
   const hash = hashOf({ resources, discovery: discoveryPaths(resources) }, version);

@@ -43,7 +43,7 @@ export interface PatchRequest {
  * cannot be applied.
  */
 export function applyPatch<T extends object = KubeObject>(request: PatchRequest): DecodeResult<T> {
-  const mediaType = (request.contentType ?? "").split(";", 1)[0]!.trim().toLowerCase();
+  const mediaType = (request.contentType ?? "").split(";", 1)[0].trim().toLowerCase();
   const type = request.type === undefined ? undefined : resolveStructType(request.type);
   const apply = applierOf(mediaType, type);
   const { patch, text, duplicates } = readPatch(request.patch);

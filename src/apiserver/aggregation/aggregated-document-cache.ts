@@ -50,7 +50,7 @@ export class AggregatedDocumentCache {
 
   /** Removes the documents of all other APIServices. */
   retain(services: Iterable<APIService>): void {
-    const uids = new Set([...services].map(({ metadata }) => metadata.uid!));
+    const uids = new Set([...services].map(({ metadata }) => metadata.uid));
     for (const key of this.#known.keys()) if (!uids.has(key.slice(0, key.indexOf(" ")))) this.#known.delete(key);
   }
 

@@ -28,7 +28,7 @@ export function remoteApiServicesOf(services: readonly APIService[]): RemoteApiS
   const remote = services.filter(({ spec }) => spec?.service !== undefined && !isBuiltInGroup(spec.group ?? ""));
   return new Map(
     remote.map((service) => {
-      const { group = "", version = "", groupPriorityMinimum, versionPriority } = service.spec!;
+      const { group = "", version = "", groupPriorityMinimum, versionPriority } = service.spec;
       const priority = { group: groupPriorityMinimum, version: versionPriority };
       const isAvailable = isConditionTrue(service.status?.conditions, "Available");
       return [`${group}/${version}`, { group, version, priority, service, isAvailable }];

@@ -94,7 +94,7 @@ export class ApiServiceController {
     const states = registry.gauge("aggregator_unavailable_apiservice", "1 if the APIService is not available");
     const outages = registry.counter("aggregator_unavailable_apiservice_total", "How often it became unavailable");
     for (const service of this.#options.services()) {
-      const name = service.metadata.name!;
+      const name = service.metadata.name;
       states.set(Number(!isAvailable(service)), formatLabels({ name }));
       outages.set(this.#outages.get(name) ?? 0, formatLabels({ name }));
     }
@@ -167,12 +167,12 @@ export class ApiServiceController {
   async #writeAvailability(service: APIService, reference: ServiceReference, request: WriteRequest): Promise<boolean> {
     const { backends, registry, definition } = this.#options;
     const availability = endpointProblem(reference, backends) ?? (await this.#probe(service));
-    const name = service.metadata.name!;
+    const name = service.metadata.name;
     await registry.update(
       definition,
       { namespace: "", name },
       mutateCopy((current) => withAvailability(current as APIService, availability, request.nowMs)),
-      { ...request, subresource: "status", strategy: statusStrategy, preconditions: { uid: service.metadata.uid! } },
+      { ...request, subresource: "status", strategy: statusStrategy, preconditions: { uid: service.metadata.uid } },
     );
     if (availability.status === "True") return true;
     if (isAvailable(service)) this.#outages.set(name, (this.#outages.get(name) ?? 0) + 1);
@@ -181,7 +181,7 @@ export class ApiServiceController {
 
   /** Requests the discovery document of the group version, which every extension server has. */
   async #probe(service: APIService): Promise<Availability> {
-    const { group, version, service: target } = service.spec!;
+    const { group, version, service: target } = service.spec;
     const path = `/apis/${group}/${version}`;
     const url = `https://${target!.name}.${target!.namespace}.svc:${target!.port}${path}`;
     const failed = (why: string) => discoveryFailed(`failing or missing response from ${url}: ${why}`);

@@ -42,12 +42,12 @@ export function planAutoRegistration(
   const wanted = new Map(
     definitions.filter(({ group }) => !unregistered.includes(group)).map((each) => [nameOf(each), each] as const),
   );
-  const names = new Set(present.map(({ metadata }) => metadata.name!));
+  const names = new Set(present.map(({ metadata }) => metadata.name));
   return {
     create: [...wanted].filter(([name]) => !names.has(name)).map(([, definition]) => registrationOf(definition)),
     remove: present
       .filter(({ metadata, spec }) => spec?.service === undefined && metadata.labels?.[managedLabel] !== undefined)
-      .map(({ metadata }) => metadata.name!)
+      .map(({ metadata }) => metadata.name)
       .filter((name) => !wanted.has(name)),
   };
 }

@@ -54,7 +54,7 @@ export function auditedUri({ pathname, search }: URL, info: RequestInfo): string
   return truncateAuditText(`${pathname}?${shown.join("&")}`);
 }
 
-const nameOf = (part: string): string => decoded(part.split("=", 1)[0]!);
+const nameOf = (part: string): string => decoded(part.split("=", 1)[0]);
 
 function decoded(text: string): string {
   try {

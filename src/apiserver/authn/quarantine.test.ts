@@ -34,7 +34,7 @@ function attempt(
   caller: Omit<AuthenticatedRequest, "info" | "isImpersonating">,
 ): AuthenticatedRequest {
   const [method, path] = request.split(" ");
-  return { ...caller, info: requestInfo(method!, new URL(path!, "https://api"))!, isImpersonating: false };
+  return { ...caller, info: requestInfo(method, new URL(path!, "https://api"))!, isImpersonating: false };
 }
 
 function begin(): CredentialQuarantine {

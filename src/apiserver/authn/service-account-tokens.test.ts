@@ -150,7 +150,7 @@ test("forged tokens, and other documents signed with the same key, are not accep
   ]) {
     expect(() => review(forged)).toThrow(rejection("signature of the service account token is invalid"));
   }
-  for (const foreign of [resign({ iss: "other" }), `${token}.x`, token.split(".")[0]!])
+  for (const foreign of [resign({ iss: "other" }), `${token}.x`, token.split(".")[0]])
     expect(review(foreign)).toBeUndefined();
 });
 

@@ -207,7 +207,7 @@ const clockSkewSeconds = 60;
 function holdsToken({ metadata, data }: Secret, token: string): boolean {
   if (metadata.labels?.["kubernetes.io/legacy-token-invalid-since"]) return false;
   const stored = atob(data?.["token"] ?? "");
-  const keyIdOf = (jwt: string) => (decodeJson(jwt.split(".", 1)[0]!) as { kid?: unknown } | undefined)?.kid;
+  const keyIdOf = (jwt: string) => (decodeJson(jwt.split(".", 1)[0]) as { kid?: unknown } | undefined)?.kid;
   return stored === token || (keyIdOf(stored) !== undefined && keyIdOf(stored) !== keyIdOf(token));
 }
 

@@ -82,7 +82,7 @@ export function accessDeniedError(user: UserInfo, attributes: Attributes, reason
   const text = `${denialText(user, attributes)}${reason === "" ? "" : `: ${reason}`}`;
   if (attributes.type === "path") return forbiddenPath(text);
   const { group, resource, name } = attributes;
-  return forbidden({ group, resource: resource.split("/", 1)[0]! }, name, text);
+  return forbidden({ group, resource: resource.split("/", 1)[0] }, name, text);
 }
 
 function denialText(user: UserInfo, attributes: Attributes): string {

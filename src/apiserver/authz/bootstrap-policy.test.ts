@@ -79,7 +79,7 @@ test("every built-in role and binding is valid", () => {
     const definition = findResource({ group: rbacGroup, version: "v1", plural })!;
     for (const object of objects) {
       expect({ name: object.metadata.name, errors: validateForCreate(definition, structuredClone(object)) }).toEqual({
-        name: object.metadata.name!,
+        name: object.metadata.name,
         errors: [],
       });
     }

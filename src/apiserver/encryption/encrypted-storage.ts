@@ -195,7 +195,7 @@ class ValueCodec {
     if (!(kv instanceof Promise) && !(prevKv instanceof Promise)) {
       return { ...event, kv, ...(prevKv ? { prevKv } : {}) };
     }
-    const before = async () => (prevKv ? { prevKv: await this.#within(event.prevKv!, prevKv) } : {});
+    const before = async () => (prevKv ? { prevKv: await this.#within(event.prevKv, prevKv) } : {});
     return Promise.all([this.#within(event.kv, kv), before()]).then(([now, was]) => ({ ...event, kv: now, ...was }));
   }
 

@@ -191,7 +191,7 @@ export function keyRingAfterReencryption(
   const { writeConfiguration, nowMs, keepMs, rewritten, unreadable, usedKeys } = found;
   const settled = { writeConfiguration, timeMs: nowMs, unreadable };
   const isFirst = ring.settled?.writeConfiguration !== writeConfiguration;
-  if (isFirst || rewritten > 0 || nowMs - ring.settled!.timeMs < keepMs) return { ...ring, settled };
+  if (isFirst || rewritten > 0 || nowMs - ring.settled.timeMs < keepMs) return { ...ring, settled };
   const names = ring.keys.map(({ name }) => name);
   const older = ring.writeKey === undefined ? [] : names.slice(0, names.indexOf(ring.writeKey));
   const retired = older.filter((name) => !usedKeys.has(name));

@@ -305,7 +305,7 @@ describe("flow control", () => {
     void fill(control);
     const waiting = ask(control, user("modest")) as Promise<Seat>;
     const config = structuredClone(priorityLevels.find(({ metadata }) => metadata.name === "global-default")!);
-    config.spec!.limited!.nominalConcurrencyShares = 10_000;
+    config.spec.limited!.nominalConcurrencyShares = 10_000;
     control.setLevel(config);
     expect(await waiting).toMatchObject({ level: "" });
   });
@@ -314,7 +314,7 @@ describe("flow control", () => {
     const { control } = start();
     const outcome = fill(control);
     const config = structuredClone(priorityLevels.find(({ metadata }) => metadata.name === "global-default")!);
-    config.spec!.limited!.limitResponse = { type: "Reject" };
+    config.spec.limited!.limitResponse = { type: "Reject" };
     control.setLevel(config);
     expect(await outcome).toMatchObject({ reason: "TooManyRequests" });
   });

@@ -85,7 +85,7 @@ export class FlowControl {
   }
 
   setSchema(schema: Manifest<FlowSchema>): void {
-    this.#schemas.set(schema.metadata.name!, schema);
+    this.#schemas.set(schema.metadata.name, schema);
     this.#classifier = undefined;
   }
 
@@ -95,7 +95,7 @@ export class FlowControl {
   }
 
   setLevel(level: Manifest<PriorityLevelConfiguration>): void {
-    this.#configs.set(level.metadata.name!, level);
+    this.#configs.set(level.metadata.name, level);
     this.#shareOut();
   }
 

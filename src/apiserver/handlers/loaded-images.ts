@@ -91,7 +91,7 @@ async function listImages(send: SendAsCaller, namespace: string): Promise<readon
   return images.map((image) => {
     const { name, resourceVersion, annotations, creationTimestamp } = image.metadata;
     const loadedAt = annotations?.[loadedAtAnnotation] ?? creationTimestamp!;
-    const nodes = ready.filter((node) => nodeHasImage(node, image)).map(({ metadata }) => metadata.name!);
+    const nodes = ready.filter((node) => nodeHasImage(node, image)).map(({ metadata }) => metadata.name);
     const origin = ready.find(({ metadata }) => metadata.name === image.spec.nodeName);
     const isOnOrigin = origin !== undefined && !imageReportOf(origin)?.failures.has(imageKey(image));
     return {

@@ -55,6 +55,6 @@ function driverOf({ parts }: ResourceRequest, { metadata }: Pod, volume: Volume)
   const find = <T>(resource: string, namespace: string, name: string | undefined) =>
     name ? (parts.objects.get({ group: "", resource }, { namespace, name }) as T | undefined) : undefined;
   const claimName = volume.ephemeral ? `${metadata.name}-${volume.name}` : volume.persistentVolumeClaim?.claimName;
-  const claim = find<PersistentVolumeClaim>("persistentvolumeclaims", metadata.namespace!, claimName);
+  const claim = find<PersistentVolumeClaim>("persistentvolumeclaims", metadata.namespace, claimName);
   return find<PersistentVolume>("persistentvolumes", "", claim?.spec?.volumeName)?.spec?.csi?.driver;
 }

@@ -42,7 +42,7 @@ test("an array of definitions is replaced only if it changes", () => {
   expect([versions.all === all, versions.groups === groups]).toEqual([true, true]);
   versions.replace("b", [define("b.example", "bees")]);
   expect(versions.all).not.toBe(all);
-  expect(versions.groups.get("a.example")).toBe(groups.get("a.example")!);
+  expect(versions.groups.get("a.example")).toBe(groups.get("a.example"));
   expect(names(all)).toEqual(["pods.v1.", "jobs.v1.batch", "ants.v1.a.example"]);
 });
 

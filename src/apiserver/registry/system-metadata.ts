@@ -54,7 +54,7 @@ export function dedupOwnerReferences({ metadata }: KubeObject, warn: (text: stri
   const groups = [...Map.groupBy(ownerReferences, (owner) => JSON.stringify(Object.entries(owner).sort())).values()];
   const repeated = groups.flatMap((group) => group.slice(1)).map(({ uid }) => uid);
   if (repeated.length === 0) return;
-  metadata.ownerReferences = groups.map(([first]) => first!);
+  metadata.ownerReferences = groups.map(([first]) => first);
   warn(
     `.metadata.ownerReferences contains duplicate entries; please fix your requests; duplicate UID(s) observed: ${repeated.join(", ")}`,
   );

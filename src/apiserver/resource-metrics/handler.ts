@@ -97,7 +97,7 @@ async function metricsOf(
 type Usages = ReadonlyMap<string, NodeUsage>;
 
 function metricsOfNode(node: Node, usages: Usages): NodeMetrics | undefined {
-  const usage = usages.get(node.metadata.name!)?.node;
+  const usage = usages.get(node.metadata.name)?.node;
   return usage && { ...headOf(node, usage), usage: amountsOf(usage) };
 }
 

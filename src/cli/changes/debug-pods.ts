@@ -90,7 +90,7 @@ export function debugCopyOfPod(
   container: Container | undefined,
   flags: DebugFlags,
 ): Draft<Pod> {
-  const { ephemeralContainers: _, nodeName, containers: originals = [], ...spec } = cloneJson(pod.spec!);
+  const { ephemeralContainers: _, nodeName, containers: originals = [], ...spec } = cloneJson(pod.spec);
   const images = new Map(flags.setImage.map((text) => parseKeyValueFlag("--set-image", text)));
   const unknown = [...images.keys()].find((key) => key !== "*" && !originals.some((each) => each.name === key));
   if (unknown !== undefined) throw new UsageError(`--set-image: pod ${pod.metadata.name} has no container ${unknown}`);

@@ -74,7 +74,7 @@ async function startMoves(
   await cordon(callerClient(call), sourceNodeName);
   const volumes = await findMovableVolumes(client, sourceNodeName);
   return Promise.all(
-    volumes.map(({ metadata }) => startVolumeMove(client, { volumeName: metadata.name!, sourceNodeName, force: true })),
+    volumes.map(({ metadata }) => startVolumeMove(client, { volumeName: metadata.name, sourceNodeName, force: true })),
   );
 }
 

@@ -196,7 +196,7 @@ async function revokeAll(
 async function notifyNodes({ world, client, storage, nodeName }: ClusterApiRequest): Promise<readonly string[]> {
   const [nodes, members] = await Promise.all([client.list(resourceReferences.nodes), readNodeRecords(storage)]);
   const others = members.map(({ name }) => name).filter((name) => name !== nodeName);
-  const unconfirmed = new Set([...nodes.items.map(({ metadata }) => metadata.name!), ...others]);
+  const unconfirmed = new Set([...nodes.items.map(({ metadata }) => metadata.name), ...others]);
   const notify = async (name: string): Promise<void> => {
     await callKubelet({ world, client }, name, kubeletRoutes.fetchRevocations, {});
     unconfirmed.delete(name);

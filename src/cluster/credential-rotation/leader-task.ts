@@ -68,13 +68,13 @@ async function revokeObjects(client: Client, members: readonly NodeRecord[]): Pr
   const namespace = "kube-system";
   const tokens = await client.list(secrets, { namespace, fieldSelector: "type=bootstrap.kubernetes.io/token" });
   for (const { metadata } of tokens.items)
-    await undefinedIfNotFound(client.delete(secrets, { namespace, name: metadata.name! }));
+    await undefinedIfNotFound(client.delete(secrets, { namespace, name: metadata.name }));
 
   const names = new Set(members.map(({ name }) => name));
   const patch = { metadata: { annotations: { [podNetworkAnnotation]: null } } };
   for (const { metadata } of (await client.list(nodes, { metadataOnly: true })).items) {
-    if (names.has(metadata.name!) || metadata.annotations?.[podNetworkAnnotation] === undefined) continue;
-    await undefinedIfNotFound(client.patch(nodes, { name: metadata.name! }, patch, { type: "merge" }));
+    if (names.has(metadata.name) || metadata.annotations?.[podNetworkAnnotation] === undefined) continue;
+    await undefinedIfNotFound(client.patch(nodes, { name: metadata.name }, patch, { type: "merge" }));
   }
 }
 

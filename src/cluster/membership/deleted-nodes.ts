@@ -32,7 +32,7 @@ export function removeWorkersOfDeletedNodes({ world, storage, leaderKey, client 
   const informers = createInformerSet({ client, world });
   informers.informer(resourceReferences.nodes, { metadataOnly: true }).subscribe(({ type, object }) => {
     if (type !== "deleted") return;
-    const name = object.metadata.name!;
+    const name = object.metadata.name;
     removeWorker(name).catch((error: unknown) => world.log.warn("failed to remove a worker", { node: name, error }));
   });
   return () => informers.stop();

@@ -110,7 +110,7 @@ function* lastImageCopies(input: LeaveInput): Iterable<LeaveBlocker> {
 function* dependentWorkers(input: LeaveInput): Iterable<LeaveBlocker> {
   const roles = new Map(input.records.map(({ name, role }) => [name, role]));
   for (const node of otherNodes(input)) {
-    const name = node.metadata.name!;
+    const name = node.metadata.name;
     const paths = serverNetworkPathsOf(node).filter(({ server }) => roles.get(server) === "server");
     if (roles.get(name) !== "worker" || paths.length !== 1 || paths[0]!.server !== input.nodeName) continue;
     yield {

@@ -38,7 +38,7 @@ export async function requestPodCidr(
 }
 
 async function findOrCreateNode(client: Client, fresh: Manifest<Node>): Promise<Node> {
-  const name = fresh.metadata.name!;
+  const name = fresh.metadata.name;
   return (
     (await findNode(client, name)) ??
     (await ignoreAlreadyExists(client.create(resourceReferences.nodes, fresh))) ??

@@ -154,7 +154,7 @@ export class RestoredNodes {
 async function mark(client: Client, { metadata }: Node, as: ReconnectRole | undefined): Promise<void> {
   if (metadata.annotations?.[awaitingReconnectAnnotation] === as) return;
   const patch = { metadata: { annotations: { [awaitingReconnectAnnotation]: as ?? null } } };
-  await client.patch(nodes, { name: metadata.name! }, patch, { type: "merge" });
+  await client.patch(nodes, { name: metadata.name }, patch, { type: "merge" });
 }
 
 /**

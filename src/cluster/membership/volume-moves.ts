@@ -26,8 +26,8 @@ export async function findMovableVolumes(client: Client, nodeName: string): Prom
 }
 
 async function outlivesPod(client: Client, { spec }: PersistentVolume): Promise<boolean> {
-  if (spec!.persistentVolumeReclaimPolicy !== "Delete") return true;
-  const { namespace, name = "", uid } = spec!.claimRef ?? {};
+  if (spec.persistentVolumeReclaimPolicy !== "Delete") return true;
+  const { namespace, name = "", uid } = spec.claimRef ?? {};
   const claim =
     name === ""
       ? undefined
@@ -41,7 +41,7 @@ export const canReceiveVolumes = (node: Node): boolean => isNodeReady(node) && !
 
 /** Names a volume as its user knows it: `NAMESPACE/CLAIM`, or its own name if it has no claim. */
 export const volumeDisplayName = ({ metadata, spec }: PersistentVolume): string =>
-  spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : metadata.name!;
+  spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : metadata.name;
 
 /** A move is named after its volume. A move in progress is returned as is, and a finished one is replaced. */
 export async function startVolumeMove(client: Client, spec: VolumeMove["spec"]): Promise<VolumeMove> {

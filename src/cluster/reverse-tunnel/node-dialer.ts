@@ -63,7 +63,7 @@ export class NodeDialer {
    */
   async toPort(node: Node, target: Endpoint): Promise<DialRoute> {
     const { nodeName, sockets, connect } = this.#options;
-    const name = node.metadata.name!;
+    const name = node.metadata.name;
     const paths = serverNetworkPathsOf(node);
     const isNear = paths.some(
       ({ server, reachableAddress }) => server === nodeName && reachableAddress === internalAddressOf(node),

@@ -60,7 +60,7 @@ export function isPublicBinding(binding: RbacBinding): boolean {
 export const boundRoleOf = ({ metadata, roleRef }: RbacBinding): BoundRole => ({
   role: roleRef.name,
   namespace: metadata.namespace ?? "",
-  binding: metadata.name!,
+  binding: metadata.name,
 });
 
 export async function listBindings(client: Client): Promise<readonly RbacBinding[]> {
@@ -114,7 +114,7 @@ export const grantLabelPrefix = (registry: CredentialRegistry, user: string): st
 /** A binding whose label was removed or replaced counts as revoked if its user ever was. */
 export function isRevokedGrant(registry: CredentialRegistry, binding: RbacBinding): boolean {
   if (registry.isRevoked(grantDigestOf(binding) ?? "")) return true;
-  const user = /^kubun:user:(.+):[a-z-]+$/.exec(binding.metadata.name!)?.[1];
+  const user = /^kubun:user:(.+):[a-z-]+$/.exec(binding.metadata.name)?.[1];
   if (user === undefined || !isBindingForUser(user, binding) || !registry.revocations.revokedUsers.has(user))
     return false;
   return !binding.metadata.labels?.[grantLabel]?.startsWith(grantLabelPrefix(registry, user));

@@ -91,7 +91,7 @@ export function startScheduler(start: {
   const groups: PodGroupLister = {
     group: (key) => podGroups.get(key),
     members: (key) => pods.byIndex("group", key),
-    isPlaced: ({ metadata, spec }) => Boolean(spec?.nodeName) || cluster.isAssumed(metadata.uid!),
+    isPlaced: ({ metadata, spec }) => Boolean(spec?.nodeName) || cluster.isAssumed(metadata.uid),
   };
   const listers = createListers(informers, {
     onLabels: () => index.forgetMatches(),

@@ -21,6 +21,6 @@ export const loadTexts = async (translations: Translations, language: Language):
 /** Returns the first supported language among tags such as `ko-KR`. */
 export function preferredLanguage(tags: readonly string[]): Language {
   return (
-    tags.map((tag) => tag.split("-")[0]!).find((code): code is Language => Object.hasOwn(languageNames, code)) ?? "en"
+    tags.map((tag) => tag.split("-")[0]).find((code): code is Language => Object.hasOwn(languageNames, code)) ?? "en"
   );
 }

@@ -5,7 +5,7 @@ export type FormError = "hostWithoutPort" | "variableWithoutValue" | "noName";
 
 /** Turns `ghcr.io/acme/Web_Shop:1` into `web-shop`. Returns an empty string if no valid name remains. */
 export function appNameFromImage(image: string): string {
-  const last = image.trim().split("@")[0]!.split("/").at(-1)!.split(":")[0]!;
+  const last = image.trim().split("@")[0].split("/").at(-1)!.split(":")[0];
   return last
     .toLowerCase()
     .replace(/[^a-z0-9]+/g, "-")

@@ -49,7 +49,7 @@ export const printableLogText = (text: string): string => text.slice(0, lineLeng
 export function logSourceLabels(sources: readonly string[]): ReadonlyMap<string, string> {
   const byContainer = Map.groupBy(new Set(sources), (source) => source.split("/")[1]!);
   const labelOf = (source: string, container: string) => {
-    const pod = source.split("/")[0]!;
+    const pod = source.split("/")[0];
     return pod.startsWith(container) ? pod : source;
   };
   return new Map(

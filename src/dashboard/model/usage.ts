@@ -30,7 +30,7 @@ export function cpuAndMemoryOf(list: Readonly<Record<string, string | number>> |
 export const allocatableOf = (node: Node): CpuAndMemory => cpuAndMemoryOf(node.status?.allocatable);
 
 export const requestsOf = memoizeByIdentity((pod: Pod): CpuAndMemory => {
-  const requests = aggregateRequests(pod.spec!);
+  const requests = aggregateRequests(pod.spec);
   const amount = (name: string) => Number(requests.get(name)?.nanos ?? 0) / 1e9;
   return { cores: amount("cpu"), bytes: amount("memory") };
 });

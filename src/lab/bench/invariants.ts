@@ -86,10 +86,10 @@ class Cluster {
   }: ClusterObjects) {
     this.csiNodes = csiNodes;
     this.deviceClaims = deviceClaims;
-    this.#namespaces = new Map(namespaces.map((each) => [each.metadata.name!, each]));
+    this.#namespaces = new Map(namespaces.map((each) => [each.metadata.name, each]));
     this.#claims = new Map(claims.map((each) => [nameOf(each), each]));
-    this.#volumes = new Map(volumes.map((each) => [each.metadata.name!, each]));
-    const byName = new Map(nodes.map((node) => [node.metadata.name!, node]));
+    this.#volumes = new Map(volumes.map((each) => [each.metadata.name, each]));
+    const byName = new Map(nodes.map((node) => [node.metadata.name, node]));
     const active = pods.filter(({ status }) => status?.phase !== "Succeeded" && status?.phase !== "Failed");
     this.nodes = nodes;
     this.active = active;
@@ -102,7 +102,7 @@ class Cluster {
 
   /** Returns the volumes bound to a pod's PVCs, with undefined for an unbound PVC. */
   volumesOf({ metadata, spec }: Pod): readonly (PersistentVolume | undefined)[] {
-    return (spec!.volumes ?? []).flatMap(({ persistentVolumeClaim }) => {
+    return (spec.volumes ?? []).flatMap(({ persistentVolumeClaim }) => {
       if (!persistentVolumeClaim) return [];
       const claim = this.#claims.get(`${metadata.namespace}/${persistentVolumeClaim.claimName}`);
       return [this.#volumes.get(claim?.spec?.volumeName ?? "")];
@@ -114,12 +114,12 @@ class Cluster {
     const { namespaces = [], namespaceSelector, labelSelector } = term;
     const named = namespaces.length > 0 || namespaceSelector ? namespaces : [namespace];
     const isSelected = () => {
-      const { labels } = this.#namespaces.get(metadata.namespace!)?.metadata ?? {};
+      const { labels } = this.#namespaces.get(metadata.namespace)?.metadata ?? {};
       return namespaceSelector && selectorMatches(selectorFromLabelSelector(namespaceSelector), labels);
     };
     return (
       selectorMatches(selectorFromLabelSelector(labelSelector), metadata.labels) &&
-      (named.includes(metadata.namespace!) || isSelected() === true)
+      (named.includes(metadata.namespace) || isSelected() === true)
     );
   }
 }
@@ -130,7 +130,7 @@ type Amounts = Map<string, number>;
 const milli = ({ nanos }: Quantity): number => Number(nanos) / 1e6;
 
 function requestsOf({ spec }: Pod): Amounts {
-  const requests = [...aggregateRequests(spec!)].map(([name, amount]) => [name, milli(amount)] as const);
+  const requests = [...aggregateRequests(spec)].map(([name, amount]) => [name, milli(amount)] as const);
   return new Map([...requests, ["pods", 1_000]]);
 }
 
@@ -151,12 +151,12 @@ export class NodeUsage {
 
   constructor(nodes: readonly Node[]) {
     this.#nodes = new Map(
-      nodes.map((node) => [node.metadata.name!, { allocatable: allocatableOf(node), used: new Map() }]),
+      nodes.map((node) => [node.metadata.name, { allocatable: allocatableOf(node), used: new Map() }]),
     );
   }
 
   add(pod: Pod): void {
-    const { nodeName } = pod.spec!;
+    const { nodeName } = pod.spec;
     if (!nodeName) return;
     const node = this.#nodes.get(nodeName);
     if (node === undefined) this.#missingNodes.push(`${nameOf(pod)} is bound to ${nodeName}, which does not exist`);
@@ -185,13 +185,13 @@ function* checkResources({ nodes, active }: Cluster): Iterable<string> {
 function* checkNodes({ bound }: Cluster): Iterable<string> {
   for (const { pod, node } of bound) {
     if (!selectsNode(pod, node)) yield `the node selector or affinity of ${nameOf(pod)} excludes ${node.metadata.name}`;
-    if (hasUntoleratedTaint(node, pod.spec!.tolerations ?? []))
+    if (hasUntoleratedTaint(node, pod.spec.tolerations ?? []))
       yield `${nameOf(pod)} does not tolerate the taints of ${node.metadata.name}`;
   }
 }
 
 function selectsNode({ spec }: Pod, node: Node): boolean {
-  const { affinity, nodeSelector } = spec!;
+  const { affinity, nodeSelector } = spec;
   const terms = affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms;
   return (
     selectorMatches(selectorFromLabels(nodeSelector), node.metadata.labels) &&
@@ -202,7 +202,7 @@ function selectsNode({ spec }: Pod, node: Node): boolean {
 function isSelected({ matchExpressions = [], matchFields = [] }: NodeSelectorTerm, { metadata }: Node): boolean {
   return (
     selectorMatches(matchExpressions.map(requirementFromExpression), metadata.labels) &&
-    selectorMatches(matchFields.map(requirementFromExpression), { "metadata.name": metadata.name! })
+    selectorMatches(matchFields.map(requirementFromExpression), { "metadata.name": metadata.name })
   );
 }
 
@@ -224,7 +224,7 @@ const migratedDrivers: Readonly<Record<string, string>> = {
 };
 
 function driverOf({ spec }: PersistentVolume): string | undefined {
-  return spec?.csi?.driver ?? Object.entries(migratedDrivers).find(([source]) => source in spec!)?.[1];
+  return spec?.csi?.driver ?? Object.entries(migratedDrivers).find(([source]) => source in spec)?.[1];
 }
 
 function* checkAttachLimits(cluster: Cluster): Iterable<string> {
@@ -247,7 +247,7 @@ function* checkAttachLimits(cluster: Cluster): Iterable<string> {
 function* checkDevices({ bound, deviceClaims }: Cluster): Iterable<string> {
   const claims = new Map(deviceClaims.map((each) => [nameOf(each), each]));
   for (const { pod, node } of bound) {
-    for (const { name, resourceClaimName } of pod.spec!.resourceClaims ?? []) {
+    for (const { name, resourceClaimName } of pod.spec.resourceClaims ?? []) {
       const made = pod.status?.resourceClaimStatuses?.find((each) => each.name === name)?.resourceClaimName;
       const { allocation, reservedFor } =
         claims.get(`${pod.metadata.namespace}/${resourceClaimName ?? made}`)?.status ?? {};
@@ -306,9 +306,9 @@ class MatchCounts {
 function* checkPodAntiAffinity(cluster: Cluster): Iterable<string> {
   const matches = new MatchCounts(cluster);
   for (const { pod, node } of cluster.bound) {
-    const terms = pod.spec!.affinity?.podAntiAffinity?.requiredDuringSchedulingIgnoredDuringExecution ?? [];
+    const terms = pod.spec.affinity?.podAntiAffinity?.requiredDuringSchedulingIgnoredDuringExecution ?? [];
     for (const term of terms) {
-      const namespace = pod.metadata.namespace!;
+      const namespace = pod.metadata.namespace;
       const there = matches.of(term, namespace).get(node.metadata.labels?.[term.topologyKey] ?? "") ?? 0;
       if (there > (cluster.matches(term, namespace, pod) ? 1 : 0)) {
         yield `${nameOf(pod)} shares a ${term.topologyKey} with pods that match its anti-affinity`;
@@ -320,9 +320,9 @@ function* checkPodAntiAffinity(cluster: Cluster): Iterable<string> {
 function* checkPodAffinity(cluster: Cluster): Iterable<string> {
   const matches = new MatchCounts(cluster);
   for (const { pod, node } of cluster.bound) {
-    const terms = pod.spec!.affinity?.podAffinity?.requiredDuringSchedulingIgnoredDuringExecution ?? [];
+    const terms = pod.spec.affinity?.podAffinity?.requiredDuringSchedulingIgnoredDuringExecution ?? [];
     for (const term of terms) {
-      const there = matches.of(term, pod.metadata.namespace!).get(node.metadata.labels?.[term.topologyKey] ?? "") ?? 0;
+      const there = matches.of(term, pod.metadata.namespace).get(node.metadata.labels?.[term.topologyKey] ?? "") ?? 0;
       if (there === 0) yield `${nameOf(pod)} is in a ${term.topologyKey} with no pods that match its affinity`;
     }
   }
@@ -333,9 +333,9 @@ function* checkTopologySpread(cluster: Cluster): Iterable<string> {
   const seen = new Set<string>();
   const matches = new MatchCounts(cluster);
   for (const { pod } of cluster.bound) {
-    for (const constraint of pod.spec!.topologySpreadConstraints ?? []) {
+    for (const constraint of pod.spec.topologySpreadConstraints ?? []) {
       const { topologyKey, labelSelector, maxSkew, whenUnsatisfiable } = constraint;
-      const namespace = pod.metadata.namespace!;
+      const namespace = pod.metadata.namespace;
       const key = JSON.stringify([constraint, namespace]);
       if (whenUnsatisfiable !== "DoNotSchedule" || seen.has(key)) continue;
       seen.add(key);
@@ -355,7 +355,7 @@ function isCounted(constraint: TopologySpreadConstraint, pod: Pod, node: Node): 
   const { nodeAffinityPolicy, nodeTaintsPolicy } = constraint;
   return (
     (nodeAffinityPolicy === "Ignore" || selectsNode(pod, node)) &&
-    (nodeTaintsPolicy !== "Honor" || !hasUntoleratedTaint(node, pod.spec!.tolerations ?? []))
+    (nodeTaintsPolicy !== "Honor" || !hasUntoleratedTaint(node, pod.spec.tolerations ?? []))
   );
 }
 

@@ -195,7 +195,7 @@ class ObservedCluster {
     await inParallel(count, count, async (index) => {
       const containers = [{ name: "main", image: "example.com/app:2" }];
       const changed = await this.#patch(`${prefix}-${index}`, { spec: { template: { spec: { containers } } } });
-      await this.#settled(changed, changed.spec!.replicas!);
+      await this.#settled(changed, changed.spec.replicas);
     });
     return round(this.#nowMs - startMs);
   }
@@ -203,15 +203,15 @@ class ObservedCluster {
   /** Stops a node, and waits until all replicas run on the other nodes. */
   async loseOne(hollow: HollowNodes, name: string, replicas: number): Promise<number> {
     const isReplica = (pod: Pod) => pod.metadata.labels?.["app"] === name;
-    const lost = [...this.#pods.list()].find(isReplica)!.spec!.nodeName!;
+    const lost = [...this.#pods.list()].find(isReplica)!.spec.nodeName!;
     const startMs = this.#nowMs;
     hollow.lose([lost]);
     const { promise, resolve } = Promise.withResolvers<void>();
     const running = new Set<string>();
     const unsubscribe = this.#pods.subscribe(({ type, object }) => {
       const isRunning = type !== "deleted" && object.status?.phase === "Running" && object.spec?.nodeName !== lost;
-      if (isReplica(object) && isRunning) running.add(object.metadata.uid!);
-      else running.delete(object.metadata.uid!);
+      if (isReplica(object) && isRunning) running.add(object.metadata.uid);
+      else running.delete(object.metadata.uid);
       if (running.size >= replicas) resolve();
     });
     await promise;

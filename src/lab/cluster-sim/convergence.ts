@@ -17,7 +17,7 @@ export async function checkConverged(
   const { items: nodes } = await cluster.client.list(resources.nodes);
   expectSame(
     "the ready nodes",
-    nodes.filter(({ status }) => isConditionTrue(status?.conditions, "Ready")).map(({ metadata }) => metadata.name!),
+    nodes.filter(({ status }) => isConditionTrue(status?.conditions, "Ready")).map(({ metadata }) => metadata.name),
     cluster.nodes.map(({ name }) => name),
   );
 

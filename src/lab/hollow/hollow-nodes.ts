@@ -132,7 +132,7 @@ class HollowKubelets implements HollowNodes {
     this.#reports = new TimingWheel({ clock: world.clock, tickMs: reportTickMs, onDue });
     this.#pods = createInformer({ client, world, resource: podResource, fieldSelector: "spec.nodeName!=" });
     this.#pods.subscribe(({ type, object }) => {
-      if (type === "deleted") this.#waiting.delete(object.metadata.uid!);
+      if (type === "deleted") this.#waiting.delete(object.metadata.uid);
       else this.#onPod(object);
     });
     this.registered = this.#registerAll().then(() => this.#pods.start());
@@ -154,7 +154,7 @@ class HollowKubelets implements HollowNodes {
     }
     for (const pod of this.#pods.list()) {
       if (!restored.has(pod.spec?.nodeName ?? "")) continue;
-      this.#waiting.delete(pod.metadata.uid!);
+      this.#waiting.delete(pod.metadata.uid);
       this.#onPod(pod);
     }
   }
@@ -200,7 +200,7 @@ class HollowKubelets implements HollowNodes {
   async #createNode(node: HollowNode): Promise<string> {
     const { client, world } = this.#options;
     const created = await ignoreAlreadyExists(client.create(nodeResource, nodeObject(node, world.clock.now())));
-    return (created ?? (await client.get(nodeResource, { name: node.name }))).metadata.uid!;
+    return (created ?? (await client.get(nodeResource, { name: node.name }))).metadata.uid;
   }
 
   async #renewLease({ name, uid }: NodeState): Promise<void> {
@@ -232,7 +232,7 @@ class HollowKubelets implements HollowNodes {
     if (node === undefined || node.isLost) return;
     const life = this.#options.lifeOf?.(pod) ?? immediate;
     const step = nextPodTransition(pod, life);
-    const uid = pod.metadata.uid!;
+    const uid = pod.metadata.uid;
     if (step === undefined || this.#waiting.get(uid)?.step === step) return;
     const due: DuePod = { type: "pod", node, pod, step, life };
     this.#waiting.set(uid, due);
@@ -244,7 +244,7 @@ class HollowKubelets implements HollowNodes {
   #act(due: Due): void {
     const { node } = due;
     if (this.#isStopped || node.isLost) return;
-    if (due.type === "pod" && this.#waiting.get(due.pod.metadata.uid!) !== due) return;
+    if (due.type === "pod" && this.#waiting.get(due.pod.metadata.uid) !== due) return;
     const write = this.#write(due).catch((error: unknown) => {
       this.stats.errors += 1;
       this.#log.warn("a hollow node's write failed; retrying", { node: node.name, type: due.type, error });
@@ -264,7 +264,7 @@ class HollowKubelets implements HollowNodes {
     const { client } = this.#options;
     const { pod, step } = due;
     const { name, namespace, uid } = pod.metadata;
-    const key = { name: name!, namespace };
+    const key = { name: name, namespace };
     try {
       if (step === "stop") {
         await client.delete(podResource, key, { gracePeriodSeconds: 0, preconditions: { uid } });
@@ -280,7 +280,7 @@ class HollowKubelets implements HollowNodes {
       const exists = this.#pods.get(keyOf(pod))?.metadata.uid === uid;
       if (!isReason(error, "NotFound") && !(isReason(error, "Conflict") && !exists)) throw error;
     }
-    if (this.#waiting.get(uid!) === due) this.#waiting.delete(uid!);
+    if (this.#waiting.get(uid) === due) this.#waiting.delete(uid);
   }
 
   #statusAfter({ pod, step, life: { readyMs = 0, exitCode = 0 } }: DuePod): PodStatus {

@@ -128,7 +128,7 @@ function containerStatuses(
   { spec, status }: Pod,
   change: (known: ContainerStatus | undefined) => Partial<ContainerStatus>,
 ): ContainerStatus[] {
-  return spec!.containers.map(({ name, image = "" }) => {
+  return spec.containers.map(({ name, image = "" }) => {
     const known = status?.containerStatuses?.find((each) => each.name === name);
     return {
       name,

@@ -490,7 +490,7 @@ function addressBody(writer: MessageWriter, request: AddressRequest): void {
 }
 
 const localRoute = ({ address, interfaceIndex }: AddressRequest): RouteRequest => ({
-  destination: hostCidr(address.split("/")[0]!),
+  destination: hostCidr(address.split("/")[0]),
   interfaceIndex,
   type: "local",
 });

@@ -67,8 +67,8 @@ export function readWireGuard(device: string): WireGuardState {
     Map.groupBy(pieces, (piece) => base64Of(piece.get(WGPEER_A.key))),
     ([key, all]) => ({
       key,
-      hasEndpoint: all[0]!.has(WGPEER_A.endpoint),
-      keepaliveSeconds: u16Of(all[0]!.get(WGPEER_A.keepalive)),
+      hasEndpoint: all[0].has(WGPEER_A.endpoint),
+      keepaliveSeconds: u16Of(all[0].get(WGPEER_A.keepalive)),
       allowedIps: all
         .flatMap((piece) => listOf(piece.get(WGPEER_A.allowedIps)))
         .map(

@@ -29,7 +29,7 @@ export function openNeighborDevice(name: string, family: IpFamily): NeighborDevi
   // The link-local address comes last.
   const own = route.addresses(family).findLast(({ interfaceIndex }) => interfaceIndex === link.index);
   if (own === undefined) throw new Error(`network interface ${name} has no IPv6 address`);
-  return openNdp(link, own.address.split("/")[0]!);
+  return openNdp(link, own.address.split("/")[0]);
 }
 
 function openArp(link: Link): NeighborDevice {

@@ -52,7 +52,7 @@ export function createClusterDnsZone(options: ClusterDnsZoneOptions): ClusterDns
     joinedNetworksOf(service).map((network) => `${service.metadata.namespace}/${network}`),
   );
   services.addIndex("networkName", (service) => networkNamesOf(service).map(({ name }) => name));
-  services.addIndex("shortName", (service) => [service.metadata.name!, ...serviceAliasesOf(service)]);
+  services.addIndex("shortName", (service) => [service.metadata.name, ...serviceAliasesOf(service)]);
   const isOnNetwork = (namespace: string, network: string) =>
     services.byIndex("network", `${namespace}/${network}`).length > 0;
   const perNamespace = new Map<string, number>();
@@ -65,7 +65,7 @@ export function createClusterDnsZone(options: ClusterDnsZoneOptions): ClusterDns
   const nodeAddresses = new Map<string, readonly string[]>();
   const unsubscribe = [
     options.nodes?.subscribe(({ type, object }) => {
-      const name = object.metadata.name!;
+      const name = object.metadata.name;
       const addresses = type === "deleted" ? none : internalAddresses(object);
       // Nodes update their status regularly, and that must not flush the cache.
       if (addresses.join() === (nodeAddresses.get(name) ?? none).join()) return;

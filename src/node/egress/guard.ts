@@ -141,7 +141,7 @@ export function serviceDenialReason(
 
 /** Like NetworkPolicies, source ranges do not apply to the node itself, so the guard must honor them. */
 const isRestricted = (service: Service, hasNetworkPolicies: EgressGuardOptions["hasNetworkPolicies"]): boolean =>
-  hasNetworkPolicies(service.metadata.namespace!) || sourceRangesOf(service).length > 0;
+  hasNetworkPolicies(service.metadata.namespace) || sourceRangesOf(service).length > 0;
 
 /** Returns the Service's keys in `Snapshot.services`. */
 function frontendsOf(service: Service): readonly string[] {

@@ -233,7 +233,7 @@ export class ClusterImages {
     const otherHoldersOf = (id: string) =>
       others
         .filter((node) => entries.get(id)?.some((each) => nodeHasImage(node, each)))
-        .map((node) => node.metadata.name!);
+        .map((node) => node.metadata.name);
     const here = local.map((image) => {
       const own = image.repoTags.some((tag) => tags.get(tag)?.isLoaded) ? [nodeName] : [];
       return { ...image, nodes: [...own, ...otherHoldersOf(image.id)].sort() };
@@ -241,7 +241,7 @@ export class ClusterImages {
     const elsewhere = [...entries].filter(([id]) => !local.some((image) => image.id === id));
     const there = elsewhere.map(([id, named]) => {
       const repoTags = named.map(({ spec }) => spec.reference);
-      const { sizeBytes } = named[0]!.spec;
+      const { sizeBytes } = named[0].spec;
       return { id, repoTags, repoDigests: [], sizeBytes, pinned: false, user: "", nodes: otherHoldersOf(id).sort() };
     });
     return [...here, ...there].map((image) => ({
@@ -459,7 +459,7 @@ export class ClusterImages {
       );
     }
     for (const { metadata, spec } of entries.filter((entry) => entry.spec.nodeName === nodeName)) {
-      await undefinedIfNotFound(client.delete(clusterImages, { name: metadata.name! }));
+      await undefinedIfNotFound(client.delete(clusterImages, { name: metadata.name }));
       // While the informer still has the entry, this node would fetch the image again.
       await this.#untilEntries(() => this.#entryOf(spec.reference)?.metadata.uid !== metadata.uid);
     }

@@ -63,6 +63,6 @@ test("a worker's image is stored on workers, and only a few nodes try to fetch a
 test("two ready nodes always retain their image replicas when many nodes have one", () => {
   const ready = ["w1", "w2", "w3", "w4"].map((name) => node(name, { holds: true }));
   const nodes = [node("s1", { holds: true, downSeconds: 5 }), ...ready];
-  const counts = ready.map(({ metadata }) => preferredReplicaNodes(image, nodes, metadata.name!).length);
+  const counts = ready.map(({ metadata }) => preferredReplicaNodes(image, nodes, metadata.name).length);
   expect(counts.sort()).toEqual([0, 1, 2, 3]);
 });

@@ -52,7 +52,7 @@ export function replicaNodesOf(image: ClusterImage, nodes: readonly Node[], nowM
     if (copies === imageReplicaCount || replicaNodes.length === replicasMax) break;
     const isHolder = nodeHasImage(node, image);
     if (isHolder ? absenceMsOf(node, nowMs) > absenceMsMax : imageCopyBlockerOf(node, image) !== undefined) continue;
-    replicaNodes.push(node.metadata.name!);
+    replicaNodes.push(node.metadata.name);
     if (isHolder || !imageReportOf(node)?.failures.has(imageKey(image))) copies++;
   }
   return replicaNodes;

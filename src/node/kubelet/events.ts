@@ -33,7 +33,7 @@ export function createKubeletEvents(recorder: EventRecorder, nodeName: string): 
     node: (type, reason, message) => recorder.event(node, { type, reason, message }),
     pod: (pod, type, reason, message) => recorder.event(reference(pod), { type, reason, message }),
     container: (pod, { name }, type, reason, message) =>
-      recorder.event(reference(pod, fieldPathOf(pod, name!)), { type, reason, message }),
+      recorder.event(reference(pod, fieldPathOf(pod, name)), { type, reason, message }),
   };
 }
 

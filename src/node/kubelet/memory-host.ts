@@ -183,7 +183,7 @@ export function createInMemoryKubeletHost(
     async list(path) {
       const all = [...files.keys(), ...directories, ...volumes.keys()];
       const names = all.filter((each) => each.startsWith(`${path}/`)).map((each) => each.slice(path.length + 1));
-      return [...new Set(names.map((each) => each.split("/")[0]!))];
+      return [...new Set(names.map((each) => each.split("/")[0]))];
     },
     async sockets(path) {
       const there = [...sockets].filter(([each]) => isWithin(each, path));

@@ -108,7 +108,7 @@ export class IpFamilyNetwork {
     // Skip kubun's own addresses: those on `lo`, and the tunnel's.
     const clashes = addresses.flatMap(
       ({ interfaceIndex, address: withPrefix }): Diagnosis<"HostNetworkConflict"> | [] => {
-        const address = withPrefix.split("/")[0]!;
+        const address = withPrefix.split("/")[0];
         const range = ranges.find((each) => cidrContainsIpString(each, address));
         if (range === undefined || interfaceIndex === devices.loopback || address === formatIp(podCidr)) return [];
         return {

@@ -33,7 +33,7 @@ export function adjustOfflineEndpoints(
 
   const groups = Map.groupBy(slices, (slice) => `${serviceKeyOf(slice)} ${slice.addressType}`);
   return [...groups.values()].flatMap((group) => {
-    const spec = services.get(serviceKeyOf(group[0]!))?.spec;
+    const spec = services.get(serviceKeyOf(group[0]))?.spec;
     const lists = group.map(({ endpoints, addressType }) =>
       (endpoints ?? []).flatMap((endpoint) => {
         const pod = podOf(endpoint);

@@ -63,7 +63,7 @@ export class PolicyEnforcer {
       }),
       namespaces.subscribe(({ type, object: { metadata } }) => {
         const labels = type === "deleted" ? undefined : (metadata.labels ?? {});
-        for (const planner of planners) planner.setNamespace(metadata.name!, labels);
+        for (const planner of planners) planner.setNamespace(metadata.name, labels);
         changed();
       }),
       pods.subscribe(({ type, object }) => {
@@ -101,7 +101,7 @@ export class PolicyEnforcer {
     return [...this.#pods.list()]
       .filter(({ status }) => status?.podIPs?.some(({ ip }) => ip === address))
       .filter(({ status }) => status?.phase !== "Succeeded" && status?.phase !== "Failed")
-      .map(({ metadata }) => metadata.namespace!);
+      .map(({ metadata }) => metadata.namespace);
   }
 
   get problem(): string | undefined {

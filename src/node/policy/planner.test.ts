@@ -136,18 +136,18 @@ class Cluster {
     const policies = [...this.policies.values()].filter(
       ({ metadata, spec }) =>
         metadata.namespace === pod.metadata.namespace &&
-        spec!.policyTypes!.includes(type) &&
-        matches(spec!.podSelector ?? {}, pod.metadata.labels),
+        spec.policyTypes!.includes(type) &&
+        matches(spec.podSelector ?? {}, pod.metadata.labels),
     );
     if (policies.length === 0) return true;
     return policies.some(({ metadata, spec }) => {
       const rules =
         type === "Ingress"
-          ? (spec!.ingress ?? []).map(({ from, ports }) => ({ peers: from, ports }))
-          : (spec!.egress ?? []).map(({ to, ports }) => ({ peers: to, ports }));
+          ? (spec.ingress ?? []).map(({ from, ports }) => ({ peers: from, ports }))
+          : (spec.egress ?? []).map(({ to, ports }) => ({ peers: to, ports }));
       return rules.some(
         ({ peers, ports }) =>
-          (!peers?.length || peers.some((each) => this.#isPeer(each, metadata.namespace!, peer))) &&
+          (!peers?.length || peers.some((each) => this.#isPeer(each, metadata.namespace, peer))) &&
           (!ports?.length || ports.some((each) => this.#isPort(each, packet))),
       );
     });
@@ -160,7 +160,7 @@ class Cluster {
     }
     const pod = this.#podAt(address);
     if (!pod) return false;
-    const labels = this.namespaces.get(pod.metadata.namespace!);
+    const labels = this.namespaces.get(pod.metadata.namespace);
     const isNamespace = namespaceSelector ? matches(namespaceSelector, labels) : pod.metadata.namespace === namespace;
     return isNamespace && matches(podSelector ?? {}, pod.metadata.labels);
   }

@@ -90,7 +90,7 @@ describe("frontends", () => {
       "192.0.2.60/TCP/80 192.0.2.0/24 203.0.113.0/24",
       "/TCP/30080 all",
     ]);
-    delete web.spec!.loadBalancerSourceRanges;
+    delete web.spec.loadBalancerSourceRanges;
     web.metadata.annotations = { "service.beta.kubernetes.io/load-balancer-source-ranges": "192.0.2.0/24, 10.0.0.0/8" };
     expect(rangesOf(web)[1]).toBe("192.0.2.60/TCP/80 10.0.0.0/8 192.0.2.0/24");
   });

@@ -325,7 +325,7 @@ function sourcesByPort(slices: readonly EndpointSlice[], family: IpFamily): Read
   return sources;
 }
 
-const byName = (a: EndpointSlice, b: EndpointSlice): number => (a.metadata.name! < b.metadata.name! ? -1 : 1);
+const byName = (a: EndpointSlice, b: EndpointSlice): number => (a.metadata.name < b.metadata.name ? -1 : 1);
 
 function endpointsOf(
   sources: readonly Source[],

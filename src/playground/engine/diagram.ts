@@ -122,7 +122,7 @@ function ownersOf({ machines, pods, deployments, replicaSets }: ClusterState): r
     const owned = sets.filter((set) => isControlledBy(set, object)).map((set) => readMetric("ReplicaSet", set));
     return { uid, kind, name, replicas: object.spec?.replicas, owned, pods: podsOf(uid) };
   };
-  const others = [...byOwner.values()].flatMap(([pod]) => controllerOf(pod!) ?? []);
+  const others = [...byOwner.values()].flatMap(([pod]) => controllerOf(pod) ?? []);
   return [
     ...deployments.toSorted(byAge).map((each) => readMetric("Deployment", each)),
     ...sets

@@ -15,8 +15,8 @@ export async function exportUserObjects(client: Client): Promise<KubeObject[]> {
   const listable = resources.filter(({ verbs, kind }) => verbs.includes("patch") && kind !== "Event");
   const objects: KubeObject[] = [];
   for (const [resource] of Map.groupBy(listable, ({ group, plural }) => `${plural}.${group}`).values()) {
-    const { items } = await client.list(resource!);
-    objects.push(...items.filter(isOwn).map((each) => manifestOf({ ...each, apiVersion: apiVersionOf(resource!) })));
+    const { items } = await client.list(resource);
+    objects.push(...items.filter(isOwn).map((each) => manifestOf({ ...each, apiVersion: apiVersionOf(resource) })));
   }
   const rankOf = ({ kind = "" }: KubeObject) =>
     firstKinds.includes(kind) ? firstKinds.indexOf(kind) : firstKinds.length;

@@ -37,7 +37,7 @@ export class GoalContext {
       ({ metadata, spec, status }) =>
         isConditionTrue(status?.conditions, "Ready") &&
         !metadata.deletionTimestamp &&
-        this.cluster.node(spec!.nodeName!).isUp,
+        this.cluster.node(spec.nodeName!).isUp,
     );
   }
 

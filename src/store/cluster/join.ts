@@ -254,7 +254,7 @@ export class JoinService {
       const usedUp = previous === undefined ? tokenExhaustedReason(token) : undefined;
       if (usedUp !== undefined) throw new JoinRejection("Unauthorized", usedUp);
       if (isRepeated && token.role !== "server" && previous.role === "worker")
-        return { ...previous, keys: previous.keys! };
+        return { ...previous, keys: previous.keys };
       const isOwner = await this.#isOwnerOf(node.name, previous, { text: rejoinProofPayload(request), proofs });
       if (!isOwner) {
         const state = await this.#options.nodeState(node.name);

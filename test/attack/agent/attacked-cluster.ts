@@ -148,7 +148,7 @@ export class AttackedCluster {
       .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
       .map(({ metadata, status }) => {
         const restarts = (status?.containerStatuses ?? []).map(({ restartCount }) => restartCount);
-        return [metadata.uid!, restarts.reduce((sum, each) => sum + each, 0)] as const;
+        return [metadata.uid, restarts.reduce((sum, each) => sum + each, 0)] as const;
       });
     for (const [uid, restarts] of pods) if (!this.#pods.has(uid)) this.#pods.set(uid, restarts);
     expect(new Map(pods)).toEqual(this.#pods);

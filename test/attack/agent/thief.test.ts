@@ -332,7 +332,7 @@ describe.skipIf(cannotRun(skipReason))("an attacker with a stolen server", () =>
   });
 
   test("leaves the administrator with both backups, a working pod, and a list of what else to replace", async () => {
-    const names = (await backups()).map(({ metadata }) => metadata.name!).sort();
+    const names = (await backups()).map(({ metadata }) => metadata.name).sort();
     for (const [index, password] of [oldPassword, report.backupPassword!].entries())
       expect(await agent("backup", "list", "--from", join(outside, "target"), ...passwordFlag(password))).toContain(
         names[index]!,

@@ -43,7 +43,7 @@ const overHttp2: Post = async ({ host, port, path }) => {
   const status = Promise.withResolvers<number>();
   session.on("error", () => status.resolve(0));
   const stream = session.request({ ":method": "POST", ":path": path });
-  stream.on("response", (headers) => status.resolve(headers[":status"]!)).on("error", () => status.resolve(0));
+  stream.on("response", (headers) => status.resolve(headers[":status"])).on("error", () => status.resolve(0));
   stream.on("close", () => status.resolve(0)).end(nested);
   return status.promise.finally(() => session.destroy());
 };

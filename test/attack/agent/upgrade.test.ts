@@ -43,7 +43,7 @@ describe.skipIf(cannotRun(skipReason))("an upgrade", () => {
     ["seen", upgrade, { method: "GET" }],
     ["given a binary", uploadPath, { method: "PUT", body: content }],
   ])("cannot be %s by a node, by the administrator of a namespace, or without credentials", async (_, path, init) => {
-    const refusal = forbiddenRejection(init.method.toLowerCase(), path.split("?")[0]!);
+    const refusal = forbiddenRejection(init.method.toLowerCase(), path.split("?")[0]);
     for (const certificate of ["kubelet", "proxy", "dns"]) {
       await cluster.refuses(refusal, () => fetchAs(cluster, stolen, path, { ...init, certificate }));
     }

@@ -38,7 +38,7 @@ export async function startMatrixServer(): Promise<AttackedServer> {
   for (const definition of matrixCrds) {
     if (!kubunCrds.includes(definition))
       await create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition);
-    await establishCrd(api, definition.metadata.name!);
+    await establishCrd(api, definition.metadata.name);
   }
   const binding = (role: string, name: string) => ({
     metadata: { name },

@@ -38,7 +38,7 @@ function formatSection(section: Route["section"], rows: readonly Row[]): string 
   const everywhere = [...Map.groupBy(rows, ({ verb }) => verb).values()].map((ofVerb) => {
     const plain = ofVerb.filter(({ name }) => !name.includes("/"));
     const allowed = [...identities.keys()].filter((each) => plain.every((row) => row.allowed.includes(each)));
-    return { ...ofVerb[0]!, name: "*", allowed };
+    return { ...ofVerb[0], name: "*", allowed };
   });
   const rest = rows.map((row) => {
     const common = everywhere.find(({ verb }) => verb === row.verb)!.allowed;

@@ -48,7 +48,7 @@ test("over ten kills, no acknowledged write is lost and no transaction is applie
     const found = new Map(kvs.map((kv) => [kv.key, Number(text(kv.value))]));
     for (const [writer, last] of acknowledged) {
       expect(found.get(`a${writer}`)).toBeGreaterThanOrEqual(last);
-      expect(found.get(`b${writer}`)).toBe(found.get(`a${writer}`)!);
+      expect(found.get(`b${writer}`)).toBe(found.get(`a${writer}`));
     }
     from = Math.max(...found.values()) + 1;
     await opened.close();

@@ -101,7 +101,7 @@ describe.skipIf(cannotRun(skipReason))("host paths", () => {
     const before = [await writesTo(pgdata()), await writesTo(onMachine("disk"))];
     const { orders } = await takesOrders("shop/wiki");
     await agent("backup", "create");
-    const mark = (await backups()).at(-1)!.metadata.name!;
+    const mark = (await backups()).at(-1)!.metadata.name;
     await replaceMachine(name);
     expect(existsSync(pgdata())).toBe(false);
 

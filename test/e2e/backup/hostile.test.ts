@@ -83,7 +83,7 @@ describe.skipIf(cannotRun(skipReason))("backups", () => {
   async function restoreForged(as: string, children: readonly ForgedNode[]) {
     const key = JSON.parse((await restic("m1", nodePassword, "cat", "masterkey", "--quiet")).stdout);
     const value = forgeSnapshot(join(disk, "m1"), key, [{ name: "volume", children }]);
-    const name = (await backups())[0]!.metadata.name!;
+    const name = (await backups())[0]!.metadata.name;
     await patchStatus(name, [{ op: "replace", path: "/status/volumes/0/copies/0/snapshotId", value }]);
     return cluster.cli(["backup", "restore", name, "--claim", "data-db-0", "--as", as]);
   }
@@ -123,7 +123,7 @@ describe.skipIf(cannotRun(skipReason))("backups", () => {
   });
 
   test("a node that puts its keys in place of the cluster's repository receives no backup", async () => {
-    const name = (await backups())[0]!.metadata.name!;
+    const name = (await backups())[0]!.metadata.name;
     {
       using _ = substitute("_cluster", join(disk, "m1"));
       expect(await opens("_cluster", nodePassword)).toBe(true);
@@ -172,7 +172,7 @@ describe.skipIf(cannotRun(skipReason))("backups", () => {
   });
 
   test("a node's repository cannot impersonate the cluster's, even if the user's password opens it", async () => {
-    for (const { metadata } of await backups()) await agent("delete", "backup", metadata.name!);
+    for (const { metadata } of await backups()) await agent("delete", "backup", metadata.name);
     disk = join(outside, "careless");
     await agent("backup", "create", "--to", disk, ...passwordFlag());
     await restic("m1", nodePassword, "key", "add", "--new-password-file", join(outside, "key"));

@@ -171,14 +171,14 @@ describe.skipIf(cannotRun(skipReason))("backups to a directory", () => {
     await mustRun(["mount", "-t", "tmpfs", "-o", "size=12m", "tmpfs", small]);
     try {
       await agent("backup", "create", "--to", small);
-      const older = (await backups()).at(-1)!.metadata.name!;
+      const older = (await backups()).at(-1)!.metadata.name;
       const large = join(pathOf(await volume(claim)), "large");
       await mustRun(["dd", "if=/dev/urandom", `of=${large}`, "bs=1M", "count=20"]);
       expect(await failureOf("backup", "create", "--to", small)).toContain("is full; free up space");
       rmSync(large);
       await agent("backup", "verify", older);
       for (const { metadata, spec } of await backups())
-        if (spec.target.location.endsWith(small)) await agent("delete", "backup", metadata.name!);
+        if (spec.target.location.endsWith(small)) await agent("delete", "backup", metadata.name);
     } finally {
       await mustRun(["umount", small]);
     }
@@ -189,7 +189,7 @@ describe.skipIf(cannotRun(skipReason))("backups to a directory", () => {
     const keep = ["--keep-last", "1", "--keep-daily", "0", "--keep-weekly", "0", "--keep-monthly", "0"];
     await agent("backup", "schedule", "@every 1s", "--to", disk, ...keep);
     const scheduled = async () => (await backups()).filter(({ spec }) => spec.scheduleName === "default");
-    const first = (await eventually("a backup begins", async () => (await scheduled())[0], waitMs, 200)).metadata.name!;
+    const first = (await eventually("a backup begins", async () => (await scheduled())[0], waitMs, 200)).metadata.name;
     await eventually(
       "it is discarded",
       async () => (await scheduled()).every(({ metadata }) => metadata.name !== first),

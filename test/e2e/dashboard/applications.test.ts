@@ -109,7 +109,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
   const deployment = (namespace: string, name: string) =>
     cluster.client.get(resources.deployments, { namespace, name });
   const imageOf = async (namespace: string, name: string) =>
-    (await deployment(namespace, name)).spec!.template.spec!.containers[0]!.image!.split("@")[0];
+    (await deployment(namespace, name)).spec.template.spec.containers[0]!.image!.split("@")[0];
 
   describe.each([
     ["en", "light"],

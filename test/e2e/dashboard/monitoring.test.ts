@@ -241,7 +241,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the pages for incidents", () => 
         namespace: "default",
         name: "data-db-0",
       });
-      const source = claim.spec!.volumeName;
+      const source = claim.spec.volumeName;
       const saved = {
         name: source,
         claim: "default/data-db-0",

@@ -93,7 +93,7 @@ class Traffic {
   /** Starts a backup unless one runs. A backup counts as acknowledged when its status says that it is complete. */
   async backUp(): Promise<void> {
     const { items } = await this.#machines.api<{ items: Backup[] }>("GET", backupsPath);
-    for (const { metadata, status } of items) if (status?.phase === "Completed") this.#backups.add(metadata.name!);
+    for (const { metadata, status } of items) if (status?.phase === "Completed") this.#backups.add(metadata.name);
     this.counts.backups = this.#backups.size;
     if (items.every(({ status }) => status?.completionTime !== undefined))
       await this.#machines.m1.run(["backup", "create"]);

@@ -535,7 +535,7 @@ test("LimitRanger sets defaults on a resize, and does not count the overhead", a
 test("a bare pod's default tolerations need no annotation, which OpenTofu would report as drift", async () => {
   const pod = (await mutatedBy("DefaultTolerationSeconds", { object: { spec: { nodeSelector: { a: "b" } } } })) as Pod;
   expect(pod.metadata.annotations).toBeUndefined();
-  expect(pod.spec!.tolerations!.map((each) => isDefaultToleration(pod, each))).toEqual([true, true]);
+  expect(pod.spec.tolerations!.map((each) => isDefaultToleration(pod, each))).toEqual([true, true]);
 });
 
 test.each([
@@ -547,5 +547,5 @@ test.each([
   const metadata = { annotations, ownerReferences: [{ apiVersion, kind, name: "a", uid: "1", controller: true }] };
   const spec = { restartPolicy: kind === "ReplicaSet" ? "Always" : "Never" };
   const pod = (await mutatedBy("DefaultTolerationSeconds", { object: { metadata, spec } })) as Pod;
-  expect(pod.spec!.tolerations!.map((each) => each.tolerationSeconds)).toEqual([seconds, seconds]);
+  expect(pod.spec.tolerations!.map((each) => each.tolerationSeconds)).toEqual([seconds, seconds]);
 });

@@ -90,8 +90,8 @@ describe("built-in API groups", () => {
   test("have APIServices, with upstream's priorities", async () => {
     await available("v1.", "True");
     const { body } = await api.call("GET", apiServices);
-    const own = (body.items as APIService[]).filter(({ spec }) => !spec!.service);
-    const shown = own.map(({ metadata, spec }) => [metadata.name, spec!.groupPriorityMinimum, spec!.versionPriority]);
+    const own = (body.items as APIService[]).filter(({ spec }) => !spec.service);
+    const shown = own.map(({ metadata, spec }) => [metadata.name, spec.groupPriorityMinimum, spec.versionPriority]);
     expect(shown).toContainEqual(["v1.", 18000, 1]);
     expect(shown).toContainEqual(["v1.apps", 17800, 15]);
     expect(shown).toContainEqual(["v2.autoscaling", 17500, 30]);

@@ -125,7 +125,7 @@ describe("client identity", () => {
     );
     const rounds = Array.from({ length: 64 }, (_, index) => index % clients.length);
     const names = await Promise.all(
-      rounds.map(async (index) => (await whoAmI(clients[index]!)).body.status.userInfo.username),
+      rounds.map(async (index) => (await whoAmI(clients[index])).body.status.userInfo.username),
     );
     expect(names).toEqual(rounds.map((index) => `user-${index}`));
   });

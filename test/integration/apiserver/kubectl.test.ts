@@ -30,7 +30,7 @@ test.skipIf(cannotRun(kubectls.length === 0 && "kubectl is not downloaded")).eac
     expect(await run("apply", "-f", "web.json")).toEqual({ code: 0, out: "deployment.apps/web unchanged" });
     expect(await run("scale", "deployment/web", "--replicas=3", "--current-replicas=2")).toMatchObject({ code: 0 });
     expect((await run("get", "deployment", "web", "-o", "jsonpath={.spec.replicas}")).out).toBe("3");
-    expect((await run("get", "deployments")).out.split("\n")[0]!.split(/\s+/)).toEqual([
+    expect((await run("get", "deployments")).out.split("\n")[0].split(/\s+/)).toEqual([
       "NAME",
       "READY",
       "UP-TO-DATE",

@@ -296,7 +296,7 @@ describe("response formats", () => {
     const chunks: Uint8Array[] = [];
     const soFar = () => gunzipSync(Buffer.concat(chunks), { finishFlush: constants.Z_SYNC_FLUSH }).toString();
     const readUntil = async (text: string) => {
-      do chunks.push((await reader.read()).value!);
+      do chunks.push((await reader.read()).value);
       while (!soFar().includes(text));
     };
     await readUntil(large.data.text);

@@ -44,7 +44,7 @@ test("a watch event is decoded once for all in-process clients, and matches what
   // When an object stops matching the selector, the watch gets DELETED with the new resourceVersion.
   const [, gone] = await selected;
   expect([gone!.type, gone!.object.metadata.labels]).toEqual(["DELETED", { new: "yes" }]);
-  expect(gone!.object.metadata.resourceVersion).toBe(first![1]!.object.metadata.resourceVersion!);
+  expect(gone!.object.metadata.resourceVersion).toBe(first![1]!.object.metadata.resourceVersion);
   abort.abort();
 });
 

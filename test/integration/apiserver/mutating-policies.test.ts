@@ -102,7 +102,7 @@ describe("an ApplyConfiguration mutation", () => {
     await bind(api, mutations, { policy: { matchConstraints: { resourceRules: [rule("pods")] } } });
     await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
     const wanted = pod("a");
-    const [container] = wanted.spec!.containers;
+    const [container] = wanted.spec.containers;
     return api.call("POST", defaultPodsPath, {
       ...wanted,
       spec: { ...wanted.spec, containers: [{ ...container, ...spec }] },

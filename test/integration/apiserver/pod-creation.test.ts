@@ -59,7 +59,7 @@ describe.each([
     const create = (name: string) => client.create(resourceReferences.pods, pod(name, {}, { namespace: "default" }));
     const first = await create("a");
     const second = await create("b");
-    expect(second.spec).toEqual(first.spec!);
+    expect(second.spec).toEqual(first.spec);
     expect(second.spec === first.spec).toBe(isOn);
   });
 

@@ -85,7 +85,7 @@ describe("a lost backup copy", () => {
     const { metadata } = await cluster.backUp(directory);
     cluster.wipe(directory);
     await untilStates("Lost", "Lost");
-    await cluster.client.delete(backups, { name: metadata.name! });
+    await cluster.client.delete(backups, { name: metadata.name });
     expect((await cluster.backUp(directory, { recreate: true })).status!.phase).toBe("Completed");
     expect(await cluster.problems()).toEqual([]);
   });
@@ -161,7 +161,7 @@ test("failover prefers a readable backup to a newer unreadable backup", async ()
 });
 
 test("missing data files trigger a repository verification", async () => {
-  const name = (await cluster.backUp(directory)).metadata.name!;
+  const name = (await cluster.backUp(directory)).metadata.name;
   const repository = cluster.restic.repositories.get(`${directory} m1`)!;
   repository.dataFileCount = 1_000;
   const loseFile = () => (repository.dataFileCount -= 1);
@@ -177,7 +177,7 @@ test("a backup that was made while the clock was ahead is reported, and does not
   );
   cluster.clock.errorMs = 0;
   await cluster.restartControllers();
-  expect((await cluster.untilProblem("BackupDatedInFuture", 0)).object.name).toBe(ahead.metadata.name!);
+  expect((await cluster.untilProblem("BackupDatedInFuture", 0)).object.name).toBe(ahead.metadata.name);
   await cluster.until(
     "the schedule counts from now",
     async () => {
@@ -190,7 +190,7 @@ test("a backup that was made while the clock was ahead is reported, and does not
 
   cluster.files.set("m1/db", "db v2");
   const later = await cluster.backUp(directory);
-  expect(latestVolumeCopies(await cluster.listBackups()).get("db")!.backup.metadata.name).toBe(later.metadata.name!);
+  expect(latestVolumeCopies(await cluster.listBackups()).get("db")!.backup.metadata.name).toBe(later.metadata.name);
   const { snapshots } = cluster.restic.repositories.get(`${directory} _cluster`)!;
   expect(snapshots.flatMap(({ tags }) => tags!.filter((tag) => tag.startsWith("sequence=")))).toEqual([
     "sequence=1",
@@ -202,6 +202,6 @@ test("a backup that was made while the clock was ahead is reported, and does not
   expect((await cluster.problems()).map(({ code }) => code)).toContain("BackupFailed");
   cluster.unreachable.clear();
   await cluster.backUp(directory);
-  await cluster.client.patch(backups, { name: ahead.metadata.name! }, { spec: { discard: true } }, { type: "merge" });
+  await cluster.client.patch(backups, { name: ahead.metadata.name }, { spec: { discard: true } }, { type: "merge" });
   await cluster.untilHealthy();
 });

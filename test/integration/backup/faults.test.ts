@@ -72,13 +72,13 @@ test("a restore falls back to the second copy when the first cannot be read", as
   const { metadata } = await cluster.backUp();
   cluster.files.set("m1/db", "damaged");
   cluster.refuses = (nodeName, route) => nodeName === "m2" && route === "grant";
-  expect((await cluster.restore({ backupName: metadata.name!, volumes })).status!.phase).toBe("Succeeded");
+  expect((await cluster.restore({ backupName: metadata.name, volumes })).status!.phase).toBe("Succeeded");
   expect(cluster.refused).toContain("m2 grant");
   expect([await cluster.readVolume("db"), cluster.files.get("m1/db")]).toEqual([["m1", "db v1"], "damaged"]);
 });
 
 test("a verification names the repositories that fail, and checks the others", async () => {
-  const name = (await cluster.backUp()).metadata.name!;
+  const name = (await cluster.backUp()).metadata.name;
   cluster.unreachable.add("node:m2");
   await cluster.client.patch(backups, { name }, { spec: { verificationRequest: "1" } }, merge);
   const { status } = await cluster.untilBackup(name, (each) => each.status!.verification);
@@ -89,7 +89,7 @@ test("a verification names the repositories that fail, and checks the others", a
 });
 
 test("a repository that cannot be pruned blocks only the backups that have data in it", async () => {
-  const onBoth = (await cluster.backUp()).metadata.name!;
+  const onBoth = (await cluster.backUp()).metadata.name;
   await cluster.setReady("m3", false);
   const onOne = await cluster.backUp();
   await cluster.setReady("m3", true);
@@ -98,8 +98,8 @@ test("a repository that cannot be pruned blocks only the backups that have data 
   await cluster.client.patch(backups, { name: onBoth }, { spec: { discard: true } }, merge);
   await cluster.untilBackup(onBoth, ({ status }) => status!.discardError);
   const isGone = async (name: string) => !(await undefinedIfNotFound(cluster.client.get(backups, { name })));
-  await cluster.client.patch(backups, { name: onOne.metadata.name! }, { spec: { discard: true } }, merge);
-  await cluster.until("the other backup is deleted", () => isGone(onOne.metadata.name!), 10_000);
+  await cluster.client.patch(backups, { name: onOne.metadata.name }, { spec: { discard: true } }, merge);
+  await cluster.until("the other backup is deleted", () => isGone(onOne.metadata.name), 10_000);
   expect(await isGone(onBoth)).toBe(false);
 
   cluster.unreachable.clear();

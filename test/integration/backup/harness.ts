@@ -217,7 +217,7 @@ export class BackupCluster implements AsyncDisposable {
   async restore(spec: Restore["spec"]): Promise<Restore> {
     const { metadata } = await this.client.create(restores, { metadata: { generateName: "restore-" }, spec });
     return this.until("the restore ends", async () => {
-      const restore = await this.client.get(restores, { name: metadata.name! });
+      const restore = await this.client.get(restores, { name: metadata.name });
       return isRestoreFinished(restore) && restore;
     });
   }
@@ -225,16 +225,16 @@ export class BackupCluster implements AsyncDisposable {
   /** Returns all Backups in creation order. */
   async listBackups(): Promise<readonly Backup[]> {
     const { items } = await this.client.list(backups, {});
-    for (const { metadata } of items) this.#seen.add(metadata.uid!);
+    for (const { metadata } of items) this.#seen.add(metadata.uid);
     const order = [...this.#seen];
-    return items.toSorted((a, b) => order.indexOf(a.metadata.uid!) - order.indexOf(b.metadata.uid!));
+    return items.toSorted((a, b) => order.indexOf(a.metadata.uid) - order.indexOf(b.metadata.uid));
   }
 
   /** Deletes all backups, schedules, restores and repositories, for the next test. */
   async reset(): Promise<void> {
     for (const resource of [backupSchedules, backups, restores] as (typeof backups)[]) {
       for (const { metadata } of (await this.client.list(resource, {})).items)
-        await undefinedIfNotFound(this.client.delete(resource, { name: metadata.name! }));
+        await undefinedIfNotFound(this.client.delete(resource, { name: metadata.name }));
     }
     this.restic.repositories.clear();
     this.unreachable.clear();

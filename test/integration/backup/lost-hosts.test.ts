@@ -46,7 +46,7 @@ test("a restore falls back to the second copy when the first host goes silent", 
   cluster.files.set("m1/db", "damaged");
   loseHostAt("node:m2");
   const { status } = await cluster.restore({
-    backupName: metadata.name!,
+    backupName: metadata.name,
     volumes: [{ source: "db", volumeName: "db" }],
   });
   expect([status!.phase, cluster.hung]).toEqual(["Succeeded", ["the repository m1 in node:m2"]]);
@@ -60,13 +60,13 @@ test("a host path restore falls back to the second copy when the first host goes
   const { metadata } = await cluster.backUp();
   cluster.files.set(source, "damaged");
   loseHostAt("node:m2");
-  const { status } = await cluster.restore({ backupName: metadata.name!, hostPath: { source, path: "/srv/shop" } });
+  const { status } = await cluster.restore({ backupName: metadata.name, hostPath: { source, path: "/srv/shop" } });
   expect([status!.phase, cluster.hung]).toEqual(["Succeeded", ["the repository m1 in node:m2"]]);
   expect(cluster.files.get(source)).toBe("shop v1");
 });
 
 test("a verification stops waiting for a silent repository host", async () => {
-  const name = (await cluster.backUp()).metadata.name!;
+  const name = (await cluster.backUp()).metadata.name;
   loseHostAt("node:m2");
   await cluster.client.patch(backups, { name }, { spec: { verificationRequest: "1" } }, { type: "merge" });
   const { status } = await cluster.untilBackup(name, (each) => each.status!.verification);

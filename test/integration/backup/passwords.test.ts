@@ -10,7 +10,7 @@ test("a backup waits for the new password, and older backups are still checked, 
   const snapshotCounts = () =>
     Object.fromEntries([...restic.repositories].map(([key, each]) => [key, each.snapshots.length]));
   await cluster.addVolume("db", "m1");
-  const old = (await cluster.backUp()).metadata.name!;
+  const old = (await cluster.backUp()).metadata.name;
   const before = snapshotCounts();
 
   let checks = 0;
@@ -20,7 +20,7 @@ test("a backup waits for the new password, and older backups are still checked, 
   await cluster.until("the backup is held", async () => checks > 2, 2_000);
   expect((await client.get(backups, { name })).status).toBeUndefined();
   const password = await replaceBackupPassword(client, "0123abcd");
-  expect(await replaceBackupPassword(client, "0123abcd")).toBe(password!);
+  expect(await replaceBackupPassword(client, "0123abcd")).toBe(password);
   cluster.isPasswordExposed = () => false;
   const { status } = await cluster.untilBackup(name, isBackupFinished, 2_000);
   expect(status).toMatchObject({ phase: "Completed", passwordGeneration: "0123abcd" });

@@ -55,7 +55,7 @@ const setReady = (name: string, isReady: boolean) => api.patch(nodes, name, read
 async function start(spec: Partial<Restore["spec"]>, changes: Partial<BackupEngine> = {}) {
   const { engine, store } = await createEngine(api);
   store(`${bucket} m1`, { id: "data" }, { id: "m1:/srv" });
-  const uid = (await api.add(restores, { metadata: { name: "r" }, spec: { backupName: "b", ...spec } })).metadata.uid!;
+  const uid = (await api.add(restores, { metadata: { name: "r" }, spec: { backupName: "b", ...spec } })).metadata.uid;
   const choices: Parameters<ChooseNodeForVolumes>[0][] = [];
   const chooseNodeForVolumes: ChooseNodeForVolumes = async (choice) => {
     choices.push(choice);
@@ -201,7 +201,7 @@ describe("a restore", () => {
     const spec = { backupName: "b", images: true };
     await api.add(restores, { metadata: { name: "done" }, spec, status });
     const { metadata } = await api.add(restores, { metadata: { name: "parent" }, spec, status });
-    const ownerReferences = ["other", metadata.uid!].map((uid) => ({
+    const ownerReferences = ["other", metadata.uid].map((uid) => ({
       apiVersion: "v1",
       kind: "Restore",
       name: "x",
@@ -630,7 +630,7 @@ describe("a host path restore", () => {
     await controller.world.advance(2_000);
     expect(await step()).toEqual({ phase: "Succeeded", node: "m2", message: "the files are in m2:/srv", warnings: [] });
     const { items } = await api.client.list(deployments, {});
-    const moved = items.filter(({ spec }) => spec!.template.spec!.nodeSelector?.["kubernetes.io/hostname"] === "m2");
+    const moved = items.filter(({ spec }) => spec.template.spec.nodeSelector?.["kubernetes.io/hostname"] === "m2");
     expect(moved.map(({ metadata }) => metadata.name)).toEqual(["companion", "site"]);
     expect(await ruleSources()).toEqual(["default/data", "m1:/opt", "m2:/srv", "m2:/srv/disk", "m3:/srv/other"]);
     expect(await api.names(pods)).toEqual(["bare", "elsewhere", "free", "web (terminating)"]);
@@ -695,7 +695,7 @@ describe("a namespace restore", () => {
     });
     expect(await api.get(configMaps, "existing")).toMatchObject(existing);
     expect((await api.get(configMaps, "child")).metadata.ownerReferences).toEqual([
-      { ...owner("existing"), uid: existing.metadata.uid! },
+      { ...owner("existing"), uid: existing.metadata.uid },
     ]);
   });
 

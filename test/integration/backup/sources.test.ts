@@ -36,7 +36,7 @@ async function runPod(name: string, nodeName: string, spec: PodSpec, metadata: o
     { status: { phase: "Running" } },
     { type: "merge", subresource: "status" },
   );
-  return pod.metadata.uid!;
+  return pod.metadata.uid;
 }
 
 const decide = (action: BackupRule["spec"]["action"], source: string, project?: string) =>

@@ -107,7 +107,7 @@ test("a copy of a member's disk gets no new key or certificate", async () => {
   expect(await isExposed()).toBe(true);
 
   expect(await runUntil("tokens")).toBe("tokens");
-  expect(first.pki.tokenKeys[0]).toBe(tokenKeys[0]!);
+  expect(first.pki.tokenKeys[0]).toBe(tokenKeys[0]);
   const { hasSigned } = (await readReplacementKeys(storage))!;
   expect([hasSigned(admin.certificate), hasSigned(first.pki.admin.certificate), await isExposed()]).toEqual([
     false,

@@ -78,7 +78,7 @@ test.each(["deleted", "replaced"])("a %s token stays invalid when a restore recr
   const { id } = parseToken(token)!;
   const saved = await readRecord(storage, tokenKey(id));
   await (how === "deleted" ? call("DELETE", `tokens/${id}`) : call("POST", "tokens", { replaces: id }));
-  await putRecord(storage, tokenKey(id), saved!);
+  await putRecord(storage, tokenKey(id), saved);
   expect(formatErrorResponse(await join())).toStartWith("401 the token is not known here");
   expect((await call("GET", "tokens")).text).not.toContain(id);
 });

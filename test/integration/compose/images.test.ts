@@ -41,7 +41,7 @@ async function load(tag: string, digit: string, architecture = "amd64"): Promise
 
 async function deployedImageOf({ namespace }: Project): Promise<string | undefined> {
   const { items } = await cluster.client.list(resourceReferences.deployments, { namespace });
-  return items[0]!.spec!.template.spec!.containers[0]!.image;
+  return items[0]!.spec.template.spec.containers[0]!.image;
 }
 
 const resolve = async (project: Project, name: string) =>
@@ -181,7 +181,7 @@ test("run uses the image that a rollback has restored", async () => {
   await Bun.write(path, JSON.stringify({ services: file }));
   const [name = ""] = (await agent(`compose -f ${path} -p shop -n ${namespace} run -d web`)).split("\n");
   const pod = await cluster.client.get(resourceReferences.pods, { namespace, name });
-  expect(pod.spec!.containers[0]!.image).toBe(first);
+  expect(pod.spec.containers[0]!.image).toBe(first);
 });
 
 test("the next up deploys an image that was pulled on a server", async () => {

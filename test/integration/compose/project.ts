@@ -118,7 +118,7 @@ export class Project {
 
   async pods(): Promise<string[]> {
     const { items } = await cluster.client.list(pods, { namespace: this.namespace });
-    return items.filter(({ metadata }) => !metadata.deletionTimestamp).map(({ metadata }) => metadata.name!);
+    return items.filter(({ metadata }) => !metadata.deletionTimestamp).map(({ metadata }) => metadata.name);
   }
 }
 

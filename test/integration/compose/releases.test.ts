@@ -106,13 +106,13 @@ describe("release history", () => {
     };
     project.historyLimit = 2;
     expect([await isKeptAfter("two"), await isKeptAfter("three")]).toEqual([true, true]);
-    const template = { spec: { ...replicaSet!.spec!.template!.spec!, restartPolicy: "Never" as const } };
+    const template = { spec: { ...replicaSet!.spec.template.spec, restartPolicy: "Never" as const } };
     const metadata = { namespace, name: "report" };
     await cluster.client.create(cronJobs, {
       metadata,
       spec: { schedule: "@yearly", jobTemplate: { spec: { template } } },
     });
-    await cluster.client.delete(replicaSets, { namespace, name: replicaSet!.metadata.name! });
+    await cluster.client.delete(replicaSets, { namespace, name: replicaSet!.metadata.name });
     expect(await isKeptAfter("three")).toBe(true);
     await cluster.client.delete(cronJobs, metadata);
     expect(await isKeptAfter("three")).toBe(false);
@@ -128,13 +128,13 @@ describe("release history", () => {
   test("up removes the fields that rollout undo has restored", async () => {
     const project = await deploy({ web: { command: "old" } });
     const name = { namespace: project.namespace, name: "web" };
-    const { template } = (await cluster.client.get(deployments, name)).spec!;
+    const { template } = (await cluster.client.get(deployments, name)).spec;
     await project.up({ web: {} });
     await cluster.client.patch(deployments, name, [{ op: "replace", path: "/spec/template", value: template }], {
       type: "json",
     });
     await project.up({ web: {} });
-    expect((await cluster.client.get(deployments, name)).spec!.template.spec!.containers[0]!.args).toBeUndefined();
+    expect((await cluster.client.get(deployments, name)).spec.template.spec.containers[0]!.args).toBeUndefined();
   });
 });
 
@@ -176,7 +176,7 @@ describe("rollback", () => {
       namespace: project.namespace,
       name: "web",
     });
-    expect(ingress.spec!.ingressClassName).toBe("kubun");
+    expect(ingress.spec.ingressClassName).toBe("kubun");
   });
 
   test("asks about a reverted secret after down too", async () => {
@@ -249,7 +249,7 @@ describe("rollback", () => {
     const { items } = await cluster.client.list(pods, { namespace: project.namespace });
     const images = items
       .filter(({ metadata }) => !metadata.deletionTimestamp)
-      .map(({ spec }) => spec!.containers[0]!.image);
+      .map(({ spec }) => spec.containers[0]!.image);
     expect(images).toEqual([expect.stringContaining("app"), expect.stringContaining("other")]);
     expect(await historyOf(project)).toEqual(["1 Succeeded", "2 Failed", "3 Succeeded"]);
   });

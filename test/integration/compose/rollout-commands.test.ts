@@ -8,7 +8,7 @@ const { configMaps, daemonSets, deployments, ingresses, secrets } = resourceRefe
 useCluster();
 
 const named = (name: string) => ({ namespace: "default", name });
-const templateOf = async (name: string) => (await cluster.client.get(deployments, named(name))).spec!.template;
+const templateOf = async (name: string) => (await cluster.client.get(deployments, named(name))).spec.template;
 
 describe("agent deploy", () => {
   test("a rollback restores the image, variables and route, and asks before it reverts a variable", async () => {
@@ -49,7 +49,7 @@ describe("agent deploy", () => {
     expect(await agent("rollout history deploy/cart")).toMatch(/\n2 +release 2 by .*\n3 +release 1 by /);
     await agent('patch deploy cart -p {"spec":{"template":{"spec":{"hostname":"kept"}}}}');
     await agent("deploy cart --image app --no-wait");
-    const { hostname, containers } = (await templateOf("cart")).spec!;
+    const { hostname, containers } = (await templateOf("cart")).spec;
     expect([hostname, containers[0]!.env]).toEqual(["kept", undefined]);
   });
 });
@@ -61,7 +61,7 @@ test.each([
   const project = await deploy({ web: { deploy: { mode }, environment: { KEY: "one" }, configs: ["site"] } });
   const { namespace } = project;
   const read = async () =>
-    (await cluster.client.get(resource as typeof deployments, { namespace, name: "web" })).spec!.template;
+    (await cluster.client.get(resource as typeof deployments, { namespace, name: "web" })).spec.template;
   const template = await read();
   await project.up({ web: { deploy: { mode }, environment: { KEY: "two" } } });
   const target = `${resource.plural}/web -n ${namespace}`;

@@ -9,7 +9,7 @@ const report = (schedule: string, more: object = {}) => ({
   report: { image: "endless", "x-kubun": { schedule }, ...more },
 });
 const specOf = async ({ namespace }: Project) =>
-  (await cluster.client.get(resourceReferences.cronJobs, { namespace, name: "report" })).spec!;
+  (await cluster.client.get(resourceReferences.cronJobs, { namespace, name: "report" })).spec;
 
 test("a scheduled service runs in the project's network, and follows stop, start, up and down", async () => {
   const project = await deploy(report("* * * * *"));
@@ -19,7 +19,7 @@ test("a scheduled service runs in the project's network, and follows stop, start
   expect(items).toMatchObject([{ metadata: { labels: { "network.compose.kubun.dev/shop-default": "true" } } }]);
   expect(await project.objects(/Job/)).toEqual(["CronJob/report"]);
   expect(await project.up(report("* * * * *"), { waits: true })).toBeUndefined();
-  expect(await project.pods()).toEqual([items[0]!.metadata.name!]);
+  expect(await project.pods()).toEqual([items[0]!.metadata.name]);
 
   for (const resume of [() => start(project.begin(), []), () => project.up(report("* * * * *"))]) {
     await stop(project.begin(), []);

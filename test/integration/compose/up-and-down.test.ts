@@ -269,7 +269,7 @@ describe("up", () => {
     await cluster.client.patch(deployments, key, { spec: { replicas: 0 } }, { type: "merge" });
     project.intercept = (line) => line.includes(namespaces.plural) && apiErrorResponse(403, "Forbidden");
     await project.up({ app: {} });
-    expect((await cluster.client.get(deployments, key)).spec!.replicas).toBe(1);
+    expect((await cluster.client.get(deployments, key)).spec.replicas).toBe(1);
     for (const { plural } of [namespaces, deployments]) {
       project.intercept = (line) => line.includes(` ${plural}/`) && apiErrorResponse(500, "InternalError");
       await expect(project.up({ app: {} })).rejects.toMatchObject({ reason: "InternalError" });

@@ -132,7 +132,7 @@ test("a node can read its pods' PVs and their Secrets, but not a PV that a PVC r
   const claim = await bind(cluster, {
     csi: { ...csi, nodeStageSecretRef: key("stage"), controllerPublishSecretRef: key("attach") },
   });
-  await client.create(persistentVolumeClaims, { metadata: { ...data, name: "stolen" }, spec: claim.spec! });
+  await client.create(persistentVolumeClaims, { metadata: { ...data, name: "stolen" }, spec: claim.spec });
   await client.create(pods, newPod("user", { nodeName: "n1", volumes }));
   await client.create(
     pods,
@@ -219,7 +219,7 @@ test("a pod is rescheduled when the provisioner rejects its node, or puts the vo
       ...shared,
       csi,
       capacity: { storage: "1Gi" },
-      claimRef: { ...data, uid: claim.metadata.uid! },
+      claimRef: { ...data, uid: claim.metadata.uid },
       nodeAffinity: { required: { nodeSelectorTerms } },
     },
   });

@@ -54,7 +54,7 @@ test("an expired bootstrap token is deleted", async () => {
   await cluster.client.create(secrets, tokenSecret("always"));
   const left = () =>
     [...informer.list()].flatMap(({ type, metadata }) =>
-      type === "bootstrap.kubernetes.io/token" ? [metadata.name!.slice("bootstrap-token-".length)] : [],
+      type === "bootstrap.kubernetes.io/token" ? [metadata.name.slice("bootstrap-token-".length)] : [],
     );
   await cluster.until(() => left().sort().join() === "always,stays0", informer);
 });

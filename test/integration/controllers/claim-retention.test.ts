@@ -45,7 +45,7 @@ test.each([
 
 test("a PVC inherits finalizers from its volumeClaimTemplate", async () => {
   await start();
-  expect((await api.get(claims, "data-db-0")).metadata.finalizers).toContain(finalizers[0]!);
+  expect((await api.get(claims, "data-db-0")).metadata.finalizers).toContain(finalizers[0]);
 });
 
 test("a condemned pod does not own its PVC while the scale-down is blocked", async () => {

@@ -271,7 +271,7 @@ test("garbage collection handles background, orphan and foreground deletion, two
     const now = get("shared");
     return now?.metadata.ownerReferences?.length === 1 && now;
   });
-  expect(shared.metadata.ownerReferences![0]!.uid).toBe(right.metadata.uid!);
+  expect(shared.metadata.ownerReferences![0]!.uid).toBe(right.metadata.uid);
 
   await create("ghost-child", [{ apiVersion: "v1", kind: "ConfigMap", name: "right", uid: crypto.randomUUID() }]);
   await until(() => !get("ghost-child"));
@@ -316,7 +316,7 @@ test("an unresponsive node gets conditions and taints, and its pods are evicted;
   const heartbeat = setInterval(() => {
     const patch = { spec: { renewTime: formatMicroTime(Date.now()) } };
     void client
-      .patch(resources.leases, { name: alive.metadata.name!, namespace: "kube-node-lease" }, patch, { type: "merge" })
+      .patch(resources.leases, { name: alive.metadata.name, namespace: "kube-node-lease" }, patch, { type: "merge" })
       .then(() => (passedMs += 100));
   }, 100);
   try {

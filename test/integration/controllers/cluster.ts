@@ -209,7 +209,7 @@ export function startFakeKubelet(
     const { name, namespace, uid, deletionTimestamp } = pod.metadata;
     if (deletionTimestamp) {
       const remove = { gracePeriodSeconds: 0, preconditions: { uid } };
-      await cluster.client.delete(podResource, { name: name!, namespace }, remove);
+      await cluster.client.delete(podResource, { name: name, namespace }, remove);
     } else if ((anyPod || pod.spec?.nodeName) && (pod.status?.phase ?? "Pending") === "Pending") {
       await setPodStatus(cluster.client, pod, { ready: becomesReady(pod), ip: `10.42.0.${(address++ % 250) + 2}` });
     }
@@ -275,7 +275,7 @@ export async function addNode(cluster: TestCluster, node: Draft<Node>): Promise<
   const created = await cluster.client.create(nodeResource, node);
   // A patch does not conflict with the writes of controllers to the new node.
   const patch = { status: node.status };
-  return cluster.client.patch(nodeResource, { name: created.metadata.name! }, patch, {
+  return cluster.client.patch(nodeResource, { name: created.metadata.name }, patch, {
     type: "merge",
     subresource: "status",
   });

@@ -46,20 +46,20 @@ for (const seed of [1, 2, 3]) {
     };
     const operations: readonly ((pod: Pod | undefined) => Promise<unknown>)[] = [
       async (pod) =>
-        pod && client.delete(pods, { name: pod.metadata.name!, namespace: "default" }, { gracePeriodSeconds: 0 }),
+        pod && client.delete(pods, { name: pod.metadata.name, namespace: "default" }, { gracePeriodSeconds: 0 }),
       async (pod) => pod?.spec?.nodeName && setPodStatus(client, pod, { ready: false, phase: "Failed" }),
       async (pod) => pod?.status?.phase === "Running" && setPodStatus(client, pod, { ready: random() < 0.5 }),
       () => {
         replicas = 1 + Math.floor(random() * 7);
         return updateWithRetry(client, deployments, created, (each) => ({
           ...each,
-          spec: { ...each.spec!, replicas },
+          spec: { ...each.spec, replicas },
         }));
       },
       () => {
         image = `example.test/app:${Math.floor(random() * 3)}`;
         return updateWithRetry(client, deployments, created, (each) => {
-          each.spec!.template.spec!.containers[0]!.image = image;
+          each.spec.template.spec.containers[0]!.image = image;
           return each;
         });
       },
@@ -87,7 +87,7 @@ for (const seed of [1, 2, 3]) {
         const { status } = cluster.deployments.get("default/web")!;
         return (
           alive().length === replicas &&
-          alive().every((pod) => pod.spec!.containers[0]!.image === image && pod.spec!.nodeName) &&
+          alive().every((pod) => pod.spec.containers[0]!.image === image && pod.spec.nodeName) &&
           (status?.availableReplicas ?? 0) === replicas &&
           endpoints.length === replicas &&
           endpoints.every(

@@ -56,7 +56,7 @@ test("a DaemonSet runs a pod on new nodes, cordoned nodes, and nodes whose taint
   await settled(["n1", "n2", "n3"]);
 
   await updateWithRetry(client, daemonSets, created, (each) => {
-    each.spec!.template.spec!.containers[0]!.image = "example.test/app:2";
+    each.spec.template.spec.containers[0]!.image = "example.test/app:2";
     return each;
   });
   await settled(["n1", "n2", "n3"], "example.test/app:2");

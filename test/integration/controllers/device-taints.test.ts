@@ -18,7 +18,7 @@ async function addUsersOfTaintedDevice(...wanted: Draft<Pod>[]): Promise<void> {
     spec: { devices: { requests: [testRequest("gpu")] } },
     status: {
       allocation: { devices: { results: [{ request: "gpu", driver: "example.com", pool: "n1", device: "gpu-0" }] } },
-      reservedFor: users.map(({ metadata }) => ({ resource: "pods", name: metadata.name!, uid: metadata.uid! })),
+      reservedFor: users.map(({ metadata }) => ({ resource: "pods", name: metadata.name, uid: metadata.uid })),
     },
   });
   await api.add(deviceTaintRules, {

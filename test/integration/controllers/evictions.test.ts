@@ -33,7 +33,7 @@ test("a PDB allows further evictions when the evicted pods are replaced", async 
   const allows = (count: number) => () => budgets.get("default/web")?.status?.disruptionsAllowed === count;
   await cluster.until(allows(1), budgets);
   isQuick = false;
-  const names = [...cluster.pods.list()].map((pod) => pod.metadata.name!);
+  const names = [...cluster.pods.list()].map((pod) => pod.metadata.name);
   const answers = await Promise.all(names.map((name) => evict(cluster, name)));
   // Only one of the concurrent requests gets the last eviction.
   expect(answers.filter((each) => each === "evicted")).toHaveLength(1);
@@ -45,5 +45,5 @@ test("a PDB allows further evictions when the evicted pods are replaced", async 
   const sick = await cluster.until(() =>
     [...cluster.pods.list()].find(({ metadata, status }) => isNew(metadata.name) && status?.phase === "Running"),
   );
-  expect(await evict(cluster, sick.metadata.name!)).toBe("evicted");
+  expect(await evict(cluster, sick.metadata.name)).toBe("evicted");
 });

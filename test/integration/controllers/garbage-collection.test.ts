@@ -106,7 +106,7 @@ describe("the garbage collector", () => {
     await add("child", [await add("owner", [], held), other]);
     await remove("owner", "Orphan");
     const { collector } = await start();
-    await collector.reconcile((await api.get(secrets, "owner")).metadata.uid!);
+    await collector.reconcile((await api.get(secrets, "owner")).metadata.uid);
     expect(collector.writes).toEqual(["PATCH secrets/child", "PATCH secrets/owner"]);
     expect(await ownersOf("child")).toEqual([other]);
     expect((await api.get(secrets, "owner")).metadata).toMatchObject(held);
@@ -241,7 +241,7 @@ describe("the garbage collector", () => {
     const { collector, kinds } = await start();
     await collector.sync();
     kinds.removed!(servedDeployments, Promise.resolve());
-    await collector.reconcile(metadata.uid!);
+    await collector.reconcile(metadata.uid);
     expect(collector.writes).toEqual([]);
   });
 

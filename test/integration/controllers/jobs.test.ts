@@ -8,7 +8,7 @@ import { newPod, startFakeKubelet, setPodStatus, startCluster, type TestCluster 
 const { cronJobs, jobs } = resourceReferences;
 
 function newJob(name: string, spec: Partial<JobSpec> = {}): Draft<Job> {
-  const template = { spec: { ...newPod("p").spec!, restartPolicy: "Never" as const } };
+  const template = { spec: { ...newPod("p").spec, restartPolicy: "Never" as const } };
   return {
     apiVersion: "batch/v1",
     kind: "Job",
@@ -72,7 +72,7 @@ test("a Job's status lists failedIndexes, and deleting the Job releases its pods
   await cluster.client.create(jobs, newJob("long", { completions: 500, parallelism: 5 }));
   await cluster.until(() => (all.get("default/long")?.status?.succeeded ?? 0) > 5, all);
   await cluster.client.delete(jobs, { name: "long", namespace: "default" }, { propagationPolicy: "Background" });
-  const ofLong = () => [...cluster.pods.list()].filter((pod) => pod.metadata.name!.startsWith("long-"));
+  const ofLong = () => [...cluster.pods.list()].filter((pod) => pod.metadata.name.startsWith("long-"));
   await cluster.until(() => !all.get("default/long") && ofLong().length === 0, all, cluster.pods);
 });
 

@@ -27,10 +27,10 @@ test("a shutdown replaces the pods that fit elsewhere, exclusive ones only after
   });
   const { client } = cluster;
   const on = (node: string) => [...cluster.pods.list()].filter(({ spec }) => spec?.nodeName === node);
-  const find = (node: string, name: string) => on(node).find(({ metadata }) => metadata.name!.startsWith(name));
+  const find = (node: string, name: string) => on(node).find(({ metadata }) => metadata.name.startsWith(name));
   const isMarked = (pod: Pod | undefined) => isConditionTrue(pod?.status?.conditions, "DisruptionTarget");
   const report = ({ metadata }: Pod, status: object) =>
-    client.patch(pods, { name: metadata.name!, namespace: "default" }, { status }, ofStatus);
+    client.patch(pods, { name: metadata.name, namespace: "default" }, { status }, ofStatus);
 
   await addNode(cluster, newNode("a", {}, { gpu: "yes" }));
   const specs = {
@@ -70,7 +70,7 @@ test("a shutdown replaces the pods that fit elsewhere, exclusive ones only after
   expect(isShutDown(off)).toBeTrue();
   const evictedAtMs = (pod: Pod, node = off) => {
     const { spec } = withEffectiveTolerations(pod, node, () => undefined);
-    return evictionTimeMs(spec!.tolerations, [{ key: unreachableTaint, effect: "NoExecute" }], 0);
+    return evictionTimeMs(spec.tolerations, [{ key: unreachableTaint, effect: "NoExecute" }], 0);
   };
   expect(["bare", "pinned", "unfit"].map((name) => evictedAtMs(find("a", name)!))).toEqual([
     undefined,

@@ -30,7 +30,7 @@ async function start(replicas: number) {
   await client.create(deployments, { ...(deployment as Deployment), metadata: web });
   const all = () => [...cluster.pods.list()].filter(({ metadata }) => !metadata.deletionTimestamp);
   await until(() => all().filter(({ status }) => isConditionTrue(status?.conditions, "Ready")).length === replicas);
-  const left = new Set(all().map(({ metadata }) => metadata.name!));
+  const left = new Set(all().map(({ metadata }) => metadata.name));
   /** Tries all evictions at once, as kubectl does. Returns the number of pods that are left. */
   async function drain(): Promise<number> {
     await client.patch(nodes, { name: "old" }, { spec: { unschedulable: true } }, merge);
@@ -94,7 +94,7 @@ test("a rollout spreads replicas regardless of old pod placement and image local
   expect(
     cluster
       .all()
-      .map(({ spec }) => spec!.nodeName!)
+      .map(({ spec }) => spec.nodeName!)
       .sort(),
   ).toEqual(["new", "old"]);
 });

@@ -61,7 +61,7 @@ test("a rollout waits for free devices, and leaks no ResourceClaims", async () =
     });
   await cluster.until(() => running("example.test/app:1").length === 3);
   const patch = { spec: { template: { spec: { containers: [{ name: "c", image: "example.test/app:2" }] } } } };
-  const target = { name: created.metadata.name!, namespace: "default" };
+  const target = { name: created.metadata.name, namespace: "default" };
   await client.patch(resources.deployments, target, patch, { type: "strategic" });
   await cluster.until(() => running("example.test/app:2").length === 3 && [...pods.list()].length === 3);
   await cluster.until(() => [...claims.list()].length === 3, claims);
@@ -121,7 +121,7 @@ test("pods are evicted from a tainted device when the toleration of their claim 
     await client.create(resources.pods, newPod(name, { resourceClaims: [{ name: "gpu", resourceClaimName: name }] }));
   }
   const running = () =>
-    [...pods.list()].flatMap(({ metadata, status }) => (status?.phase === "Running" ? [metadata.name!] : []));
+    [...pods.list()].flatMap(({ metadata, status }) => (status?.phase === "Running" ? [metadata.name] : []));
   await cluster.until(() => running().length === 4);
   const slice = await client.get(resources.resourceSlices, { name: "n1" });
   const taints = [{ key: "gpu.example.com/broken", effect: "NoExecute" as const }];
@@ -175,7 +175,7 @@ test("a device is never allocated twice, and all devices are eventually released
   });
   await client.create(resources.resourceClaimTemplates, template);
   const remove = (pod: Pod | undefined, options = {}) =>
-    pod && client.delete(resources.pods, { name: pod.metadata.name!, namespace: "default" }, options).catch(() => {});
+    pod && client.delete(resources.pods, { name: pod.metadata.name, namespace: "default" }, options).catch(() => {});
   for (let at = 0; at < 60; at++) {
     await client.create(resources.pods, newPod(`p${at}`, { resourceClaims }));
     const there = [...pods.list()];
@@ -217,7 +217,7 @@ test("devices can be requested as extended resources of their class", async () =
   await addNode(cluster, { ...counting, status: { ...counting.status, capacity: amounts, allocatable: amounts } });
   await client.create(resources.pods, asking("counted", "example.com/nic"));
   const counted = await cluster.until(() => placed("counted"));
-  expect([counted.spec!.nodeName, counted.status?.extendedResourceClaimStatus]).toEqual(["n2", undefined]);
+  expect([counted.spec.nodeName, counted.status?.extendedResourceClaimStatus]).toEqual(["n2", undefined]);
   for (const name of ["explicit", "implicit"]) {
     await client.delete(resources.pods, { name, namespace: "default" }, { gracePeriodSeconds: 0 });
   }

@@ -145,7 +145,7 @@ test("the only replica is evicted when its replacement is ready", async () => {
     [...cluster.pods.list()].find(({ spec, status }) => spec?.nodeName === node && status?.podIP);
   await addNode(cluster, newNode("old"));
   await client.create(deployments, annotated(newDeployment("web", 1), { "kubun.dev/replace-before-eviction": "true" }));
-  const key = { ...name, name: (await until(() => podOn("old"))).metadata.name! };
+  const key = { ...name, name: (await until(() => podOn("old"))).metadata.name };
   const evict = () =>
     client.createSubresource(pods, key, "eviction", { apiVersion: "policy/v1", kind: "Eviction", metadata: key });
   await addNode(cluster, newNode("new"));

@@ -18,7 +18,7 @@ test("each ClusterIP has an IPAddress, which is deleted with its Service and not
   await using cluster = await startCluster();
   const { client } = cluster;
   const created = await client.create(services, newService("web"));
-  const name = created.spec!.clusterIP!;
+  const name = created.spec.clusterIP!;
   const address = await client.get(ipAddresses, { name });
   expect(address.spec?.parentRef).toEqual({ resource: "services", namespace: "default", name: "web" });
   await expect(client.delete(ipAddresses, { name })).rejects.toThrow("the Service default/web uses the address");

@@ -113,7 +113,7 @@ class TestNode {
     for (const pod of pods) {
       const { name, namespace, uid, deletionTimestamp } = pod.metadata;
       const remove = { gracePeriodSeconds: 0, preconditions: { uid } };
-      if (deletionTimestamp) await this.#cluster.client.delete(podResource, { name: name!, namespace }, remove);
+      if (deletionTimestamp) await this.#cluster.client.delete(podResource, { name: name, namespace }, remove);
       else if (pod.status?.phase !== "Running") await this.#startPod(pod);
     }
   }
@@ -359,7 +359,7 @@ test("pods pinned to an unreachable node are not evicted, unless their author or
     spec: { ...storage, resources: { requests: { storage: "1Gi" } } },
   });
   const deploy = (name: string, spec: Partial<PodSpec>, annotations: Record<string, string> = {}) => {
-    const template = { metadata: { labels: { app: name }, annotations }, spec: newPod(name, spec).spec! };
+    const template = { metadata: { labels: { app: name }, annotations }, spec: newPod(name, spec).spec };
     return client.create(deployments, newDeployment(name, 1, { template }));
   };
   const unreachable = { key: "node.kubernetes.io/unreachable", operator: "Exists", effect: "NoExecute" } as const;

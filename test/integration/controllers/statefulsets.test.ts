@@ -36,7 +36,7 @@ test("a StatefulSet creates pods in order with stable names and PVCs, and suppor
   const sets = cluster.informers.informer(statefulSets);
   const order: string[] = [];
   cluster.pods.subscribe(({ type, object }) => {
-    if (type !== "updated") order.push(`${type === "added" ? "+" : "-"}${object.metadata.name!.slice(3)}`);
+    if (type !== "updated") order.push(`${type === "added" ? "+" : "-"}${object.metadata.name.slice(3)}`);
   });
   const rolledOut = (replicas: number, image: string) =>
     cluster.until(
@@ -65,7 +65,7 @@ test("a StatefulSet creates pods in order with stable names and PVCs, and suppor
 
   const setImage = (version: number) =>
     updateWithRetry(client, statefulSets, created, (each) => {
-      each.spec!.template.spec!.containers[0]!.image = `example.test/db:${version}`;
+      each.spec.template.spec.containers[0]!.image = `example.test/db:${version}`;
       return each;
     });
   await setImage(2);
@@ -77,7 +77,7 @@ test("a StatefulSet creates pods in order with stable names and PVCs, and suppor
   expect(history.items.map((each) => each.revision).sort()).toEqual([2, 3]);
 
   order.length = 0;
-  await updateWithRetry(client, statefulSets, created, (each) => ({ ...each, spec: { ...each.spec!, replicas: 1 } }));
+  await updateWithRetry(client, statefulSets, created, (each) => ({ ...each, spec: { ...each.spec, replicas: 1 } }));
   await rolledOut(1, "1");
   expect(order.splice(0)).toEqual(["-2", "-1"]);
   const claims = await client.list(persistentVolumeClaims, { namespace: "default" });
@@ -104,7 +104,7 @@ test("PVCs are deleted according to persistentVolumeClaimRetentionPolicy", async
     }),
   );
   await cluster.until(() => names().length === 3, claims);
-  await updateWithRetry(client, statefulSets, created, (each) => ({ ...each, spec: { ...each.spec!, replicas: 2 } }));
+  await updateWithRetry(client, statefulSets, created, (each) => ({ ...each, spec: { ...each.spec, replicas: 2 } }));
   await cluster.until(() => names().length === 2, claims);
   expect(names()).toEqual(["data-db-0", "data-db-1"]);
   await client.delete(statefulSets, { name: "db", namespace: "default" }, { propagationPolicy: "Background" });

@@ -30,7 +30,7 @@ test("a token Secret is populated, and is deleted with its ServiceAccount", asyn
   const { metadata, data = {} } = await secretBecomes(cluster, "robot-token", (secret) =>
     secret?.data?.["token"] && secret ? secret : undefined,
   );
-  expect(metadata.annotations!["kubernetes.io/service-account.uid"]).toBe(account.metadata.uid!);
+  expect(metadata.annotations!["kubernetes.io/service-account.uid"]).toBe(account.metadata.uid);
   expect([text(data["namespace"]), text(data["ca.crt"])]).toEqual([namespace, testRootCa]);
   const [, payload = ""] = text(data["token"]).split(".");
   expect(JSON.parse(Buffer.from(payload, "base64url").toString())).toMatchObject({

@@ -78,7 +78,7 @@ describe("the PV binder", () => {
     expect(claim.status).toEqual({ phase: "Bound", accessModes: ["ReadWriteOnce"], capacity: { storage: "1Ki" } });
     const volume = await api.get(volumes, "v");
     expect(volume.metadata.annotations).toEqual({ own: "kept", ...onVolume });
-    expect([claim.spec!.volumeName, volume.spec!.claimRef!.uid]).toEqual(["v", metadata.uid]);
+    expect([claim.spec.volumeName, volume.spec.claimRef!.uid]).toEqual(["v", metadata.uid]);
   });
 
   const named = { spec: { volumeName: "v" } };
@@ -168,7 +168,7 @@ describe("the PV binder", () => {
     await addFree({ metadata: { name: "shared" }, spec: { accessModes: ["ReadWriteOnce", "ReadWriteMany"] } });
     await addFree({ spec: { capacity: { storage: "1Gi" } } });
     await new ControllerStepper(api, claimBinder).settle();
-    expect((await api.get(claims, "c")).spec!.volumeName).toBe("v");
+    expect((await api.get(claims, "c")).spec.volumeName).toBe("v");
   });
 
   test("assigns a new default StorageClass only to classless PVCs, and requests provisioning once", async () => {
@@ -356,7 +356,7 @@ describe("the local provisioner", () => {
     async (reclaimPolicy, finalizers) => {
       const { controller, name } = await provision({}, { reclaimPolicy });
       const volume = await api.get(volumes, name);
-      expect([localVolumeLocation(volume), volume.spec!.persistentVolumeReclaimPolicy]).toEqual([
+      expect([localVolumeLocation(volume), volume.spec.persistentVolumeReclaimPolicy]).toEqual([
         `m2/${name}`,
         reclaimPolicy,
       ]);

@@ -58,7 +58,7 @@ async function start(status?: VolumeMoveStatus, changes: object = {}) {
     return (await api.get(volumeMoves, "move")).status!;
   };
   await step();
-  return { controller, step, kubelet, faults, unique: metadata.uid!.slice(0, 8) };
+  return { controller, step, kubelet, faults, unique: metadata.uid.slice(0, 8) };
 }
 
 const place = (nodeName: string, directory: string, moving: string | null = null) =>

@@ -63,17 +63,17 @@ test("a default-StorageClass PVC is provisioned as a directory on its pod's node
   const claims = cluster.informers.informer(persistentVolumeClaims);
   const volumes = cluster.informers.informer(persistentVolumes);
   const created = await client.create(persistentVolumeClaims, newClaim("data"));
-  expect(created.spec!.storageClassName).toBe("local");
+  expect(created.spec.storageClassName).toBe("local");
   await updateWithRetry(client, persistentVolumeClaims, created, (each) => {
     each.metadata.annotations = { ...each.metadata.annotations, "volume.kubernetes.io/selected-node": "n1" };
     return each;
   });
   await cluster.until(() => claims.get("default/data")?.status?.phase === "Bound", claims);
-  const volume = volumes.get(claims.get("default/data")!.spec!.volumeName!)!;
+  const volume = volumes.get(claims.get("default/data")!.spec.volumeName!)!;
   expect(volume.spec).toMatchObject({ csi: { driver: "local.kubun.dev" }, persistentVolumeReclaimPolicy: "Delete" });
   // The disk is gone together with the node, so no kubelet has to delete the directory.
   await client.delete(persistentVolumeClaims, { name: "data", namespace: "default" });
-  await cluster.until(() => !volumes.get(volume.metadata.name!), volumes);
+  await cluster.until(() => !volumes.get(volume.metadata.name), volumes);
 });
 
 test("an ephemeral PVC is created and deleted with its pod", async () => {

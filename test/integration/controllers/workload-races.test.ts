@@ -15,7 +15,7 @@ const { controllerRevisions, cronJobs, daemonSets, deployments, jobs, nodes, pod
 const api = new SharedApiServer();
 const metadata = { name: "w" };
 const { selector, template } = newDeployment("w", 1).spec!;
-const jobSpec = { template: { spec: newPod("w", { restartPolicy: "Never" }).spec! } };
+const jobSpec = { template: { spec: newPod("w", { restartPolicy: "Never" }).spec } };
 
 test("suspending a Job counts no failure, even if its pod has just changed", async () => {
   await api.add(jobs, { metadata, spec: jobSpec });
@@ -117,7 +117,7 @@ test("a pod in another namespace cannot complete a Job", async () => {
   const owner = await api.add(jobs, { metadata, spec: jobSpec });
   await api.add(pods, {
     ...newPod("a"),
-    metadata: { ...impostorOf(owner, owner.spec!.selector!.matchLabels), finalizers: [trackingFinalizer] },
+    metadata: { ...impostorOf(owner, owner.spec.selector!.matchLabels), finalizers: [trackingFinalizer] },
     status: { phase: "Succeeded" },
   });
   await new ControllerStepper(api, jobController).settle();

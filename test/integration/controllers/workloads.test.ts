@@ -72,12 +72,12 @@ test("a Deployment is created, scaled, rolled out, rolled back and deleted", asy
   expect(original!.metadata.name).toBe(`web-${original!.metadata.labels!["pod-template-hash"]}`);
   expect(runningPods(cluster).every((pod) => isControlledBy(pod, original!))).toBe(true);
 
-  await updateWithRetry(client, deployments, created, (each) => ({ ...each, spec: { ...each.spec!, replicas: 5 } }));
+  await updateWithRetry(client, deployments, created, (each) => ({ ...each, spec: { ...each.spec, replicas: 5 } }));
   await untilRolledOut(cluster, "web", 5);
 
   const setImage = (image: string) =>
     updateWithRetry(client, deployments, created, (each) => {
-      each.spec!.template.spec!.containers[0]!.image = image;
+      each.spec.template.spec.containers[0]!.image = image;
       return each;
     });
   await setImage("example.test/app:2");
@@ -121,7 +121,7 @@ test("a rollout respects maxSurge and maxUnavailable, even when pods fail", asyn
   });
   for (const image of ["example.test/app:2", "example.test/app:3"]) {
     await updateWithRetry(client, deployments, created, (each) => {
-      each.spec!.template.spec!.containers[0]!.image = image;
+      each.spec.template.spec.containers[0]!.image = image;
       return each;
     });
   }
@@ -142,7 +142,7 @@ test("the Recreate strategy waits until all old pods are gone", async () => {
     generations.add([...hashes].sort().join("+"));
   });
   await updateWithRetry(client, deployments, created, (each) => {
-    each.spec!.template.spec!.containers[0]!.image = "example.test/app:2";
+    each.spec.template.spec.containers[0]!.image = "example.test/app:2";
     return each;
   });
   await untilRolledOut(cluster, "db", 2);
@@ -157,8 +157,8 @@ test("a paused Deployment creates no pods of a new template", async () => {
   const created = await client.create(deployments, newDeployment("web", 2));
   await untilRolledOut(cluster, "web", 2);
   await updateWithRetry(client, deployments, created, (each) => {
-    each.spec!.paused = true;
-    each.spec!.template.spec!.containers[0]!.image = "example.test/app:2";
+    each.spec.paused = true;
+    each.spec.template.spec.containers[0]!.image = "example.test/app:2";
     return each;
   });
   await cluster.until(() => {
@@ -167,7 +167,7 @@ test("a paused Deployment creates no pods of a new template", async () => {
     return progressing?.reason === "DeploymentPaused" && status?.observedGeneration === metadata.generation;
   });
   expect([...cluster.replicaSets.list()].length).toBe(1);
-  await updateWithRetry(client, deployments, created, (each) => ({ ...each, spec: { ...each.spec!, paused: false } }));
+  await updateWithRetry(client, deployments, created, (each) => ({ ...each, spec: { ...each.spec, paused: false } }));
   await untilRolledOut(cluster, "web", 2);
   expect([...cluster.replicaSets.list()].length).toBe(2);
 });
@@ -253,7 +253,7 @@ test("stale informers cause no duplicate objects", async () => {
 
   // Scaling down deletes exactly the surplus. Terminating pods are not deleted twice, and no other pods are deleted in
   // their place.
-  await updateWithRetry(client, deployments, created, (each) => ({ ...each, spec: { ...each.spec!, replicas: 4 } }));
+  await updateWithRetry(client, deployments, created, (each) => ({ ...each, spec: { ...each.spec, replicas: 4 } }));
   await untilRolledOut(cluster, "web", 4);
   await cluster.until(() => endpointsOf(slices) === 4, slices as never);
   expect(made.pods).toBe(10);

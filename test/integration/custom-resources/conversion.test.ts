@@ -41,7 +41,7 @@ beforeAll(async () => {
     request.on("end", () => {
       asked++;
       const { apiVersion, kind, request: review } = JSON.parse(body);
-      const answer = webhooks.get(request.url!.split("?")[0]!)!(review.objects, review.desiredAPIVersion);
+      const answer = webhooks.get(request.url!.split("?")[0])!(review.objects, review.desiredAPIVersion);
       response.end(JSON.stringify({ apiVersion, kind, response: { uid: review.uid, ...answer } }));
     });
   });

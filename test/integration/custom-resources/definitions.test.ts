@@ -166,7 +166,7 @@ describe("CRD deletion", () => {
     await cluster.api.call("POST", thingsPath(group), thing(group, "free"));
     const objects = await cluster.api.watch(thingsPath(group));
     expect(await objects.names(2)).toEqual(["ADDED free", "ADDED held"]);
-    const gone = deleteCrd(cluster, metadata.name!);
+    const gone = deleteCrd(cluster, metadata.name);
     const first = [await objects.next(), await objects.next()];
     expect(first.map((event) => [event!.type, event!.object.metadata.name]).sort()).toEqual([
       ["DELETED", "free"],

@@ -59,7 +59,7 @@ test("a custom resource preserves 64-bit integers in every version and format", 
   expect(await readText(path, "application/yaml")).toContain(`value: ${largest}\n`);
   expect(await readText(path, "application/json;as=Table;v=v1;g=meta.k8s.io")).toContain(`["read",${largest}]`);
   const events = (await read(`${path}?watch=1&fieldSelector=metadata.name=read`)).body!.getReader();
-  expect(createWatchDecoder().push((await events.read()).value!)).toMatchObject([{ object: { spec } }]);
+  expect(createWatchDecoder().push((await events.read()).value)).toMatchObject([{ object: { spec } }]);
   await events.cancel();
 });
 
@@ -130,7 +130,7 @@ test.each(["Deployment", "StatefulSet"])("a protobuf %s passes exact 64-bit inte
     () => [...pods.list()].find((each) => each.metadata.labels?.["name"] === name),
     pods,
   );
-  expect(await client.get(resourceReferences.pods, { namespace: "default", name: metadata.name! })).toMatchObject({
+  expect(await client.get(resourceReferences.pods, { namespace: "default", name: metadata.name })).toMatchObject({
     spec,
   });
   const bytes = await (await read(`${url}/${name}`, protobufMediaType)).bytes();

@@ -50,7 +50,7 @@ test("other servers start and stop serving a kind at the same time", async () =>
   expect(changed.body.spec).toEqual({ b: "2" });
 
   const last = await other.watch(`${thingsPath(group)}?resourceVersion=${changed.body.metadata.resourceVersion}`);
-  await deleteCrd(cluster, metadata.name!);
+  await deleteCrd(cluster, metadata.name);
   expect(await last.names(9)).toEqual(["DELETED one", "DELETED two"]);
   expect((await other.call("GET", thingsPath(group))).code).toBe(404);
 });
@@ -63,7 +63,7 @@ test("a server catches up on CRD changes after reconnecting", async () => {
   const { metadata } = await createCrd(cluster, thingCrd(gone, [crdVersion("v1", schema("a"))]));
   expect((await other.call("GET", thingsPath(gone))).code).toBe(200);
   watches.at(-1)!.fail();
-  await deleteCrd(cluster, metadata.name!);
+  await deleteCrd(cluster, metadata.name);
   await createCrd(cluster, thingCrd(come, [crdVersion("v1", schema("a"))]));
   // Lists wait until the server is up to date. Earlier requests use the old state.
   await other.call("GET", "/api/v1/namespaces");

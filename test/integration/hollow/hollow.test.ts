@@ -64,7 +64,7 @@ test("a Deployment runs on hollow nodes, scales down, and survives the loss of s
   const addresses = [...cluster.pods.list()].map((pod) => pod.status?.podIP);
   expect(new Set(addresses).size).toBe(100);
 
-  const lost = new Set([...cluster.pods.list()].slice(0, 2).map((pod) => pod.spec!.nodeName!));
+  const lost = new Set([...cluster.pods.list()].slice(0, 2).map((pod) => pod.spec.nodeName!));
   hollow.lose(lost);
   const isUnknown = (name: string) =>
     findCondition(cluster.nodes.get(name)?.status?.conditions, "Ready")?.status === "Unknown";

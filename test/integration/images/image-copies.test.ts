@@ -116,7 +116,7 @@ describe.skipIf(cannotRun(noRoot))("replicas of a loaded image", () => {
     const refusal = node("s2").shared.remove("web:1");
     await expect(refusal).rejects.toThrow(/too few other nodes.*agent delete clusterimage docker-io-library-web-1/);
     const [entry] = (await cluster.administrator.list(clusterImages)).items;
-    await cluster.administrator.delete(clusterImages, { name: entry!.metadata.name! });
+    await cluster.administrator.delete(clusterImages, { name: entry!.metadata.name });
     await until(() =>
       node("s2")
         .images.tags()

@@ -128,10 +128,10 @@ export async function startBackend(
       const wasComplete = text.includes("\r\n\r\n");
       text += bytes.toString("latin1");
       if (wasComplete || !text.includes("\r\n\r\n")) return;
-      const [first = "", ...lines] = text.split("\r\n\r\n", 1)[0]!.split("\r\n");
+      const [first = "", ...lines] = text.split("\r\n\r\n", 1)[0].split("\r\n");
       const [method = "", target = ""] = first.split(" ");
       const headers = lines.map((line): Header => [
-        line.split(":", 1)[0]!.toLowerCase(),
+        line.split(":", 1)[0].toLowerCase(),
         line.slice(line.indexOf(":") + 1).trim(),
       ]);
       seen.push({ method, target, headers: joined(headers), socket });

@@ -96,7 +96,7 @@ function send(head: string, { pair }: Credentials = {}): Promise<string> {
       socket.write(`${head}\r\nHost: x\r\nConnection: close\r\n\r\n`),
     );
     socket.on("data", (chunk) => (text += String(chunk)));
-    socket.on("end", () => resolve(text.split("\r\n")[0]!));
+    socket.on("end", () => resolve(text.split("\r\n")[0]));
     socket.on("error", reject);
   });
 }

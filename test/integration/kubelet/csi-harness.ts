@@ -34,7 +34,7 @@ export async function startCsiKubelet(spec: CSIDriverSpec = { attachRequired: fa
         metadata: claimName,
         spec: { ...shared, volumeName: "pv", resources: { requests: size } },
       });
-      const claimRef = { ...claimName, uid: claim.metadata.uid! };
+      const claimRef = { ...claimName, uid: claim.metadata.uid };
       await client.create(persistentVolumes, {
         metadata: { name: "pv" },
         spec: { ...shared, capacity: size, claimRef, ...volume },

@@ -59,7 +59,7 @@ async function startWithDriver() {
         known ??
         (await t.client.create(resources.resourceClaims, { metadata: where, spec: { devices: { requests } } }));
       const results = [{ request: "gpu", driver, pool: nodeName, device: "g0" }];
-      const reservedFor = users.map(({ metadata }) => ({ resource: "pods", name: metadata.name!, uid: metadata.uid! }));
+      const reservedFor = users.map(({ metadata }) => ({ resource: "pods", name: metadata.name, uid: metadata.uid }));
       const status = { allocation: { devices: { results } }, reservedFor };
       await t.client.update(resources.resourceClaims, { ...claim, status }, { subresource: "status" });
     },

@@ -289,7 +289,7 @@ test.skipIf(!canRun)("a pod's written bytes include those of its exited children
   await create("writer", { containers: [shell("head -c 8000000 /dev/zero > /f; sleep 900")] });
   await phase("writer", "Running");
   const host = createLinuxHost({ directory: harness.directory });
-  const uid = pods.get("default/writer")!.metadata.uid!;
+  const uid = pods.get("default/writer")!.metadata.uid;
   await eventually("the writes are counted", async () => (await host.writtenBytes(uid)) >= 8_000_000);
 });
 

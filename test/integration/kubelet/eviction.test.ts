@@ -126,7 +126,7 @@ describe("eviction", () => {
     node.runtime.setAvailable("nodefs.inodesFree", 0.01);
     await node.world.advance(minuteMs);
     await node.eventually(async () => (await node.runtime.listContainers()).length === 0);
-    expect((await node.pod("job"))?.status?.containerStatuses).toEqual(status!.containerStatuses!);
+    expect((await node.pod("job"))?.status?.containerStatuses).toEqual(status!.containerStatuses);
     expect((await node.pod("job"))?.status?.phase).toBe("Succeeded");
   });
 

@@ -171,6 +171,6 @@ describe("an in-place resize", () => {
     const options = { type: "strategic", subresource: "resize" } as const;
     const pod = await t.client.patch(resourceReferences.pods, { name: "p", namespace: "default" }, patch, options);
     expect(pod.metadata.labels).toBeUndefined();
-    expect(pod.spec!.containers[0]).toMatchObject({ image: "busybox:1.36", resources: size("200m", "64Mi") });
+    expect(pod.spec.containers[0]).toMatchObject({ image: "busybox:1.36", resources: size("200m", "64Mi") });
   });
 });

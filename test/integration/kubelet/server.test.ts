@@ -340,7 +340,7 @@ describe("port-forward", () => {
                   length === 126 ? 0 : 2,
                   length === 126 ? 2 : 6,
                 );
-          controller.enqueue((await reader.read(size))!);
+          controller.enqueue(await reader.read(size));
         },
       }),
       writable: new WritableStream({

@@ -32,7 +32,7 @@ async function persist(storage: Storage, key: string, value: string): Promise<vo
 
 async function lines(storage: Storage): Promise<string[]> {
   const { kvs } = await storage.range({ key: "k", rangeEnd: "l" });
-  return kvs.map((kv) => formatKeyValue(kv).split(" ")[0]!).sort();
+  return kvs.map((kv) => formatKeyValue(kv).split(" ")[0]).sort();
 }
 
 test("every member accepts writes; a killed leader is replaced, and catches up after its restart", async () => {

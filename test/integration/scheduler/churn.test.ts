@@ -27,8 +27,8 @@ test("high-priority pods do not wait for lower-priority pods", async () => {
   );
   await Promise.all([...others, ...important]);
   const placements = await cluster.until(() => {
-    const bound = [...pods.list()].filter(({ metadata, spec }) => metadata.name!.startsWith("high") && spec?.nodeName);
-    return bound.length === 10 && bound.map((pod) => pod.spec!.nodeName);
+    const bound = [...pods.list()].filter(({ metadata, spec }) => metadata.name.startsWith("high") && spec?.nodeName);
+    return bound.length === 10 && bound.map((pod) => pod.spec.nodeName);
   });
   expect(new Set(placements).size).toBe(10);
 });

@@ -50,7 +50,7 @@ test("a pod is scheduled where its claim can be allocated, and the allocation is
   expect(await nodeOf(cluster, "p")).toBe("n2");
   const claim = await getClaim(cluster, "two");
   expect(claim.metadata.finalizers).toEqual(["resource.kubernetes.io/delete-protection"]);
-  expect(claim.status?.reservedFor).toEqual([{ resource: "pods", name: "p", uid: pod.metadata.uid! }]);
+  expect(claim.status?.reservedFor).toEqual([{ resource: "pods", name: "p", uid: pod.metadata.uid }]);
   expect(claim.status?.allocation?.devices?.results).toEqual([
     { request: "gpu", driver: testDriver, pool: "n2", device: "gpu-0" },
     { request: "gpu", driver: testDriver, pool: "n2", device: "gpu-1" },
@@ -70,7 +70,7 @@ test("a device selector error on one node makes the pod unschedulable until that
   await client.create(resources.pods, using("p", "fast"));
   const { message } = await whyNot(cluster, "p", "CEL runtime error: no such key: fast");
   expect(message).toStartWith("0/2 nodes are available: claim default/fast, request gpu: selector #0");
-  await client.delete(resources.resourceSlices, { name: withoutAttribute[0]!.metadata.name! });
+  await client.delete(resources.resourceSlices, { name: withoutAttribute[0]!.metadata.name });
   expect(await nodeOf(cluster, "p")).toBe("n2");
 });
 

@@ -12,8 +12,7 @@ test("every pod is bound once, and no node is over-committed", async () => {
   for (const name of ["n1", "n2", "n3"]) await addNode(cluster, newNode(name));
   const placements = new Map<string, Set<string>>();
   pods.subscribe(({ object: { metadata, spec } }) => {
-    if (spec?.nodeName)
-      placements.set(metadata.name!, (placements.get(metadata.name!) ?? new Set()).add(spec.nodeName));
+    if (spec?.nodeName) placements.set(metadata.name, (placements.get(metadata.name) ?? new Set()).add(spec.nodeName));
   });
   const containers = [{ name: "c", image: "example.test/app:1", resources: { requests: { cpu: "900m" } } }];
   const names = Array.from({ length: 30 }, (_, at) => `p${at}`);

@@ -130,7 +130,7 @@ test("a high-priority pod preempts the lowest-priority pod, which gets a conditi
   await bound(cluster, "small");
   await client.create(resources.pods, asking("other", "3", { priorityClassName: "high" }));
   await bound(cluster, "other");
-  const nodeName = cluster.pods.get("default/small")!.spec!.nodeName!;
+  const nodeName = cluster.pods.get("default/small")!.spec.nodeName!;
   const events = cluster.informers.informer(resources.events);
   await client.create(resources.pods, asking("urgent", "2", { priorityClassName: "high" }));
   const waiting = await cluster.until(() => {

@@ -159,7 +159,7 @@ describe("createInformer", () => {
     server.items = [pod("a", 1)];
     informer.start();
     await informer.synced;
-    informer.subscribe(({ object }) => void late.push(object.metadata.name!));
+    informer.subscribe(({ object }) => void late.push(object.metadata.name));
     expect([seen, late]).toEqual([["added a"], ["a"]]);
     expect(world.logs.filter((each) => each.level === "error").length).toBe(1);
     informer.stop();

@@ -70,7 +70,7 @@ const hostnameLabel = "kubernetes.io/hostname";
 export const isLocalVolume = ({ spec }: Draft<PersistentVolume>): boolean => spec?.csi?.driver === localVolumeDriver;
 
 export const localDirectoryOf = ({ metadata, spec }: Manifest<PersistentVolume>): string =>
-  metadata.annotations?.[localVolumeAnnotations.directory] ?? spec!.csi!.volumeHandle;
+  metadata.annotations?.[localVolumeAnnotations.directory] ?? spec.csi!.volumeHandle;
 
 /** Returns an empty string for a volume that was created manually without a node. */
 export const localVolumeNodeOf = ({ spec }: Manifest<PersistentVolume>): string =>
@@ -138,8 +138,8 @@ export function newLocalVolume(
     kind: "PersistentVolume",
     metadata: { name, annotations: { "pv.kubernetes.io/provisioned-by": localVolumeDriver, ...annotations } },
     spec: {
-      accessModes: spec!.accessModes,
-      capacity: { storage: spec!.resources!.requests!["storage"]! },
+      accessModes: spec.accessModes,
+      capacity: { storage: spec.resources!.requests!["storage"]! },
       claimRef: {
         apiVersion: "v1",
         kind: "PersistentVolumeClaim",
@@ -152,16 +152,16 @@ export function newLocalVolume(
       nodeAffinity: volumeNodeAffinityFor(nodeName),
       persistentVolumeReclaimPolicy: reclaimPolicy,
       storageClassName:
-        metadata.annotations?.["volume.beta.kubernetes.io/storage-class"] ?? spec!.storageClassName ?? "",
-      volumeMode: spec!.volumeMode,
-      ...(spec!.volumeAttributesClassName && { volumeAttributesClassName: spec!.volumeAttributesClassName }),
+        metadata.annotations?.["volume.beta.kubernetes.io/storage-class"] ?? spec.storageClassName ?? "",
+      volumeMode: spec.volumeMode,
+      ...(spec.volumeAttributesClassName && { volumeAttributesClassName: spec.volumeAttributesClassName }),
     },
   };
 }
 
 /** Returns a new directory name for the volume. `unique` consists of lowercase letters and digits. */
 export const newVolumeDirectoryName = ({ spec }: Manifest<PersistentVolume>, unique: string): string =>
-  `${spec!.csi!.volumeHandle}.${unique}`;
+  `${spec.csi!.volumeHandle}.${unique}`;
 
 /** Reports whether the pod is unfinished and uses the claim that the volume is bound to. */
 export function usesVolume({ metadata, spec, status }: Pod, volume: Draft<PersistentVolume>): boolean {

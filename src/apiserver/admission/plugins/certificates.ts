@@ -21,7 +21,7 @@ export function isAuthorizedForSigner(
 ): Promise<boolean> {
   const { user } = request;
   const signer = signerOf(request);
-  const domain = signer.split("/", 1)[0]!;
+  const domain = signer.split("/", 1)[0];
   const onSigner = { type: "resource", verb, group, resource: "signers", namespace: "" } as const;
   return context.allows(user, { ...onSigner, name: signer }, { ...onSigner, name: `${domain}/*` });
 }

@@ -69,7 +69,7 @@ async function checkBinding(context: PluginContext, request: AdmissionRequest): 
 function resourceOf({ definitionOf }: PluginContext, paramKind: ParamKind | undefined) {
   if (!paramKind) return { group: "*", resource: "*" };
   const { apiVersion = "", kind = "" } = paramKind;
-  const group = apiVersion.includes("/") ? apiVersion.split("/")[0]! : "";
+  const group = apiVersion.includes("/") ? apiVersion.split("/")[0] : "";
   return { group, resource: definitionOf(apiVersion, kind)?.plural ?? "*" };
 }
 

@@ -85,7 +85,7 @@ function assign(pod: Pod, binding: Binding, nowMs: number): KubeObject {
   const { annotations, labels } = binding.metadata;
   if (annotations) pod.metadata.annotations = { ...pod.metadata.annotations, ...annotations };
   if (labels) pod.metadata.labels = { ...pod.metadata.labels, ...labels };
-  pod.spec!.nodeName = binding.target.name!;
+  pod.spec.nodeName = binding.target.name!;
   const now = formatTime(nowMs);
   const scheduled: PodCondition = { type: "PodScheduled", status: "True", lastTransitionTime: now };
   const conditions = setCondition(pod.status?.conditions, scheduled, now);

@@ -27,7 +27,7 @@ export async function handleLog(request: ResourceRequest): Promise<Response> {
   const container = containerOf(pod, parameters.get("container") ?? "");
   // A pod without a node has no logs.
   if (!pod.spec?.nodeName) return new Response("", { headers: { "content-type": "text/plain" } });
-  const target = await kubeletTargetOf(request.parts, pod.spec!.nodeName!);
+  const target = await kubeletTargetOf(request.parts, pod.spec.nodeName);
   const path = `/containerLogs/${encodeURIComponent(info.namespace)}/${encodeURIComponent(info.name)}/${encodeURIComponent(container)}`;
   const answer = await dialKubelet(target, () =>
     parts.kubelet.request(target, withPodUid(path, query, pod), { signal: context.request.signal }),
@@ -98,7 +98,7 @@ export async function handlePortForward(request: ResourceRequest): Promise<Respo
  * The UID is in the query, where other kubelet implementations ignore it. A mirror pod's UID is not its static pod's.
  */
 function withPodUid(path: string, query: URLSearchParams, pod: Pod): string {
-  return `${path}?${new URLSearchParams([...query, ["uid", isMirrorPod(pod) ? "" : pod.metadata.uid!]])}`;
+  return `${path}?${new URLSearchParams([...query, ["uid", isMirrorPod(pod) ? "" : pod.metadata.uid]])}`;
 }
 
 /** Forwards the client's handshake to the kubelet. If the kubelet accepts it, the two connections are spliced. */
@@ -106,7 +106,7 @@ async function relay(request: ResourceRequest, pod: Pod, path: string): Promise<
   const { parts, context } = request;
   if (!pod.spec?.nodeName) throw badRequest(`pod ${pod.metadata.name} does not have a host assigned`);
   if (!context.isUpgradable) throw badRequest("Upgrade request required");
-  const target = await kubeletTargetOf(request.parts, pod.spec!.nodeName!);
+  const target = await kubeletTargetOf(request.parts, pod.spec.nodeName);
   const headers = handshakeHeaders(context);
   const answer = await dialKubelet(target, () => parts.kubelet.upgrade(target, path, headers));
   if (answer instanceof Response) throw await kubeletError(answer);

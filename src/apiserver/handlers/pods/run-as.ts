@@ -24,7 +24,7 @@ export async function authorizeRunAs(
     throw refusal("choosing a user needs the permission to create pods in the namespace");
 
   const { metadata, spec } = structuredClone(pod);
-  const { containers, initContainers = [], ephemeralContainers = [], securityContext } = spec!;
+  const { containers, initContainers = [], ephemeralContainers = [], securityContext } = spec;
   const target = [...containers, ...initContainers, ...ephemeralContainers].find((each) => each.name === container)!;
   const runAsUser = idOf(userPart);
   if (runAsUser === 0 && (target.securityContext?.runAsNonRoot ?? securityContext?.runAsNonRoot))

@@ -15,7 +15,7 @@ export interface ProxyTargetName {
 export function parseProxyName(text: string, resource: string): ProxyTargetName {
   const parts = text.split(":");
   const [scheme, name, port] = parts.length === 3 ? parts : ["", ...parts];
-  if (!name || parts.length > 3 || !["", "http", "https"].includes(scheme!)) {
+  if (!name || parts.length > 3 || !["", "http", "https"].includes(scheme)) {
     throw badRequest(`invalid ${resource} request ${JSON.stringify(text)}`);
   }
   return { isTls: scheme === "https", name, port: port ?? "" };

@@ -71,7 +71,7 @@ export function decrementDisruptionBudget(budget: PodDisruptionBudget, pod: Pod,
       ...(allowed === 0 ? { conditions: setCondition(status.conditions, condition, now) } : {}),
       observedGeneration,
       disruptionsAllowed: allowed,
-      disruptedPods: { ...disruptedPods, [pod.metadata.name!]: now },
+      disruptedPods: { ...disruptedPods, [pod.metadata.name]: now },
     },
   };
 }

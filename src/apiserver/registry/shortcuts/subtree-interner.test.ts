@@ -18,7 +18,7 @@ test("objects with the same owner share identical subtrees", () => {
     spec: never;
   };
   expect(b).toEqual(owned("b", { spec: { list: [{ x: 1 }, { y: 2 }], node: "n1" } }) as never);
-  expect((b.spec as { list: object[] }).list[0]).toBe((a.spec as { list: object[] }).list[0]!);
+  expect((b.spec as { list: object[] }).list[0]).toBe((a.spec as { list: object[] }).list[0]);
 });
 
 test("interning never changes an object's content", () => {

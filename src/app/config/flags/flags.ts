@@ -464,7 +464,7 @@ type ValueOf<Flag> = Flag extends { readonly readList: (...parameters: never) =>
 export type FlagValues = { readonly [Name in keyof typeof nodeFlags]: ValueOf<(typeof nodeFlags)[Name]> };
 
 /** `--api-port <port>` → `--api-port` */
-export const flagName = ({ flag }: NodeFlag): string => flag.split(" ")[0]!;
+export const flagName = ({ flag }: NodeFlag): string => flag.split(" ")[0];
 
 /**
  * Converts `--api-port <port>` to `apiPort`, the key in the configuration file and in the parsed command-line options.

@@ -38,5 +38,5 @@ export function machineIpAddresses(): readonly string[] {
   if (process.platform !== "linux") return [];
   using route = new RouteSocket();
   const all = ipFamilies.filter(kernelSupportsFamily).flatMap((family) => route.addresses(family));
-  return all.map(({ address }) => address.split("/")[0]!);
+  return all.map(({ address }) => address.split("/")[0]);
 }

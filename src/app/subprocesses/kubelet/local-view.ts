@@ -53,8 +53,8 @@ function keepReporting(clock: Clock, { pods, others, report }: Sources): Cancel 
     const kubelet = kubeletEndpointOf(node);
     const answer = kubelet ? await tryConnect(kubelet) : "none";
     // A refused connection does not count, because a router without an uplink may send the reset.
-    if (answer === "accepted") reachable.add(node.metadata.name!);
-    else reachable.delete(node.metadata.name!);
+    if (answer === "accepted") reachable.add(node.metadata.name);
+    else reachable.delete(node.metadata.name);
   };
   let queue: Node[] = [];
   const probeNext = (): void => {

@@ -24,7 +24,7 @@ export function meshMemberOf(node: Node, clusterCidrs: readonly Cidr[]): MeshMem
   const podCidrs = spec?.podCIDRs ?? (spec?.podCIDR ? [spec.podCIDR] : []);
   if (addresses.length === 0 || podCidrs.length === 0) return undefined;
 
-  const name = metadata.name!;
+  const name = metadata.name;
   const isServer = metadata.labels?.[serverLabel] !== undefined;
   const paths = serverNetworkPathsOf(node).slice(0, serversMax);
   const translated = paths

@@ -19,7 +19,7 @@ export function summarizePeerPaths(self: MeshMember, paths: readonly AppliedPath
     return { encapsulation: hops[0].encapsulation, relay: relay?.name, mtu: routes[0]?.mtu, unencrypted };
   };
   return Array.from(Map.groupBy(paths, (path) => JSON.stringify(kindOf(path))).values(), (alike) => ({
-    ...kindOf(alike[0]!),
+    ...kindOf(alike[0]),
     nodes: alike.slice(0, namesMax).map(({ peer }) => peer.name),
     truncated: alike.length > namesMax,
   }))

@@ -28,7 +28,7 @@ export function startOutlierDetector(
   stack.defer(() => detector.stop());
   stack.defer(
     nodes.subscribe(({ type, object: node }) => {
-      const name = node.metadata.name!;
+      const name = node.metadata.name;
       if (name === config.nodeName) return;
       detector.setPeer(
         name,

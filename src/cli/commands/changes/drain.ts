@@ -105,7 +105,7 @@ async function planNodeDrain(
   const pins = await findNodePinnedPods(client, pods);
   const nodes = volumes.length + pins.size > 0 ? (await client.list(resourceReferences.nodes)).items : [];
   const isOwn = ({ metadata }: Node) => metadata.name === node;
-  const isTarget = (each: Node) => !drained.includes(each.metadata.name!) && canReceiveVolumes(each);
+  const isTarget = (each: Node) => !drained.includes(each.metadata.name) && canReceiveVolumes(each);
   return planDrain(pods, permissions, {
     pins,
     volumes,
@@ -124,7 +124,7 @@ interface Moves {
 
 /** Each move evicts its own pods. The remaining pods keep running if a move fails. */
 async function moveVolumes(io: Io, { client }: Session, { node, volumes, endMs, force }: Moves): Promise<void> {
-  const claims = new Map(volumes.map((volume) => [volume.metadata.name!, volumeDisplayName(volume)]));
+  const claims = new Map(volumes.map((volume) => [volume.metadata.name, volumeDisplayName(volume)]));
   for (const volumeName of claims.keys()) await startVolumeMove(client, { volumeName, sourceNodeName: node, force });
   const readMoves = async () => {
     if (performance.now() < endMs) return (await client.list(volumeMoves, {})).items;

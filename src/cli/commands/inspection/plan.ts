@@ -197,7 +197,7 @@ interface WorkloadSpec {
 function boundFor(pod: Pod, nodeName: string): Pod {
   const matchFields = [{ key: "metadata.name", operator: "In" as const, values: [nodeName] }];
   const nodeAffinity = { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [{ matchFields }] } };
-  return { ...pod, spec: { ...pod.spec!, affinity: { ...pod.spec!.affinity, nodeAffinity } } };
+  return { ...pod, spec: { ...pod.spec, affinity: { ...pod.spec.affinity, nodeAffinity } } };
 }
 
 function formatOutcomes(rows: readonly PlannedOutcome[]): string {

@@ -187,7 +187,7 @@ async function vacate(io: Io, leaving: Leaving): Promise<void> {
 
 async function moveVolumes(io: Io, { dataDirectory, timeoutMs }: Leaving): Promise<void> {
   const names = (await callAdminSocket({ dataDirectory, signal: io.signal }, "startVolumeMoves")).map(
-    ({ metadata }) => metadata.name!,
+    ({ metadata }) => metadata.name,
   );
   if (
     await waitForVolumeMoves(

@@ -87,11 +87,11 @@ export const certificateApprover = defineController({
       [...requests.list()]
         .filter((request) => !hasCondition(request, "Approved") && !hasCondition(request, "Denied"))
         .filter(({ spec }) => isGone || spec.username === `system:node:${name}`)
-        .map(({ metadata }) => metadata.name!);
+        .map(({ metadata }) => metadata.name);
     return {
       watches: [
         watchChanges(nodes, ({ type, object }, enqueue) =>
-          requestsOf(object.metadata.name!, type === "deleted").forEach(enqueue),
+          requestsOf(object.metadata.name, type === "deleted").forEach(enqueue),
         ),
       ],
       async reconcile(request) {

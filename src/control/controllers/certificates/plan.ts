@@ -150,7 +150,7 @@ export function isValidServingCsr(
   const others = new Set<string>();
   for (const { metadata, status } of nodes) {
     const names = requested.commonName === nodePrefix + metadata.name ? own : others;
-    names.add(metadata.name!);
+    names.add(metadata.name);
     for (const { address } of status?.addresses ?? []) names.add(address);
   }
   const isOwn = (name: string): boolean => own.has(name) && !others.has(name);

@@ -26,7 +26,7 @@ export const clusterRoleAggregationController = defineController({
   ],
   setUp({ client }, roles) {
     const aggregated = () =>
-      [...roles.list()].flatMap(({ metadata, aggregationRule }) => (aggregationRule ? [metadata.name!] : []));
+      [...roles.list()].flatMap(({ metadata, aggregationRule }) => (aggregationRule ? [metadata.name] : []));
     return {
       watches: [watch(roles, aggregated)],
       async reconcile(role) {

@@ -9,7 +9,7 @@ export function planAggregatedRules(role: ClusterRole, all: Iterable<ClusterRole
   // Sort by name so that the result is deterministic.
   const others = [...all]
     .filter(({ metadata }) => metadata.name !== role.metadata.name)
-    .sort((a, b) => (a.metadata.name! < b.metadata.name! ? -1 : 1));
+    .sort((a, b) => (a.metadata.name < b.metadata.name ? -1 : 1));
   const matching = selectors.flatMap((each) =>
     others.filter(({ metadata }) => selectorMatches(each, metadata.labels ?? {})),
   );

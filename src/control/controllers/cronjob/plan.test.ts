@@ -107,7 +107,7 @@ test("keeps finished Jobs up to the history limits, and reports their results", 
   const active = [{ name: jobFor("10:40:00"), uid: "uid-10:40:00" }];
   const status = { lastScheduleTime: "2026-12-17T11:00:00Z", active };
   const plan = planCronJob({ cronJob: cronJob({ suspend: true }, status), jobs, nowMs: at("11:05:00") });
-  expect(plan.remove.map((each) => each.metadata.name!)).toEqual([jobFor("10:10:00"), jobFor("10:50:00")]);
+  expect(plan.remove.map((each) => each.metadata.name)).toEqual([jobFor("10:10:00"), jobFor("10:50:00")]);
   expect(plan.status).toEqual({ ...status, active: undefined, lastSuccessfulTime: "2026-12-17T10:40:05Z" } as never);
   expect(plan.events.map((each) => each.message)).toEqual([
     `Saw completed job: ${jobFor("10:40:00")}, condition: Complete`,

@@ -225,7 +225,7 @@ function surplusJobs({ cronJob, jobs }: CronJobInput): readonly Job[] {
 function byStart(a: Job, b: Job): number {
   const left = parseTime(a.status?.startTime) ?? Infinity;
   const right = parseTime(b.status?.startTime) ?? Infinity;
-  return left === right ? (a.metadata.name! < b.metadata.name! ? -1 : 1) : left < right ? -1 : 1;
+  return left === right ? (a.metadata.name < b.metadata.name ? -1 : 1) : left < right ? -1 : 1;
 }
 
 function planStatus({ cronJob, jobs }: CronJobInput, running: readonly Job[]): CronJobStatus {

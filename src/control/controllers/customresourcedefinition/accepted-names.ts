@@ -104,6 +104,6 @@ export class AcceptedNames {
   }
 
   #set({ metadata, spec, status }: CustomResourceDefinition, settled: string | undefined): void {
-    this.#known.set(metadata.name!, { group: spec.group, names: status?.acceptedNames ?? {}, settled });
+    this.#known.set(metadata.name, { group: spec.group, names: status?.acceptedNames ?? {}, settled });
   }
 }

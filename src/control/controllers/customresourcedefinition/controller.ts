@@ -71,7 +71,7 @@ function setUp({ client, world, informers }: ControllerContext): ControllerImple
     if (written) accepted.settle(written);
   }
 
-  const changes = watch(definitions, ({ metadata }) => [metadata.name!]);
+  const changes = watch(definitions, ({ metadata }) => [metadata.name]);
   const start = (add: (key: string) => void) => {
     enqueue = add;
     return changes.start(add);

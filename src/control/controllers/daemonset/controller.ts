@@ -94,7 +94,7 @@ export const daemonSetController = defineController({
         if (failure) throw failure.error;
         const hashes = new Set(members.map(({ metadata }) => metadata.labels?.[podRevisionLabel]));
         const inUse = all.filter((each) => each === update || hashes.has(hashOfRevision(each)));
-        await history.truncate(daemonSet, all, new Set(inUse.map(({ metadata }) => metadata.name!)));
+        await history.truncate(daemonSet, all, new Set(inUse.map(({ metadata }) => metadata.name)));
         const waits = [plan.requeueAfterMs, failures.nextMs(key)].filter((each) => each !== undefined);
         return waits.length > 0 ? { requeueAfterMs: Math.min(...waits) } : undefined;
       },

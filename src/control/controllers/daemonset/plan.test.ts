@@ -60,7 +60,7 @@ function next(nodes: string, spec: Partial<DaemonSet["spec"]> = {}, input: Parti
     ...input,
   });
   const made = plan.create.map((pod) => `+${targetNodeOf(pod)!.slice(1)}`);
-  return [...made, ...plan.remove.map((pod) => `-${pod.metadata.name!.slice(0, 2)}`)].join(" ");
+  return [...made, ...plan.remove.map((pod) => `-${pod.metadata.name.slice(0, 2)}`)].join(" ");
 }
 
 const rolling = (rollingUpdate: { maxSurge?: number | string; maxUnavailable?: number | string }) =>

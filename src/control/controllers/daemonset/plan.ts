@@ -68,7 +68,7 @@ function nodeStatesOf({ daemonSet, nodes, pods }: DaemonSetInput): readonly Node
   const present = pods.filter((pod) => !(isTerminating(pod) && isPodTerminal(pod)));
   const byNode = Map.groupBy(present.sort(bySeniority), targetNodeOf);
   return nodes.map((node) => {
-    const nodeName = node.metadata.name!;
+    const nodeName = node.metadata.name;
     return { nodeName, pods: byNode.get(nodeName) ?? [], ...daemonPodPlacementOn(node, daemonSet) };
   });
 }
@@ -204,5 +204,5 @@ function byAge({ metadata: a }: Pod, { metadata: b }: Pod): number {
   const left = a.creationTimestamp ?? "";
   const right = b.creationTimestamp ?? "";
   if (left !== right) return left < right ? -1 : 1;
-  return a.name! < b.name! ? -1 : 1;
+  return a.name < b.name ? -1 : 1;
 }

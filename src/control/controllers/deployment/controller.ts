@@ -58,7 +58,7 @@ export const deploymentController = defineController({
       const { uid, namespace } = deployment.metadata;
       const claim = claimChildren(deployment, selectorFromLabelSelector(deployment.spec?.selector), [
         ...childrenOf(replicaSets, { namespace, uid }),
-        ...replicaSets.byIndex(orphansByNamespace, namespace!),
+        ...replicaSets.byIndex(orphansByNamespace, namespace),
       ]);
       const changed = await adoptAndRelease({
         client,
@@ -81,7 +81,7 @@ export const deploymentController = defineController({
 
     function keysForReplicaSet(replicaSet: ReplicaSet): string[] {
       const controller = controllerOf(replicaSet);
-      const namespace = replicaSet.metadata.namespace!;
+      const namespace = replicaSet.metadata.namespace;
       if (controller) return controller.kind === "Deployment" ? [`${namespace}/${controller.name}`] : [];
       return deployments
         .byIndex(byNamespace, namespace)
@@ -96,7 +96,7 @@ export const deploymentController = defineController({
     function keysForPod(pod: Pod): string[] {
       const controller = controllerOf(pod);
       if (controller?.kind !== "ReplicaSet") return [];
-      const namespace = pod.metadata.namespace!;
+      const namespace = pod.metadata.namespace;
       const replicaSet = replicaSets.get(`${namespace}/${controller.name}`);
       const owner = replicaSet && controllerOf(replicaSet);
       const key = `${namespace}/${owner?.name}`;

@@ -117,19 +117,19 @@ class Simulation {
     this.deployment = {
       ...this.deployment,
       metadata: { ...metadata, generation: metadata.generation! + 1 },
-      spec: { ...spec!, ...change },
+      spec: { ...spec, ...change },
     };
   }
 
   setImage(image: string): void {
-    const template = structuredClone(this.deployment.spec!.template);
-    template.spec!.containers[0]!.image = image;
+    const template = structuredClone(this.deployment.spec.template);
+    template.spec.containers[0]!.image = image;
     this.changeSpec({ template });
   }
 
   get sizes(): Record<string, number> {
     return Object.fromEntries(
-      this.replicaSets.map((each) => [each.spec!.template!.spec!.containers[0]!.image!, replicasOf(each)]),
+      this.replicaSets.map((each) => [each.spec.template!.spec!.containers[0]!.image!, replicasOf(each)]),
     );
   }
 
@@ -208,7 +208,7 @@ describe("rolling update", () => {
           }
         }
         simulation.settle();
-        const image = simulation.deployment.spec!.template.spec!.containers[0]!.image!;
+        const image = simulation.deployment.spec.template.spec.containers[0]!.image!;
         expect(simulation.sizes[image] ?? 0).toBe(replicas);
         expect(totalReplicas(simulation.replicaSets)).toBe(replicas);
         expect(simulation.condition("Progressing")?.reason).toBe("NewReplicaSetAvailable");

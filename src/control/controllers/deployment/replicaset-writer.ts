@@ -29,7 +29,7 @@ export class ReplicaSetWriter {
    * Returns false if the rest of the plan must be skipped because the name is taken or the namespace is terminating.
    */
   async create(key: string, deployment: Deployment, wanted: Manifest<ReplicaSet>): Promise<boolean> {
-    const name = wanted.metadata.name!;
+    const name = wanted.metadata.name;
     try {
       const created = await this.#of.client.create(replicaSetResource, wanted);
       this.#of.written.wrote(key, created.metadata.resourceVersion);
@@ -67,7 +67,7 @@ export class ReplicaSetWriter {
    */
   async #resolveCollision(deployment: Deployment, wanted: Manifest<ReplicaSet>): Promise<void> {
     const { name, namespace } = wanted.metadata;
-    const present = await this.#of.client.get(replicaSetResource, { name: name!, namespace });
+    const present = await this.#of.client.get(replicaSetResource, { name: name, namespace });
     const isSameTemplate = semanticallyEqual(present.spec?.template, wanted.spec?.template);
     if (isSameTemplate && isControlledBy(present, deployment)) return;
     const { conditions = [], collisionCount = 0, ...status } = deployment.status ?? {};

@@ -77,7 +77,7 @@ export function newReplicaSet(deployment: Deployment, revision: bigint): Manifes
     apiVersion: "apps/v1",
     kind: "ReplicaSet",
     metadata: {
-      name: `${name!.slice(0, nameLengthMax - hash.length - 1)}-${hash}`,
+      name: `${name.slice(0, nameLengthMax - hash.length - 1)}-${hash}`,
       namespace,
       labels,
       annotations: annotationsFor(deployment, {}, revision),
@@ -104,7 +104,7 @@ export function withRevisionAnnotations(
     semanticallyEqual(annotations, replicaSet.metadata.annotations, "annotations") &&
     (replicaSet.spec?.minReadySeconds ?? 0) === minReadySeconds;
   if (isSame) return replicaSet;
-  const spec = { ...replicaSet.spec!, minReadySeconds };
+  const spec = { ...replicaSet.spec, minReadySeconds };
   return { ...replicaSet, metadata: { ...replicaSet.metadata, annotations }, spec };
 }
 

@@ -23,7 +23,7 @@ export function compareAge(a: Manifest<ReplicaSet>, b: Manifest<ReplicaSet>): nu
   const left = a.metadata.creationTimestamp ?? "";
   const right = b.metadata.creationTimestamp ?? "";
   if (left !== right) return left < right ? -1 : 1;
-  return a.metadata.name! < b.metadata.name! ? -1 : 1;
+  return a.metadata.name < b.metadata.name ? -1 : 1;
 }
 
 export function isRollingUpdate(deployment: Deployment): boolean {
@@ -189,6 +189,6 @@ export function scaledReplicaSet(
   return {
     ...replicaSet,
     metadata: { ...replicaSet.metadata, annotations },
-    spec: { ...replicaSet.spec!, replicas },
+    spec: { ...replicaSet.spec, replicas },
   };
 }

@@ -55,7 +55,7 @@ export const endpointSliceController = defineController({
     /** Endpoints include their node's zone. Other node updates, such as heartbeats, are ignored. */
     const zoneChanges = watchChanges(nodes, (change, enqueue) => {
       if (change.type === "updated" && zoneOf(change.old) === zoneOf(change.object)) return;
-      const affected = pods.byIndex(byNodeName, change.object.metadata.name!);
+      const affected = pods.byIndex(byNodeName, change.object.metadata.name);
       for (const key of affected.flatMap(selections.keysFor)) enqueue(key);
     });
 

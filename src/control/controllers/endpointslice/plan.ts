@@ -42,8 +42,8 @@ export function planSlices(input: EndpointSliceInput): SlicePlan & { readonly hi
   const isOwn = (slice: EndpointSlice) =>
     service.metadata.deletionTimestamp || slice.metadata.deletionTimestamp || isControlledBy(slice, service);
   const plan = distributeEndpoints(groups, slices.filter(isOwn), {
-    name: service.metadata.name!,
-    namespace: service.metadata.namespace!,
+    name: service.metadata.name,
+    namespace: service.metadata.namespace,
     labels: labelsFor(service),
     families: serviceIpFamiliesOf(service),
     ownerReferences: [newControllerRef(service, { apiVersion: "v1", kind: "Service" })],
@@ -106,14 +106,14 @@ function labelsFor(service: Service): Record<string, string> {
   const { [headlessLabel]: _, ...labels } = service.metadata.labels ?? {};
   return {
     ...labels,
-    [serviceNameLabel]: service.metadata.name!,
+    [serviceNameLabel]: service.metadata.name,
     [managedByLabel]: sliceControllerName,
     ...(isHeadless(service) ? { [headlessLabel]: "" } : {}),
   };
 }
 
 function byName(a: Pod, b: Pod): number {
-  return a.metadata.name! < b.metadata.name! ? -1 : 1;
+  return a.metadata.name < b.metadata.name ? -1 : 1;
 }
 
 /**

@@ -48,7 +48,7 @@ test("pods that were selected before the Service lost its selector are not mirro
 });
 
 test("only Endpoints of Services without selector are mirrored", () => {
-  const { selector: _, ...withoutSelector } = testService().spec!;
+  const { selector: _, ...withoutSelector } = testService().spec;
   const service = { ...testService(), spec: withoutSelector };
   const withMetadata = (metadata: object) => ({ ...endpoints, metadata: { ...endpoints.metadata, ...metadata } });
   expect(isMirrored(endpoints, service)).toBe(true);

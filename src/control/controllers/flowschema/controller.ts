@@ -21,7 +21,7 @@ export const flowSchemaController = defineController({
     const schemasWith = ({ metadata }: { readonly metadata: { readonly name?: string } }) =>
       [...schemas.list()]
         .filter(({ spec }) => spec?.priorityLevelConfiguration.name === metadata.name)
-        .map((schema) => schema.metadata.name!);
+        .map((schema) => schema.metadata.name);
     return {
       watches: [watch(levels, schemasWith)],
       async reconcile(schema) {

@@ -48,7 +48,7 @@ export class OwnerStateCache {
   }
 
   #resourceOf({ apiVersion, kind }: OwnerReference): DiscoveredResource | undefined {
-    const group = apiVersion.includes("/") ? apiVersion.split("/")[0]! : "";
+    const group = apiVersion.includes("/") ? apiVersion.split("/")[0] : "";
     return this.#resources.get(idOf({ group, kind }));
   }
 

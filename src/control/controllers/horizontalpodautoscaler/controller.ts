@@ -160,7 +160,7 @@ class Scaler {
 
     const readings: MetricReading[] = [];
     // Read sequentially so that an autoscaler with a thousand metrics cannot flood the metrics servers.
-    for (const metric of autoscaler.spec!.metrics ?? []) {
+    for (const metric of autoscaler.spec.metrics ?? []) {
       readings.push(await readMetric(this.#context, metric, { namespace, selector }));
     }
     const step = this.#step(key, autoscaler, scale.spec?.replicas ?? 0);
@@ -200,7 +200,7 @@ class Scaler {
   #step(key: string, { spec }: HorizontalPodAutoscaler, replicas: number) {
     const atMs = this.#context.world.clock.monotonicMs();
     const history = this.#histories.get(key) ?? { recommendations: [{ atMs, replicas }], changes: [] };
-    return { spec: spec!, history, replicas, atMs };
+    return { spec: spec, history, replicas, atMs };
   }
 
   #warn(autoscaler: HorizontalPodAutoscaler, type: string, reason: string, message: string): HpaCondition {

@@ -51,7 +51,7 @@ const defaultTolerance = "0.1";
 
 /** Returns the plan for a target that is paused or outside the replica range, or undefined if metrics are needed. */
 export function planWithoutMetrics({ spec, status }: HorizontalPodAutoscaler, replicas: number) {
-  const { minReplicas = 1, maxReplicas } = spec!;
+  const { minReplicas = 1, maxReplicas } = spec;
   const plan = (to: number, reason: string): AutoscalerPlan => ({ replicas: to, reason, conditions: [] });
   // A user who sets the replicas to zero pauses the autoscaler (KEP-2021).
   if (replicas === 0 && !isConditionTrue(status?.conditions, "ScaledToZero")) {
@@ -69,7 +69,7 @@ export function planWithoutMetrics({ spec, status }: HorizontalPodAutoscaler, re
  */
 export function planAutoscaler(input: AutoscalerInput): AutoscalerPlan {
   const { autoscaler, replicas, presentReplicas, pods, readings, nowMs } = input;
-  const { metrics: specs = [], behavior } = autoscaler.spec!;
+  const { metrics: specs = [], behavior } = autoscaler.spec;
   const toleranceOf = (text = defaultTolerance): number => milliValueOf(text) / 1000;
   const tolerance = {
     down: toleranceOf(behavior?.scaleDown?.tolerance),
@@ -91,7 +91,7 @@ export function planAutoscaler(input: AutoscalerInput): AutoscalerPlan {
     return { metrics, warnings, conditions: [["ScalingActive", false, first.reason, message]] };
   }
   const { spec, recommended } = highest!;
-  const step = { ...input, spec: autoscaler.spec! };
+  const step = { ...input, spec: autoscaler.spec };
   const stable = stabilizeRecommendation(recommended, step);
   const limited = applyScalingLimits(stable, step);
   const found = `the HPA was able to successfully calculate a replica count from ${nameOf(spec)}`;

@@ -111,7 +111,7 @@ function fromPods(
         ? milliValueOf(target.averageValue!)
         : requestOf(pod, resource!, metric.containerResource?.container);
     if (typeof base !== "number") return base;
-    const sample = samples.get(pod.metadata.name!);
+    const sample = samples.get(pod.metadata.name);
     const isStarting = pod.status?.phase === "Pending" || (resource === "cpu" && isCpuOfStart(pod, sample, nowMs));
     groups[isStarting ? "starting" : sample ? "measured" : "missing"].push({ milli: sample?.milli ?? 0, base });
   }

@@ -18,7 +18,7 @@ export async function readScaleTarget(
   kinds: ServedKinds,
   of: HorizontalPodAutoscaler,
 ): Promise<ScaleTarget> {
-  const reference = of.spec!.scaleTargetRef;
+  const reference = of.spec.scaleTargetRef;
   await kinds.ready;
   const resource = kinds.findKind(reference) as ResourceReference<Scale> | undefined;
   // A namespaced autoscaler must not scale a cluster-scoped object.
@@ -61,7 +61,7 @@ export class HpaSelectorIndex {
       : this.#pods.byIndex(byNamespace, namespace);
     const pods = near.filter(({ metadata }) => selectorMatches(selector, metadata.labels));
     this.forget(key);
-    const uids = pods.map(({ metadata }) => metadata.uid!);
+    const uids = pods.map(({ metadata }) => metadata.uid);
     const [rival] = uids.flatMap((uid) => this.#keys.get(uid)?.values().next().value ?? []);
     this.#uids.set(key, uids);
     for (const uid of uids) this.#keys.set(uid, (this.#keys.get(uid) ?? new Set<string>()).add(key));

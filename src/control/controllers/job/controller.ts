@@ -52,7 +52,7 @@ export const jobController = defineController({
     const writtenStatuses = createWriteTracker(jobs);
     const recentFailures = new Map<string, RecentFailures>();
     jobs.subscribe(({ type, object }) => {
-      if (type === "deleted") recentFailures.delete(object.metadata.uid!);
+      if (type === "deleted") recentFailures.delete(object.metadata.uid);
     });
 
     /** Succeeds even if the pod has changed. A surplus pod that kept its finalizer would count as a failure. */
@@ -66,7 +66,7 @@ export const jobController = defineController({
       memories: [podControl.written, writtenStatuses],
       async reconcile(job, key) {
         if ((job.spec?.managedBy ?? ownName) !== ownName || podControl.hasPendingDeletions(job)) return;
-        const uid = job.metadata.uid!;
+        const uid = job.metadata.uid;
         // A finished Job neither adopts nor releases pods.
         const owned = isJobFinished(job) ? childrenOf(pods, job.metadata) : await ownedPods.of(key, job);
         const plan = planJob({ job, pods: owned, recentFailures: recentFailures.get(uid), nowMs: world.clock.now() });

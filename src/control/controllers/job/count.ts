@@ -59,7 +59,7 @@ export function countPods(job: Job, pods: readonly Pod[], outcome: "Complete" | 
   const completions = spec?.completions ?? 0;
   const indexed = isIndexedJob(job);
   const stored = status.uncountedTerminatedPods ?? {};
-  const tracked = new Map(pods.filter(hasTrackingFinalizer).map((pod) => [pod.metadata.uid!, pod]));
+  const tracked = new Map(pods.filter(hasTrackingFinalizer).map((pod) => [pod.metadata.uid, pod]));
   const storedIndexes = indexed ? readIndexes(status.completedIndexes, completions) : new Set<number>();
   const completedIndexes = new Set(storedIndexes);
   const failedIndexes = readIndexes(status.failedIndexes, completions);
@@ -103,7 +103,7 @@ export function countPods(job: Job, pods: readonly Pod[], outcome: "Complete" | 
   const awaitingRetry = lastFailedPods(job, isEnding ? [] : pods, completedIndexes.union(failedIndexes));
   const held = new Set(awaitingRetry.values());
   const failed = settled.failed + listed.failed.length + newlyFailed.length;
-  for (const pod of newlyFailed) if (!held.has(pod)) listed.failed.push(pod.metadata.uid!);
+  for (const pod of newlyFailed) if (!held.has(pod)) listed.failed.push(pod.metadata.uid);
   const uncounted = {
     succeeded: listed.succeeded.slice(0, uncountedMax),
     failed: listed.failed.slice(0, uncountedMax),

@@ -40,7 +40,7 @@ export function newJobPod(job: Job, of: IndexToRun | undefined): Draft<Pod> {
     ...(of.ignored ? { [ignoredCountAnnotation]: String(of.ignored) } : {}),
   };
   const labels = { ...metadata.labels, [indexAnnotation]: index };
-  const generateName = `${name!.slice(0, generateNameLengthMax - `-${index}-`.length)}-${index}-`;
+  const generateName = `${name.slice(0, generateNameLengthMax - `-${index}-`.length)}-${index}-`;
   const spec = pod.spec!;
   return {
     ...pod,

@@ -51,7 +51,7 @@ class Play {
         const isEnded = plan.deleteCounted.some((each) => each.metadata.uid === this.pods[index]?.metadata.uid);
         return isEnded ? { ...pod, metadata: { ...pod.metadata, deletionTimestamp } } : pod;
       })
-      .filter((pod) => !pod.metadata.deletionTimestamp || pod.metadata.finalizers!.length > 0);
+      .filter((pod) => !pod.metadata.deletionTimestamp || pod.metadata.finalizers.length > 0);
     for (const made of plan.create) {
       const name = `p${this.#made++}`;
       const { labels = {}, annotations = {}, finalizers: held } = made.metadata;
@@ -67,7 +67,7 @@ class Play {
     this.nowMs += second;
     const finishedAt = formatTime(this.nowMs);
     this.pods = this.pods.map((pod) => {
-      const isMeant = pod.status!.phase === "Running" && (names?.includes(pod.metadata.name!) ?? true);
+      const isMeant = pod.status!.phase === "Running" && (names?.includes(pod.metadata.name) ?? true);
       if (!isMeant) return pod;
       const terminated = { exitCode, finishedAt };
       const state = { name: "c", ready: false, restartCount: 0, image: "", imageID: "", state: { terminated } };
@@ -83,9 +83,7 @@ class Play {
 
   get active(): string[] {
     const running = this.pods.filter((pod) => pod.status!.phase === "Running" && !pod.metadata.deletionTimestamp);
-    return running.map(
-      (pod) => pod.metadata.labels?.["batch.kubernetes.io/job-completion-index"] ?? pod.metadata.name!,
-    );
+    return running.map((pod) => pod.metadata.labels?.["batch.kubernetes.io/job-completion-index"] ?? pod.metadata.name);
   }
 
   get is(): string {
@@ -161,7 +159,7 @@ test("activeDeadlineSeconds fails the Job, measured from when it was last resume
   const play = new Play({ activeDeadlineSeconds: 60, suspend: true }).settle();
   expect(play.job.status?.startTime).toBeUndefined();
   play.later(100);
-  play.job = { ...play.job, spec: { ...play.job.spec!, suspend: false } };
+  play.job = { ...play.job, spec: { ...play.job.spec, suspend: false } };
   expect(play.settle().active).toEqual(["p0"]);
   expect(planJob(play).requeueAfterMs).toBe(60 * second);
   expect(play.later(60).is).toEndWith("Failed:DeadlineExceeded");
@@ -170,7 +168,7 @@ test("activeDeadlineSeconds fails the Job, measured from when it was last resume
 
 test("a suspended Job deletes its pods without counting them as failed", () => {
   const play = new Play({ parallelism: 2, completions: 2 }).settle();
-  play.job = { ...play.job, spec: { ...play.job.spec!, suspend: true } };
+  play.job = { ...play.job, spec: { ...play.job.spec, suspend: true } };
   expect(play.settle().pods).toEqual([]);
   expect(play.job.status?.failed).toBeUndefined();
 });
@@ -229,7 +227,7 @@ describe("an indexed Job", () => {
 
   test("scaling down stops the removed indexes, even while others wait for a retry", () => {
     const play = new Play(indexed).settle().end("Failed", ["p0"]);
-    Object.assign(play.job.spec!, { parallelism: 1, completions: 1 });
+    Object.assign(play.job.spec, { parallelism: 1, completions: 1 });
     expect(play.later(10).active).toEqual(["0"]);
   });
 
@@ -281,6 +279,6 @@ test("the finish time of a pod whose containers never ran is when it became unre
 
 test("after a work queue Job's first success, lowering the parallelism stops no pods", () => {
   const play = new Play({ completions: undefined, parallelism: 3 }).settle().end("Succeeded", ["p0"]);
-  play.job.spec!.parallelism = 1;
+  play.job.spec.parallelism = 1;
   expect(play.settle().active).toEqual(["p1", "p2"]);
 });

@@ -23,7 +23,7 @@ export const jobTtlController = defineController({
       const sinceMs = finishedMs(job);
       if (sinceMs === undefined || job.metadata.deletionTimestamp) return undefined;
       const nowMs = world.clock.now();
-      const leftMs = sinceMs + job.spec!.ttlSecondsAfterFinished! * 1_000 - nowMs;
+      const leftMs = sinceMs + job.spec.ttlSecondsAfterFinished! * 1_000 - nowMs;
       if (leftMs > 0 && !isFutureTimestamp(sinceMs, nowMs)) return { requeueAfterMs: leftMs };
       const { uid, resourceVersion } = job.metadata;
       // Use a resourceVersion precondition, because `ttlSecondsAfterFinished` may have just changed.

@@ -99,7 +99,7 @@ export const loadBalancerController: ControllerDescriptor = {
       if (!settings || present.length === 0) return undefined;
       const { ranges, reports } = usablePools(present, settings.networks);
       for (const pool of present) {
-        const change = planPoolStatus(pool, reports.get(pool.metadata.name!)!, world.clock.now());
+        const change = planPoolStatus(pool, reports.get(pool.metadata.name)!, world.clock.now());
         if (change === undefined) continue;
         const saved = await ignoreConflictOrNotFound(
           client.update(addressPools, change.next, { subresource: "status" }),

@@ -27,7 +27,7 @@ export function assignPoolAddresses(services: readonly Service[], input: LoadBal
     return { ingress, ...grants.find((grant) => "problem" in grant) };
   };
   const served = services.filter((service) => outcomeOf(service).ingress.length > 0);
-  const namesOf = (nodes: readonly Node[]): ReadonlySet<string> => new Set(nodes.map(({ metadata }) => metadata.name!));
+  const namesOf = (nodes: readonly Node[]): ReadonlySet<string> => new Set(nodes.map(({ metadata }) => metadata.name));
   const all = namesOf(input.eligible);
   // Services that share an address must share announcers, or two nodes would compete for the address.
   const groups = groupByAddress(served, (service) => outcomeOf(service).ingress.map(({ ip }) => ip!));
@@ -70,7 +70,7 @@ export function assignPoolAddresses(services: readonly Service[], input: LoadBal
 function distantNodes(nodes: readonly Node[]): (address: string) => ReadonlySet<string> {
   const known = nodes.flatMap((node) => {
     const segments = networkSegmentsOf(node);
-    return segments ? [{ name: node.metadata.name!, segments }] : [];
+    return segments ? [{ name: node.metadata.name, segments }] : [];
   });
   return (address) => {
     const ip = parseIp(address)!;

@@ -82,7 +82,7 @@ export function backendNodesFor(
 ): readonly Node[] {
   if (service.spec?.externalTrafficPolicy !== "Local") return eligible;
   const names = nodesWithEndpoints(service);
-  const chosen = eligible.filter(({ metadata }) => names.has(metadata.name!));
+  const chosen = eligible.filter(({ metadata }) => names.has(metadata.name));
   return chosen.length > 0 ? chosen : eligible;
 }
 

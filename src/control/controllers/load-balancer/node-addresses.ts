@@ -28,7 +28,7 @@ export function affectsLoadBalancers(change: InformerChange<Node>): boolean {
  * first, and each group is sorted by node name.
  */
 export function preferredNodeAddresses(nodes: readonly Node[], families: readonly IpFamily[] = ipFamilies): string[] {
-  const byName = nodes.toSorted((a, b) => (a.metadata.name! < b.metadata.name! ? -1 : 1));
+  const byName = nodes.toSorted((a, b) => (a.metadata.name < b.metadata.name ? -1 : 1));
   return families.flatMap((family) => {
     const external = byName.map((node) => nodeAddressOf(node, "ExternalIP", family));
     const internal = byName.flatMap((node, index) =>

@@ -70,7 +70,7 @@ function hostPortConflicts(service: Service, { eligible, podsWithHostPort }: Loa
     const nodeNames = new Set(pods.map(({ spec }) => spec?.nodeName));
     return eligible
       .filter(({ metadata }) => nodeNames.has(metadata.name))
-      .map((node) => ({ port, nodeName: node.metadata.name!, addresses: preferredNodeAddresses([node]) }));
+      .map((node) => ({ port, nodeName: node.metadata.name, addresses: preferredNodeAddresses([node]) }));
   });
 }
 

@@ -44,12 +44,12 @@ export function usablePools(pools: readonly AddressPool[], taken: ReadonlyMap<st
       .find(({ range, owner }) => range !== undefined && overlaps(range, owner.range));
     if (malformed) {
       const message = `${malformed.text} is not a valid address, range or CIDR`;
-      reports.set(metadata.name!, { problem: { reason: "Invalid", message } });
+      reports.set(metadata.name, { problem: { reason: "Invalid", message } });
     } else if (overlap) {
       const message = `${overlap.text} overlaps with ${overlap.owner.name}`;
-      reports.set(metadata.name!, { problem: { reason: "Overlaps", message } });
+      reports.set(metadata.name, { problem: { reason: "Overlaps", message } });
     } else {
-      reports.set(metadata.name!, {});
+      reports.set(metadata.name, {});
       for (const { range } of own) {
         ranges.push(range!);
         owners.push({ name: `the pool ${metadata.name}`, range: range! });
@@ -158,5 +158,5 @@ const overlaps = (a: AddressRange, b: AddressRange): boolean =>
 function byAge(a: AddressPool, b: AddressPool): number {
   const first = a.metadata;
   const second = b.metadata;
-  return compare(first.creationTimestamp ?? "", second.creationTimestamp ?? "") || compare(first.name!, second.name!);
+  return compare(first.creationTimestamp ?? "", second.creationTimestamp ?? "") || compare(first.name, second.name);
 }

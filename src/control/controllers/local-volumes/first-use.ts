@@ -31,10 +31,9 @@ export const localVolumeUseController = defineController({
   setUp({ client, informers, world }, volumes) {
     const inventories = informers.informer(localVolumeInventories);
     volumes.addIndex(unusedByNode, (volume) => (isUnused(volume) ? [localVolumeNodeOf(volume)] : []));
-    const unusedOn = (nodeName: string) =>
-      volumes.byIndex(unusedByNode, nodeName).map(({ metadata }) => metadata.name!);
+    const unusedOn = (nodeName: string) => volumes.byIndex(unusedByNode, nodeName).map(({ metadata }) => metadata.name);
     return {
-      watches: [watch(inventories, ({ metadata }) => unusedOn(metadata.name!))],
+      watches: [watch(inventories, ({ metadata }) => unusedOn(metadata.name))],
       async reconcile(volume, name) {
         if (!isUnused(volume)) return undefined;
         const directories = inventories.get(localVolumeNodeOf(volume))?.spec.directories ?? [];

@@ -70,10 +70,10 @@ export const localVolumeProvisioner = defineController({
         const storageClass = classes.get(volumeClassNameOf(claim));
         if (storageClass?.provisioner !== localVolumeDriver || volumes.get(volumeNameOf(claim))) return undefined;
         if (!needsVolume(claim) || claim.metadata.deletionTimestamp) return undefined;
-        if (claim.spec!.volumeMode === "Block") return refuse(claim, "local volumes cannot have volumeMode Block");
+        if (claim.spec.volumeMode === "Block") return refuse(claim, "local volumes cannot have volumeMode Block");
         const [restriction] = mountRestrictionsOf(storageClass.mountOptions);
         if (restriction) return refuse(claim, `local volumes do not support the mount option ${restriction}`);
-        const source = claim.spec!.dataSourceRef && (await findVolumeDataSource(client, claim));
+        const source = claim.spec.dataSourceRef && (await findVolumeDataSource(client, claim));
         if (typeof source === "string") return refuse(claim, source) ?? { requeueAfterMs: sourceRetryMs };
         const nodeName = source?.location.nodeName ?? claim.metadata.annotations?.[selectedNodeAnnotation];
         if (!nodeName) return refuse(claim, "local volumes need a class with volumeBindingMode WaitForFirstConsumer");
@@ -114,10 +114,10 @@ export const localVolumeController = defineController({
           ? original && locationOfVolume(original)
           : locationOfSnapshot(`${localVolumeNodeOf(volume)}/${name}`);
       if (from === undefined) throw new Error("the data source has been deleted");
-      const copy = { from, sizeBytes: storageBytes(volume.spec!.capacity) };
+      const copy = { from, sizeBytes: storageBytes(volume.spec.capacity) };
       if (!(await copyVolumeOnNode({ world, client }, locationOfVolume(volume), copy))) return false;
       const patch = { metadata: { uid: volume.metadata.uid, annotations: { [copyFromAnnotation]: null } } };
-      await client.patch(volumeResource, { name: volume.metadata.name! }, patch, { type: "merge" });
+      await client.patch(volumeResource, { name: volume.metadata.name }, patch, { type: "merge" });
       return true;
     }
 
@@ -142,7 +142,7 @@ export const localVolumeController = defineController({
         const { metadata, spec, status } = volume;
         const source = metadata.annotations?.[copyFromAnnotation];
         // An incomplete copy is useless, so delete it regardless of the reclaim policy.
-        const isToDelete = spec!.persistentVolumeReclaimPolicy === "Delete" || source !== undefined;
+        const isToDelete = spec.persistentVolumeReclaimPolicy === "Delete" || source !== undefined;
         if (status?.phase === "Released" && isToDelete) {
           await remove(volume, name);
           return undefined;
@@ -154,7 +154,7 @@ export const localVolumeController = defineController({
         try {
           return (await fill(volume, source)) ? undefined : { requeueAfterMs: 0 };
         } catch (error) {
-          recorder.event(spec!.claimRef!, {
+          recorder.event(spec.claimRef!, {
             type: "Warning",
             reason: "ProvisioningFailed",
             message: errorMessage(error),

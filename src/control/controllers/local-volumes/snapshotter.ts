@@ -48,12 +48,12 @@ export const localSnapshotter = ifSnapshotsEnabled(
           return true;
         }
         const volume = [...volumes.list()].find(
-          (each) => isLocalVolume(each) && each.spec!.csi!.volumeHandle === volumeHandle,
+          (each) => isLocalVolume(each) && each.spec.csi!.volumeHandle === volumeHandle,
         );
         if (!volume) throw new Error(`the local volume ${volumeHandle} does not exist`);
         const from = locationOfVolume(volume);
         const snapshotHandle = content.status?.snapshotHandle ?? `${from.nodeName}/snapshot-${content.metadata.uid}`;
-        const status = { snapshotHandle, readyToUse: false, restoreSize: storageBytes(volume.spec!.capacity) };
+        const status = { snapshotHandle, readyToUse: false, restoreSize: storageBytes(volume.spec.capacity) };
         if (content.status?.snapshotHandle === undefined) {
           await write(content, status);
           return true;

@@ -25,15 +25,15 @@ export async function findVolumeDataSource(
   client: Client,
   { metadata, spec }: PersistentVolumeClaim,
 ): Promise<VolumeDataSource | string> {
-  const { apiGroup = "", kind, name, namespace } = spec!.dataSourceRef!;
+  const { apiGroup = "", kind, name, namespace } = spec.dataSourceRef!;
   if (namespace && namespace !== metadata.namespace) return "a data source must be in the namespace of the claim";
-  const key = { namespace: metadata.namespace!, name };
+  const key = { namespace: metadata.namespace, name };
   const isClaim = apiGroup === "" && kind === "PersistentVolumeClaim";
   const isSnapshot = apiGroup === snapshotGroup && kind === "VolumeSnapshot";
   if (!isClaim && !isSnapshot) return `waiting for a volume populator for ${kind} ${JSON.stringify(name)}`;
   const found = await (isClaim ? findVolume : findSnapshot)(client, key);
   if (typeof found === "string") return `the data source, ${kind} ${JSON.stringify(name)}, ${found}`;
-  const isLargeEnough = storageBytes(spec!.resources?.requests) >= found.sizeBytes;
+  const isLargeEnough = storageBytes(spec.resources?.requests) >= found.sizeBytes;
   return isLargeEnough ? found : `the claim must request at least the ${found.sizeBytes} bytes of its data source`;
 }
 
@@ -49,7 +49,7 @@ async function findVolume(client: Client, key: Key): Promise<VolumeDataSource | 
   return {
     name: `localVolumes/${name}`,
     location: locationOfVolume(volume),
-    sizeBytes: storageBytes(volume.spec!.capacity),
+    sizeBytes: storageBytes(volume.spec.capacity),
   };
 }
 

@@ -139,7 +139,7 @@ async function finalize(client: Client, namespace: Namespace): Promise<void> {
   // The namespace's images are cluster-scoped objects, and a new namespace of this name must not inherit them.
   for (const { metadata, spec } of await listIfServed(client, clusterImages)) {
     if (imageNamespaceOf(spec.reference) === namespace.metadata.name)
-      await undefinedIfNotFound(client.delete(clusterImages, { name: metadata.name! }));
+      await undefinedIfNotFound(client.delete(clusterImages, { name: metadata.name }));
   }
   const finalizers = (namespace.spec?.finalizers ?? []).filter((each) => each !== namespaceFinalizer);
   const next = { ...namespace, spec: { ...namespace.spec, finalizers } };

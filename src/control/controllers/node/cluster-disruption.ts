@@ -52,7 +52,7 @@ export function isInClusterDisruption({ nodes, isSuspect, isAnswering, nowMs }: 
   let silent = 0;
   let ready = 0;
   for (const node of nodes) {
-    const name = node.metadata.name!;
+    const name = node.metadata.name;
     const status = findCondition(node.status?.conditions, "Ready")?.status;
     if (status === undefined) continue;
     if (isNodeFailoverComplete(node, nowMs)) continue;

@@ -30,7 +30,7 @@ export const taintEvictionController = defineController({
     /** The nodes with NoExecute taints, and when each taint key was first seen there. Every pod change consults this. */
     const tainted = new Map<string, ReadonlyMap<string, number>>();
     nodes.subscribe(({ type, object: { metadata, spec } }) => {
-      const name = metadata.name!;
+      const name = metadata.name;
       const taints = type === "deleted" ? [] : (spec?.taints ?? []).filter(({ effect }) => effect === "NoExecute");
       if (taints.length === 0) tainted.delete(name);
       else tainted.set(name, new Map(taints.map(({ key }) => [key, tainted.get(name)?.get(key) ?? world.clock.now()])));
@@ -46,7 +46,7 @@ export const taintEvictionController = defineController({
       });
       const message = "Taint manager: deleting due to NoExecute taint";
       const disruption = { reason: "DeletionByTaintManager", message, nowMs: world.clock.now() };
-      evicted.wrote(pod.spec!.nodeName!, await evictPod(client, pod, disruption));
+      evicted.wrote(pod.spec.nodeName!, await evictPod(client, pod, disruption));
     }
 
     return {

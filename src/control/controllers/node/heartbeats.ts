@@ -62,7 +62,7 @@ export class HeartbeatTracker implements PerKeyState {
   }
 
   silenceOf(node: Node): HeartbeatAge {
-    const name = node.metadata.name!;
+    const name = node.metadata.name;
     const lease = this.#leases.get(`${nodeLeaseNamespace}/${name}`);
     const nowMs = this.#clock.monotonicMs();
     const next = { lease: lease?.spec?.renewTime ?? "", status: statusHeartbeat(node) };

@@ -30,8 +30,8 @@ export const nodeIpamController = defineController({
     nodes.subscribe(({ type, object: { metadata, spec } }) => {
       const ranges = spec?.podCIDRs ?? (spec?.podCIDR ? [spec.podCIDR] : []);
       if (type !== "deleted" && ranges.length === 0) return;
-      hold(metadata.name!, type === "deleted" ? [] : ranges);
-      assigned.delete(metadata.name!);
+      hold(metadata.name, type === "deleted" ? [] : ranges);
+      assigned.delete(metadata.name);
     });
 
     return {

@@ -43,7 +43,7 @@ export class KubeletProbes implements PerKeyState {
    * arrives.
    */
   observe(node: Node, silence: HeartbeatAge): UnresponsiveNode {
-    const name = node.metadata.name!;
+    const name = node.metadata.name;
     const isLate = silence.silentForMs >= lateHeartbeatThresholdMs(silence.graceMs);
     if (!isLate && silence.hasHeartbeat) this.#punctual.add(name);
     else this.#punctual.delete(name);

@@ -84,7 +84,7 @@ export const nodeLifecycleController = defineController({
 
     return {
       watches: [
-        watch(leases, ({ metadata }) => (metadata.namespace === nodeLeaseNamespace ? [metadata.name!] : [])),
+        watch(leases, ({ metadata }) => (metadata.namespace === nodeLeaseNamespace ? [metadata.name] : [])),
         heartbeats.watch(),
         probes.watch(),
         ...watches,

@@ -34,7 +34,7 @@ function secondsOf(spec: Partial<PodSpec>, annotations: Record<string, string> =
     spec: { containers: [], tolerations: [unreachable(5)], ...spec },
   };
   const effective = withEffectiveTolerations(pod, on, (_, claimName) => affinities[claimName]);
-  return effective.spec!.tolerations!.map(({ tolerationSeconds }) => tolerationSeconds ?? "for ever");
+  return effective.spec.tolerations!.map(({ tolerationSeconds }) => tolerationSeconds ?? "for ever");
 }
 
 test.each<readonly [string, Partial<PodSpec>]>([

@@ -28,14 +28,14 @@ export function withEffectiveTolerations(pod: Pod, node: Node, affinityOfClaim: 
   const isKept = fenceTimeoutMsOf(pod) === undefined && isPinnedToNode(pod, node, affinityOfClaim);
   const awaitsReboot = isShutDown(node) && !isPodBeingEvicted(pod);
   if (!isKept && !awaitsReboot) return pod;
-  const tolerations = pod.spec!.tolerations?.map((each) => {
+  const tolerations = pod.spec.tolerations?.map((each) => {
     if (isKept && isDefaultToleration(pod, each)) return { ...each, tolerationSeconds: undefined };
     if (!awaitsReboot || each.tolerationSeconds === undefined || !nodeDownTaints.has(each.key ?? "")) return each;
     // A pod that fits nowhere else is replaced in the end, so that an autoscaler sees it as pending.
     const seconds = Math.max(Number(each.tolerationSeconds), rebootMsMax / 1000);
     return { ...each, tolerationSeconds: controllerOf(pod) ? seconds : undefined };
   });
-  return { ...pod, spec: { ...pod.spec!, tolerations } };
+  return { ...pod, spec: { ...pod.spec, tolerations } };
 }
 
 export interface PvcNodeAffinities {

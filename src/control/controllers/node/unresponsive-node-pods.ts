@@ -51,7 +51,7 @@ export class UnresponsiveNodePods {
 
   /** Marks the pods as not ready, which removes them from Service endpoints, because their state is unknown. */
   async markNotReady(node: Node): Promise<void> {
-    const pods = this.#of.pods.byIndex(byNodeName, node.metadata.name!);
+    const pods = this.#of.pods.byIndex(byNodeName, node.metadata.name);
     const ready = pods.filter((pod) => isPodReady(pod) && !isPodTerminal(pod));
     await Promise.all(ready.map((pod) => this.#markOne(pod)));
   }
@@ -65,7 +65,7 @@ export class UnresponsiveNodePods {
     const next = { ...pod, status: { ...pod.status, conditions } };
     const marked = await ignoreConflictOrNotFound(client.update(podResource, next, { subresource: "status" }));
     if (!marked) return;
-    this.written.wrote(pod.spec!.nodeName!, marked.metadata.resourceVersion);
+    this.written.wrote(pod.spec.nodeName!, marked.metadata.resourceVersion);
     recorder.event(pod, { type: "Warning", reason: "NodeNotReady", message: "Node is not ready" });
   }
 
@@ -81,7 +81,7 @@ export class UnresponsiveNodePods {
     const nowMs = this.#of.clock.now();
     const present = node.spec?.taints ?? [];
     const taints = of.isDisrupted ? present : withUnreachableNoExecute(present);
-    const idle = this.#of.pods.byIndex(byNodeName, node.metadata.name!).flatMap((pod) => {
+    const idle = this.#of.pods.byIndex(byNodeName, node.metadata.name).flatMap((pod) => {
       // The grace period is 0 if only finalizers remain.
       if (pod.metadata.deletionGracePeriodSeconds && isShutDown(node) && isSuspended(pod))
         return [{ inMs: 0, replace: () => this.#finishDeletion(node, pod) }];

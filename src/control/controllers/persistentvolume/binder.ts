@@ -59,7 +59,7 @@ export const claimBinder = defineController({
       const taken = volume.spec?.claimRef?.uid ? volume : await take(claim, volume);
       const isComplete = claim.spec?.volumeName && claim.metadata.annotations?.[bindCompletedAnnotation];
       const bound = isComplete ? claim : await complete(claim, taken);
-      const { accessModes, volumeAttributesClassName } = taken.spec!;
+      const { accessModes, volumeAttributesClassName } = taken.spec;
       // Set these only on first binding. The resizer and the kubelet report later changes once they take effect.
       const first = { capacity: usableCapacityOf(taken), currentVolumeAttributesClassName: volumeAttributesClassName };
       await setStatus(bound, { phase: "Bound", accessModes, ...(bound.status?.phase === "Bound" ? {} : first) });
@@ -71,7 +71,7 @@ export const claimBinder = defineController({
         [bindCompletedAnnotation]: "yes",
         ...(claim.spec?.volumeName ? {} : { [boundByControllerAnnotation]: "yes" }),
       };
-      const spec = { ...claim.spec, volumeName: volume.metadata.name! };
+      const spec = { ...claim.spec, volumeName: volume.metadata.name };
       return client.update(claimResource, { ...claim, metadata: { ...claim.metadata, annotations }, spec });
     }
 
@@ -90,7 +90,7 @@ export const claimBinder = defineController({
 
     /** Updates a PVC that has a `volumeName`. `volume` is undefined if that volume does not exist. */
     async function updateBound(claim: PersistentVolumeClaim, volume: PersistentVolume | undefined): Promise<void> {
-      const name = claim.spec!.volumeName!;
+      const name = claim.spec.volumeName!;
       if (!volume) {
         // A volume that the user named may still be created. A previously bound volume has been lost, along with its
         // data.
@@ -152,7 +152,7 @@ export const claimBinder = defineController({
     /** An unclaimed volume may match any unbound PVC. */
     const keysForVolume = (volume: PersistentVolume): string[] => {
       const reference = volume.spec?.claimRef;
-      const requesters = claims.byIndex(byVolumeName, volume.metadata.name!).map(keyOf);
+      const requesters = claims.byIndex(byVolumeName, volume.metadata.name).map(keyOf);
       return [...requesters, ...(reference ? [`${reference.namespace}/${reference.name}`] : unboundKeys())];
     };
     const unboundKeys = () => [...claims.list()].filter(({ status }) => status?.phase !== "Bound").map(keyOf);
@@ -176,7 +176,7 @@ export const claimBinder = defineController({
         const fallback = hasClass ? undefined : defaultStorageClassOf([...classes.list()]);
         if (fallback) {
           // Assign the default class retroactively (KEP-3333).
-          const spec = { ...claim.spec, storageClassName: fallback.metadata.name! };
+          const spec = { ...claim.spec, storageClassName: fallback.metadata.name };
           await client.update(claimResource, { ...claim, spec });
           return undefined;
         }

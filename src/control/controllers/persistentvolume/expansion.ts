@@ -29,10 +29,10 @@ export const expandController = defineController({
   setUp: ({ client, recorder, world }) => ({
     async reconcile(claim) {
       const { allocatedResources, allocatedResourceStatuses, conditions } = claim.status!;
-      const storage = claim.spec!.resources!.requests!["storage"]!;
+      const storage = claim.spec.resources!.requests!["storage"]!;
       const isInProgress = allocatedResourceStatuses?.["storage"] && allocatedResources?.["storage"] === storage;
       if (!wantsMore(claim) || isInProgress) return;
-      const volume = await client.get(volumeResource, { name: claim.spec!.volumeName! });
+      const volume = await client.get(volumeResource, { name: claim.spec.volumeName! });
       if (!isBoundTo(volume, claim)) return;
       if (volume.spec?.csi?.driver !== localVolumeDriver) {
         const message = "waiting for an external controller to expand this PVC";

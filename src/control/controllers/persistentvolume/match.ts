@@ -85,7 +85,7 @@ const modeCount = ({ spec }: PersistentVolume): number => new Set(spec?.accessMo
 const sizeOf = ({ spec }: PersistentVolume) => tryParseQuantity(spec?.capacity?.["storage"] ?? "0") ?? zeroQuantity;
 
 function compareSizes(a: PersistentVolume, b: PersistentVolume): number {
-  return compareQuantities(sizeOf(a), sizeOf(b)) || (a.metadata.name! < b.metadata.name! ? -1 : 1);
+  return compareQuantities(sizeOf(a), sizeOf(b)) || (a.metadata.name < b.metadata.name ? -1 : 1);
 }
 
 /** Set by a driver's resizer on an expanded volume until its file system has been resized too. */

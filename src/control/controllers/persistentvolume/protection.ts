@@ -45,7 +45,7 @@ export const claimProtection = defineController({
         const isUsing = (pod: Pod) => holdsClaim(pod, claim);
         if (!isDeletionBlocked(claim, claimFinalizer) || pods.byIndex(byPvcKey, key).some(isUsing)) return;
         // The informer may not have seen a newly created pod yet.
-        const { items } = await client.list(podResource, { namespace: claim.metadata.namespace! });
+        const { items } = await client.list(podResource, { namespace: claim.metadata.namespace });
         if (items.some(isUsing)) return;
         await removeFinalizer(client, claimResource, claim, claimFinalizer);
       },
@@ -168,8 +168,8 @@ function ephemeralClaimsOf(pod: Pod): readonly Draft<PersistentVolumeClaim>[] {
     const owner = {
       apiVersion: "v1",
       kind: "Pod",
-      name: podName!,
-      uid: uid!,
+      name: podName,
+      uid: uid,
       controller: true,
       blockOwnerDeletion: true,
     };

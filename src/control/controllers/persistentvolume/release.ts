@@ -35,6 +35,6 @@ export function planVolume(volume: PersistentVolume, claim: PersistentVolumeClai
 /** A user's reservation remains. */
 function unbound(volume: PersistentVolume): PersistentVolume {
   const { [boundByControllerAnnotation]: byController, ...annotations } = volume.metadata.annotations ?? {};
-  const claimRef = byController === undefined ? { ...volume.spec!.claimRef, uid: undefined } : undefined;
+  const claimRef = byController === undefined ? { ...volume.spec.claimRef, uid: undefined } : undefined;
   return { ...volume, metadata: { ...volume.metadata, annotations }, spec: { ...volume.spec, claimRef } };
 }

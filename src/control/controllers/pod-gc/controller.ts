@@ -56,7 +56,7 @@ function setUp({ client, world, informers, options }: ControllerContext): Contro
   });
   nodes.subscribe(({ type, object }) => {
     if (type === "deleted") noteMissing(object.metadata.name);
-    else missingSince.delete(object.metadata.name!);
+    else missingSince.delete(object.metadata.name);
   });
 
   async function reconcile(): Promise<ReconcileResult> {
@@ -75,8 +75,8 @@ function setUp({ client, world, informers, options }: ControllerContext): Contro
       quarantineMs: options.orphanedPodQuarantineMs ?? defaultQuarantineMs,
       terminatedMax: options.terminatedPodThreshold ?? defaultTerminatedMax,
     });
-    const missing = await missingNodes(new Set(plan.orphaned.map((pod) => pod.spec!.nodeName!)));
-    const orphaned = plan.orphaned.filter((pod) => missing.has(pod.spec!.nodeName!));
+    const missing = await missingNodes(new Set(plan.orphaned.map((pod) => pod.spec.nodeName!)));
+    const orphaned = plan.orphaned.filter((pod) => missing.has(pod.spec.nodeName!));
     for (const pod of new Set([...orphaned, ...plan.abandoned, ...plan.unscheduled, ...plan.surplus])) {
       const { namespace, name } = pod.metadata;
       // A webhook that protects one pod must not keep the others. The next pass tries again.

@@ -59,5 +59,5 @@ const isEvicted = ({ status }: Pod): boolean => status?.phase === "Failed" && st
 
 function byAge(a: Pod, b: Pod): number {
   const age = (pod: Pod) => parseTime(pod.metadata.creationTimestamp) ?? 0;
-  return age(a) - age(b) || (a.metadata.name! < b.metadata.name! ? -1 : 1);
+  return age(a) - age(b) || (a.metadata.name < b.metadata.name ? -1 : 1);
 }

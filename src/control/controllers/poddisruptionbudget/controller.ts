@@ -46,7 +46,7 @@ export const disruptionController = defineController({
         warn("UnmanagedPods", "Some selected pods have no controller. Set minAvailable to an integer to count them.");
       }
       try {
-        return planPdbStatus({ ...input, wanted: await readScale(budget.metadata.namespace!, selected) });
+        return planPdbStatus({ ...input, wanted: await readScale(budget.metadata.namespace, selected) });
       } catch (error) {
         warn("CalculateExpectedPodCountFailed", errorMessage(error));
         return planPdbFailSafe(input, errorMessage(error));

@@ -57,7 +57,7 @@ export function createScaleReader({ client, informers, kinds, world }: Controlle
     for (const owner of pods.map(controllerOf)) {
       if (owner === undefined || replicas.has(owner.uid)) continue;
       const { metadata, spec } = findCached(namespace, owner) ?? (await readScale(namespace, owner));
-      replicas.set(metadata.uid!, spec?.replicas ?? 0);
+      replicas.set(metadata.uid, spec?.replicas ?? 0);
     }
     return replicas.values().reduce((sum, each) => sum + each, 0);
   };

@@ -50,7 +50,7 @@ export function planPdbStatus({ budget, pods, wanted, nowMs }: PdbInput): PdbPla
     }),
   );
   const isHealthy = (pod: Pod) =>
-    isPodActive(pod) && isPodReady(pod) && !Object.hasOwn(disruptedPods, pod.metadata.name!);
+    isPodActive(pod) && isPodReady(pod) && !Object.hasOwn(disruptedPods, pod.metadata.name);
   const currentHealthy = pods.filter(isHealthy).length;
   // An integer `minAvailable` does not depend on the controllers' replica counts.
   const expectedPods = typeof minAvailable === "number" ? pods.length : wanted;

@@ -156,7 +156,7 @@ describe("rankForDeletion", () => {
 describe("planReplicaSetStatus", () => {
   const statusOf = (owned: readonly Pod[], minReadySeconds = 0, nowMs = startMs + 60_000) => {
     const of = replicaSet(3);
-    return planReplicaSetStatus(inputOf({ ...of, spec: { ...of.spec!, minReadySeconds } }, owned, nowMs), undefined);
+    return planReplicaSetStatus(inputOf({ ...of, spec: { ...of.spec, minReadySeconds } }, owned, nowMs), undefined);
   };
 
   test("counts replicas by state", () => {
@@ -181,7 +181,7 @@ describe("planReplicaSetStatus", () => {
     const owned = [testPod("p", { ready: true, readySinceMs: startMs + 55_000 })];
     expect(statusOf(owned, 10)).toMatchObject({ readyReplicas: 1, availableReplicas: 0 });
     expect(statusOf(owned, 10, startMs + 65_000)).toMatchObject({ availableReplicas: 1 });
-    const patient = { ...replicaSet(1), spec: { ...replicaSet(1).spec!, minReadySeconds: 10 } };
+    const patient = { ...replicaSet(1), spec: { ...replicaSet(1).spec, minReadySeconds: 10 } };
     expect(countPods(patient, owned, startMs + 60_000).nextAvailableInMs).toBe(5000);
   });
 

@@ -102,7 +102,7 @@ export const resourceClaimController = defineController({
 
     async function writeNames({ metadata }: Pod, resourceClaimStatuses: readonly PodResourceClaimStatus[]) {
       const patch = { metadata: { uid: metadata.uid }, status: { resourceClaimStatuses } };
-      const target = { name: metadata.name!, namespace: metadata.namespace };
+      const target = { name: metadata.name, namespace: metadata.namespace };
       await client.patch(podResource, target, patch, { type: "strategic", subresource: "status" });
     }
 
@@ -128,7 +128,7 @@ export const resourceClaimController = defineController({
         for (const request of pod.spec?.resourceClaims ?? []) {
           if (!request.resourceClaimTemplateName || (await isComplete(pod, request))) continue;
           const claim = existingClaim(pod, request) ?? (await createClaim(key, pod, request));
-          statuses.push({ name: request.name, resourceClaimName: claim.metadata.name! });
+          statuses.push({ name: request.name, resourceClaimName: claim.metadata.name });
         }
         if (statuses.length > 0) await writeNames(pod, statuses);
         if (pod.spec?.nodeName) await reserve(pod);

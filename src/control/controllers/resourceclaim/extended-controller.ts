@@ -36,7 +36,7 @@ export const extendedResourceClaims = defineController({
       const found = deviceResources(pod).flatMap((name) => {
         const deviceClass = deviceClassForResource(name, classes.list());
         const isResourceOfNodes = nodes.byIndex(byDeviceResource, name).length > 0;
-        return deviceClass && !isResourceOfNodes ? [[name, deviceClass.metadata.name!] as const] : [];
+        return deviceClass && !isResourceOfNodes ? [[name, deviceClass.metadata.name] as const] : [];
       });
       return new Map(found);
     }
@@ -62,7 +62,7 @@ export const extendedResourceClaims = defineController({
         if (!present) created.wrote(key, claim.metadata.resourceVersion);
         const { name = "", namespace, uid } = pod.metadata;
         const status = {
-          extendedResourceClaimStatus: { resourceClaimName: claim.metadata.name!, requestMappings: mappings },
+          extendedResourceClaimStatus: { resourceClaimName: claim.metadata.name, requestMappings: mappings },
         };
         const patch = { metadata: { uid }, status };
         await client.patch(podResource, { name, namespace }, patch, { type: "strategic", subresource: "status" });

@@ -61,13 +61,13 @@ interface ResourcePlan {
 function planResource({ spec }: Pod, resourceName: string): ResourcePlan {
   const initContainers = spec?.initContainers ?? [];
   const containers = [...initContainers, ...(spec?.containers ?? [])];
-  const passes = ({ at }: ContainerRequest) => at < initContainers.length && !isSidecar(containers[at]!);
+  const passes = ({ at }: ContainerRequest) => at < initContainers.length && !isSidecar(containers[at]);
   const requests = containers.flatMap((each, at) => requestsOf(each, at, resourceName));
   const longRunning = requests.filter((each) => !passes(each));
   const initOnly = requests.filter(passes).map((each) => reuse(each, longRunning));
   const [extra] = initOnly.filter(({ missing }) => missing > 0).sort((a, b) => b.missing - a.missing);
   const mappingOf = ({ at }: ContainerRequest, requestName: string): ContainerExtendedResourceRequest => {
-    return { containerName: containers[at]!.name!, resourceName, requestName };
+    return { containerName: containers[at]!.name, resourceName, requestName };
   };
   return {
     resourceName,

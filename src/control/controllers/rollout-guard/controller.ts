@@ -77,7 +77,7 @@ export const rolloutGuard = defineController({
           const message = `${name} is replaced by revision ${revisionOf(fallback)}, because ${decision.why}`;
           recorder.event(deployment, { type: "Warning", reason: "RolledBack", message });
         }
-        const spec = { ...deployment.spec!, template: withoutTemplateHash(fallback.spec?.template) };
+        const spec = { ...deployment.spec, template: withoutTemplateHash(fallback.spec?.template) };
         await client.update(deploymentResource, { ...deployment, spec });
       }
     }

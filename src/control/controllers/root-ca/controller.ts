@@ -24,7 +24,7 @@ export const rootCaPublisher = defineController({
     const configMaps = informers.informer(configMapResource, { fieldSelector: `metadata.name=${rootCaConfigMapName}` });
     const data = { "ca.crt": options.rootCa };
     return {
-      watches: [watch(configMaps, ({ metadata }) => [metadata.namespace!])],
+      watches: [watch(configMaps, ({ metadata }) => [metadata.namespace])],
       async reconcile(namespace, name) {
         if (!isNamespaceActive(namespace)) return;
         const present = configMaps.get(`${name}/${rootCaConfigMapName}`);

@@ -65,7 +65,7 @@ function setUp({ client, informers, options }: ControllerContext): ControllerImp
 
   async function tokenFor({ metadata }: Secret, account: ServiceAccount): Promise<string> {
     const { name = "", namespace = "" } = account.metadata;
-    const boundObjectRef = { apiVersion: "v1", kind: "Secret", name: metadata.name!, uid: metadata.uid! };
+    const boundObjectRef = { apiVersion: "v1", kind: "Secret", name: metadata.name, uid: metadata.uid };
     const request = { spec: { audiences: [], expirationSeconds, boundObjectRef } };
     const answer = await client.createSubresource<TokenRequest>(accountResource, { name, namespace }, "token", request);
     return answer.status?.token ?? "";

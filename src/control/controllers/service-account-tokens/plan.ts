@@ -34,7 +34,7 @@ export function populatedTokenSecret(secret: Secret, account: ServiceAccount, ro
     ...secret,
     metadata: {
       ...metadata,
-      annotations: { ...metadata.annotations, [serviceAccountUidAnnotation]: account.metadata.uid! },
+      annotations: { ...metadata.annotations, [serviceAccountUidAnnotation]: account.metadata.uid },
     },
     data: {
       ...data,

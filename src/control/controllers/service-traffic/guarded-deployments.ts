@@ -26,14 +26,14 @@ export class GuardedDeployments {
     const service = this.services.get(serviceKey);
     if (service === undefined) return [];
     return this.deployments
-      .byIndex(guardedByNamespace, service.metadata.namespace!)
+      .byIndex(guardedByNamespace, service.metadata.namespace)
       .filter((each) => selects(service, each));
   }
 
   /** Returns the keys of the Services that select the Deployment's pods, or none if it is not guarded. */
   servicesOf(deployment: Deployment): readonly string[] {
     if (rolloutGuardOf(deployment) === undefined) return [];
-    const services = this.services.byIndex(byNamespace, deployment.metadata.namespace!);
+    const services = this.services.byIndex(byNamespace, deployment.metadata.namespace);
     return services.filter((each) => selects(each, deployment)).map(keyOf);
   }
 

@@ -19,7 +19,7 @@ export const serviceAccountController = defineController({
   setUp({ client, informers }) {
     const accounts = informers.informer(serviceAccountResource);
     return {
-      watches: [watch(accounts, ({ metadata }) => (metadata.name === accountName ? [metadata.namespace!] : []))],
+      watches: [watch(accounts, ({ metadata }) => (metadata.name === accountName ? [metadata.namespace] : []))],
       async reconcile(namespace, name) {
         if (!isNamespaceActive(namespace) || accounts.get(`${name}/${accountName}`)) return;
         try {

@@ -39,7 +39,7 @@ export const serviceCidrController = defineController({
       lastTransitionTime: formatTime(world.clock.now()),
     });
     const isDeleted = ({ metadata }: ServiceCIDR) => metadata.deletionTimestamp !== undefined;
-    const deletedNames = () => [...ranges.list()].filter(isDeleted).map(({ metadata }) => metadata.name!);
+    const deletedNames = () => [...ranges.list()].filter(isDeleted).map(({ metadata }) => metadata.name);
     return {
       watches: [
         watchChanges(addresses, ({ type }, enqueue) => {

@@ -28,7 +28,7 @@ export function serviceCidrStateOf({ range, others, addresses, nowMs }: ServiceC
     .filter(({ metadata }) => metadata.name !== name && metadata.deletionTimestamp === undefined)
     .flatMap(blocksOf);
   for (const { metadata } of addresses) {
-    const address = parseIp(metadata.name!);
+    const address = parseIp(metadata.name);
     if (!address || !own.some((block) => cidrContains(block, address))) continue;
     if (!remaining.some((block) => cidrContains(block, address))) return { type: "in use" };
   }

@@ -26,7 +26,7 @@ export async function adoptAndRelease<O extends LiveObject, T extends LiveObject
   if (claim.adopt.length === 0 && claim.release.length === 0) return [];
   if (claim.adopt.length > 0 && !(await isStillThere(client, ownerResource, owner))) {
     const { group, plural } = ownerResource;
-    throw conflict({ group, resource: plural }, owner.metadata.name!, "the owner has been deleted");
+    throw conflict({ group, resource: plural }, owner.metadata.name, "the owner has been deleted");
   }
   const reference = newControllerRef(owner, { apiVersion: apiVersionOf(ownerResource), kind: ownerResource.kind });
 
@@ -36,7 +36,7 @@ export async function adoptAndRelease<O extends LiveObject, T extends LiveObject
     // concurrent change.
     const patch = { metadata: { uid, resourceVersion, ...changes } };
     try {
-      return await client.patch(childResource, { name: name!, namespace }, patch, { type: "merge" });
+      return await client.patch(childResource, { name: name, namespace }, patch, { type: "merge" });
     } catch (error) {
       if (isReason(error, "NotFound")) return undefined;
       throw error;
@@ -61,7 +61,7 @@ function otherOwnersOf({ metadata }: LiveObject, owner: LiveObject) {
 async function isStillThere<O extends LiveObject>(client: Client, resource: ResourceReference<O>, owner: O) {
   const { name, namespace, uid } = owner.metadata;
   try {
-    const live = await client.get(resource, { name: name!, namespace });
+    const live = await client.get(resource, { name: name, namespace });
     return live.metadata.uid === uid && !live.metadata.deletionTimestamp;
   } catch (error) {
     if (isReason(error, "NotFound")) return false;

@@ -24,8 +24,8 @@ export function metricsEndpointsOf(service: Service, nodes: Pick<Informer<Node>,
   return [...nodes.list()].flatMap((node) => {
     const found = metricsAddressOf(node, request.component);
     if (found === undefined) return [];
-    const nodeName = node.metadata.name!;
-    const targetRef = { kind: "Node", name: nodeName, uid: node.metadata.uid! };
+    const nodeName = node.metadata.name;
+    const targetRef = { kind: "Node", name: nodeName, uid: node.metadata.uid };
     return {
       ip: found.address,
       nodeName,

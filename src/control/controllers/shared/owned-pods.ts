@@ -52,7 +52,7 @@ export function createOwnedPods<T extends NamespacedObject>(options: {
       candidates.filter((pod) => !ignores?.(pod)),
       (pod) => accepts(owner, pod),
     );
-  const orphans = (owner: T) => pods.byIndex(orphansByNamespace, owner.metadata.namespace!);
+  const orphans = (owner: T) => pods.byIndex(orphansByNamespace, owner.metadata.namespace);
 
   return {
     hasOrphans: (owner) => claimOf(owner, orphans(owner)).adopt.length > 0,
@@ -74,7 +74,7 @@ export function createOwnedPods<T extends NamespacedObject>(options: {
     },
     keysFor(pod) {
       const controller = controllerOf(pod);
-      const namespace = pod.metadata.namespace!;
+      const namespace = pod.metadata.namespace;
       if (controller) return controller.kind === resource.kind ? [`${namespace}/${controller.name}`] : [];
       return owners
         .byIndex(byNamespace, namespace)

@@ -137,11 +137,11 @@ export class LongRunningReconciles {
 
   async run<T>({ metadata }: LiveObject, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const abort = new AbortController();
-    this.#runs.set(metadata.uid!, abort);
+    this.#runs.set(metadata.uid, abort);
     try {
       return await work(AbortSignal.any([abort.signal, this.stopped]));
     } finally {
-      this.#runs.delete(metadata.uid!);
+      this.#runs.delete(metadata.uid);
     }
   }
 
@@ -149,7 +149,7 @@ export class LongRunningReconciles {
   watch<T extends LiveObject>(informer: Informer<T>, isUnwanted: (object: T) => boolean = () => false): Watch {
     return watchChanges(informer, ({ type, object }) => {
       if (type === "deleted" || isUnwanted(object))
-        this.#runs.get(object.metadata.uid!)?.abort(new Error("the operation was canceled"));
+        this.#runs.get(object.metadata.uid)?.abort(new Error("the operation was canceled"));
     });
   }
 

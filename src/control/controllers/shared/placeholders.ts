@@ -35,7 +35,7 @@ export async function ensurePlaceholderCrds(
 }
 
 async function keepPlaceholder(client: Client, wanted: Manifest<CustomResourceDefinition>): Promise<void> {
-  const present = await undefinedIfNotFound(client.get(definitions, { name: wanted.metadata.name! }));
+  const present = await undefinedIfNotFound(client.get(definitions, { name: wanted.metadata.name }));
   if (present === undefined) await createIfAbsent(client, definitions, wanted);
   else if (isPlaceholderCrd(present) && isOutdated(present, wanted)) {
     const annotations = { ...present.metadata.annotations, ...wanted.metadata.annotations };

@@ -63,7 +63,7 @@ export function createPodControl(of: {
   const written = createWriteTracker(pods);
   const pendingDeletions = new PendingDeletions();
   pods.subscribe(({ type, object }) => {
-    if (type === "deleted" || object.metadata.deletionTimestamp) pendingDeletions.delete(object.metadata.uid!);
+    if (type === "deleted" || object.metadata.deletionTimestamp) pendingDeletions.delete(object.metadata.uid);
   });
 
   function report(owner: LiveObject, what: Omit<Parameters<PodEventText>[0], "owner">): void {
@@ -86,15 +86,15 @@ export function createPodControl(of: {
     try {
       // If the informer has already seen a deletion, no further event may come to clear the entry.
       const cached = pods.get(keyOf(pod))?.metadata;
-      if (cached?.uid === uid && !cached?.deletionTimestamp) pendingDeletions.add(uid!, owner.metadata.uid!);
-      await client.delete(podResource, { name: name!, namespace }, { preconditions: { uid } });
+      if (cached?.uid === uid && !cached?.deletionTimestamp) pendingDeletions.add(uid, owner.metadata.uid);
+      await client.delete(podResource, { name: name, namespace }, { preconditions: { uid } });
     } catch (error) {
       if (isReason(error, "NotFound") || (isReason(error, "Conflict") && (await isGone(pod)))) return;
-      pendingDeletions.delete(uid!);
-      report(owner, { verb: "delete", name: name!, error: errorMessage(error) });
+      pendingDeletions.delete(uid);
+      report(owner, { verb: "delete", name: name, error: errorMessage(error) });
       throw error;
     }
-    report(owner, { verb: "delete", name: name!, error: "" });
+    report(owner, { verb: "delete", name: name, error: "" });
   }
 
   return {
@@ -103,7 +103,7 @@ export function createPodControl(of: {
       const result = await slowStartBatch(wanted, async (each) => {
         const pod = await client.create(podResource, each);
         written.wrote(key, pod.metadata.resourceVersion);
-        report(owner, { verb: "create", name: pod.metadata.name!, error: "" });
+        report(owner, { verb: "create", name: pod.metadata.name, error: "" });
       });
       if (!result || isNamespaceTerminating(result.error)) return undefined;
       const message = errorMessage(result.error);
@@ -115,8 +115,8 @@ export function createPodControl(of: {
       const failed = results.find((each) => each.status === "rejected");
       return failed && { error: failed.reason, reason: "FailedDelete", message: errorMessage(failed.reason) };
     },
-    isPendingDeletion: ({ metadata }) => pendingDeletions.has(metadata.uid!) && !metadata.deletionTimestamp,
-    hasPendingDeletions: ({ metadata }) => pendingDeletions.isAnyOf(metadata.uid!),
+    isPendingDeletion: ({ metadata }) => pendingDeletions.has(metadata.uid) && !metadata.deletionTimestamp,
+    hasPendingDeletions: ({ metadata }) => pendingDeletions.isAnyOf(metadata.uid),
   };
 }
 

@@ -32,10 +32,10 @@ export function createPodSelectorIndex<T extends NamespacedObject>(
   /** Selected pods, by the selecting object's key and then by pod name. Both are in the same namespace. */
   const selected = new Map<string, Map<string, Pod>>();
 
-  const keysFor = ({ metadata: { namespace, labels } }: Pod) => selectors.matching(namespace!, labels);
+  const keysFor = ({ metadata: { namespace, labels } }: Pod) => selectors.matching(namespace, labels);
 
   function forget(object: T): void {
-    selectors.delete(object.metadata.namespace!, keyOf(object), selectorOf(object));
+    selectors.delete(object.metadata.namespace, keyOf(object), selectorOf(object));
     selected.delete(keyOf(object));
   }
 
@@ -48,16 +48,16 @@ export function createPodSelectorIndex<T extends NamespacedObject>(
     }
     if (change.type === "deleted") return forget(object);
     if (selector === undefined) return;
-    selectors.add(object.metadata.namespace!, keyOf(object), selector);
+    selectors.add(object.metadata.namespace, keyOf(object), selector);
     const matching = pods
-      .byIndex(byNamespace, object.metadata.namespace!)
+      .byIndex(byNamespace, object.metadata.namespace)
       .filter(({ metadata }) => selectorMatches(selector, metadata.labels));
-    selected.set(keyOf(object), new Map(matching.map((pod) => [pod.metadata.name!, pod])));
+    selected.set(keyOf(object), new Map(matching.map((pod) => [pod.metadata.name, pod])));
   });
 
   pods.subscribe((change) => {
     const { object } = change;
-    const name = object.metadata.name!;
+    const name = object.metadata.name;
     const keys = keysFor(object);
     if (change.type === "updated" && change.old.metadata.labels !== object.metadata.labels) {
       for (const key of keysFor(change.old)) if (!keys.includes(key)) selected.get(key)!.delete(name);

@@ -72,7 +72,7 @@ export function revisionsToPrune(
   revisions: readonly ControllerRevision[],
   inUse: ReadonlySet<string>,
 ): readonly ControllerRevision[] {
-  const history = revisions.filter((each) => !inUse.has(each.metadata.name!)).toSorted(byNumber);
+  const history = revisions.filter((each) => !inUse.has(each.metadata.name)).toSorted(byNumber);
   const limit = owner.spec?.revisionHistoryLimit ?? 10;
   // A DaemonSet's limit also counts the old revisions that are in use.
   const count = kind === "DaemonSet" ? revisions.length - 1 : history.length;
@@ -109,7 +109,7 @@ function newRevision<T extends RevisionedWorkload>(
     apiVersion: "apps/v1",
     kind: "ControllerRevision",
     metadata: {
-      name: `${name!.slice(0, namePrefixLengthMax)}-${hash}`,
+      name: `${name.slice(0, namePrefixLengthMax)}-${hash}`,
       namespace,
       labels: { ...template.metadata?.labels, [hashLabel]: hash },
       // `kubectl rollout history` shows `kubernetes.io/change-cause`.
@@ -122,5 +122,5 @@ function newRevision<T extends RevisionedWorkload>(
 }
 
 function byNumber(a: ControllerRevision, b: ControllerRevision): number {
-  return compareNumbers(a.revision ?? 0, b.revision ?? 0) || (a.metadata.name! < b.metadata.name! ? -1 : 1);
+  return compareNumbers(a.revision ?? 0, b.revision ?? 0) || (a.metadata.name < b.metadata.name ? -1 : 1);
 }

@@ -12,7 +12,7 @@ export const headlessLabel = "service.kubernetes.io/headless";
 
 /** Returns undefined for Services whose endpoints are not managed by controllers. */
 export const endpointsSelector = (service: Service): Selector | undefined =>
-  hasManagedEndpoints(service) ? selectorFromLabels(service.spec!.selector) : undefined;
+  hasManagedEndpoints(service) ? selectorFromLabels(service.spec.selector) : undefined;
 
 /** Users manage the endpoints of selectorless Services, and ExternalName Services have none. */
 export function hasManagedEndpoints(service: Service): boolean {

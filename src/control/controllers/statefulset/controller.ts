@@ -91,7 +91,7 @@ export const statefulSetController = defineController({
 
     const keysForClaim = (claim: PersistentVolumeClaim): string[] =>
       statefulSets
-        .byIndex(byNamespace, claim.metadata.namespace!)
+        .byIndex(byNamespace, claim.metadata.namespace)
         .filter((each) => usesClaim(each, claim))
         .map(keyOf);
 
@@ -114,7 +114,7 @@ export const statefulSetController = defineController({
           writtenStatuses.wrote(key, written?.metadata.resourceVersion);
         }
         const inUse = members.map(({ metadata }) => metadata.labels?.[podRevisionLabel] ?? "");
-        await history.truncate(statefulSet, all, new Set([...inUse, current.metadata.name!, update.metadata.name!]));
+        await history.truncate(statefulSet, all, new Set([...inUse, current.metadata.name, update.metadata.name]));
         return { requeueAfterMs: plan.requeueAfterMs };
       },
     };

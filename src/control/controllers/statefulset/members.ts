@@ -30,7 +30,7 @@ export function isCondemnedPod(statefulSet: StatefulSet, pod: Pod): boolean {
 
 /** Reports whether the PVC has the name of one of the StatefulSet's PVCs. */
 export function usesClaim({ metadata, spec }: StatefulSet, claim: PersistentVolumeClaim): boolean {
-  const prefix = claim.metadata.name!.replace(/\d+$/, "");
+  const prefix = claim.metadata.name.replace(/\d+$/, "");
   return spec?.volumeClaimTemplates?.some((each) => prefix === `${each.metadata.name}-${metadata.name}-`) ?? false;
 }
 
@@ -57,7 +57,7 @@ export function newStatefulSetPod(
       labels: {
         ...pod.metadata.labels,
         ...identityLabels(name, ordinal),
-        [podRevisionLabel]: revision.metadata.name!,
+        [podRevisionLabel]: revision.metadata.name,
       },
     },
     spec: {

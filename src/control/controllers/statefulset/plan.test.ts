@@ -252,7 +252,7 @@ test("without rollingUpdate, a recreated pod keeps its revision until the rollou
 
 test("newly defaulted template fields do not create a ControllerRevision", () => {
   const statefulSet = setOf();
-  setPodTemplateDefaults(statefulSet.spec!.template);
+  setPodTemplateDefaults(statefulSet.spec.template);
   expect(planRevision(statefulSet, resourceReferences.statefulSets, [old, present]).write).toBe("nothing");
 });
 

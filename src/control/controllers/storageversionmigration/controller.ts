@@ -53,7 +53,7 @@ export const storageVersionMigrator = defineController({
       async reconcile(migration) {
         const is = (type: string) => isConditionTrue(migration.status?.conditions, type);
         if (is("Succeeded") || is("Failed")) return undefined;
-        const { group, resource: plural } = migration.spec!.resource;
+        const { group, resource: plural } = migration.spec.resource;
         const { resources } = await discoverResources(client);
         const kind = resources.find((each) => each.group === (group ?? "") && each.plural === plural);
         const ageMs = world.clock.now() - (parseTime(migration.metadata.creationTimestamp) ?? 0);

@@ -78,16 +78,16 @@ export class VolumeMover {
     const unused = group.volumes.find((each) => !isLocalVolumeUsed(each));
     if (unused !== undefined)
       throw new PermanentError(`the node has not reported files of ${unused.metadata.name} yet`);
-    const volumeNames = group.volumes.map(({ metadata }) => metadata.name!);
+    const volumeNames = group.volumes.map(({ metadata }) => metadata.name);
     const choice = await chooseNode({ volumeNames, pods: group.pods, sourceNodeName, targetNodeName });
     if ("reason" in choice) {
       throw new PermanentError(
         `${targetNodeName === undefined ? "no other node can" : `the node ${targetNodeName} cannot`} take it: ${choice.reason}`,
       );
     }
-    const unique = this.#move.metadata.uid!.slice(0, 8);
+    const unique = this.#move.metadata.uid.slice(0, 8);
     const volumes = group.volumes.map((each) => ({
-      name: each.metadata.name!,
+      name: each.metadata.name,
       sourceDirectory: localDirectoryOf(each),
       targetDirectory: newVolumeDirectoryName(each, unique),
     }));
@@ -112,7 +112,7 @@ export class VolumeMover {
   async switchOver(): Promise<VolumeMoveStatus> {
     const { targetNodeName, volumes: planned = [] } = this.#status;
     const volumes = await this.#volumes();
-    const annotations = { [localVolumeAnnotations.moving]: this.#move.metadata.name! };
+    const annotations = { [localVolumeAnnotations.moving]: this.#move.metadata.name };
     for (const [index, volume] of volumes.entries()) {
       if (localDirectoryOf(volume) === planned[index]!.targetDirectory) continue;
       await this.#place(volume, { nodeName: targetNodeName!, directory: planned[index]!.targetDirectory, annotations });
@@ -177,7 +177,7 @@ export class VolumeMover {
       const { isInUse } = await callKubelet(this.#caller, node, kubeletRoutes.allowVolumeReader, reader);
       // A force-deleted pod may still be running.
       if (isInUse && pass === "last") return false;
-      const sizeBytes = storageBytes(volumes[index]!.spec!.capacity);
+      const sizeBytes = storageBytes(volumes[index]!.spec.capacity);
       const request = { name: targetDirectory, node, address, port, directory: sourceDirectory, sizeBytes, pass };
       return callKubelet(this.#caller, targetNodeName!, kubeletRoutes.receiveVolume, request);
     };
@@ -223,7 +223,7 @@ export class VolumeMover {
   }
 
   #place(volume: PersistentVolume, location: LocalVolumeLocation): Promise<PersistentVolume> {
-    return switchVolumeDirectory(this.#client, volume, location, this.#move.metadata.uid!);
+    return switchVolumeDirectory(this.#client, volume, location, this.#move.metadata.uid);
   }
 
   /**

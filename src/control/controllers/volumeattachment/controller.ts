@@ -66,7 +66,7 @@ export const attachedVolumesController: ControllerDescriptor = {
     return {
       watches: [
         watch(attachments, ({ spec }) => [spec.nodeName]),
-        watch(nodes, ({ metadata, status }) => (status?.volumesAttached?.length ? [metadata.name!] : [])),
+        watch(nodes, ({ metadata, status }) => (status?.volumesAttached?.length ? [metadata.name] : [])),
       ],
       async reconcile(name) {
         const node = nodes.get(name);
@@ -149,10 +149,10 @@ class AttachDetach implements ControllerImplementation {
         [...volumes.list()].filter(({ spec }) => spec?.csi?.driver === metadata.name).flatMap(uniqueNamesOf),
       ),
       watchChanges(nodes, ({ type, object }, enqueue) => {
-        if (type === "deleted") this.#deletedNodes.set(object.metadata.name!, object);
+        if (type === "deleted") this.#deletedNodes.set(object.metadata.name, object);
         for (const name of this.#deletedNodes.keys())
           if (attachments.byIndex(byNode, name).length === 0) this.#deletedNodes.delete(name);
-        for (const key of attachments.byIndex(byNode, object.metadata.name!).flatMap(namesOf)) enqueue(key);
+        for (const key of attachments.byIndex(byNode, object.metadata.name).flatMap(namesOf)) enqueue(key);
       }),
     ];
   }
@@ -163,7 +163,7 @@ class AttachDetach implements ControllerImplementation {
     const volumes = this.#objects.volumes.byIndex(byUniqueName, key);
     const users = volumes.flatMap((volume) => this.#usersOf(volume));
     const present = await this.#attachmentsOf(volumes);
-    const wanted = [...new Set(users.map(({ pod }) => pod.spec!.nodeName!))];
+    const wanted = [...new Set(users.map(({ pod }) => pod.spec.nodeName!))];
     const plan = planAttachments({
       wanted,
       present: [...present.keys()],
@@ -176,7 +176,7 @@ class AttachDetach implements ControllerImplementation {
     for (const nodeName of plan.attach) {
       await this.#attach(
         key,
-        users.find(({ pod }) => pod.spec!.nodeName === nodeName)!,
+        users.find(({ pod }) => pod.spec.nodeName === nodeName)!,
       );
     }
     const before = this.#memories.get(key);
@@ -185,7 +185,7 @@ class AttachDetach implements ControllerImplementation {
     const reported = this.#report(users, { present, blocked: plan.blocked, before: before?.reported });
     const isFenced = ({ pod, volume }: VolumeUser) => fenceTimeoutMsOf(pod) !== undefined && isFenceable(volume);
     const fenced = new Set([
-      ...wanted.filter((node) => users.filter(({ pod }) => pod.spec!.nodeName === node).every(isFenced)),
+      ...wanted.filter((node) => users.filter(({ pod }) => pod.spec.nodeName === node).every(isFenced)),
       ...plan.detach.filter((node) => before?.fenced.has(node)),
     ]);
     if (unwantedSince.size + reported.size + fenced.size === 0) this.#memories.delete(key);
@@ -204,7 +204,7 @@ class AttachDetach implements ControllerImplementation {
 
   #usersOf(volume: PersistentVolume): readonly VolumeUser[] {
     const { claims, drivers, pods } = this.#objects;
-    const { csi, claimRef } = volume.spec!;
+    const { csi, claimRef } = volume.spec;
     const claim = claims.get(`${claimRef?.namespace}/${claimRef?.name}`);
     if (!claim || !isBoundTo(volume, claim) || !needsAttachment(csi!.driver, drivers.get(csi!.driver))) return [];
     return pods.byIndex(byPvcKey, keyOf(claim)).flatMap((pod) => (needsVolumes(pod) ? [{ pod, volume }] : []));
@@ -214,20 +214,20 @@ class AttachDetach implements ControllerImplementation {
   async #attachmentsOf(volumes: readonly PersistentVolume[]): Promise<ReadonlyMap<string, VolumeAttachment>> {
     const found = new Map<string, VolumeAttachment>();
     for (const { metadata, spec } of volumes) {
-      for (const each of this.#objects.attachments.byIndex(byVolume, metadata.name!)) {
+      for (const each of this.#objects.attachments.byIndex(byVolume, metadata.name)) {
         const { nodeName } = each.spec;
-        if (each.metadata.name === (await volumeAttachmentName(spec!.csi!, nodeName))) found.set(nodeName, each);
+        if (each.metadata.name === (await volumeAttachmentName(spec.csi!, nodeName))) found.set(nodeName, each);
       }
     }
     return found;
   }
 
   async #attach(key: string, { pod, volume }: VolumeUser): Promise<void> {
-    const csi = volume.spec!.csi!;
-    const nodeName = pod.spec!.nodeName!;
+    const csi = volume.spec.csi!;
+    const nodeName = pod.spec.nodeName!;
     const created = await this.#context.client.create(volumeAttachments, {
       metadata: { name: await volumeAttachmentName(csi, nodeName) },
-      spec: { attacher: csi.driver, nodeName, source: { persistentVolumeName: volume.metadata.name! } },
+      spec: { attacher: csi.driver, nodeName, source: { persistentVolumeName: volume.metadata.name } },
     });
     this.#writes.wrote(key, created.metadata.resourceVersion);
   }
@@ -249,7 +249,7 @@ class AttachDetach implements ControllerImplementation {
 
   async #setDetaching(key: string, { metadata }: VolumeAttachment, isSet: boolean): Promise<VolumeAttachment> {
     const patch = { metadata: { uid: metadata.uid, annotations: { [detachingAnnotation]: isSet ? "true" : null } } };
-    const changed = await this.#context.client.patch(volumeAttachments, { name: metadata.name! }, patch, {
+    const changed = await this.#context.client.patch(volumeAttachments, { name: metadata.name }, patch, {
       type: "merge",
     });
     this.#writes.wrote(key, changed.metadata.resourceVersion);
@@ -260,11 +260,11 @@ class AttachDetach implements ControllerImplementation {
   #report(users: readonly VolumeUser[], { present, blocked, before }: ReportInput): ReadonlyMap<string, string> {
     const reported = new Map<string, string>();
     for (const { pod, volume } of users) {
-      const nodeName = pod.spec!.nodeName!;
+      const nodeName = pod.spec.nodeName!;
       const event = eventOf(volume, present.get(nodeName), blocked.includes(nodeName));
       if (!event || pod.status?.phase !== "Pending") continue;
-      reported.set(pod.metadata.uid!, event.message);
-      if (before?.get(pod.metadata.uid!) !== event.message) this.#context.recorder.event(pod, event);
+      reported.set(pod.metadata.uid, event.message);
+      if (before?.get(pod.metadata.uid) !== event.message) this.#context.recorder.event(pod, event);
     }
     return reported;
   }

@@ -135,7 +135,7 @@ function restoredKeysOf(claim: PersistentVolumeClaim): readonly string[] {
 async function release(client: ControllerContext["client"], { metadata }: VolumeSnapshotContent): Promise<void> {
   if (metadata.annotations?.[beingDeletedAnnotation]) return;
   const patch = { metadata: { uid: metadata.uid, annotations: { [beingDeletedAnnotation]: "yes" } } };
-  await undefinedIfNotFound(client.patch(contentResource, { name: metadata.name! }, patch, { type: "merge" }));
+  await undefinedIfNotFound(client.patch(contentResource, { name: metadata.name }, patch, { type: "merge" }));
 }
 
 function setUpSnapshots(
@@ -155,14 +155,14 @@ function setUpSnapshots(
     if (claim.metadata.deletionTimestamp && !claim.metadata.finalizers?.includes(snapshotFinalizers.claim)) {
       throw new VolumeSnapshotError(`the PersistentVolumeClaim ${name} is being deleted`);
     }
-    const volumeName = claim.status?.phase === "Bound" ? claim.spec!.volumeName! : undefined;
+    const volumeName = claim.status?.phase === "Bound" ? claim.spec.volumeName! : undefined;
     const volume = volumeName && (await undefinedIfNotFound(client.get(volumeResource, { name: volumeName })));
     if (!volume || !isBoundTo(volume, claim))
       throw new VolumeSnapshotError(`the PersistentVolumeClaim ${name} is not bound yet`);
     if (!volume.spec?.csi) throw new VolumeSnapshotError("snapshots are supported only for local and CSI volumes");
     const snapshotClass = snapshotClassOf(snapshot, volume.spec.csi.driver, (await client.list(classResource)).items);
     if (!snapshot.spec.volumeSnapshotClassName) {
-      const spec = { ...snapshot.spec, volumeSnapshotClassName: snapshotClass.metadata.name! };
+      const spec = { ...snapshot.spec, volumeSnapshotClassName: snapshotClass.metadata.name };
       await ignoreConflictOrNotFound(client.update(snapshotResource, { ...snapshot, spec }));
       return;
     }
@@ -181,7 +181,7 @@ function setUpSnapshots(
       throw new VolumeSnapshotError(`there is no VolumeSnapshotContent ${JSON.stringify(name)} for this snapshot`);
     }
     if (!content.spec.volumeSnapshotRef.uid) {
-      const volumeSnapshotRef = { ...content.spec.volumeSnapshotRef, uid: snapshot.metadata.uid! };
+      const volumeSnapshotRef = { ...content.spec.volumeSnapshotRef, uid: snapshot.metadata.uid };
       await ignoreConflictOrNotFound(
         client.update(contentResource, { ...content, spec: { ...content.spec, volumeSnapshotRef } }),
       );

@@ -79,9 +79,9 @@ export function newSnapshotContent(
     spec: {
       driver: of.driver,
       deletionPolicy: of.deletionPolicy,
-      source: { volumeHandle: spec!.csi!.volumeHandle },
-      sourceVolumeMode: spec!.volumeMode ?? "Filesystem",
-      volumeSnapshotClassName: of.metadata.name!,
+      source: { volumeHandle: spec.csi!.volumeHandle },
+      sourceVolumeMode: spec.volumeMode ?? "Filesystem",
+      volumeSnapshotClassName: of.metadata.name,
       volumeSnapshotRef: { apiVersion: `${snapshotGroup}/v1`, kind: "VolumeSnapshot", name, namespace, uid },
     },
   };
@@ -100,11 +100,11 @@ function secretAnnotations(snapshot: VolumeSnapshot, { parameters = {} }: Volume
   // here would let a user select a Secret in any namespace.
   const trusted = {
     "volumesnapshotcontent.name": snapshotContentNameOf(snapshot),
-    "volumesnapshot.namespace": snapshot.metadata.namespace!,
+    "volumesnapshot.namespace": snapshot.metadata.namespace,
   };
   return {
     [`${prefix}/deletion-secret-namespace`]: fillIn(namespace, trusted),
-    [`${prefix}/deletion-secret-name`]: fillIn(name, { ...trusted, "volumesnapshot.name": snapshot.metadata.name! }),
+    [`${prefix}/deletion-secret-name`]: fillIn(name, { ...trusted, "volumesnapshot.name": snapshot.metadata.name }),
   };
 }
 
@@ -121,7 +121,7 @@ export function snapshotStatusOf({
 }: VolumeSnapshotContent): NonNullable<VolumeSnapshot["status"]> {
   const { creationTime, restoreSize, readyToUse = false, error } = status;
   return {
-    boundVolumeSnapshotContentName: metadata.name!,
+    boundVolumeSnapshotContentName: metadata.name,
     readyToUse,
     ...(creationTime === undefined ? {} : { creationTime: formatTime(Math.floor(Number(creationTime) / 1e6)) }),
     ...(restoreSize === undefined ? {} : { restoreSize: formatQuantity(quantityFromValue(restoreSize, "BinarySI")) }),

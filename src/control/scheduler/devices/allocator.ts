@@ -63,7 +63,7 @@ export function allocateDevices(
   if (picked) {
     return claims.map((claim, at) => {
       const own = picked.filter((each) => each.claim === at);
-      return allocationResult(claim, own, node.metadata.name!);
+      return allocationResult(claim, own, node.metadata.name);
     });
   }
   const hasInvalid = pools.some(({ pool }) => pool.problem === "invalid");

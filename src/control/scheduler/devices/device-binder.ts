@@ -84,7 +84,7 @@ export class DeviceBinder {
   async release(pod: Pod, { isBound }: { readonly isBound: boolean }): Promise<void> {
     const { cache } = this.#state;
     const writes = resourceClaimKeys(pod).map(async (key) => {
-      cache.removePending(pod.metadata.uid!, key);
+      cache.removePending(pod.metadata.uid, key);
       const claim = cache.stored(key);
       if (!isBound && claim && isReservedFor(claim, pod)) await this.#writer.unreserve(claim, pod);
     });
@@ -104,7 +104,7 @@ export class DeviceBinder {
 
   async #bindClaim(pod: Pod, key: string): Promise<void> {
     const { cache, claims } = this.#state;
-    const uid = pod.metadata.uid!;
+    const uid = pod.metadata.uid;
     const allocation = cache.pendingFor(uid, key);
     if (!allocation) throw new Error(`no devices were found for claim ${key}`);
     const stored = cache.stored(key);

@@ -79,7 +79,7 @@ export class DevicePool {
   }
 
   devicesAt(node: Node): readonly PooledDevice[] {
-    const local = this.#local.get(node.metadata.name!) ?? [];
+    const local = this.#local.get(node.metadata.name) ?? [];
     if (!this.isShared) return local;
     const shared = this.#shared.flatMap(({ device, isReachable }) => (isReachable(node) ? [device] : []));
     return [...local, ...shared].sort((a, b) => a.index - b.index);
@@ -148,14 +148,14 @@ export class DevicePools {
   put(slice: ResourceSlice): void {
     const id = poolOf(slice);
     const slices = this.#slices.get(id) ?? new Map<string, ResourceSlice>();
-    this.#slices.set(id, slices.set(slice.metadata.name!, slice));
+    this.#slices.set(id, slices.set(slice.metadata.name, slice));
     this.#stale.add(id);
   }
 
   delete(slice: ResourceSlice): void {
     const id = poolOf(slice);
     const slices = this.#slices.get(id);
-    slices?.delete(slice.metadata.name!);
+    slices?.delete(slice.metadata.name);
     if (slices?.size === 0) this.#slices.delete(id);
     this.#stale.add(id);
   }
@@ -163,7 +163,7 @@ export class DevicePools {
   /** Returns the pools that this node can access, in a stable order. Pools whose devices need preparation come last. */
   at(node: Node): readonly NodeDevicePool[] {
     this.#refresh();
-    const ids = (this.#byNode.get(node.metadata.name!) ?? none).union(this.#shared);
+    const ids = (this.#byNode.get(node.metadata.name) ?? none).union(this.#shared);
     const pools = [...ids].sort().map((id) => {
       const pool = this.#pools.get(id)!;
       return { pool, devices: pool.devicesAt(node) };

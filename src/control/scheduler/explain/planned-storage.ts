@@ -36,11 +36,11 @@ export function withPlannedStorage(snapshot: Snapshot, { claims, volumes }: Plan
  * access.
  */
 const unprovisioned: PersistentVolume = { metadata: { name: "to be made", uid: "planned" }, spec: {} };
-const placeholders = new Map([[unprovisioned.metadata.name!, unprovisioned]]);
+const placeholders = new Map([[unprovisioned.metadata.name, unprovisioned]]);
 
 /** Returns the claim as it would be once its volume is provisioned. */
 function withVolume(claim: PersistentVolumeClaim): PersistentVolumeClaim {
   const annotations = { ...claim.metadata.annotations, [annBindCompleted]: "yes" };
-  const volumeName = claim.spec?.volumeName || unprovisioned.metadata.name!;
+  const volumeName = claim.spec?.volumeName || unprovisioned.metadata.name;
   return { ...claim, metadata: { ...claim.metadata, annotations }, spec: { ...claim.spec, volumeName } };
 }

@@ -11,14 +11,14 @@ export function planReplacementPodNodes(
   pods: readonly Pod[],
   snapshot: Snapshot,
 ): ReadonlyMap<Pod, string | undefined> {
-  for (const { metadata } of pods) snapshot.cluster.deletePod(metadata.uid!);
+  for (const { metadata } of pods) snapshot.cluster.deletePod(metadata.uid);
   const planned = planPods({ pods: pods.map(replacementPodOf) }, snapshot);
   return new Map(planned.map(({ node, preemptsOn }, index) => [pods[index]!, node ?? preemptsOn]));
 }
 
 /** Ephemeral volumes are left out, because a replacement gets new ones. */
 export function replacementPodOf({ metadata, spec }: Pod): Pod {
-  const { nodeName: _, ...unbound } = spec!;
+  const { nodeName: _, ...unbound } = spec;
   return {
     metadata: { ...metadata, uid: `successor of ${metadata.uid}` },
     spec: { ...unbound, volumes: unbound.volumes?.filter(({ ephemeral }) => !ephemeral) },

@@ -80,7 +80,7 @@ export class SchedulingSimulator {
   }
 
   remove(pod: Pod): void {
-    this.#cluster.deletePod(pod.metadata.uid!);
+    this.#cluster.deletePod(pod.metadata.uid);
   }
 
   /** Returns an equivalence class. Pods in the same class fit on the same nodes. */
@@ -91,7 +91,7 @@ export class SchedulingSimulator {
 
   #infoOf(pod: Pod): PodInfo {
     if (!this.#infos.has(pod)) {
-      const { nodeName: _, ...spec } = pod.spec!;
+      const { nodeName: _, ...spec } = pod.spec;
       this.#infos.set(pod, this.#cluster.podInfo({ ...pod, spec }));
     }
     return this.#infos.get(pod)!;

@@ -22,7 +22,7 @@ export function planVolumeMove(
   { volumeNames, pods, sourceNodeName, targetNodeName }: PlannedMove,
   snapshot: Snapshot,
 ): { readonly nodeName: string } | { readonly reason: string } {
-  for (const { metadata } of pods) snapshot.cluster.deletePod(metadata.uid!);
+  for (const { metadata } of pods) snapshot.cluster.deletePod(metadata.uid);
   const elsewhere: NodeSelector = {
     nodeSelectorTerms: [
       { matchExpressions: [{ key: "kubernetes.io/hostname", operator: "NotIn", values: [sourceNodeName] }] },

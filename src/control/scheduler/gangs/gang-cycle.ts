@@ -27,7 +27,7 @@ export class GangCycle {
   run(first: QueuedPod, { waiting, placed, minCount }: Gang, decide: Decide): void {
     const { world, cluster, queue, binding, failures } = this.#context;
     const others = waiting.flatMap(({ metadata: { uid } }) =>
-      uid === first.info.uid ? [] : (queue.take(uid!, first.attemptAtMs) ?? []),
+      uid === first.info.uid ? [] : (queue.take(uid, first.attemptAtMs) ?? []),
     );
     const reserved: { readonly next: QueuedPod; readonly reservation: NodeReservation; readonly nominated?: string }[] =
       [];

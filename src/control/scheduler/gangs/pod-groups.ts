@@ -48,7 +48,7 @@ export function gangOf(pod: Pod, lister: PodGroupLister): Gang | string | undefi
   if (key === undefined) return undefined;
   const group = lister.group(key);
   if (!group) {
-    const name = JSON.stringify(pod.spec!.schedulingGroup!.podGroupName);
+    const name = JSON.stringify(pod.spec.schedulingGroup!.podGroupName);
     return `waiting for pods's pod group ${name} to appear in scheduling queue`;
   }
   const { gang } = group.spec.schedulingPolicy;

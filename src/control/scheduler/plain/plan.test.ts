@@ -14,7 +14,7 @@ function decide({ cluster, snapshot, engine }: TestState, wanted: Pod, seed = 1)
 
 /** The node, or the message without its part about preemption, which preempt.test.ts tests. */
 const outcome = (planned: SchedulingPlan) =>
-  planned.type === "bind" ? planned.nodeName : planned.message.split(" no new claims")[0]!;
+  planned.type === "bind" ? planned.nodeName : planned.message.split(" no new claims")[0];
 
 const requestsOf = (of: Pod) => testState([]).cluster.podInfo(of).template.requests;
 

@@ -19,14 +19,14 @@ export class EventHandlers {
 
   onNode(change: InformerChange<Node>): void {
     const { cluster, onEvents } = this.#context;
-    if (change.type === "deleted") cluster.deleteNode(change.object.metadata.name!);
+    if (change.type === "deleted") cluster.deleteNode(change.object.metadata.name);
     else onEvents(cluster.putNode(change.object));
   }
 
   onPod(change: InformerChange<Pod>): void {
     const { cluster, queue, engines, onEvents } = this.#context;
     const pod = change.object;
-    const uid = pod.metadata.uid!;
+    const uid = pod.metadata.uid;
     if (change.type === "deleted") {
       queue.delete(uid);
       onEvents([...cluster.unnominate(uid), ...cluster.deletePod(uid)]);
@@ -44,14 +44,14 @@ export class EventHandlers {
   /** Retries the pod after a change that affects only this pod. */
   retry(pod: Pod): void {
     const { cluster, queue, loop } = this.#context;
-    if (!queue.has(pod.metadata.uid!)) return;
+    if (!queue.has(pod.metadata.uid)) return;
     queue.add(cluster.podInfo(pod));
     loop.wake();
   }
 
   #onPendingPod(pod: Pod, old: Pod | undefined): void {
     const { cluster, queue, loop, onEvents, isWithExtenders } = this.#context;
-    const uid = pod.metadata.uid!;
+    const uid = pod.metadata.uid;
     // An assumed pod looks pending until its binding reaches the informer.
     if (cluster.isAssumed(uid) || isWithExtenders(uid)) return;
     const info = cluster.podInfo(pod);

@@ -27,7 +27,7 @@ test("an assumed pod is counted once, before and after its binding is observed",
   const wanted = pod("p", { requests: { cpu: "1" } });
   cluster.assume(cluster.podInfo(wanted), "a");
   expect(cluster.nodes[0]!.requested.get("cpu")).toBe(1000);
-  cluster.putPod({ ...wanted, spec: { ...wanted.spec!, nodeName: "a" } });
+  cluster.putPod({ ...wanted, spec: { ...wanted.spec, nodeName: "a" } });
   expect(cluster.nodes[0]!.requested.get("cpu")).toBe(1000);
   expect(cluster.forget("pod-p")).toEqual([]);
 });

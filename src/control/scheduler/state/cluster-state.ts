@@ -131,7 +131,7 @@ export class ClusterState {
   }
 
   putNode(node: Node): readonly ClusterEvent[] {
-    const info = this.#info(node.metadata.name!);
+    const info = this.#info(node.metadata.name);
     const old = info.node;
     // Most updates of nodes are heartbeats.
     if (old && semanticallyEqual(relevantFields(old), relevantFields(node))) return [];
@@ -167,15 +167,15 @@ export class ClusterState {
 
   /** Adds or updates a pod that has a node according to the API. */
   putPod(pod: Pod): readonly ClusterEvent[] {
-    const uid = pod.metadata.uid!;
+    const uid = pod.metadata.uid;
     const known = this.#placed.get(uid);
-    if (known && known.node.name === pod.spec!.nodeName && known.template === this.templates.templateOf(pod)) {
+    if (known && known.node.name === pod.spec.nodeName && known.template === this.templates.templateOf(pod)) {
       const { node, isAssumed } = known;
       this.#refresh(known, pod);
       return isAssumed ? [{ type: "assignedPodAdded", node, pod: known }] : [];
     }
     this.#remove(uid);
-    const node = this.#info(pod.spec!.nodeName!);
+    const node = this.#info(pod.spec.nodeName!);
     const info = this.podInfo(pod);
     this.#place(info, node, false);
     const added: ClusterEvent = { type: "assignedPodAdded", node, pod: info };
@@ -184,7 +184,7 @@ export class ClusterState {
 
   /** Replaces a placed pod with the version that the API will show once an in-flight write has completed. */
   assumeUpdate(pod: Pod): void {
-    const known = this.#placed.get(pod.metadata.uid!);
+    const known = this.#placed.get(pod.metadata.uid);
     if (!known) return;
     this.#remove(known.uid);
     this.#place(this.podInfo(pod), known.node, known.isAssumed);

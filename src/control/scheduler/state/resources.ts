@@ -97,6 +97,6 @@ export function fitCheckedRequests(
 ): readonly (readonly [name: string, amount: number])[] {
   const isIgnored = (name: string) =>
     isExtendedResourceName(name) &&
-    (ignored.ignoredResources.includes(name) || ignored.ignoredResourceGroups.includes(name.split("/")[0]!));
+    (ignored.ignoredResources.includes(name) || ignored.ignoredResourceGroups.includes(name.split("/")[0]));
   return [...requests].filter(([name, amount]) => amount > 0 && !isIgnored(name));
 }

@@ -55,7 +55,7 @@ export class VolumeBinder {
     const wanted = keys.flatMap((key) => this.lister.claim(key) ?? []);
     const plan = volumePlanner(wanted, this.lister)?.(node.node!);
     if (!plan || !("bindings" in plan) || plan.bindings.length + plan.provisions.length === 0) return undefined;
-    for (const { volume } of plan.bindings) this.#taken.add(volume.metadata.name!);
+    for (const { volume } of plan.bindings) this.#taken.add(volume.metadata.name);
     for (const claim of plan.provisions) this.#selectedNodes.set(keyOf(claim), node.name);
     return plan;
   }
@@ -85,7 +85,7 @@ export class VolumeBinder {
 
   /** Drops the in-memory reservations. Call this after `bind`, or if the pod will not be bound. */
   release({ bindings, provisions }: VolumePlan): void {
-    for (const { volume } of bindings) this.#taken.delete(volume.metadata.name!);
+    for (const { volume } of bindings) this.#taken.delete(volume.metadata.name);
     for (const claim of provisions) this.#selectedNodes.delete(keyOf(claim));
   }
 
@@ -127,7 +127,7 @@ function storageLister(
     },
     volume: (name) => volumes.get(name),
     freeVolumes: (storageClass) =>
-      volumes.byIndex("free", storageClass).filter((each) => !pending.taken.has(each.metadata.name!)),
+      volumes.byIndex("free", storageClass).filter((each) => !pending.taken.has(each.metadata.name)),
     storageClass: (name) => classes.get(name),
     csiNode: (name) => csiNodes.get(name),
     attachableMin(driver) {
@@ -158,11 +158,11 @@ async function writePlan(
     const claimRef = { apiVersion: "v1", kind: "PersistentVolumeClaim", namespace, name, uid, resourceVersion };
     const annotations = { [boundByController]: "yes" };
     const patch = { metadata: { resourceVersion: volume.metadata.resourceVersion, annotations }, spec: { claimRef } };
-    return client.patch(resourceReferences.persistentVolumes, { name: volume.metadata.name! }, patch, how);
+    return client.patch(resourceReferences.persistentVolumes, { name: volume.metadata.name }, patch, how);
   });
   const selected = provisions.map(({ metadata: { namespace, name, uid } }) => {
     const patch = { metadata: { uid, annotations: { [annSelectedNode]: nodeName } } };
-    return client.patch(resourceReferences.persistentVolumeClaims, { namespace, name: name! }, patch, how);
+    return client.patch(resourceReferences.persistentVolumeClaims, { namespace, name: name }, patch, how);
   });
   const [claims] = await Promise.all([Promise.all(selected), ...bound]);
   return claims;

@@ -43,7 +43,7 @@ export function volumePlanner(
   claims: readonly PersistentVolumeClaim[],
   storage: StorageLister,
 ): ((node: Node) => VolumePlan | readonly string[]) | undefined {
-  const bound = claims.filter(isBound).map((claim) => storage.volume(claim.spec!.volumeName!));
+  const bound = claims.filter(isBound).map((claim) => storage.volume(claim.spec.volumeName!));
   const isMissing = bound.includes(undefined);
   const tests = bound.flatMap((volume) => (volume && volumeNodeMatcher(volume)) ?? []);
   // Match the smallest PVC first, so that it gets the smallest volume.
@@ -180,7 +180,7 @@ class UnboundClaim {
 }
 
 function compareCandidates(a: SizedVolume, b: SizedVolume): number {
-  return compareQuantities(a.size, b.size) || (a.volume.metadata.name! < b.volume.metadata.name! ? -1 : 1);
+  return compareQuantities(a.size, b.size) || (a.volume.metadata.name < b.volume.metadata.name ? -1 : 1);
 }
 
 const reaches = new WeakMap<PersistentVolume, { readonly test: NodePredicate | undefined }>();

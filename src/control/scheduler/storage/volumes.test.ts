@@ -98,7 +98,7 @@ function outcome(storage: Storage, wanted: Pod, others: readonly Pod[] = []): st
   const info = cluster.podInfo(wanted);
   const planned = planScheduling(info, snapshot, { seed: 3 });
   expect(planned).toMatchObject(engine.decide(info, { seed: 3 }));
-  return planned.type === "bind" ? planned.nodeName : planned.message.split(" no new claims")[0]!;
+  return planned.type === "bind" ? planned.nodeName : planned.message.split(" no new claims")[0];
 }
 
 test("a missing or unbound Immediate PVC makes a pod unschedulable", () => {
@@ -195,7 +195,7 @@ test("the volume attach limit counts each volume once", () => {
     volumes: [csi("one"), csi("two")],
     csiNodes: nodes.map(({ metadata }) => ({
       metadata,
-      spec: { drivers: [{ name: "example.test/disk", nodeID: metadata.name!, allocatable: { count: 1 } }] },
+      spec: { drivers: [{ name: "example.test/disk", nodeID: metadata.name, allocatable: { count: 1 } }] },
     })),
   };
   const others = [using("o", claimed("one"), "a")];

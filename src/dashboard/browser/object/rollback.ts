@@ -41,7 +41,7 @@ export async function confirmRolloutUndo(props: KindViewProps<Deployment>): Prom
     resourceListPath(revisionResources[resource.kind]!, workloadSelectorOf(object)),
   );
   const previous = previousVersionOf(revisionsOf(object, items));
-  if (previous === undefined) throw new Error(t.noEarlierRevision(object.metadata.name!));
+  if (previous === undefined) throw new Error(t.noEarlierRevision(object.metadata.name));
   confirmRollback(props, previous);
 }
 
@@ -63,7 +63,7 @@ export function confirmRollback({ resource, object }: KindViewProps, revision: R
   showConfirmation({
     title: t.rollbackPrompt(name, number),
     text: imagesOf(template).join(", "),
-    details: h(RevisionDiff, { current: (object as Deployment).spec!.template, revision }),
+    details: h(RevisionDiff, { current: (object as Deployment).spec.template, revision }),
     verb: t.rollBack,
     act,
   });

@@ -29,7 +29,7 @@ export function DnsPage() {
   const columns = useMemo(columnsOfEntries, []);
   const rows = useMemo(() => configs.items.flatMap(entriesOf), [configs]);
   const links = configs.items.map(({ metadata }) => (
-    <ObjectLink to={{ kind: "DNSConfig", apiVersion: "kubun.dev/v1alpha1", name: metadata.name! }} />
+    <ObjectLink to={{ kind: "DNSConfig", apiVersion: "kubun.dev/v1alpha1", name: metadata.name }} />
   ));
   return (
     <Page title="DNS">

@@ -200,7 +200,7 @@ function NamespaceChoice() {
       />
     );
   }
-  const names = new Set(["", namespace.value, ...items.map(({ metadata }) => metadata.name!)].sort());
+  const names = new Set(["", namespace.value, ...items.map(({ metadata }) => metadata.name)].sort());
   const options = [...names].map((name) => [name, name || t.allNamespaces] as const);
   return <Select label={t.namespace} value={namespace.value} options={options} onChange={choose} />;
 }

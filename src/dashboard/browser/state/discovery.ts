@@ -47,5 +47,5 @@ export function pageRefForObjectRef(reference: ObjectLinkTarget): ObjectPageRef 
 /** Returns the preferred version of each resource that can be listed. */
 export function listableResources(): readonly DiscoveredResource[] {
   const listable = (discoveredResources.value ?? []).filter(({ verbs }) => verbs.includes("list"));
-  return [...Map.groupBy(listable, resourceName).values()].map(([preferred]) => preferred!);
+  return [...Map.groupBy(listable, resourceName).values()].map(([preferred]) => preferred);
 }

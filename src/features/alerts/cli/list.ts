@@ -21,9 +21,9 @@ async function listReceivers(io: Io, options: Options): Promise<void> {
   const rows = items.map(({ metadata, spec, status }) => {
     const ready = findCondition(status?.conditions, "Ready");
     const state = ready?.status === "True" ? "works" : (ready?.message ?? "not tried yet");
-    if (spec.format === "heartbeat") return [metadata.name!, spec.format, "-", "-", "-", state];
+    if (spec.format === "heartbeat") return [metadata.name, spec.format, "-", "-", "-", state];
     return [
-      metadata.name!,
+      metadata.name,
       spec.format,
       spec.minSeverity ?? "warning",
       String(status?.alerts?.length ?? 0),

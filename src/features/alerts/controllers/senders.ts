@@ -83,11 +83,11 @@ export function startLeaderlessAlertSender(options: LeaderlessAlertSenderOptions
       .map((each) => alertFromProblem(catalog, { ...each, id: `${each.id}/${nodeName}`, detail }, nowMs));
     // Heartbeats must stop while there is no leader.
     const items = [...receivers.list()].filter(({ spec }) => spec.format !== "heartbeat");
-    const needed = items.filter(({ metadata }) => alerts.length > 0 || sent[metadata.uid!] !== undefined);
+    const needed = items.filter(({ metadata }) => alerts.length > 0 || sent[metadata.uid] !== undefined);
     forgetOthers(channels, needed);
     await deliver(needed, async (receiver) => {
       const { metadata } = receiver;
-      const uid = metadata.uid!;
+      const uid = metadata.uid;
       // Only the leader sends tests and greetings.
       const { testRequest: _, ...spec } = receiver.spec;
       const ready = { type: "Ready", status: "True", reason: "", message: "", lastTransitionTime: "" } as const;

@@ -113,7 +113,7 @@ function PastAlerts() {
 const tones = { True: "good", False: "bad", Unknown: "idle" } as const;
 
 function Receiver({ receiver: { metadata, spec, status } }: { readonly receiver: AlertReceiver }) {
-  const name = metadata.name!;
+  const name = metadata.name;
   // While a test is pending, the condition describes an earlier message.
   const ready =
     !spec.testRequest || spec.testRequest === status?.testRequest

@@ -55,7 +55,7 @@ export class ClusterView {
       outcomes,
       nowMs: world.clock.now(),
       budgetsOf: this.#listers.budgets,
-      nodes: new Map(nodes.map((each) => [each.metadata.name!, each])),
+      nodes: new Map(nodes.map((each) => [each.metadata.name, each])),
       pending: pods.filter(({ spec }) => !spec?.nodeName),
       daemonSets: [...this.#daemonSets.list()],
       nodesWithVolumes: new Set([...this.#volumes.list()].flatMap(namesInAffinity)),

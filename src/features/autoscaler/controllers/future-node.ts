@@ -6,7 +6,7 @@ import type { ScalingInput } from "./input.ts";
 
 export const poolNodeLabelsOf = ({ metadata, spec }: NodePool): Readonly<Record<string, string>> => ({
   ...spec.labels,
-  [nodePoolLabel]: metadata.name!.slice(0, 63),
+  [nodePoolLabel]: metadata.name.slice(0, 63),
 });
 
 /** Adds the node to the simulation, along with the pods that DaemonSets will start on it. */
@@ -16,9 +16,9 @@ export function addUpcomingNode({ whatIf, daemonSets, nodes }: ScalingInput, poo
   whatIf.deleteNode(name);
   whatIf.putNode(futureNode(pool, name, other?.metadata.labels?.["kubernetes.io/arch"] ?? "amd64"));
   for (const { metadata, spec } of daemonSets) {
-    const { template } = spec!;
+    const { template } = spec;
     const own = { ...template.metadata, namespace: metadata.namespace, uid: `${metadata.uid} on ${name}` };
-    whatIf.placeOn({ metadata: { ...own, name: metadata.name }, spec: template.spec! }, name);
+    whatIf.placeOn({ metadata: { ...own, name: metadata.name }, spec: template.spec }, name);
   }
 }
 

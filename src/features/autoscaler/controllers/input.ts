@@ -73,7 +73,7 @@ export const machineTransitionOf = (
   to: MachineTransition["to"],
   why: string,
 ): MachineTransition => ({
-  pool: pool.metadata.name!,
+  pool: pool.metadata.name,
   machine,
   to,
   why,

@@ -54,7 +54,7 @@ export function planScaling(input: ScalingInput): ScalingPlan {
   // Plan replacements again, because they must wait for the machines that this plan adds and deletes.
   const replacements = poolsNow().map((pool) => planMachineReplacement(pool, input, brakes));
   const kept = new Map([...down.kept, ...replacements.flatMap((each) => [...each.kept])]);
-  const surplus = input.pools.flatMap((pool) => (brakes.halts.has(pool.metadata.name!) ? [] : surplusOf(pool, down)));
+  const surplus = input.pools.flatMap((pool) => (brakes.halts.has(pool.metadata.name) ? [] : surplusOf(pool, down)));
   const stuck = [...surplus, ...replacements.flatMap((each) => each.blocked)];
   return {
     ...up,
@@ -94,7 +94,7 @@ export function planNodePoolStatus(pool: NodePool, plan: ScalingPlan, input: Sca
   if (blocked.length > blockedNamesMax)
     sentences.push(`${blocked.length - blockedNamesMax} more machines cannot be deleted`);
   const blockers = [
-    { type: "Halted", reason: "TooManyNodesNotReady", message: plan.halts.get(pool.metadata.name!) ?? "" },
+    { type: "Halted", reason: "TooManyNodesNotReady", message: plan.halts.get(pool.metadata.name) ?? "" },
     { type: "DeletionBlocked", reason: "MachineKept", message: sentences.join("; ") },
   ];
   const now = formatTime(input.nowMs);

@@ -86,7 +86,7 @@ function delayOf(
   { pools, nodes, nowMs }: ScalingInput,
   brakes: ScaleDownGuards,
 ): string | undefined {
-  const halt = brakes.halts.get(pool.metadata.name!);
+  const halt = brakes.halts.get(pool.metadata.name);
   if (halt !== undefined) return halt;
   // The halt check did not count a machine that enters service in this plan.
   const before = poolMachinesOf(pools).find((each) => each.machine.name === machine.name);

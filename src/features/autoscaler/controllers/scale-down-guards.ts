@@ -62,7 +62,7 @@ function haltsOf({ pools, nodes }: ScalingInput): ReadonlyMap<string, string> {
   const halts = new Map<string, string>();
   for (const pool of pools) {
     const halt = haltOf(pool);
-    if (halt !== undefined) halts.set(pool.metadata.name!, halt);
+    if (halt !== undefined) halts.set(pool.metadata.name, halt);
   }
   return halts;
 }

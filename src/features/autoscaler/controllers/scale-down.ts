@@ -125,7 +125,7 @@ function brakeOn(
   { ready, unready }: { readonly ready: number; readonly unready: number },
   { protections, halts }: ScaleDownGuards,
 ): string | undefined {
-  const brake = protections.get(machine.name) ?? halts.get(pool.metadata.name!);
+  const brake = protections.get(machine.name) ?? halts.get(pool.metadata.name);
   if (brake !== undefined) return brake;
   // Removing this node would halt the pool, which would then keep its broken machines forever.
   const wouldHalt = isPoolDisrupted({ unready, total: unready + ready - 1 });
@@ -171,7 +171,7 @@ function whyPinned(pod: Pod): string | undefined {
 }
 
 function budgetAgainst({ metadata }: Pod, { budgetsOf }: ScalingInput): string | undefined {
-  const exhausted = [...budgetsOf(metadata.namespace!)].find(
+  const exhausted = [...budgetsOf(metadata.namespace)].find(
     ({ spec, status }) =>
       (status?.disruptionsAllowed ?? 0) === 0 &&
       selectorMatches(selectorFromLabelSelector(spec?.selector), metadata.labels),
@@ -198,7 +198,7 @@ function moveAway({ node, machine }: Candidate, { whatIf }: ScalingInput): strin
 function candidateOf(poolMachine: PoolMachine, input: ScalingInput): Candidate {
   const node = input.nodes.get(poolMachine.machine.name)!;
   const pods = podsToMove(poolMachine.machine.name, input);
-  const requests = pods.map(({ spec }) => aggregateRequests(spec!));
+  const requests = pods.map(({ spec }) => aggregateRequests(spec));
   const percents = ["cpu", "memory"].map((name) => {
     const requested = requests.reduce((sum, each) => sum + Number(each.get(name)?.nanos ?? 0n), 0);
     return (100 * requested) / Math.max(1, Number(parseQuantity(getKey(node.status?.allocatable, name) ?? "0").nanos));

@@ -103,7 +103,7 @@ class Growth {
     this.#usedHosts.add(host);
     this.#added.set(pool, (this.#added.get(pool) ?? 0) + 1);
     this.changes.push({
-      pool: pool.metadata.name!,
+      pool: pool.metadata.name,
       machine: { name, ...(host && { host }) },
       to: "Starting",
       why,
@@ -142,7 +142,7 @@ class Growth {
 
 /** Node names are also used as label values, which are limited to 63 characters. */
 const nameIn = ({ metadata }: NodePool, { newSuffix }: ScalingInput): string =>
-  `${metadata.name!.slice(0, 50).replaceAll(".", "-")}-${newSuffix()}`;
+  `${metadata.name.slice(0, 50).replaceAll(".", "-")}-${newSuffix()}`;
 
 const pricePerPod = ({ pool, nodes }: { readonly pool: NodePool; readonly nodes: readonly NewNode[] }): number =>
   (pool.spec.price * nodes.length) / nodes.reduce((sum, { pods }) => sum + pods.length, 0);
@@ -155,7 +155,7 @@ function without(pods: readonly Pod[], nodes: readonly NewNode[]): readonly Pod[
 /** Sorts by priority, and then largest first, which packs nodes most tightly. */
 function largestFirst(pods: readonly Pod[]): readonly Pod[] {
   const ranked = pods.map((pod) => {
-    const requests = aggregateRequests(pod.spec!);
+    const requests = aggregateRequests(pod.spec);
     const [cpu = 0, memory = 0] = ["cpu", "memory"].map((name) => Number(requests.get(name)?.nanos ?? 0n));
     return { pod, priority: pod.spec?.priority ?? 0, cpu, memory };
   });

@@ -104,7 +104,7 @@ function* volumeSources({ volumes, claims, pods, rules, nodeNames }: BackupSourc
   }
   for (const volume of volumes) {
     const { metadata, spec, status } = volume;
-    const id = claimOfVolume(volume) || metadata.name!;
+    const id = claimOfVolume(volume) || metadata.name;
     const claim = claimsByKey.get(id);
     // An ephemeral volume is deleted with its pod.
     if (claim?.metadata.ownerReferences?.some(({ kind, controller }) => controller && kind === "Pod")) continue;
@@ -113,9 +113,9 @@ function* volumeSources({ volumes, claims, pods, rules, nodeNames }: BackupSourc
     // use that volume.
     const users = isBound ? (podsByClaim.get(id) ?? []).filter((pod) => usesVolume(pod, volume)) : [];
     const decision = claim?.metadata.labels?.[excludeFromBackupLabel] === "true" ? "Excluded" : decided.get(id);
-    const common = { id, name: metadata.name!, volume };
+    const common = { id, name: metadata.name, volume };
     if (isLocalVolume(volume)) {
-      const isDoomed = status?.phase === "Released" && spec!.persistentVolumeReclaimPolicy === "Delete";
+      const isDoomed = status?.phase === "Released" && spec.persistentVolumeReclaimPolicy === "Delete";
       if (isDoomed) continue;
       yield {
         ...common,
@@ -126,9 +126,9 @@ function* volumeSources({ volumes, claims, pods, rules, nodeNames }: BackupSourc
       };
       continue;
     }
-    if (!isBound || spec!.accessModes?.every((mode) => mode === "ReadOnlyMany")) continue;
+    if (!isBound || spec.accessModes?.every((mode) => mode === "ReadOnlyMany")) continue;
     const path = hostPathOfVolume(volume);
-    const type = spec!.volumeMode === "Block" ? "Block" : path === undefined ? "Mounted" : "HostPath";
+    const type = spec.volumeMode === "Block" ? "Block" : path === undefined ? "Mounted" : "HostPath";
     const ofAffinity =
       nodeNames.length === 1 ? nodeNames[0] : nodeNames.find((name) => name === localVolumeNodeOf(volume));
     const nodeName = nodeOfPods(users) ?? (type === "HostPath" ? ofAffinity : undefined) ?? "";
@@ -138,13 +138,13 @@ function* volumeSources({ volumes, claims, pods, rules, nodeNames }: BackupSourc
       decision: decision ?? "Undecided",
       nodeName,
       ...(type === "HostPath" && { path: path! }),
-      pods: users.filter((pod) => pod.spec!.nodeName === nodeName),
+      pods: users.filter((pod) => pod.spec.nodeName === nodeName),
     };
   }
 }
 
 const nodeOfPods = (pods: readonly Pod[]): string | undefined =>
-  (pods.find(({ status }) => status?.phase === "Running") ?? pods.find(({ spec }) => spec!.nodeName))?.spec!.nodeName;
+  (pods.find(({ status }) => status?.phase === "Running") ?? pods.find(({ spec }) => spec.nodeName))?.spec!.nodeName;
 
 /** Only a BackupRule can add a host path to backups. Labels and other fields that a tenant controls have no effect. */
 function* hostPathSources({ pods, rules }: BackupSourceInput): Iterable<BackupSource> {
@@ -157,7 +157,7 @@ function* hostPathSources({ pods, rules }: BackupSourceInput): Iterable<BackupSo
       ? hostMountsOf(pod.spec).flatMap(({ path, isWritable }) => (isWritable ? [{ path, pod }] : []))
       : [],
   );
-  const mountsByNode = Map.groupBy(mounts, ({ pod }) => pod.spec!.nodeName!);
+  const mountsByNode = Map.groupBy(mounts, ({ pod }) => pod.spec.nodeName!);
   const ruleNodes = pathRules.map(({ nodeName }) => nodeName).filter((name) => name !== "*");
   for (const nodeName of new Set([...mountsByNode.keys(), ...ruleNodes])) {
     const mounted = mountsByNode.get(nodeName) ?? [];
@@ -193,7 +193,7 @@ function* nfsSources({ pods, rules }: BackupSourceInput): Iterable<BackupSource>
     [...decided.keys()].filter((id) => id.startsWith("nfs://")).map((id) => [id, []]),
   );
   for (const pod of pods.filter(({ spec }) => spec?.nodeName)) {
-    for (const { name, nfs } of pod.spec!.volumes ?? []) {
+    for (const { name, nfs } of pod.spec.volumes ?? []) {
       if (nfs === undefined || nfs.readOnly) continue;
       const mounts = containersOf(pod.spec).flatMap((each) => each.volumeMounts ?? []);
       if (mounts.some((mount) => mount.name === name && !mount.readOnly))
@@ -203,7 +203,7 @@ function* nfsSources({ pods, rules }: BackupSourceInput): Iterable<BackupSource>
   for (const [id, all] of users) {
     const active = all.filter((pod) => !hasEnded(pod));
     const nodeName = nodeOfPods(active) ?? "";
-    const here = active.filter(({ spec }) => spec!.nodeName === nodeName);
+    const here = active.filter(({ spec }) => spec.nodeName === nodeName);
     yield { id, name: id, type: "Mounted", decision: decided.get(id) ?? "Undecided", nodeName, pods: here };
   }
 }

@@ -22,9 +22,9 @@ export function planVolumeRestore({ volume, backup, source, changesNode, volumes
     replaced: group.volumes,
     /** The Restore's `spec.volumes`. */
     wanted: group.volumes.map((each) => {
-      const volumeName = each.metadata.name!;
+      const volumeName = each.metadata.name;
       return each === volume
-        ? { source, volumeName, claimUid: each.spec!.claimRef!.uid }
+        ? { source, volumeName, claimUid: each.spec.claimRef!.uid }
         : { source: volumeName, volumeName };
     }),
     /** A volume that must move too, but is not in the backup. */

@@ -56,10 +56,10 @@ export async function adoptRestoredBackup(
       metadata: { annotations },
       spec: { suspend: true, target: { location: locationOf(spec.target.location) } },
     };
-    await client.patch(backupSchedules, { name: metadata.name! }, patch, merge);
+    await client.patch(backupSchedules, { name: metadata.name }, patch, merge);
   }
   for (const each of (await client.list(backups, {})).items) {
-    const name = { name: each.metadata.name! };
+    const name = { name: each.metadata.name };
     const status = name.name === backupName ? backup.status : each.status;
     // The original cluster may still be running. The restored cluster must not continue that cluster's backups or
     // delete their data.
@@ -98,7 +98,7 @@ export async function adoptRestoredBackup(
     wanted.push({ metadata: { name: `${backupName}-images` }, spec: { backupName, policy: "Missing", images: true } });
   for (const { metadata } of (await client.list(restores, {})).items) {
     if (!wanted.some((each) => each.metadata.name === metadata.name))
-      await undefinedIfNotFound(client.delete(restores, { name: metadata.name! }));
+      await undefinedIfNotFound(client.delete(restores, { name: metadata.name }));
   }
   for (const restore of wanted) await ignoreAlreadyExists(client.create(restores, restore));
   await moveReaders(client, nodeName);
@@ -112,11 +112,11 @@ async function moveReaders(client: Client, to: string): Promise<void> {
   const { deployments, nodes } = resourceReferences;
   const present = new Set([to, ...(await client.list(nodes, {})).items.map(({ metadata }) => metadata.name)]);
   for (const deployment of (await client.list(deployments, {})).items) {
-    const { template } = deployment.spec!;
-    const from = deployment.metadata.annotations?.[pinnedByAnnotation] && pinnedNodeOf(template.spec!);
+    const { template } = deployment.spec;
+    const from = deployment.metadata.annotations?.[pinnedByAnnotation] && pinnedNodeOf(template.spec);
     if (!from || present.has(from) || hostMountsOf(template.spec).some(({ isWritable }) => isWritable)) continue;
-    const spec = repinPodSpec(template.spec!, { from, to })!;
-    await client.update(deployments, { ...deployment, spec: { ...deployment.spec!, template: { ...template, spec } } });
+    const spec = repinPodSpec(template.spec, { from, to })!;
+    await client.update(deployments, { ...deployment, spec: { ...deployment.spec, template: { ...template, spec } } });
   }
 }
 

@@ -34,7 +34,7 @@ export const leaveBlockersOf = (input: BackupLeaveInput): readonly LeaveBlocker[
 ];
 
 function* hostPaths(input: BackupLeaveInput): Iterable<LeaveBlocker> {
-  const nodeNames = input.nodes.map(({ metadata }) => metadata.name!);
+  const nodeNames = input.nodes.map(({ metadata }) => metadata.name);
   const sources = withoutSpecialFiles(findBackupSources({ ...input, nodeNames, claims: [] }), input.backups);
   for (const { type, nodeName, path, decision, volume, pods } of sources) {
     // The core reports the volumes that name their node.

@@ -20,7 +20,7 @@ export function describeSkippedSources({ status }: Backup): string {
 
 export function formatSchedules(schedules: readonly BackupSchedule[]): string {
   const rows = schedules.map(({ metadata, spec: { schedule, suspend, keep = {}, target } }) => [
-    metadata.name!,
+    metadata.name,
     suspend ? "suspended" : `${schedule}${/^(@every|(CRON_)?TZ=)/.test(schedule) ? "" : " (UTC)"}`,
     `last ${keep.last}, ${keep.daily} daily, ${keep.weekly} weekly, ${keep.monthly} monthly`,
     target.location,

@@ -41,7 +41,7 @@ async function listBackups(io: Io, options: Options): Promise<void> {
   const rows = sorted.map((backup) => {
     const { metadata, spec, status } = backup;
     return [
-      metadata.name!,
+      metadata.name,
       backupStateOf(backup),
       isInFuture(backupTimeOf(backup), Date.now()) ? "in the future" : formatAge(backupTimeOf(backup), Date.now()),
       String(status?.volumes?.length ?? "-"),

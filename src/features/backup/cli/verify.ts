@@ -23,7 +23,7 @@ const merge = { type: "merge" } as const;
 /** Returns the exit code. */
 async function verifyBackup(io: Io, given: string | undefined, options: Options): Promise<number> {
   const { client } = await openSession(io, options);
-  const name = (await findBackup(client, given, ({ status }) => status!.phase !== "Failed")).metadata.name!;
+  const name = (await findBackup(client, given, ({ status }) => status!.phase !== "Failed")).metadata.name;
   const asked = await client.patch(
     backups,
     { name },

@@ -86,7 +86,7 @@ async function execute(
   end: DisposableStack,
 ): Promise<string | undefined> {
   const { pod, container, command } = hook;
-  const { containerId } = findRunningContainer(pod, (await runtimePod(pod.metadata.uid!)).containers, container);
+  const { containerId } = findRunningContainer(pod, (await runtimePod(pod.metadata.uid)).containers, container);
   const session = await runtime.exec(containerId, { command, tty: false, stdin: false });
   if (end.disposed) {
     session.close();

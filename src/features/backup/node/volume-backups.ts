@@ -88,7 +88,7 @@ export class VolumeBackups {
   }
 
   #podsOf({ podUids }: VolumeBackupJob): readonly Pod[] {
-    return this.#options.pods().filter(({ metadata }) => podUids.includes(metadata.uid!));
+    return this.#options.pods().filter(({ metadata }) => podUids.includes(metadata.uid));
   }
 
   /** Throws if a volume is read through a pod's mount and the pod no longer mounts it. */

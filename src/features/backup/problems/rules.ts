@@ -39,7 +39,7 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
     // A missing peer replaces the problems whose remedy is a new backup, because that has nowhere to go.
     const lacksPeer = location === peerNodesBackupTarget && state.nodes?.length === 1;
     if (lacksPeer && isReliedOn(survey, surveys)) {
-      const object = { kind: "Node", name: state.nodes![0]!.metadata.name! };
+      const object = { kind: "Node", name: state.nodes[0]!.metadata.name };
       yield { code: "BackupPeerMissing", object, command: "agent backup list" };
     }
     yield* copyProblems(lacksPeer ? { ...survey, lost: [] } : survey);
@@ -149,7 +149,7 @@ function* copyProblems({ location, lost, unchecked, datedInFuture }: BackupTarge
     backup.status!.uncheckedRepositories!.map((each) => ({ ...each, backup })),
   );
   for (const [location, [first]] of Map.groupBy(repositories, (each) => each.location)) {
-    const { backup, error: detail } = first!;
+    const { backup, error: detail } = first;
     const node = repositoryHostOf(location)?.nodeName;
     yield { code: "BackupCopyUnchecked", ...objectOf(backup), part: location, node, parameters: { location }, detail };
   }
@@ -169,7 +169,7 @@ export function* missingVolumeBackupProblems(state: BackupState): Iterable<Backu
     ({ id, decision, volume }) => decision === "Undecided" && (volume === undefined || claims.has(id)),
   );
   for (const sources of Map.groupBy(undecided, ({ id, volume, path }) => (volume ? id : (path ?? id))).values()) {
-    const { id, type, volume, nodeName, path } = sources[0]!;
+    const { id, type, volume, nodeName, path } = sources[0];
     const source = sources.length > 1 ? hostPathId("*", path!) : id;
     const { namespace = "", name = "" } = volume?.spec!.claimRef ?? {};
     const pod = sources.flatMap(({ pods }) => pods)[0];
@@ -240,7 +240,7 @@ export function* failoverProblems(state: BackupState): Iterable<BackupFinding> {
           ? `the pod ${keyOf(unfenced)} lacks the annotation kubun.dev/fence-after`
           : unwilling
             ? `its pod also uses the claim ${unwilling.metadata.name}, which lacks the annotation ${localVolumeAnnotations.failoverAfter}`
-            : !copies.has(volume.metadata.name!) && "the volume is not in any backup";
+            : !copies.has(volume.metadata.name) && "the volume is not in any backup";
     const detail = hasKeepPodsLabel(node) ? `its node has the label ${keepPodsLabel}` : reason;
     if (detail)
       yield {

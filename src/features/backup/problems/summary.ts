@@ -72,6 +72,6 @@ export function backupSourcesOf(state: BackupState): readonly BackupSource[] {
     backups,
   } = state;
   if (!volumes || !claims || !pods || !rules || !nodes || !backups) return [];
-  const nodeNames = nodes.map(({ metadata }) => metadata.name!);
+  const nodeNames = nodes.map(({ metadata }) => metadata.name);
   return withoutSpecialFiles(findBackupSources({ volumes, claims, pods, rules, nodeNames }), backups);
 }

@@ -21,7 +21,7 @@ export const resticBackends = Object.keys(variablePrefixes);
 
 /** Returns the variables that the backend for `url` reads. */
 export function backendEnvFor(url: string, all: Readonly<Record<string, string | undefined>>): Record<string, string> {
-  const prefixes = variablePrefixes[url.split(":")[0]!] ?? [];
+  const prefixes = variablePrefixes[url.split(":")[0]] ?? [];
   const isRead = (name: string) => prefixes.some((prefix) => name.startsWith(prefix));
   return Object.fromEntries(
     Object.entries(all).flatMap(([name, value]) => (value && isRead(name) ? [[name, value]] : [])),

@@ -27,7 +27,7 @@ const pathVariable = /_(FILE|CERTIFICATE_PATH)$|^(GOOGLE_APPLICATION_CREDENTIALS
 
 /** Returns the paths that restic needs to reach the repository at `url` with these environment variables. */
 export function backendPathsOf(url: string, variables: Readonly<Record<string, string | undefined>>): SandboxPath[] {
-  const ofBackend = (backendPaths[url.split(":")[0]!] ?? []).map((path) => path.replace("~", variables["HOME"] ?? ""));
+  const ofBackend = (backendPaths[url.split(":")[0]] ?? []).map((path) => path.replace("~", variables["HOME"] ?? ""));
   const named = Object.entries(variables).flatMap(([name, value]) =>
     pathVariable.test(name) && value?.startsWith("/") ? [value] : [],
   );

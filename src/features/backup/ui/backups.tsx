@@ -48,7 +48,7 @@ export function Backups() {
           label={t.backupSchedules}
           columns={scheduleColumns}
           rows={schedules.items}
-          keyOf={({ metadata }) => metadata.uid!}
+          keyOf={({ metadata }) => metadata.uid}
           state={schedules}
           empty={
             <>
@@ -68,7 +68,7 @@ export function Backups() {
           columns={backupColumns}
           rows={backups.items}
           sortBy={2}
-          keyOf={({ metadata }) => metadata.uid!}
+          keyOf={({ metadata }) => metadata.uid}
           state={backups}
           actionsOf={(backup) =>
             !isViewingHistory.value &&
@@ -88,7 +88,7 @@ const nameColumn = (kind: string): Column<Backup | BackupSchedule> => ({
   width: 2,
   isEssential: true,
   value: ({ metadata }) => metadata.name,
-  cell: ({ metadata }) => <ObjectLink to={{ kind, apiVersion: "kubun.dev/v1alpha1", name: metadata.name! }} />,
+  cell: ({ metadata }) => <ObjectLink to={{ kind, apiVersion: "kubun.dev/v1alpha1", name: metadata.name }} />,
 });
 
 const locationColumn = (): Column<Backup | BackupSchedule> => ({
@@ -185,5 +185,5 @@ function askToVerify({ metadata }: Backup): void {
     });
     return t.workBegun;
   };
-  showConfirmation({ title: t.verifyPrompt(metadata.name!), text: t.verifyText, verb: t.verify, act });
+  showConfirmation({ title: t.verifyPrompt(metadata.name), text: t.verifyText, verb: t.verify, act });
 }

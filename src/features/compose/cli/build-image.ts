@@ -56,7 +56,7 @@ export async function buildServices(
     const images = [
       ...new Set(group.map((name) => serviceImageOf({ project, name, service: project.services[name]! }))),
     ];
-    const digest = await buildImage(io, connection, loaded, { name: group[0]!, images }, flags);
+    const digest = await buildImage(io, connection, loaded, { name: group[0], images }, flags);
     for (const image of images) {
       digests.set(image, digest);
       if (!flags.quiet) connection.handle.report(`image ${image}`, "Built");

@@ -46,7 +46,7 @@ export async function execOutputOf(io: Io, session: Session, pod: Pod, command: 
     write: async (bytes, stream = "stdout") => add(stream, new TextDecoder().decode(bytes)),
   };
   const path = podStreamPath(pod, "exec", {
-    container: pod.spec!.containers[0]!.name,
+    container: pod.spec.containers[0]!.name,
     command,
     stdin: false,
     tty: false,

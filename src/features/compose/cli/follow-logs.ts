@@ -31,7 +31,7 @@ const colors = [36, 33, 32, 35, 34];
 /** Returns a name such as `web-2`. A service's oldest pod is number 1. */
 export function containerNameOf(snapshot: Pick<ProjectSnapshot, "pods">, pod: Pod): string {
   const service = composeServiceOf(pod) ?? "";
-  return isOneOff(pod) ? pod.metadata.name! : `${service}-${servicePodsOf(snapshot, service).indexOf(pod) + 1}`;
+  return isOneOff(pod) ? pod.metadata.name : `${service}-${servicePodsOf(snapshot, service).indexOf(pod) + 1}`;
 }
 
 export class ProjectLogs {
@@ -55,7 +55,7 @@ export class ProjectLogs {
     const { services, query } = this.#settings;
     const labels = new Map<string, { name: string; prefix: string }>();
     const statuses = new Map(
-      snapshot.pods.map(({ metadata, status }) => [metadata.name!, status?.containerStatuses?.[0]]),
+      snapshot.pods.map(({ metadata, status }) => [metadata.name, status?.containerStatuses?.[0]]),
     );
     for (const [pod, status] of statuses) this.#positions.set(pod, { nextRun: status?.restartCount ?? 0 });
     for await (const record of readProjectLogHistory(this.#handle, snapshot, services, query)) {
@@ -126,10 +126,10 @@ export class ProjectLogs {
     const { client, signal, warn } = this.#handle;
     const name = containerNameOf(snapshot, pod);
     const run = pod.status?.containerStatuses?.[0]?.restartCount ?? 0;
-    const { nextRun = run, time } = this.#positions.get(pod.metadata.name!) ?? {};
+    const { nextRun = run, time } = this.#positions.get(pod.metadata.name) ?? {};
     if (run > nextRun)
       warn(`${name} restarted before all of its log was read; run "agent compose logs" to see the rest`);
-    this.#positions.set(pod.metadata.name!, { nextRun: run + 1 });
+    this.#positions.set(pod.metadata.name, { nextRun: run + 1 });
     const lines = new LinePrefixer(this.#prefixOf(snapshot, name));
     try {
       for await (const chunk of readLog(client, pod, query, signal, time)) await this.#io.write(lines.push(chunk));

@@ -112,7 +112,7 @@ function scheduledRowOf(project: string, snapshot: ProjectSnapshot, cronJob: Cro
   if (isStopped(cronJob)) return row;
   const last = servicePodsOf(snapshot, row.Service).at(-1);
   const outcome = last ? `, last run: ${rowOf(project, snapshot, last).Status}` : "";
-  return { ...row, State: "scheduled", Status: `Scheduled (${cronJob.spec!.schedule})${outcome}` };
+  return { ...row, State: "scheduled", Status: `Scheduled (${cronJob.spec.schedule})${outcome}` };
 }
 
 export const dockerStateOf = ({ type }: ContainerState): string =>
@@ -121,7 +121,7 @@ export const dockerStateOf = ({ type }: ContainerState): string =>
 /** Field names match `docker compose ps --format json`. */
 function rowOf(project: string, snapshot: ProjectSnapshot, pod: Pod) {
   const state = podContainerState(snapshot, pod);
-  const [container] = pod.spec!.containers;
+  const [container] = pod.spec.containers;
   const { running, terminated } = pod.status?.containerStatuses?.[0]?.state ?? {};
   const age = formatAge(running?.startedAt ?? terminated?.finishedAt, snapshot.nowMs);
   const [workload] = workloadsOf(snapshot, [composeServiceOf(pod)!]);
@@ -134,12 +134,12 @@ function rowOf(project: string, snapshot: ProjectSnapshot, pod: Pod) {
         : "";
   const publishers = publishersOf(snapshot, pod);
   return {
-    ID: pod.metadata.name!,
-    Name: isOneOff(pod) ? pod.metadata.name! : `${project}-${containerNameOf(snapshot, pod)}`,
+    ID: pod.metadata.name,
+    Name: isOneOff(pod) ? pod.metadata.name : `${project}-${containerNameOf(snapshot, pod)}`,
     Image: displayImageOf(container!.image!),
     Project: project,
     Service: composeServiceOf(pod)!,
-    Node: pod.spec!.nodeName ?? "",
+    Node: pod.spec.nodeName ?? "",
     State: dockerStateOf(state),
     Health: health,
     ExitCode: "exitCode" in state ? state.exitCode : 0,
@@ -173,11 +173,11 @@ export function publishersOf({ services }: ProjectSnapshot, pod: Pod) {
     (each) => !isOneOff(pod) && composeServiceOf(each) === composeServiceOf(pod) && each.spec?.type !== "ClusterIP",
   );
   const ports = [
-    ...(pod.spec!.containers[0]!.ports ?? []),
+    ...(pod.spec.containers[0]!.ports ?? []),
     ...own.flatMap(({ spec }) =>
       (spec?.ports ?? []).map(({ port, nodePort, targetPort, protocol }) => ({
         hostIP: undefined,
-        hostPort: spec!.type === "NodePort" ? nodePort : port,
+        hostPort: spec.type === "NodePort" ? nodePort : port,
         containerPort: targetPort,
         protocol,
       })),

@@ -178,7 +178,7 @@ async function converse(io: Io, { session, handle }: ProjectConnection, created:
       return isThere(state.type) ? state : undefined;
     });
   const first = await withProgress(io, "starting", () => reach((type) => type !== "created"));
-  const { name: container, tty = false } = created.spec!.containers[0]!;
+  const { name: container, tty = false } = created.spec.containers[0]!;
   const print = async (query: string, to: "stdout" | "stderr") => {
     const response = await handle.client.raw(
       `/api/v1/namespaces/${handle.namespace}/pods/${created.metadata.name}/log?${query}`,

@@ -74,9 +74,7 @@ async function adoptRecords(handle: DeployHandle): Promise<void> {
     namespace,
     labelSelector: `${releaseOfLabel}=${context.application}`,
   });
-  const orphans = items.flatMap(({ metadata }) =>
-    metadata.ownerReferences ? [] : { namespace, name: metadata.name! },
-  );
+  const orphans = items.flatMap(({ metadata }) => (metadata.ownerReferences ? [] : { namespace, name: metadata.name }));
   const patch = { metadata: { ownerReferences: [{ apiVersion: "apps/v1", kind: "Deployment", name, uid }] } };
   for (const record of [...orphans, pinsNameOf(context)])
     await undefinedIfNotFound(client.patch(configMaps, record, patch, { type: "merge" }));

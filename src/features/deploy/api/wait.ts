@@ -18,7 +18,7 @@ export async function waitForDeployment(handle: DeployHandle, timeoutMs = 5 * 60
     const deployment = await client.get(resourceReferences.deployments, { namespace, name });
     const pods = await listNewestPods(handle, deployment);
     const { replicas = 0, updatedReplicas = 0, availableReplicas = 0 } = deployment.status ?? {};
-    if (pods && [replicas, updatedReplicas, availableReplicas].every((count) => count === deployment.spec!.replicas))
+    if (pods && [replicas, updatedReplicas, availableReplicas].every((count) => count === deployment.spec.replicas))
       return;
     const failing = pods?.find(({ status }) =>
       status?.containerStatuses?.some(

@@ -53,7 +53,7 @@ export async function checkCluster(
   const asked = isLeaderless ? [] : state.nodes;
   const answers = await Promise.all(
     asked.map(({ metadata }) =>
-      requests.run(() => askNode({ world: { clock }, client, signal }, metadata.name!, ports)),
+      requests.run(() => askNode({ world: { clock }, client, signal }, metadata.name, ports)),
     ),
   );
   return [
@@ -125,7 +125,7 @@ export function checkVersionSkew(nodes: readonly Node[]): readonly CheckResult[]
   if (groups.length <= 1)
     return groups.map(([version]) => ({ check: "versions", status: "ok", message: `all nodes have ${version}` }));
   const list = groups.map(
-    ([version, of]) => `${version} on ${of[0]!.metadata.name}${of.length > 1 ? ` and ${of.length - 1} more` : ""}`,
+    ([version, of]) => `${version} on ${of[0].metadata.name}${of.length > 1 ? ` and ${of.length - 1} more` : ""}`,
   );
   return [checkResultOf("versions", { code: "VersionSkew", detail: list.join(", ") })];
 }

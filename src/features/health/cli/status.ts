@@ -375,7 +375,7 @@ async function clusterStatus(
 }
 
 export function summarizeNodes(nodes: readonly Node[]): readonly NodeStatusRow[] {
-  const names = new Set(nodes.map(({ metadata }) => metadata.name!));
+  const names = new Set(nodes.map(({ metadata }) => metadata.name));
   return nodes.map((node) => ({ ...nodeLine(node), ...podNetworkOf(node, names) }));
 }
 

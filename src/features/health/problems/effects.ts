@@ -41,7 +41,7 @@ function effectsByObject(state: CoreClusterState, nodes: ReadonlyMap<string | un
   };
   const serviceOf = (kind: string) => (workload: Workload) => {
     const key = `${kind}/${keyOf(workload)}`;
-    const name = workload.metadata.labels?.["compose.kubun.dev/service"] ?? workload.metadata.name!;
+    const name = workload.metadata.labels?.["compose.kubun.dev/service"] ?? workload.metadata.name;
     const image = workload.spec?.template?.spec?.containers[0]?.image?.split("/").at(-1)?.split(/[:@]/)[0] ?? "";
     const isDatabase = databaseName.test(name) || databaseName.test(image);
     return { workload, key, name, isDatabase, isDown: !podsByWorkload.get(key)?.some(mayServe) };
@@ -83,7 +83,7 @@ const applicationNameOf = ({ metadata: { name, labels, annotations } }: Workload
   annotations?.["meta.helm.sh/release-name"]?.slice(0, 63) ||
   labels?.[composeProjectLabel] ||
   labels?.["app.kubernetes.io/part-of"] ||
-  name!;
+  name;
 
 /** Returns the workloads behind an Ingress, a load balancer or a node port. */
 function publishedWorkloads({ services = [], ingresses = [] }: CoreClusterState, workloads: readonly Workload[]) {
@@ -105,5 +105,5 @@ function failureOf(node: Node | undefined): ProblemEffect["node"] {
   const { status, lastTransitionTime: since } = findCondition(node?.status?.conditions, "Ready") ?? {};
   if (node === undefined || !since || status === "True") return undefined;
   const state = isShutDown(node) ? "shutDown" : status === "Unknown" ? "unreachable" : "notReady";
-  return { name: node.metadata.name!, state, since };
+  return { name: node.metadata.name, state, since };
 }

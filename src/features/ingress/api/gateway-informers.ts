@@ -70,7 +70,7 @@ export class GatewayInformers {
     const { definitions, ...routing } = others;
     const informers: readonly Informer<LiveObject>[] = Object.values(routing);
     for (const each of informers) this.#follow(each);
-    definitions.subscribe(({ object }) => this.#followPolicies(object.metadata.name!));
+    definitions.subscribe(({ object }) => this.#followPolicies(object.metadata.name));
     void definitions.synced.then(() => this.#changed());
     return others;
   }

@@ -41,7 +41,7 @@ export function routeAnnotations({ get, list }: PluginContext): AdmissionPlugin 
       if (definition.plural !== ingresses.resource) return warnOf(annotationsOfRoute(object).verdicts, warn);
       const ingress = object as Ingress;
       if (isManagedIngress(ingress, classes)) {
-        const others = (list(ingresses, ingress.metadata.namespace!) as readonly Ingress[]).filter((each) =>
+        const others = (list(ingresses, ingress.metadata.namespace) as readonly Ingress[]).filter((each) =>
           isManagedIngress(each, classes),
         );
         warnOfPaths(ingress, others, warn);

@@ -45,7 +45,7 @@ test("the proxy can read its routes' Secrets, and a tenant cannot reference Secr
     "edge/tls",
   ];
   const readable = keys.filter((key) =>
-    isNamed({ kind: "Secret", namespace: key.split("/")[0]!, name: key.split("/")[1]! }),
+    isNamed({ kind: "Secret", namespace: key.split("/")[0], name: key.split("/")[1]! }),
   );
   expect(readable).toEqual(keys.slice(0, 3));
   expect(isNamed({ kind: "ConfigMap", namespace: "shop", name: "users" })).toBe(false);

@@ -113,7 +113,7 @@ async function startHttpProxy({
   const reporter = new TrafficReporter({ world, client, name: `${config.nodeName}/ingress` });
   const classes = informers.informer(resourceReferences.ingressClasses);
   const policies = informers.informer(resourceReferences.networkPolicies);
-  policies.addIndex("namespace", ({ metadata }) => [metadata.namespace!]);
+  policies.addIndex("namespace", ({ metadata }) => [metadata.namespace]);
   const nodes = informers.informer(resourceReferences.nodes);
   const gateways = new GatewayInformers(informers);
   const accessLog =

@@ -69,7 +69,7 @@ export async function queryNode(
   signal: AbortSignal,
 ): Promise<Response> {
   if (!isNodeReady(node)) throw new Error("the node is not ready");
-  const response = await context.requestKubelet(node.metadata.name!, path, signal).catch((cause: unknown) => {
+  const response = await context.requestKubelet(node.metadata.name, path, signal).catch((cause: unknown) => {
     // The cause contains the node's address, which a tenant may not read.
     throw new Error("the node does not respond", { cause });
   });

@@ -36,7 +36,7 @@ export async function serveMetrics(request: MonitoringRequest): Promise<Response
   const cancelDeadline = world.clock.after(timeoutMs, () => deadline.abort(new Error("the node does not respond")));
   const signal = AbortSignal.any([request.signal, deadline.signal]);
   const addNode = async (node: Node): Promise<void> => {
-    const name = node.metadata.name!;
+    const name = node.metadata.name;
     try {
       signal.throwIfAborted();
       const rows = parseRows(await readText(await queryNode(request, node, path, signal), nodeResponseBytesMax), range);

@@ -18,7 +18,7 @@ export async function* readNodeLogs(
   from: Node,
   query: NodeLogQuery,
 ): AsyncGenerator<LogRecord, void> {
-  const node = from.metadata.name!;
+  const node = from.metadata.name;
   try {
     for await (const line of linesOf(download(request, from, query), logLimits.recordLengthMax)) {
       if (line === endOfNodeLogs) return;

@@ -64,7 +64,7 @@ async function listRemotely(io: Io, options: Options) {
         id,
         repoTags: names.filter((name) => !isDigestReference(name)),
         repoDigests: names.filter(isDigestReference),
-        sizeBytes: entries[0]!.spec.sizeBytes,
+        sizeBytes: entries[0].spec.sizeBytes,
         nodes: [...new Set(entries.flatMap(({ status }) => status.nodes))].sort(),
       };
     },

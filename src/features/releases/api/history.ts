@@ -85,7 +85,7 @@ export async function recordRelease(
   try {
     await deploy(changeCauseOf(release));
   } catch (error) {
-    const message = errorMessage(error).split("\n")[0]!.slice(0, 500);
+    const message = errorMessage(error).split("\n")[0].slice(0, 500);
     // Without the lock or the API server, the release is left to the next deployment, which marks it as interrupted.
     await finish({ status: "Failed", message }).catch(() => undefined);
     throw error;
@@ -116,7 +116,7 @@ async function create(context: ReleaseContext, release: Release, manifests: read
     metadata: { ...metadata, annotations },
     data: { release: JSON.stringify(release) },
   });
-  const ownerReferences = [{ apiVersion: "v1", kind: "ConfigMap", name: metadata.name, uid: record.metadata.uid! }];
+  const ownerReferences = [{ apiVersion: "v1", kind: "ConfigMap", name: metadata.name, uid: record.metadata.uid }];
   await client
     .create(secrets, {
       metadata: { ...metadata, ownerReferences },

@@ -192,7 +192,7 @@ export class ImagePins {
     for (const [name, pin] of new Map(this.#pins)) {
       const tags = [name, builtImageNameOf(this.#application, name)];
       const reference = references.find(
-        (each) => isDigestReference(each) && tags.includes(qualifyImageName(each.split("@")[0]!)),
+        (each) => isDigestReference(each) && tags.includes(qualifyImageName(each.split("@")[0])),
       );
       if (reference === undefined || digestIn(this.resolve(name)) !== digestIn(pin.reference)) continue;
       const isPulled = entriesByDigest(this.#images, reference).length === 0;
@@ -276,14 +276,14 @@ export async function updatePulledPins(
   if (digests.length === 0) return [];
   const updated: string[] = [];
   const { items } = await client.list(configMaps, { metadataOnly: true });
-  for (const { metadata } of items.filter((each) => each.metadata.name!.endsWith(pinsSuffix))) {
+  for (const { metadata } of items.filter((each) => each.metadata.name.endsWith(pinsSuffix))) {
     const stored = await undefinedIfNotFound(
-      client.get(configMaps, { namespace: metadata.namespace, name: metadata.name! }),
+      client.get(configMaps, { namespace: metadata.namespace, name: metadata.name }),
     );
     const pins = tryDecodeJson(dictionary(pinSchema), stored?.data?.["pins"]);
     const pin = pins?.[key];
     if (!stored || !pin?.isPulled || digests.includes(digestIn(pin.reference))) continue;
-    const application = `${metadata.namespace}/${metadata.name!.slice(0, -pinsSuffix.length)}`;
+    const application = `${metadata.namespace}/${metadata.name.slice(0, -pinsSuffix.length)}`;
     const reference = `${pin.reference.split("@")[0]}@${digests.at(-1)}`;
     const data = { ...stored.data, pins: JSON.stringify({ ...pins, [key]: { ...pin, reference } }) };
     await client.update(configMaps, { ...stored, data }).then(

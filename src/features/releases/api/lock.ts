@@ -149,10 +149,10 @@ export async function listLockedApplications(
 ): Promise<readonly Pick<ReleaseContext, "application" | "namespace">[]> {
   const { items } = await client.list(leases, { namespace });
   return items
-    .filter((lease) => lease.metadata.name!.endsWith(lockSuffix) && !isAbandoned(lease, clock.now()))
+    .filter((lease) => lease.metadata.name.endsWith(lockSuffix) && !isAbandoned(lease, clock.now()))
     .map(({ metadata }) => ({
-      namespace: metadata.namespace!,
-      application: metadata.name!.slice(0, -lockSuffix.length),
+      namespace: metadata.namespace,
+      application: metadata.name.slice(0, -lockSuffix.length),
     }));
 }
 

@@ -53,7 +53,7 @@ async function runPullPod(context: ReleaseContext, image: string, options: PullO
     if (!isReason(error, "Forbidden", "Invalid")) throw error;
     return { type: "unchecked", message: error.message };
   }
-  const name = { namespace, name: pod.metadata.name! };
+  const name = { namespace, name: pod.metadata.name };
   const selection = { namespace, fieldSelector: `involvedObject.uid=${pod.metadata.uid}` };
   try {
     for (const startMs = clock.now(); ;) {
@@ -80,7 +80,7 @@ async function runPullPod(context: ReleaseContext, image: string, options: PullO
 export async function deletePullPods({ client, namespace, application }: ReleaseContext): Promise<void> {
   const { items } = await client.list(pods, { namespace, labelSelector: `${pullForLabel}=${application}` });
   await Promise.all(
-    items.map(({ metadata }) => undefinedIfNotFound(client.delete(pods, { namespace, name: metadata.name! }))),
+    items.map(({ metadata }) => undefinedIfNotFound(client.delete(pods, { namespace, name: metadata.name }))),
   );
 }
 
@@ -159,8 +159,8 @@ function blockerOf({ spec, status }: Pod, podEvents: readonly Event[], ageMs: nu
   );
   if (failure) return { message: failure.message ?? failure.reason!, isNodeLost: failure.reason === "NodeNotReady" };
   if (ageMs > silenceMsMax && !isPulling && !status?.containerStatuses)
-    return spec!.nodeName
-      ? { message: `the node ${spec!.nodeName} does not respond`, isNodeLost: true }
+    return spec.nodeName
+      ? { message: `the node ${spec.nodeName} does not respond`, isNodeLost: true }
       : { message: "its pod was not scheduled" };
   return ageMs > pullMsMax ? { message: "the pull did not finish within an hour" } : undefined;
 }

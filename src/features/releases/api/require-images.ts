@@ -28,7 +28,7 @@ export async function requireImages(context: ReleaseContext, manifests: readonly
   );
   const running = pods.items
     .filter(({ metadata, status }) => !metadata.deletionTimestamp && isConditionTrue(status?.conditions, "Ready"))
-    .flatMap(({ spec }) => spec!.containers.map(({ image }) => image));
+    .flatMap(({ spec }) => spec.containers.map(({ image }) => image));
   const checks = Array.from(users, async ([image, workload]) => {
     if (!isDigestReference(image))
       context.warn(`${image} was not pinned to a digest, so the rollback runs whatever has that name now`);

@@ -131,7 +131,7 @@ async function planRestore(io: Io, claimName: string, options: Options): Promise
       const pods = await podsToReplace();
       for (const { metadata } of pods) {
         await undefinedIfNotFound(
-          client.delete(podResource, { namespace, name: metadata.name! }, { preconditions: { uid: metadata.uid } }),
+          client.delete(podResource, { namespace, name: metadata.name }, { preconditions: { uid: metadata.uid } }),
         );
       }
       await awaitStoppedPods(io, client, (pod) => usesVolume(pod, volume), namespace);
@@ -165,7 +165,7 @@ async function planEmptyHostPath(client: Client, id: string): Promise<Plan | und
     describe: () => ({ ...report, text: `Afterwards, ${report.text}` }),
     async apply(print) {
       const patch = { metadata: { annotations: { [savedPathAnnotation]: null } } };
-      await client.patch(backupRules, { name: rule.metadata.name! }, patch, merge);
+      await client.patch(backupRules, { name: rule.metadata.name }, patch, merge);
       print(report);
     },
   };

@@ -53,7 +53,7 @@ export function volumeOverviewOf(state: BackupState): VolumeOverview {
   const { persistentVolumes, localVolumeInventories, volumeMoves, nodes, volumeSnapshotContents } = state;
   if (!persistentVolumes || !localVolumeInventories || !volumeMoves || !nodes) return { volumes: [], unknown: [] };
   const directories = localVolumeInventories.flatMap(({ metadata, spec }) =>
-    spec.directories.map((directory): UnknownDirectory => ({ ...directory, nodeName: metadata.name! })),
+    spec.directories.map((directory): UnknownDirectory => ({ ...directory, nodeName: metadata.name })),
   );
   const present = new Set(directories.filter(({ kind }) => kind === "localVolumes").map(directoryIdOf));
   const nodesByName = new Map(nodes.map((node) => [node.metadata.name, node]));
@@ -69,8 +69,8 @@ export function volumeOverviewOf(state: BackupState): VolumeOverview {
     const directory = localDirectoryOf(volume);
     const isPresent = present.has(directoryIdOf({ nodeName, name: directory }));
     const found = stateOf(volume, nodesByName.get(nodeName), isPresent);
-    const isRestoring = found.state !== "Present" && restoring.has(volume.metadata.name!);
-    const copy = copies.get(volume.metadata.name!);
+    const isRestoring = found.state !== "Present" && restoring.has(volume.metadata.name);
+    const copy = copies.get(volume.metadata.name);
     return {
       volume,
       nodeName,
@@ -152,15 +152,15 @@ export function volumeListRows(state: BackupState): readonly VolumeListRow[] {
   const rows = [
     ...others,
     ...volumes.map(({ volume: { metadata, spec }, nodeName, directory, state, backupTime }): VolumeListRow => ({
-      claim: spec!.claimRef && `${spec!.claimRef.namespace}/${spec!.claimRef.name}`,
+      claim: spec.claimRef && `${spec.claimRef.namespace}/${spec.claimRef.name}`,
       volume: metadata.name,
       node: nodeName,
       directory,
-      capacity: spec!.capacity?.["storage"],
+      capacity: spec.capacity?.["storage"],
       backupTime,
       state,
-      source: sourcesByName.get(metadata.name!)?.id,
-      backup: sourcesByName.get(metadata.name!)?.decision,
+      source: sourcesByName.get(metadata.name)?.id,
+      backup: sourcesByName.get(metadata.name)?.decision,
     })),
     ...unknown.map(({ claim, nodeName, name, capacityBytes, kind, isSetAside }): VolumeListRow => ({
       claim,

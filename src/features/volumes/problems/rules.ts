@@ -73,7 +73,7 @@ function* missingSnapshots(state: BackupState, { isOverdue }: RuleContext): Iter
     const { namespace = "", name = "" } = spec.volumeSnapshotRef;
     const object = { kind: "VolumeSnapshot", namespace, name };
     const command = agentCommandFor(object, `delete volumesnapshot ${name}`);
-    yield { code: "SnapshotMissing", object, parameters: { node, content: metadata.name! }, command };
+    yield { code: "SnapshotMissing", object, parameters: { node, content: metadata.name }, command };
   }
 }
 

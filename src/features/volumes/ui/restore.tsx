@@ -80,9 +80,7 @@ function RestoreForm({ namespace, name }: { readonly namespace: string; readonly
     volumes: volumes.items,
     pods: pods.items,
   });
-  const obstacle = unsaved
-    ? t.restoreLacks(claimNameOf(unsaved))
-    : barePod && t.restoreLosesPod(barePod.metadata.name!);
+  const obstacle = unsaved ? t.restoreLacks(claimNameOf(unsaved)) : barePod && t.restoreLosesPod(barePod.metadata.name);
   const submit = (event: Event) => {
     event.preventDefault();
     const spec = { backupName: backup.metadata.name, volumes: wanted };
@@ -123,7 +121,7 @@ function RestoreForm({ namespace, name }: { readonly namespace: string; readonly
   );
 }
 
-const claimNameOf = ({ spec }: PersistentVolume) => spec!.claimRef!.name!;
+const claimNameOf = ({ spec }: PersistentVolume) => spec.claimRef!.name!;
 
 function RestoreProgress({ restore: { metadata, status } }: { readonly restore: Restore }) {
   const { phase = "Pending", error, message, warnings = [] } = status ?? {};

@@ -182,7 +182,7 @@ class Run {
       fieldSelector: "spec.nodeName!=",
     });
     informer.subscribe(({ type, object }) => {
-      const name = object.metadata.name!;
+      const name = object.metadata.name;
       if (type === "deleted" || !name.startsWith(prefix)) return;
       const index = Number(name.slice(prefix.length));
       if (isBound[index] === 1) return;

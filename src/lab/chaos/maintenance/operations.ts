@@ -242,7 +242,7 @@ function backUp({ fleet, ledger, state: before, here, backups }: OperationContex
       );
       assertInvariant(created !== undefined, () => "there is no new, complete backup");
       // One write may be in flight.
-      backups.set(created!.name, { least, most: ledger.rows + 1 });
+      backups.set(created.name, { least, most: ledger.rows + 1 });
     },
   };
 }

@@ -32,7 +32,7 @@ export function remedyCommandsOf({
   return Array.from(`"${command}" ${remedy}`.matchAll(/"(?:sudo )?agent ([^"A-Z]+)"/g), ([quoted, line]) => {
     const words = line!.split(" ");
     assertInvariant(
-      clusterCommands.has(words[0]!),
+      clusterCommands.has(words[0]),
       () => `the status of a healthy cluster advises ${quoted} for ${code}: ${what}`,
     );
     return words;

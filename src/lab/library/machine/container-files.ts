@@ -41,7 +41,7 @@ export function containerFiles(
       const prefix = path.replace(/\/?$/, "/");
       const names = paths
         .filter((each) => each.startsWith(prefix))
-        .map((each) => each.slice(prefix.length).split("/")[0]!);
+        .map((each) => each.slice(prefix.length).split("/")[0]);
       return [...new Set(names)].sort();
     },
     writeFile: put,

@@ -89,7 +89,7 @@ export class SimulatedContainers {
     const listed =
       typeof images === "function"
         ? images(reference)
-        : (getKey(images, reference) ?? getKey(images, reference.split("@")[0]!) ?? getKey(images, name));
+        : (getKey(images, reference) ?? getKey(images, reference.split("@")[0]) ?? getKey(images, name));
     const found = (listed ?? defaultImage) as Image | "missing";
     return found === "missing" ? undefined : found;
   }

@@ -77,9 +77,9 @@ function writesOf(operation: Op): Omit<Message, "from" | "to">[] {
   if (operation.type === "txn") return operation.success.flatMap(writesOf);
   if (operation.type === "range" || !operation.key.startsWith(registryPrefix)) return [];
   const segments = operation.key.slice(registryPrefix.length).split("/");
-  if (isGroup(segments[0]!)) segments.shift();
+  if (isGroup(segments[0])) segments.shift();
   const verb = operation.type === "put" ? "put" : "remove";
-  const resource = segments[0]!;
+  const resource = segments[0];
   const isPod = operation.type === "put" && operation.key.startsWith(`${registryPrefix}pods/`);
   const pod = isPod ? (JSON.parse(new TextDecoder().decode(operation.value)) as Pod) : undefined;
   return [{ verb, resource, namespace: segments.length > 2 ? segments[1]! : "", name: segments.at(-1)!, pod }];

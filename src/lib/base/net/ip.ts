@@ -155,7 +155,7 @@ function formatIpv4(value: number): string {
 function parseIpv6(text: string): bigint | undefined {
   const halves = text.split("::");
   if (!text.includes(":") || halves.length > 2) return undefined;
-  const head = parseGroups(halves[0]!, halves.length === 1);
+  const head = parseGroups(halves[0], halves.length === 1);
   const tail = parseGroups(halves[1] ?? "", true);
   if (!head || !tail) return undefined;
   const missing = 8 - head.length - tail.length;

@@ -56,7 +56,7 @@ export function applyRetentionPolicy<T>(
   if (calendar === undefined) return new Set(newest);
   const newestOfEach = (periodOf: (ms: number) => number, count: number): readonly T[] => {
     const periods = Map.groupBy(newestFirst, (backup) => periodOf(calendar.timeMsOf(backup)));
-    return Array.from(periods.values(), ([first]) => first!).slice(0, count);
+    return Array.from(periods.values(), ([first]) => first).slice(0, count);
   };
   return new Set([
     ...newest,

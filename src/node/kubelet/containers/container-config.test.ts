@@ -27,7 +27,7 @@ const podOf = (
 const configOf = (pod: Pod, input: Partial<ContainerConfigInput> = {}) =>
   containerConfigOf({
     pod,
-    container: pod.spec!.containers[0]!,
+    container: pod.spec.containers[0]!,
     attempt: 2,
     round: 0,
     image,
@@ -249,7 +249,7 @@ describe("a container", () => {
       [900, 800, 700],
     ],
   ])("gets its OOM score in a pod that is %s", (_title, pod, scores) => {
-    const all = [...(pod.spec!.initContainers ?? []), ...pod.spec!.containers];
+    const all = [...(pod.spec.initContainers ?? []), ...pod.spec.containers];
     expect(all.map((container) => configOf(pod, { container }).resources.oomScoreAdj)).toEqual(scores);
   });
 });

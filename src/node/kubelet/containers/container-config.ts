@@ -56,9 +56,9 @@ import {
 
 /** Labels by which a restarted kubelet finds a pod's containers. */
 export const podLabels = (pod: Pod): Record<string, string> => ({
-  "io.kubernetes.pod.name": pod.metadata.name!,
-  "io.kubernetes.pod.namespace": pod.metadata.namespace!,
-  "io.kubernetes.pod.uid": pod.metadata.uid!,
+  "io.kubernetes.pod.name": pod.metadata.name,
+  "io.kubernetes.pod.namespace": pod.metadata.namespace,
+  "io.kubernetes.pod.uid": pod.metadata.uid,
 });
 
 export const podLogDirectory = (root: string, pod: Pod): string =>
@@ -84,7 +84,7 @@ export function sandboxConfigOf(input: SandboxConfigInput): SandboxConfig {
         ? [
             {
               protocol: protocol === "UDP" ? ("UDP" as const) : ("TCP" as const),
-              containerPort: containerPort!,
+              containerPort: containerPort,
               hostPort,
               hostIp: hostIP ?? "",
             },
@@ -97,9 +97,9 @@ export function sandboxConfigOf(input: SandboxConfigInput): SandboxConfig {
     ...(spec.securityContext?.sysctls ?? []).map(({ name, value }) => [name, value] as const),
   ];
   return {
-    podNamespace: pod.metadata.namespace!,
-    podName: pod.metadata.name!,
-    podUid: pod.metadata.uid!,
+    podNamespace: pod.metadata.namespace,
+    podName: pod.metadata.name,
+    podUid: pod.metadata.uid,
     attempt,
     hostname: kernelHostnameOf(pod, names),
     dns: dnsConfigOf(pod, names, machineDns),
@@ -192,7 +192,7 @@ export function containerConfigOf(input: ContainerConfigInput): ContainerConfig 
   const expanded = (texts: readonly string[] | undefined) =>
     (texts ?? []).map((text) => expander.expand(text, (name) => values.get(name)));
   return {
-    name: container.name!,
+    name: container.name,
     attempt,
     image: container.image!,
     command: expanded(container.command),
@@ -205,8 +205,8 @@ export function containerConfigOf(input: ContainerConfigInput): ContainerConfig 
     stopSignal: container.lifecycle?.stopSignal,
     devices: injection.devices,
     hooks: injection.hooks,
-    ...(runsToCompletion(pod, container.name!) && { runsToCompletion: true }),
-    labels: { ...podLabels(pod), "io.kubernetes.container.name": container.name! },
+    ...(runsToCompletion(pod, container.name) && { runsToCompletion: true }),
+    labels: { ...podLabels(pod), "io.kubernetes.container.name": container.name },
     annotations: {
       [containerHashAnnotation]: containerHash(container),
       "io.kubernetes.container.restartCount": String(attempt),
@@ -330,7 +330,7 @@ function verifyNonRoot(
   const where = `(pod: ${JSON.stringify(describePod(pod))}, container: ${container.name})`;
   if (runAsUser === 0) throw new ContainerConfigError(`container's runAsUser breaks non-root policy ${where}`);
   if (runAsUser !== undefined) return;
-  const user = image.user.split(":")[0]!;
+  const user = image.user.split(":")[0];
   if (/^(0*|root)$/.test(user)) {
     throw new ContainerConfigError(`container has runAsNonRoot and image will run as root ${where}`);
   }

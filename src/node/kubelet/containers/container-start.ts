@@ -92,7 +92,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
       const message = "The pod holds a volume for an import or export";
       return { step: "create", reason: volumesMountedReason, message, retryAtMs: world.clock.now() + retryMs };
     }
-    await references.synced(pod.metadata.uid!);
+    await references.synced(pod.metadata.uid);
     const tag = await images.tagOf(container.image!);
     const image = await ensureImages({ ...request, container: { ...container, image: tag } });
     if (signal.aborted) return undefined;
@@ -134,7 +134,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
   /** Pulls the images of the container's image volumes, then its own image, which it returns. */
   async function ensureImages(request: StartRequest): Promise<ImageStatus | StartFailure> {
     const { pod, container, signal } = request;
-    const common = { pod, references: references.in(pod.metadata.namespace!), signal };
+    const common = { pod, references: references.in(pod.metadata.namespace), signal };
     const sources = options.features.imageMounts ? imageVolumeMountsOf(pod, container).map(({ source }) => source) : [];
     for (const { reference: image, pullPolicy: imagePullPolicy } of new Set(sources)) {
       const result = await images.ensure({ ...common, container: { name: container.name, image, imagePullPolicy } });
@@ -185,7 +185,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     const env = containerEnvOf({
       pod,
       container,
-      references: references.in(pod.metadata.namespace!),
+      references: references.in(pod.metadata.namespace),
       services: options.services(),
       input,
       files: await readEnvFiles(host, container, (volume) => volumes.directoryOf(pod, volume)),
@@ -241,7 +241,7 @@ export function createContainerStarter(options: ContainerStarterOptions): Contai
     { pod, container, attempt, input }: StartRequest,
     own: readonly Mount[],
   ): Promise<readonly Mount[]> {
-    const directory = options.podDirectory(pod.metadata.uid!);
+    const directory = options.podDirectory(pod.metadata.uid);
     const mounts: Mount[] = [];
     const add = async (containerPath: string, hostPath: string, write: (hostPath: string) => Promise<void>) => {
       if (own.some((each) => each.containerPath === containerPath)) return;

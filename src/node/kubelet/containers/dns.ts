@@ -19,7 +19,7 @@ const hostnameMax = 63;
 
 export function hostnameOf(pod: Pod): string {
   const { hostname, hostnameOverride } = specOf(pod);
-  return hostnameOverride || hostname || pod.metadata.name!.slice(0, hostnameMax).replace(/[-.]+$/, "");
+  return hostnameOverride || hostname || pod.metadata.name.slice(0, hostnameMax).replace(/[-.]+$/, "");
 }
 
 /**
@@ -42,7 +42,7 @@ export function dnsConfigOf(pod: Pod, names: ClusterDnsSettings, machine: DnsCon
   const base = baseDnsConfig(pod, names, machine);
   const { nameservers = [], searches = [], options = [] } = spec.dnsConfig ?? {};
   const overridden = new Set(options.map(({ name }) => name));
-  const kept = base.options.filter((option) => !overridden.has(option.split(":")[0]!));
+  const kept = base.options.filter((option) => !overridden.has(option.split(":")[0]));
   return {
     servers: [...new Set([...base.servers, ...nameservers])].slice(0, serversMax),
     searches: [...new Set([...base.searches, ...searches])].slice(0, searchesMax),
@@ -55,7 +55,7 @@ export function dockerDnsOf(
   { clusterDns: [address] }: ClusterDnsSettings,
 ): Pick<SandboxConfig, "dockerDns"> {
   if (metadata.annotations?.[dockerDnsAnnotation] !== "true" || address === undefined) return {};
-  return { dockerDns: { address, namespace: metadata.namespace! } };
+  return { dockerDns: { address, namespace: metadata.namespace } };
 }
 
 function baseDnsConfig(pod: Pod, names: ClusterDnsSettings, machine: DnsConfig): DnsConfig {

@@ -139,10 +139,10 @@ function serviceEnvironment({ pod, services }: EnvironmentInput): ReadonlyMap<st
     const clusterIp = service.spec?.clusterIP;
     if (!clusterIp || clusterIp === "None") continue;
     if (namespace === "default" && name === "kubernetes" && !chosen.has(name)) chosen.set(name, service);
-    if (wantsLinks && namespace === pod.metadata.namespace) chosen.set(name!, service);
+    if (wantsLinks && namespace === pod.metadata.namespace) chosen.set(name, service);
   }
   const result = new Map<string, string>();
-  for (const service of [...chosen.values()].sort((a, b) => (a.metadata.name! < b.metadata.name! ? -1 : 1))) {
+  for (const service of [...chosen.values()].sort((a, b) => (a.metadata.name < b.metadata.name ? -1 : 1))) {
     for (const [name, value] of variablesOf(service)) result.set(name, value);
   }
   return result;
@@ -150,9 +150,9 @@ function serviceEnvironment({ pod, services }: EnvironmentInput): ReadonlyMap<st
 
 /** Returns the variables of one Service, in the style of Docker links. */
 function variablesOf(service: Service): readonly (readonly [string, string])[] {
-  const prefix = service.metadata.name!.toUpperCase().replaceAll("-", "_");
-  const host = service.spec!.clusterIP!;
-  const ports = service.spec!.ports ?? [];
+  const prefix = service.metadata.name.toUpperCase().replaceAll("-", "_");
+  const host = service.spec.clusterIP!;
+  const ports = service.spec.ports ?? [];
   const [first] = ports;
   if (!first) return [];
   const url = (port: (typeof ports)[number]) =>

@@ -103,7 +103,7 @@ export function createImageManager(options: {
     const auth = credential?.auth;
     const { pod } = request;
     const guard = options.egress && {
-      check: options.egress.checkFor({ namespace: pod.metadata.namespace! }),
+      check: options.egress.checkFor({ namespace: pod.metadata.namespace }),
       trustsRegistry: mayUseLoopback(pod, image),
     };
     const key = JSON.stringify([image, auth, guard?.trustsRegistry]);
@@ -203,7 +203,7 @@ export function createImageManager(options: {
         return previous;
       }
       const backoff = nextBackoff(backoffs.get(key)?.backoff, nowMs);
-      backoffs.set(key, { backoff, failedAtMs: nowMs, error: text, podUid: pod.metadata.uid!, image, wasRefused });
+      backoffs.set(key, { backoff, failedAtMs: nowMs, error: text, podUid: pod.metadata.uid, image, wasRefused });
       events.container(pod, container, "Warning", "Failed", `Failed to pull image ${JSON.stringify(image)}: ${text}`);
       events.container(pod, container, "Warning", "Failed", "Error: ErrImagePull");
       reportMissingSecrets(request);
@@ -264,7 +264,7 @@ export function namespaceRefusalOf(
   const owner = imageNamespaceOf(image);
   if (owner !== undefined) {
     if (owner !== pod.metadata.namespace)
-      return `only pods in the namespace ${owner} can run ${image}; push it under ${namespaceImagePrefix(pod.metadata.namespace!)}`;
+      return `only pods in the namespace ${owner} can run ${image}; push it under ${namespaceImagePrefix(pod.metadata.namespace)}`;
     return isPublished ? undefined : `the cluster does not have the image ${image}; build, push or load it again`;
   }
   const names = [...(found?.repoTags ?? []), ...(found?.repoDigests ?? [])];

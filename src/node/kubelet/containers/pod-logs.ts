@@ -40,7 +40,7 @@ export function createPodLogs(host: KubeletHost, root: string): PodLogs {
     keptMs: isCollected ? collectedMs : 0,
     async link(pod, { name }, { id, attempt }) {
       if (!isCollected) return;
-      await host.link(linkOf(pod, name!, id), `${podLogDirectory(root, pod)}/${name}/${attempt}.log`);
+      await host.link(linkOf(pod, name, id), `${podLogDirectory(root, pod)}/${name}/${attempt}.log`);
     },
     async removeContainer(pod, { id, name, attempt }) {
       if (isCollected) await host.removeTree(linkOf(pod, name, id));

@@ -30,7 +30,7 @@ export function credentialsFor(image: string, secrets: readonly Secret[]): reado
       Object.entries(entriesOf(secret)).flatMap(([key, entry]) => {
         const pattern = normalize(key);
         const auth = matches(pattern, repository) && authOf(entry);
-        return auth ? [{ pattern, secretUid: secret.metadata.uid!, auth }] : [];
+        return auth ? [{ pattern, secretUid: secret.metadata.uid, auth }] : [];
       }),
     )
     .sort((a, b) => b.pattern.length - a.pattern.length)
@@ -67,7 +67,7 @@ function authOf(entry: DockerAuthEntry | null): RegistryAuth | undefined {
 export function repositoryOf(image: string): string {
   const name = image.replace(/@.*$/, "").replace(/:[^/:]*$/, "");
   const [first, ...rest] = name.split("/");
-  const hasHost = rest.length > 0 && (first!.includes(".") || first!.includes(":") || first === "localhost");
+  const hasHost = rest.length > 0 && (first.includes(".") || first.includes(":") || first === "localhost");
   if (hasHost) return withHubName(name);
   return `docker.io/${rest.length === 0 ? "library/" : ""}${name}`;
 }

@@ -49,7 +49,7 @@ export class TerminationMessages {
 
   async #messageOf(pod: Pod, container: Container, { id, name, attempt, exitCode }: ContainerStatus): Promise<string> {
     const { host, runtime, podDirectory } = this.#options;
-    const file = terminationMessageFile(podDirectory(pod.metadata.uid!), name, attempt);
+    const file = terminationMessageFile(podDirectory(pod.metadata.uid), name, attempt);
     const bytes = await host.readFile(file, messageBytesMax, "end");
     const text = bytes ? new TextDecoder().decode(bytes) : "";
     const wantsLog = container.terminationMessagePolicy === "FallbackToLogsOnError";

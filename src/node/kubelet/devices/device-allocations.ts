@@ -76,7 +76,7 @@ export class DeviceAllocations {
    * device.
    */
   async prepare(pod: Pod): Promise<void> {
-    const uid = pod.metadata.uid!;
+    const uid = pod.metadata.uid;
     for (const request of deviceRequestsOf(pod)) {
       const { container, resource } = request;
       // A reinstalled node knows none of its plugins, but has set their resources to 0.
@@ -97,7 +97,7 @@ export class DeviceAllocations {
 
   /** Call this before every container start. Rejects while a plugin is not registered, as after a reboot. */
   async editsFor(pod: Pod, container: Container): Promise<readonly ContainerEdits[]> {
-    const allocations = this.of(pod.metadata.uid!, container.name);
+    const allocations = this.of(pod.metadata.uid, container.name);
     for (const { resource, ids } of allocations) {
       const { endpoint, options } = this.#pluginOf(resource);
       if (options.needsPreStart) await this.#options.call(endpoint, preStartContainer, { ids });
@@ -129,12 +129,12 @@ export class DeviceAllocations {
     });
     return pods.flatMap(({ metadata: { uid, namespace, name } }) => {
       const pod = `the pod ${namespace}/${name}`;
-      if (this.#records.damaged.has(uid!))
+      if (this.#records.damaged.has(uid))
         return impaired(
           `The device allocation record of ${pod} was damaged, so its devices may also be given to another pod.`,
           "Delete that pod.",
         );
-      return this.of(uid!).flatMap(({ resource, ids }) => {
+      return this.of(uid).flatMap(({ resource, ids }) => {
         const devices = this.#options.plugins.get(resource)?.devices ?? [];
         const failed = ids.filter((id) => !devices.some((each) => each.id === id && isHealthy(each)));
         if (failed.length === 0) return [];

@@ -76,8 +76,8 @@ export class DraDrivers {
         driver: spec.driver,
         slice: metadata.name,
       });
-      const preconditions = { uid: metadata.uid! };
-      await client.delete(resourceReferences.resourceSlices, { name: metadata.name! }, { preconditions });
+      const preconditions = { uid: metadata.uid };
+      await client.delete(resourceReferences.resourceSlices, { name: metadata.name }, { preconditions });
     }
   }
 }

@@ -54,12 +54,12 @@ export class PreparedClaims {
       if (pod.spec?.resourceClaims?.some((each) => needsClaimFromTemplate(pod, each))) {
         throw new Error(`pod "${namespace}/${podName}": ResourceClaim not created yet`);
       }
-      const ready = this.#records.ofPod(uid!).filter(({ drivers }) => Object.values(drivers).every(Boolean));
+      const ready = this.#records.ofPod(uid).filter(({ drivers }) => Object.values(drivers).every(Boolean));
       for (const key of resourceClaimKeys(pod)) {
         const name = key.slice(namespace.length + 1);
         if (ready.some((each) => each.name === name && each.namespace === namespace)) continue;
         const { claim, drivers } = await this.#check(pod, name);
-        await this.#locks.run(claim.metadata.uid!, () => this.#prepareClaim(pod, claim, drivers));
+        await this.#locks.run(claim.metadata.uid, () => this.#prepareClaim(pod, claim, drivers));
       }
     } catch (error) {
       // Upstream's message has the same repetition.
@@ -70,7 +70,7 @@ export class PreparedClaims {
 
   /** Returns the prepared devices that a container uses. */
   devicesOf(pod: Pod, container: Container): readonly ClaimedDevice[] {
-    const records = this.#records.ofPod(pod.metadata.uid!);
+    const records = this.#records.ofPod(pod.metadata.uid);
     return requestsOf(pod, container).flatMap(({ claimName = "", request }) =>
       Object.entries(records.find(({ name }) => name === claimName)?.drivers ?? {}).flatMap(([driverName, devices]) =>
         (devices ?? []).filter((each) => isFor(each, request)).map((each) => ({ ...each, claimName, driverName })),
@@ -121,7 +121,7 @@ export class PreparedClaims {
     name: string,
   ): Promise<{ readonly claim: ResourceClaim; readonly drivers: readonly DraDriver[] }> {
     const { namespace, name: podName, uid } = pod.metadata;
-    const claim = await clientForPod(this.#options.client, uid!).get(resourceReferences.resourceClaims, {
+    const claim = await clientForPod(this.#options.client, uid).get(resourceReferences.resourceClaims, {
       name,
       namespace,
     });
@@ -143,7 +143,7 @@ export class PreparedClaims {
   async #prepareClaim(pod: Pod, { metadata }: ResourceClaim, drivers: readonly DraDriver[]): Promise<void> {
     const { name = "", namespace = "", uid = "" } = metadata;
     const known = this.#records.get(uid);
-    const pods = [...new Set([...(known?.pods ?? []), pod.metadata.uid!])];
+    const pods = [...new Set([...(known?.pods ?? []), pod.metadata.uid])];
     const prepared = Object.fromEntries(
       drivers.map((driver) => [driver.name, getKey(known?.drivers, driver.name) ?? null]),
     );

@@ -39,7 +39,7 @@ export function createPodUsageMeter({
   podDirectory,
 }: PodUsageMeterOptions): MeasurePodUsage {
   return async (pod, what) => {
-    const uid = pod.metadata.uid!;
+    const uid = pod.metadata.uid;
     const { containers } = await runtimeCache.pod(uid);
     // The instances of a container are summed, because exited ones still use disk space.
     const uses = new Map(

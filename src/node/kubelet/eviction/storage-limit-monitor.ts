@@ -49,7 +49,7 @@ export class StorageLimitMonitor {
     const startMs = clock.monotonicMs();
     for (const [uid, atMs] of this.#dueAtMs) if (atMs <= startMs) this.#dueAtMs.delete(uid);
     for (const each of this.#options.pods()) {
-      const uid = each.pod.metadata.uid!;
+      const uid = each.pod.metadata.uid;
       if (this.#dueAtMs.has(uid) || !hasStorageLimit(each.pod) || isCriticalPod(each.pod)) continue;
       this.#dueAtMs.set(uid, Number.POSITIVE_INFINITY);
       void this.#check(each).then(() => {

@@ -45,7 +45,7 @@ export async function writeAtomicVolume(
   const fresh = isUnchanged ? join(directory, current) : await replaceData(directory, wanted, owner);
 
   // The links are checked even if the data is unchanged, because a crash may have interrupted this step.
-  const visible = new Set(wanted.map(({ path }) => path.split("/")[0]!));
+  const visible = new Set(wanted.map(({ path }) => path.split("/")[0]));
   const entries = await readdir(directory, { withFileTypes: true });
   for (const name of visible.difference(new Set(entries.map((entry) => entry.name)))) {
     await symlink(join(dataLink, name), join(directory, name));

@@ -77,7 +77,7 @@ export class PodFencing {
 
   async #mayRun({ metadata: { name, namespace, uid } }: Pod): Promise<boolean> {
     try {
-      const { metadata } = await this.#options.client.get(resourceReferences.pods, { name: name!, namespace });
+      const { metadata } = await this.#options.client.get(resourceReferences.pods, { name: name, namespace });
       return metadata.uid === uid && metadata.deletionTimestamp === undefined;
     } catch (error) {
       if (isReason(error, "NotFound")) return false;
@@ -89,7 +89,7 @@ export class PodFencing {
     const ready = new Set<string>();
     for (const pod of this.#options.pods()) {
       if (fenceTimeoutMsOf(pod) === undefined) continue;
-      for (const { id, state } of await this.#options.sandboxes(pod.metadata.uid!)) {
+      for (const { id, state } of await this.#options.sandboxes(pod.metadata.uid)) {
         if (state !== "ready") continue;
         ready.add(id);
         void this.extend(pod, id);

@@ -30,8 +30,8 @@ export class OfflinePods {
   constructor(options: OfflinePodsOptions) {
     this.#options = options;
     options.boundPods.subscribe(({ type, object }) => {
-      if (type === "deleted") this.#held.delete(object.metadata.uid!);
-      if (type === "deleted" || isOver(object)) void options.cache.end(object.metadata.uid!);
+      if (type === "deleted") this.#held.delete(object.metadata.uid);
+      if (type === "deleted" || isOver(object)) void options.cache.end(object.metadata.uid);
     });
   }
 
@@ -40,7 +40,7 @@ export class OfflinePods {
    * once the API server knows about the failure.
    */
   observe({ metadata }: Pod, { phase, reason }: PodStatus): void {
-    if (isTerminalPhase(phase) && !reason) void this.#options.cache.end(metadata.uid!);
+    if (isTerminalPhase(phase) && !reason) void this.#options.cache.end(metadata.uid);
   }
 
   /** Starts a worker for each pod that may run. `boundPods` must have synced. */
@@ -50,20 +50,20 @@ export class OfflinePods {
     const claims = new Map(cache.objectsOf(persistentVolumeClaims).map((claim) => [keyOf(claim), claim]));
     const pods = [...boundPods.list()].filter((pod) => !isMirrorPod(pod));
     for (const pod of pods) {
-      const uid = pod.metadata.uid!;
+      const uid = pod.metadata.uid;
       const volumes = await this.#volumesOf(pod, claims);
       const isRunning = (await runtimeCache.pod(uid)).sandboxes[0]?.state === "ready";
       const why = offlineHoldReason({ pod, node, volumes, isRunning, hasEnded: isOver(pod) || cache.hasEnded(uid) });
       if (why !== undefined) this.#held.set(uid, why);
     }
-    await workers.restore(pods.filter(({ metadata }) => !this.#held.has(metadata.uid!)));
+    await workers.restore(pods.filter(({ metadata }) => !this.#held.has(metadata.uid)));
   }
 
   /** Returns the current local state of the pods. */
   list(): readonly LocalPod[] {
     const { boundPods, workers } = this.#options;
     const held = [...boundPods.list()].flatMap((pod): LocalPod[] => {
-      const why = workers.get(pod.metadata.uid) || isOver(pod) ? undefined : this.#held.get(pod.metadata.uid!);
+      const why = workers.get(pod.metadata.uid) || isOver(pod) ? undefined : this.#held.get(pod.metadata.uid);
       return why ? [{ name: keyOf(pod), status: `Not started: ${why}`, isReady: false, addresses: [] }] : [];
     });
     const running = workers.pods.flatMap((pod): LocalPod[] => {
@@ -77,7 +77,7 @@ export class OfflinePods {
   }
 
   async #volumesOf(pod: Pod, claims: ReadonlyMap<string, PersistentVolumeClaim>) {
-    const client = clientForPod(this.#options.client, pod.metadata.uid!);
+    const client = clientForPod(this.#options.client, pod.metadata.uid);
     const volumes = new Map<string, PersistentVolume | undefined>();
     for (const claim of (specOf(pod).volumes ?? []).flatMap((volume) => claimNameOf(pod, volume) ?? [])) {
       const name = claims.get(`${pod.metadata.namespace}/${claim}`)?.spec?.volumeName;

@@ -142,14 +142,14 @@ class Machine {
         return;
       case "startContainer": {
         const { name } = action.target.container;
-        if (this.failing.has(name!)) {
-          this.lastStarts.set(name!, {
+        if (this.failing.has(name)) {
+          this.lastStarts.set(name, {
             failure: { step: "pull", reason: "ErrImagePull", message: "", retryAtMs: this.nowMs + 10_000 },
           });
           return;
         }
-        this.lastStarts.set(name!, action.backoff ? { backoff: action.backoff } : {});
-        this.containers = [...this.containers, this.#container(name!, action.attempt, action.sandboxId)];
+        this.lastStarts.set(name, action.backoff ? { backoff: action.backoff } : {});
+        this.containers = [...this.containers, this.#container(name, action.attempt, action.sandboxId)];
       }
     }
   }
@@ -605,7 +605,7 @@ describe("after any sequence of events", () => {
         const init = machine.containers.some(({ name, state }) => name === "i" && state === "running");
         const live = (name: string) => machine.containers.some((each) => each.name === name && isContainerLive(each));
         const done = (name: string) => machine.containers.some((each) => each.name === name && each.state === "exited");
-        const isUp = given.containers!.every(({ name }) => live(name!) || done(name!));
+        const isUp = given.containers!.every(({ name }) => live(name) || done(name));
         expect(init || isUp || plan.terminated).toBe(true);
         if (plan.finished) expect(plan.terminated && !machine.containers.some(isContainerLive)).toBe(true);
       }),

@@ -43,11 +43,11 @@ export class PodReporter {
     const countTerminations = terminations.follow(pod.status);
     const measureStart = this.#base.metrics.followStart(pod);
     podsApi.set(pod, pod.status ?? { phase: "Pending" });
-    if (pod.status) this.#last.set(pod.metadata.uid!, [pod, pod.status]);
+    if (pod.status) this.#last.set(pod.metadata.uid, [pod, pod.status]);
     return (reported, status) => {
       countTerminations(status);
       measureStart(status);
-      this.#last.set(pod.metadata.uid!, [reported, status]);
+      this.#last.set(pod.metadata.uid, [reported, status]);
       this.#publish(reported, status);
     };
   }

@@ -44,7 +44,7 @@ export class PodVolumes {
     this.#options = options;
     // A restarted kubelet does not know what has been prepared or mounted. Starting in the state `failed` makes the
     // kubelet either repeat the setup, which is harmless, or tear the volumes down.
-    const hasDevices = hasResourceClaims(pod) || options.devices.allocations.of(pod.metadata.uid!).length > 0;
+    const hasDevices = hasResourceClaims(pod) || options.devices.allocations.of(pod.metadata.uid).length > 0;
     const hasDrivers = hasDevices || (pod.spec?.volumes?.some(isPluginVolume) ?? false);
     this.#state = hasDrivers || pod.status?.startTime ? { type: "failed", retryAtMs: 0 } : { type: "unmounted" };
   }
@@ -117,7 +117,7 @@ export class PodVolumes {
   async unmountClaims(pod: Pod): Promise<void> {
     const { events, volumes } = this.#options;
     this.#state = { type: "failed", retryAtMs: 0 };
-    await volumes.unmountStorage(pod.metadata.uid!).catch((error: unknown) => {
+    await volumes.unmountStorage(pod.metadata.uid).catch((error: unknown) => {
       events.pod(pod, "Warning", "FailedUnmount", `UnmountVolume.TearDown failed: ${errorMessage(error)}`);
     });
   }
@@ -129,7 +129,7 @@ export class PodVolumes {
       const { promise: woken, resolve } = Promise.withResolvers<void>();
       this.#retryTearDown = resolve;
       try {
-        await volumes.tearDown(pod.metadata.uid!);
+        await volumes.tearDown(pod.metadata.uid);
         break;
       } catch (error) {
         events.pod(pod, "Warning", "FailedUnmount", `UnmountVolume.TearDown failed: ${errorMessage(error)}`);
@@ -148,7 +148,7 @@ export class PodVolumes {
 
   #releaseDevices(pod: Pod): Promise<void> {
     const { events, devices } = this.#options;
-    return devices.release(pod.metadata.uid!, (why) =>
+    return devices.release(pod.metadata.uid, (why) =>
       events.pod(pod, "Warning", "FailedUnprepareDynamicResources", why),
     );
   }

@@ -482,7 +482,7 @@ export class PodWorker {
       killMessageOf: (id) => this.#stops.killMessageOf(id),
       volumeFailure: this.#volumes.failure,
       closedPorts: this.#parts.servicePorts.messageOf(this.#uid),
-      deviceHealth: (name) => this.#parts.volumes.devices.allocations.healthOf(this.#pod.metadata.uid!, name),
+      deviceHealth: (name) => this.#parts.volumes.devices.allocations.healthOf(this.#pod.metadata.uid, name),
       ...(this.#failure ? { failure: this.#failure } : {}),
     });
     this.#lastStatus = status;
@@ -774,7 +774,7 @@ export class PodWorker {
 export async function runtimeHandlerOf(client: Client, pod: Pod): Promise<string | undefined> {
   const name = specOf(pod).runtimeClassName;
   if (!name) return undefined;
-  return (await clientForPod(client, pod.metadata.uid!).get(resourceReferences.runtimeClasses, { name })).handler;
+  return (await clientForPod(client, pod.metadata.uid).get(resourceReferences.runtimeClasses, { name })).handler;
 }
 
 /** Resumes an eviction, preemption or shutdown termination that a kubelet restart interrupted. */

@@ -98,7 +98,7 @@ export class PodWorkers {
    */
   async restore(pods: readonly Pod[]): Promise<void> {
     const { base, runtimeCache } = this.#parts;
-    const read = async (pod: Pod) => readAllocationCheckpoint(base, pod, await runtimeCache.pod(pod.metadata.uid!));
+    const read = async (pod: Pod) => readAllocationCheckpoint(base, pod, await runtimeCache.pod(pod.metadata.uid));
     const sizes = await Promise.all(pods.map(read));
     for (const [index, pod] of pods.entries()) this.#add(pod, sizes[index]);
     for (const pod of pods) this.accept(pod);
@@ -109,7 +109,7 @@ export class PodWorkers {
 
   /** Handles the creation or update of a pod's API object. */
   accept(pod: Pod): void {
-    const uid = pod.metadata.uid!;
+    const uid = pod.metadata.uid;
     if (this.#waiting.has(uid)) return void this.#waiting.set(uid, pod);
     if (this.#preemptors.has(uid)) return void this.#preemptors.set(uid, pod);
     const known = this.#workers.get(uid);
@@ -162,12 +162,12 @@ export class PodWorkers {
       onRemoved: (uid) => this.#forget(uid),
     };
     const worker = new PodWorker(this.#parts, listener, pod, sizes);
-    this.#workers.set(pod.metadata.uid!, worker);
+    this.#workers.set(pod.metadata.uid, worker);
     return worker;
   }
 
   #update(worker: PodWorker, pod: Pod): void {
-    this.#parts.volumes.references.follow(pod.metadata.uid!, referencedObjectsOf(pod));
+    this.#parts.volumes.references.follow(pod.metadata.uid, referencedObjectsOf(pod));
     worker.update(pod);
     this.#allocate(worker);
     this.#allocateDeferred();
@@ -181,7 +181,7 @@ export class PodWorkers {
     const victims = mayPreempt ? selectVictims(pod, this.#capacityFor(pod)) : [];
     if (victims.length > 0) return void this.#startAfterPreempting(pod, victims);
     const { events } = this.#parts.base;
-    this.#parts.volumes.references.follow(pod.metadata.uid!, referencedObjectsOf(pod));
+    this.#parts.volumes.references.follow(pod.metadata.uid, referencedObjectsOf(pod));
     const worker = this.#add(pod);
     if (refusal) {
       events.pod(pod, "Warning", refusal.reason, refusal.message);
@@ -207,7 +207,7 @@ export class PodWorkers {
 
   async #startAfterReading(first: Pod): Promise<void> {
     const { world, client, nodeName } = this.#parts.base;
-    const uid = first.metadata.uid!;
+    const uid = first.metadata.uid;
     this.#waiting.set(uid, first);
     for (let retries = 0; this.#waiting.has(uid); retries++) {
       const node = await client.get(resourceReferences.nodes, { name: nodeName }).catch((error: unknown) => {
@@ -225,12 +225,12 @@ export class PodWorkers {
 
   async #startAfterPreempting(first: Pod, victims: readonly Pod[]): Promise<void> {
     const { world, events } = this.#parts.base;
-    const uid = first.metadata.uid!;
+    const uid = first.metadata.uid;
     this.#preemptors.set(uid, first);
     const stops = victims.map((victim) => {
       // A victim that is itself a waiting preemptor has no worker yet.
       const worker = this.get(victim.metadata.uid) ?? this.#add(victim);
-      this.#preemptors.delete(victim.metadata.uid!);
+      this.#preemptors.delete(victim.metadata.uid);
       events.pod(victim, "Warning", preemptionFailure.reason, preemptionFailure.message);
       worker.fail(preemptionFailure);
       return worker.down;

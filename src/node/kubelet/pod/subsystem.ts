@@ -205,7 +205,7 @@ export function createPodSubsystem(base: KubeletDependencies, options: PodSubsys
       for (const { metadata } of workers.pods.filter((pod) => !isStaticPod(pod))) {
         const pod = boundPods.get(keyOf({ metadata }));
         if (pod !== undefined && pod.metadata.uid === metadata.uid) workers.accept(pod);
-        else workers.remove(metadata.uid!);
+        else workers.remove(metadata.uid);
         // The pod's volumes may be waiting for a token.
         workers.get(metadata.uid)?.referencesChanged();
       }
@@ -225,16 +225,16 @@ async function followPods(
   { workers, mirrors, statuses }: { workers: PodWorkers; mirrors: MirrorPods; statuses: StatusWriter },
 ): Promise<() => void> {
   const listed = () => [...pods.list()].filter((pod) => !isMirrorPod(pod));
-  const uids = () => new Set(listed().map(({ metadata }) => metadata.uid!));
+  const uids = () => new Set(listed().map(({ metadata }) => metadata.uid));
   // Restore previously admitted pods first. New pods get the remaining capacity.
   const admitted = listed().filter(({ status }) => status?.startTime);
   await workers.restore(admitted.filter(({ metadata }) => !workers.get(metadata.uid)));
   await workers.removeOrphans(uids());
   const present = uids();
-  for (const { metadata } of admitted) if (!present.has(metadata.uid!)) workers.remove(metadata.uid!);
+  for (const { metadata } of admitted) if (!present.has(metadata.uid)) workers.remove(metadata.uid);
 
   const remove = (pod: Pod) =>
-    isMirrorPod(pod) ? statuses.forget(pod.metadata.uid!) : workers.remove(pod.metadata.uid!);
+    isMirrorPod(pod) ? statuses.forget(pod.metadata.uid) : workers.remove(pod.metadata.uid);
   mirrors.sync();
   return pods.subscribe((change) => {
     const { object } = change;

@@ -153,7 +153,7 @@ export function createProbeManager(options: ProbeManagerOptions): ProbeManager {
       return schedule(prober, kind, probePeriodMsOf(probe));
     }
 
-    options.onRun({ podUid, container: container.name!, kind, ok });
+    options.onRun({ podUid, container: container.name, kind, ok });
     const before = prober.states.get(kind)!;
     const after = !ok && isPremature ? before : stepProbe(before, ok, probe);
     prober.states.set(kind, after);

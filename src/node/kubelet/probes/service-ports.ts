@@ -66,7 +66,7 @@ export class ServicePortMonitor {
 
   async #runRound(): Promise<void> {
     const { world } = this.#options;
-    const pods = new Map(this.#options.pods().map((pod) => [pod.metadata.uid!, pod]));
+    const pods = new Map(this.#options.pods().map((pod) => [pod.metadata.uid, pod]));
     const services = Map.groupBy(this.#options.services(), ({ metadata }) => metadata.namespace);
     this.#roundsSinceChange++;
 

@@ -21,8 +21,8 @@ test("container CPU limits never exceed the pod limit during a resize, and end a
     fc.property(limits, limits, (before, after) => {
       const old = podOf(before);
       const pod = podOf(after);
-      const running = pod.spec!.containers.map((container, index) => {
-        return { id: container.name, container, inForce: containerAllocationOf(old, old.spec!.containers[index]!) };
+      const running = pod.spec.containers.map((container, index) => {
+        return { id: container.name, container, inForce: containerAllocationOf(old, old.spec.containers[index]!) };
       });
       let sandbox = podCgroupOf(old);
       const groups = new Map(running.map(({ id, inForce }) => [id, containerCgroupOf(inForce)]));

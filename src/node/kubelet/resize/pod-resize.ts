@@ -64,7 +64,7 @@ export type AllocationCheckpoint = Readonly<v.InferOutput<typeof allocationCheck
 
 const retryMs = 5_000;
 
-const fileOf = ({ podDirectory }: PodResizeOptions, pod: Pod) => `${podDirectory(pod.metadata.uid!)}/sizes.json`;
+const fileOf = ({ podDirectory }: PodResizeOptions, pod: Pod) => `${podDirectory(pod.metadata.uid)}/sizes.json`;
 
 /** Returns what a previous kubelet allocated, or undefined if that is unknown and the spec applies. */
 export async function readAllocationCheckpoint(
@@ -229,7 +229,7 @@ export class PodResize {
 
   /** Reasons and messages match upstream's. */
   #event(pod: Pod, reason: string, error?: string): void {
-    const { initContainers, containers } = pod.spec!;
+    const { initContainers, containers } = pod.spec;
     const [init, apps] = [initContainers, containers].map((list) =>
       list?.map(({ name, resources }) => ({ name, resources })),
     );

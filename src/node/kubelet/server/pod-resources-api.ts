@@ -39,14 +39,14 @@ export function createPodResourcesApi({
   });
 
   function ofContainer(pod: Pod, container: Container) {
-    const allocations = devices.allocations.of(pod.metadata.uid!, container.name);
+    const allocations = devices.allocations.of(pod.metadata.uid, container.name);
     const claims = Map.groupBy(devices.claims.devicesOf(pod, container), ({ claimName }) => claimName);
     return {
       name: container.name,
       devices: allocations.flatMap(({ resource, ids }) => ids.map((id) => ofDevice(resource, id))),
       claims: Array.from(claims, ([claimName, all]) => ({
         claimName,
-        claimNamespace: pod.metadata.namespace!,
+        claimNamespace: pod.metadata.namespace,
         resources: all.map((each) => ({ ...each, cdiDevices: each.cdiDeviceIds.map((name) => ({ name })) })),
       })),
     };

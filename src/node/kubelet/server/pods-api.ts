@@ -53,7 +53,7 @@ export class PodsApi {
   ]);
 
   set(pod: Pod, status: PodStatus): void {
-    const uid = pod.metadata.uid!;
+    const uid = pod.metadata.uid;
     const old = this.#pods.get(uid);
     const next = { ...pod, status: mergeConditions(mergeConditions(status, pod.status), old && ownOf(old, status)) };
     this.#pods.set(uid, next);

@@ -159,7 +159,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
     const { container, ...of } = c.req.param();
     const query = new URL(c.req.url).searchParams;
     const pod = findPod(options.pods(), { ...of, uid: c.req.query("uid") });
-    const { containers } = await options.runtimePod(pod.metadata.uid!);
+    const { containers } = await options.runtimePod(pod.metadata.uid);
     const { id } = findContainerForLogs(pod, containers, { container, previous: query.get("previous") === "true" });
     const body = logStream(runtime, id, logQueryOf(query, world.clock.now()), c.req.raw.signal);
     return new Response(body, { headers: { "Content-Type": "text/plain" } });
@@ -171,7 +171,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
   };
   const runningContainer = async (c: Context<Env>) => {
     const pod = podOf(c);
-    const { containers } = await options.runtimePod(pod.metadata.uid!);
+    const { containers } = await options.runtimePod(pod.metadata.uid);
     return findRunningContainer(pod, containers, c.req.param("container") ?? "");
   };
   const remoteCommand = (isExec: boolean) => (c: Context<Env>) =>
@@ -196,7 +196,7 @@ export function createKubeletApi(options: KubeletApiOptions): KubeletApi {
   const portForward = (c: Context<Env>) =>
     upgraded(c, async (transport) => {
       const pod = podOf(c);
-      const { sandboxes } = await options.runtimePod(pod.metadata.uid!);
+      const { sandboxes } = await options.runtimePod(pod.metadata.uid);
       const sandbox = sandboxes.find(({ state }) => state === "ready");
       if (!sandbox) throw new RequestError(400, "unable to forward port because pod is not running");
       const ports = new URL(c.req.url).searchParams.getAll("port").map(Number);

@@ -71,7 +71,7 @@ async function stopPods(
   workers: readonly PodWorker[],
   periodMs: number,
 ): Promise<void> {
-  const found = await Promise.all(workers.map(({ pod }) => pods.runtimeCache.pod(pod.metadata.uid!)));
+  const found = await Promise.all(workers.map(({ pod }) => pods.runtimeCache.pod(pod.metadata.uid)));
   await pods.interruptions.record(found.flatMap(({ containers }) => containers));
   const stops = workers.map((worker) => {
     const graceMs = Math.min(graceSecondsOf(worker.pod) * 1000, periodMs);
@@ -84,6 +84,6 @@ async function stopPods(
 
 /** Returns whether the pods' current statuses reached the API in time. */
 function flush({ world, pods }: NodeShutdownOptions, workers: readonly PodWorker[]): Promise<boolean> {
-  const writes = workers.map(({ pod, synced }) => synced.then(() => pods.statuses.written(pod.metadata.uid!)));
+  const writes = workers.map(({ pod, synced }) => synced.then(() => pods.statuses.written(pod.metadata.uid)));
   return raceTimeout(world.clock, writesMsMax, { result: Promise.all(writes).then(() => true), late: false });
 }

@@ -88,8 +88,8 @@ export function mirrorPodOf({ metadata, spec }: Pod, node: Node): Draft<Pod> {
   const owner = {
     apiVersion: "v1",
     kind: "Node",
-    name: node.metadata.name!,
-    uid: node.metadata.uid!,
+    name: node.metadata.name,
+    uid: node.metadata.uid,
     controller: true,
   };
   const annotations = { ...metadata.annotations, [mirrorAnnotation]: uid };

@@ -38,8 +38,8 @@ export class MirrorPods {
     if (mirror?.metadata.annotations?.[mirrorAnnotation] !== pod.metadata.uid) return undefined;
     // A pod object can never leave a terminal phase. A static pod runs again after a reboot, and then needs a new
     // mirror pod.
-    const isOver = isTerminalPhase(mirror!.status?.phase) && !isTerminalPhase(pod.status?.phase);
-    return isOver || mirror!.metadata.deletionTimestamp ? undefined : mirror;
+    const isOver = isTerminalPhase(mirror.status?.phase) && !isTerminalPhase(pod.status?.phase);
+    return isOver || mirror.metadata.deletionTimestamp ? undefined : mirror;
   }
 
   setStatus(pod: Pod, status: PodStatus): void {
@@ -76,7 +76,7 @@ export class MirrorPods {
   /** Sends at most one request per pod every `retryMs`, even if some client keeps deleting the mirror pod. */
   #request(pod: Pod, send: () => Promise<unknown>): void {
     const { world } = this.#options;
-    const id = pod.metadata.uid!;
+    const id = pod.metadata.uid;
     if (this.#busy.has(id)) return;
     const again = () => {
       this.#busy.delete(id);

@@ -58,7 +58,7 @@ export class StaticPods {
 
   /** Handles a new status from the pod's worker. */
   report({ metadata }: Pod, status: PodStatus): void {
-    const pod = this.#running.get(metadata.uid!);
+    const pod = this.#running.get(metadata.uid);
     if (!pod) return;
     const { mirrors } = this.#options;
     // Readiness gates are conditions that other clients write to the mirror pod.
@@ -89,12 +89,12 @@ export class StaticPods {
     if (pod.metadata.deletionTimestamp) return;
     const deletionTimestamp = formatTime(world.clock.now() + graceSecondsOf(pod) * 1000);
     this.#update({ ...pod, metadata: { ...pod.metadata, deletionTimestamp } });
-    void workers.get(pod.metadata.uid)!.down.then(() => workers.remove(pod.metadata.uid!));
+    void workers.get(pod.metadata.uid)!.down.then(() => workers.remove(pod.metadata.uid));
   }
 
   #update(pod: Pod): void {
-    if (semanticallyEqual(pod, this.#running.get(pod.metadata.uid!))) return;
-    this.#running.set(pod.metadata.uid!, pod);
+    if (semanticallyEqual(pod, this.#running.get(pod.metadata.uid))) return;
+    this.#running.set(pod.metadata.uid, pod);
     this.#options.workers.accept(pod);
   }
 }

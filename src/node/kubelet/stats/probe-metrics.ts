@@ -30,7 +30,7 @@ export class ProbeCounts {
 
   /** Formats the counts of `pods`, and drops the counts of all other pods. */
   format(pods: Iterable<Pod>): string {
-    const byUid = new Map([...pods].map((pod) => [pod.metadata.uid!, pod]));
+    const byUid = new Map([...pods].map((pod) => [pod.metadata.uid, pod]));
     const values = [...this.#counts].flatMap(([uid, ofPod]) => {
       const { name = "", namespace = "" } = byUid.get(uid)?.metadata ?? {};
       if (!byUid.has(uid)) this.#counts.delete(uid);

@@ -34,7 +34,7 @@ const isPending = (claim: PersistentVolumeClaim): boolean =>
 export function needsExpansion(claim: PersistentVolumeClaim, knownBytes: number): boolean {
   if (isPending(claim)) return true;
   if (claim.metadata.annotations?.["volume.kubernetes.io/node-expansion-not-required"] !== undefined) return false;
-  return claim.spec!.accessModes!.includes("ReadWriteMany") && storageBytes(claim.status?.capacity) > knownBytes;
+  return claim.spec.accessModes!.includes("ReadWriteMany") && storageBytes(claim.status?.capacity) > knownBytes;
 }
 
 export interface NodeExpansionOptions {
@@ -57,7 +57,7 @@ export async function expandOnNode({
   // Re-read the claim, because the watch may lag behind this node's own writes.
   let claim = await client.get(persistentVolumeClaims, { name, namespace });
   if (!needsExpansion(claim, knownBytes)) return undefined;
-  const volume = await client.get(persistentVolumes, { name: claim.spec!.volumeName! });
+  const volume = await client.get(persistentVolumes, { name: claim.spec.volumeName! });
   const isFirst = isPending(claim);
   const report = async (change: Partial<Record<keyof PersistentVolumeClaimStatus, unknown>>) => {
     const status = { ...claim.status, ...change } as PersistentVolumeClaimStatus;
@@ -67,11 +67,11 @@ export async function expandOnNode({
   if (!isFromOlderResizer(claim)) await report({ allocatedResourceStatuses: { storage: "NodeResizeInProgress" } });
   try {
     // The resizer accepts a lowered request only after the previous request has been marked infeasible.
-    const isWithdrawn = storageBytes(claim.spec!.resources?.requests) < storageBytes(claim.status?.allocatedResources);
+    const isWithdrawn = storageBytes(claim.spec.resources?.requests) < storageBytes(claim.status?.allocatedResources);
     await expand(volume, { isWithdrawn });
   } catch (error) {
     // The claim's expansion is complete, so this driver needs no step on the node.
-    if (!isFirst && error instanceof InfeasibleError) return storageBytes(volume.spec!.capacity);
+    if (!isFirst && error instanceof InfeasibleError) return storageBytes(volume.spec.capacity);
     if (isFromOlderResizer(claim)) throw error;
     // Every claim update triggers another attempt, so write only the first failure, even if the message changes.
     const isInfeasible = error instanceof InfeasibleError;
@@ -88,9 +88,9 @@ export async function expandOnNode({
     throw error;
   }
   await report({
-    capacity: volume.spec!.capacity,
+    capacity: volume.spec.capacity,
     allocatedResourceStatuses: undefined,
     conditions: claim.status?.conditions?.filter(({ type }) => !resizeConditions.includes(type)),
   });
-  return storageBytes(volume.spec!.capacity);
+  return storageBytes(volume.spec.capacity);
 }

@@ -18,7 +18,7 @@ export function createHostPathPlugin(of: PodMountsOptions, paths: VolumePathGuar
 
   async function setUp(given: string, request: VolumeRequest): Promise<ReadyVolume> {
     const { persistent, readOnly } = request;
-    const { hostPath, volumeMode, mountOptions = [] } = persistent!.spec!;
+    const { hostPath, volumeMode, mountOptions = [] } = persistent!.spec;
     const isBlock = volumeMode === "Block";
     await paths.admit(request.pod, normalizeHostPath(given));
     const { path, isResolved } = await paths.resolve(given);
@@ -57,7 +57,7 @@ export function createHostPathPlugin(of: PodMountsOptions, paths: VolumePathGuar
    * mounts.
    */
   async function mountDevice(device: string, request: VolumeRequest): Promise<ReadyVolume> {
-    const { local, mountOptions: options = [] } = request.persistent!.spec!;
+    const { local, mountOptions: options = [] } = request.persistent!.spec;
     const { readOnly, signal } = request;
     const disk = { device, fsType: local!.fsType || undefined, options, mayFormat: !readOnly };
     const path = await mounts.make(request);

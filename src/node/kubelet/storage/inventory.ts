@@ -63,7 +63,7 @@ export class VolumeInventory {
       const present = await undefinedIfNotFound(client.get(localVolumeInventories, { name }));
       this.#isKnownAbsent = present === undefined && directories.length === 0;
       if (this.#isKnownAbsent) return;
-      const ownerReferences = [{ apiVersion: "v1", kind: "Node", name, uid: node()!.metadata.uid! }];
+      const ownerReferences = [{ apiVersion: "v1", kind: "Node", name, uid: node()!.metadata.uid }];
       const wanted = { ...present, metadata: { ...present?.metadata, name, ownerReferences }, spec: { directories } };
       if (present === undefined) await client.create(localVolumeInventories, wanted);
       else if (!semanticallyEqual(present, wanted)) await client.update(localVolumeInventories, wanted);

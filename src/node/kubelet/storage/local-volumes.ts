@@ -258,7 +258,7 @@ export class LocalVolumes implements VolumePlugin {
       ...mounting.filter(({ pod, readOnly }) => !readOnly && !isMountOnlyPod(pod)),
       ...others.map((pod): VolumeConsumer => ({ pod, claim: undefined, readOnly: false })),
     ];
-    const podUids = [...new Set(users.map(({ pod }) => pod.metadata.uid!))];
+    const podUids = [...new Set(users.map(({ pod }) => pod.metadata.uid))];
     let endFreeze: (() => number) | undefined;
     const onFreeze = (isFrozen: boolean): void => {
       const frozenMs = endFreeze?.();
@@ -298,8 +298,8 @@ export class LocalVolumes implements VolumePlugin {
     const { world, host, events, nodeName, inventory } = this.#options;
     const volume = persistent!;
     const name = JSON.stringify(volume.metadata.name);
-    if (volume.spec!.volumeMode === "Block") throw new Error("local volumes cannot have volumeMode Block");
-    const [restriction] = mountRestrictionsOf(volume.spec!.mountOptions);
+    if (volume.spec.volumeMode === "Block") throw new Error("local volumes cannot have volumeMode Block");
+    const [restriction] = mountRestrictionsOf(volume.spec.mountOptions);
     if (restriction) throw new Error(`local volumes do not support the mount option ${restriction}`);
     if (volume.metadata.annotations?.[localVolumeAnnotations.moving]) throw new Error(`volume ${name} is being moved`);
     const owner = localVolumeNodeOf(volume);
@@ -309,7 +309,7 @@ export class LocalVolumes implements VolumePlugin {
     await this.#options.paths.admit(pod, path);
     let sizeBytes = 0;
     const prepare = async (latest: PersistentVolume) => {
-      sizeBytes = storageBytes(latest.spec!.capacity);
+      sizeBytes = storageBytes(latest.spec.capacity);
       const mayCreate = !isLocalVolumeUsed(latest) && !this.#options.isOffline?.();
       const state = await host.storage.prepareLocal(path, { sizeBytes, mayCreate });
       if (state === undefined) {
@@ -344,8 +344,8 @@ export class LocalVolumes implements VolumePlugin {
   async #label(path: string, { metadata }: Pod, { spec }: PersistentVolume): Promise<void> {
     const { host, world } = this.#options;
     const label = {
-      claim: `${metadata.namespace}/${spec!.claimRef!.name}`,
-      capacityBytes: storageBytes(spec!.capacity),
+      claim: `${metadata.namespace}/${spec.claimRef!.name}`,
+      capacityBytes: storageBytes(spec.capacity),
     };
     const file = siblingPath(path, "label");
     const text = JSON.stringify(label);

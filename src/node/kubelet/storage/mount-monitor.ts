@@ -50,7 +50,7 @@ export class MountMonitor {
 
   get problems(): readonly ComponentProblem[] {
     return Array.from(byVolume(this.#failing()), ([volume, entries]) => {
-      const { code, message } = entries[0]!.failure!;
+      const { code, message } = entries[0].failure!;
       const hostPaths = entries.flatMap(({ hostPath }) => hostPath ?? []);
       const holding = hostPaths.length > 0 ? ` (holds ${nameSome(hostPaths)})` : "";
       return { code, detail: `${volume}${holding}, used by ${describePods(entries)}: ${message}` };

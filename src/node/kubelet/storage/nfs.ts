@@ -34,7 +34,7 @@ export function createNfsVolumes(of: PodMountsOptions, monitor: MountMonitor): V
    */
   async function permittedServer({ server }: NFSVolumeSource, { pod, persistent }: VolumeRequest): Promise<string> {
     if (egress === undefined || persistent !== undefined || mayUseLoopback(pod, server)) return server;
-    const namespace = pod.metadata.namespace!;
+    const namespace = pod.metadata.namespace;
     try {
       return await egress.resolve({ host: server, port: nfsPort, programPort: nfsPort, namespace });
     } catch (error) {

@@ -16,7 +16,7 @@ export function createPodMounts({ host, podDirectory }: PodMountsOptions, type: 
   return {
     /** Creates the mount point and returns its path. */
     async make({ pod, volume }: VolumeRequest): Promise<string> {
-      const path = `${directoryOf(pod.metadata.uid!)}/${volume.name}`;
+      const path = `${directoryOf(pod.metadata.uid)}/${volume.name}`;
       await host.storage.makeMountPoint(path);
       return path;
     },

@@ -77,17 +77,17 @@ export class PodStorage {
 
   /** Sets up, refreshes or expands the volume as needed. Returns the time at which to call `setUp` again, if any. */
   async setUp(pod: Pod, volume: Volume, signal: AbortSignal): Promise<number | undefined> {
-    const entries = this.#pods.get(pod.metadata.uid!) ?? new Map<string, Entry>();
-    this.#pods.set(pod.metadata.uid!, entries);
+    const entries = this.#pods.get(pod.metadata.uid) ?? new Map<string, Entry>();
+    this.#pods.set(pod.metadata.uid, entries);
     const request = { pod, volume, signal, readOnly: isReadOnly(pod, volume) };
-    let entry = entries.get(volume.name!);
+    let entry = entries.get(volume.name);
     if (!entry) {
       const persistent = await this.#persistentOf(pod, volume);
       if (persistent?.spec?.accessModes?.includes("ReadWriteOncePod")) this.#hold(pod, persistent);
       const ready = await this.#callPlugin({ ...request, persistent });
       await this.#applyFsGroup(pod, ready, persistent);
       entry = { pod, volume, ready, persistent, sizeBytes: storageBytes(persistent?.spec?.capacity) };
-      entries.set(volume.name!, entry);
+      entries.set(volume.name, entry);
     } else if ((entry.ready.refreshAtMs ?? Number.POSITIVE_INFINITY) <= this.#options.world.clock.now()) {
       entry.ready = await this.#callPlugin({ ...request, persistent: entry.persistent });
     }
@@ -102,10 +102,10 @@ export class PodStorage {
     const { fsGroup, fsGroupChangePolicy } = specOf(pod).securityContext ?? {};
     if (fsGroup === undefined || !ready.appliesFsGroup || ready.readOnly) return;
     const started = await this.#startedPodUids();
-    if (started.has(pod.metadata.uid!)) return;
+    if (started.has(pod.metadata.uid)) return;
     const { host, events, pods } = this.#options;
-    const isLocal = persistent && (persistent.spec!.csi?.driver ?? localVolumeDriver) === localVolumeDriver;
-    const isUser = (other: Pod) => usesVolume(other, persistent!) && started.has(other.metadata.uid!);
+    const isLocal = persistent && (persistent.spec.csi?.driver ?? localVolumeDriver) === localVolumeDriver;
+    const isUser = (other: Pod) => usesVolume(other, persistent!) && started.has(other.metadata.uid);
     const user = isLocal && [...pods()].find(isUser);
     if (!user) return host.setGroup(ready.path, fsGroup, fsGroupChangePolicy, ready.isResolved);
     if (specOf(user).securityContext?.fsGroup === fsGroup) return;
@@ -125,12 +125,12 @@ export class PodStorage {
 
   /** Returns undefined before `setUp` has succeeded. */
   get(pod: Pod, volume: string): ReadyVolume | undefined {
-    return this.#pods.get(pod.metadata.uid!)?.get(volume)?.ready;
+    return this.#pods.get(pod.metadata.uid)?.get(volume)?.ready;
   }
 
   /** Returns the PersistentVolume that the volume's claim is bound to, once `setUp` has succeeded. */
   boundVolume(pod: Pod, volume: string): PersistentVolume | undefined {
-    return this.#pods.get(pod.metadata.uid!)?.get(volume)?.persistent;
+    return this.#pods.get(pod.metadata.uid)?.get(volume)?.persistent;
   }
 
   /** Returns the pods that use the volume at `path` and have not been torn down. */
@@ -161,21 +161,21 @@ export class PodStorage {
     const isRunningWithIt = (other: Pod) =>
       usesVolume(other, persistent) && statusesOf(other).some(({ state }) => state?.running);
     const running = [pod, ...this.#options.pods()].find(isRunningWithIt);
-    const holder = this.#holders.get(metadata.name!) ?? (running ?? pod).metadata.uid!;
+    const holder = this.#holders.get(metadata.name) ?? (running ?? pod).metadata.uid;
     if (holder !== pod.metadata.uid) {
       throw new Error("volume uses the ReadWriteOncePod access mode and is already in use by another pod");
     }
-    this.#holders.set(metadata.name!, holder);
+    this.#holders.set(metadata.name, holder);
   }
 
   /** Returns the usage of the pod's claims. Never rejects. */
   async measure(pod: Pod): Promise<readonly PvcUsageSample[]> {
     const { clock } = this.#options.world;
     const samples = (specOf(pod).volumes ?? []).map(async (volume) => {
-      const entry = this.#pods.get(pod.metadata.uid!)?.get(volume.name!);
+      const entry = this.#pods.get(pod.metadata.uid)?.get(volume.name);
       if (!entry?.persistent) return [];
       const usage = await raceTimeout(clock, usageWaitMs, { result: this.#usageOf(entry), late: undefined });
-      return usage ? [{ volume: volume.name!, claim: claimNameOf(pod, volume)!, usage }] : [];
+      return usage ? [{ volume: volume.name, claim: claimNameOf(pod, volume)!, usage }] : [];
     });
     return (await Promise.all(samples)).flat();
   }
@@ -192,7 +192,7 @@ export class PodStorage {
   }
 
   #claimOf(pod: Pod, volume: Volume): PersistentVolumeClaim | undefined {
-    return this.#options.references.claim(pod.metadata.namespace!, claimNameOf(pod, volume) ?? "");
+    return this.#options.references.claim(pod.metadata.namespace, claimNameOf(pod, volume) ?? "");
   }
 
   async #persistentOf(pod: Pod, volume: Volume): Promise<PersistentVolume | undefined> {
@@ -207,14 +207,14 @@ export class PodStorage {
     if (claim.metadata.deletionTimestamp && !claim.metadata.finalizers?.includes("kubernetes.io/pvc-protection"))
       throw new Error(`PVC ${name} is being deleted`);
     if (claim.status?.phase !== "Bound") throw new ClaimNotBoundError(`PVC ${name} is not bound`);
-    const found = await clientForPod(this.#options.client, pod.metadata.uid!)
-      .get(resourceReferences.persistentVolumes, { name: claim.spec!.volumeName! })
+    const found = await clientForPod(this.#options.client, pod.metadata.uid)
+      .get(resourceReferences.persistentVolumes, { name: claim.spec.volumeName! })
       .catch((error: unknown) => {
         // A node may read only volumes that are bound to the claims of its pods.
         if (!isReason(error, "NotFound", "Forbidden")) throw error;
       });
     if (!found || !isBoundTo(found, claim)) throw new Error(`the PersistentVolume of PVC ${name} was not found`);
-    checkMode(pod, volume.name!, found.spec?.volumeMode ?? "Filesystem");
+    checkMode(pod, volume.name, found.spec?.volumeMode ?? "Filesystem");
     await this.#checkAffinity(found);
     return found;
   }
@@ -228,7 +228,7 @@ export class PodStorage {
     const matches = nodePredicateFromSelector(required);
     if (
       matches(node) ||
-      matches(await this.#options.client.get(resourceReferences.nodes, { name: node.metadata.name! }))
+      matches(await this.#options.client.get(resourceReferences.nodes, { name: node.metadata.name }))
     )
       return;
     throw new Error(`this node does not match the node affinity of PersistentVolume ${metadata.name}`);
@@ -252,7 +252,7 @@ export class PodStorage {
     const claim = this.#claimOf(pod, volume);
     const { expand, readOnly } = entry.ready;
     if (!claim || !expand || readOnly || !needsExpansion(claim, entry.sizeBytes)) return undefined;
-    const what = `volume ${JSON.stringify(claim.spec!.volumeName)}`;
+    const what = `volume ${JSON.stringify(claim.spec.volumeName)}`;
     try {
       const sizeBytes = await expandOnNode({ world, client, claim, expand, knownBytes: entry.sizeBytes });
       if (sizeBytes === undefined) return undefined;
@@ -301,7 +301,7 @@ const statusesOf = ({ status }: Pod) => [
 ];
 
 function usesVolume(pod: Pod, { spec }: PersistentVolume): boolean {
-  const { namespace, name } = spec!.claimRef!;
+  const { namespace, name } = spec.claimRef!;
   return (
     pod.metadata.namespace === namespace && (specOf(pod).volumes ?? []).some((each) => claimNameOf(pod, each) === name)
   );

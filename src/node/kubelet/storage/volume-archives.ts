@@ -71,7 +71,7 @@ export class VolumeArchives {
     const touch = () => (activeMs = world.clock.monotonicMs());
     cleanup.defer(
       repeat(world.clock, 1000, () => {
-        if (!storage.get(pod, pod.spec!.volumes![0]!.name)) abort.abort(new Error("the transfer's pod was stopped"));
+        if (!storage.get(pod, pod.spec.volumes![0]!.name)) abort.abort(new Error("the transfer's pod was stopped"));
         if (world.clock.monotonicMs() - activeMs > idleMsMax) abort.abort(new Error("the transfer has stalled"));
       }),
     );
@@ -140,14 +140,14 @@ export class VolumeArchives {
 
   #volumeOf(pod: Pod) {
     const { storage } = this.#options;
-    const name = pod.spec!.volumes?.[0]?.name ?? "";
+    const name = pod.spec.volumes?.[0]?.name ?? "";
     const ready = storage.get(pod, name);
     const volume = storage.boundVolume(pod, name);
     if (!isMountOnlyPod(pod) || !ready || !volume || ready.readOnly)
       throw new Error("the pod needs the container option mountOnly, and a writable claim as its first volume");
     if (!isLocalVolume(volume)) throw new Error('it is not a local volume; copy its files with "agent cp"');
-    const capacityBytes = storageBytes(volume.spec!.capacity);
-    return { volume, path: ready.path, capacityBytes, claimRef: volume.spec!.claimRef! };
+    const capacityBytes = storageBytes(volume.spec.capacity);
+    return { volume, path: ready.path, capacityBytes, claimRef: volume.spec.claimRef! };
   }
 
   /** A failure does not change the transfer's outcome, and the next kubelet start tries again. */

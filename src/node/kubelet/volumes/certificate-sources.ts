@@ -61,7 +61,7 @@ export class CertificateSources {
   async renew(pod: Pod): Promise<number | undefined> {
     const sources = usedVolumesOf(pod).flatMap(({ projected }) => projected?.sources ?? []);
     if (!sources.some((each) => each.podCertificate ?? each.clusterTrustBundle)) return undefined;
-    const slots = this.#pods.getOrInsertComputed(pod.metadata.uid!, () => new Map());
+    const slots = this.#pods.getOrInsertComputed(pod.metadata.uid, () => new Map());
     await this.#watch();
     for (const { podCertificate: projection } of sources) {
       if (!projection) continue;
@@ -74,7 +74,7 @@ export class CertificateSources {
 
   /** Throws until the first certificate is issued. */
   credentialOf(pod: Pod, projection: PodCertificateProjection): PodCertificateCredential {
-    const slot = this.#pods.get(pod.metadata.uid!)?.get(slotKey(projection));
+    const slot = this.#pods.get(pod.metadata.uid)?.get(slotKey(projection));
     if (!slot?.credential) throw new Error(`credential bundle is not issued yet: ${slot?.problem}`);
     return slot.credential;
   }
@@ -168,9 +168,9 @@ export class CertificateSources {
         podName: name,
         podUID: uid,
         nodeName,
-        nodeUID: node.metadata.uid!,
+        nodeUID: node.metadata.uid,
         serviceAccountName,
-        serviceAccountUID: account.metadata.uid!,
+        serviceAccountUID: account.metadata.uid,
         stubPKCS10Request: stub.toBase64(),
         ...(maxExpirationSeconds === undefined ? {} : { maxExpirationSeconds }),
         ...(userAnnotations === undefined ? {} : { unverifiedUserAnnotations: userAnnotations }),

@@ -20,7 +20,7 @@ export interface ObjectReferenceKey {
 
 /** Every object that the pod's containers, volumes and image pulls may need. */
 export function referencedObjectsOf(pod: Pod): readonly ObjectReferenceKey[] {
-  const namespace = pod.metadata.namespace!;
+  const namespace = pod.metadata.namespace;
   const spec = specOf(pod);
   const configMaps = new Set<string | undefined>();
   const secrets = new Set<string | undefined>();

@@ -40,7 +40,7 @@ export async function containerMountsOf(input: MountsInput): Promise<Mount[]> {
       throw new ContainerConfigError(`cannot find volume "${mount.name}" to mount into container "${container.name}"`);
     if (volume.image) continue;
     const root = await sourceOf(volume);
-    const ready = storage.get(pod, volume.name!);
+    const ready = storage.get(pod, volume.name);
     if (ready) await checkUsable(host, volume, root.path);
     const propagation = propagationOf(mount.mountPropagation);
     // Without systemd, a host's mounts are private, and propagate in neither direction.
@@ -72,7 +72,7 @@ export async function containerMountsOf(input: MountsInput): Promise<Mount[]> {
  */
 async function checkUsable(host: KubeletHost, { name }: Volume, path: string): Promise<void> {
   const reason = await host.storage.findBrokenMounts([path]).then(([broken]) => broken?.message, errorMessage);
-  if (reason !== undefined) throw new VolumeError(name!, reason);
+  if (reason !== undefined) throw new VolumeError(name, reason);
 }
 
 export function imageMountOf({ mount, source }: ImageVolumeMount, env: readonly EnvironmentVariable[]): ImageMount {

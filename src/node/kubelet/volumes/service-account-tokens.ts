@@ -39,7 +39,7 @@ export class ServiceAccountTokens {
    * tokens.
    */
   async renew(pod: Pod): Promise<number | undefined> {
-    const uid = pod.metadata.uid!;
+    const uid = pod.metadata.uid;
     const tokens = this.#tokens.get(uid) ?? new Map<string, Token>();
     this.#tokens.set(uid, tokens);
     let failure: VolumeError | undefined;
@@ -58,7 +58,7 @@ export class ServiceAccountTokens {
         } catch (error) {
           // Continue, so that one rejected audience does not let the pod's other tokens expire.
           failure ??= new VolumeError(
-            volume!,
+            volume,
             new Error(`failed to fetch token: ${errorMessage(error)}`, { cause: error }),
           );
         }
@@ -79,7 +79,7 @@ export class ServiceAccountTokens {
 
   /** Makes the tokens that another key has signed due. Returns whether the pod's volumes may still have such a token. */
   expire(pod: Pod, keyId: string): boolean {
-    const known = this.#tokens.get(pod.metadata.uid!);
+    const known = this.#tokens.get(pod.metadata.uid);
     const tokens = usedVolumesOf(pod)
       .flatMap(({ projected }) => projected?.sources ?? [])
       .flatMap(({ serviceAccountToken: projection }) => (projection ? [known?.get(tokenKey(projection))] : []));
@@ -127,6 +127,6 @@ export async function requestToken(
   };
   const account = { namespace, name: specOf(pod).serviceAccountName || "default" };
   const { serviceAccounts } = resourceReferences;
-  return (await clientForPod(client, uid!).createSubresource<TokenRequest>(serviceAccounts, account, "token", request))
+  return (await clientForPod(client, uid).createSubresource<TokenRequest>(serviceAccounts, account, "token", request))
     .status!;
 }

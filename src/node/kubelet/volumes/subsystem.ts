@@ -131,7 +131,7 @@ export function createVolumeSubsystem(
   /** Wakes the pods that wait for plugin devices or report their health. */
   const wakeDeviceUsers = (): void => {
     const users = [...boundPods()].filter((pod) => deviceRequestsOf(pod).length > 0);
-    for (const uid of new Set([...users.map(({ metadata }) => metadata.uid!), ...allocations.podUids()])) onChange(uid);
+    for (const uid of new Set([...users.map(({ metadata }) => metadata.uid), ...allocations.podUids()])) onChange(uid);
   };
   const devicePlugins = new DevicePlugins({
     world,

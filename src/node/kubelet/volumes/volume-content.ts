@@ -184,11 +184,11 @@ function keyedFiles(
   }
   const count = sizeLimit();
   return items.flatMap(({ key, path, mode }) => {
-    const bytes = content.get(key!);
+    const bytes = content.get(key);
     count(bytes?.length ?? 0);
-    if (bytes) return [{ path: path!, content: bytes, mode: mode ?? defaultMode }];
+    if (bytes) return [{ path: path, content: bytes, mode: mode ?? defaultMode }];
     if (optional) return [];
-    throw new Error(missing(key!));
+    throw new Error(missing(key));
   });
 }
 
@@ -200,11 +200,11 @@ function downwardFiles(
   const count = sizeLimit();
   return items.map(({ path, mode, fieldRef, resourceFieldRef }) => {
     const text = fieldRef
-      ? podFieldValue(pod, fieldRef.fieldPath!, input)
+      ? podFieldValue(pod, fieldRef.fieldPath, input)
       : resourceFieldValue(pod, undefined, resourceFieldRef!, input);
     if (text === undefined) throw new Error(`unsupported fieldPath: ${fieldRef!.fieldPath}`);
     count(text.length);
-    return { path: path!, content: encode(text), mode: mode ?? defaultMode };
+    return { path: path, content: encode(text), mode: mode ?? defaultMode };
   });
 }
 

@@ -91,9 +91,9 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
 
   /** Static pods are exempt, because they must start without the API. */
   async function admitOnce(pod: Pod, volume: Volume, paths: readonly string[], signal: AbortSignal): Promise<void> {
-    if (admitted.has(pod.metadata.uid!) || isStaticPod(pod)) return;
+    if (admitted.has(pod.metadata.uid) || isStaticPod(pod)) return;
     await options.admitHostPaths?.(paths, signal).catch((error: unknown) => {
-      throw new VolumeError(volume.name!, error);
+      throw new VolumeError(volume.name, error);
     });
   }
 
@@ -115,8 +115,8 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
 
   const directoryOf = (pod: Pod, volume: Volume): string =>
     volume.hostPath?.path ??
-    storage.get(pod, volume.name!)?.path ??
-    `${options.podDirectory(pod.metadata.uid!)}/${volumePathOf(volume)}`;
+    storage.get(pod, volume.name)?.path ??
+    `${options.podDirectory(pod.metadata.uid)}/${volumePathOf(volume)}`;
 
   async function setUpVolume(pod: Pod, volume: Volume, observed: DownwardApiInput): Promise<void> {
     // Image volumes are mounted by the runtime.
@@ -130,9 +130,9 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       const { namespace, uid } = pod.metadata;
       const input = {
         pod,
-        references: references.in(namespace!),
+        references: references.in(namespace),
         input: observed,
-        tokens: tokens.of(uid!),
+        tokens: tokens.of(uid),
         certificates,
       };
       const { files, owner } = volumeContent(volume, input);
@@ -147,7 +147,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
    * is restarting.
    */
   async function setUpHostPath(pod: Pod, { name, hostPath }: Volume): Promise<void> {
-    const prepared = preparedHostPaths.getOrInsert(pod.metadata.uid!, new Set());
+    const prepared = preparedHostPaths.getOrInsert(pod.metadata.uid, new Set());
     if (prepared.has(name)) return;
     const resolved = await guard.resolve(hostPath!.path);
     await host.prepareHostPath(resolved.path, hostPath!.type ?? "", resolved.isResolved);
@@ -186,7 +186,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       return result;
     } catch (error) {
       endMount("fail-unknown");
-      throw new VolumeError(volume.name!, error);
+      throw new VolumeError(volume.name, error);
     }
   }
 
@@ -204,7 +204,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
         hasOldTokens ||= volume.projected !== undefined;
       }
     }
-    if (!hasOldTokens) tokens.markWritten(pod.metadata.uid!);
+    if (!hasOldTokens) tokens.markWritten(pod.metadata.uid);
     return { times, failures };
   }
 
@@ -217,7 +217,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
 
   return {
     async setUp(pod, input, signal) {
-      await references.synced(pod.metadata.uid!);
+      await references.synced(pod.metadata.uid);
       const { times, failures } = await writeContent(pod, input);
       // Setting up one host path can create the parent directories of another host path, so all paths are checked
       // first.
@@ -233,15 +233,15 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       if (failures.length > 0) throw failures[0];
       const sources = usedVolumesOf(pod).map((volume) => ({
         volume,
-        persistent: storage.boundVolume(pod, volume.name!),
+        persistent: storage.boundVolume(pod, volume.name),
         path: directoryOf(pod, volume),
-        isResolved: storage.get(pod, volume.name!)?.isResolved,
+        isResolved: storage.get(pod, volume.name)?.isResolved,
       }));
       for (const { volume, persistent } of sources) {
         const path = persistent && hostPathOfVolume(persistent);
         if (path !== undefined) await admitOnce(pod, volume, [path], signal);
       }
-      admitted.add(pod.metadata.uid!);
+      admitted.add(pod.metadata.uid);
       times.push(await views.show(pod, sources));
       const due = times.filter((each) => each !== undefined);
       return { refreshAtMs: due.length > 0 ? Math.min(...due) : undefined };
@@ -258,7 +258,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
     emptyDirsOnDisk: (pod) =>
       usedVolumesOf(pod)
         .filter(({ emptyDir }) => isEmptyDirOnDisk(emptyDir))
-        .map((volume) => ({ name: volume.name!, path: directoryOf(pod, volume) })),
+        .map((volume) => ({ name: volume.name, path: directoryOf(pod, volume) })),
     directoryOf: (pod, name) =>
       directoryOf(
         pod,
@@ -281,7 +281,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
         async sourceOf(volume) {
           if (volume.hostPath) await setUpHostPath(pod, volume);
           const path = directoryOf(pod, volume);
-          const persistent = storage.boundVolume(pod, volume.name!);
+          const persistent = storage.boundVolume(pod, volume.name);
           return volume.hostPath || (persistent && hostPathOfVolume(persistent)) ? guard.resolve(path) : { path };
         },
       });
@@ -290,7 +290,7 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       guard.annotationsOf([
         ...directoriesOf(pod, container).filter(({ path, followsMounts }) => !followsMounts && guard.tracks(path)),
         // The parent of all pod directories stands for everything that the kubelet provides, such as tokens and emptyDirs.
-        { containerPath: "", path: dirname(options.podDirectory(pod.metadata.uid!)), holdsData: false },
+        { containerPath: "", path: dirname(options.podDirectory(pod.metadata.uid)), holdsData: false },
       ]),
     groupsOf: (pod) =>
       usedVolumesOf(pod)

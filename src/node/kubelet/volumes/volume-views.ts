@@ -50,20 +50,20 @@ export class VolumeViews {
   async show(pod: Pod, sources: readonly VolumeViewSource[]): Promise<number | undefined> {
     const { world, events, driverDirectory } = this.#base;
     const { uid, namespace, name } = pod.metadata;
-    const known = this.#pods.get(uid!);
+    const known = this.#pods.get(uid);
     const shown = known?.shown ?? new Set<string>();
     try {
-      if (known === undefined || known.problem !== undefined) await this.#makeDirectories(uid!);
-      for (const source of sources.filter(({ volume }) => !shown.has(volume.name!))) {
-        await this.#showVolume(uid!, source, sources);
-        shown.add(source.volume.name!);
+      if (known === undefined || known.problem !== undefined) await this.#makeDirectories(uid);
+      for (const source of sources.filter(({ volume }) => !shown.has(volume.name))) {
+        await this.#showVolume(uid, source, sources);
+        shown.add(source.volume.name);
       }
-      this.#pods.set(uid!, { shown });
+      this.#pods.set(uid, { shown });
       return undefined;
     } catch (error) {
       const problem = `Backup agents do not find the volumes of the pod ${namespace}/${name} below ${driverDirectory}: ${errorMessage(error)}`;
       if (problem !== known?.problem) events.pod(pod, "Warning", "VolumesNotShown", problem);
-      this.#pods.set(uid!, { shown, problem });
+      this.#pods.set(uid, { shown, problem });
       return world.clock.now() + retryMs;
     }
   }

@@ -41,9 +41,9 @@ export function podIpsOf({ interfaces, ips, ip4, ip6 }: CniResult): readonly str
     ({ interface: index }) => (interfaces?.[index ?? -1]?.name ?? podInterface) === podInterface,
   );
   const addresses = [...onPodInterface.map(({ address }) => address), ip4?.ip, ip6?.ip]
-    .map((cidr = "") => cidr.split("/")[0]!)
+    .map((cidr = "") => cidr.split("/")[0])
     .filter(isIp);
-  return [...Map.groupBy(addresses, ipFamilyOf).values()].map(([first]) => first!);
+  return [...Map.groupBy(addresses, ipFamilyOf).values()].map(([first]) => first);
 }
 
 export interface VethPair {

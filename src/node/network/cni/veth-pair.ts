@@ -43,7 +43,7 @@ export function routeRepliesThroughNode(netnsPath: string, ips: readonly string[
       .routes(family)
       .find((each) => each.interfaceIndex === interfaceIndex && each.protocol === RTPROT_KUBUN && !each.gateway);
     if (toGateway === undefined) continue;
-    const gateway = toGateway.destination.split("/")[0]!;
+    const gateway = toGateway.destination.split("/")[0];
     const { table } = replyRouting;
     pod.setRoute({ destination: `${anyAddress[family]}/0`, interfaceIndex, gateway, onlink: true, table });
     pod.addRule({ source: hostCidr(ip), ...replyRouting });

@@ -164,7 +164,7 @@ test("a duplicated WireGuard key does not disrupt the original node", () => {
 
 test("a malformed network record is treated as missing", () => {
   const { record } = member(1, { wireguard: kernel });
-  expect(parseNetworkRecord(JSON.stringify(record))).toEqual(record!);
+  expect(parseNetworkRecord(JSON.stringify(record))).toEqual(record);
   const faults = [
     { mode: "x" },
     { mtu: 1 },

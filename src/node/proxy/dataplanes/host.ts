@@ -30,7 +30,7 @@ export function prepareHost({ family, clusterCidr, serviceCidr }: HostOptions): 
   const loopback = route.link("lo")?.index;
   const preferredSource = route
     .addresses(family)
-    .flatMap(({ address, interfaceIndex }) => (interfaceIndex === loopback ? address.split("/")[0]! : []))
+    .flatMap(({ address, interfaceIndex }) => (interfaceIndex === loopback ? address.split("/")[0] : []))
     .find((address) => cidrContainsIpString(clusterCidr, address));
   route.setRoute({
     destination: formatCidr(serviceCidr),

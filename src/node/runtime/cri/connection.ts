@@ -31,7 +31,7 @@ export class CriConnection {
     signal?.throwIfAborted();
     const { promise, resolve, reject } = Promise.withResolvers<Response>();
     const cancelCall = connection.unary(method, request, (error, response) =>
-      error ? reject(error) : resolve(response!),
+      error ? reject(error) : resolve(response),
     );
     const late = () =>
       reject(new RpcError("DeadlineExceeded", `the container runtime did not respond to ${method.path}`));

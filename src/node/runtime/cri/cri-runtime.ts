@@ -146,7 +146,7 @@ class CriRuntime implements Runtime {
     }
     await this.#state.start();
     await network?.retain(new Set(this.#ips.keys()));
-    await unpinAll(join(directory, "mounts"), (name) => !this.#state.sandboxes.has(name.split("_")[0]!));
+    await unpinAll(join(directory, "mounts"), (name) => !this.#state.sandboxes.has(name.split("_")[0]));
     this.#stopUpkeep = repeat(world.clock, upkeepPeriodMs, () =>
       this.#upkeep().catch((error: unknown) => world.log.warn("failed to rotate container logs", { error })),
     );

@@ -92,7 +92,7 @@ function apiUrlOf(registry: string): string {
  * Expands `mirror.example.com:5000` to `https://mirror.example.com:5000/v2`. Returns undefined if `text` is invalid.
  */
 export function parseEndpoint(text: string): string | undefined {
-  const whole = text.includes("://") ? text : `${isLoopback(text.split("/")[0]!) ? "http" : "https"}://${text}`;
+  const whole = text.includes("://") ? text : `${isLoopback(text.split("/")[0]) ? "http" : "https"}://${text}`;
   const url = URL.parse(whole);
   if (url === null || !/^https?:$/.test(url.protocol) || url.username + url.search + url.hash !== "") return undefined;
   return url.origin + (url.pathname.replace(/\/+$/, "") || "/v2");

@@ -353,7 +353,7 @@ export class EmbeddedImageService implements EmbeddedImages {
       const { rename } = options;
       const own = group.flatMap((each) => each.names).flatMap((name) => (rename ? (rename(name) ?? []) : name));
       if (rename && own.length === 0) continue;
-      const image = { ...group[0]!, names: own };
+      const image = { ...group[0], names: own };
       try {
         names.push(...(await this.#loadImage(archive, image, options)));
       } catch (error) {

@@ -17,7 +17,7 @@ export class SimulatedImages implements ImageService {
 
   get(reference: string): ImageStatus | undefined {
     const [name, digest] = reference.split("@");
-    const tagged = this.#images.get(name!);
+    const tagged = this.#images.get(name);
     return this.#images.get(reference) ?? (tagged?.id === digest ? tagged : undefined);
   }
 

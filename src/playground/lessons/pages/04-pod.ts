@@ -57,7 +57,7 @@ spec:
     {
       en: "Find the mistake and fix it, so that both containers are ready.",
       ko: "실수를 찾아 고쳐서 두 컨테이너가 모두 준비되게 하세요.",
-      isMet: async (evidence) => (await evidence.readyPods("web")).some(({ spec }) => spec!.containers.length >= 2),
+      isMet: async (evidence) => (await evidence.readyPods("web")).some(({ spec }) => spec.containers.length >= 2),
     },
   ],
   hint: {

@@ -4,7 +4,7 @@ import { deployment } from "../manifests.ts";
 
 async function managedPods(evidence: GoalContext): Promise<string[]> {
   const pods = await evidence.readyPods("web");
-  return pods.filter((pod) => controllerOf(pod)?.kind === "ReplicaSet").map(({ metadata }) => metadata.name!);
+  return pods.filter((pod) => controllerOf(pod)?.kind === "ReplicaSet").map(({ metadata }) => metadata.name);
 }
 
 export const replicaSetLesson: Lesson = {

@@ -30,7 +30,7 @@ Bun.serve({
     if (request.method === "GET") return new Response("alive");
     const { what, targets } = (await request.json()) as { readonly what: string; readonly targets: PodAttackTargets };
     const outcome = await Promise.resolve(targets)
-      .then(attacks.get(what)!)
+      .then(attacks.get(what))
       .catch(({ code, message }: { readonly code?: string; readonly message: string }) => code ?? message);
     return new Response(String(outcome), { headers: { "audit-ids": auditIds.splice(0).join() } });
   },

@@ -83,6 +83,6 @@ function wallClock(timeZone: string): (timeMs: number) => Date {
   }
   return (timeMs) => {
     const parts = Object.fromEntries(format.formatToParts(timeMs).map(({ type, value }) => [type, Number(value)]));
-    return new Date(Date.UTC(parts["year"]!, parts["month"]! - 1, parts["day"]!, parts["hour"]!, parts["minute"]!));
+    return new Date(Date.UTC(parts["year"]!, parts["month"]! - 1, parts["day"], parts["hour"], parts["minute"]));
   };
 }

@@ -21,5 +21,5 @@ export const kubeletPortDefault = 10250;
 export function kubeletEndpointOf(node: Node, { defaultPort = 0 } = {}): KubeletEndpoint | undefined {
   const address = internalAddressOf(node);
   const port = node.status?.daemonEndpoints?.kubeletEndpoint?.Port || defaultPort;
-  return address && port ? { nodeName: node.metadata.name!, address, port } : undefined;
+  return address && port ? { nodeName: node.metadata.name, address, port } : undefined;
 }

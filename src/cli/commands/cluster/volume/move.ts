@@ -34,7 +34,7 @@ async function planMove(io: Io, claimName: string, options: Options): Promise<Pl
     throw new UsageError(`the claim ${claimName} has no volume yet, so there is nothing to move`);
   const { to, force } = options;
   await checkNodeIsReady(client, to);
-  const name = volume.metadata.name!;
+  const name = volume.metadata.name;
   const spec = {
     volumeName: name,
     sourceNodeName: localVolumeNodeOf(volume),

@@ -109,7 +109,7 @@ function formatRules({ resourceRules, nonResourceRules }: SubjectRulesReviewStat
     ),
   ];
   const rows = Array.from(Map.groupBy(grants, ({ cells }) => cells.join()).values(), (same) => [
-    ...same[0]!.cells,
+    ...same[0].cells,
     `[${[...new Set(same.flatMap(({ verbs }) => verbs))].join(" ")}]`,
   ]);
   return formatTable(["Resources", "Non-Resource URLs", "Resource Names", "Verbs"], rows);

@@ -62,8 +62,8 @@ async function readCronJob(session: Session, reference: string): Promise<CronJob
 }
 
 function jobFrom(name: string, cronJob: CronJob): Draft<Job> {
-  const { metadata: { labels, annotations } = {}, spec } = cronJob.spec!.jobTemplate;
-  const owner = { apiVersion: "batch/v1", kind: "CronJob", name: cronJob.metadata.name!, uid: cronJob.metadata.uid! };
+  const { metadata: { labels, annotations } = {}, spec } = cronJob.spec.jobTemplate;
+  const owner = { apiVersion: "batch/v1", kind: "CronJob", name: cronJob.metadata.name, uid: cronJob.metadata.uid };
   const metadata = {
     name,
     ...(labels && { labels }),

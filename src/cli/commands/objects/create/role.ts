@@ -61,5 +61,5 @@ function resolve(catalogue: RestMapper, text: string): { readonly group: string;
   const [found, ...others] =
     type === "*" || type.startsWith("*.") ? [{ group: type.slice(2), plural: "*" }] : catalogue.resolve(type);
   if (others.length > 0) throw new UsageError(`${type} is a category; list its resources, such as pods,services`);
-  return { group: found!.group, resource: [found!.plural, ...subresource].join("/") };
+  return { group: found.group, resource: [found.plural, ...subresource].join("/") };
 }

@@ -38,7 +38,7 @@ export class ImageScores {
     }
     for (const [slot, size] of sizes) {
       this.scores[slot] = imageScore(size, this.#images.length);
-      if (this.scores[slot]! > 0) this.hasScores = true;
+      if (this.scores[slot] > 0) this.hasScores = true;
     }
   }
 }

@@ -129,7 +129,7 @@ export function partFinder({
   });
   const silentNodes = nodes
     .filter(({ status }) => findCondition(status?.conditions, "Ready")?.status === "Unknown")
-    .map(({ metadata }) => metadata.name!);
+    .map(({ metadata }) => metadata.name);
   return (resource: Resource, workload: Workload): ApplicationService => {
     const { namespace, name = "" } = workload.metadata;
     const own =
@@ -142,7 +142,7 @@ export function partFinder({
       return selector.length > 0 && selectorMatches(selector, podTemplateOf(workload)?.metadata?.labels);
     });
     const routes = (ingressesIn.get(namespace) ?? [])
-      .flatMap((ingress) => ingressRoutesOf(ingress).map((route) => ({ ...route, ingress: ingress.metadata.name! })))
+      .flatMap((ingress) => ingressRoutesOf(ingress).map((route) => ({ ...route, ingress: ingress.metadata.name })))
       .filter(({ service }) => selecting.some(({ metadata }) => metadata.name === service));
     const part = { resource, workload, pods: own, stranded };
     return { ...part, ...summaryOfPart(part), name: composeServiceOf(workload) ?? name, services: selecting, routes };

@@ -54,8 +54,8 @@ export function nodeFailureOf(
   );
   const pod = serving[0] ?? placed.find(({ metadata }) => !metadata.deletionTimestamp) ?? placed[0];
   if (pod === undefined || part.state === "exited") return undefined;
-  const node = pod.spec!.nodeName!;
-  if (serving.some(({ spec }) => spec!.nodeName !== node)) return { outcome: "continues", node };
+  const node = pod.spec.nodeName!;
+  if (serving.some(({ spec }) => spec.nodeName !== node)) return { outcome: "continues", node };
   return { ...outcomeFor(pod, part, infrastructure), node };
 }
 
@@ -66,7 +66,7 @@ function outcomeFor(
   infrastructure: ClusterInfrastructure,
 ): Omit<NodeFailure, "node"> {
   const { nodes, backups } = infrastructure;
-  const name = pod.spec!.nodeName;
+  const name = pod.spec.nodeName;
   const node = nodes?.find(({ metadata }) => metadata.name === name) ?? { metadata: { name } };
   const detail = part.workload.metadata.annotations?.[pinnedByAnnotation];
   if (part.resource.kind === "DaemonSet") return { outcome: "noOtherNode" };
@@ -83,7 +83,7 @@ function outcomeFor(
   if (local.length > 0) {
     if (asksForFailover && backups === undefined) return { outcome: "unknown" };
     const copies = latestVolumeCopies(backups ?? []);
-    if (!asksForFailover || !local.every(({ volume }) => copies.has(volume!.metadata.name!)))
+    if (!asksForFailover || !local.every(({ volume }) => copies.has(volume!.metadata.name)))
       return { outcome: "localVolume" };
   }
   const external = claims.filter((each) => !local.includes(each));
@@ -111,5 +111,5 @@ const isUp = (node: Node): boolean => nodeState(node).state !== "notReady";
 /** Does not check affinities or free capacity. */
 const canRun = ({ spec }: Pod, node: Node): boolean =>
   nodeState(node).state === "ready" &&
-  !hasUntoleratedTaint(node, spec!.tolerations ?? []) &&
-  selectorMatches(selectorFromLabels(spec!.nodeSelector), node.metadata.labels);
+  !hasUntoleratedTaint(node, spec.tolerations ?? []) &&
+  selectorMatches(selectorFromLabels(spec.nodeSelector), node.metadata.labels);

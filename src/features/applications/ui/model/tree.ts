@@ -24,7 +24,7 @@ export function resourceTreeOf(part: ApplicationService, replicaSets: readonly R
   const podBranch = (pod: Pod): ResourceTreeNode => {
     const state = part.stranded.includes(pod) ? ({ status: "Unknown", tone: "bad" } as const) : podState(pod);
     const note = [state.status, pod.spec?.nodeName].filter(Boolean).join(" · ");
-    return { items: [{ kind: "Pod", name: pod.metadata.name!, note, tone: state.tone }], children: [] };
+    return { items: [{ kind: "Pod", name: pod.metadata.name, note, tone: state.tone }], children: [] };
   };
   const sets = replicaSets
     .filter((set) => isControlledBy(set, workload))
@@ -32,13 +32,13 @@ export function resourceTreeOf(part: ApplicationService, replicaSets: readonly R
   const setBranch = (set: ReplicaSet): ResourceTreeNode => {
     const revision = set.metadata.annotations?.["deployment.kubernetes.io/revision"];
     return {
-      items: [{ kind: "ReplicaSet", name: set.metadata.name!, note: revision ? `#${revision}` : "" }],
+      items: [{ kind: "ReplicaSet", name: set.metadata.name, note: revision ? `#${revision}` : "" }],
       children: pods.filter((pod) => isControlledBy(pod, set)).map(podBranch),
     };
   };
   const direct = pods.filter((pod) => !sets.some((set) => isControlledBy(pod, set)));
   const own: ResourceTreeNode = {
-    items: [{ kind: resource.kind, name: workload.metadata.name!, note: counts?.join(" / ") ?? "", tone }],
+    items: [{ kind: resource.kind, name: workload.metadata.name, note: counts?.join(" / ") ?? "", tone }],
     children: [...sets.map(setBranch), ...direct.map(podBranch)],
   };
   const rules = routes.map(({ ingress, host, path, service }) => ({
@@ -57,5 +57,5 @@ const above = (items: readonly ResourceTreeItem[], child: ResourceTreeNode): Res
 function serviceItem({ metadata, spec: { type, clusterIP, ports = [] } = {} }: Service): ResourceTreeItem {
   const portList = metadata.annotations?.[allPortsAnnotation] ? "1–65535" : ports.map(({ port }) => port).join(", ");
   const note = [clusterIP === "None" && !metadata.annotations?.[virtualIpAnnotation] ? "Headless" : type, portList];
-  return { kind: "Service", name: metadata.name!, note: note.filter(Boolean).join(" · ") };
+  return { kind: "Service", name: metadata.name, note: note.filter(Boolean).join(" · ") };
 }

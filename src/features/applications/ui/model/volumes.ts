@@ -49,7 +49,7 @@ export function applicationVolumesOf(
   };
   const labelled = claims
     .filter((claim) => belongsToApplication(claim, application))
-    .map(({ metadata }) => metadata.name!);
+    .map(({ metadata }) => metadata.name);
   const ofClaims = [...new Set([...parts.flatMap(claimNamesOf), ...labelled])].map((name): DataVolume => {
     const { claim, volume } = findClaim(name, infrastructure);
     return {

@@ -8,7 +8,7 @@ export function commandProvider(settings: ProviderSettings): MachineProvider {
   function call(verb: string, { pool, machine }: PoolMachine, signal: AbortSignal, env: Record<string, string> = {}) {
     const { name, args = [] } = pool.spec.provider.command!;
     const command = [join(settings.directory, name), verb, machine.name, ...args];
-    return runProviderCommand(command, { signal, env: { KUBUN_NODE_POOL: pool.metadata.name!, ...env } });
+    return runProviderCommand(command, { signal, env: { KUBUN_NODE_POOL: pool.metadata.name, ...env } });
   }
   return {
     create: (poolMachine, token, signal) =>

@@ -36,7 +36,7 @@ export async function planClaimRestore(
   };
   const backup = await chooseBackup(client, backupName, (each) => savedIn(each) !== undefined, `the claim ${source}`);
   const saved = savedIn(backup)!;
-  const spec = { backupName: backup.metadata.name!, ...(options.node && { node: options.node }) };
+  const spec = { backupName: backup.metadata.name, ...(options.node && { node: options.node }) };
   const restored = (restore: Restore) =>
     `persistentvolumeclaim/${name} was restored from ${describeBackup(backup)} on ${restore.status!.node}\n`;
 
@@ -55,7 +55,7 @@ export async function planClaimRestore(
   }
 
   const { wanted, others, text, isLost } = await planReplacement(client, { volume, saved, backup }, options);
-  const otherClaims = others.map((each) => each.spec!.claimRef!.name);
+  const otherClaims = others.map((each) => each.spec.claimRef!.name);
   for (const other of otherClaims)
     io.error(`Warning: this also restores the claim ${other}, because all volumes of a pod must be on one node\n`);
   return {
@@ -90,7 +90,7 @@ export async function planClaimRestore(
 async function volumeNameFor(client: Client, claim: PersistentVolumeClaim): Promise<string> {
   if (claim.spec?.volumeName) return claim.spec.volumeName;
   const named = { ...claim, spec: { ...claim.spec, volumeName: `pvc-${crypto.randomUUID()}` } };
-  return (await client.update(claims, named)).spec!.volumeName!;
+  return (await client.update(claims, named)).spec.volumeName!;
 }
 
 async function planReplacement(
@@ -110,7 +110,7 @@ async function planReplacement(
   const leaves = isLost || (node !== undefined && node !== oldNode);
   const [all, neighbours] = await Promise.all([
     client.list(volumes, {}),
-    client.list(pods, { namespace: volume.spec!.claimRef!.namespace! }),
+    client.list(pods, { namespace: volume.spec.claimRef!.namespace! }),
   ]);
   const {
     replaced,
@@ -127,13 +127,13 @@ async function planReplacement(
   });
   if (unsaved !== undefined) {
     throw new UsageError(
-      `a pod that uses this claim also uses the claim ${unsaved.spec!.claimRef!.name}, which is not in the backup ${backup.metadata.name}; choose another backup`,
+      `a pod that uses this claim also uses the claim ${unsaved.spec.claimRef!.name}, which is not in the backup ${backup.metadata.name}; choose another backup`,
     );
   }
   if (bare !== undefined && !force) {
     throw new UsageError(`the pod ${keyOf(bare)} has no controller to recreate it; delete it first, or pass --force`);
   }
-  const names = replaced.map(({ spec }) => spec!.claimRef!.name).join(" and ");
+  const names = replaced.map(({ spec }) => spec.claimRef!.name).join(" and ");
   const risk = isLost
     ? ` Make sure that ${oldNode} is powered off. Otherwise its pods keep running, and their writes are set aside too.`
     : "";

@@ -65,13 +65,13 @@ export async function planHostPathRestore(
     hostMountsOf(pod.spec).some((mount) => pathsOverlap(mount.path, path)) ||
     (volume !== undefined && options.path === undefined && usesVolume(pod, volume));
   const bare = (await client.list(pods, {})).items.find(
-    (pod) => [node, saved.node].includes(pod.spec!.nodeName!) && usesPath(pod) && controllerOf(pod) === undefined,
+    (pod) => [node, saved.node].includes(pod.spec.nodeName!) && usesPath(pod) && controllerOf(pod) === undefined,
   );
   if (bare !== undefined && !options.force) {
     throw new UsageError(`the pod ${keyOf(bare)} has no controller to recreate it; delete it first, or pass --force`);
   }
   const text = `${hostPathId(node, path)} will be restored from ${describeBackup(backup)}, and its pods will restart. The current files will be set aside.\n`;
-  const spec = { backupName: backup.metadata.name!, node, hostPath: { source: saved.name, path } };
+  const spec = { backupName: backup.metadata.name, node, hostPath: { source: saved.name, path } };
   return {
     interaction: "confirm",
     describe: () => ({ text, data: spec }),

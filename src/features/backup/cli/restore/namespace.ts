@@ -26,7 +26,7 @@ export async function planNamespaceRestore(
   const backup = await chooseBackup(client, backupName, (each) =>
     (each.status!.objects ?? []).some((copy) => !isBackupCopyLost(each, copy)),
   );
-  const spec = { backupName: backup.metadata.name!, namespace: { source, name } };
+  const spec = { backupName: backup.metadata.name, namespace: { source, name } };
   const text = `This restores ${source} from ${describeBackup(backup)} into the namespace ${name}. Existing objects are not changed.\n`;
   return {
     interaction: "quiet",

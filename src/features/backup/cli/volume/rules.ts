@@ -52,7 +52,7 @@ export async function setBackupRule(
   const wanted = newBackupRule({ source: id, action });
   const rule =
     (await ignoreAlreadyExists(client.create(backupRules, wanted))) ??
-    (await client.patch(backupRules, { name: wanted.metadata.name! }, { spec: wanted.spec }, merge));
+    (await client.patch(backupRules, { name: wanted.metadata.name }, { spec: wanted.spec }, merge));
   if (isDataFormat(options.output)) return io.out(formatData(rule, options.output));
   io.out(
     action === "Include"
@@ -120,6 +120,6 @@ async function readSources(client: Client): Promise<readonly BackupSource[]> {
     claims: allClaims.items,
     pods: allPods.items,
     rules: rules.items,
-    nodeNames: allNodes.items.map(({ metadata }) => metadata.name!),
+    nodeNames: allNodes.items.map(({ metadata }) => metadata.name),
   });
 }

@@ -203,7 +203,7 @@ export class BackupRun {
       const path = saved?.hostPath && saved.sizeBytes > 0 && hostPathId(saved.node, saved.hostPath.path);
       if (!path || metadata.annotations?.[savedPathAnnotation] === path) continue;
       const patch = { metadata: { annotations: { [savedPathAnnotation]: path } } };
-      await undefinedIfNotFound(client.patch(backupRules, { name: metadata.name! }, patch, { type: "merge" }));
+      await undefinedIfNotFound(client.patch(backupRules, { name: metadata.name }, patch, { type: "merge" }));
     }
   }
 
@@ -346,7 +346,7 @@ export class BackupRun {
     for (const { metadata } of affected) {
       // Several repositories may be missing, so each write must build on the previous one.
       await this.#recordingLoss.run(async () => {
-        const backup = await undefinedIfNotFound(this.#context.client.get(backups, { name: metadata.name! }));
+        const backup = await undefinedIfNotFound(this.#context.client.get(backups, { name: metadata.name }));
         if (backup === undefined) return;
         const findings = backupCopyCheckStatusOf(backup, new Map([[key, { snapshotIds: [] }]]), newestSequence);
         await patchBackupStatus(this.#context.client, backup, findings);
@@ -464,7 +464,7 @@ export class BackupRun {
     const volumes = sources.flatMap(({ volume }) => volume ?? []);
     if (volumes.length < sources.length) return false;
     const reads = volumes.map(({ metadata }) =>
-      client.get(resourceReferences.persistentVolumes, { name: metadata.name! }),
+      client.get(resourceReferences.persistentVolumes, { name: metadata.name }),
     );
     return (await Promise.allSettled(reads)).every(
       (read) => read.status === "rejected" && isReason(read.reason, "NotFound"),
@@ -503,7 +503,7 @@ export class BackupRun {
         const volume = volumeToBackUp(source, files.has(source));
         return { ...volume, tags: [...this.#tags(), ...volume.tags] };
       }),
-      podUids: group.pods.flatMap(({ metadata, status }) => (status?.phase === "Running" ? [metadata.uid!] : [])),
+      podUids: group.pods.flatMap(({ metadata, status }) => (status?.phase === "Running" ? [metadata.uid] : [])),
       hookBudgetMs,
       repositories: granted.map(({ repository }) => repository),
     };

@@ -24,7 +24,7 @@ const pageSize = 200;
 export async function restorableResources(client: Client, signal: AbortSignal): Promise<readonly DiscoveredResource[]> {
   const { resources } = await discoverResources(client, signal);
   return Array.from(Map.groupBy(resources, ({ plural, group }) => `${plural}.${group}`))
-    .flatMap(([name, [preferred]]) => (leftOut.has(name) ? [] : [preferred!]))
+    .flatMap(([name, [preferred]]) => (leftOut.has(name) ? [] : [preferred]))
     .filter(
       ({ verbs, namespaced, kind, group }) =>
         (namespaced || (kind === "Namespace" && group === "")) && verbs.includes("list") && verbs.includes("create"),

@@ -24,7 +24,7 @@ export async function verifyBackup(context: BackupContext, backup: Backup): Prom
   const failedRepositories: RepositoryName[] = [];
   if (backup.status?.phase === "Failed") errors.push(new Error("the backup failed"));
   for (const snapshots of Map.groupBy(snapshotsOf(backup), repositoryKeyOf).values()) {
-    const name = snapshots[0]!;
+    const name = snapshots[0];
     try {
       const repository = await repositories.onLeader(name, "read");
       const present = await repository.snapshots();

@@ -71,7 +71,7 @@ export interface BackupSourceGroup {
 const copiesDefault = 2;
 
 export function planBackup(input: BackupInput): BackupPlan {
-  const nodesByName = new Map(input.nodes.map((node) => [node.metadata.name!, node]));
+  const nodesByName = new Map(input.nodes.map((node) => [node.metadata.name, node]));
   // A local volume that no pod has used is empty.
   const all = findBackupSources({ ...input, nodeNames: [...nodesByName.keys()] }).filter(
     ({ type, volume }) => type !== "Local" || isLocalVolumeUsed(volume!),
@@ -129,7 +129,7 @@ export function describeSourceBackupFailure({ id, type }: BackupSource, reason: 
 const isRunning = ({ status }: Pod): boolean => status?.phase === "Running";
 
 const isAvailable = (node: Node, { awaited }: BackupInput): boolean =>
-  awaited?.has(node.metadata.name!) === true || isNodeReady(node);
+  awaited?.has(node.metadata.name) === true || isNodeReady(node);
 
 /**
  * Groups the sources on one node. Single files and externally mounted volumes each get their own group: they are copied
@@ -172,10 +172,10 @@ export function volumeToBackUp({ id, name, type, path, volume, pods }: BackupSou
   const directory = `source.${fnv1a32(name).toString(16)}`;
   if (type === "HostPath") return { directory, tags, hostPath: { path: path!, isFile } };
   const { metadata, spec } = pods.find(isRunning)!;
-  const mounted = spec!.volumes!.find(({ nfs, persistentVolumeClaim: claim }) =>
-    volume ? claim?.claimName === volume.spec!.claimRef!.name : nfs !== undefined && nfsShareId(nfs) === id,
+  const mounted = spec.volumes!.find(({ nfs, persistentVolumeClaim: claim }) =>
+    volume ? claim?.claimName === volume.spec.claimRef!.name : nfs !== undefined && nfsShareId(nfs) === id,
   );
-  return { directory, tags, mount: { podUid: metadata.uid!, volumeName: mounted!.name! } };
+  return { directory, tags, mount: { podUid: metadata.uid, volumeName: mounted!.name } };
 }
 
 /**
@@ -198,14 +198,14 @@ function repositoriesOf(
   const candidates = nodes
     .filter((node) => node.metadata.name !== writer && isAvailable(node, input))
     .map(({ metadata, spec }) => {
-      const location = nodeBackupTarget(metadata.name!);
+      const location = nodeBackupTarget(metadata.name);
       const age = used.findIndex((each) => each.location === location);
       const rank = [
         Number(spec?.unschedulable === true && age < 0),
         Number(metadata.labels?.[nodePoolLabel] !== undefined),
         age < 0 ? used.length : age,
         Number(metadata.labels?.[serverLabel] === undefined),
-        Number(metadata.name! < writer),
+        Number(metadata.name < writer),
       ];
       return { location, rank };
     })

@@ -101,7 +101,7 @@ export const backupCopyCheckController: ControllerDescriptor<BackupOptions> = {
           hasChanged ||= outcome.hasChanged;
           if (outcome.suspect === undefined) continue;
           const spec = { verificationRequest: formatTime(world.clock.now()) };
-          await client.patch(backups, { name: outcome.suspect.metadata.name! }, { spec }, { type: "merge" });
+          await client.patch(backups, { name: outcome.suspect.metadata.name }, { spec }, { type: "merge" });
         }
         // If the check changed a status, the informer requeues this location.
         if (!hasChanged) await replaceLost(location);

@@ -137,7 +137,7 @@ export class BackupCopyCheck {
 
   /** Pruning deletes data files, so counts taken before or during a prune cannot be compared. */
   #forgetCountsAfterPruning(ended: readonly Backup[], all: readonly Backup[]): void {
-    const uids = [...ended, ...all.filter(({ spec }) => spec.discard)].map(({ metadata }) => metadata.uid!);
+    const uids = [...ended, ...all.filter(({ spec }) => spec.discard)].map(({ metadata }) => metadata.uid);
     const isPruning = all.some(({ spec }) => spec.discard);
     if (isPruning || this.#uids.some((uid) => !uids.includes(uid))) this.#fileCounts.clear();
     this.#uids = uids;

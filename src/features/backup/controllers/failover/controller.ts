@@ -42,7 +42,7 @@ export const volumeFailoverController = defineController<PersistentVolumeClaim, 
     const allRestores = informers.informer(restores);
     claims.addIndex(optedIn, (claim) => (failoverAfterMs(claim) === undefined ? [] : [optedIn]));
     const waitOf = ({ spec }: PersistentVolume): number => {
-      const claim = claims.get(`${spec!.claimRef!.namespace}/${spec!.claimRef!.name}`);
+      const claim = claims.get(`${spec.claimRef!.namespace}/${spec.claimRef!.name}`);
       return (claim && failoverAfterMs(claim)) ?? Infinity;
     };
     /** When this leader first saw each claim's node down, by claim key. */
@@ -69,7 +69,7 @@ export const volumeFailoverController = defineController<PersistentVolumeClaim, 
         const lostAtMs = Math.min(parseTime(ready?.lastTransitionTime) ?? Infinity, lostSince.getOrInsert(key, nowMs));
 
         const group = volumeGroupOf(volume, [...volumes.list()], [...pods.list()]);
-        const names = group.volumes.map(({ metadata }) => metadata.name!).sort();
+        const names = group.volumes.map(({ metadata }) => metadata.name).sort();
         const isRestoring = [...allRestores.list()].some(
           (each) => !isRestoreFinished(each) && each.spec.volumes?.some(({ volumeName }) => names.includes(volumeName)),
         );
@@ -81,7 +81,7 @@ export const volumeFailoverController = defineController<PersistentVolumeClaim, 
 
         const name = `failover-${names[0]!.slice(0, 200)}-${Math.floor(lostAtMs / 1000)}`;
         const restored = names.map((each) => ({ source: each, volumeName: each }));
-        const spec = { backupName: backup.metadata.name!, volumes: restored, policy: "NodeLost" } as const;
+        const spec = { backupName: backup.metadata.name, volumes: restored, policy: "NodeLost" } as const;
         if (!allRestores.get(name) && (await createIfAbsent(client, restores, { metadata: { name }, spec }))) {
           const message = `The node ${nodeName} is lost. Restoring the claim from the backup ${spec.backupName} on another node`;
           recorder.event(claim, { type: "Warning", reason: "Failover", message });

@@ -110,7 +110,7 @@ export class HostPathRestore {
   }
 
   #asideSuffix(): string {
-    return `.before-restore-${this.#restore.metadata.uid!.slice(0, 8)}`;
+    return `.before-restore-${this.#restore.metadata.uid.slice(0, 8)}`;
   }
 
   #commandFor(nodeName: string): string {
@@ -126,7 +126,7 @@ export class HostPathRestore {
       path: this.#path,
       isFile: hostPath?.singleFile === true,
       sizeBytes,
-      restoreId: this.#restore.metadata.uid!,
+      restoreId: this.#restore.metadata.uid,
       ...(this.#isNamed && { asideSuffix: this.#asideSuffix() }),
       mountPoints: await this.#mountPoints(),
     };
@@ -182,9 +182,9 @@ export class HostPathRestore {
     const { client } = this.#context;
     const rules = await this.#rulesOfPath();
     if (volume?.spec?.nodeAffinity) {
-      const metadata = { annotations: { [restoredByAnnotation]: this.#restore.metadata.uid! } };
+      const metadata = { annotations: { [restoredByAnnotation]: this.#restore.metadata.uid } };
       const patch = { metadata, spec: { nodeAffinity: volumeNodeAffinityFor(to) } };
-      await client.patch(persistentVolumes, { name: volume.metadata.name! }, patch, { type: "merge" });
+      await client.patch(persistentVolumes, { name: volume.metadata.name }, patch, { type: "merge" });
     }
     const projects = new Set(rules.map(({ rule }) => rule.spec.project));
     // Compose also pins services that share a claim with a service that has a bind mount.
@@ -229,9 +229,9 @@ export class HostPathRestore {
     for (const pod of (await client.list(pods, {})).items) {
       const usesPath = this.#mountsPath(pod.spec) || (isInPlace && volume !== undefined && usesVolume(pod, volume));
       if (!usesPath || pod.status?.phase === "Succeeded" || pod.status?.phase === "Failed") continue;
-      const current = pod.spec!.nodeName;
+      const current = pod.spec.nodeName;
       const hasOldFiles = this.#isNamed && current === nodeName;
-      const isStuck = !current && controllerOf(pod) && repinPodSpec(pod.spec!, { from, to: nodeName }) !== undefined;
+      const isStuck = !current && controllerOf(pod) && repinPodSpec(pod.spec, { from, to: nodeName }) !== undefined;
       if (!hasOldFiles && !(isMove && (current === from || isStuck))) continue;
       const isAlive = !current || isNodeReady(await undefinedIfNotFound(client.get(nodes, { name: current })));
       await deleteObject(client, pods, pod, isAlive ? {} : { gracePeriodSeconds: 0 });

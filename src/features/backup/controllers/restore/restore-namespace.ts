@@ -50,7 +50,7 @@ export async function restoreNamespace(
   if (objects.length === 0) throw new PermanentError(`the backup has no namespace ${source}`);
   const present = await undefinedIfNotFound(administrator.get(resourceReferences.namespaces, { name }));
   if (present?.metadata.deletionTimestamp) throw new Error(`the namespace ${name} is still being deleted`);
-  const unique = restore.metadata.uid!.slice(0, 8);
+  const unique = restore.metadata.uid.slice(0, 8);
   const planned = planNamespaceRestore({ source, name, objects, volumes: backup.status!.volumes ?? [], unique });
   const { resources } = await discoverResources(administrator, signal);
   const resourceOf = ({ apiVersion, kind }: KubeObject): DiscoveredResource => {
@@ -133,7 +133,7 @@ async function restoreClaims(
   uids: ReadonlyMap<string, string>,
 ) {
   const ownerReferences = [
-    { apiVersion: apiVersionOf(restores), kind: restores.kind, name: metadata.name!, uid: metadata.uid! },
+    { apiVersion: apiVersionOf(restores), kind: restores.kind, name: metadata.name, uid: metadata.uid },
   ];
   for (const [index, group] of [...Map.groupBy(claims, ({ volume }) => volume!.group).values()].entries()) {
     const volumes = group.map(({ volume, saved, wanted }) => ({

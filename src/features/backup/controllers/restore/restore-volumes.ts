@@ -80,7 +80,7 @@ export class VolumeRestore {
     return {
       phase: "Restoring",
       node,
-      directories: destinations.map(({ volume }) => newVolumeDirectoryName(volume, metadata.uid!.slice(0, 8))),
+      directories: destinations.map(({ volume }) => newVolumeDirectoryName(volume, metadata.uid.slice(0, 8))),
     };
   }
 
@@ -123,7 +123,7 @@ export class VolumeRestore {
       present.length === destinations.length ? pod : withoutClaims(pod),
     );
     const choice = await chooseNode({
-      volumeNames: present.map(({ volume }) => volume.metadata.name!),
+      volumeNames: present.map(({ volume }) => volume.metadata.name),
       pods: users,
       sourceNodeName: from,
       targetNodeName: to,
@@ -135,7 +135,7 @@ export class VolumeRestore {
   async #fill(destinations: readonly Destination[], nodeName: string, directories: readonly string[]): Promise<void> {
     using repositories = await BackupRepositories.of(this.#context, this.#backup);
     for (const [index, { saved, volume }] of destinations.entries()) {
-      const sizes = { capacityBytes: storageBytes(volume.spec!.capacity), sizeBytes: saved.sizeBytes };
+      const sizes = { capacityBytes: storageBytes(volume.spec.capacity), sizeBytes: saved.sizeBytes };
       const read: Parameters<typeof readFromAnyCopy>[2] = async (name, snapshotId) => {
         const repository = await repositories.forNode(name, nodeName, "read");
         const job: VolumeRestoreJob = { repository, snapshotId, directory: directories[index]!, ...sizes };
@@ -152,7 +152,7 @@ export class VolumeRestore {
     const used = { [localVolumeAnnotations.used]: formatTime(world.clock.now()) };
     if (exists) {
       const location = { nodeName, directory, annotations: used };
-      await switchVolumeDirectory(client, volume, location, this.#restore.metadata.uid!);
+      await switchVolumeDirectory(client, volume, location, this.#restore.metadata.uid);
       return;
     }
     const annotations = { ...volume.metadata.annotations, ...used, [localVolumeAnnotations.directory]: directory };
@@ -169,10 +169,10 @@ export class VolumeRestore {
     directories: readonly string[],
   ): Promise<void> {
     const { client } = this.#context;
-    const unique = this.#restore.metadata.uid!.slice(0, 8);
+    const unique = this.#restore.metadata.uid.slice(0, 8);
     const replaced = destinations.filter(({ exists }, index) => exists && directories[index]!.endsWith(`.${unique}`));
     for (const pod of (await this.#podsOf(replaced)).filter((each) => mustRestartForVolume(each, nodeName))) {
-      const isAlive = isNodeReady(await undefinedIfNotFound(client.get(nodes, { name: pod.spec!.nodeName! })));
+      const isAlive = isNodeReady(await undefinedIfNotFound(client.get(nodes, { name: pod.spec.nodeName! })));
       await deleteObject(client, pods, pod, isAlive ? {} : { gracePeriodSeconds: 0 });
     }
   }
@@ -189,7 +189,7 @@ export class VolumeRestore {
   }
 
   async #podsOf(destinations: readonly Destination[]): Promise<readonly Pod[]> {
-    const namespaces = new Set(destinations.flatMap(({ volume }) => volume.spec!.claimRef?.namespace ?? []));
+    const namespaces = new Set(destinations.flatMap(({ volume }) => volume.spec.claimRef?.namespace ?? []));
     const lists = await Promise.all(
       Array.from(namespaces, (namespace) => this.#context.client.list(pods, { namespace })),
     );
@@ -207,7 +207,7 @@ export class VolumeRestore {
       if (saved === undefined) throw new PermanentError(`the backup does not contain the volume ${source}`);
       const existing = await undefinedIfNotFound(this.#context.client.get(volumes, { name: volumeName }));
       const volume = existing ?? (await this.#newVolume(volumeName, claimUid));
-      if (claimUid === undefined ? hasChangedNamespace(saved, volume) : volume.spec!.claimRef?.uid !== claimUid)
+      if (claimUid === undefined ? hasChangedNamespace(saved, volume) : volume.spec.claimRef?.uid !== claimUid)
         throw new PermanentError(`the volume ${volumeName} belongs to another claim; restore to a new claim with --as`);
       if (!isLocalVolume(volume)) throw new PermanentError(`${volumeName} is not a local volume`);
       if (volume.metadata.annotations?.[localVolumeAnnotations.moving])
@@ -226,7 +226,7 @@ export class VolumeRestore {
     if (naming.length !== 1)
       throw new PermanentError(`the volume ${name} does not exist, and ${naming.length} claims reference it`);
     const claim: PersistentVolumeClaim = naming[0]!;
-    const className = claim.spec!.storageClassName;
+    const className = claim.spec.storageClassName;
     const storageClass = className
       ? await undefinedIfNotFound(client.get(resourceReferences.storageClasses, { name: className }))
       : undefined;
@@ -242,7 +242,7 @@ export class VolumeRestore {
 const withoutClaims = (pod: Pod): Pod => ({
   ...pod,
   spec: {
-    ...pod.spec!,
-    volumes: pod.spec!.volumes?.filter(({ persistentVolumeClaim }) => !persistentVolumeClaim) ?? [],
+    ...pod.spec,
+    volumes: pod.spec.volumes?.filter(({ persistentVolumeClaim }) => !persistentVolumeClaim) ?? [],
   },
 });

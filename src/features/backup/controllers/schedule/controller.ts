@@ -53,7 +53,7 @@ export const backupScheduleController = defineController<BackupSchedule, BackupO
             ({ spec }) => spec.scheduleName === name && spec.target.location === target.location,
           ),
           volumeNames: new Set([
-            ...volumes.items.map(({ metadata }) => metadata.name!),
+            ...volumes.items.map(({ metadata }) => metadata.name),
             ...rules.items.flatMap(({ spec }) => (spec.action === "Include" ? [spec.source] : [])),
           ]),
           inUse: new Set(restoring.items.filter((each) => !isRestoreFinished(each)).map(({ spec }) => spec.backupName)),

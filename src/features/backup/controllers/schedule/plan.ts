@@ -138,5 +138,5 @@ function expiredOf(ended: readonly Backup[], { schedule, volumeNames, inUse }: B
     ...withPhase(sinceComplete, "Failed").slice(0, 1),
     ...[...latestVolumeCopies(ended)].flatMap(([name, { backup }]) => (volumeNames.has(name) ? [backup] : [])),
   ]);
-  return ended.filter((each) => !kept.has(each) && !inUse.has(each.metadata.name!) && !isVerificationPending(each));
+  return ended.filter((each) => !kept.has(each) && !inUse.has(each.metadata.name) && !isVerificationPending(each));
 }

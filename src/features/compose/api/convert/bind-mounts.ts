@@ -239,9 +239,9 @@ function projectDirectoryClaimName({ project, paths, target, extension }: Servic
     extension.node ??
     assignments.find(({ path }) => isWithinDirectory(path, source) || isWithinDirectory(source, path))?.node;
   if (node === undefined) return name;
-  const claims = target.deployed?.claims.filter(({ metadata }) => isProjectDirectoryClaim(metadata.name!)) ?? [];
+  const claims = target.deployed?.claims.filter(({ metadata }) => isProjectDirectoryClaim(metadata.name)) ?? [];
   const nodes = new Map(
-    claims.map(({ metadata }) => [metadata.name!, metadata.annotations?.["volume.kubernetes.io/selected-node"]]),
+    claims.map(({ metadata }) => [metadata.name, metadata.annotations?.["volume.kubernetes.io/selected-node"]]),
   );
   const own = `${name}-${toDnsLabel(node)}`;
   if (nodes.has(own)) return own;

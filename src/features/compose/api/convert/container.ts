@@ -62,7 +62,7 @@ export function convertContainer(
     command: entrypoint?.map(escapeEnvReferences),
     args: command?.map(escapeEnvReferences),
     workingDir: service.working_dir,
-    envFrom: secret && [{ secretRef: { name: secret.metadata.name! } }],
+    envFrom: secret && [{ secretRef: { name: secret.metadata.name } }],
     env: variables
       .filter((each) => !isKey(each))
       .map(([key, value]) => ({ name: key, value: escapeEnvReferences(value) })),

@@ -13,12 +13,12 @@ const nodes = ["m1", "m2"].map((name) => ({ name, address: undefined, bootId: un
 function web(...parameters: Parameters<typeof convertTestProject>) {
   const conversion = convertTestProject(...parameters);
   const { spec } = conversion.get<Deployment>("Deployment/web");
-  const { metadata = {}, spec: pod } = spec!.template;
+  const { metadata = {}, spec: pod } = spec.template;
   return {
     ...conversion,
-    spec: spec!,
-    pod: pod!,
-    container: pod!.containers[0]!,
+    spec: spec,
+    pod: pod,
+    container: pod.containers[0]!,
     options: containerOptionsOf({ metadata }, "web"),
   };
 }
@@ -209,7 +209,7 @@ describe("the network", () => {
     const { spec } = convertTestProject(
       fileOf("networks: [back]", "networks: {back: {internal: true}}"),
     ).get<NetworkPolicy>("NetworkPolicy/network-back");
-    expect(spec!.egress).toEqual([{ to: [{ podSelector: spec!.podSelector! }] }]);
+    expect(spec.egress).toEqual([{ to: [{ podSelector: spec.podSelector! }] }]);
   });
 });
 
@@ -262,7 +262,7 @@ describe("routes", () => {
     const { keys, get } = convertTestProject(
       fileOf(`labels: ${JSON.stringify(labels)}`, "  sso: {image: a, container_name: login}"),
     );
-    expect(get<Service>("Service/sso-http").spec!.ports).toMatchObject([{ port: 9091 }]);
+    expect(get<Service>("Service/sso-http").spec.ports).toMatchObject([{ port: 9091 }]);
     expect(get(keys.find((key) => key.startsWith("Ingress/"))!).metadata.annotations).toMatchObject({
       "nginx.ingress.kubernetes.io/auth-url": "http://sso-http.shop.svc:9091/verify?a=b",
       "nginx.ingress.kubernetes.io/auth-response-headers": "remote-user,remote-groups",

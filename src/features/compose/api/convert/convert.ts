@@ -127,7 +127,7 @@ function historyLimitOf(project: Project, notes: Diagnostics): number | undefine
 
 function projectPathOf({ isOfProject, node, source }: ConvertedMount): readonly string[] {
   if (!isOfProject || node === undefined) return [];
-  const path = normalizeHostPath(source.hostPath!.path!);
+  const path = normalizeHostPath(source.hostPath!.path);
   return isSystemPath(path) ? [] : [hostPathId(node, path)];
 }
 

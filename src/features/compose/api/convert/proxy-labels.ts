@@ -97,7 +97,7 @@ export class ProxyLabels {
 
   namesBelow(prefix: string): readonly string[] {
     const keys = this.below(prefix).keys();
-    return [...new Set(keys.map((key) => key.split(".")[0]!))];
+    return [...new Set(keys.map((key) => key.split(".")[0]))];
   }
 
   equals(other: ProxyLabels): boolean {

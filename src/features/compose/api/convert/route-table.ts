@@ -61,7 +61,7 @@ function pathsOf(
   const isRedirected = unsupported.some((each) => each.others?.onlyRedirects && mayMatch(each, routes[0]!));
   const distinct = Map.groupBy(routes, ({ path, isExact = false }) => `${isExact} ${path}`);
   return [...distinct.values()].flatMap((twins): readonly (IngressPath | UnsupportedRoute)[] => {
-    const { proxy, service, label, host, path, isExact } = twins[0]!;
+    const { proxy, service, label, host, path, isExact } = twins[0];
     const matching = routes.filter((each) =>
       each.isExact ? isExact && each.path === path : path.startsWith(each.path),
     );

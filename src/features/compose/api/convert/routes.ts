@@ -124,7 +124,7 @@ function routingOf(
   return {
     objects: [
       service,
-      ...[...groups].flatMap(([suffix, group]) => ingressOf(context, suffix, group, service.metadata.name!)),
+      ...[...groups].flatMap(([suffix, group]) => ingressOf(context, suffix, group, service.metadata.name)),
     ],
     urls: paths.map(({ host, path }) => `https://${host}${path}`),
     port: ports[0],

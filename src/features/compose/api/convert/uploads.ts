@@ -43,7 +43,7 @@ export function uploadOf(context: ServiceContext, source: string, mountPath: str
   const metadata = serviceMetadata(context, `-files-${shortHash([data, items])}`);
   const object: Manifest<Secret> = { apiVersion: "v1", kind: "Secret", metadata, immutable: true, data };
   const mount = { mountPath, subPath: "content", readOnly: true };
-  return { mount, source: { secret: { secretName: metadata.name!, items } }, object, copyName };
+  return { mount, source: { secret: { secretName: metadata.name, items } }, object, copyName };
 }
 
 /** Reads nothing until it knows that the tree is small enough. */
@@ -84,7 +84,7 @@ function missingMountPointsOf(
   mountPath: string,
   found: readonly UploadedFile[],
 ): readonly UploadedFile[] {
-  const tmpfs = (service.tmpfs ?? []).map((entry) => ({ type: "tmpfs", source: "", target: entry.split(":")[0]! }));
+  const tmpfs = (service.tmpfs ?? []).map((entry) => ({ type: "tmpfs", source: "", target: entry.split(":")[0] }));
   return [...(service.volumes ?? []), ...tmpfs].flatMap(({ type, source = "", target }) => {
     if (target === mountPath || !isWithin(target, mountPath)) return [];
     const path = posix.relative(mountPath, target);
@@ -132,7 +132,7 @@ export function copyOf(
     section === "secrets"
       ? { apiVersion: "v1", kind: "Secret", metadata, immutable: true, data }
       : { apiVersion: "v1", kind: "ConfigMap", metadata, immutable: true, binaryData: data };
-  return { ...mountedKey(section, metadata.name!, "content", location), object };
+  return { ...mountedKey(section, metadata.name, "content", location), object };
 }
 
 export function mountedKey(

@@ -56,7 +56,7 @@ function impliedDependencies({
   const shared = [service.network_mode, service.ipc, service.pid].flatMap(
     (mode) => /^service:(.*)/.exec(mode ?? "")?.[1] ?? [],
   );
-  const nameOf = (entry: string) => entry.split(":")[0]!;
+  const nameOf = (entry: string) => entry.split(":")[0];
   return Object.fromEntries([
     ...lenders.filter((each) => !each.startsWith("container:")).map((each) => [nameOf(each), started]),
     ...[...links.map(nameOf), ...shared].map((name) => [name, { ...started, restart: true }]),

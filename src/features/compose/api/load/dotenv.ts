@@ -39,7 +39,7 @@ export function parseDotenv(file: string, content: string, outer: Variables): Re
   };
   const takeValue = (): string => {
     if (text[at] !== '"' && text[at] !== "'") {
-      return interpolate(take(restOfLine)![0].split(" #")[0]!.trimEnd(), variables);
+      return interpolate(take(restOfLine)![0].split(" #")[0].trimEnd(), variables);
     }
     const [, double, single] = take(quoted) ?? [];
     if (single !== undefined) return single.replaceAll("\\'", "'");

@@ -46,7 +46,7 @@ export function inMemoryFiles(texts: Readonly<Record<string, string>>, home: str
   const list = (path: string) => [
     ...new Set(
       Object.keys(texts).flatMap((each) =>
-        each.startsWith(`${path}/`) ? each.slice(path.length + 1).split("/")[0]! : [],
+        each.startsWith(`${path}/`) ? each.slice(path.length + 1).split("/")[0] : [],
       ),
     ),
   ];

@@ -91,7 +91,7 @@ async function dryRun(handle: ProjectHandle, object: KubeObject, old: KubeObject
 
 const isNewRevision = (old: Workload, next: Workload): boolean =>
   revisionOf(serviceTemplateOf(old)) !== revisionOf(serviceTemplateOf(next)) ||
-  (old as Manifest<Deployment>).spec!.strategy?.type !== (next as Manifest<Deployment>).spec!.strategy?.type;
+  (old as Manifest<Deployment>).spec.strategy?.type !== (next as Manifest<Deployment>).spec.strategy?.type;
 
 /** Server-side apply would keep the fields that another manager has set, such as those from `rollout undo`. */
 function replaceSpec(
@@ -106,7 +106,7 @@ function replaceSpec(
   };
   const patch = [{ op: "replace", path: "/spec", value: workload.spec }, ...(changeCause ? [cause] : [])];
   const options = { type: "json", fieldManager: "agent-compose", fieldValidation: "Strict", dryRun } as const;
-  return client.patch(resourceOf(workload), { namespace, name: workload.metadata.name! }, patch, options);
+  return client.patch(resourceOf(workload), { namespace, name: workload.metadata.name }, patch, options);
 }
 
 /** Old pods need their Secrets, ConfigMaps and NetworkPolicies, so these are deleted only after the pods are gone. */

@@ -32,7 +32,7 @@ export async function readClusterInventory(handle: ProjectHandle): Promise<Clust
   return {
     namespace,
     nodes: nodes.items.map((node) => ({
-      name: node.metadata.name!,
+      name: node.metadata.name,
       address: internalAddressOf(node),
       bootId: node.status?.nodeInfo?.bootID,
       sharedDirectories: node.metadata.annotations?.[sharedDirectoriesAnnotation]?.split("\n") ?? [],
@@ -99,8 +99,8 @@ export async function pinProjectImages(
   const pulls = Array.from(
     Map.groupBy(unknown, ({ image }) => image),
     async ([image, users]) => {
-      const podSpec = serviceTemplateOf(users[0]!.workload).spec;
-      const preferredNode = servicePodsOf(before, users[0]!.name).find(({ status }) =>
+      const podSpec = serviceTemplateOf(users[0].workload).spec;
+      const preferredNode = servicePodsOf(before, users[0].name).find(({ status }) =>
         isConditionTrue(status?.conditions, "Ready"),
       )?.spec!.nodeName;
       const outcome = await images.pull(context, image, { podSpec, preferredNode });

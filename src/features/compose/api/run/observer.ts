@@ -64,7 +64,7 @@ async function findSilentNodes(client: Client): Promise<readonly string[]> {
   const { items } = await client.list(resourceReferences.nodes).catch(emptyIfDenied);
   return items
     .filter(({ status }) => findCondition(status?.conditions, "Ready")?.status === "Unknown")
-    .map(({ metadata }) => metadata.name!);
+    .map(({ metadata }) => metadata.name);
 }
 
 /** Handles the error of a list that the user may not read, or that the cluster does not serve. */

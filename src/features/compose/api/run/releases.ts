@@ -30,7 +30,7 @@ export function projectManifestsOf(objects: readonly KubeObject[]): readonly Kub
   const manifests = releaseManifestsOf(objects.filter(({ metadata }) => !metadata.ownerReferences?.length));
   for (const manifest of manifests) {
     if (manifest.kind === "Deployment")
-      (manifest as Manifest<Deployment>).spec!.replicas = replicasToRun(manifest as Manifest<Deployment>);
+      (manifest as Manifest<Deployment>).spec.replicas = replicasToRun(manifest as Manifest<Deployment>);
     delete manifest.metadata.annotations?.[composeAnnotations.skipped];
     delete (manifest as Manifest<Job>).spec?.suspend;
     delete podTemplateOf(manifest)?.spec!.nodeSelector?.[composeLabels.stopped];
@@ -43,7 +43,7 @@ export async function withRemovedWorkloads(handle: ProjectHandle, deployed: Depl
   const recorded = (await readAllReleaseManifests(releaseContextOf(handle))).filter(isWorkload) as Workload[];
   const byService = Map.groupBy(recorded, composeServiceOf);
   for (const workload of deployed.workloads) byService.delete(composeServiceOf(workload));
-  return { ...deployed, removed: Array.from(byService.values(), ([newest]) => newest!) };
+  return { ...deployed, removed: Array.from(byService.values(), ([newest]) => newest) };
 }
 
 /** Returns what has changed since a release. Needs permission to read Secrets, and rejects if the release is damaged. */

@@ -193,7 +193,7 @@ async function restoreSuspended(operation: ComposeOperation, job: Manifest<Job>)
     ...job.metadata,
     annotations: { ...job.metadata.annotations, [composeAnnotations.skipped]: "true" },
   };
-  await applyObject(operation.handle, { ...job, metadata, spec: { ...job.spec!, suspend: true } } as Manifest<Job>);
+  await applyObject(operation.handle, { ...job, metadata, spec: { ...job.spec, suspend: true } } as Manifest<Job>);
 }
 
 /** A service that fails does not hold up the others, because a rollback is usually urgent. */

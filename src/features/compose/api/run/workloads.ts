@@ -138,7 +138,7 @@ function copyOfJob(
   { metadata: { name, namespace, labels, annotations }, spec }: Job,
   volumes?: readonly Volume[],
 ): Draft<Job> {
-  const { selector: _, suspend: __, template, ...rest } = spec!;
+  const { selector: _, suspend: __, template, ...rest } = spec;
   const { [composeAnnotations.skipped]: ___, ...kept } = annotations ?? {};
   const own = Object.entries(template.metadata!.labels!).filter(
     ([key]) => !/(^|\/)(controller-uid|job-name)$/.test(key),
@@ -149,7 +149,7 @@ function copyOfJob(
       ...rest,
       template: {
         metadata: { ...template.metadata, labels: Object.fromEntries(own) },
-        spec: { ...template.spec!, ...(volumes && { volumes: [...volumes] }) },
+        spec: { ...template.spec, ...(volumes && { volumes: [...volumes] }) },
       },
     },
   };
@@ -176,10 +176,10 @@ async function untilGone(
   const left = await observer.until((snapshot) => {
     const pods = servicePodsOf(snapshot, name).filter((pod) => !isKept(pod));
     const isStranded = (pod: Pod) =>
-      podContainerState(snapshot, pod).type === "unknown" || snapshot.silentNodes.includes(pod.spec!.nodeName!);
+      podContainerState(snapshot, pod).type === "unknown" || snapshot.silentNodes.includes(pod.spec.nodeName!);
     return pods.every(isStranded) ? pods : undefined;
   });
-  for (const node of new Set(left.map(({ spec }) => spec!.nodeName)))
+  for (const node of new Set(left.map(({ spec }) => spec.nodeName)))
     handle.warn(`${name} may still be running on ${node}, which is not responding; it stops when the node returns`);
 }
 

@@ -61,7 +61,7 @@ export function toProbePeer(node: Node): readonly Peer[] {
   const address = internalAddressOf(node);
   if (!hasProbe || !isConditionTrue(status?.conditions, "Ready") || !spec?.podCIDRs || !address) return [];
   const echoAddresses = cidrsOf(spec.podCIDRs.join()).map(echoAddressOf);
-  return [{ name: metadata.name!, address, isRemote: isRemoteNode(node), echoAddresses }];
+  return [{ name: metadata.name, address, isRemote: isRemoteNode(node), echoAddresses }];
 }
 
 /**

@@ -79,7 +79,7 @@ export function* nodeProblems(
       const code = isReporting ? "NodeNotReady" : hasKeepPodsLabel(each) ? "NodeOffline" : "NodeNotReporting";
       const since = ready?.lastTransitionTime ?? metadata.creationTimestamp;
       const parameters = { pods: podCounts.get(metadata.name) ?? 0 };
-      if (!isDowntimePlanned(metadata.name!, since))
+      if (!isDowntimePlanned(metadata.name, since))
         yield { code, ...node, since, parameters, detail: isReporting ? ready.message : undefined };
     }
     for (const [type, code] of pressures) {

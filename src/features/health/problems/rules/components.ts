@@ -51,7 +51,7 @@ function* publishedProblems({ metadata, status }: Node): Iterable<HealthFinding>
       code: isComponentProblemCode(code) ? code : "ComponentUnhealthy",
       ...texts,
     }));
-    yield* findingsOf(diagnoses, { node: metadata.name!, component, since });
+    yield* findingsOf(diagnoses, { node: metadata.name, component, since });
   }
 }
 

@@ -28,7 +28,7 @@ export interface BlockedPod {
 
 export function* deadNodeProblems(state: CoreClusterState, context: RuleContext): Iterable<HealthFinding> {
   for (const { pod, node, unfenceable } of findBlockedPods(state, context)) {
-    const name = node.metadata.name!;
+    const name = node.metadata.name;
     const fileSystem = unfenceable?.spec?.csi?.fsType;
     yield {
       code: fileSystem ? "VolumeNotFenceable" : "WorkloadWaitsForNode",
@@ -36,7 +36,7 @@ export function* deadNodeProblems(state: CoreClusterState, context: RuleContext)
       node: name,
       part: name,
       since: unreachableSince(node),
-      parameters: { node: name, ...(fileSystem && { volume: unfenceable.metadata.name!, fileSystem }) },
+      parameters: { node: name, ...(fileSystem && { volume: unfenceable.metadata.name, fileSystem }) },
       command: `agent taint node ${name} ${outOfServiceTaint}=nodeshutdown:NoExecute`,
     };
   }

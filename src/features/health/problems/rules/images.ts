@@ -37,7 +37,7 @@ export function* imageProblems(state: BackupState, context: RuleContext): Iterab
   if (nodes === undefined) return;
   // A node can hold hundreds of images, which must not crowd out the other effects of its loss.
   const groups = Map.groupBy(findMissingCopies(clusterImages, nodes, context), ({ code, node }) => `${code} ${node}`);
-  for (const [first, ...others] of groups.values()) yield withOtherImages(first!, others);
+  for (const [first, ...others] of groups.values()) yield withOtherImages(first, others);
 }
 
 function withOtherImages(first: ImageFinding, others: readonly ImageFinding[]): HealthFinding {

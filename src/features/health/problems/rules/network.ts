@@ -66,7 +66,7 @@ export function* serviceProblems(state: CoreClusterState, context: RuleContext):
       yield {
         code: "ServiceBehindNat",
         ...common,
-        parameters: { pod: hidden.metadata.name!, node: hidden.spec!.nodeName! },
+        parameters: { pod: hidden.metadata.name, node: hidden.spec.nodeName! },
       };
     }
     for (const { targetPort: port } of selected.length === 0 ? [] : (spec.ports ?? [])) {

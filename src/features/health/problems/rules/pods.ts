@@ -149,7 +149,7 @@ function pinnedCause(pod: Pod, detail: string, nodes: readonly Node[], context: 
 function nodeDownCause(pod: Pod, node: Node, context: RuleContext): Cause | undefined {
   const isService = ["Deployment", "StatefulSet"].includes(workloadOf(pod).kind);
   if (!isService || !isWithdrawnWithNode(pod) || (hasKeepPodsLabel(node) && !isShutDown(node))) return undefined;
-  const name = node.metadata.name!;
+  const name = node.metadata.name;
   return {
     code: "PodNodeDown",
     severity: mayBeRebooting(node, context) || hasKeepPodsLabel(node) ? "warning" : undefined,

@@ -27,7 +27,7 @@ const merge = { type: "merge" } as const;
 /** Reports whether these functions replace the Secret's keys. */
 export const isIngressSecret = ({ metadata }: Secret): boolean =>
   metadata.annotations?.[certificateAnnotations.issuer] !== undefined ||
-  (metadata.namespace === namespace && [caSecretName, accountSecretName].includes(metadata.name!));
+  (metadata.namespace === namespace && [caSecretName, accountSecretName].includes(metadata.name));
 
 /** The old CA signs the new one, so that its clients keep working. Returns false if there is no Ingress CA. */
 export async function replaceIngressCa(client: Client, clock: Clock, rotationId: string): Promise<boolean> {
@@ -59,7 +59,7 @@ export async function expireHostCertificates(client: Client, rotationId: string)
         [certificateAnnotations.replacedCertificate]: data?.["tls.crt"]?.slice(0, chainBytesMax),
       }),
     };
-    const name = { namespace: metadata.namespace, name: metadata.name! };
+    const name = { namespace: metadata.namespace, name: metadata.name };
     await undefinedIfNotFound(client.patch(secrets, name, { metadata: { annotations: marks } }, merge));
   }
 }
@@ -104,7 +104,7 @@ export async function deactivateAcmeAccount(client: Client, clock: Clock): Promi
     // A tenant can put any certificate into the annotation, so never revoke one that is being served.
     const inUse = new Set(all.map(({ data }) => leafOf(data?.["tls.crt"])?.serialNumber));
     for (const secret of all) {
-      const name = { namespace: secret.metadata.namespace, name: secret.metadata.name! };
+      const name = { namespace: secret.metadata.namespace, name: secret.metadata.name };
       const replaced = leafOf(secret.metadata.annotations![certificateAnnotations.replacedCertificate]);
       if (replaced === undefined || inUse.has(replaced.serialNumber)) continue;
       await attempt(`revoke the old certificate of ${name.namespace}/${name.name}`, server.revoke(replaced.raw));

@@ -71,7 +71,7 @@ export class GatewayServices {
       await ignoreAlreadyExists(client.create(resources.services, wanted));
       return false;
     }
-    const essentialsOf = ({ metadata, spec }: Manifest<Service>) => [spec!.ports, metadata.annotations ?? {}];
+    const essentialsOf = ({ metadata, spec }: Manifest<Service>) => [spec.ports, metadata.annotations ?? {}];
     if (!equalJson(essentialsOf(before), essentialsOf(wanted))) {
       await ignoreConflictOrNotFound(client.update(resources.services, wanted));
       return false;

@@ -38,7 +38,7 @@ export const hostClaimController: ControllerDescriptor<RoutingOptions> = {
         routing,
         // The routing watch ignores changes to the status, after which a write that lost a conflict must be retried.
         watchChanges(claims, ({ type }, enqueue) => (type === "updated" ? enqueue(all) : undefined)),
-        watch(namespaces, ({ metadata }) => (awaited.has(metadata.name!) ? [all] : [])),
+        watch(namespaces, ({ metadata }) => (awaited.has(metadata.name) ? [all] : [])),
       ],
       async reconcile() {
         if (options.ingress === undefined || !hasWork()) return undefined;

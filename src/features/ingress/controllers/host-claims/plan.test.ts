@@ -77,6 +77,6 @@ test("a namespace keeps at most 100 unused HostClaims, and all names are valid a
     [],
     hosts.map((host) => use(host, "shop")),
   );
-  const names = new Set(claims.map(({ metadata }) => metadata.name!).filter((name) => /^[a-z0-9.]{1,253}$/.test(name)));
+  const names = new Set(claims.map(({ metadata }) => metadata.name).filter((name) => /^[a-z0-9.]{1,253}$/.test(name)));
   expect([names.size, reconcile(claims, []).length]).toEqual([hosts.length, 100]);
 });

@@ -28,7 +28,7 @@ export interface HostClaimChanges {
 
 export function planHostClaims({ owners, uses, claims, namespaceOf, nowMs }: HostClaimInput): HostClaimChanges {
   const used = new Set(uses.flatMap(({ host, namespace }) => (owners.rivalOf(host, namespace) ? [] : [host])));
-  const names = new Set(claims.map(({ metadata }) => metadata.name!));
+  const names = new Set(claims.map(({ metadata }) => metadata.name));
   const create = [...owners.list()].flatMap((owner) => {
     const namespace = namespaceOf(owner.namespace);
     const isLiving = namespace !== undefined && namespace.metadata.deletionTimestamp === undefined;

@@ -249,7 +249,7 @@ class Certificates {
 /** Uses the InternalIP, because external addresses are often unreachable from inside the cluster. */
 function askedNode(node: Node): readonly ChallengeNode[] {
   const address = nodeAddressOf(node, "InternalIP", "IPv4") ?? nodeAddressOf(node, "InternalIP", "IPv6");
-  return address === undefined ? [] : [{ name: node.metadata.name!, address }];
+  return address === undefined ? [] : [{ name: node.metadata.name, address }];
 }
 
 interface Failure {

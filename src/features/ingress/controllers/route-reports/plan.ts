@@ -78,7 +78,7 @@ export function planRouteReports(input: RouteReportInput): readonly RouteReportS
 function ofIngresses(input: RouteReportInput, takers: ReadonlyMap<number, string>): readonly RouteReportSubject[] {
   const ofRules = Map.groupBy(input.plan.ingresses.problems, ({ key }) => key);
   return input.ingresses.map((ingress) => {
-    const common = { kind: "Ingress", name: ingress.metadata.name! };
+    const common = { kind: "Ingress", name: ingress.metadata.name };
     const subject = { object: ingress, apiVersion: "networking.k8s.io/v1" };
     if (!isManagedIngress(ingress, input.classes))
       return { ...subject, spec: { ...common, problems: problemsOfClass(ingress, input) } };

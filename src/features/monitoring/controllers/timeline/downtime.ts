@@ -43,7 +43,7 @@ export async function findDowntimeStartMs(client: Client, last: LastWrite, nowMs
 
 /** Returns the Unix time of a rebooted node's last heartbeat under `bootId`, or undefined if that is no longer stored. */
 export async function findLastSeenMs(client: Client, node: Node, bootId: string): Promise<number | undefined> {
-  const name = node.metadata.name!;
+  const name = node.metadata.name;
   let later = node;
   for (let count = 0; count < 2 * versionsMax; count++) {
     const earlier = await readVersion<Node>(client, "/api/v1/nodes", name, versionBefore(later));

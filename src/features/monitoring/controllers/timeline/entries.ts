@@ -30,7 +30,7 @@ export function crashesOf(pod: Pod, old: Pod | undefined, nowMs: number): readon
       const [kind = "", name = ""] = historyOwnerOf(pod).split("/");
       const { reason = "Error", message } = status?.reason ? status : exit;
       const time = formatTime(Math.min(nowMs, parseTime(exit.finishedAt) ?? nowMs));
-      const object = { kind, name, namespace: metadata.namespace! };
+      const object = { kind, name, namespace: metadata.namespace };
       return { type: "crash", time, object, container, exitCode: exit.exitCode, reason, message };
     });
 }
@@ -58,7 +58,7 @@ export function releaseOf({ metadata, data }: ConfigMap): EntryOf<"release"> | u
     .slice(0, namesMax)
     .map((each) => each.name);
   const name = metadata.labels![releaseOfLabel]!.replace(/^(compose|deploy)-/, "");
-  const object = { kind: "Application", name, namespace: metadata.namespace! };
+  const object = { kind: "Application", name, namespace: metadata.namespace };
   return {
     type: "release",
     time: metadata.creationTimestamp!,

@@ -220,14 +220,14 @@ export class TimelineRecorder {
   /** Returns the `lastSeenTime` of the nodes that have rebooted since the last scan, by UID. */
   async #findLastSeenTimes({ state: { nodes = [] }, timeMs }: ProblemScan): Promise<ReadonlyMap<string, string>> {
     const rebooted = nodes.flatMap((node) => {
-      const bootId = this.#nodes.get(node.metadata.uid!)?.bootId;
+      const bootId = this.#nodes.get(node.metadata.uid)?.bootId;
       return bootId && !node.status?.nodeInfo?.bootID?.startsWith(bootId) ? [{ node, bootId }] : [];
     });
     const times = new Map<string, string>();
     for (const { node, bootId } of rebooted.slice(0, lastSeenLookupsMax)) {
       const seenMs = await findLastSeenMs(this.#options.client, node, bootId);
       // The node's clock may be wrong.
-      if (seenMs && seenMs < timeMs && seenMs > timeMs - retentionMs) times.set(node.metadata.uid!, formatTime(seenMs));
+      if (seenMs && seenMs < timeMs && seenMs > timeMs - retentionMs) times.set(node.metadata.uid, formatTime(seenMs));
     }
     return times;
   }
@@ -240,7 +240,7 @@ export class TimelineRecorder {
     if (nodes === undefined) return;
     let podsByNode: ReadonlyMap<string | undefined, readonly Pod[]> | undefined;
     const reports = nodes.map(({ metadata, status }) => {
-      const uid = metadata.uid!;
+      const uid = metadata.uid;
       const known = this.#nodes.get(uid);
       const bootId = status?.nodeInfo?.bootID?.slice(0, 64) ?? "";
       const kubeletVersion = status?.nodeInfo?.kubeletVersion?.slice(0, 64) ?? "";

@@ -37,7 +37,7 @@ async function exportVolume(
     namespace: session.namespace,
     name,
   });
-  if (!claim.spec!.volumeName) throw new UsageError(`${name} has no files, because no pod has used it yet`);
+  if (!claim.spec.volumeName) throw new UsageError(`${name} has no files, because no pod has used it yet`);
   const abort = new AbortController();
   await using volume = await mountVolume(
     { ...io, signal: AbortSignal.any([io.signal, abort.signal]) },

@@ -159,8 +159,8 @@ async function createClaim({ client, namespace }: Session, name: string, storage
 
 /** Waits until the PersistentVolume has the new size, which limits the import. */
 async function expandClaim(io: Io, { client, namespace }: Session, claim: PersistentVolumeClaim, storage: string) {
-  if (storageBytes({ storage }) <= storageBytes(claim.spec!.resources?.requests)) return;
-  const name = { namespace, name: claim.metadata.name! };
+  if (storageBytes({ storage }) <= storageBytes(claim.spec.resources?.requests)) return;
+  const name = { namespace, name: claim.metadata.name };
   await client.patch(
     persistentVolumeClaims,
     name,

@@ -52,7 +52,7 @@ export async function mountVolume(
   request: MountRequest,
 ): Promise<MountedVolume> {
   const { client, namespace } = session;
-  const claimName = request.claim.metadata.name!;
+  const claimName = request.claim.metadata.name;
   let pod = await client.create(pods, podOf(request, {})).catch((error: unknown) => {
     if (!isReason(error, "Forbidden")) throw error;
     // A ResourceQuota may require limits.
@@ -64,9 +64,9 @@ export async function mountVolume(
     // Ctrl-C aborts the requests of the first session.
     const own = io.signal.aborted ? await openSession({ ...io, signal: AbortSignal.timeout(5000) }, options) : session;
     await undefinedIfNotFound(own.client.delete(pods, { namespace, name }, { preconditions: { uid } }));
-    if (!pod.spec!.nodeName) return;
+    if (!pod.spec.nodeName) return;
     // Pods that have been waiting for the volume retry at once.
-    const patch = pvcResyncPatchOf(pod.spec!.nodeName, uid!);
+    const patch = pvcResyncPatchOf(pod.spec.nodeName, uid);
     await undefinedIfNotFound(
       own.client.patch(persistentVolumeClaims, { namespace, name: claimName }, patch, { type: "merge" }),
     );
@@ -96,7 +96,7 @@ export async function mountVolume(
   });
   const held = cleanup.move();
   return {
-    nodeName: pod.spec!.nodeName!,
+    nodeName: pod.spec.nodeName!,
     run: (action, streams) => runAction(io, session, pod, action, streams),
     [Symbol.asyncDispose]: () => held.disposeAsync(),
   };
@@ -124,7 +124,7 @@ async function runAction(io: Io, session: Session, pod: Pod, action: string, { i
       tty: false,
     });
   });
-  const message = oneLine(messages.split("\n")[0]!.replace(/^error: /, ""));
+  const message = oneLine(messages.split("\n")[0].replace(/^error: /, ""));
   if (exitCode !== 0) throw new UsageError(message);
   if (message) io.error(`Warning: ${message}\n`);
   return total;
@@ -142,9 +142,9 @@ function podOf({ claim, nodeName }: MountRequest, resources: ResourceRequirement
       automountServiceAccountToken: false,
       ...(nodeName && { nodeSelector: { "kubernetes.io/hostname": nodeName } }),
       // An existing volume can be reached only on its own node, even if that is cordoned.
-      ...(claim.spec!.volumeName && { tolerations: [{ operator: "Exists", effect: "NoSchedule" }] }),
+      ...(claim.spec.volumeName && { tolerations: [{ operator: "Exists", effect: "NoSchedule" }] }),
       securityContext: { runAsNonRoot: true, seccompProfile: { type: "RuntimeDefault" } },
-      volumes: [{ name: "volume", persistentVolumeClaim: { claimName: claim.metadata.name! } }],
+      volumes: [{ name: "volume", persistentVolumeClaim: { claimName: claim.metadata.name } }],
       containers: [
         {
           name: container,

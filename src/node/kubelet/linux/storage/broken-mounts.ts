@@ -15,7 +15,7 @@ export async function findBrokenMounts(paths: readonly string[]): Promise<readon
       await stat(path);
     } catch (error) {
       // After the comma, the message names the call and the path.
-      broken.push({ path, message: errorMessage(error).split(",")[0]! });
+      broken.push({ path, message: errorMessage(error).split(",")[0] });
     }
   }
   return broken;

@@ -38,7 +38,7 @@ describe.skipIf(cannotRun(noRoot ?? inexactTimes))("an idle volume", () => {
     expect(fs.readlinkSync(join(to, "out"))).toBe("/etc");
     expect(() => fs.readFileSync(join(to, "out/passwd"))).toThrow("ELOOP");
     expect(() => fs.unlinkSync(join(to, "sub/file"))).toThrow("EROFS");
-    expect(directoryFingerprintOf([from], changedBeforeMs)).toBe(fingerprint!);
+    expect(directoryFingerprintOf([from], changedBeforeMs)).toBe(fingerprint);
   });
 
   const changes: Record<string, (from: string) => void> = {

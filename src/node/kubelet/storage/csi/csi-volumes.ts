@@ -178,7 +178,7 @@ export class CsiVolumes implements VolumePlugin {
     const { world, root, monitor } = this.#options;
     const answer = await this.#call(driver, nodeService.getCapabilities, {});
     const capabilities = new Set(answer.capabilities.flatMap(({ rpc }) => rpc?.type ?? []));
-    const object = await this.#objectOf(driver, request.pod.metadata.uid!);
+    const object = await this.#objectOf(driver, request.pod.metadata.uid);
     const digest = await csiDigest(digestInputOf(request));
     const plan = planCsiVolume({ ...request, object, capabilities, root, digest });
     const record = await this.#record(plan, request);
@@ -206,7 +206,7 @@ export class CsiVolumes implements VolumePlugin {
 
   async #record(plan: CsiPlan, { pod, persistent }: VolumeRequest): Promise<VolumeRecord> {
     const { nodeName, onInUseChanged } = this.#options;
-    const name = { podUid: pod.metadata.uid!, specVolID: plan.name };
+    const name = { podUid: pod.metadata.uid, specVolID: plan.name };
     const known = this.#records.get(name);
     if (known && known.volumeHandle !== plan.volumeHandle) {
       throw new Error(
@@ -406,8 +406,8 @@ export class CsiVolumes implements VolumePlugin {
 
   async #expand(plan: CsiPlan, { spec }: PersistentVolume, isWithdrawn: boolean): Promise<void> {
     const { volumeHandle: volumeId, targetPath: volumePath, stagingPath, capability } = plan;
-    const secrets = toCsiMapEntries(await readSecret(this.#options.client, spec!.csi!.nodeExpandSecretRef));
-    const capacityRange = { requiredBytes: storageBytes(spec!.capacity) };
+    const secrets = toCsiMapEntries(await readSecret(this.#options.client, spec.csi!.nodeExpandSecretRef));
+    const capacityRange = { requiredBytes: storageBytes(spec.capacity) };
     const request = { volumeId, volumePath, stagingPath, capability, secrets, capacityRange };
     try {
       await this.#locks.run(uniqueVolumeName(plan), () => this.#call(plan.driver, nodeService.expand, request));

@@ -52,7 +52,7 @@ export function planCsiVolume(input: CsiPlanInput): CsiPlan {
   const spec = persistent?.spec;
   const source = spec?.csi ?? volume.csi!;
   checkLifecycle(source.driver, persistent ? "Persistent" : "Ephemeral", object);
-  const name = persistent?.metadata.name ?? volume.name!;
+  const name = persistent?.metadata.name ?? volume.name;
   const isBlock = spec?.volumeMode === "Block";
   const plugins = `${root}/plugins/kubernetes.io/csi`;
   const stagingPath = isBlock
@@ -67,7 +67,7 @@ export function planCsiVolume(input: CsiPlanInput): CsiPlan {
     stagingPath: persistent && capabilities.has(nodeCapabilities.stage) ? stagingPath : "",
     targetPath: isBlock
       ? `${plugins}/volumeDevices/publish/${name}/${pod.metadata.uid}`
-      : `${csiDirectoryOf(root, pod.metadata.uid!)}/${name}/mount`,
+      : `${csiDirectoryOf(root, pod.metadata.uid)}/${name}/mount`,
     capability: capabilityOf(input),
     readOnly: input.readOnly || source.readOnly === true,
     appliesFsGroup: !isBlock && appliesFsGroup(input),
@@ -75,7 +75,7 @@ export function planCsiVolume(input: CsiPlanInput): CsiPlan {
     podInfo: object?.spec.podInfoOnMount ? podInfoOf(pod, persistent === undefined) : {},
     stageSecret: spec?.csi?.nodeStageSecretRef,
     publishSecret: secretName
-      ? { namespace: pod.metadata.namespace!, name: secretName }
+      ? { namespace: pod.metadata.namespace, name: secretName }
       : spec?.csi?.nodePublishSecretRef,
   };
 }
@@ -121,9 +121,9 @@ function appliesFsGroup({ volume, persistent, object, capabilities }: CsiPlanInp
 }
 
 const podInfoOf = ({ metadata, spec }: Pod, isInline: boolean): Record<string, string> => ({
-  "csi.storage.k8s.io/pod.name": metadata.name!,
-  "csi.storage.k8s.io/pod.namespace": metadata.namespace!,
-  "csi.storage.k8s.io/pod.uid": metadata.uid!,
+  "csi.storage.k8s.io/pod.name": metadata.name,
+  "csi.storage.k8s.io/pod.namespace": metadata.namespace,
+  "csi.storage.k8s.io/pod.uid": metadata.uid,
   "csi.storage.k8s.io/serviceAccount.name": spec?.serviceAccountName ?? "",
   "csi.storage.k8s.io/ephemeral": String(isInline),
 });

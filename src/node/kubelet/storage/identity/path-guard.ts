@@ -68,7 +68,7 @@ export class VolumePathGuard {
     return Array.from(
       Map.groupBy(all, ({ problem }) => problem.detail),
       ([detail, alike]) => ({
-        ...alike[0]!.problem,
+        ...alike[0].problem,
         detail: `${detail}; it is used by ${describePods(alike)}`,
       }),
     );
@@ -83,7 +83,7 @@ export class VolumePathGuard {
   async admit(pod: Pod, path: string): Promise<void> {
     const entry = this.#entryOf(pod);
     const watch = (point: string, timeout?: Error): void => {
-      if (this.#pods.get(pod.metadata.uid!) !== entry) return;
+      if (this.#pods.get(pod.metadata.uid) !== entry) return;
       this.#options.monitor.add(
         { pod, path: point, volume: `the mount ${point}`, hostPath: path, timeoutCode: "VolumeUnresponsive" },
         timeout,
@@ -154,7 +154,7 @@ export class VolumePathGuard {
   }
 
   #entryOf(pod: Pod): PodPaths {
-    return this.#pods.getOrInsertComputed(pod.metadata.uid!, () => ({ pod, awaited: new Map() }));
+    return this.#pods.getOrInsertComputed(pod.metadata.uid, () => ({ pod, awaited: new Map() }));
   }
 
   async #verify(path: string) {

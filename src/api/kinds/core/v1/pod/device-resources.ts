@@ -36,6 +36,6 @@ export function deviceClassForResource(name: string, classes: Iterable<DeviceCla
   const named = [...classes].filter((each) => each.spec?.extendedResourceName === name || each.metadata.name === own);
   const age = ({ metadata }: DeviceClass) => metadata.creationTimestamp ?? "";
   return named.sort((a, b) =>
-    age(a) === age(b) ? compare(a.metadata.name!, b.metadata.name!) : compare(age(b), age(a)),
+    age(a) === age(b) ? compare(a.metadata.name, b.metadata.name) : compare(age(b), age(a)),
   )[0];
 }

@@ -19,12 +19,10 @@ export function isPinnedToNode(
   node: Draft<Node>,
   affinityOfClaim: PvcAffinityLookup,
 ): boolean {
-  const { nodeSelector = {}, affinity, volumes = [] } = spec!;
+  const { nodeSelector = {}, affinity, volumes = [] } = spec;
   const selectors = [
     affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution,
-    ...volumes.map(
-      ({ persistentVolumeClaim: claim }) => claim && affinityOfClaim(metadata.namespace!, claim.claimName),
-    ),
+    ...volumes.map(({ persistentVolumeClaim: claim }) => claim && affinityOfClaim(metadata.namespace, claim.claimName)),
   ];
   return (
     Object.entries(nodeSelector).some(([key, value]) => namesOnly({ key, operator: "In", values: [value] }, node)) ||

@@ -77,7 +77,7 @@ function judge(policy: BackendTlsPolicy, { problemOfData }: GatewayInput): Judge
   const { hostname, subjectAltNames = [], caCertificateRefs = [], wellKnownCACertificates } = policy.spec.validation;
   const authorities: DataReference[] = [];
   const problems = caCertificateRefs.flatMap((reference) => {
-    const authority = caReferenceOf({ ...reference, namespace: policy.metadata.namespace! });
+    const authority = caReferenceOf({ ...reference, namespace: policy.metadata.namespace });
     if (authority === undefined) {
       return plannedCondition(
         "ResolvedRefs",

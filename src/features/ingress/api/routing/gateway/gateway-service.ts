@@ -127,7 +127,7 @@ export function gatewayEndpointSlice(service: Service, nodes: readonly Node[]): 
     })),
     endpoints: nodes.flatMap((node) => {
       const address = nodeAddressOf(node, "InternalIP", family);
-      return address ? [{ addresses: [address], nodeName: node.metadata.name!, conditions: { ready: true } }] : [];
+      return address ? [{ addresses: [address], nodeName: node.metadata.name, conditions: { ready: true } }] : [];
     }),
   };
 }

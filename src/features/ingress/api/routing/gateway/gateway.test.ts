@@ -230,7 +230,7 @@ describe("rules", () => {
   const finder = ({ ports }: GatewayPlan) => {
     const table = new RouteTable(ports.get(80)!.routes);
     return (target: string, ...headers: (readonly [string, string])[]) =>
-      table.find({ method: "GET", host: "a", path: target.split("?")[0]!, target, headers })?.backends[0]!.weight;
+      table.find({ method: "GET", host: "a", path: target.split("?")[0], target, headers })?.backends[0]!.weight;
   };
 
   test("a regular expression must match the full path, and ranks between Exact and PathPrefix matches", () => {
@@ -319,7 +319,7 @@ describe("rules", () => {
 describe("Gateways that share node addresses", () => {
   const rules = [{ backendRefs: [backend("web")] }];
   const own = (key: string) => {
-    const namespace = key.split("/")[0]!;
+    const namespace = key.split("/")[0];
     return route(key, { parentRefs: [{ name: "g", namespace }], hostnames: ["shop.test"], rules });
   };
 
@@ -373,7 +373,7 @@ test("Gateways with dedicated addresses do not share ports", () => {
   });
   const services = gateways.map((each, index): Service => {
     const wanted = asCreated(newGatewayService(each, undefined));
-    const ports = wanted.spec!.ports!.map((port) => ({ ...port, nodePort: 30_000 + 1_000 * index + port.port }));
+    const ports = wanted.spec.ports!.map((port) => ({ ...port, nodePort: 30_000 + 1_000 * index + port.port }));
     return { ...wanted, spec: { ...wanted.spec, ports } };
   });
   const rules = [{ backendRefs: [backend("web")] }];
@@ -544,6 +544,6 @@ describe("the incremental planner", () => {
     const before = planner.plan([], input, []);
     expect(planner.plan([], { ...input }, [])).toBe(before);
     const changed = { ...input, httpRoutes: collection(routes[0]!, route("a/two", { hostnames: ["new.test"] })) };
-    expect(planner.plan([], changed, []).gateways!.routes[0]).toBe(before.gateways!.routes[0]!);
+    expect(planner.plan([], changed, []).gateways!.routes[0]).toBe(before.gateways!.routes[0]);
   });
 });

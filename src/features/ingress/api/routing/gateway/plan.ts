@@ -197,7 +197,7 @@ export class GatewayPlanner {
       problems.push(plannedCondition("Accepted", false, "HostConflict", message));
       return;
     }
-    owners.trust(host, at.gateway.metadata.namespace!);
+    owners.trust(host, at.gateway.metadata.namespace);
     for (const { route, matchKey } of rules) {
       const secured = this.#withBackendTls(route.namespace === namespace ? route : { ...route, namespace }, at);
       at.open?.routes.push(secured);
@@ -236,8 +236,8 @@ export class GatewayPlanner {
     if (host === "") return none("NoHostnames", "set hostnames on the route");
     open?.certificates.push({
       owner: `Gateway ${keyOf(gateway)}`,
-      namespace: gateway.metadata.namespace!,
-      ownerNamespace: gateway.metadata.namespace!,
+      namespace: gateway.metadata.namespace,
+      ownerNamespace: gateway.metadata.namespace,
       secret: secretForHost(host),
       hosts: [host],
       isImplicit: true,

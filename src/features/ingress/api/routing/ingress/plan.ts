@@ -131,11 +131,11 @@ class Planner {
 
   addWwwRedirects(ingress: Ingress): void {
     for (const [host, to] of wwwRedirectsOf(ingress)) {
-      if (this.#hosts.has(host) || !this.#claim(ingress, host) || this.#owners.rivalOf(to, ingress.metadata.namespace!))
+      if (this.#hosts.has(host) || !this.#claim(ingress, host) || this.#owners.rivalOf(to, ingress.metadata.namespace))
         continue;
       this.routes.set(routeKeyOf({ host, path: "/", pathType: "Prefix" }), {
         owner: ownerOf(ingress),
-        namespace: ingress.metadata.namespace!,
+        namespace: ingress.metadata.namespace,
         host,
         path: { type: "prefix", value: "/" },
         backends: [],
