@@ -10,17 +10,6 @@ export function parseFieldPath(text: string): JsonPath {
   return path;
 }
 
-/** Returns undefined if the object has no such field. */
-export function readField(object: unknown, path: readonly (string | number)[]): unknown {
-  return path.reduce<unknown>(
-    (value, step) =>
-      typeof value === "object" && value !== null && Object.hasOwn(value, step)
-        ? (value as Record<string | number, unknown>)[step]
-        : undefined,
-    object,
-  );
-}
-
 const collator = new Intl.Collator("en", { numeric: true });
 
 /** Sorts missing values first, and numbers and quantities numerically, including numbers inside strings. */

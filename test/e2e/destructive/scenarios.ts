@@ -344,7 +344,9 @@ async function installFiles({ scratch, m1, cleanup }: Fixture) {
     "etc",
     "/etc",
   ]);
-  cleanup.defer(async () => void (await mustRun(["umount", "--lazy", "/etc"])));
+  cleanup.defer(async () => {
+    await mustRun(["umount", "--lazy", "/etc"]);
+  });
   await Bun.write("/etc/systemd/system/kubun.service", `# Written by "agent install"\nExecStart=${m1.binary} up\n`);
   await Bun.write("/etc/kubun/config.yaml", `dataDir: ${m1.dataDirectory}\n`);
 }

@@ -144,7 +144,7 @@ function* volumeSources({ volumes, claims, pods, rules, nodeNames }: BackupSourc
 }
 
 const nodeOfPods = (pods: readonly Pod[]): string | undefined =>
-  (pods.find(({ status }) => status?.phase === "Running") ?? pods.find(({ spec }) => spec.nodeName))?.spec!.nodeName;
+  (pods.find(({ status }) => status?.phase === "Running") ?? pods.find(({ spec }) => spec.nodeName))?.spec.nodeName;
 
 /** Only a BackupRule can add a host path to backups. Labels and other fields that a tenant controls have no effect. */
 function* hostPathSources({ pods, rules }: BackupSourceInput): Iterable<BackupSource> {

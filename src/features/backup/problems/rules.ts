@@ -171,7 +171,7 @@ export function* missingVolumeBackupProblems(state: BackupState): Iterable<Backu
   for (const sources of Map.groupBy(undecided, ({ id, volume, path }) => (volume ? id : (path ?? id))).values()) {
     const { id, type, volume, nodeName, path } = sources[0];
     const source = sources.length > 1 ? hostPathId("*", path!) : id;
-    const { namespace = "", name = "" } = volume?.spec!.claimRef ?? {};
+    const { namespace = "", name = "" } = volume?.spec.claimRef ?? {};
     const pod = sources.flatMap(({ pods }) => pods)[0];
     const object = volume
       ? { kind: "PersistentVolumeClaim", namespace, name }

@@ -146,7 +146,7 @@ export function volumeListRows(state: BackupState): readonly VolumeListRow[] {
     if (type === "Local") return [];
     const copy = copies.get(name);
     const row = { claim: volume && id, volume: volume && name, node: nodeName, directory: path ?? name, state: type };
-    const capacity = volume?.spec!.capacity?.["storage"];
+    const capacity = volume?.spec.capacity?.["storage"];
     return [{ ...row, capacity, source: id, backup: decision, backupTime: copy && backupTimeOf(copy.backup) }];
   });
   const rows = [

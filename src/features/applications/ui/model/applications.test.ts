@@ -16,7 +16,7 @@ import { type ClusterInfrastructure, applicationVolumesOf } from "./volumes.ts";
 
 const namespace = "shop";
 const compose = { labels: { "compose.kubun.dev/project": "shop" } };
-const object = <T>(name: string, metadata: object, rest: object = {}) =>
+const object = <T = never>(name: string, metadata: object, rest: object = {}) =>
   ({ metadata: { name, namespace, uid: name, ...metadata }, ...rest }) as T & KubeObject;
 const ownedBy = (kind: string, name: string) => ({ ownerReferences: [{ kind, name, uid: name, controller: true }] });
 
@@ -153,7 +153,7 @@ const volume = (spec: object) =>
   object("pv", {}, { spec: { claimRef: { namespace, name: "data" }, ...spec }, status: { phase: "Bound" } });
 const localVolume = volume({ csi: { driver: localVolumeDriver }, nodeAffinity: volumeNodeAffinityFor("m1") });
 const time = "2026-01-02T03:00:00Z";
-const backup = object<never>(
+const backup = object(
   "nightly",
   {},
   {

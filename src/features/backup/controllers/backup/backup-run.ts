@@ -536,13 +536,13 @@ export class BackupRun {
       this.#volumes.push({
         name,
         claim: volume ? claimOfVolume(volume) : "",
-        claimUid: volume?.spec!.claimRef?.uid,
+        claimUid: volume?.spec.claimRef?.uid,
         ...(volume?.status?.phase === "Released" && { released: true }),
         ...(path !== undefined && { hostPath: { path, singleFile: files.has(source), movable } }),
         ...(type === "Mounted" && { external: true }),
         node: nodeName,
         group: group.sources[0]!.name,
-        capacityBytes: storageBytes(volume?.spec!.capacity),
+        capacityBytes: storageBytes(volume?.spec.capacity),
         sizeBytes,
         copies,
       });

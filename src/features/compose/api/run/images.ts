@@ -102,7 +102,7 @@ export async function pinProjectImages(
       const podSpec = serviceTemplateOf(users[0].workload).spec;
       const preferredNode = servicePodsOf(before, users[0].name).find(({ status }) =>
         isConditionTrue(status?.conditions, "Ready"),
-      )?.spec!.nodeName;
+      )?.spec.nodeName;
       const outcome = await images.pull(context, image, { podSpec, preferredNode });
       if (outcome.type === "failed") return `${users.map(({ name }) => name).join(", ")}: ${image}: ${outcome.message}`;
       const found = outcome.type === "pulled" ? parseImageInfo(outcome.description) : undefined;

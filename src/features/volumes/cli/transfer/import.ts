@@ -69,7 +69,7 @@ async function planImport(io: Io, name: string, source: string, options: Options
   const { items } = await client.list(persistentVolumeClaims, { namespace });
   const found = items.find(({ metadata }) => metadata.name === name);
   if (found?.metadata.deletionTimestamp) throw new UsageError(`${name} is being deleted; try again when it is gone`);
-  const isBound = Boolean(found?.spec!.volumeName);
+  const isBound = Boolean(found?.spec.volumeName);
   if (isBound && options.node !== undefined && options.node !== nodeOf(found!))
     throw new UsageError(`${name} is already on another node; omit --node, or run "agent volume move" first`);
   // A pod can mount only volumes that are on the same node.
