@@ -5,7 +5,7 @@ import { type ApiServer, type ApiServerOptions, createApiServer, type UserInfo }
 import { apiServerAdditions } from "#cmd/agent/api-server.ts";
 import type { Clock, World } from "#lib/base/index.ts";
 import { createSystemWorld, systemClock } from "#lib/base/io.ts";
-import { createMemoryStorage, type MemoryStorage } from "#store/mvcc/index.ts";
+import { createMemoryStorage, type KeyValue, type MemoryStorage } from "#store/mvcc/index.ts";
 
 export const admin: UserInfo = { username: "kubernetes-admin", groups: ["system:masters"] };
 
@@ -61,8 +61,30 @@ function withTurns(world: World): World {
   return { ...world, clock: { ...clock, after } };
 }
 
-export const startServer = (overrides: Partial<ApiServerOptions> = {}): Promise<TestServer> =>
-  startServerIn(withTurns(overrides.world ?? createSystemWorld({ level: "error" })), overrides);
+/** Starts from a prepared store. To test the first start of a cluster, pass an empty `storage`. */
+export async function startServer(overrides: Partial<ApiServerOptions> = {}): Promise<TestServer> {
+  const world = withTurns(overrides.world ?? createSystemWorld({ level: "error" }));
+  const hasOtherKinds = overrides.resources || overrides.additions || overrides.isPlain;
+  if (overrides.storage || hasOtherKinds) return startServerIn(world, overrides);
+  return startServerIn(world, { ...overrides, storage: await createPreparedStorage(world) });
+}
+
+let bundledCrds: Promise<readonly KeyValue[]> | undefined;
+
+/** Returns a store that has the bundled CRDs, because creating them takes half of a server's startup time. */
+async function createPreparedStorage(world: World): Promise<MemoryStorage> {
+  const storage = createMemoryStorage(world);
+  // One transaction per object, so that each has its own resource version.
+  for (const { key, value } of await (bundledCrds ??= bootstrapCrds()))
+    await storage.txn({ compare: [], success: [{ type: "put", key, value }], failure: [] });
+  return storage;
+}
+
+async function bootstrapCrds(): Promise<readonly KeyValue[]> {
+  await using api = await startServerIn(createSystemWorld({ level: "error" }), {});
+  const { kvs } = await api.storage.range({ key: "/registry/", rangeEnd: "/registry0" });
+  return kvs.filter(({ key }) => key.includes("/customresourcedefinitions/"));
+}
 
 /** Uses only the timers of `world`, so a fake clock must keep running while a request is served. */
 export async function startServerIn(world: World, overrides: Partial<ApiServerOptions>): Promise<TestServer> {
