@@ -1,8 +1,7 @@
 /** kubun's API server, controllers and scheduler in this process, in simulated time. */
 import { setImmediate } from "node:timers/promises";
-import { createClient, createInformerSet, resourceReferences } from "#api/client/index.ts";
+import { createInformerSet, resourceReferences } from "#api/client/index.ts";
 import { controllerUser } from "#api/kubun/index.ts";
-import type { UserInfo } from "#apiserver/index.ts";
 import { controllerSet } from "#cmd/agent/controllers.ts";
 import { coreControllers } from "#control/controllers/index.ts";
 import { startScheduler } from "#control/scheduler/index.ts";
@@ -29,9 +28,7 @@ export async function startKubun(): Promise<KubunScenarioRunner> {
   const { world, drive, idle } = simulatedTime();
   const admission = { enable: [], disable: disabledAdmissionPlugins };
   const api = await drive(startServerIn(world, { controllerRules: controllerSet.permissions(), admission }));
-  const clientAs = (user: UserInfo) =>
-    createClient({ transport: (request) => api.server.handle(request, user), userAgent: "test" });
-  const clientOf = (username: string) => clientAs({ username, groups: ["system:authenticated"] });
+  const clientOf = (username: string) => api.clientAs({ username, groups: ["system:authenticated"] });
 
   async function startLeader() {
     const controllers = controllerSet.start({
@@ -46,8 +43,8 @@ export async function startKubun(): Promise<KubunScenarioRunner> {
     return { stop: () => drive(Promise.all([controllers.stop(), scheduler.stop()])) };
   }
 
-  await drive(clientAs(admin).create(resourceReferences.customResourceDefinitions, databaseCrd));
-  const informers = createInformerSet({ client: clientAs(admin), world });
+  await drive(api.client.create(resourceReferences.customResourceDefinitions, databaseCrd));
+  const informers = createInformerSet({ client: api.client, world });
   for (const resource of comparedResources) informers.informer(resource);
   let leader = await startLeader();
   const firstRevision = api.storage.revision;

@@ -1,5 +1,6 @@
 /** An API server with an in-memory store, for tests that act as clients. */
 import { generateKeyPairSync } from "node:crypto";
+import { type Client, createClient } from "#api/client/index.ts";
 import { resources } from "#api/index.ts";
 import { type ApiServer, type ApiServerOptions, createApiServer, type UserInfo } from "#apiserver/index.ts";
 import { apiServerAdditions } from "#cmd/agent/api-server.ts";
@@ -19,6 +20,9 @@ export interface TestServer extends AsyncDisposable {
   readonly server: ApiServer;
   readonly storage: MemoryStorage;
   readonly options: ApiServerOptions;
+  /** Acts as the administrator. */
+  readonly client: Client;
+  clientAs(user: UserInfo): Client;
   /**
    * Sends a request as the administrator, unless `user` is given. Strings and bytes are sent as is, and other bodies as
    * JSON.
@@ -113,10 +117,14 @@ export async function startServerIn(world: World, overrides: Partial<ApiServerOp
   await server.ready;
   const send = (request: Request, call: CallOptions): Promise<Response> =>
     server.handle(request, call.user === undefined ? admin : (call.user ?? undefined));
+  const clientAs = (user: UserInfo) =>
+    createClient({ transport: (request) => server.handle(request, user), userAgent: "test" });
   return {
     server,
     storage,
     options,
+    client: clientAs(admin),
+    clientAs,
     async call(method, path, body, call = {}) {
       const headers = new Headers(call.headers);
       const isEncoded = typeof body === "string" || body instanceof Uint8Array;

@@ -1,7 +1,7 @@
 /** Tests in-process clients, which share the objects in events and lists with the API server. */
 import { expect, test } from "bun:test";
 import type { ApiError } from "#api/index.ts";
-import { createClient, resourceReferences, type WatchEvent } from "#api/client/index.ts";
+import { resourceReferences, type WatchEvent } from "#api/client/index.ts";
 import type { ConfigMap } from "#api/types/core.v1.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { clearCaches } from "#lib/cache/index.ts";
@@ -21,7 +21,7 @@ async function take(events: AsyncIterable<WatchEvent<ConfigMap>>, count: number)
 
 test("a watch event is decoded once for all in-process clients, and matches what remote clients receive", async () => {
   await using api = await startServer();
-  const client = createClient({ transport: (request) => api.server.handle(request, admin), userAgent: "test" });
+  const { client } = api;
   await api.call("POST", defaultConfigMapsPath, configMap("before"));
   const { resourceVersion } = (await client.list(resource)).metadata;
   const abort = new AbortController();
@@ -50,7 +50,7 @@ test("a watch event is decoded once for all in-process clients, and matches what
 
 test("a metadata-only event matches what remote clients receive", async () => {
   await using api = await startServer();
-  const client = createClient({ transport: (request) => api.server.handle(request, admin), userAgent: "test" });
+  const { client } = api;
   const { resourceVersion } = (await client.list(resource)).metadata;
   const taking = take(client.watch(resource, { resourceVersion, metadataOnly: true }), 2);
   const accept = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
@@ -68,7 +68,7 @@ test("a metadata-only event matches what remote clients receive", async () => {
 
 test("lists and watch events share objects for read-only clients", async () => {
   await using api = await startServer();
-  const client = createClient({ transport: (request) => api.server.handle(request, admin), userAgent: "test" });
+  const { client } = api;
   const watch = take(client.watch(resource, {}), 1);
   await api.call("POST", defaultConfigMapsPath, configMap("a"));
   const [event] = await watch;
@@ -122,7 +122,7 @@ test("each batched write completes or times out independently", async () => {
 
 test("objects shared by in-process clients are frozen in tests", async () => {
   await using api = await startServer();
-  const client = createClient({ transport: (request) => api.server.handle(request, admin), userAgent: "test" });
+  const { client } = api;
   await api.call("POST", defaultConfigMapsPath, configMap("a"));
   const [object] = (await client.list(resource, { isShared: true })).items;
   expect(() => (object!.data!["key"] = "other")).toThrow(TypeError);
@@ -130,7 +130,7 @@ test("objects shared by in-process clients are frozen in tests", async () => {
 
 test("in-process lists share the current version of a pod, even after the caches have expired", async () => {
   await using api = await startServer();
-  const client = createClient({ transport: (request) => api.server.handle(request, admin), userAgent: "test" });
+  const { client } = api;
   const listPod = async () => (await client.list(resourceReferences.pods, { isShared: true })).items[0]!;
   await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
   await api.call("POST", defaultPodsPath, pod("a"));

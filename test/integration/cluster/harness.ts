@@ -95,7 +95,7 @@ async function createCluster(api: TestServer) {
       transport: async (request) => (await intercept?.(request)) ?? api.server.handle(request, user),
       userAgent: "test",
     });
-  const client = clientOf(admin);
+  const { client } = api;
   await putNodeRecord(storage, serverRecord(1));
   return {
     ...stubMember(),

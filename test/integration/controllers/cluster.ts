@@ -22,7 +22,7 @@ import { type Scheduler, startScheduler } from "#control/scheduler/index.ts";
 import type { World } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { testCaCertificate } from "../../support/test-ca.ts";
-import { admin, startServer, type TestServer } from "../apiserver/harness.ts";
+import { startServer, type TestServer } from "../apiserver/harness.ts";
 
 const { pods: podResource, nodes: nodeResource } = resourceReferences;
 
@@ -79,8 +79,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
     async (request) =>
       delayed(await server.server.handle(request, user), request, watchDelayMs);
   const clientOver = (transport: Transport) => createClient({ transport, userAgent: "test" });
-  const clientAs = (user: UserInfo) => clientOver(transportAs(user));
-  const client = clientAs(admin);
+  const { client, clientAs } = server;
   const informers = createInformerSet({ client, world });
   const component = (username: string) => {
     const send = transportAs({ username, groups: ["system:authenticated"] }, options.watchDelayMs);

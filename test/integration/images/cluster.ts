@@ -1,9 +1,8 @@
 /** Nodes with real image stores and a real API server. Blobs are copied between stores directly, without sockets. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createClient, createInformer, resourceReferences } from "#api/client/index.ts";
+import { createInformer, resourceReferences } from "#api/client/index.ts";
 import { clusterImages, formatTime } from "#api/index.ts";
-import type { UserInfo } from "#apiserver/index.ts";
 import { problemCatalog } from "#cmd/agent/problems.ts";
 import { registryApi } from "#features/registry/apiserver/index.ts";
 import { Registry } from "#features/registry/server/entry.ts";
@@ -14,7 +13,7 @@ import { RuntimeError } from "#node/runtime/index.ts";
 import { until } from "../../support/eventually.ts";
 import { createTestImageService, newScratchDirectory, tarOf } from "../../support/registry.ts";
 import { establishCrd } from "../apiserver/establish.ts";
-import { admin, startServer } from "../apiserver/harness.ts";
+import { startServer } from "../apiserver/harness.ts";
 
 export type ImageCluster = Awaited<ReturnType<typeof startCluster>>;
 
@@ -33,15 +32,13 @@ export async function startCluster(names: readonly string[]) {
   const lies = new Map<string, (blob: Blob) => Blob | undefined>();
   const asked: string[] = [];
   const node = (name: string) => nodes.get(name)!;
-  const clientOf = (user: UserInfo) =>
-    createClient({ transport: (request) => api.server.handle(request, user), userAgent: "test" });
-  const administrator = clientOf(admin);
+  const administrator = api.client;
   const nodeInformer = createInformer({ world, client: administrator, resource: resourceReferences.nodes });
 
   function createNode(nodeName: string, path: string) {
     const nodeRole = nodeName.startsWith("s") ? "server" : "worker";
     const groups = ["system:nodes", ...(nodeRole === "server" ? ["kubun:servers"] : [])];
-    const client = clientOf({ username: `system:node:${nodeName}`, groups });
+    const client = api.clientAs({ username: `system:node:${nodeName}`, groups });
     const images = createTestImageService(path);
     const shared = new ClusterImages({
       world,

@@ -5,19 +5,13 @@ import { join } from "node:path";
 import type { Container, Pod, PodSpec } from "#api/types/core.v1.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { measureDiskUsage } from "#lib/linux/io.ts";
-import {
-  type Client,
-  createClient,
-  createInformer,
-  resourceReferences,
-  type RunningInformer,
-} from "#api/client/index.ts";
+import { type Client, createInformer, resourceReferences, type RunningInformer } from "#api/client/index.ts";
 import { createKubelet, type Kubelet } from "#node/kubelet/index.ts";
 import { createLinuxHost } from "#node/kubelet/io.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import { createEmbeddedHarness, type EmbeddedHarness, testImage } from "../../conformance/runtime/embedded-harness.ts";
 import { containersSkipReason } from "../../conformance/runtime/packages.ts";
-import { admin, startServer, type TestServer } from "../apiserver/harness.ts";
+import { startServer, type TestServer } from "../apiserver/harness.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
 
@@ -52,7 +46,7 @@ beforeAll(async () => {
   api = await startServer({ world });
   await api.server.ready;
   await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "default" } });
-  client = createClient({ transport: (request) => api.server.handle(request, admin), userAgent: "test" });
+  client = api.client;
   pods = createInformer({ world, client, resource: resourceReferences.pods });
   pods.start();
   runtime = harness.runtime;
