@@ -54,7 +54,7 @@ async function run(...command: readonly string[]): Promise<string> {
 
 test("the examples are formatted and type-check", async () => {
   expect(await run(bun, "fmt", "--no-script", "--check")).toBe("");
-  expect(await run(bun, "check", "--no-script", "--no-follow-imports")).toBe("");
+  expect(await run(bun, "check", "--no-script", "--project=.", "--no-follow-imports")).toBe("");
 });
 
 const { addNode, newDeployment, newNode, newPod, startCluster }: typeof import("./controllers/cluster.ts") =
