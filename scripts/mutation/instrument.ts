@@ -40,7 +40,7 @@ export async function instrument(root: string, modules: readonly string[]): Prom
   const { Instrumenter } = await import(entry);
   const sources = new Map(modules.map((name) => [name, readFileSync(join(root, name), "utf8")]));
   const { files, mutants }: StrykerResult = await new Instrumenter(silentLogger).instrument(
-    [...sources].map(([name, content]) => ({ name, content: withoutAssertions(name, content), mutate: true })),
+    [...sources].map(([name, content]) => ({ name, content: blankNonNullAssertions(name, content), mutate: true })),
     { plugins: null, excludedMutations: [], ignorers: [] },
   );
   for (const { name, content } of files) {
@@ -60,9 +60,14 @@ export async function instrument(root: string, modules: readonly string[]): Prom
   });
 }
 
-/** Replaces each non-null assertion with a space, because Stryker throws on a chain such as `a?.b!.c?.d`. */
-function withoutAssertions(name: string, source: string): string {
-  const positions = new Set<number>();
-  new Visitor({ TSNonNullExpression: ({ end }) => void positions.add(end - 1) }).visit(parseSync(name, source).program);
-  return source.replaceAll("!", (mark, position: number) => (positions.has(position) ? " " : mark));
+/** Stryker crashes on a chain such as `a?.b!.c?.d`. A space in place of each `!` keeps all positions. */
+export function blankNonNullAssertions(name: string, source: string): string {
+  const characters = source.split("");
+  const visitor = new Visitor({
+    TSNonNullExpression({ end }) {
+      characters[end - 1] = " ";
+    },
+  });
+  visitor.visit(parseSync(name, source).program);
+  return characters.join("");
 }

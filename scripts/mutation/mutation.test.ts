@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { importsAny } from "../test/imports.ts";
 import { areaNames, globsOfAreas } from "./areas.ts";
-import type { Mutant } from "./instrument.ts";
+import { blankNonNullAssertions, type Mutant } from "./instrument.ts";
 import { sampleMutants, type TestFile, testsCoveringMutant } from "./plan.ts";
 import { testMutant } from "./verdict.ts";
 
@@ -27,6 +27,10 @@ test("the baseline finds a test that reaches a command only through dynamic impo
   const command = ["src/cli/commands/cluster/user/add.ts"];
   expect(importsAny("test/integration/apiserver/kubectl.ts", command)).toBe(true);
   expect(importsAny("test/support/eventually.ts", command)).toBe(false);
+});
+
+test("the instrumenter gets a source without non-null assertions, and with every other exclamation mark", () => {
+  expect(blankNonNullAssertions("a.ts", '"…!" !== !a?.b!.c?.d!')).toBe('"…!" !== !a?.b .c?.d ');
 });
 
 test("the seed alone determines the sample of mutants", () => {
