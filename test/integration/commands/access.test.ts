@@ -1,0 +1,158 @@
+import { dataPaths } from "#app/index.ts";
+import {
+  dryRuns,
+  formats,
+  helpTranscript,
+  hoursAgo,
+  note,
+  pathOf,
+  reply,
+  run,
+  runEach,
+  transcript,
+} from "./harness.ts";
+import { add, addPod, namespaces, pods } from "./objects.ts";
+import { refusal } from "./surroundings.ts";
+
+helpTranscript("token", "member", "user", "kubeconfig");
+
+const token = { id: "t1", role: "server", expires: "", uses: 0, maxUses: 1, lastUsed: "", description: "" };
+const tokens = [
+  token,
+  { ...token, id: "t2", expires: hoursAgo(-1), uses: 2, maxUses: 0, lastUsed: hoursAgo(1), lastUsedBy: "m2" },
+  { ...token, id: "t3", expires: hoursAgo(1), expired: true, description: "old" },
+];
+
+transcript("token create sends only the given settings, and says whom the token admits", async () => {
+  const created = (more = {}) => ({ "POST /kubun/v1/tokens": { ...token, token: "kubun.ca.t1.secret", ...more } });
+  await runEach("token create", [...formats, "--uses 10000", "--uses x1", "--uses 1x", "--role admin"], created());
+  await run(
+    "token create --role worker --ttl 1h --description rack",
+    created({ role: "worker", maxUses: 0, expires: hoursAgo(-1) }),
+  );
+  await run("token create --uses 9999", created({ maxUses: 9999 }));
+});
+
+transcript("tokens are listed, and are revoked by their ID or their whole text", async () => {
+  await run("token list", { "GET /kubun/v1/tokens": [] });
+  reply({
+    "GET /kubun/v1/tokens": tokens,
+    "DELETE /kubun/v1/tokens/t2": {},
+    "POST /kubun/v1/tokens": { ...token, token: "new" },
+  });
+  await runEach("token list", formats);
+  await runEach("token delete t2", [...dryRuns, ...formats]);
+  await runEach("token delete", ["kubun.ca.t2.secret", "t9 --dry-run"]);
+  await runEach("token rotate t2", [...dryRuns, "", "--ttl 2h"]);
+});
+
+const leader = { name: "m1", role: "leader", id: "a1", address: "10.0.0.1", zone: "a", behind: 0, isActive: true };
+const voter = { name: "m2", role: "voter", id: "a2", address: "10.0.0.2", behind: 7, isActive: false, lostEntries: 3 };
+const worker = { name: "w1", role: "worker", id: "", address: "10.0.0.3" };
+
+transcript("members are listed, promoted, demoted and removed", async () => {
+  await runEach("member list", formats, { "GET /kubun/v1/members": [leader] });
+  reply({ "GET /kubun/v1/members": [leader, voter, worker] });
+  await run("member list");
+  await run("member promote m2", { "PATCH /kubun/v1/members/m2": [leader, voter, worker] });
+  await run("member demote m2", { "PATCH /kubun/v1/members/m2": [leader, { ...voter, role: "learner" }] });
+  await runEach("member remove m2", [...dryRuns, ""], { "DELETE /kubun/v1/members/m2": { role: "server" } });
+  await runEach("member remove", ["w1 -o json", "m9 --dry-run"], { "DELETE /kubun/v1/members/w1": worker });
+});
+
+transcript("member update takes NAME=ADDRESS pairs, whether or not the agent runs", async () => {
+  await run("member update m1=10.0.1.1 m2=10.0.1.2", { updateServers: true });
+  await runEach("member update", ["m1=10.0.1.1", "m1=a m2", "=m1=a", "m1="], { updateServers: false });
+});
+
+const role = (name: string, namespace = "") => ({ role: name, namespace, binding: `${name}-binding` });
+const credential = (name: string, digit: string, more = {}) => ({
+  name,
+  id: digit.repeat(16),
+  status: "active",
+  roles: [],
+  expires: "2031-01-01T00:00:00.000Z",
+  lastUsed: "",
+  source: "server",
+  issuedBy: "",
+  ...more,
+});
+const issued = (...roles: object[]) => ({
+  "POST /kubun/v1/users": { certificate: "cert", ca: "ca", expires: "2031-01-01", roles },
+  formatUserKubeconfig: "kind: Config\n",
+});
+
+transcript("user add prints a kubeconfig, and names the user's other roles", async () => {
+  await runEach("user add jane", ["", "--role view --ttl 90d -o json", "--role view --ttl 12h"], issued(role("view")));
+  await runEach("user add jane --role view --ttl", ["x1d", "1dx", "-1h", "100000d"]);
+  await run("user add jane --role view -n shop", issued(role("view", "shop"), role("edit", "shop"), role("view")));
+  reply(issued());
+  await run("user add jane --role view -n hidden", { "GET /api/v1/namespaces/hidden": refusal(403, "Forbidden") });
+  await run("user add jane --role view -n broken", { "GET /api/v1/namespaces/broken": refusal(400, "BadRequest") });
+  note("Another command creates the namespace first.");
+  await run("user add jane --role view -n shop", { "GET /api/v1/namespaces/shop": refusal(404, "NotFound") });
+  note("The server URL in a node's own kubeconfig is not passed on.");
+  await Bun.write(dataPaths(pathOf("")).node, "");
+  await run("user add jane --role view --kubeconfig $DIR/admin.kubeconfig");
+});
+
+transcript("user add warns about each way in which the user can become root", async () => {
+  reply(issued());
+  await add(namespaces, "strict", { metadata: { labels: { "pod-security.kubernetes.io/enforce": "restricted" } } });
+  await runEach("user add jane --role", [
+    "cluster-admin",
+    "edit",
+    "cluster-admin -n strict",
+    "admin -n strict",
+    "edit -n default",
+  ]);
+  await run("user add jane --role edit -n hidden", { "GET /api/v1/namespaces/hidden": refusal(403, "Forbidden") });
+  await addPod("logs", "m1", "/var/log");
+  await add(pods, "default/vpn", { spec: { hostNetwork: true, containers: [{ name: "app", image: "app" }] } });
+  for (const answer of ["n", "y", "not asked"])
+    await run("user add jane --role edit -n default", { answers: [answer] });
+});
+
+transcript("user revoke reports what it has revoked, and what remains", async () => {
+  const roles = [role("view"), role("view"), role("edit", "shop")];
+  const ci = credential("ci", "a", { roles, lastUsed: hoursAgo(1), source: "user add", issuedBy: "jane" });
+  reply({ "GET /kubun/v1/users": [ci, credential("jane", "b"), credential("jane", "c")] });
+  await runEach("user list", formats);
+  await runEach("user revoke jane", [...dryRuns, "-n shop"]);
+  await runEach("user revoke --dry-run", [
+    "joe",
+    `jane --id ${"c".repeat(12)}`,
+    `jane --id ${"c".repeat(16)}`,
+    `jane --id ${ci.id}`,
+  ]);
+
+  const lists = {
+    removedBindings: [role("edit", "shop")],
+    deletedJoinTokens: ["t1", "t2"],
+    unconfirmedNodes: ["m2"],
+    remainingBindings: [role("admin")],
+    publicBindings: [role("view")],
+    remainingCredentials: [ci],
+    failures: ["cannot delete a binding"],
+  };
+  const result = {
+    name: "jane",
+    revoked: ["b".repeat(16)],
+    ...Object.fromEntries(Object.keys(lists).map((key) => [key, []])),
+  };
+  await runEach("user revoke jane --id bbbbbbbbbbbb", formats, { "DELETE /kubun/v1/users": result });
+  await run("user revoke jane", { "DELETE /kubun/v1/users": { ...result, ...lists } });
+});
+
+transcript("kubeconfig grants system:masters only without --user", async () => {
+  reply({ issueKubeconfig: "kind: Config\n" });
+  await runEach("kubeconfig", [
+    "",
+    "--user jane",
+    "--user jane --group a --group b --server https://a",
+    "--group a",
+    "--server http://a",
+    "--server a",
+  ]);
+  await run("kubeconfig", { recordCredentials: new Error("no agent is running") });
+});
