@@ -45,7 +45,9 @@ export function transcript(title: string, play: () => Promise<void>): void {
     if (isPlaying) throw new Error("a transcript that has timed out is still running");
     await using cleanup = new AsyncDisposableStack();
     isPlaying = true;
-    cleanup.defer(() => void (isPlaying = false));
+    cleanup.defer(() => {
+      isPlaying = false;
+    });
 
     const directory = realpathSync(testDirectory());
     scene = { directory, cleanup, lines: [], replies: {}, elapsedMs: 0, interruption: new AbortController() };
@@ -175,7 +177,10 @@ export function replace<Owner extends object>(owner: Owner, name: keyof Owner, f
 
 /** Sets or unsets an environment variable until the transcript ends. */
 export function setVariable(name: string, value?: string): void {
-  const set = (to: string | undefined) => void (to === undefined ? delete process.env[name] : (process.env[name] = to));
+  const set = (to: string | undefined) => {
+    if (to === undefined) delete process.env[name];
+    else process.env[name] = to;
+  };
   scene.cleanup.adopt(process.env[name], set);
   set(value);
 }
@@ -190,7 +195,9 @@ export function hurryGlobalClock(): void {
 export function scriptProcess(): (signal: string) => void {
   const handlers = new Map<string, () => void>();
   hurryGlobalClock();
-  scene.cleanup.adopt(process.argv, (argv) => void (process.argv = argv));
+  scene.cleanup.adopt(process.argv, (argv) => {
+    process.argv = argv;
+  });
   process.argv = ["bun", "agent", "join", "m1", "--token", "secret"];
   replace(process, "on", (signal: string, handler: () => void) => handlers.set(signal, handler));
   replace(process, "exit", (code) => recordCall("exit", code));

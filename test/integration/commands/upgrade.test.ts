@@ -111,7 +111,8 @@ transcript("the same release follows the running upgrade instead of starting ano
 
 transcript("--status follows an upgrade through outages, and succeeds only if the upgrade does", async () => {
   hurryGlobalClock();
-  const [upgrading, outage] = [at("upgrading"), refusal(400, "BadRequest")];
+  const upgrading = at("upgrading");
+  const outage = refusal(400, "BadRequest");
   await runEach("upgrade --status", ["", ...dryRuns], { [status]: { nodes: [node("m1", "leader")] } });
   await run("upgrade --status --no-wait", { [status]: upgrading });
   await run("upgrade --status", {

@@ -155,7 +155,14 @@ transcript("files are replaced only with consent, and the node's answer is not t
 
   let printed = "";
   nodeAnswers({ stderr: "x".repeat(3000) });
-  await run("volume import new $DIR/a.tar", { ...mounts, io: { error: (text) => void (printed += text) } });
+  await run("volume import new $DIR/a.tar", {
+    ...mounts,
+    io: {
+      error: (text) => {
+        printed += text;
+      },
+    },
+  });
   expect(printed).toBe(`Warning: ${"x".repeat(2000)}\n`);
 });
 
