@@ -68,6 +68,7 @@ transcript("backup schedule changes only the settings that it is given", async (
     "'0 0 31 2 *'",
     "--keep-last 0",
     "--copies 0",
+    "--to ftp://x --dry-run",
     "--timeout 0s",
     "--timeout soon",
     "--hook-budget 169h",
@@ -82,6 +83,17 @@ transcript("backup schedule changes only the settings that it is given", async (
     "--name second --to node:m2:/mnt '@every 15m'",
     "--name second -o json",
   ]);
+});
+
+transcript("a dry run of backup schedule names the backups that a shorter retention would delete", async () => {
+  await addNodes();
+  setVariable("RESTIC_PASSWORD", "given");
+  await add(backupSchedules, "default", {
+    spec: { schedule: "@daily", target, keep: { daily: 0, weekly: 0, monthly: 0 } },
+  });
+  for (const age of [1, 2, 3]) await addBackup(`b${age}`, age, {}, { scheduleName: "default" });
+  await addBackup("manual", 4);
+  await runEach("backup schedule --dry-run --keep-last", ["3", "2", "1", "1 --suspend", "1 --to node:m2:/other"]);
 });
 
 transcript("a directory belongs to this machine's node, and credentials go into the target's Secret", async () => {

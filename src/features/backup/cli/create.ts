@@ -33,7 +33,9 @@ export const backupCreateCommand = syntax.runs("non-destructive", createBackup);
 /** Returns the exit code. */
 async function createBackup(io: Io, options: Options): Promise<number> {
   const { client } = await openSession(io, options);
-  const spec = { target: await prepareBackupTarget(io, client, options), ...(options.recreate && { recreate: true }) };
+  const { target, saveSecret } = await prepareBackupTarget(io, client, options);
+  await saveSecret();
+  const spec = { target, ...(options.recreate && { recreate: true }) };
   const name = backupNameAt("backup", Date.now());
   const created =
     (await ignoreAlreadyExists(client.create(backups, { metadata: { name }, spec }))) ??

@@ -1,9 +1,10 @@
-import { undefinedIfNotFound } from "#api/client/index.ts";
+import { type Client, undefinedIfNotFound } from "#api/client/index.ts";
 import { nextScheduleTimeMs, parseSchedule } from "#api/index.ts";
 import { openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, parseIntegerFlag, type Plan, UsageError } from "#cli/index.ts";
-import { suspendedByRestoreAnnotation } from "../api/backups.ts";
-import { backupSchedules } from "../api/kinds/backup.ts";
+import { finishedBackups, suspendedByRestoreAnnotation } from "../api/backups.ts";
+import { backups, type BackupSchedule, backupSchedules } from "../api/kinds/backup.ts";
+import { expiredBackups } from "../api/retention.ts";
 import { formatSchedules } from "./backups.ts";
 import { prepareBackupTarget, targetFlags } from "./target.ts";
 
@@ -54,24 +55,24 @@ async function planSchedule(io: Io, cron: string | undefined, options: Options):
   );
   const { client } = await openSession(io, options);
   const before = await undefinedIfNotFound(client.get(backupSchedules, { name }));
-  const settings = { schedule: cron ?? before?.spec.schedule ?? nightly, keep, suspend };
+  const { target, saveSecret } = await prepareBackupTarget(io, client, options, before?.spec.target);
+  const spec = { schedule: cron ?? before?.spec.schedule ?? nightly, keep, suspend, target };
   return {
     interaction: "quiet",
-    describe() {
-      const retention = Object.entries(keep)
-        .map(([period, count]) => `--keep-${period} ${count}`)
-        .join(" ");
-      const effect = suspend
-        ? "It is suspended"
-        : `It runs at "${settings.schedule}", and deletes the backups outside its retention${retention && ` (now ${retention})`}`;
-      return {
-        text: `This ${before ? "changes" : "creates"} the schedule ${name}. ${effect}.\n`,
-        data: { name, ...settings },
-      };
+    async describe() {
+      const effect = suspend ? "It is suspended" : `It backs up to ${target.location} at "${spec.schedule}"`;
+      const expired = suspend
+        ? []
+        : await findExpiredBackups(client, name, { ...spec, keep: { ...before?.spec.keep, ...keep } });
+      const deletions =
+        expired.length === 0
+          ? ""
+          : `These backups expire, unless one has a volume's newest copy: ${expired.join(", ")}.\n`;
+      const text = `This ${before ? "changes" : "creates"} the schedule ${name}. ${effect}.\n${deletions}`;
+      return { text, data: { name, ...spec, expired } };
     },
     async apply(print) {
-      const target = await prepareBackupTarget(io, client, options, before?.spec.target);
-      const spec = { ...settings, target };
+      await saveSecret();
       const schedule = before
         ? await client.patch(
             backupSchedules,
@@ -86,4 +87,13 @@ async function planSchedule(io: Io, cron: string | undefined, options: Options):
         io.out('The first backup starts now. "agent backup list" shows it, and "agent status" reports any failure.\n');
     },
   };
+}
+
+/** Returns the names of the schedule's backups that fall outside its retention policy. */
+async function findExpiredBackups(client: Client, name: string, spec: BackupSchedule["spec"]) {
+  const own = finishedBackups((await client.list(backups, {})).items).filter(
+    (each) => each.spec.scheduleName === name && each.spec.target.location === spec.target.location,
+  );
+  const expired = expiredBackups(own, spec.keep, { volumeNames: new Set(), inUse: new Set() });
+  return expired.map((each) => each.metadata.name);
 }

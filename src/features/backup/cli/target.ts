@@ -104,16 +104,16 @@ export const secretDataOf = (password: string, credentials: ParsedTarget["creden
 });
 
 /**
- * Writes the target's Secret and returns the target. Without `--to`, the target defaults to `usual`, then to the target
- * that the cluster already uses, then to `nodes`. All targets share one password, unless the user provides a different
- * password for a new target.
+ * Returns the target, and a function that writes its Secret. Without `--to`, the target defaults to `usual`, then to the
+ * target that the cluster already uses, then to `nodes`. All targets share one password, unless the user provides a
+ * different password for a new target.
  */
 export async function prepareBackupTarget(
   io: Io,
   client: Client,
   options: TargetOptions,
   usual?: BackupTarget,
-): Promise<BackupTarget> {
+): Promise<{ readonly target: BackupTarget; readonly saveSecret: () => Promise<void> }> {
   const [made, schedules] = await Promise.all([client.list(backups, {}), client.list(backupSchedules, {})]);
   const usable = finishedBackups(made.items).filter(({ status }) => status!.phase !== "Failed");
   const known = [...schedules.items, ...usable].map(({ spec }) => spec.target);
@@ -178,23 +178,26 @@ export async function prepareBackupTarget(
     metadata: { ...present?.metadata, namespace, name },
     data: { ...present?.data, ...secretDataOf(password, credentials) },
   };
-  await (present
-    ? client.update(resourceReferences.secrets, secret)
-    : client.create(resourceReferences.secrets, secret));
-  // The user may not have saved the password that a failed attempt printed, so keep printing the password until a
-  // backup has succeeded.
-  if (chosen === undefined || (given === undefined && known.length === 0)) {
-    io.error(
-      `Your backups are encrypted with this password. Store it outside the cluster: you cannot restore without it.\n\n  ${atob(password)}\n\n`,
-    );
-  }
-  return {
+  const saveSecret = async () => {
+    await (present
+      ? client.update(resourceReferences.secrets, secret)
+      : client.create(resourceReferences.secrets, secret));
+    // The user may not have saved the password that a failed attempt printed, so keep printing the password until a
+    // backup has succeeded.
+    if (chosen === undefined || (given === undefined && known.length === 0)) {
+      io.error(
+        `Your backups are encrypted with this password. Store it outside the cluster: you cannot restore without it.\n\n  ${atob(password)}\n\n`,
+      );
+    }
+  };
+  const target = {
     location,
     secretName: name,
     ...(copies !== undefined && { copies }),
     ...(hookBudgetSeconds && { hookBudgetSeconds }),
     ...(timeoutSeconds && { timeoutSeconds }),
   };
+  return { target, saveSecret };
 }
 
 /** Returns seconds, or undefined if the flag is absent. */

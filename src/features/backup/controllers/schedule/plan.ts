@@ -1,26 +1,21 @@
 /** Decides which backups a BackupSchedule creates, verifies and deletes next. Pure. */
 import { formatTime, nextScheduleTimeMs, parseSchedule, parseTime } from "#api/index.ts";
-import { dueAtMs, overdueAtMs, applyRetentionPolicy } from "#lib/base/index.ts";
+import { dueAtMs, overdueAtMs } from "#lib/base/index.ts";
 import {
   compareBackups,
   finishedBackups,
   isBackupFinished,
-  isBackupLost,
   isInFuture,
   isVerificationPending,
-  latestVolumeCopies,
   backupTimeOf,
 } from "../../api/backups.ts";
 import type { Backup, BackupSchedule, BackupScheduleStatus } from "../../api/kinds/backup.ts";
+import { expiredBackups, type RetentionExceptions } from "../../api/retention.ts";
 
-export interface BackupScheduleInput {
+export interface BackupScheduleInput extends RetentionExceptions {
   readonly schedule: BackupSchedule;
   /** Backups created by this schedule. */
   readonly backups: readonly Backup[];
-  /** Existing volumes. The newest copy of each is kept regardless of the retention policy. */
-  readonly volumeNames: ReadonlySet<string>;
-  /** Backups that a restore is reading. */
-  readonly inUse: ReadonlySet<string>;
   readonly nowMs: number;
 }
 
@@ -94,7 +89,7 @@ export function planBackupSchedule(input: BackupScheduleInput): BackupSchedulePl
     nowMs - (parseTime(known.lastVerificationTime) ?? 0) >= (spec.verificationIntervalDays ?? 7) * dayMs;
   const verify =
     isVerificationDue && !ended.some(isVerificationPending) && !newest?.status!.verification ? newest : undefined;
-  return { status, isDue, verify, discard: expiredOf(ended, input) };
+  return { status, isDue, verify, discard: expiredBackups(ended, spec.keep, input) };
 }
 
 function retryTimeOf(
@@ -115,28 +110,3 @@ const latest = (times: readonly (string | undefined)[]): string | undefined =>
     .filter((time) => time !== undefined)
     .sort()
     .at(-1);
-
-/**
- * Returns the backups to delete. A complete backup can be displaced only by another complete backup. The retention
- * policy is applied separately to the incomplete backups made since the last complete backup.
- */
-function expiredOf(ended: readonly Backup[], { schedule, volumeNames, inUse }: BackupScheduleInput): readonly Backup[] {
-  const { last = 3, daily = 7, weekly = 4, monthly = 6 } = schedule.spec.keep ?? {};
-  const timeMsOf = (backup: Backup) => parseTime(backupTimeOf(backup))!;
-  const keep = { last, calendar: { daily, weekly, monthly, timeMsOf } };
-  const withPhase = (all: readonly Backup[], phase: string) => all.filter(({ status }) => status!.phase === phase);
-  const complete = withPhase(ended, "Completed");
-  // A lost backup never displaces an intact backup. It is still retained as usual, because its disk may come back.
-  const intact = complete.filter((each) => !isBackupLost(each));
-  const sinceComplete = intact.length === 0 ? ended : ended.slice(0, ended.indexOf(intact[0]!));
-  const newestWith = (name: string) => ended.find(({ status }) => status!.volumes?.some((each) => each.name === name));
-  const kept = new Set([
-    ...applyRetentionPolicy(complete, keep),
-    ...applyRetentionPolicy(intact, keep),
-    ...Array.from(volumeNames, newestWith),
-    ...applyRetentionPolicy(withPhase(sinceComplete, "PartiallyFailed"), keep),
-    ...withPhase(sinceComplete, "Failed").slice(0, 1),
-    ...[...latestVolumeCopies(ended)].flatMap(([name, { backup }]) => (volumeNames.has(name) ? [backup] : [])),
-  ]);
-  return ended.filter((each) => !kept.has(each) && !inUse.has(each.metadata.name) && !isVerificationPending(each));
-}
