@@ -161,3 +161,8 @@ transcript("--empty lets pods start without a host path that waits for its backu
   await run("volume restore m1:/a --empty");
   await runEach("volume restore m1:/b --empty", [...dryRuns, "", ""]);
 });
+
+transcript("a claim can be named as volume list prints it", async () => {
+  await addVolumes();
+  await runEach("volume", ["move default/db -n other --dry-run", "restore default/db -n other --empty --dry-run"]);
+});

@@ -15,7 +15,7 @@ import {
   usesVolume,
 } from "#api/index.ts";
 import type { PersistentVolume, PersistentVolumeClaim } from "#api/types/core.v1.ts";
-import { localVolumeOf } from "#cli/commands/index.ts";
+import { localVolumeOf, parseClaimName } from "#cli/commands/index.ts";
 import { awaitStoppedPods, checkNodeIsReady, openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, type Plan, UsageError } from "#cli/index.ts";
 import { backupRules, savedPathAnnotation } from "#features/backup/api/index.ts";
@@ -60,20 +60,21 @@ const {
 } = resourceReferences;
 const merge = { type: "merge" } as const;
 
-async function planRestore(io: Io, claimName: string, options: Options): Promise<Plan> {
+async function planRestore(io: Io, argument: string, options: Options): Promise<Plan> {
   if ([options.backup, options.directory, options.empty].filter(Boolean).length > 1) {
     throw new UsageError("specify only one of --backup NAME, --directory NODE/DIRECTORY and --empty");
   }
   if (options.directory === undefined && !options.empty)
-    return planSourceRestore(io, claimName, options.backup, options);
+    return planSourceRestore(io, argument, options.backup, options);
   if (options.path !== undefined) throw new UsageError("--path restores from a backup; omit --directory and --empty");
   if (options.directory !== undefined && options.node !== undefined)
     throw new UsageError("--directory already specifies the node; omit --node");
-  const { client, namespace } = await openSession(io, options);
+  const { client, namespace: usualNamespace } = await openSession(io, options);
   const hostPathPlan =
-    options.empty && (await planEmptyHostPath(client, backupSourceIdOf(claimName, namespace, options)));
+    options.empty && (await planEmptyHostPath(client, backupSourceIdOf(argument, usualNamespace, options)));
   if (hostPathPlan) return hostPathPlan;
 
+  const { namespace, name: claimName } = parseClaimName(argument, usualNamespace);
   const surveyed = await readVolumeOverview(client);
   const claim = await undefinedIfNotFound(client.get(claimResource, { namespace, name: claimName }));
   const volume = claim && (await localVolumeOf(client, claim));

@@ -18,3 +18,9 @@ export async function localVolumeOf(
     `the claim ${claim.metadata.name} has no local volume: it is bound to ${name}. If it is backed up, "agent backup restore --claim ${claim.metadata.name} --as NAME" restores a copy`,
   );
 }
+
+/** Parses `NAME`, or `NAMESPACE/NAME` as `agent volume list` prints it. */
+export function parseClaimName(argument: string, usualNamespace: string): { namespace: string; name: string } {
+  const [, namespace = usualNamespace, name = argument] = /^([a-z0-9-]+)\/(.+)$/.exec(argument) ?? [];
+  return { namespace, name };
+}

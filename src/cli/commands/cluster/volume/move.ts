@@ -8,7 +8,7 @@ import type { Plan } from "#cli/program/plan.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
 import { startVolumeMove } from "#cluster/membership/index.ts";
-import { localVolumeOf } from "./local-volume.ts";
+import { localVolumeOf, parseClaimName } from "./local-volume.ts";
 
 const syntax = defineCommand(
   "move <claim>",
@@ -28,7 +28,7 @@ export const volumeMoveCommand = syntax.plans(planMove);
 
 async function planMove(io: Io, claimName: string, options: Options): Promise<Plan> {
   const { client, namespace } = await openSession(io, options);
-  const claim = await client.get(resourceReferences.persistentVolumeClaims, { namespace, name: claimName });
+  const claim = await client.get(resourceReferences.persistentVolumeClaims, parseClaimName(claimName, namespace));
   const volume = await localVolumeOf(client, claim);
   if (volume === undefined)
     throw new UsageError(`the claim ${claimName} has no volume yet, so there is nothing to move`);
