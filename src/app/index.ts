@@ -106,9 +106,8 @@ export async function acceptLostWrites(dataDirectory: string) {
   return losses && { losses, evidence: paths.lostWrites };
 }
 
-/** Throws ConfigError if an agent is running in this data directory. */
-export async function assertNodeIsStopped(dataDirectory: string): Promise<void> {
-  return (await import("./maintenance/reset.ts")).assertNodeIsStopped(dataDirectory);
+export async function checkReset(dataDirectory: string) {
+  return (await import("./maintenance/reset.ts")).checkReset(dataDirectory);
 }
 
 export async function resetNode(options: ResetOptions): Promise<ResetOutcome> {

@@ -94,8 +94,11 @@ export async function resetNode(options: ResetOptions): Promise<ResetOutcome> {
   return { hadNode, isChanged: hadNode || doomed.length > 0 || wasRecorded, left };
 }
 
-export const assertNodeIsStopped = (dataDirectory: string): Promise<void> =>
-  assertAgentNotRunning(dataPaths(dataDirectory));
+/** Returns whether the directory holds a node. Throws ConfigError if its agent is running. */
+export async function checkReset(dataDirectory: string): Promise<{ readonly hasNode: boolean }> {
+  await assertAgentNotRunning(dataPaths(dataDirectory));
+  return { hasNode: hasNodeStateFiles(dataDirectory) };
+}
 
 /** A copy that remains after a move names the same containers, devices and sockets as the node that now uses them. */
 function isLeftoverCopy({ root }: DataPaths, { lastDataDir = root, nodeName, cluster }: NodeFile): boolean {

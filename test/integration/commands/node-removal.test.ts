@@ -23,7 +23,7 @@ const removing = ({ onStep }: { onStep: (step: string) => void }) => {
 transcript("stop says how to start the node again", () => run("stop --data-dir /srv", { stopNode: "m1" }));
 
 transcript("reset keeps volumes unless told otherwise, and says what it has left", async () => {
-  reply({ ...userData, resetNode: removing });
+  reply({ ...userData, checkReset: { hasNode: true }, resetNode: removing });
   await runEach("reset", [
     "",
     "--dry-run -o json",
@@ -32,11 +32,11 @@ transcript("reset keeps volumes unless told otherwise, and says what it has left
     "--yes --delete-volumes -o json",
     "--yes --keep-data --delete-volumes",
   ]);
-  await run("reset --yes", { assertNodeIsStopped: new Error("the agent is running") });
+  await run("reset --yes", { checkReset: new Error("the agent is running") });
 });
 
 transcript("reset says so if the directory holds no node", async () => {
-  reply({ findUserData: [] });
+  reply({ findUserData: [], checkReset: { hasNode: false } });
   await runEach("reset", ["--yes", "--data-dir $DIR/none", "--data-dir $DIR/none --dry-run"], {
     resetNode: { left: [] },
   });

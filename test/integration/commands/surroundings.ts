@@ -12,7 +12,7 @@ const exportsOf = <Module extends object, Name extends keyof Module>(
 ): { module: Pick<Module, Name>; names: Name[] } => ({ module, names });
 
 export const scriptedExports = [
-  exportsOf(app, "startNode", "rejoinIfNeeded", "recordLastFailure", "assertNodeIsStopped", "resetNode"),
+  exportsOf(app, "startNode", "rejoinIfNeeded", "recordLastFailure", "checkReset", "resetNode"),
   exportsOf(app, "planRestore", "restoreNode", "recoverNode", "acceptLostWrites", "updateServers"),
   exportsOf(app, "issueKubeconfig", "formatUserKubeconfig", "readNodeFile", "resolveConfig"),
   exportsOf(await app.loadInstallModule(), "checkCanInstall", "planInstallation", "install"),

@@ -41,7 +41,7 @@ async function planRecovery(io: Io, options: Options & Consent): Promise<Plan> {
     describe() {
       const { isDecided: _, ...data } = found;
       const nodes =
-        asksForNodes || found.nodes.length === 0
+        found.nodes.length === 0
           ? ""
           : `${formatNodes(found.nodes)}Pass --exclude NODE for each node that will not return.\n`;
       const state = found.damage ? describeDamage(found) : describeLostQuorum(found);

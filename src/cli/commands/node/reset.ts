@@ -1,7 +1,7 @@
 /** `agent reset`: stops the node's containers and removes its mounts, devices, rules and state. */
 import { existsSync } from "node:fs";
 import { relative, resolve } from "node:path";
-import { assertNodeIsStopped, defaultDataDirectory, type NodeComposition, resetNode } from "#app/index.ts";
+import { checkReset, defaultDataDirectory, type NodeComposition, resetNode } from "#app/index.ts";
 import { UsageError } from "../../errors.ts";
 import type { Plan, Report } from "../../program/plan.ts";
 import { type CommandDefinition, dataDirFlag, defineCommand, type OptionsOf } from "../../program/syntax.ts";
@@ -33,25 +33,29 @@ export interface RemovalOptions {
 
 async function planReset(io: Io, composition: NodeComposition, options: Options): Promise<Plan> {
   const dataDirectory = resolve(options.dataDir ?? defaultDataDirectory());
-  await assertNodeIsStopped(dataDirectory);
+  const { hasNode } = await checkReset(dataDirectory);
   return {
     interaction: existsSync(dataDirectory) ? "confirm" : "quiet",
-    describe: () => describeReset(io, dataDirectory, options),
+    describe: () => describeReset(io, { dataDirectory, hasNode }, options),
     apply: async (print) => print(await reset(io, composition, dataDirectory, options)),
   };
 }
 
 /** Describes what `reset` or `uninstall` will delete. */
-export async function describeReset(io: Io, dataDirectory: string, options: RemovalOptions): Promise<Report> {
+export async function describeReset(
+  io: Io,
+  { dataDirectory, hasNode }: { readonly dataDirectory: string; readonly hasNode: boolean },
+  options: RemovalOptions,
+): Promise<Report> {
   const { keepData = false, deleteVolumes } = options;
   if (keepData && deleteVolumes)
     throw new UsageError("--keep-data and --delete-volumes contradict each other; use only one");
   const deleted = deleteVolumes ? await measureUserData(io, dataDirectory) : [];
   const state = keepData ? "" : ", and deletes its images, its keys and its copy of the cluster's state";
   const volumes = deleteVolumes || keepData ? "" : " Volumes and backups are kept.";
-  const summary = existsSync(dataDirectory)
+  const summary = hasNode
     ? `This stops all containers of the node in ${dataDirectory}${state}.${volumes}\n`
-    : `${dataDirectory} does not exist.\n`;
+    : `${dataDirectory} holds no node. This removes only what a former node has left there.${volumes}\n`;
   return { text: describeDeletedData(deleted) + summary, data: { dataDirectory, keepData, deleted } };
 }
 

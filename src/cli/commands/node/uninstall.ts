@@ -38,7 +38,7 @@ async function planUninstall(io: Io, { cleanup }: NodeComposition, options: Opti
   return {
     interaction: "confirm",
     async describe() {
-      const { text, data } = await describeReset(io, dataDirectory, options);
+      const { text, data } = await describeReset(io, { dataDirectory, hasNode: true }, options);
       return { text: `${text}The service and ${binary} will be removed.\n`, data: { ...data, binary } };
     },
     async apply(print) {

@@ -13,7 +13,7 @@ export const projectFlags = defineFlags()
   .with(
     unsupportedFlags({
       "--ansi <when>": "set NO_COLOR=1 to turn colors off",
-      "--dry-run": 'put it after "up" or "rollback"',
+      "--dry-run": 'put it after "up", "rollback", "env set" or "env unset"',
       "--all-resources | --compatibility | --parallel <number>": "omit it",
     }),
   )
