@@ -1,0 +1,166 @@
+import { expect, test } from "bun:test";
+import { localVolumeAnnotations } from "#api/index.ts";
+import { backedUp, backupOf, copiesOn, livePod, liveVolume } from "#test/support/backup-objects.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
+import * as api from "./backups.ts";
+import type { Backup, BackupStatus } from "./index.ts";
+import { planVolumeRestore } from "./volume-restore.ts";
+
+const parts = { state: copiesOn("state", "m2", "m3"), volumes: [backedUp("db"), backedUp("wiki")] };
+const repositories = (name: string, ...hosts: string[]) =>
+  hosts.map((host) => ({ location: `node:${host}`, name, error: "down" }));
+const namesOf = (all: readonly Backup[]) => all.map(({ metadata }) => metadata.name);
+
+test("the names in stored objects and repositories are stable", () => {
+  expect(Object.fromEntries(Object.entries(api).filter(([, value]) => typeof value !== "function"))).toMatchSnapshot();
+});
+
+test.each<[string[] | undefined, string, number]>([
+  [undefined, "", 0],
+  [["sequences=1", "sequence=12"], "12", 12],
+  [["sequence=x"], "x", 0],
+])("the tags %j have the sequence %p", (tags, text, sequence) => {
+  const snapshot = { id: "", time: "", tags };
+  expect([api.snapshotTagOf(snapshot, "sequence"), api.snapshotSequenceOf(snapshot)]).toEqual([text, sequence]);
+});
+
+test.each([
+  ["node:m1", { nodeName: "m1" }],
+  ["node:m1:/a:b", { nodeName: "m1", directory: "/a:b" }],
+  ["sftp:node:/a", undefined],
+  ["node:m1:", undefined],
+])("the host of %s is %j", (location, host) => {
+  expect<unknown>(api.repositoryHostOf(location)).toStrictEqual(host);
+});
+
+test.each([
+  ["/disk//", "/disk/m1"],
+  ["b2:bucket:", "b2:bucket:m1"],
+  ["s3:https://host/a", "s3:https://host/a/m1"],
+])("%s holds %s", (location, url) => {
+  expect(api.repositoryUrl(location, "m1")).toBe(url);
+});
+
+test.each<[string, object, boolean]>([
+  ["nothing", {}, false],
+  ["before it reached a repository", { error: "failed" }, true],
+  [
+    "one copy of each part",
+    { error: "failed", failedRepositories: [...repositories("m1", "m2"), ...repositories("_cluster", "m3")] },
+    false,
+  ],
+  ["all copies of a part", { error: "failed", failedRepositories: repositories("m1", "m2", "m3") }, true],
+])("judges the damage if a verification fails %s", (_, result, isDamaged) => {
+  expect(api.isBackupDamaged(backupOf(1, { ...parts, verification: { request: "1", time: "", ...result } }))).toBe(
+    isDamaged,
+  );
+});
+
+test.each<[ReturnType<typeof api.backupStateOf>, Backup]>([
+  ["Deleting", backupOf(1, parts, { discard: true })],
+  ["Waiting", { ...backupOf(1), status: undefined }],
+  ["Completed", backupOf(1, parts)],
+  ["CopyLost", backupOf(1, { ...parts, lostCopies: [...copiesOn("db", "m2"), ...copiesOn("wiki", "m3")] })],
+  ["Lost", backupOf(1, { ...parts, lostCopies: copiesOn("wiki", "m2", "m3") })],
+  ["Failed", backupOf(1, { ...parts, phase: "Failed", lostCopies: parts.state })],
+])("shows the state %s", (state, backup) => {
+  expect([api.backupStateOf(backup), api.isBackupDamaged(backup)]).toEqual([state, false]);
+});
+
+test("only a usable backup after a loss makes up for it", () => {
+  const lost = (sequence: number, lostAtSequence: number) =>
+    backupOf(sequence, { lostCopies: parts.state, lostAtSequence });
+  expect(
+    namesOf(
+      api.backupsWithLostCopies([
+        lost(1, 2),
+        lost(2, 3),
+        backupOf(3, { lostAtSequence: 3 }),
+        backupOf(4, { phase: "Failed" }),
+      ]),
+    ),
+  ).toEqual(["b2"]);
+});
+
+test.each<[string, Partial<BackupStatus>, string]>([
+  ["has one copy left", { lostCopies: copiesOn("wiki", "m2") }, "b2"],
+  ["has more volumes", { volumes: [backedUp("other"), ...parts.volumes] }, "b2"],
+  [
+    "has one readable copy",
+    { uncheckedRepositories: [...repositories("m1", "m2"), ...repositories("m4", "m3")] },
+    "b2",
+  ],
+  ["has lost a volume", { lostCopies: copiesOn("wiki", "m2", "m3") }, "b1"],
+  [
+    "cannot read a volume's last copy",
+    { lostCopies: copiesOn("wiki", "m2"), uncheckedRepositories: repositories("m1", "m4", "m3") },
+    "b1",
+  ],
+])("chooses the backup for a group of volumes if the newest %s", (_, status, name) => {
+  expect(
+    api.newestBackupOf([backupOf(1, parts), backupOf(2, { ...parts, ...status })], ["db", "wiki"])?.metadata.name,
+  ).toBe(name);
+});
+
+test("a name that is taken gets the next free suffix", () => {
+  const taken = ["daily-19700101-000001", "daily-19700101-000001-2"].map((name) => ({
+    ...backupOf(1),
+    metadata: namespacedMeta({ name }),
+  }));
+  expect(api.newBackupName("daily", 1_000, taken)).toBe("daily-19700101-000001-3");
+});
+
+test("tolerates five minutes of clock skew", () => {
+  expect([0, -1].map((nowMs) => api.isInFuture("1970-01-01T00:05:00Z", nowMs))).toEqual([false, true]);
+});
+
+test.each([
+  ["10h20m30s", 37_230_000],
+  ["1h", 3_600_000],
+  ["0s", 0],
+  ["", undefined],
+  ["-5m", undefined],
+  ["5ms", undefined],
+])("the failover delay %p is %p ms", (text, ms) => {
+  expect<unknown>(
+    api.failoverAfterMs({
+      metadata: namespacedMeta({ annotations: { [localVolumeAnnotations.failoverAfter]: text } }),
+      spec: {},
+    }),
+  ).toBe(ms);
+});
+
+test("recognizes the warning about an object that was not restored", () => {
+  expect(
+    [api.notRestoredWarning("Pod web", "denied"), "the path /a was not restored: gone"].map(api.isNotRestoredWarning),
+  ).toEqual([true, false]);
+});
+
+test("a volume takes the other volumes of its pods along only to another node", () => {
+  const volume = liveVolume("new");
+  const pods = [
+    livePod("owned", ["new", "wiki", "cache"], { metadata: { ownerReferences: [{ controller: true }] } }),
+    livePod("waiting", ["new"], { status: { phase: "Pending" } }),
+    livePod("running", ["new"]),
+  ];
+  const input = {
+    volume,
+    backup: backupOf(1, parts),
+    source: "db",
+    volumes: [volume, liveVolume("wiki"), liveVolume("cache")],
+    pods,
+  };
+  const own = { source: "db", volumeName: "new", claimUid: "claim-new" };
+  expect(planVolumeRestore({ ...input, changesNode: false })).toEqual({
+    replaced: [volume],
+    wanted: [own],
+    unsaved: undefined,
+    barePod: pods[2],
+  });
+  expect(planVolumeRestore({ ...input, changesNode: true })).toEqual({
+    replaced: input.volumes,
+    wanted: [own, { source: "wiki", volumeName: "wiki" }, { source: "cache", volumeName: "cache" }],
+    unsaved: liveVolume("cache"),
+    barePod: pods[1],
+  });
+});
