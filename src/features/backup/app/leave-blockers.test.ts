@@ -1,8 +1,9 @@
 import { expect, test } from "bun:test";
 import type { Pod } from "#api/types/core.v1.ts";
+import { backupOf, liveNode, livePod, liveVolume } from "#test/support/backup-objects.ts";
 import { asCreated, liveMeta, namespacedMeta } from "#test/support/live-objects.ts";
 import { type Backup, type BackupSchedule, type BackupStatus, newBackupRule } from "../api/index.ts";
-import { type BackupLeaveInput, leaveBlockersOf } from "./leave-blockers.ts";
+import { type BackupLeaveInput, findLeaveBlockers, leaveBlockersOf } from "./leave-blockers.ts";
 
 const copy = (location: string) => ({ location, snapshotId: "1" });
 const backupAt = (locations: readonly string[], status: Partial<BackupStatus> = {}) => ({
@@ -57,4 +58,27 @@ test.each<[string, Partial<BackupLeaveInput>, string[]]>([
     ...input,
   });
   expect(blockers.map(({ what }) => what)).toEqual(named.map((text) => expect.stringContaining(text)));
+});
+
+test("names a remedy for each blocker, and ignores what is failed, lost or reported elsewhere", async () => {
+  const stored: Record<string, readonly object[]> = {
+    backups: [
+      backupOf(1, { state: [copy("node:m1"), copy("s3:bucket")], objects: [copy("node:gone")] }),
+      backupOf(2, { state: [copy("node:m2")], objects: [copy("node:m1")] }),
+      backupOf(3, { phase: "Failed", state: [copy("node:m1")] }),
+      backupOf(4, { phase: "Running" }),
+    ],
+    backupschedules: scheduleAt("node:m1:/disk").schedules,
+    backuprules: [],
+  };
+  const client = { list: async ({ plural }: { plural: string }) => ({ items: stored[plural] }) };
+  const hostPath = (name: string, spec = {}) =>
+    liveVolume(name, { spec: { csi: undefined, hostPath: { path: `/${name}` }, ...spec } });
+  const input = {
+    nodeName: "m1",
+    nodes: [liveNode("m1"), liveNode("m2")],
+    volumes: [hostPath("pinned"), hostPath("unpinned", { nodeAffinity: undefined })],
+    pods: [writer("DaemonSet"), livePod("bare", ["/srv/db", "nfs/a", "pinned", "unpinned"])],
+  };
+  expect(await findLeaveBlockers(client as never, input as never)).toMatchSnapshot();
 });
