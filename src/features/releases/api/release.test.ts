@@ -1,0 +1,43 @@
+import { expect, mock, test } from "bun:test";
+import { defaultRollbackTarget, expiredReleases, type Release } from "./release.ts";
+import { applyConfirmedRollback } from "./rollback-plan.ts";
+
+type Entry = Release["status"] | Partial<Release>;
+const releaseOf = (entry: Entry, index: number): Release => ({
+  number: index + 1,
+  time: "",
+  user: "",
+  status: "Succeeded",
+  changes: [],
+  configNames: [],
+  ...(typeof entry === "string" ? { status: entry } : entry),
+});
+
+test.each<[Entry[], number | undefined, number[]]>([
+  [[], undefined, []],
+  [["Succeeded"], undefined, []],
+  [["Succeeded", "Applied", "Failed", "Succeeded"], 2, [1, 3]],
+  [["Succeeded", "Succeeded", "Applied", "Failed", "Interrupted"], 3, [1, 4]],
+  [["Succeeded", "Succeeded", "Failed", { rollbackTo: 2, sameAs: 2 }], 1, [2, 3]],
+  [["Applied", "Applied", "Applied", { rollbackTo: 2, status: "Failed" }], 2, [1]],
+])("after %j, a rollback restores %p, and a limit of one deletes %j", (entries, target, expired) => {
+  const history = entries.map(releaseOf);
+  expect([defaultRollbackTarget(history)?.number, expiredReleases(history, 1).map(({ number }) => number)]).toEqual([
+    target,
+    expired,
+  ]);
+});
+
+test("a rollback is applied only if the user has confirmed all of its risks", async () => {
+  const apply = mock(async () => undefined);
+  const planOf = (...names: string[]) => ({
+    target: releaseOf({}, 0),
+    changes: [],
+    notRerun: [],
+    apply,
+    risks: names.map((name) => ({ type: "image" as const, name, items: [] })),
+  });
+  await expect(applyConfirmedRollback(planOf("a", "b"), planOf("a"))).rejects.toThrow("start the rollback again");
+  await applyConfirmedRollback(planOf("b"), planOf("a", "b"));
+  expect(apply).toHaveBeenCalledTimes(1);
+});
