@@ -11,7 +11,6 @@ import {
   mergePatch,
   pod,
   defaultPodsPath,
-  serviceAccount,
 } from "../integration/apiserver/fixtures.ts";
 import { type TestResponse, startServer, type TestServer } from "../integration/apiserver/harness.ts";
 
@@ -233,8 +232,7 @@ describe("quotas and defaults", () => {
   });
 
   test("an unsatisfiable LimitRange can be deleted", async () => {
-    await using api = await startServer();
-    await must(api, "POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
+    await using api = await startServer({ admitsPods: true });
     const ranges = "/api/v1/namespaces/default/limitranges";
     const limits = [{ type: "Container", min: { cpu: "1000" }, max: { cpu: "1000" } }];
     await must(api, "POST", ranges, { metadata: { name: "none" }, spec: { limits } });
@@ -245,8 +243,7 @@ describe("quotas and defaults", () => {
   });
 
   test("a misconfigured default PriorityClass can be deleted", async () => {
-    await using api = await startServer();
-    await must(api, "POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
+    await using api = await startServer({ admitsPods: true });
     const classes = "/apis/scheduling.k8s.io/v1/priorityclasses";
     await must(api, "POST", classes, { metadata: { name: "low" }, value: -1_000_000, globalDefault: true });
     expect((await must(api, "POST", defaultPodsPath, pod("x"))).body.spec.priority).toBe(-1_000_000);

@@ -103,8 +103,7 @@ describe("authorization", () => {
   });
 
   test("the scheduler can bind pods and cannot read secrets", async () => {
-    await using api = await startServer();
-    await api.call("POST", accounts, serviceAccount);
+    await using api = await startServer({ admitsPods: true });
     await api.call("POST", defaultPodsPath, pod("p"));
     const binding = { metadata: { name: "p" }, target: { kind: "Node", name: "n1" } };
     expect((await api.call("POST", `${defaultPodsPath}/p/binding`, binding, { user: scheduler })).code).toBe(201);
@@ -215,8 +214,7 @@ describe("SelfSubjectRulesReview", () => {
 
 describe("service account tokens", () => {
   test("authenticate, and grant no permissions", async () => {
-    await using api = await startServer();
-    await api.call("POST", accounts, serviceAccount);
+    await using api = await startServer({ admitsPods: true });
     await api.call("POST", defaultConfigMapsPath, configMap("a"));
     const as = bearer(await tokenFor(api));
     for (const path of [
@@ -272,8 +270,7 @@ describe("service account tokens", () => {
 
   test("become invalid when they expire, or when their pod or ServiceAccount is deleted", async () => {
     const world = createFakeWorld();
-    await using api = await startServer({ world });
-    await api.call("POST", accounts, serviceAccount);
+    await using api = await startServer({ world, admitsPods: true });
     await api.call("POST", defaultPodsPath, pod("p"));
     const works = async (token: string) => (await api.call("GET", "/api", undefined, bearer(token))).code;
     const plain = await tokenFor(api);
@@ -290,8 +287,7 @@ describe("service account tokens", () => {
   });
 
   test("bound to a node or a secret are invalid after its deletion", async () => {
-    await using api = await startServer();
-    await api.call("POST", accounts, serviceAccount);
+    await using api = await startServer({ admitsPods: true });
     await api.call("POST", "/api/v1/nodes", { metadata: { name: "n1" } });
     await api.call("POST", "/api/v1/namespaces/default/secrets", { metadata: { name: "s" } });
     const works = async (token: string) => (await api.call("GET", "/api", undefined, bearer(token))).code;
@@ -307,8 +303,7 @@ describe("service account tokens", () => {
   });
 
   test("are rejected if tampered with", async () => {
-    await using api = await startServer();
-    await api.call("POST", accounts, serviceAccount);
+    await using api = await startServer({ admitsPods: true });
     const token = await tokenFor(api);
     const [header = "", payload = "", signature = ""] = token.split(".");
     const altered = Buffer.from(payload, "base64url").toString().replace("default:default", "kube-system:admin");
@@ -325,8 +320,7 @@ describe("service account tokens", () => {
   });
 
   test("can be requested by a node for its pods", async () => {
-    await using api = await startServer();
-    await api.call("POST", accounts, serviceAccount);
+    await using api = await startServer({ admitsPods: true });
     const sources = ["", "vault"].map((audience) => ({ serviceAccountToken: { path: `to-${audience}`, audience } }));
     const volumes = [{ name: "tokens", projected: { sources } }];
     for (const name of ["mine", "other"]) {
@@ -360,8 +354,7 @@ describe("service account tokens", () => {
   });
 
   test("requests are validated", async () => {
-    await using api = await startServer();
-    await api.call("POST", accounts, serviceAccount);
+    await using api = await startServer({ admitsPods: true });
     const ask = (spec: object) => api.call("POST", `${accounts}/default/token`, { spec });
     expect((await ask({ expirationSeconds: 10 })).code).toBe(422);
     expect((await ask({ boundObjectRef: { kind: "ConfigMap", name: "x" } })).code).toBe(400);
@@ -370,8 +363,7 @@ describe("service account tokens", () => {
   });
 
   test("TokenReview returns the user", async () => {
-    await using api = await startServer();
-    await api.call("POST", accounts, serviceAccount);
+    await using api = await startServer({ admitsPods: true });
     const review = async (token: string) =>
       (await api.call("POST", "/apis/authentication.k8s.io/v1/tokenreviews", { spec: { token } })).body.status;
     expect(await review(await tokenFor(api))).toMatchObject({
@@ -384,8 +376,7 @@ describe("service account tokens", () => {
 
 describe("pod admission", () => {
   test("adds a ServiceAccount, its token, and not-ready and unreachable tolerations", async () => {
-    await using api = await startServer();
-    await api.call("POST", accounts, serviceAccount);
+    await using api = await startServer({ admitsPods: true });
     const { body } = await api.call("POST", defaultPodsPath, pod("p", { automountServiceAccountToken: undefined }));
     expect(body.spec).toMatchObject({ serviceAccountName: "default", serviceAccount: "default", priority: 0 });
     const [volume] = body.spec.volumes;
@@ -409,8 +400,7 @@ describe("pod admission", () => {
   ])(
     "with the defaults %j sets a controller-owned pod's tolerationSeconds to %j",
     async (defaultTolerationSeconds, seconds) => {
-      await using api = await startServer({ defaultTolerationSeconds });
-      await api.call("POST", accounts, serviceAccount);
+      await using api = await startServer({ defaultTolerationSeconds, admitsPods: true });
       const ownerReferences = [{ apiVersion: "apps/v1", kind: "ReplicaSet", name: "r", uid: "r", controller: true }];
       const sent = { ...pod("p", { nodeSelector: { disk: "ssd" } }), metadata: { name: "p", ownerReferences } };
       const { body } = await api.call("POST", defaultPodsPath, sent);

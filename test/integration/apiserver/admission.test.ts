@@ -9,7 +9,6 @@ import {
   pod,
   defaultPodsPath,
   service,
-  serviceAccount,
   defaultServicesPath,
 } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
@@ -18,12 +17,6 @@ const namespaces = "/api/v1/namespaces";
 const classes = "/apis/scheduling.k8s.io/v1/priorityclasses";
 const storageClasses = "/apis/storage.k8s.io/v1/storageclasses";
 const claims = "/api/v1/namespaces/default/persistentvolumeclaims";
-
-async function start(): Promise<TestServer> {
-  const api = await startServer();
-  await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
-  return api;
-}
 
 const create = async (api: TestServer, path: string, object: object) => {
   const { code, body } = await api.call("POST", path, object);
@@ -37,7 +30,7 @@ const refusal = async (api: TestServer, path: string, object: object) => {
 
 describe("priority", () => {
   test("comes from the pod's PriorityClass or the default class, or is zero", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     const spec = async (name: string, of: object = {}) => (await create(api, defaultPodsPath, pod(name, of))).spec;
     expect(await spec("none")).toMatchObject({ priority: 0, preemptionPolicy: "PreemptLowerPriority" });
     await create(api, classes, { metadata: { name: "high" }, value: 1000, preemptionPolicy: "Never" });
@@ -66,12 +59,12 @@ describe("priority", () => {
       "the string value of PreemptionPolicy (Never) must not be provided in pod spec; priority admission controller computed PreemptLowerPriority from the given PriorityClass name",
     ],
   ])("%p is rejected", async (spec, why) => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     expect(await refusal(api, defaultPodsPath, pod("p", spec))).toBe(`403 pods "p" is forbidden: ${why}`);
   });
 
   test("built-in classes exist", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     const { body } = await api.call("GET", classes);
     expect(
       body.items.map(({ metadata, value }: { metadata: { name: string }; value: number }) => [metadata.name, value]),
@@ -93,7 +86,7 @@ describe("pod security", () => {
   const privileged = { containers: [{ name: "c", image: "i", securityContext: { privileged: true } }] };
 
   test("enforces the namespace's enforce level", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     await api.call("PATCH", `${namespaces}/default`, label({ enforce: "baseline" }), mergePatch);
     expect(await refusal(api, defaultPodsPath, pod("p", privileged))).toBe(
       '403 pods "p" is forbidden: violates PodSecurity "baseline:latest": privileged (container "c" must not set securityContext.privileged=true)',
@@ -103,7 +96,7 @@ describe("pod security", () => {
   });
 
   test("warns at the warn level, including for pod templates", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     await api.call(
       "PATCH",
       `${namespaces}/default`,
@@ -123,7 +116,7 @@ describe("pod security", () => {
   });
 
   test("warns of existing violations when a namespace becomes stricter", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     for (const name of ["a", "b"]) await create(api, defaultPodsPath, pod(name, privileged));
     const { code, headers } = await api.call(
       "PATCH",
@@ -141,7 +134,7 @@ describe("pod security", () => {
   });
 
   test("rejects invalid labels", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     const { code, body } = await api.call("PATCH", `${namespaces}/default`, label({ enforce: "strict" }), mergePatch);
     expect([code, body.message]).toEqual([
       422,
@@ -160,7 +153,7 @@ describe("a RuntimeClass", () => {
   };
 
   test("sets overhead, node selector and tolerations", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     await create(api, path, sandboxed);
     const { spec } = await create(api, defaultPodsPath, pod("p", { runtimeClassName: "sandboxed" }));
     expect(spec).toMatchObject({ overhead: { cpu: "100m" }, nodeSelector: { sandbox: "yes" } });
@@ -176,7 +169,7 @@ describe("a RuntimeClass", () => {
   });
 
   test("must exist", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     expect(await refusal(api, defaultPodsPath, pod("p", { runtimeClassName: "gone" }))).toBe(
       '403 pods "p" is forbidden: pod rejected: RuntimeClass "gone" not found',
     );
@@ -280,8 +273,7 @@ describe("plugins that are off by default", () => {
   });
 
   test("other plugins can be disabled, and unknown names are an error", async () => {
-    await using api = await startServer({ admission: { enable: [], disable: ["Priority"] } });
-    await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
+    await using api = await startServer({ admission: { enable: [], disable: ["Priority"] }, admitsPods: true });
     expect((await create(api, defaultPodsPath, pod("p"))).spec.priority).toBeUndefined();
     for (const [enable, disable, message] of [
       [[], ["Nonsense"], "there is no admission plugin Nonsense; known are NamespaceLifecycle"],
@@ -302,7 +294,7 @@ describe("default classes", () => {
   });
 
   test("a PVC without a class gets the default StorageClass", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     const className = async (name: string, spec: object = {}) =>
       (await create(api, claims, claim(name, spec))).spec.storageClassName;
     expect(await className("as-it-comes")).toBe("local");
@@ -316,7 +308,7 @@ describe("default classes", () => {
   });
 
   test("an Ingress without a class gets the default IngressClass", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     const networking = "/apis/networking.k8s.io/v1";
     const ingress = {
       metadata: { name: "i" },
@@ -332,7 +324,7 @@ describe("default classes", () => {
   });
 
   test("a PVC can be expanded only if its StorageClass sets allowVolumeExpansion", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     await create(api, storageClasses, { metadata: { name: "rigid" }, provisioner: "p" });
     await create(api, storageClasses, { metadata: { name: "elastic" }, provisioner: "p", allowVolumeExpansion: true });
     const grow = async (name: string) => {
@@ -351,7 +343,7 @@ describe("nodes", () => {
   const notReady = { key: "node.kubernetes.io/not-ready", effect: "NoSchedule" };
 
   test("a new Node gets exactly one not-ready taint", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     const other = { key: "dedicated", effect: "NoSchedule" };
     expect((await create(api, nodes, { metadata: { name: "a" } })).spec.taints).toEqual([notReady]);
     const tainted = { metadata: { name: "b" }, spec: { taints: [notReady, other] } };
@@ -359,7 +351,7 @@ describe("nodes", () => {
   });
 
   test("a pod gets the zone and region of its node when it is bound or created there", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     const topology = { "topology.kubernetes.io/zone": "z", "topology.kubernetes.io/region": "r" };
     await create(api, nodes, { metadata: { name: "a", labels: { ...topology, other: "x" } } });
     const labels = { app: "web", "topology.kubernetes.io/zone": "elsewhere" };

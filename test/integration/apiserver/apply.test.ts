@@ -8,7 +8,6 @@ import {
   mergePatch,
   pod,
   defaultPodsPath,
-  serviceAccount,
 } from "./fixtures.ts";
 import { type TestResponse, type CallOptions, startServer, type TestServer } from "./harness.ts";
 
@@ -160,8 +159,7 @@ describe("managedFields", () => {
   });
 
   test("fields that the server sets have no manager", async () => {
-    await using api = await startServer();
-    await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
+    await using api = await startServer({ admitsPods: true });
     const created = await api.call(
       "POST",
       `${defaultPodsPath}?fieldManager=me`,

@@ -1,14 +1,13 @@
 /** Batches: many writes in one request, each treated like a single request. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { configMap, defaultConfigMapsPath, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
+import { configMap, defaultConfigMapsPath, pod, defaultPodsPath } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
 const batches = "/apis/kubun.dev/v1alpha1/batch";
 let api: TestServer;
 
 beforeAll(async () => {
-  api = await startServer();
-  await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
+  api = await startServer({ admitsPods: true });
 });
 afterAll(() => api[Symbol.asyncDispose]());
 

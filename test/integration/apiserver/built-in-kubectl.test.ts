@@ -7,7 +7,6 @@ import { runKubectl } from "#cli/portable/index.ts";
 import { bufferIo } from "#cli/terminal/test-io.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { testPki } from "./certificates.ts";
-import { serviceAccount } from "./fixtures.ts";
 import { startServer } from "./harness.ts";
 import { type Kubectl, kubectls, openKubectl } from "./kubectl.ts";
 
@@ -17,8 +16,7 @@ let ours: Kubectl;
 
 beforeAll(async () => {
   const open = async () => {
-    const api = stack.use(await startServer());
-    await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
+    const api = stack.use(await startServer({ admitsPods: true }));
     return stack.use(await openKubectl(api));
   };
   theirs = await open();

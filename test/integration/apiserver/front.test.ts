@@ -12,7 +12,7 @@ import type { ByteStream } from "#lib/base/index.ts";
 import { encodeHeaderText } from "#lib/http/index.ts";
 import type { KeyPair } from "#lib/pki/index.ts";
 import { issueTestCertificate, listenLocally, testPki, type TestPki } from "./certificates.ts";
-import { configMap, defaultConfigMapsPath, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
+import { configMap, defaultConfigMapsPath, pod, defaultPodsPath } from "./fixtures.ts";
 import { readTestResponse, readWatch, startServer, type TestServer } from "./harness.ts";
 import { until } from "../../support/eventually.ts";
 
@@ -23,8 +23,7 @@ const kubelet = createEchoKubelet();
 
 beforeAll(async () => {
   pki = await testPki();
-  api = await startServer({ kubelet });
-  await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
+  api = await startServer({ kubelet, admitsPods: true });
   listener = await listenLocally(api);
 });
 

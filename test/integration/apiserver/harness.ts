@@ -1,6 +1,6 @@
 /** An API server with an in-memory store, for tests that act as clients. */
 import { generateKeyPairSync } from "node:crypto";
-import { type Client, createClient } from "#api/client/index.ts";
+import { type Client, createClient, resourceReferences, type Transport } from "#api/client/index.ts";
 import { resources } from "#api/index.ts";
 import { type ApiServer, type ApiServerOptions, createApiServer, type UserInfo } from "#apiserver/index.ts";
 import { apiServerAdditions } from "#cmd/agent/api-server.ts";
@@ -23,6 +23,7 @@ export interface TestServer extends AsyncDisposable {
   /** Acts as the administrator. */
   readonly client: Client;
   clientAs(user: UserInfo): Client;
+  transportAs(user: UserInfo): Transport;
   /**
    * Sends a request as the administrator, unless `user` is given. Strings and bytes are sent as is, and other bodies as
    * JSON.
@@ -65,12 +66,22 @@ function withTurns(world: World): World {
   return { ...world, clock: { ...clock, after } };
 }
 
+export interface TestServerOptions extends Partial<ApiServerOptions> {
+  /** Creates the ServiceAccount that pods in the namespace `default` need, as a controller would. */
+  readonly admitsPods?: boolean;
+}
+
 /** Starts from a prepared store. To test the first start of a cluster, pass an empty `storage`. */
-export async function startServer(overrides: Partial<ApiServerOptions> = {}): Promise<TestServer> {
+export async function startServer({ admitsPods, ...overrides }: TestServerOptions = {}): Promise<TestServer> {
   const world = withTurns(overrides.world ?? createSystemWorld({ level: "error" }));
   const hasOtherKinds = overrides.resources || overrides.additions || overrides.isPlain;
-  if (overrides.storage || hasOtherKinds) return startServerIn(world, overrides);
-  return startServerIn(world, { ...overrides, storage: await createPreparedStorage(world) });
+  const storage =
+    overrides.storage ?? (hasOtherKinds ? createMemoryStorage(world) : await createPreparedStorage(world));
+  const api = await startServerIn(world, { ...overrides, storage });
+
+  const metadata = { namespace: "default", name: "default" };
+  if (admitsPods) await api.client.create(resourceReferences.serviceAccounts, { metadata });
+  return api;
 }
 
 let bundledCrds: Promise<readonly KeyValue[]> | undefined;
@@ -117,14 +128,15 @@ export async function startServerIn(world: World, overrides: Partial<ApiServerOp
   await server.ready;
   const send = (request: Request, call: CallOptions): Promise<Response> =>
     server.handle(request, call.user === undefined ? admin : (call.user ?? undefined));
-  const clientAs = (user: UserInfo) =>
-    createClient({ transport: (request) => server.handle(request, user), userAgent: "test" });
+  const transportAs = (user: UserInfo) => (request: Request) => server.handle(request, user);
+  const clientAs = (user: UserInfo) => createClient({ transport: transportAs(user), userAgent: "test" });
   return {
     server,
     storage,
     options,
     client: clientAs(admin),
     clientAs,
+    transportAs,
     async call(method, path, body, call = {}) {
       const headers = new Headers(call.headers);
       const isEncoded = typeof body === "string" || body instanceof Uint8Array;

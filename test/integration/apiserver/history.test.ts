@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { HistoryRecorder, openArchive } from "#store/history/index.ts";
 import { createMemoryStorage, type MemoryStorage } from "#store/mvcc/index.ts";
-import { configMap, defaultConfigMapsPath, mergePatch, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
+import { configMap, defaultConfigMapsPath, mergePatch, pod, defaultPodsPath } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 import { testDirectory } from "../../support/test-directory.ts";
 
@@ -26,8 +26,7 @@ beforeAll(async () => {
   const open = () => openArchive({ path, cluster: "test", limits }, (why) => (damage = why));
   history = new HistoryRecorder({ revisionAtStart: Infinity, onLostWrites: async () => {}, world, storage, open });
   await history.start();
-  api = await startServer({ world, storage, history });
-  await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
+  api = await startServer({ world, storage, history, admitsPods: true });
 });
 
 afterAll(async () => {

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { deployment, serviceAccount } from "./fixtures.ts";
+import { deployment } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 import { type Kubectl, kubectls, openKubectl } from "./kubectl.ts";
 import { cannotRun } from "../../support/skip.ts";
@@ -11,8 +11,7 @@ let api: TestServer;
 let client: Kubectl;
 
 beforeAll(async () => {
-  api = await startServer();
-  await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
+  api = await startServer({ admitsPods: true });
   client = await openKubectl(api);
   writeFileSync(join(client.directory, "web.json"), JSON.stringify(deployment("web", 2)));
 });

@@ -4,7 +4,7 @@ import type { Server } from "bun";
 import { createKubeletConnector, type Listener } from "#apiserver/index.ts";
 import { createCa, issueCertificate, type KeyPair } from "#lib/pki/index.ts";
 import { listenLocally, testPki, type TestPki } from "./certificates.ts";
-import { pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
+import { pod, defaultPodsPath } from "./fixtures.ts";
 import { readTestResponse, startServer, type TestServer } from "./harness.ts";
 
 const nowMs = Date.now();
@@ -33,8 +33,8 @@ beforeAll(async () => {
   kubelet = serveLikeKubelet(server, clientCa);
   api = await startServer({
     kubelet: createKubeletConnector({ ca: pki.ca.certificate, cert: client.certificate, key: client.key }),
+    admitsPods: true,
   });
-  await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
   await addNode("n1", "127.0.0.1", kubelet.port!);
   for (const name of ["app", "two", "lost", "unplaced"]) {
     const side = { name: "side", image: "example/side:1" };

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { constants, gunzipSync } from "node:zlib";
-import { configMap, defaultConfigMapsPath, mergePatch, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
+import { configMap, defaultConfigMapsPath, mergePatch, pod, defaultPodsPath } from "./fixtures.ts";
 import { startServer, type TestResponse, type TestServer } from "./harness.ts";
 
 const tableAccept =
@@ -82,8 +82,7 @@ describe("list", () => {
   });
 
   test("supports kind-specific field selectors", async () => {
-    await using api = await startServer();
-    await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
+    await using api = await startServer({ admitsPods: true });
     for (const name of ["p", "q"]) await api.call("POST", defaultPodsPath, pod(name));
     await api.call("POST", `${defaultPodsPath}/q/binding`, {
       metadata: { name: "q" },

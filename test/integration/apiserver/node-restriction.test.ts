@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type { UserInfo } from "#apiserver/index.ts";
-import { mergePatch, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
+import { mergePatch, pod, defaultPodsPath } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
 const node: UserInfo = { username: "system:node:n1", groups: ["system:nodes"] };
@@ -10,8 +10,7 @@ const mirror = { annotations: { "kubernetes.io/config.mirror": "hash" } };
 
 /** Two nodes with a pod each. */
 async function start(): Promise<TestServer> {
-  const api = await startServer();
-  await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
+  const api = await startServer({ admitsPods: true });
   for (const name of ["n1", "n2"]) {
     await api.call("POST", nodes, { metadata: { name, labels: { "example.com/team": "a" } } });
     await api.call("POST", defaultPodsPath, pod(`pod-on-${name}`));

@@ -8,16 +8,9 @@ import {
   mergePatch,
   pod,
   defaultPodsPath,
-  serviceAccount,
   strategicPatch,
 } from "./fixtures.ts";
-import { readTestResponse, startServer, type TestServer } from "./harness.ts";
-
-async function withAccount(): Promise<TestServer> {
-  const api = await startServer();
-  await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
-  return api;
-}
+import { readTestResponse, startServer } from "./harness.ts";
 
 test("many updates of one object without a resourceVersion all succeed", async () => {
   await using api = await startServer();
@@ -397,7 +390,7 @@ describe("delete", () => {
   });
 
   test("of a running pod has a grace period, which a second request can shorten", async () => {
-    await using api = await withAccount();
+    await using api = await startServer({ admitsPods: true });
     await api.call("POST", defaultPodsPath, pod("p"));
     const target = { kind: "Node", name: "node-1" };
     const bound = await api.call("POST", `${defaultPodsPath}/p/binding`, { metadata: { name: "p" }, target });
@@ -415,7 +408,7 @@ describe("delete", () => {
   });
 
   test("of an unscheduled pod is immediate", async () => {
-    await using api = await withAccount();
+    await using api = await startServer({ admitsPods: true });
     await api.call("POST", defaultPodsPath, pod("p"));
     await api.call("DELETE", `${defaultPodsPath}/p`);
     expect((await api.call("GET", `${defaultPodsPath}/p`)).code).toBe(404);
@@ -462,7 +455,7 @@ describe("delete", () => {
 
 describe("binding", () => {
   test("sets a pod's nodeName only once", async () => {
-    await using api = await withAccount();
+    await using api = await startServer({ admitsPods: true });
     await api.call("POST", defaultPodsPath, pod("p"));
     const bind = (name: string, node: string, extra: object = {}) =>
       api.call("POST", "/api/v1/namespaces/default/bindings", {

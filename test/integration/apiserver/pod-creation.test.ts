@@ -2,16 +2,10 @@
 import { beforeAll, describe, expect, test } from "bun:test";
 import { createClient, resourceReferences } from "#api/client/index.ts";
 import type { UserInfo } from "#apiserver/index.ts";
-import { mergePatch, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
+import { mergePatch, pod, defaultPodsPath } from "./fixtures.ts";
 import { admin, startServer, type TestServer } from "./harness.ts";
 
 let templateCache: boolean;
-
-async function start(): Promise<TestServer> {
-  const api = await startServer({ templateCache });
-  await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
-  return api;
-}
 
 /** Creates the objects sequentially, one per batch, because the cache applies only to batch items. */
 async function make(api: TestServer, objects: readonly object[], path = defaultPodsPath, user?: UserInfo) {
@@ -53,7 +47,7 @@ describe.each([
   });
 
   test("pods share their spec only when the cache is enabled", async () => {
-    await using api = await start();
+    await using api = await startServer({ templateCache, admitsPods: true });
     const transport = (request: Request) => api.server.handle(request, admin);
     const client = createClient({ transport, userAgent: "test", batches: queueMicrotask });
     const create = (name: string) => client.create(resourceReferences.pods, pod(name, {}, { namespace: "default" }));
@@ -73,7 +67,7 @@ describe.each([
       ["that is owned", pod("", {}, { ownerReferences: [owner] })],
       ["with a claim that is named after it", pod("", { volumes: [{ name: "v", ephemeral: ephemeral() }] })],
     ])("is stored with the same fields: %s", async (_, like) => {
-      await using api = await start();
+      await using api = await startServer({ templateCache, admitsPods: true });
       const named = (name: string) => ({ ...like, metadata: { ...like.metadata, name } });
       const [first, second] = await make(api, [named("a"), named("b-1")]);
       expect([first.code, second.code]).toEqual([201, 201]);
@@ -88,7 +82,7 @@ describe.each([
     });
 
     test("gets a generated name only with generateName", async () => {
-      await using api = await start();
+      await using api = await startServer({ templateCache, admitsPods: true });
       const made = await make(
         api,
         Array.from({ length: 20 }, () => pod("", {}, { generateName: "web-" })),
@@ -104,7 +98,7 @@ describe.each([
     });
 
     test("is rejected for an invalid or used name, and gets warnings about its name", async () => {
-      await using api = await start();
+      await using api = await startServer({ templateCache, admitsPods: true });
       const names = ["a", "a", "A", "a.b"];
       const [first, again, wrong, dotted] = await make(
         api,
@@ -118,7 +112,7 @@ describe.each([
     });
 
     test("is decoded according to `fieldValidation`", async () => {
-      await using api = await start();
+      await using api = await startServer({ templateCache, admitsPods: true });
       const odd = ["a", "b", "c"].map((name) => pod(name, { colour: "red" }));
       const [ignored] = await make(api, [odd[0]!], `${defaultPodsPath}?fieldValidation=Ignore`);
       const [warned] = await make(api, [odd[1]!]);
@@ -129,7 +123,7 @@ describe.each([
     });
 
     test("gets the same warnings", async () => {
-      await using api = await start();
+      await using api = await startServer({ templateCache, admitsPods: true });
       const like = { nodeSelector: { "beta.kubernetes.io/os": "linux" } };
       const [first, second] = await make(api, [pod("a", like), pod("b", like)]);
       expect(first.warnings).toEqual([expect.stringContaining("beta.kubernetes.io/os")]);
@@ -139,7 +133,7 @@ describe.each([
 
   describe("the next pod's admission reflects a change to", () => {
     test("a LimitRange", async () => {
-      await using api = await start();
+      await using api = await startServer({ templateCache, admitsPods: true });
       await make(api, [pod("a")]);
       const limits = [{ type: "Container", defaultRequest: { cpu: "50m" } }];
       await api.call("POST", "/api/v1/namespaces/default/limitranges", { metadata: { name: "l" }, spec: { limits } });
@@ -148,7 +142,7 @@ describe.each([
     });
 
     test("the namespace", async () => {
-      await using api = await start();
+      await using api = await startServer({ templateCache, admitsPods: true });
       await make(api, [pod("a")]);
       const enforce = { labels: { "pod-security.kubernetes.io/enforce": "restricted" } };
       await api.call("PATCH", "/api/v1/namespaces/default", { metadata: enforce }, mergePatch);
@@ -156,7 +150,7 @@ describe.each([
     });
 
     test("an admission policy, even one with resourceNames", async () => {
-      await using api = await start();
+      await using api = await startServer({ templateCache, admitsPods: true });
       await make(api, [pod("a")]);
       const group = "/apis/admissionregistration.k8s.io/v1";
       const rule = { apiGroups: [""], apiVersions: ["v1"], resources: ["pods"], operations: ["CREATE"] };
@@ -177,7 +171,7 @@ describe.each([
     });
 
     test("a quota", async () => {
-      await using api = await start();
+      await using api = await startServer({ templateCache, admitsPods: true });
       const quota = { metadata: { name: "q" }, spec: { hard: { pods: "2" } }, status: { hard: { pods: "2" } } };
       const quotas = "/api/v1/namespaces/default/resourcequotas";
       await api.call("POST", quotas, quota);
@@ -192,7 +186,7 @@ describe.each([
     });
 
     test("the user", async () => {
-      await using api = await start();
+      await using api = await startServer({ templateCache, admitsPods: true });
       await make(api, [pod("a")]);
       const user: UserInfo = { username: "system:node:n1", groups: ["system:nodes"] };
       expect((await make(api, [pod("b")], defaultPodsPath, user))[0].code).toBe(403);

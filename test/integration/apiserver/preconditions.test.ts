@@ -180,8 +180,7 @@ describe("an eviction", () => {
 
 describe("a binding", () => {
   async function bind(metadata: object): Promise<readonly [number, TestResponse["body"]]> {
-    await using api = await startServer();
-    await api.call("POST", accounts, serviceAccount);
+    await using api = await startServer({ admitsPods: true });
     const { body: old } = await api.call("POST", defaultPodsPath, pod("a", {}, { labels: { app: "x", zone: "old" } }));
     await api.call("PATCH", `${defaultPodsPath}/a`, { metadata: { annotations: { kept: "1" } } }, mergePatch);
     const now = await metadataOf(api);

@@ -8,7 +8,6 @@ import {
   defaultDeploymentsPath,
   pod,
   defaultPodsPath,
-  serviceAccount,
 } from "./fixtures.ts";
 import { admin, startServer, type TestServer } from "./harness.ts";
 
@@ -18,8 +17,7 @@ const partial = ";as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
 let api: TestServer;
 
 beforeAll(async () => {
-  api = await startServer();
-  await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
+  api = await startServer({ admitsPods: true });
   await api.call("POST", defaultPodsPath, pod("web", {}, { labels: { app: "web" } }));
   await api.call("POST", defaultDeploymentsPath, deployment("web"));
 });

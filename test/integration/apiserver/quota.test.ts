@@ -5,12 +5,6 @@ import { startServer, type TestServer } from "./harness.ts";
 const quotas = "/api/v1/namespaces/default/resourcequotas";
 const limitRanges = "/api/v1/namespaces/default/limitranges";
 
-async function start(): Promise<TestServer> {
-  const api = await startServer();
-  await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
-  return api;
-}
-
 /** Creates a quota with the status that the controller would set: nothing is used yet. */
 async function limit(api: TestServer, hard: Record<string, string>, spec: object = {}): Promise<void> {
   const used = Object.fromEntries(Object.keys(hard).map((name) => [name, "0"]));
@@ -26,7 +20,7 @@ const asking = (requests: object, limits: object = {}) => ({
 
 describe("a ResourceQuota", () => {
   test("counts new objects, and rejects those that exceed it", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     await limit(api, { pods: "2", "requests.cpu": "1" });
     expect((await api.call("POST", defaultPodsPath, pod("a", asking({ cpu: "600m" })))).code).toBe(201);
     expect(await used(api)).toEqual({ pods: "1", "requests.cpu": "600m" });
@@ -43,7 +37,7 @@ describe("a ResourceQuota", () => {
   });
 
   test("charges a pod that an update moves into its scope", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     await limit(api, { pods: "1" }, { scopes: ["Terminating"] });
     const deadline = { spec: { activeDeadlineSeconds: 60 } };
     for (const name of ["a", "b"]) await api.call("POST", defaultPodsPath, pod(name));
@@ -53,7 +47,7 @@ describe("a ResourceQuota", () => {
   });
 
   test("does not count objects that were rejected", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     await limit(api, { pods: "5" });
     await api.call("POST", defaultPodsPath, pod("a"));
     expect((await api.call("POST", defaultPodsPath, pod("a"))).code).toBe(409);
@@ -65,7 +59,7 @@ describe("a ResourceQuota", () => {
   });
 
   test("is never exceeded by concurrent requests", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     await limit(api, { pods: "7" });
     const answers = await Promise.all(
       Array.from({ length: 30 }, (_, index) => api.call("POST", defaultPodsPath, pod(`p${index}`))),
@@ -77,7 +71,7 @@ describe("a ResourceQuota", () => {
   });
 
   test("is never exceeded through two servers", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     await limit(api, { pods: "7" });
     await using other = await startServer({ storage: api.storage });
     const answers = await Promise.all(
@@ -90,7 +84,7 @@ describe("a ResourceQuota", () => {
   });
 
   test("counts node ports added by an update", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     await limit(api, { "services.nodeports": "1", "count/services": "3" });
     expect((await api.call("POST", defaultServicesPath, service("a"))).code).toBe(201);
     const toNodePort = { spec: { type: "NodePort" } };
@@ -104,7 +98,7 @@ describe("a ResourceQuota", () => {
   });
 
   test("with a scope counts only matching pods", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     await limit(api, { pods: "0" }, { scopes: ["BestEffort"] });
     expect((await api.call("POST", defaultPodsPath, pod("a"))).code).toBe(403);
     expect((await api.call("POST", defaultPodsPath, pod("a", asking({ cpu: "1" })))).code).toBe(201);
@@ -122,7 +116,7 @@ describe("a LimitRange", () => {
   };
 
   test("sets defaults and rejects pods out of range", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     const made = await api.call("POST", limitRanges, { metadata: { name: "l" }, spec: { limits: [container] } });
     expect(made.code).toBe(201);
     const { body } = await api.call("POST", defaultPodsPath, pod("a"));
@@ -142,7 +136,7 @@ describe("a LimitRange", () => {
   });
 
   test("sets the requests that a quota needs", async () => {
-    await using api = await start();
+    await using api = await startServer({ admitsPods: true });
     await api.call("POST", limitRanges, { metadata: { name: "l" }, spec: { limits: [container] } });
     await limit(api, { "limits.cpu": "1" });
     for (const [name, code] of [

@@ -7,7 +7,7 @@ import { admissionSettings } from "#app/server/api/admission.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { until } from "../../support/eventually.ts";
 import { testDirectory } from "../../support/test-directory.ts";
-import { configMap, defaultConfigMapsPath, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
+import { configMap, defaultConfigMapsPath, pod, defaultPodsPath } from "./fixtures.ts";
 import { startServer } from "./harness.ts";
 import { patchWith, startWebhookServer, webhook } from "./webhook-server.ts";
 
@@ -66,8 +66,7 @@ test("a static policy applies from the first request, including to admission pol
 test("manifest changes apply even to cached pod templates, and invalid manifests are ignored", async () => {
   const world = createFakeWorld();
   const directory = directoryFor("ValidatingAdmissionPolicy", policy("false"), binding);
-  await using api = await startServer({ world, admission: directory.admission });
-  await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
+  await using api = await startServer({ world, admission: directory.admission, admitsPods: true });
   let count = 0;
   const codes = async () => [
     (await api.call("POST", defaultConfigMapsPath, configMap(`c${count++}`))).code,

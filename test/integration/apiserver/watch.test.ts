@@ -1,7 +1,7 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
-import { configMap, defaultConfigMapsPath, mergePatch, pod, defaultPodsPath, serviceAccount } from "./fixtures.ts";
+import { configMap, defaultConfigMapsPath, mergePatch, pod, defaultPodsPath } from "./fixtures.ts";
 import { startServer, type TestServer } from "./harness.ts";
 
 const label = (api: TestServer, name: string, value: string | null) =>
@@ -70,8 +70,7 @@ describe("watch", () => {
   });
 
   test("by spec.nodeName reports a pod when it is bound to the node", async () => {
-    await using api = await startServer();
-    await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
+    await using api = await startServer({ admitsPods: true });
     const mine = await api.watch("/api/v1/pods?fieldSelector=spec.nodeName%3Dn1");
     const other = await api.watch("/api/v1/pods?fieldSelector=spec.nodeName%3Dn2");
     for (const name of ["p", "q"]) await api.call("POST", defaultPodsPath, pod(name));

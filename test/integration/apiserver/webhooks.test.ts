@@ -8,7 +8,6 @@ import {
   mergePatch,
   pod,
   defaultPodsPath,
-  serviceAccount,
 } from "./fixtures.ts";
 import { startServer, type TestResponse as HttpAnswer, type TestServer } from "./harness.ts";
 import { patchWith, startWebhookServer, webhook, type WebhookHandler, type WebhookServer } from "./webhook-server.ts";
@@ -149,8 +148,7 @@ describe("validating webhooks", () => {
   });
 
   test("can deny pod CONNECT, scale, eviction and binding requests", async () => {
-    await using api = await startServer();
-    await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
+    await using api = await startServer({ admitsPods: true });
     await api.call("POST", defaultPodsPath, pod("p"));
     await api.call("POST", defaultDeploymentsPath, deployment("d"));
     const resources = ["pods/*", "deployments/scale"];
@@ -318,8 +316,7 @@ describe("mutating webhooks", () => {
   });
 
   test("have their patches pruned and defaulted like a client's object", async () => {
-    await using api = await startServer();
-    await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", serviceAccount);
+    await using api = await startServer({ admitsPods: true });
     const rules = [{ operations: ["CREATE"], apiGroups: [""], apiVersions: ["v1"], resources: ["pods"] }];
     const value = [{ name: "sidecar", image: "example/sidecar:1", unknown: true }];
     await configure(

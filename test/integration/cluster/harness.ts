@@ -53,8 +53,7 @@ export function useClusters() {
   let api: TestServer;
   let handle: ReturnType<typeof createClusterApi>;
   beforeAll(async () => {
-    api = await startServer({ extension: () => (request) => handle(request) });
-    await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "default" } });
+    api = await startServer({ extension: () => (request) => handle(request), admitsPods: true });
   });
   afterAll(() => api[Symbol.asyncDispose]());
 

@@ -73,16 +73,18 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   const world = options.world ?? createSystemWorld({ level: process.env["TEST_LOG"] === "1" ? "debug" : "error" });
   // New nodes keep the taint until the node controller removes it.
   const admission = { enable: [], disable: options.controllers ? [] : ["TaintNodesByCondition"] };
-  const server = await startServer({ world, controllerRules: controllerSet.permissions(), admission });
-  const transportAs =
-    (user: UserInfo, watchDelayMs = 0): Transport =>
-    async (request) =>
-      delayed(await server.server.handle(request, user), request, watchDelayMs);
+  const server = await startServer({
+    world,
+    controllerRules: controllerSet.permissions(),
+    admission,
+    admitsPods: !options.controllers,
+  });
   const clientOver = (transport: Transport) => createClient({ transport, userAgent: "test" });
-  const { client, clientAs } = server;
+  const { client, clientAs, transportAs } = server;
   const informers = createInformerSet({ client, world });
   const component = (username: string) => {
-    const send = transportAs({ username, groups: ["system:authenticated"] }, options.watchDelayMs);
+    const transport = transportAs({ username, groups: ["system:authenticated"] });
+    const send: Transport = async (request) => delayed(await transport(request), request, options.watchDelayMs ?? 0);
     return clientOver((request) => {
       const [, nodeName, path = ""] = /\/api\/v1\/nodes\/([^/]+)\/proxy\/([^?]*)/.exec(request.url) ?? [];
       if (nodeName !== undefined && options.answerProxy) return options.answerProxy(nodeName, path, request);
@@ -113,10 +115,6 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   await Promise.all([informers.synced(), controllers?.started, scheduler?.started]);
   // Admission requires each pod's ServiceAccount. If controllers run, they create it.
   const accounts = informers.informer(resourceReferences.serviceAccounts);
-  if (!controllers) {
-    const metadata = { name: "default", namespace: "default" };
-    await client.create(resourceReferences.serviceAccounts, { apiVersion: "v1", kind: "ServiceAccount", metadata });
-  }
   await until(() => accounts.get("default/default"), [accounts]);
 
   return {

@@ -49,9 +49,8 @@ export async function startKubelet(
 ): Promise<TestKubelet> {
   const { simulation, isAccepted, atEachStart, ...overrides } = options;
   const world = createFakeWorld({ startMs: Date.UTC(2026, 0, 1) });
-  const api = await startServer({ world, ...(isAccepted ? { isAccepted } : {}) });
-  await api.server.ready;
-  const client = createClient({ transport: (request) => api.server.handle(request, admin), userAgent: "kubelet-test" });
+  const api = await startServer({ world, isAccepted, admitsPods: true });
+  const { client } = api;
   let isLost: TestKubelet["isLost"] = () => false;
   const kubeletClient = createClient({
     transport: async (request) => {
@@ -60,7 +59,6 @@ export async function startKubelet(
     },
     userAgent: "kubelet-test",
   });
-  await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "default" } });
   const runtime = createSimulatedRuntime({ world, images: ["busybox:1.36"], ...simulation });
   const host = createInMemoryKubeletHost();
   const make = async () =>

@@ -31,8 +31,7 @@ describe("a node's NetworkPolicy controller", () => {
 
   beforeEach(async () => {
     world = createFakeWorld();
-    api = await startServer({ world });
-    await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "default" } });
+    api = await startServer({ world, admitsPods: true });
     paths = [];
     isCutOff = false;
     events = [];
