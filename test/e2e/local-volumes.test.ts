@@ -5,6 +5,8 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { resourceReferences } from "#api/client/index.ts";
+import { volumeMoves } from "#api/index.ts";
 import type { RootCauseProblem } from "#api/problems/index.ts";
 import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
@@ -93,11 +95,8 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
     withConsequences(JSON.parse((await server.cli(["status", "-o", "json"])).stdout).problems);
   const problem = (code: string) =>
     eventually(code, async () => (await problems()).find((each) => each.code === code), 90_000, 500);
-  const phaseOf = (name: string) =>
-    server
-      .must(["get", "volumemove", name, "--no-headers", "-o", "custom-columns=P:.status.phase"])
-      .then((text) => text.trim());
-  const podField = (path: string) => server.must(["get", "pod", "db-0", "-o", `jsonpath={${path}}`]);
+  const phaseOf = async (name: string) => (await server.client.get(volumeMoves, { name })).status?.phase ?? "<none>";
+  const readPod = () => server.client.get(resourceReferences.pods, { namespace: "default", name: "db-0" });
 
   /** Waits until the pod writes on `node`, checks that no number is missing or duplicated, and returns the volume. */
   async function writesOn(node: string | undefined, atLeast = 0): Promise<Listed> {
@@ -114,9 +113,9 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
     segment = new NetworkSegment(3);
     const flags = ["--log-level", "warn", "--disable", "proxy,dns,ingress"];
     nodes = Object.fromEntries(
-      segment.machines.map(({ name, inside }) => [
+      segment.machines.map(({ name, address, inside }) => [
         name,
-        new Cluster(["--node-name", name, ...flags], { bind: "0.0.0.0", wrap: inside }),
+        new Cluster(["--node-name", name, ...flags], { bind: "0.0.0.0", address, wrap: inside }),
       ]),
     );
     server = nodes["m1"]!;
@@ -151,7 +150,7 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
     renameSync(pathOf(volume), aside);
     await server.must(["delete", "pod", "db-0"]);
     expect(await problem("VolumeMissing")).toMatchObject({ severity: "critical", object: { name: "data-db-0" } });
-    expect([existsSync(pathOf(volume)), await podField(".status.phase")]).toEqual([false, "Pending"]);
+    expect([existsSync(pathOf(volume)), (await readPod()).status?.phase]).toEqual([false, "Pending"]);
     const spec = { source: { persistentVolumeClaimName: "data-db-0" } };
     await apply({ apiVersion: "snapshot.storage.k8s.io/v1", kind: "VolumeSnapshot", metadata: { name: "void" }, spec });
     const status = () => server.must(["get", "volumesnapshot/void", "-o", "jsonpath={.status}"]);
@@ -196,7 +195,7 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
     const before = journalOf(await writesOn("m2")).length;
     expect(await agent("volume", "move", "data-db-0", "--to", "m3")).toContain("moved to m3");
     expect(readdirSync(pathOf(await writesOn("m3", before)))).toContain("mark");
-    expect([await podField(".spec.nodeName"), directoriesOn("m2")]).toEqual(["m3", []]);
+    expect([(await readPod()).spec.nodeName, directoriesOn("m2")]).toEqual(["m3", []]);
   });
 
   test("cannot be fetched by another worker", async () => {
@@ -212,7 +211,7 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
   });
 
   test("stay with their running pod when no node fits, or when the move is canceled", async () => {
-    const uid = await podField(".metadata.uid");
+    const uid = (await readPod()).metadata.uid;
     await server.must(["cordon", "m1", "m2"]);
     expect(await server.cli(["drain", "m3"])).toMatchObject({
       code: 1,
@@ -239,7 +238,7 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
     expect((await moving).code).toBe(1);
     await server.must(["delete", "pdb", "db"]);
     await writesOn("m3");
-    expect([await podField(".metadata.uid"), directoriesOn("m2")]).toEqual([uid, []]);
+    expect([(await readPod()).metadata.uid, directoriesOn("m2")]).toEqual([uid, []]);
   });
 
   test.each([
@@ -303,7 +302,7 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
     await server.must(["delete", "node", "m2"]);
     await problem("VolumeNodeLost");
     await agent("volume", "restore", "data-db-0", "--empty", "--node", "m1");
-    await eventually("the pod runs elsewhere", async () => (await podField(".spec.nodeName")) === "m1", 180_000, 500);
+    await eventually("the pod runs elsewhere", async () => (await readPod()).spec.nodeName === "m1", 180_000, 500);
     await writesOn("m1");
 
     await worker.join(segment.machines[0]!.address, (await agent("token", "create", "--role", "worker")).trim());

@@ -1,5 +1,6 @@
 /** Paused or partitioned nodes must keep their pods, and a fenced pod must never run twice. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { resourceReferences } from "#api/client/index.ts";
 import { isConditionTrue } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { NetworkSegment } from "#lab/chaos/segment.ts";
@@ -41,8 +42,11 @@ describe.skipIf(cannotRun(skipReason))("three machines", () => {
   async function untilLeaderHasSeenSilence(nodeName: string, seconds: number): Promise<void> {
     const uid = await first.must(["get", "node", nodeName, "-o", "jsonpath={.metadata.uid}"]);
     await first.must(["apply", "-f", "-"], { stdin: witnessManifest({ nodeName, uid: uid.trim(), seconds }) });
-    const isDeleted = async () => !(await first.must(["get", "pods", "-o", "name"])).includes("pod/witness");
-    await eventually("the witness pod is deleted", isDeleted, 90_000);
+    const isDeleted = async () => {
+      const { items } = await first.client.list(resourceReferences.pods, { namespace: "default" });
+      return items.every(({ metadata }) => metadata.name !== "witness");
+    };
+    await eventually("the witness pod is deleted", isDeleted, 90_000, 250);
   }
 
   test("a node whose agent is paused for 20 s loses nothing", async () => {
@@ -52,12 +56,12 @@ describe.skipIf(cannotRun(skipReason))("three machines", () => {
     const { pid } = nodes[2]!.agent!;
     process.kill(pid, "SIGSTOP");
     try {
-      await eventually("the node is not ready", async () => !(await cluster.isReady("m3")));
+      await cluster.untilNode("m3", "NotReady");
       await untilLeaderHasSeenSilence("m3", 20);
     } finally {
       process.kill(pid, "SIGCONT");
     }
-    await eventually("the node is ready", () => cluster.isReady("m3"));
+    await cluster.untilNode("m3", "Ready");
     expect(await running()).toEqual(before);
   });
 
@@ -68,12 +72,12 @@ describe.skipIf(cannotRun(skipReason))("three machines", () => {
     const before = await running();
     victim.setDeaf(machines.filter(({ name }) => name === leader));
     try {
-      await eventually("the node is not ready", async () => !(await cluster.isReady(victim.name)));
+      await cluster.untilNode(victim.name, "NotReady");
       await untilLeaderHasSeenSilence(victim.name, 20);
     } finally {
       victim.setDeaf([]);
     }
-    await eventually("the node is ready", () => cluster.isReady(victim.name));
+    await cluster.untilNode(victim.name, "Ready");
     expect(await running()).toEqual(before);
   });
 
@@ -96,13 +100,13 @@ describe.skipIf(cannotRun(skipReason))("three machines", () => {
           return other?.ip !== undefined;
         },
         60_000,
-        20,
+        50,
       );
     } finally {
       machine.setConnected(true);
     }
     expect(hasRunTwice).toBe(false);
-    await eventually("the node is back", () => cluster.isReady(machine.name));
+    await cluster.untilNode(machine.name, "Ready");
     expect(await answers()).toBe(false);
   });
 });

@@ -105,7 +105,7 @@ describe.skipIf(cannotRun(skipReason))("three machines", () => {
     const lost = (await cluster.pods()).filter(({ node }) => node === "m3");
     machines[2]!.setConnected(false);
     await victim.crash();
-    await eventually("the node is NotReady", async () => !(await cluster.isReady("m3")));
+    await cluster.untilNode("m3", "NotReady");
     await eventually(
       "its pods are replaced",
       async () => {
@@ -121,7 +121,7 @@ describe.skipIf(cannotRun(skipReason))("three machines", () => {
     });
     machines[2]!.setConnected(true);
     await victim.join();
-    await eventually("it is back", () => cluster.isReady("m3"));
+    await cluster.untilNode("m3", "Ready");
     // The host's containers were still running. They soon exit, because their pods no longer exist in the API.
     await eventually("the replaced containers have ended", async () => {
       const answers = await Promise.all(lost.map(({ ip }) => get(machines[2]!, `http://${ip}:8080/`)));

@@ -270,7 +270,7 @@ describe.skipIf(cannotRun(skipReason))("a cluster after a disaster", () => {
       stdin: '{ "apiVersion": "v1", "kind": "Node", "metadata": { "name": "m4" } }',
     });
     await first.must(["wait", "node/m4", "--for=jsonpath={.spec.podCIDR}"]);
-    const oldGateway = pods.find(({ node }) => node === "m3")!.ip.replace(/\d+$/, "1");
+    const oldGateway = pods.find(({ node }) => node === "m3")?.ip?.replace(/\d+$/, "1");
     const addresses = async () => (await run(thirdMachine!.inside(["cat", "/proc/net/fib_trie"]))).stdout;
     expect(await addresses()).toContain(`-- ${oldGateway}\n`);
     const secret = await workerToken(first);

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
-import { createClientFromKubeconfig, loadKubeconfig, resourceReferences } from "#api/client/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
 import { eventually } from "../support/eventually.ts";
 import { freePort } from "../support/free-ports.ts";
 import { cannotRun } from "../support/skip.ts";
@@ -46,8 +46,7 @@ describe.skipIf(cannotRun(!existsSync(agentPath) && "dist/agent is missing; run 
     });
 
     test.skipIf(cannotRun(noContainers))("run a real container, which serves requests", async () => {
-      const client = await connect(n2);
-      const [pod] = (await client.list(pods, { namespace: "default" })).items;
+      const [pod] = (await n2.client.list(pods, { namespace: "default" })).items;
       const response = await fetch(`http://${pod?.status?.podIP}:8080/name`);
       expect(await response.text()).toBe(`${pod?.metadata.name}\n`);
     });
@@ -77,16 +76,11 @@ async function listMembers(node: Cluster): Promise<readonly { name: "n1" | "n2" 
   return JSON.parse((await node.cli(["member", "list", "-o", "json"])).stdout);
 }
 
-function connect({ kubeconfig }: Cluster) {
-  return createClientFromKubeconfig(kubeconfig, { userAgent: "smoke" });
-}
-
-async function readWebStatus(node: Cluster) {
-  const client = await connect(node);
+async function readWebStatus({ client }: Cluster) {
   return (await client.get(deployments, { namespace: "default", name: "web" })).status;
 }
 
-async function applyWeb(node: Cluster, replicas: number): Promise<Response> {
+function applyWeb(node: Cluster, replicas: number): Promise<Response> {
   const body = `
 apiVersion: apps/v1
 kind: Deployment
@@ -104,8 +98,7 @@ spec:
           command: [sh, -c, "hostname > /tmp/name && exec httpd -f -p 8080 -h /tmp"]
           readinessProbe: { tcpSocket: { port: 8080 }, periodSeconds: 1 }
 `;
-  const { connection, transport } = await loadKubeconfig(node.kubeconfig);
-  const url = `${connection.server}/apis/apps/v1/namespaces/default/deployments/web?fieldManager=smoke`;
+  const url = "https://api/apis/apps/v1/namespaces/default/deployments/web?fieldManager=smoke";
   const headers = { "content-type": "application/apply-patch+yaml" };
-  return transport(new Request(url, { method: "PATCH", headers, body, signal: AbortSignal.timeout(30_000) }));
+  return node.fetch(new Request(url, { method: "PATCH", headers, body }));
 }

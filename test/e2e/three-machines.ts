@@ -1,4 +1,6 @@
 /** A cluster of three servers on one network segment, with real containers: six pods `web` and three pods `probe`. */
+import { resourceReferences } from "#api/client/index.ts";
+import { isConditionTrue } from "#api/index.ts";
 import { NetworkSegment, type SegmentMachine } from "#lab/chaos/segment.ts";
 import { eventually } from "../support/eventually.ts";
 import { agentPath, Cluster, run } from "./harness.ts";
@@ -6,8 +8,8 @@ import { buildAgentImage, busyboxImage, importBusybox, selfImage } from "./image
 
 export interface PodLocation {
   readonly name: string;
-  readonly ip: string;
-  readonly node: string;
+  readonly ip: string | undefined;
+  readonly node: string | undefined;
 }
 
 export class ThreeMachines implements AsyncDisposable {
@@ -19,9 +21,10 @@ export class ThreeMachines implements AsyncDisposable {
   /** Every agent gets `flags`. */
   constructor(flags: readonly string[] = [], binary = agentPath) {
     this.nodes = this.machines.map(
-      ({ name, inside }) =>
+      ({ name, address, inside }) =>
         new Cluster(["--node-name", name, "--log-level", "warn", ...flags], {
           bind: "0.0.0.0",
+          address,
           wrap: inside,
           binary,
           cliBinary: binary,
@@ -60,18 +63,21 @@ export class ThreeMachines implements AsyncDisposable {
 
   /** Returns the non-terminating pods with this `app` label. */
   async pods(app = "web"): Promise<readonly PodLocation[]> {
-    const { items } = JSON.parse(await this.first.must(["get", "pods", "-l", `app=${app}`, "-o", "json"]));
+    const query = { namespace: "default", labelSelector: `app=${app}` };
+    const { items } = await this.first.client.list(resourceReferences.pods, query);
     return items
-      .filter(({ metadata }: { metadata: { deletionTimestamp?: string } }) => !metadata.deletionTimestamp)
-      .map(({ metadata, spec, status }: Record<string, Record<string, string>>) => ({
-        name: metadata!["name"]!,
-        ip: status!["podIP"]!,
-        node: spec!["nodeName"]!,
-      }));
+      .filter(({ metadata }) => !metadata.deletionTimestamp)
+      .map(({ metadata, spec, status }) => ({ name: metadata.name, ip: status?.podIP, node: spec.nodeName }));
   }
 
   async isReady(name: string): Promise<boolean> {
-    return (await this.first.must(["get", "node", name])).includes(" Ready");
+    const { status } = await this.first.client.get(resourceReferences.nodes, { name });
+    return isConditionTrue(status?.conditions, "Ready");
+  }
+
+  async untilNode(name: string, state: "Ready" | "NotReady"): Promise<void> {
+    const hasState = async () => (await this.isReady(name)) === (state === "Ready");
+    await eventually(`${name} is ${state}`, hasState, 60_000, 250);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

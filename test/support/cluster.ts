@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { type Client, createClient, loadKubeconfig } from "#api/client/index.ts";
 import { AgentProcess } from "#lab/chaos/agent-process.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { run as runProgram, type RunOptions, type RunResult } from "#scripts/run.ts";
@@ -15,7 +16,11 @@ export const kubectlPath = process.env.KUBUN_KUBECTL;
 export const run = (command: readonly string[], options: RunOptions = {}): Promise<RunResult> =>
   runProgram(command, { timeoutMs: 180_000, ...options });
 
+const requestMsMax = 30_000;
+
 export interface ClusterOptions {
+  /** Where `client` and `fetch` reach a node in another network namespace. They fail while it is disconnected. */
+  readonly address?: string;
   readonly bind?: string;
   /** The binary of this node. Default: dist/agent. */
   readonly binary?: string;
@@ -27,6 +32,9 @@ export interface ClusterOptions {
 export class Cluster {
   readonly dataDirectory = mkdtempSync(join(tmpdir(), "kubun-cluster-"));
   readonly kubeconfig = join(this.dataDirectory, "admin.kubeconfig");
+  /** Acts as the administrator. Use it for setup and polling, because each kubectl process costs 0.1 s of CPU time. */
+  readonly client: Client = createClient({ transport: (request) => this.fetch(request), userAgent: "test" });
+  readonly #address: string | undefined;
   readonly #kubectlCache = `${this.dataDirectory}-kubectl`;
   readonly flags: readonly string[];
   readonly bind: string;
@@ -44,6 +52,7 @@ export class Cluster {
 
   constructor(flags: readonly string[] = [], options: ClusterOptions = {}) {
     this.flags = flags;
+    this.#address = options.address;
     this.#wrap = options.wrap ?? ((command) => command);
     this.bind = options.bind ?? "127.0.0.1";
     this.binary = options.binary ?? agentPath;
@@ -108,6 +117,23 @@ export class Cluster {
     for (const path of [this.dataDirectory, this.#kubectlCache, this.#logFile])
       rmSync(path, { recursive: true, force: true });
     if (reset.code !== 0) throw new Error(`agent reset failed: ${reset.stderr}`);
+  }
+
+  /**
+   * Sends a request to this node as the administrator, whatever the host of its URL. Reads the kubeconfig each time,
+   * because a restore or a rotation replaces it.
+   */
+  async fetch(request: Request): Promise<Response> {
+    const { connection, transport } = await loadKubeconfig(this.kubeconfig);
+    const { pathname, search } = new URL(request.url);
+    const url = new URL(pathname + search, connection.server);
+    url.hostname = this.#address ?? url.hostname;
+
+    const { method, headers } = request;
+    const body = request.body && (await request.bytes());
+    const timeouts = url.searchParams.has("watch") ? [] : [AbortSignal.timeout(requestMsMax)];
+    const signal = AbortSignal.any([request.signal, ...timeouts]);
+    return transport(new Request(url.href, { method, headers, body, signal }));
   }
 
   kubectl(
