@@ -63,6 +63,7 @@ export const tierRules: readonly Row[] = [
   ["test/e2e/chaos-maintenance", "full", "binary", "restic"],
   ["test/e2e/chaos", "full", "alone", "host binaries"],
   ["test/hosts/pod-network", "full", "binary", "host binaries"],
+  ["test/e2e/{recovery,kubectl-matrix}", "full", "binary"],
   ["test/e2e/docs", "full", "binary", "etcdctl", "docker", "restic"],
   ["test/hosts/cni", "full", "binary", "cni-plugins", "host binaries"],
   ["test/hosts/{nft-listing,mesh/*}", "full", "root", "host binaries"],
