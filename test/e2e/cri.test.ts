@@ -142,7 +142,7 @@ describe.skipIf(cannotRun(skipReason, noTool("containerd")))("containerd", () =>
     await cluster.stop();
     expect(await cluster.cli(["reset", "--yes", "--data-dir", cluster.dataDirectory])).toMatchObject({
       code: 0,
-      stderr: "",
+      stderr: expect.stringMatching(/^This stops all containers .* are kept\.\n$/),
     });
     expect(await containerd.ctr("containers", "ls", "-q")).toBe("");
     expect(["bin", "net.d"].flatMap((name) => readdirSync(join(containerd.directory, "cni", name)))).toEqual([]);

@@ -70,7 +70,10 @@ describe.skipIf(cannotRun(skipReason, gitSkipReason()))("one cluster is upgraded
   /** Returns the command's output. */
   async function upgradeTo(binary: string, minor: number, words: readonly string[] = [binary]): Promise<string> {
     const result = await upgrade(words);
-    expect(result).toMatchObject({ code: 0, stderr: "" });
+    expect(result).toMatchObject({
+      code: 0,
+      stderr: expect.stringMatching(/^New binary: .*\nThe upgrade can begin\.\n$/s),
+    });
     const running = await Promise.all(nodes.map(({ agent }) => sha256OfFile(`/proc/${agent!.pid}/exe`)));
     expect(new Set(running)).toEqual(new Set([await sha256OfFile(binary)]));
     await eventually("the kubelets have the version", async () => {
@@ -85,7 +88,7 @@ describe.skipIf(cannotRun(skipReason, gitSkipReason()))("one cluster is upgraded
     expect(await first().must(["get", "secret", "kept", "-o", "jsonpath={.data.word}"])).toBe(btoa("hello"));
     expect(await eventually("exec", () => first().must(["exec", "sleeper", "--", "echo", "hello"]))).toBe("hello\n");
     expect(monitors(first()).map(({ pid }) => pid)).toEqual([podProcesses[0]!]);
-    return result.stdout;
+    return result.stderr + result.stdout;
   }
 
   const { next, afterNext } = futureReleases;

@@ -139,7 +139,10 @@ describe.skipIf(cannotRun(skipReason))("agent upgrade", () => {
       const before = podProcesses();
       const writer = startWriter();
       try {
-        expect(await upgrade(release, ...patient, "--no-wait")).toMatchObject({ code: 0, stderr: "" });
+        expect(await upgrade(release, ...patient, "--no-wait")).toMatchObject({
+          code: 0,
+          stderr: expect.stringMatching(/^New binary: .*\nThe upgrade can begin\.\n$/s),
+        });
         await restartLeader();
         const { code, stdout, stderr } = await eventually(
           "the API answers",

@@ -69,7 +69,7 @@ describe.skipIf(cannotRun(skipReason))("volume import and export", () => {
   });
 
   test("archives keep all attributes, and an import replaces all files", async () => {
-    await shell("agent volume import small other; agent volume export data data.tgz");
+    await shell("agent volume import small other -y; agent volume export data data.tgz");
     await fails("agent volume export data data.tgz", "exists");
     await shell(
       "agent volume import small data.tgz --size 1Gi -y; mkdir piped; agent volume export small - | tar -xC piped",
