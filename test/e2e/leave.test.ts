@@ -31,7 +31,9 @@ describe.skipIf(cannotRun(skipReason))("agent leave", () => {
     const interrupted = Bun.spawn([agentPath, "leave", "--yes", "--data-dir", n1.dataDirectory], { stderr: "pipe" });
     await n1.must(["wait", "node/n1", "--for=jsonpath={.spec.unschedulable}=true", "--timeout=120s"]);
     interrupted.kill("SIGINT");
-    expect(await interrupted.stderr.text()).toStartWith("The node has not left, and stays cordoned");
+    expect(await interrupted.stderr.text()).toMatch(
+      /^This removes the node .*\nThe node has not left, and stays cordoned/,
+    );
     expect(await n1.must(["get", "pods", "-o", "jsonpath={.items[*].spec.nodeName}"])).toBe("n1");
     expect(await voters(n1)).toBe("n1");
     await n1.must(["delete", "pdb", "web"]);
