@@ -118,6 +118,13 @@ describe("a restore", () => {
     });
   });
 
+  test("names the volume that has no copy", async () => {
+    await setSaved(savedVolume("other"), savedVolume("data", { copies: [] }));
+    await api.add(volumes, volumeOf("data"));
+    const { step } = await start(ofData);
+    expect(await step(2)).toMatchObject({ phase: "Failed", error: "the backup does not contain the volume data" });
+  });
+
   test("tells the node which paths pods mount, even if they have no BackupRule", async () => {
     await setSaved(savedVolume("m1:/srv", { claim: "", hostPath: { path: "/srv" } }));
     const containers = [{ name: "web", image: "web", volumeMounts: [{ name: "v", mountPath: "/v", readOnly: true }] }];

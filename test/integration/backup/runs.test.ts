@@ -1,5 +1,5 @@
 /** Single backup attempts and copy checks, against scripted kubelets and a fake clock. */
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import { clusterImages, serverLabel } from "#api/index.ts";
 import {
@@ -85,6 +85,17 @@ async function start(overrides: Partial<BackupEngine> = {}) {
 }
 
 describe("a backup", () => {
+  test("says why a node was denied a repository that the leader could prepare", async () => {
+    const { run, requests } = await start();
+    await addVolumes("db");
+    using _grant = spyOn(BackupRepositories.prototype, "forNode").mockRejectedValue(new Error("the grant was refused"));
+    expect(await run()).toMatchObject({
+      phase: "PartiallyFailed",
+      errors: expect.arrayContaining(["the grant was refused"]),
+    });
+    expect(requests.save).toEqual([]);
+  });
+
   test("records what it saved, skipped and could not save", async () => {
     const { run, requests, store, clusterTags } = await start();
     for (const name of ["_cluster", "m1"]) store(`${bucket} ${name}`);

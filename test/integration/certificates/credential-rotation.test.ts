@@ -1,5 +1,5 @@
 /** Rotates all credentials in one process, with thieves who race the real nodes. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { cpSync } from "node:fs";
 import type { Client } from "#api/client/index.ts";
 import {
@@ -89,6 +89,16 @@ async function setUp() {
     copyOf,
   };
 }
+
+test("each node logs the fingerprint that the administrator is asked to approve", async () => {
+  const { cluster, start, progress } = await setUp();
+  using warn = spyOn(cluster.world.log, "warn");
+  await start();
+  const { fingerprints } = await progress();
+  expect(fingerprints).toHaveLength(3);
+  for (const { fingerprint } of fingerprints)
+    expect(warn).toHaveBeenCalledWith("generated new node keys", { fingerprint });
+});
 
 test("a copy of a member's disk gets no new key or certificate", async () => {
   const { storage, first, second, worker, runUntil, start, approve, copyOf } = await setUp();
