@@ -1,5 +1,6 @@
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { hostPathOfVolume, isBoundTo } from "#api/index.ts";
+import { parseClaimName } from "#cli/commands/index.ts";
 import { openSession } from "#cli/connection/index.ts";
 import type { Io, Plan } from "#cli/index.ts";
 import { backupSourceIdOf } from "../volume/rules.ts";
@@ -19,7 +20,7 @@ export async function planSourceRestore(
   const { client, namespace: usualNamespace } = await openSession(io, options);
   const id = backupSourceIdOf(argument, usualNamespace, options);
   if (id.includes(":")) return planHostPathRestore(io, client, { id, backupName }, options);
-  const [namespace = "", name = ""] = id.split("/");
+  const { namespace, name } = parseClaimName(id, usualNamespace);
   const claim = await undefinedIfNotFound(client.get(claims, { namespace, name }));
   const volumeName = claim?.spec?.volumeName;
   const volume = volumeName ? await undefinedIfNotFound(client.get(volumes, { name: volumeName })) : undefined;
