@@ -63,7 +63,7 @@ test.each(recordings.map((each) => [each.name, each] as const))(
 
 function take(live: KubeObject, step: Step): { readonly outcome: Outcome; readonly next: KubeObject } {
   const [group, version] = live.apiVersion!.includes("/") ? live.apiVersion!.split("/") : ["", live.apiVersion];
-  const kind = { group: group, version: version!, kind: live.kind! };
+  const kind = { group, version: version!, kind: live.kind! };
   const type = typeOfKind(kind)!;
   const reset = Object.fromEntries((step.reset ?? []).map((name) => [`f:${name}`, {}]));
   const requested = { apiVersion: groupVersion(kind), type, reset };

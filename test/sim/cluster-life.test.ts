@@ -68,7 +68,7 @@ async function disturb(life: ClusterChurnSimulation): Promise<void> {
     async () => {
       const pod = oneOf([...cluster.pods.list()]);
       const { name, namespace } = pod.metadata;
-      await cluster.client.delete(references.pods, { name: name, namespace }).catch(() => undefined);
+      await cluster.client.delete(references.pods, { name, namespace }).catch(() => undefined);
     },
     () => cluster.restartControllers(),
   ];

@@ -27,7 +27,7 @@ export async function deleteNodeAndPods(client: Client, nodeName: string): Promi
   const { items } = await client.list(resourceReferences.pods, { fieldSelector: `spec.nodeName=${nodeName}` });
   const remove = async ({ metadata: { name, namespace, uid } }: Pod) => {
     const options = { gracePeriodSeconds: 0, preconditions: { uid } };
-    await client.delete(resourceReferences.pods, { name: name, namespace }, options).catch((error: unknown) => {
+    await client.delete(resourceReferences.pods, { name, namespace }, options).catch((error: unknown) => {
       if (!isReason(error, "NotFound", "Conflict")) throw error;
     });
   };
@@ -45,7 +45,7 @@ async function evict(client: Client, { metadata }: Pod): Promise<void> {
   const { name, namespace } = metadata;
   const eviction = { apiVersion: "policy/v1", kind: "Eviction", metadata: { name, namespace } };
   try {
-    await client.createSubresource(resourceReferences.pods, { name: name, namespace }, "eviction", eviction);
+    await client.createSubresource(resourceReferences.pods, { name, namespace }, "eviction", eviction);
   } catch (error) {
     // TooManyRequests means that the disruption budget does not allow the eviction yet, so the next round retries. A
     // node gets Forbidden for a pod that was just deleted or replaced on another node.

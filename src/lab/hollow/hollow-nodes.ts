@@ -264,7 +264,7 @@ class HollowKubelets implements HollowNodes {
     const { client } = this.#options;
     const { pod, step } = due;
     const { name, namespace, uid } = pod.metadata;
-    const key = { name: name, namespace };
+    const key = { name, namespace };
     try {
       if (step === "stop") {
         await client.delete(podResource, key, { gracePeriodSeconds: 0, preconditions: { uid } });

@@ -136,7 +136,8 @@ transcript("all backup targets get one new password, and the report lists what o
       .map((each) => each.split(" "))
       .map(([name, status, source]) => ({ name, status, source })),
   });
-  const [own, acme] = ["own", "acme"].map((name) => ({ metadata: { namespace: "shop", name } }));
+  const own = { metadata: { namespace: "shop", name: "own" } };
+  const acme = { metadata: { namespace: "shop", name: "acme" } };
   replace(ingress, "replaceIngressCa", () => true);
   replace(ingress, "isIssuedByAcme", (secret) => secret === acme);
   let expired = inTurn([own, own], [own]);

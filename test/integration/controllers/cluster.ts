@@ -206,7 +206,7 @@ export function startFakeKubelet(
     const { name, namespace, uid, deletionTimestamp } = pod.metadata;
     if (deletionTimestamp) {
       const remove = { gracePeriodSeconds: 0, preconditions: { uid } };
-      await cluster.client.delete(podResource, { name: name, namespace }, remove);
+      await cluster.client.delete(podResource, { name, namespace }, remove);
     } else if ((anyPod || pod.spec?.nodeName) && (pod.status?.phase ?? "Pending") === "Pending") {
       await setPodStatus(cluster.client, pod, { ready: becomesReady(pod), ip: `10.42.0.${(address++ % 250) + 2}` });
     }

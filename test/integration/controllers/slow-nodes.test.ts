@@ -113,7 +113,7 @@ class TestNode {
     for (const pod of pods) {
       const { name, namespace, uid, deletionTimestamp } = pod.metadata;
       const remove = { gracePeriodSeconds: 0, preconditions: { uid } };
-      if (deletionTimestamp) await this.#cluster.client.delete(podResource, { name: name, namespace }, remove);
+      if (deletionTimestamp) await this.#cluster.client.delete(podResource, { name, namespace }, remove);
       else if (pod.status?.phase !== "Running") await this.#startPod(pod);
     }
   }

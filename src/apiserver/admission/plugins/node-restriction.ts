@@ -260,7 +260,8 @@ const checkSlice: Check = ({ operation, object, old }, node) => {
 const checkClusterImage: Check = ({ object, old, user }, node, { list }) => {
   if (isServerKubelet(user)) return undefined;
   const isOwn = ({ nodeName, nodeRole }: Draft<ClusterImage>["spec"]) => nodeName === node && nodeRole === "worker";
-  const [next, before] = [object, old].map((each) => (each as Draft<ClusterImage> | undefined)?.spec);
+  const next = (object as Draft<ClusterImage> | undefined)?.spec;
+  const before = (old as Draft<ClusterImage> | undefined)?.spec;
   if (before !== undefined && !isOwn(before)) return `the name belongs to node ${quoted(before.nodeName)}`;
   if (next === undefined) return undefined;
   if (!isOwn(next)) return `node ${quoted(node)} can only name itself, a worker`;

@@ -18,7 +18,8 @@ export const trafficReportRestriction: AdmissionPlugin = {
   validate({ name, object, old, user }) {
     const node = workerNameOf(user.groups);
     if (node === undefined) return;
-    const [next, before] = [object, old].map((each) => (each as Draft<ServiceTraffic>).status?.reports ?? {});
+    const next = (object as Draft<ServiceTraffic>).status?.reports ?? {};
+    const before = (old as Draft<ServiceTraffic>).status?.reports ?? {};
     const own = proxies.map((proxy) => `${node}/${proxy}`);
     const foreign = Object.keys({ ...next, ...before }).find(
       (key) => !own.includes(key) && !semanticallyEqual(getKey(next, key), getKey(before, key)),

@@ -58,7 +58,7 @@ export const cronJobController = defineController({
       if (deletionTimestamp) return;
       const options = { propagationPolicy: "Background", preconditions: { uid } } as const;
       try {
-        await client.delete(jobResource, { name: name, namespace }, options);
+        await client.delete(jobResource, { name, namespace }, options);
       } catch (error) {
         if (isReason(error, "NotFound", "Conflict")) return;
         const message = `Deleted job: ${errorMessage(error)}`;

@@ -67,7 +67,7 @@ export class ReplicaSetWriter {
    */
   async #resolveCollision(deployment: Deployment, wanted: Manifest<ReplicaSet>): Promise<void> {
     const { name, namespace } = wanted.metadata;
-    const present = await this.#of.client.get(replicaSetResource, { name: name, namespace });
+    const present = await this.#of.client.get(replicaSetResource, { name, namespace });
     const isSameTemplate = semanticallyEqual(present.spec?.template, wanted.spec?.template);
     if (isSameTemplate && isControlledBy(present, deployment)) return;
     const { conditions = [], collisionCount = 0, ...status } = deployment.status ?? {};

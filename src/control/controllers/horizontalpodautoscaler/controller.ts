@@ -200,7 +200,7 @@ class Scaler {
   #step(key: string, { spec }: HorizontalPodAutoscaler, replicas: number) {
     const atMs = this.#context.world.clock.monotonicMs();
     const history = this.#histories.get(key) ?? { recommendations: [{ atMs, replicas }], changes: [] };
-    return { spec: spec, history, replicas, atMs };
+    return { spec, history, replicas, atMs };
   }
 
   #warn(autoscaler: HorizontalPodAutoscaler, type: string, reason: string, message: string): HpaCondition {

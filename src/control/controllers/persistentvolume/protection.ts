@@ -169,7 +169,7 @@ function ephemeralClaimsOf(pod: Pod): readonly Draft<PersistentVolumeClaim>[] {
       apiVersion: "v1",
       kind: "Pod",
       name: podName,
-      uid: uid,
+      uid,
       controller: true,
       blockOwnerDeletion: true,
     };

@@ -36,7 +36,7 @@ export async function adoptAndRelease<O extends LiveObject, T extends LiveObject
     // concurrent change.
     const patch = { metadata: { uid, resourceVersion, ...changes } };
     try {
-      return await client.patch(childResource, { name: name, namespace }, patch, { type: "merge" });
+      return await client.patch(childResource, { name, namespace }, patch, { type: "merge" });
     } catch (error) {
       if (isReason(error, "NotFound")) return undefined;
       throw error;
@@ -61,7 +61,7 @@ function otherOwnersOf({ metadata }: LiveObject, owner: LiveObject) {
 async function isStillThere<O extends LiveObject>(client: Client, resource: ResourceReference<O>, owner: O) {
   const { name, namespace, uid } = owner.metadata;
   try {
-    const live = await client.get(resource, { name: name, namespace });
+    const live = await client.get(resource, { name, namespace });
     return live.metadata.uid === uid && !live.metadata.deletionTimestamp;
   } catch (error) {
     if (isReason(error, "NotFound")) return false;

@@ -87,14 +87,14 @@ export function createPodControl(of: {
       // If the informer has already seen a deletion, no further event may come to clear the entry.
       const cached = pods.get(keyOf(pod))?.metadata;
       if (cached?.uid === uid && !cached?.deletionTimestamp) pendingDeletions.add(uid, owner.metadata.uid);
-      await client.delete(podResource, { name: name, namespace }, { preconditions: { uid } });
+      await client.delete(podResource, { name, namespace }, { preconditions: { uid } });
     } catch (error) {
       if (isReason(error, "NotFound") || (isReason(error, "Conflict") && (await isGone(pod)))) return;
       pendingDeletions.delete(uid);
-      report(owner, { verb: "delete", name: name, error: errorMessage(error) });
+      report(owner, { verb: "delete", name, error: errorMessage(error) });
       throw error;
     }
-    report(owner, { verb: "delete", name: name, error: "" });
+    report(owner, { verb: "delete", name, error: "" });
   }
 
   return {

@@ -91,7 +91,7 @@ export function createRevisionHistory<T extends Workload>(of: {
     const created = await ignoreAlreadyExists(client.create(controllerRevisions, wanted));
     if (created) return created;
     const { name, namespace } = wanted.metadata;
-    const holder = await client.get(controllerRevisions, { name: name, namespace });
+    const holder = await client.get(controllerRevisions, { name, namespace });
     return semanticallyEqual(holder.data, wanted.data) ? holder : undefined;
   }
 

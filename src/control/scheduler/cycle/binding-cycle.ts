@@ -83,7 +83,7 @@ export class BindingCycle {
     // Cancel any pending status report, which could land after the binding and mark the pod as unscheduled.
     await reporter.cancel(pod);
     if (!(await extenders.bind(info, nodeName))) {
-      await client.createSubresource(resourceReferences.pods, { name: name, namespace }, "binding", binding);
+      await client.createSubresource(resourceReferences.pods, { name, namespace }, "binding", binding);
     }
     counts.bound += 1;
     reporter.bound(pod, { nodeName, scheduler: schedulerNameOf(pod) });

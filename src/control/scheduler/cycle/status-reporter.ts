@@ -88,7 +88,7 @@ export class StatusReporter {
     const patch = { metadata: { uid }, status: { nominatedNodeName: null } };
     const options = { type: "strategic", subresource: "status" } as const;
     await this.#client
-      .patch(resourceReferences.pods, { name: name, namespace }, patch, options)
+      .patch(resourceReferences.pods, { name, namespace }, patch, options)
       .catch((error: unknown) => this.#onError(error));
   }
 
@@ -124,7 +124,7 @@ export class StatusReporter {
     const own = conditions.filter((each) => each.type === "PodScheduled");
     const nomination = isNominated ? {} : { nominatedNodeName: nominatedNodeName || null };
     const patch = { metadata: { uid }, status: { conditions: own, ...nomination } };
-    const target = { name: name, namespace };
+    const target = { name, namespace };
     await this.#client.patch(resourceReferences.pods, target, patch, { type: "strategic", subresource: "status" });
   }
 

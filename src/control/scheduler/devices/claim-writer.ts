@@ -81,5 +81,5 @@ function hasSameDevices(a: AllocationResult, b: AllocationResult): boolean {
 }
 
 function targetOf({ metadata: { name, namespace } }: ResourceClaim) {
-  return { name: name, namespace };
+  return { name, namespace };
 }

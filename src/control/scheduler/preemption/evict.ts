@@ -28,7 +28,7 @@ export function asEvictedPod(
 /** `pod` comes from `asEvictedPod`. Resolves when the pod is terminating or gone. */
 export async function evict(client: Client, pod: Pod): Promise<void> {
   const { name, namespace, uid } = pod.metadata;
-  const target = { name: name, namespace };
+  const target = { name, namespace };
   const condition = findCondition(pod.status?.conditions, "DisruptionTarget");
   const patch = { metadata: { uid }, status: { conditions: [condition] } };
   try {

@@ -162,7 +162,7 @@ async function writePlan(
   });
   const selected = provisions.map(({ metadata: { namespace, name, uid } }) => {
     const patch = { metadata: { uid, annotations: { [annSelectedNode]: nodeName } } };
-    return client.patch(resourceReferences.persistentVolumeClaims, { namespace, name: name }, patch, how);
+    return client.patch(resourceReferences.persistentVolumeClaims, { namespace, name }, patch, how);
   });
   const [claims] = await Promise.all([Promise.all(selected), ...bound]);
   return claims;

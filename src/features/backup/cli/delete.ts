@@ -31,7 +31,7 @@ async function planDeletion(io: Io, name: string, options: Options): Promise<Pla
 }
 
 async function discard(io: Io, client: Client, { metadata: { name, uid } }: Backup): Promise<void> {
-  const asked = await client.patch(backups, { name: name }, { metadata: { uid }, spec: { discard: true } }, merge);
+  const asked = await client.patch(backups, { name }, { metadata: { uid }, spec: { discard: true } }, merge);
   // The error of an earlier attempt stays in the status, so wait for the next attempt.
   const retriedMs = io.clock.monotonicMs() + (asked.status?.discardError === undefined ? 0 : retryMsMax);
   const left = await awaitObject(io, client, backups, asked, {

@@ -84,7 +84,7 @@ export function sandboxConfigOf(input: SandboxConfigInput): SandboxConfig {
         ? [
             {
               protocol: protocol === "UDP" ? ("UDP" as const) : ("TCP" as const),
-              containerPort: containerPort,
+              containerPort,
               hostPort,
               hostIp: hostIP ?? "",
             },

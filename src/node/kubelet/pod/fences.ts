@@ -77,7 +77,7 @@ export class PodFencing {
 
   async #mayRun({ metadata: { name, namespace, uid } }: Pod): Promise<boolean> {
     try {
-      const { metadata } = await this.#options.client.get(resourceReferences.pods, { name: name, namespace });
+      const { metadata } = await this.#options.client.get(resourceReferences.pods, { name, namespace });
       return metadata.uid === uid && metadata.deletionTimestamp === undefined;
     } catch (error) {
       if (isReason(error, "NotFound")) return false;

@@ -108,7 +108,7 @@ export function createStatusWriter(options: {
   async function reread(uid: string, entry: PodEntry): Promise<void> {
     const { name, namespace } = entry.pod.metadata;
     try {
-      const fresh = await client.get(resourceReferences.pods, { name: name, namespace });
+      const fresh = await client.get(resourceReferences.pods, { name, namespace });
       // A different UID means that the pod is gone and a new one has its name.
       if (fresh.metadata.uid === uid) keepNewest(entry, fresh);
       else entries.delete(uid);

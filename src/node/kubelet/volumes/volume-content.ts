@@ -186,7 +186,7 @@ function keyedFiles(
   return items.flatMap(({ key, path, mode }) => {
     const bytes = content.get(key);
     count(bytes?.length ?? 0);
-    if (bytes) return [{ path: path, content: bytes, mode: mode ?? defaultMode }];
+    if (bytes) return [{ path, content: bytes, mode: mode ?? defaultMode }];
     if (optional) return [];
     throw new Error(missing(key));
   });
@@ -204,7 +204,7 @@ function downwardFiles(
       : resourceFieldValue(pod, undefined, resourceFieldRef!, input);
     if (text === undefined) throw new Error(`unsupported fieldPath: ${fieldRef!.fieldPath}`);
     count(text.length);
-    return { path: path, content: encode(text), mode: mode ?? defaultMode };
+    return { path, content: encode(text), mode: mode ?? defaultMode };
   });
 }
 

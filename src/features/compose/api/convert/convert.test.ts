@@ -16,8 +16,8 @@ function web(...parameters: Parameters<typeof convertTestProject>) {
   const { metadata = {}, spec: pod } = spec.template;
   return {
     ...conversion,
-    spec: spec,
-    pod: pod,
+    spec,
+    pod,
     container: pod.containers[0]!,
     options: containerOptionsOf({ metadata }, "web"),
   };
