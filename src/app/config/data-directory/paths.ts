@@ -71,6 +71,8 @@ export interface DataPaths {
   readonly offlineKey: string;
   /** Why the agent last failed to start, or exited. */
   readonly lastFailure: string;
+  /** Damaged files, and the reports of their repairs. */
+  readonly quarantine: string;
   /** See node-file.ts. */
   readonly node: string;
 }
@@ -120,6 +122,7 @@ export function dataPaths(root: string): DataPaths {
     offline: join(root, "offline"),
     offlineKey: join(root, "offline.key"),
     lastFailure: join(root, "last-failure.json"),
+    quarantine: join(root, "quarantine"),
     node: join(root, "node.json"),
   };
 }

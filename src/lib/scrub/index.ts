@@ -1,0 +1,2 @@
+export { repeatScrub } from "./pacing.ts";
+export type { Repair, RepairLog, RepairSource } from "./repair.ts";
