@@ -64,15 +64,23 @@ export function isCertificateCurrent(
     readonly marginDays: number;
   },
 ): boolean {
+  if (!isIssuedPair(pair, want.authority)) return false;
   const certificate = new X509Certificate(pair.certificate);
-  if (!certificate.verify(createPublicKey(want.authority))) return false;
-  // A crash during renewal can leave a new key with the old certificate.
-  if (!certificate.checkPrivateKey(createPrivateKey(pair.key))) return false;
   if (!isValidFor(pair.certificate, want)) return false;
   if (!certificate.subject.split("\n").includes(`CN=${want.commonName}`)) return false;
   return want.subjectNames.every((name) =>
     isIpAddress(name) ? certificate.checkIP(name) !== undefined : certificate.checkHost(name) !== undefined,
   );
+}
+
+/** Returns false for damaged files, and after a crash during a renewal has left a new key with the old certificate. */
+function isIssuedPair(pair: KeyPair, authority: string): boolean {
+  try {
+    const certificate = new X509Certificate(pair.certificate);
+    return certificate.verify(createPublicKey(authority)) && certificate.checkPrivateKey(createPrivateKey(pair.key));
+  } catch {
+    return false;
+  }
 }
 
 export function publicKeyOf(privateKeyPem: string): string {

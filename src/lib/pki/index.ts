@@ -44,3 +44,4 @@ export {
   certificateSubjectOf,
 } from "./client-certificate.ts";
 export { type Revocation, revocationSchema } from "./revocation.ts";
+export { findPkiDamage, isPemFileValid, sharedPkiFiles } from "./damage.ts";
