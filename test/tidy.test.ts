@@ -107,7 +107,7 @@ const layers: Record<string, readonly string[]> = {
   "node/announcer": ["api/client", "api", "lib/linux", "lib/netlink", "lib/base"],
   "node/dns": ["api/client", "api", "lib/metrics", "lib/linux", "lib/netlink", "lib/socket", "lib/cache", "lib/base"],
 
-  "cluster/certificates": ["api/client", "api", "store/cluster", "store/mvcc", "lib/pki", "lib/base"],
+  "cluster/certificates": ["api/client", "api", "store/cluster", "store/mvcc", "lib/pki", "lib/scrub", "lib/base"],
   "cluster/credential-rotation": [
     "cluster/certificates",
     "api/client",
@@ -331,7 +331,7 @@ const filesWithIo: readonly string[] = [
   "lib/base/{io,quiet-world}.ts",
   "lib/base/encoding/crc32.ts",
   "lib/base/net/{proxy-option,reopen-listener}.ts",
-  "lib/base/os/{disk-reserve,files,owner,run-program}.ts",
+  "lib/base/os/{disk-reserve,files,mirror,owner,run-program}.ts",
   "lib/grpc/sockets/**",
   "lib/http/gzip.ts",
   "lib/http/sockets/**",
@@ -387,7 +387,8 @@ const filesWithIo: readonly string[] = [
 /** Files that write, rename or sync without `lib/base/os/files.ts`, as globs below src/, grouped by reason. */
 const filesWithRawWrites: Readonly<Record<string, readonly string[]>> = {
   "they implement durability, or stream data that they sync themselves": [
-    "lib/base/os/files.ts",
+    "lib/base/os/{files,mirror}.ts",
+    "lib/scrub/quarantine.ts",
     "lib/log-file/log-file.ts",
     "features/backup/restic/rest-server.ts",
     "cluster/upgrade/{binaries,upgrade-agent}.ts",

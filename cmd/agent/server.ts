@@ -21,6 +21,8 @@ import { subprocesses } from "#app/common/subprocesses.host.ts";
 import { upgradeAgent } from "#app/common/upgrade-agent.host.ts";
 import type { ComponentList } from "#app/components/component.ts";
 import { firstObjects, leadership } from "#app/leader/leadership.ts";
+import { keyRepair } from "#app/scrub/key-repair.host.ts";
+import { scrub } from "#app/scrub/scrub.host.ts";
 import { adminSocket } from "#app/server/admin-socket.host.ts";
 import { accessSettings } from "#app/server/api/access.host.ts";
 import { apiAddress } from "#app/server/api/api-address.host.ts";
@@ -46,7 +48,6 @@ import { snapshotSchedule } from "#app/server/snapshots/snapshot-schedule.ts";
 import { snapshotWatch } from "#app/server/snapshots/snapshot-watch.host.ts";
 import { disk } from "#app/server/store/disk.host.ts";
 import { encryption } from "#app/server/store/encryption.host.ts";
-import { keyFileRepair } from "#app/server/store/key-file-repair.ts";
 import { etcdApi } from "#app/server/store/etcd-api.host.ts";
 import { history } from "#app/server/store/history.host.ts";
 import { lostEntries } from "#app/server/store/lost-entries.ts";
@@ -82,7 +83,7 @@ export const serverComponents: ComponentList = [
   history,
   snapshotWatch,
   encryption,
-  keyFileRepair,
+  keyRepair,
   auditLog,
   accessSettings,
   loopLag,
@@ -120,6 +121,7 @@ export const serverComponents: ComponentList = [
   serverPaths,
   serverConnections,
   dataDirectory,
+  scrub,
   healthReport,
   upgradeAgent,
   upgradeWatch,

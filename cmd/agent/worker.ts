@@ -20,6 +20,7 @@ import { shutdownUnit } from "#app/common/shutdown-unit.host.ts";
 import { subprocesses } from "#app/common/subprocesses.host.ts";
 import { upgradeAgent } from "#app/common/upgrade-agent.host.ts";
 import type { ComponentList } from "#app/components/component.ts";
+import { scrub } from "#app/scrub/scrub.host.ts";
 import { clientOfWorker, nodeFiles, workerAccess } from "#app/worker/access.host.ts";
 import { adminSocket } from "#app/worker/admin-socket.host.ts";
 import { apiPort, apiPortForPods } from "#app/worker/api-port.host.ts";
@@ -56,6 +57,7 @@ export const workerComponents: ComponentList = [
   serverPaths,
   serverConnections,
   dataDirectory,
+  scrub,
   healthReport,
   upgradeAgent,
 ];

@@ -27,6 +27,7 @@ import { withPreferredAddresses } from "./config/network/preferred-addresses.hos
 import type { NodeConfig } from "./config/node-config.ts";
 import { buildNodeFile, bootstrapNodeFile, joinAsNewNode } from "./new-node.ts";
 import { preflight, type PreflightResult } from "./preflight/preflight.ts";
+import { scrubBeforeStart } from "./scrub/small-files.ts";
 import { releaseMemoryWhenIdle } from "./subprocesses/release-memory.ts";
 import { serverComposition, type ServerComposition } from "./server/composition.ts";
 import type { FeatureCleanup } from "./maintenance/reset.ts";
@@ -107,6 +108,7 @@ export async function startNode(
     );
     stack.defer(() => socket.close());
     const file = readNodeFile(paths.node) ?? (await newNode(world, given, paths));
+    if (!checked.isFirstStart) scrubBeforeStart(world, paths, file.cluster.role);
     // Write `node.json` before creating anything else, so that `agent reset` can undo an incomplete first start.
     writeNodeFile(paths.node, file);
     const { role, settings } = file.cluster;

@@ -81,6 +81,22 @@ export const componentProblemDefinitions = {
     remedy:
       'Do not restart the agent yet. Put the files back or remount their disk. If they are lost, run "agent snapshot save FILE" on a server. Then rejoin the node or, if it is the only server, restore it from that snapshot.',
   },
+  DataFileDamaged: {
+    severity: "critical",
+    dependsOn: ["DiskNotWritable"],
+    what: "A key or record of node {name} is damaged, and could not be repaired.",
+    remedy: "Fix the cause in the message, or restore the file from a backup of the machine.",
+  },
+  SnapshotDamaged: {
+    severity: "warning",
+    what: "A cluster snapshot on node {name} is damaged, and cannot be restored.",
+    remedy: 'Run "agent snapshot save" on {name}, and delete the damaged file.',
+  },
+  FilesRepaired: {
+    severity: "warning",
+    what: "Node {name} has repaired damaged files in the last week. Its disk may be failing.",
+    remedy: "Check the disk with dmesg and smartctl. To clear this warning, delete quarantine/ in the data directory.",
+  },
   SecretsUnreadable: {
     severity: "critical",
     what: "Objects in the store cannot be decrypted, because their encryption key is missing. Pods that need them do not start.",

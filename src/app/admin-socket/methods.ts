@@ -20,6 +20,7 @@ import type { Storage } from "#store/mvcc/index.ts";
 import type { ComponentStatus } from "../components/runner.ts";
 import { readEncryptionKeyFile } from "../config/data-directory/key-file.ts";
 import { kubunVersion } from "../config/version.ts";
+import type { Scrubber } from "../scrub/scrub.host.ts";
 import type { RotationAdminContext, rotationMethods } from "./credential-rotation.ts";
 import { startKeyRotation } from "./encryption.ts";
 
@@ -37,6 +38,7 @@ export interface AdminSocketNode {
   /** Makes the node use these server addresses, and persists them across restarts. */
   readonly useServers?: (servers: readonly ServerAddress[]) => Promise<void>;
   readonly stopPods?: (() => Promise<ShutdownProgress>) | undefined;
+  readonly scrubber?: () => Scrubber | undefined;
   readonly departure?: LeaveClient;
   /** Renews all of this node's certificates. */
   readonly rotateCertificates?: () => Promise<void>;
@@ -119,6 +121,12 @@ export const adminMethods = {
   async stopPods({ stopPods }: AdminSocketNode) {
     if (stopPods === undefined) throw new Error(agentStartingMessage);
     return stopPods();
+  },
+
+  async scrubFiles(node: AdminSocketNode, { timeMsMax }: { readonly timeMsMax: number }) {
+    const scrubber = node.scrubber?.();
+    if (scrubber === undefined) throw new Error(agentStartingMessage);
+    return scrubber.scrubNow(timeMsMax);
   },
 
   planLeave: async (node: AdminSocketNode) => departureOf(node).plan(),

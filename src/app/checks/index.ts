@@ -11,3 +11,4 @@ export {
 } from "./check-result.ts";
 export { findFirewallCommand } from "./firewall.ts";
 export { tryConnect } from "./try-connect.ts";
+export { findUnrepairableFiles } from "../scrub/small-files.ts";

@@ -1,8 +1,9 @@
 /** The admin socket methods shared by servers and workers. */
 import type { AdminSocketNode } from "../admin-socket/methods.ts";
-import type { ComponentHandle } from "../components/component.ts";
+import { type ComponentHandle, whileRunning } from "../components/component.ts";
 import type { ComponentRunner } from "../components/runner.ts";
 import type { NodeConfig } from "../config/node-config.ts";
+import { scrub } from "../scrub/scrub.host.ts";
 import { remoteImageCommands } from "./kubelet.host.ts";
 import type { Subprocesses } from "./subprocesses.host.ts";
 
@@ -19,6 +20,7 @@ export function commonAdminHandlers(of: {
     components: () => subprocesses.componentsWith(runner),
     offline: () => subprocesses.offlineMode.status,
     stopPods: () => subprocesses.stopPods(),
+    scrubber: () => runner.get(whileRunning(scrub)).current(),
     injectError: (name) => runner.injectError(name),
   };
 }

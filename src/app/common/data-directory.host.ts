@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { dataDirectoryComponent } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import { errorMessage, repeat } from "#lib/base/index.ts";
+import { hasMirror } from "#lib/base/io.ts";
 import { defineHostComponent, startedComponent } from "../components/component.ts";
 import type { NodeFileCluster } from "../config/data-directory/node-file.ts";
 import type { DataPaths } from "../config/data-directory/paths.ts";
@@ -81,7 +82,8 @@ async function checkFiles(paths: DataPaths, { role, memberId }: NodeFileCluster)
   const isServer = role === "server";
   const files = [paths.node, join(paths.pki, "ca.crt"), ...(isServer ? [join(paths.pki, "ca.key")] : [])];
   const missing: string[] = [];
-  for (const path of files) if (await isLost(stat(path).then(({ size }) => size > 0))) missing.push(path);
+  for (const path of files)
+    if (!hasMirror(path) && (await isLost(stat(path).then(({ size }) => size > 0)))) missing.push(path);
   const hasLog = async () => (await readdir(paths.member)).some((name) => name.endsWith(".log"));
   if (isServer && memberId !== 0 && (await isLost(hasLog()))) missing.push(join(paths.member, "*.log"));
   return missing.length === 0 ? [] : [{ code: "DataFilesMissing", detail: `missing or empty: ${missing.join(", ")}` }];

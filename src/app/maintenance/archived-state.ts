@@ -10,7 +10,7 @@
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { replaceFileSync } from "#lib/base/io.ts";
+import { removeMirror, replaceFileSync } from "#lib/base/io.ts";
 import { removeTreeDurablySync } from "#lib/linux/io.ts";
 import { CacheDirectory } from "#node/offline-mode/io.ts";
 import type { Disk } from "#store/member/index.ts";
@@ -78,6 +78,7 @@ async function moveOldFiles(paths: DataPaths, old: string, disk: Moves): Promise
 /** Does nothing if the file does not exist, for example because an earlier attempt moved it. */
 async function move(from: string, to: string, disk: Moves): Promise<void> {
   if (!existsSync(from)) return;
+  for (const path of [from, to]) removeMirror(path);
   await disk.rename(from, to);
   for (const path of [to, from]) await disk.syncDirectory(join(path, ".."));
 }

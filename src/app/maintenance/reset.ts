@@ -1,7 +1,7 @@
 /**
  * `agent reset`: removes what a stopped node created on its machine: containers, mounts, devices, rules and its state.
  */
-import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, rmSync } from "node:fs";
+import { existsSync, lstatSync, readdirSync, realpathSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { isWorkerKey } from "#cluster/certificates/index.ts";
 import { type Cidr, cidrsOf } from "#lib/base/index.ts";
@@ -15,6 +15,7 @@ import { createDataplanes, NftPacketCounters, restoreConntrackSettings } from "#
 import { removeShutdownUnit } from "../common/shutdown-unit.host.ts";
 import { resolveConfig } from "../config/config.ts";
 import { defaultDataDirectory, removeInstalledNodeRecord } from "../config/data-directory/data-disk.ts";
+import { readKeyFileText } from "../config/data-directory/key-file.ts";
 import { type NodeFile, readNodeFile } from "../config/data-directory/node-file.ts";
 import {
   type PriorDirectoryState,
@@ -124,10 +125,7 @@ function keepKeysOfBackups(paths: DataPaths): void {
   if (!hasBackups || !existsSync(paths.encryptionKeys)) return;
   const time = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, "");
   const files = [paths.retiredEncryptionKeys, paths.encryptionKeys].filter((path) => existsSync(path));
-  replaceFileSync(
-    join(paths.root, preservedKeysPrefix + time),
-    files.map((path) => readFileSync(path, "utf8")).join(""),
-  );
+  replaceFileSync(join(paths.root, preservedKeysPrefix + time), files.map(readKeyFileText).join(""));
 }
 
 /**

@@ -1,7 +1,7 @@
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { replaceFileSync } from "#lib/base/io.ts";
-import { identifyCertificate, issueCertificate, parseCa } from "#lib/pki/index.ts";
+import { identifyCertificate, issueCertificate, openPkiDirectory, parseCa } from "#lib/pki/index.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { apiEndpointsOf, formatUserKubeconfig } from "../config/data-directory/kubeconfig.ts";
 import { readNodeFile } from "../config/data-directory/node-file.ts";
@@ -26,7 +26,8 @@ export async function issueKubeconfig(options: {
   if (!node || !existsSync(keyFile)) {
     throw new ConfigError(`${paths.root} holds no cluster; run this as root on a server, or pass --data-dir`);
   }
-  const ca = parseCa(readFileSync(join(paths.pki, "ca.crt"), "utf8"), readFileSync(keyFile, "utf8"));
+  const pki = openPkiDirectory(paths.pki);
+  const ca = parseCa(pki.read("ca.crt"), pki.read("ca.key"));
   if (ca === undefined) throw new ConfigError(`${keyFile} does not belong to ca.crt; restore both from a backup`);
   const client = await issueCertificate(ca, {
     commonName: options.user,

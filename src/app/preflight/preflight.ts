@@ -4,7 +4,7 @@
  */
 import { chmodSync, existsSync, lstatSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { makeDirectorySync } from "#lib/base/io.ts";
+import { hasMirror, makeDirectorySync } from "#lib/base/io.ts";
 import { listeningProcessOf } from "#lib/linux/io.ts";
 import { createFileDisk, DiskError } from "#store/member/index.ts";
 import { ConfigError } from "../config/config-error.ts";
@@ -39,11 +39,12 @@ export async function preflight(config: NodeConfig): Promise<PreflightResult> {
   const paths = dataPaths(config.dataDirectory);
   const found = readableEntries(paths.root);
   const isFirstStart = !hasNodeStateFiles(paths.root);
-  if (!existsSync(paths.node) && !config.join) {
+  const hasNodeFile = existsSync(paths.node) || hasMirror(paths.node);
+  if (!hasNodeFile && !config.join) {
     assertNodeFileNotLost(paths);
     await assertDataDiskMounted(paths.root);
   }
-  if (!existsSync(paths.node) && usesDataplane(config)) assertNoOtherNode(paths.root);
+  if (!hasNodeFile && usesDataplane(config)) assertNoOtherNode(paths.root);
   assertNoFileCollisions(paths.root);
   const made = prepareDirectory(paths, found);
   let claim: DataplaneLock | undefined;

@@ -29,3 +29,4 @@ export {
   renewWorkerCertificates,
   type WorkerCertificates,
 } from "./worker-certificates.ts";
+export { repairCaFiles } from "./server-ca-files.ts";

@@ -1,5 +1,15 @@
-/** Applies the steps of CA rotations to a server's files. */
-import { crossCertificateFile, fingerprintOf, type PkiDirectory, rotateCaFiles, unseal } from "#lib/pki/index.ts";
+/** Keeps a server's CA files intact, and applies the steps of CA rotations to them. */
+import {
+  caFiles,
+  type ClusterPki,
+  findPkiDamage,
+  crossCertificateFile,
+  fingerprintOf,
+  type PkiDirectory,
+  rotateCaFiles,
+  unseal,
+} from "#lib/pki/index.ts";
+import type { RepairLog } from "#lib/scrub/index.ts";
 import { type CaRecord, readCaRecords } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { inspectNodeCertificates } from "./node-certificates.ts";
@@ -54,4 +64,24 @@ function saveCrossCertificate(directory: PkiDirectory, { crossCertificate, repla
   if (crossCertificate === undefined || replacement?.step === "trust" || replacement?.step === "sign") return;
   const isSaved = directory.has(crossCertificateFile) && directory.read(crossCertificateFile) === crossCertificate;
   if (!isSaved) directory.write(crossCertificateFile, crossCertificate);
+}
+
+/** Rewrites the keys and CAs that have been lost together with their mirrors, because the next start needs them. */
+export function repairCaFiles(directory: PkiDirectory, pki: ClusterPki, repairs: RepairLog): void {
+  const inMemory = Object.entries({ ...caFiles(pki), "node.key": pki.nodeKey });
+  const onDisk = new Map(
+    inMemory.filter(([name]) => directory.has(name)).map(([name]) => [name, directory.read(name)]),
+  );
+  const changed = inMemory.filter(([name, text]) => onDisk.get(name) !== text);
+  // A changed file that is valid is ahead of the memory, during a rotation.
+  const damaged = changed.length === 0 ? [] : findPkiDamage(onDisk);
+
+  for (const [name, text] of changed) {
+    const damage = onDisk.has(name) ? damaged.find((each) => each.name === name)?.reason : "missing";
+    if (damage === undefined) continue;
+    const path = `${directory.path}/${name}`;
+    repairs.quarantine(path);
+    directory.write(name, text);
+    repairs.report({ path, damage, source: "memory" });
+  }
 }

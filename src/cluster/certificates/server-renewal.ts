@@ -1,19 +1,21 @@
 /** Renews a running server's certificates: every minute, when a node joins, and when a CA is rotated. */
 import { errorMessage, type World } from "#lib/base/index.ts";
-import { type ClusterPki, type PkiDirectory, restoreCaFiles } from "#lib/pki/index.ts";
+import type { ClusterPki, PkiDirectory } from "#lib/pki/index.ts";
+import type { RepairLog } from "#lib/scrub/index.ts";
 import { nodeCertificatesStoreKey, encodeRecord, type NodeRecord, readNodeRecords } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { putCertificates } from "./certificate-list.ts";
 import type { DynamicCertificates } from "./dynamic-certificates.ts";
 import { inspectNodeCertificates } from "./node-certificates.ts";
 import { certificatePurposes } from "./purposes.ts";
-import { syncCaFiles } from "./server-ca-files.ts";
+import { repairCaFiles, syncCaFiles } from "./server-ca-files.ts";
 
 export interface ServerRenewalContext {
   readonly world: Pick<World, "log">;
   readonly nodeName: string;
   readonly storage: Storage;
   readonly directory: PkiDirectory;
+  readonly repairs: RepairLog;
   readonly certificates: DynamicCertificates;
   /**
    * Reads the directory, and issues each certificate that is missing, expires soon, or lacks the name of one of
@@ -49,9 +51,7 @@ export function renewAllCertificates(server: ServerRenewalContext): Promise<void
 async function renew(server: ServerRenewalContext, nodes: readonly NodeRecord[]): Promise<string | undefined> {
   const { world, directory, certificates } = server;
   const problem = await attempt(world, async () => {
-    if (restoreCaFiles(directory, certificates.pki)) {
-      world.log.warn("restored missing CA files", { directory: directory.path });
-    }
+    repairCaFiles(directory, certificates.pki, server.repairs);
     const replaced = await syncCaFiles(server);
     for (const authority of replaced) certificates.replaced.add(authority);
     certificates.replace(await server.load(nodes));

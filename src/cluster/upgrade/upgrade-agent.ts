@@ -8,7 +8,7 @@ import { errorMessage, formatVersions, sleep, type World } from "#lib/base/index
 import { readJsonResponse } from "#lib/base/schema/index.ts";
 import { removeTreeDurablySync } from "#lib/linux/io.ts";
 import { clusterApiPaths } from "#store/cluster/index.ts";
-import { renameDurablySync, syncDirectory } from "#lib/base/io.ts";
+import { removeDurablySync, renameDurablySync, syncDirectory } from "#lib/base/io.ts";
 import { copyBinary, inspectBinary, receivedBytes, receiveBinaryChunk, sha256OfFile } from "./binaries.ts";
 import { ownCompatibility } from "./compatibility.ts";
 import { planNodeUpgrade } from "./plan.ts";
@@ -288,7 +288,8 @@ export class UpgradeAgent {
     if (state) this.#restorePreviousBinary(state);
     const staged = state ? [this.#stagedPath(state, "old"), this.#stagedPath(state, "new")] : [];
     const own = names.filter(isUpgradeId).map((name) => join(this.#directory, name));
-    for (const path of [...staged, ...own, upgradeStatePath(this.#directory)]) removeTreeDurablySync(path);
+    for (const path of [...staged, ...own]) removeTreeDurablySync(path);
+    removeDurablySync(upgradeStatePath(this.#directory));
     this.#state = undefined;
   }
 

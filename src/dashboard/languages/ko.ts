@@ -50,6 +50,18 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     remedy:
       '아직 에이전트를 다시 시작하지 마세요. 파일을 되돌려 놓거나 디스크를 다시 마운트하세요. 파일을 잃었다면 서버에서 "agent snapshot save FILE"을 실행한 뒤 노드를 다시 조인시키거나, 유일한 서버라면 그 스냅샷에서 복원하세요.',
   },
+  DataFileDamaged: {
+    what: "{name} 노드의 키 또는 레코드가 손상되었고 복구하지 못했습니다.",
+    remedy: "메시지에 나온 원인을 해결하거나, 머신의 백업에서 파일을 복원하세요.",
+  },
+  SnapshotDamaged: {
+    what: "{name} 노드의 클러스터 스냅샷이 손상되어 복원할 수 없습니다.",
+    remedy: '{name}에서 "agent snapshot save"를 실행하고 손상된 파일을 삭제하세요.',
+  },
+  FilesRepaired: {
+    what: "{name} 노드가 최근 일주일 안에 손상된 파일을 복구했습니다. 디스크가 고장 나고 있을 수 있습니다.",
+    remedy: "dmesg와 smartctl로 디스크를 확인하세요. 이 경고를 지우려면 데이터 디렉터리의 quarantine/을 삭제하세요.",
+  },
   SecretsUnreadable: {
     what: "암호화 키가 없어 저장소의 오브젝트를 복호화할 수 없습니다. 이 오브젝트가 필요한 파드는 시작되지 않습니다.",
     remedy:

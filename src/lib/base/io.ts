@@ -9,6 +9,7 @@ import { type Clock, type Random, timerMsMax, type World } from "./world.ts";
 
 export { findDiskShortage, statFileSystem } from "./os/disk-reserve.ts";
 export * from "./os/files.ts";
+export * from "./os/mirror.ts";
 export { directoryOwnerDigest, persistOwnerDigest } from "./os/owner.ts";
 export { createTextLogger, type LogLevel };
 export { lookupAddresses } from "./net/lookup.ts";

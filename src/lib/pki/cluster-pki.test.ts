@@ -4,7 +4,7 @@ import { readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { testDirectory } from "#test/support/test-directory.ts";
 import { createKey, isValidFor } from "./certificate.ts";
-import { loadOrCreateClusterPki, restoreCaFiles } from "./cluster-pki.ts";
+import { loadOrCreateClusterPki } from "./cluster-pki.ts";
 import { openPkiDirectory } from "./directory.ts";
 
 const directory = testDirectory();
@@ -69,14 +69,11 @@ test("a leaf certificate is reissued when a SAN is missing or it expires soon; t
   expect(later.tokenKeys).toEqual(before.tokenKeys);
 });
 
-test("a server in a cluster does not regenerate missing CAs, and restores their files while it runs", async () => {
+test("a server in a cluster does not regenerate missing CAs", async () => {
   const own = { ...options, directory: openPkiDirectory(join(directory, "gone")), isInCluster: true };
-  const pki = await loadOrCreateClusterPki({ ...own, isInCluster: false });
-  expect(restoreCaFiles(own.directory, pki)).toBe(false);
+  await loadOrCreateClusterPki({ ...own, isInCluster: false });
   for (const file of ["ca.key", "service-account.key"]) rmSync(join(own.directory.path, file));
   await expect(loadOrCreateClusterPki(own)).rejects.toThrow("lacks ca.key, service-account.key; copy them");
-  expect(restoreCaFiles(own.directory, pki)).toBe(true);
-  expect(await loadOrCreateClusterPki(own)).toEqual(pki);
 });
 
 test("the PKI recovers from a crash between writing a key and its certificate", async () => {

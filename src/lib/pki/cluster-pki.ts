@@ -203,22 +203,6 @@ export function rotateCaFiles(
 const ownerOf = (pem: string): string =>
   pem.includes("BEGIN CERTIFICATE") ? describeCertificate(pem, "").publicKeyFingerprint : fingerprintOf(pem);
 
-function writeCaFiles(directory: PkiDirectory, texts: Readonly<Record<string, string>>): void {
-  const files = new PkiFiles(directory, 0);
-  for (const name of [...Object.keys(caNames), tokenKeyName]) {
-    const wanted = { certificates: texts[`${name}.crt`] ?? "", keys: texts[`${name}.key`] ?? "" };
-    if (wanted.keys !== "") files.writeAuthority(name, files.authorityTexts(name), wanted);
-  }
-}
-
-/** Rewrites the CA files if any is missing, because the next start would fail without them. Returns whether it did. */
-export function restoreCaFiles(directory: PkiDirectory, pki: ClusterPki): boolean {
-  const texts = caFiles(pki);
-  if (Object.keys(texts).every((file) => directory.has(file))) return false;
-  writeCaFiles(directory, texts);
-  return true;
-}
-
 class PkiFiles {
   readonly #directory: PkiDirectory;
   readonly #nowMs: number;

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { fingerprintOf, splitPem } from "./authority.ts";
 import { createKey } from "./certificate.ts";
 import { loadOrCreateClusterPki } from "./cluster-pki.ts";
-import { findPkiDamage, isPemFileValid } from "./damage.ts";
+import { findPkiDamage, isPkiFileValid } from "./damage.ts";
 
 const load = (files: Map<string, string>) =>
   loadOrCreateClusterPki({
@@ -40,7 +40,7 @@ test.each([
   const meaningOf = (pem: string) => splitPem(pem).map(fingerprintOf);
   for (let offset = 0; offset < text.length; offset++) {
     const damaged = flipped(text, offset);
-    if (isPemFileValid(name, damaged)) expect(meaningOf(damaged)).toEqual(meaningOf(text));
+    if (isPkiFileValid(name, damaged)) expect(meaningOf(damaged)).toEqual(meaningOf(text));
   }
 });
 

@@ -16,7 +16,7 @@ export interface PkiDamage {
 const authorities = Object.keys(caNames);
 
 /** The files that all servers of a cluster share, and that none can generate again. */
-export const sharedPkiFiles: readonly string[] = [
+const sharedPkiFiles: readonly string[] = [
   ...authorities.flatMap((name) => [`${name}.crt`, `${name}.key`]),
   `${tokenKeyName}.key`,
 ];
@@ -26,7 +26,7 @@ export function findPkiDamage(files: ReadonlyMap<string, string>): readonly PkiD
   const reasons = new Map<string, string>();
   for (const name of sharedPkiFiles) if (!files.has(name)) reasons.set(name, "missing");
   for (const [name, text] of files) {
-    if (/\.(crt|key)$/.test(name) && !isPemFileValid(name, text))
+    if (!isPkiFileValid(name, text))
       reasons.set(name, name.endsWith(".key") ? "not a valid private key" : "not a valid certificate");
   }
 
@@ -44,10 +44,11 @@ export function findPkiDamage(files: ReadonlyMap<string, string>): readonly PkiD
 }
 
 /**
- * Reports whether the file holds only usable keys or certificates. A CA's own signature is checked too, but a leaf
+ * Reports whether a PEM file holds only usable keys or certificates. A CA's own signature is checked too, but a leaf
  * certificate's signature is not.
  */
-export function isPemFileValid(name: string, text: string): boolean {
+export function isPkiFileValid(name: string, text: string): boolean {
+  if (!/\.(crt|key)$/.test(name)) return true;
   const blocks = splitPem(text);
   const isAuthority = authorities.some((each) => name === `${each}.crt`);
   try {

@@ -25,7 +25,6 @@ export {
   loadOrCreateClusterPki,
   renewBeforeDays,
   rotateCaFiles,
-  restoreCaFiles,
 } from "./cluster-pki.ts";
 export {
   generateKeyAndCsr,
@@ -36,7 +35,7 @@ export {
 export { type CertificateInfo, describeCertificates, describeCertificate, extractPublicKey } from "./describe.ts";
 export type { RotationStep } from "./rotate-ca.ts";
 export { seal, unseal } from "./seal.ts";
-export { openPkiDirectory, type PkiDirectory } from "./directory.ts";
+export { openPkiDirectory, type PkiDirectory, readPkiFiles } from "./directory.ts";
 export {
   type CertificateIdentity,
   identifyCertificate,
@@ -44,4 +43,4 @@ export {
   certificateSubjectOf,
 } from "./client-certificate.ts";
 export { type Revocation, revocationSchema } from "./revocation.ts";
-export { findPkiDamage, isPemFileValid, sharedPkiFiles } from "./damage.ts";
+export { findPkiDamage, isPkiFileValid } from "./damage.ts";

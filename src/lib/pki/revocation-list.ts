@@ -2,10 +2,9 @@
  * The revocations that a node has learned of, kept in a file. Nothing that the node learns later removes an entry, so
  * neither a stale replica nor a store that was restored from an older snapshot can undo a revocation.
  */
-import { existsSync, readFileSync } from "node:fs";
 import * as v from "valibot";
 import { formatVersions } from "#lib/base/index.ts";
-import { replaceFileSync } from "#lib/base/io.ts";
+import { readMirroredFile, replaceFileSync } from "#lib/base/io.ts";
 import { decodeVersionedJson } from "#lib/base/schema/index.ts";
 import { type Revocation, revocationSchema } from "./revocation.ts";
 
@@ -23,8 +22,9 @@ export class RevocationList {
   /** Throws if the file exists but is invalid. The first revocation creates the file. */
   constructor(path: string) {
     this.#path = path;
-    if (!existsSync(path)) return;
-    for (const each of decode(readFileSync(path, "utf8"), path)) this.#insert(each);
+    const text = readMirroredFile(path);
+    if (text === undefined) return;
+    for (const each of decode(text, path)) this.#insert(each);
   }
 
   get entries(): readonly Revocation[] {

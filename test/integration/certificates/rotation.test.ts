@@ -101,5 +101,7 @@ test("a failed on-demand renewal returns an error", async () => {
     throw new Error("the disk is full");
   };
   const server = { world, nodeName, directory, storage: cluster.storage, certificates: new DynamicCertificates(pki) };
-  await expect(renewAllCertificates({ ...server, load: fail })).rejects.toThrow("the disk is full");
+  await expect(
+    renewAllCertificates({ ...server, repairs: { quarantine() {}, report() {} }, load: fail }),
+  ).rejects.toThrow("the disk is full");
 });

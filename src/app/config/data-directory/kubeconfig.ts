@@ -12,7 +12,7 @@ import { dumpYaml } from "#api/index.ts";
 import { type ApiEndpoints, type ClusterExtension, clusterExtensionName } from "#api/kubun/index.ts";
 import { joinHostPort } from "#lib/base/index.ts";
 import { makeDirectorySync, replaceFileSync } from "#lib/base/io.ts";
-import type { KeyPair } from "#lib/pki/index.ts";
+import { isPkiFileValid, type KeyPair } from "#lib/pki/index.ts";
 import { ConfigError } from "../config-error.ts";
 import type { NodeFile, NodeFileCluster } from "./node-file.ts";
 
@@ -159,5 +159,17 @@ export function writeKubeconfig(path: string, text: string): void {
     throw new ConfigError(`failed to write the kubeconfig: ${(error as Error).message}; see --write-kubeconfig`, {
       cause: error,
     });
+  }
+}
+
+/** Reports whether the file exists, but cannot be parsed or has unusable credentials for `user`. */
+export function isKubeconfigDamaged(path: string, user: string): boolean {
+  if (!existsSync(path)) return false;
+  try {
+    const found = parseKubeconfigDocument(readFileSync(path, "utf8")).users.find(({ name }) => name === user)?.user;
+    const isValid = (name: string, data: unknown) => typeof data !== "string" || isPkiFileValid(name, atob(data));
+    return !found || !isValid(".crt", found["client-certificate-data"]) || !isValid(".key", found["client-key-data"]);
+  } catch {
+    return true;
   }
 }

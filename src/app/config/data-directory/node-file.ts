@@ -1,7 +1,7 @@
 /** `node.json` holds the settings that are fixed at a node's first start, and what `agent reset` needs to clean up. */
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { replaceFileSync } from "#lib/base/io.ts";
+import { readMirroredFile, replaceFileSync } from "#lib/base/io.ts";
 import { decodeVersionedJson, type Infer, SchemaError } from "#lib/base/schema/index.ts";
 import { clusterSettingsSchema, serverAddressSchema, tokenRoleSchema } from "#store/cluster/index.ts";
 import { ConfigError, NodeLeftError } from "../config-error.ts";
@@ -73,17 +73,26 @@ export type NodeFile = Infer<typeof nodeFileSchema>;
 
 /** Returns undefined on the first start. */
 export function readNodeFile(path: string): NodeFile | undefined {
-  let text: string;
+  let text: string | undefined;
   try {
-    text = readFileSync(path, "utf8");
+    text = readMirroredFile(path, isNodeFileValid);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     if ((error as NodeJS.ErrnoException).code === "EACCES") {
       throw new ConfigError(`${path} belongs to another user; run this with sudo`, { cause: error });
     }
     throw error;
   }
-  return parseNodeFile(path, text);
+  return text === undefined ? undefined : parseNodeFile(path, text);
+}
+
+/** A file in another version's format counts as valid, so that it is never replaced. */
+export function isNodeFileValid(text: string): boolean {
+  try {
+    parseNodeFile("", text);
+    return true;
+  } catch (error) {
+    return !(error instanceof ConfigError);
+  }
 }
 
 export function parseNodeFile(path: string, text: string): NodeFile {
@@ -169,5 +178,5 @@ export function readMachineId(): string | undefined {
 /** Writes only if the content changed, so that a node can start on a full disk. */
 export function writeNodeFile(path: string, file: NodeFile): void {
   const text = `${JSON.stringify(file, undefined, 2)}\n`;
-  if (!existsSync(path) || readFileSync(path, "utf8") !== text) replaceFileSync(path, text);
+  if (readMirroredFile(path, isNodeFileValid) !== text) replaceFileSync(path, text);
 }

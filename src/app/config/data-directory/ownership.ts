@@ -7,8 +7,10 @@
 import { existsSync, lstatSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { isWithin } from "#lib/base/index.ts";
+import { withoutMirrorSuffix } from "#lib/base/io.ts";
 import { removeTreeExceptMounts } from "#lib/linux/io.ts";
 import { ConfigError } from "../config-error.ts";
+import { fileKindOf } from "./file-kinds.ts";
 import { dataPaths } from "./paths.ts";
 
 /**
@@ -29,7 +31,8 @@ const rules: readonly (readonly [RegExp, Ownership])[] = [
   [/^backups\/(nodes|kubun-\d{8}T\d{6}Z((-r\d+)?-scheduled-\w+)?\.db)$/, "data"],
   [/^backups\/(\.upload|kubun-.+\.db\.\w+\.tmp)$/, "state"],
   [/^kubelet\/(volumes\/(pvc-.+|\..+\.label)|snapshots\/snapshot-.+)$/, "data"],
-  [/^kubelet\/(volumes|snapshots)\/\..+\.(partial|records|records\.open|removed|label\.tmp)$/, "state"],
+  [/^kubelet\/(volumes|snapshots)\/\..+\.identity$/, "data"],
+  [/^kubelet\/(volumes|snapshots)\/\..+\.(partial|records|records\.open|removed|label\.tmp|identity\.\d+)$/, "state"],
   [/^kubelet\/(pods|logs|temporary-mounts|host-paths|resource-claims|device-allocations)$/, "state"],
   [/^kubelet\/(plugins_registry|device-plugins|pod-resources|pods-api|plugins\/(kubernetes\.io|kubun\.dev))$/, "state"],
   [
@@ -54,6 +57,8 @@ const machineDirectory = /^providers\/local\/[^/]+\/data(\/|$)/;
 function ownershipOf(root: string, entry: string): Ownership {
   const path = entry.replace(machineDirectory, "");
   if (path === "") return "shared";
+  if (path !== withoutMirrorSuffix(path) && fileKindOf(withoutMirrorSuffix(path))?.detection === "mirror")
+    return "state";
   const rule = rules.find(([pattern]) => pattern.test(path));
   if (rule) return rule[1];
   if (declared.has(path) || declared.has(path.replace(siblingSuffix, ""))) return "state";

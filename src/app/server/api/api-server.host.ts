@@ -11,6 +11,7 @@ import { openWebAssets, type ServeWebAssets } from "#lib/web-assets/io.ts";
 import { tryConnect } from "../../checks/try-connect.ts";
 import type { ComponentEnvironment, DependencyValues } from "../../components/component.ts";
 import { defineHostFunction } from "../../components/on-host.ts";
+import { readKeyFileText } from "../../config/data-directory/key-file.ts";
 import { apiEndpointsOf } from "../../config/data-directory/kubeconfig.ts";
 import { readNodeFile } from "../../config/data-directory/node-file.ts";
 import { serviceAccountIssuer } from "../../config/user-files/access-config.ts";
@@ -58,7 +59,7 @@ export const apiServerHostOptions = defineHostFunction(
           answersAt,
           findLeaveBlockers: context.extensions.findLeaveBlockers,
           nodeState: (name) => fetchNodeReadiness(api, name),
-          readEncryptionKeys: () => readFileSync(paths.encryptionKeys, "utf8"),
+          readEncryptionKeys: () => readKeyFileText(paths.encryptionKeys),
           readSnapshotSchedule: () => snapshots.status(),
           binaries: config.disabled.has("upgrade") ? undefined : binaries,
         }),

@@ -2,6 +2,7 @@
 import { DynamicCertificates, type ServerRenewalContext } from "#cluster/certificates/index.ts";
 import { addressAt, cidrsOf, equalJson, isIp, type World } from "#lib/base/index.ts";
 import { type ClusterPki, loadOrCreateClusterPki, openPkiDirectory, type PkiDirectory } from "#lib/pki/index.ts";
+import { Quarantine } from "#lib/scrub/io.ts";
 import type { NodeRecord } from "#store/cluster/index.ts";
 import { peerCertificate } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
@@ -66,6 +67,7 @@ export function createServerRenewalContext(
     storage,
     nodeName: config.nodeName,
     directory: directoryOf(config),
+    repairs: new Quarantine(world, dataPaths(config.dataDirectory).quarantine),
     certificates: live,
     load: (nodes) => loadPki(subject, nodes),
   };

@@ -3,6 +3,7 @@ import { type DynamicCertificates, renewCertificates } from "#cluster/certificat
 import { NodeRecordWatcher } from "#cluster/membership/index.ts";
 import { watchClockJumps, repeat } from "#lib/base/index.ts";
 import { publicKeyOf } from "#lib/pki/index.ts";
+import { Quarantine } from "#lib/scrub/io.ts";
 import { mergeServerAddresses, serverAddresses } from "#store/cluster/index.ts";
 import { nodeIdentity, podNetwork } from "../../common/node.ts";
 import { defineHostComponent, startedComponent } from "../../components/component.ts";
@@ -10,6 +11,7 @@ import { defineHostFunction } from "../../components/on-host.ts";
 import {
   clusterExtensionOf,
   formatKubeconfig,
+  isKubeconfigDamaged,
   serverUrl,
   withUserEdits,
   writeKubeconfig,
@@ -21,6 +23,8 @@ import { store } from "../store/store.ts";
 
 /** How often certificates are checked. Polling also copes with changes of the system clock. */
 const renewalPeriodMs = 60_000;
+
+const adminUser = "kubernetes-admin";
 
 /** Updates the certificates, `node.json` and the admin kubeconfig when nodes join or leave. */
 export const nodeRecords = defineHostComponent({
@@ -35,19 +39,24 @@ export const nodeRecords = defineHostComponent({
     network: podNetwork,
   },
   start({ world, config, paths, print, identity, store, certificates: { pki, follow }, renewal, rotation, network }) {
+    const repairs = new Quarantine(world, paths.quarantine);
     const writeAdminKubeconfig = (): void => {
       const servers = identity.cluster.servers.filter(({ name }) => name !== config.nodeName);
       const text = formatKubeconfig({
         server: network.addresses.server,
         ca: pki.ca.trusted,
         client: pki.admin,
-        user: "kubernetes-admin",
+        user: adminUser,
         context: "kubun",
         others: servers.map(({ name, address, port }) => ({ name, server: serverUrl(address, port) })),
         extension: clusterExtensionOf(identity.cluster),
       });
+      // The file may hold an administrator's edits, which only the quarantine can preserve.
+      const isDamaged = isKubeconfigDamaged(paths.kubeconfig, adminUser);
+      if (isDamaged) repairs.quarantine(paths.kubeconfig);
       for (const path of new Set([paths.kubeconfig, config.kubeconfigPath]))
         writeKubeconfig(path, withUserEdits(path, text, identity.cluster.clusterId));
+      if (isDamaged) repairs.report({ path: paths.kubeconfig, damage: "not valid", source: "reissue" });
     };
     writeAdminKubeconfig();
     print("kubeconfig", config.kubeconfigPath);

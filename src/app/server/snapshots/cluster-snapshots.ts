@@ -1,10 +1,11 @@
 /** Takes cluster snapshots on a running server, on request over the admin socket or on a schedule. */
-import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { formatTime } from "#api/index.ts";
 import { isIdentityFile } from "#cluster/certificates/index.ts";
 import type { World } from "#lib/base/index.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
+import { findPkiDamage, readPkiFiles } from "#lib/pki/index.ts";
 import {
   type SnapshotLocation,
   unusedSnapshotName,
@@ -15,9 +16,11 @@ import {
 } from "#store/cluster-snapshot/index.ts";
 import { createSha256 } from "#store/etcd/index.ts";
 import type { SavedSnapshot } from "../../admin-socket/methods.ts";
+import { readNodeFile } from "../../config/data-directory/node-file.ts";
 import type { DataPaths } from "../../config/data-directory/paths.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { kubunVersion } from "../../config/version.ts";
+import { scrubSmallFiles } from "../../scrub/small-files.ts";
 import type { NodeStore } from "../store/node-store.ts";
 
 export interface ClusterSnapshotsOptions {
@@ -40,6 +43,7 @@ export class ClusterSnapshots {
   /** Writes a snapshot to a local file, and returns once it is synced. */
   async save(path?: string, { mayReplace = false } = {}): Promise<SavedSnapshot> {
     const { config, paths, store, world } = this.#options;
+    scrubSmallFiles(world, paths);
     const time = formatTime(world.clock.now());
     const { info, file } = await planClusterSnapshot({
       storage: store.storage,
@@ -70,13 +74,23 @@ export class ClusterSnapshots {
   }
 }
 
-/** Returns the CA keys and certificates, and node.json. A node's identity stays on its machine. */
+/**
+ * Returns the CA keys and certificates, and node.json. A node's identity stays on its machine. Throws if a restore could
+ * not use them, so that good snapshots are never replaced with useless ones.
+ */
 function filesOf(paths: DataPaths): ReadonlyMap<string, Uint8Array> {
-  const files = new Map<string, Uint8Array>();
-  for (const name of readdirSync(paths.pki).filter((file) => !isIdentityFile(file)))
-    files.set(`pki/${name}`, readFileSync(join(paths.pki, name)));
-  files.set("node.json", readFileSync(paths.node));
-  return files;
+  const pki = new Map([...readPkiFiles(paths.pki)].filter(([name]) => !isIdentityFile(name)));
+  const damage = findPkiDamage(pki).find(({ isReissuable }) => !isReissuable);
+  if (damage) {
+    throw new Error(
+      `${join(paths.pki, damage.name)} is ${damage.reason}; try again in a minute, when the server has rewritten it`,
+    );
+  }
+  const node = readNodeFile(paths.node);
+  if (node === undefined) throw new Error(`${paths.node} is missing`);
+
+  const files = new Map(Array.from(pki, ([name, text]) => [`pki/${name}`, Buffer.from(text)]));
+  return files.set("node.json", Buffer.from(JSON.stringify(node, undefined, 2)));
 }
 
 function* withHash(chunks: Iterable<Uint8Array>): Generator<Uint8Array> {

@@ -1,9 +1,9 @@
 /** Gives the backup controllers access to this server's restic, store, encryption keys and images. */
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Client, resourceReferences } from "#api/client/index.ts";
 import { agentCommand, architecture } from "#app/config/index.ts";
-import { diskReservesOf } from "#app/config/io.ts";
+import { diskReservesOf, readKeyFileText } from "#app/config/io.ts";
 import { ClusterSnapshots, type ClusterSnapshotsOptions } from "#app/server/index.ts";
 import type { NodeDialer } from "#cluster/reverse-tunnel/index.ts";
 import { findDiskShortage } from "#lib/base/io.ts";
@@ -107,5 +107,4 @@ export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
   };
 }
 
-const linesOfFile = (path: string): readonly string[] =>
-  existsSync(path) ? readFileSync(path, "utf8").split("\n") : [];
+const linesOfFile = (path: string): readonly string[] => (existsSync(path) ? readKeyFileText(path).split("\n") : []);

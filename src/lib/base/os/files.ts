@@ -2,13 +2,15 @@
  * Durable file operations: once a function here returns, its effect survives a power failure. All persistent state is
  * written through them. Write data before the record that points to it, and remove the record before its data.
  *
- * Syncing a file does not sync its directory entry, so each function also syncs the directories that it changes.
+ * Syncing a file does not sync its directory entry, so each function also syncs the directories that it changes. A
+ * file's mirror, if it has one, changes with it.
  *
  * @see https://lwn.net/Articles/457667/
  */
 import * as fs from "node:fs";
 import { chmod, link, open, rename, rm } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
+import { hasMirror, mirrorPathOf, readMirroredFile, writeMirror } from "./mirror.ts";
 
 export interface ReplaceFileOptions {
   /** Defaults to 0600. The umask does not apply. */
@@ -42,8 +44,10 @@ export async function replaceFile(
     const stats = await file.stat();
     if (lacksMode(stats, mode)) await chmod(temporary, mode);
     await file.sync();
+    const wasMirrored = removeMirror(path);
     await (isExclusive ? renameIfFree(temporary, path) : rename(temporary, path));
     await syncDirectory(dirname(path));
+    if (wasMirrored && typeof content === "string") writeMirror(path, content);
     return stats.size;
   } finally {
     // On a read-only file system this fails too, and must not hide the first error.
@@ -51,8 +55,15 @@ export async function replaceFile(
   }
 }
 
-/** Like `replaceFile`, but blocks the thread for two disk syncs. Use it for small files that rarely change. */
-export function replaceFileSync(path: string, content: string | Uint8Array, options: ReplaceFileOptions = {}): void {
+/**
+ * Like `replaceFile`, but blocks the thread for two disk syncs. Use it for small files that rarely change. With
+ * `isRepair`, the mirror is left alone, because it is the only good copy until the call returns.
+ */
+export function replaceFileSync(
+  path: string,
+  content: string | Uint8Array,
+  options: ReplaceFileOptions & { readonly isRepair?: boolean } = {},
+): void {
   const { mode = 0o600, temporary = `${path}.new` } = options;
   makeDirectorySync(dirname(path));
   fs.rmSync(temporary, { force: true });
@@ -62,7 +73,10 @@ export function replaceFileSync(path: string, content: string | Uint8Array, opti
       if (lacksMode(fs.fstatSync(descriptor), mode)) fs.chmodSync(temporary, mode);
       fs.fsyncSync(descriptor);
     });
-    renameDurablySync(temporary, path);
+    const wasMirrored = !options.isRepair && removeMirror(path);
+    fs.renameSync(temporary, path);
+    syncDirectorySync(dirname(path));
+    if (wasMirrored && typeof content === "string") writeMirror(path, content);
   } catch (error) {
     if (fs.existsSync(temporary)) fs.rmSync(temporary);
     throw error;
@@ -113,15 +127,25 @@ function* parentsOfNew(path: string, first: string | undefined): Iterable<string
 
 /** Renames a file or directory whose content is already durable. */
 export function renameDurablySync(from: string, to: string): void {
+  for (const path of [from, to]) removeMirror(path);
   fs.renameSync(from, to);
   for (const directory of new Set([dirname(to), dirname(from)])) syncDirectorySync(directory);
 }
 
 /** Removes a file. A missing path costs no disk sync. For a directory, see `removeTreeDurablySync` in lib/linux. */
 export function removeDurablySync(path: string): void {
+  removeMirror(path);
   if (fs.lstatSync(path, { throwIfNoEntry: false }) === undefined) return;
   fs.rmSync(path, { force: true });
   syncDirectorySync(dirname(path));
+}
+
+/** Call it before you move or remove a file by other means. Returns whether the file had a mirror. */
+export function removeMirror(path: string): boolean {
+  if (!hasMirror(path)) return false;
+  fs.rmSync(mirrorPathOf(path), { force: true });
+  syncDirectorySync(dirname(path));
+  return true;
 }
 
 /** Syncs the contents of a file that was streamed or copied. Does not sync its directory entry. */
@@ -152,9 +176,9 @@ function ignoreUnsupported(error: unknown): void {
 /** Returns undefined if the file is missing or is not valid JSON, as an unsynced file may be after a power failure. */
 export function readJsonFile<T>(path: string): T | undefined {
   try {
-    return JSON.parse(fs.readFileSync(path, "utf8")) as T;
+    return JSON.parse(readMirroredFile(path) ?? "") as T;
   } catch (error) {
-    if (error instanceof SyntaxError || (error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    if (error instanceof SyntaxError) return undefined;
     throw error;
   }
 }

@@ -28,6 +28,7 @@ import { isClockSynchronized } from "#lib/linux/io.ts";
 import { probeNftables } from "#node/proxy/io.ts";
 import { detectAppArmor, detectCgroups, findUnmetRequirements, readHostInfo } from "#node/runtime/io.ts";
 import { checkDisk, checkFsyncLatency } from "./disk.ts";
+import { checkFiles } from "./files.ts";
 import { checkImages } from "./images.ts";
 
 export interface MachineCheckContext {
@@ -50,6 +51,7 @@ export const machineChecks = lookupTable<Check<MachineCheckContext>>({
   addresses: checkAddresses,
   dns: checkNames,
   restic: checkRestic,
+  files: ({ config, node }) => (node === "new" ? [] : checkFiles(config.dataDirectory, node)),
   images: checkImagesBriefly,
 });
 
