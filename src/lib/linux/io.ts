@@ -11,6 +11,7 @@ export { joinMulticastGroup, PacketSocket } from "./packet-socket.ts";
 export { Pinger } from "./ping.ts";
 export { setOomScoreAdj } from "./out-of-memory.ts";
 export * from "./processes.ts";
+export { readDirectoryBatch } from "./read-directory.ts";
 export {
   throwIfMounted,
   removeTree,

@@ -106,6 +106,7 @@ export function createInMemoryKubeletHost(
       mountDisk: async (disk, target) => void mounts.set(target, disk),
       growDisk: async () => undefined,
       tracePath: async (realPath) => ({ realPath, symlinks: [], isUserWritable: false }),
+      isStandIn: async () => false,
       fileIdOf: async () => undefined,
       fileSystemOf: async () => undefined,
       listHostPath: (path) => host.list(path),

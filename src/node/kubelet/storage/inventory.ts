@@ -77,6 +77,7 @@ export class VolumeInventory {
     for (const kind of localStorageKinds) {
       const parent = `${directory}/${localDirectories[kind]}`;
       for (const name of (await host.list(parent)).filter(isVolumeDirectoryName).toSorted()) {
+        if (await host.storage.isStandIn(`${parent}/${name}`)) continue;
         const label =
           kind === "localVolumes" &&
           (await host.readFile(siblingPath(`${parent}/${name}`, "label"), volumeMetadataBytesMax));

@@ -28,13 +28,14 @@ export function localPathOf(directory: string, kind: LocalStorageKind, name: str
  * - `records`: what `partial` contains so far.
  * - `removed`: the directory while it is being deleted.
  * - `label`: the claim's name, for people who find the directory without its cluster.
+ * - `identity`: the marker that tells the directory from an empty stand-in.
  */
-export const siblingPath = (path: string, what: "partial" | "records" | "removed" | "label"): string =>
+export const siblingPath = (path: string, what: "partial" | "records" | "removed" | "label" | "identity"): string =>
   path.replace(/[^/]+$/, (name) => `.${name}.${what}`);
 
 /** Returns true for names left behind by an interrupted copy or deletion. */
 export const isStaleVolumeDirectory = (name: string): boolean =>
-  /^\..+\.(partial|records|records\.open|removed)$/.test(name);
+  /^\..+\.(partial|records|records\.open|removed|identity\.\d+)$/.test(name);
 
 export type VolumeMetadata = Pick<LocalDirectory, "claim" | "capacityBytes" | "setAsideFrom">;
 

@@ -53,6 +53,8 @@ export interface StorageHost {
    * a file system does not answer in time.
    */
   findBrokenMounts(paths: readonly string[]): Promise<readonly BrokenMount[]>;
+  /** Reports whether an empty directory has taken the place of this local volume or snapshot. */
+  isStandIn(path: string): Promise<boolean>;
   /**
    * Sets a local volume's size limit. If the volume's directory is missing, creates the directory if `mayCreate` is
    * set, and otherwise returns undefined.

@@ -1,17 +1,35 @@
 /** Subvolumes, snapshots and qgroups (linux/btrfs.h). */
-import { statfsSync, statSync } from "node:fs";
+import { realpathSync, statfsSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path/posix";
+import { mountPointsBelowSync } from "#lib/linux/io.ts";
 import { ioctlDirectory, withDirectoryFd } from "./directory-calls.ts";
 
 const magic = 0x9123683e;
 /** Inode number of every subvolume's root directory. */
 const rootInode = 256;
-const requests = { snapshot: 0x50009401, create: 0x5000940e, destroy: 0x5000940f, limit: 0x8030942b } as const;
+const requests = {
+  snapshot: 0x50009401,
+  create: 0x5000940e,
+  destroy: 0x5000940f,
+  limit: 0x8030942b,
+  listChildren: 0xd000943d,
+} as const;
 const limitReferenced = 1n;
 
 export const isBtrfs = (path: string): boolean => statfsSync(path).type >>> 0 === magic;
 
 export const isSubvolume = (path: string): boolean => isBtrfs(path) && statSync(path).ino === rootInode;
+
+/** A snapshot is not recursive: it has an empty directory in place of each nested subvolume or mount. */
+export function canSnapshot(path: string): boolean {
+  if (!isSubvolume(path)) return false;
+  const realPath = realpathSync(path);
+  if (mountPointsBelowSync(realPath).some((point) => point !== realPath)) return false;
+  // struct btrfs_ioctl_get_subvol_rootref_args. EOVERFLOW means that there are more children than fit.
+  const children = Buffer.alloc(4096);
+  const countOffset = 4088;
+  return ioctlDirectory(path, requests.listChildren, children, ["EOVERFLOW"]) && children[countOffset] === 0;
+}
 
 export function createSubvolume(path: string): void {
   ioctlDirectory(dirname(path), requests.create, volumeArguments(path, 0));

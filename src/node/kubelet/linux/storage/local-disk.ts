@@ -18,6 +18,7 @@ import {
   openSync,
   realpathSync,
   renameSync,
+  rmdirSync,
   rmSync,
 } from "node:fs";
 import { dirname } from "node:path/posix";
@@ -49,20 +50,21 @@ import { withDirectoryFd } from "./directory-calls.ts";
 import { freezePods, thawPods } from "./freezer.ts";
 import { pinMountSources } from "./symlinks.ts";
 import { syncFileContent } from "./tree/content.ts";
+import { isStandIn, markVolume } from "./volume-identity.ts";
 
 export function prepareLocalVolume(
   path: string,
   { sizeBytes, mayCreate }: { readonly sizeBytes: number; readonly mayCreate: boolean },
 ): LocalVolumeState | undefined {
   const isNew = !existsSync(path);
-  if (isNew && !mayCreate) return undefined;
+  if (!mayCreate && (isNew || isStandIn(path))) return undefined;
   if (isNew) {
     discardPartial(path);
     makeEmpty(siblingPath(path, "partial"), sizeBytes);
     // Containers may run as any user. Other users of the host cannot enter the parent directory.
     chmodSync(siblingPath(path, "partial"), 0o777);
     publish(path);
-  }
+  } else if (mayCreate && isStandIn(path)) markVolume(path);
   const unlimited = limit(path, sizeBytes);
   return { isNew, ...(unlimited === undefined ? {} : { unlimited }) };
 }
@@ -83,7 +85,7 @@ export async function copyLocalVolumes(
   using partials = new DisposableStack();
   for (const { to } of present) discardPartial(partials.adopt(to, discardPartial));
   if (present[0]?.isFile) await copyFile(present[0], writers, reserves, onFreeze);
-  else if (present.every(({ from }) => btrfs.isSubvolume(from))) await snapshotSubvolumes(present, writers, onFreeze);
+  else if (present.every(({ from }) => btrfs.canSnapshot(from))) await snapshotSubvolumes(present, writers, onFreeze);
   else await copyDirectories(present, writers, reserves, onFreeze);
   for (const { to, sizeBytes } of present) {
     publish(to);
@@ -101,6 +103,8 @@ async function snapshotSubvolumes(
   try {
     for (const { from, to } of directories) btrfs.snapshot(from, siblingPath(to, "partial"));
     freezer?.checkTime();
+    if (!directories.every(({ from }) => btrfs.canSnapshot(from)))
+      throw new Error("a subvolume or mount was created in the volume while it was being copied; try again");
   } finally {
     await freezer?.thaw();
   }
@@ -163,6 +167,7 @@ export function beginVolumeRestore(
   { path, inner, capacityBytes, sizeBytes }: LocalVolumeRestore,
   reserves: readonly DiskReserve[],
 ): string | undefined {
+  if (isStandIn(path)) rmdirSync(path);
   if (existsSync(path)) return undefined;
   discardPartial(path);
   createDiskSpaceCheck(dirname(path), reserves, "the node's disk has too little free space")(sizeBytes);
@@ -178,6 +183,7 @@ export function commitVolumeRestore({ path, inner, capacityBytes }: LocalVolumeR
   if (!lstatSync(filled).isDirectory()) throw new Error("the restored volume is not a directory");
   removeHostDevices(filled);
   withDirectoryFd(filled, syncFileSystem);
+  markVolume(path, filled);
   renameDurablySync(filled, path);
   discardPartial(path);
   limit(path, capacityBytes);
@@ -209,6 +215,7 @@ export async function replaceLocalVolume(
   }
   exchangePaths(setAside?.path ?? partial, path);
   syncDirectorySync(dirname(path));
+  markVolume(path);
 }
 
 /** Minimum interval between disk checks, because a copy calls its guard for every file. */
@@ -303,7 +310,7 @@ export function removeLocalVolume(path: string): void {
   if (existsSync(path)) renameDurablySync(path, removed);
   remove(removed);
   discardPartial(path);
-  removeDurablySync(siblingPath(path, "label"));
+  for (const sibling of ["label", "identity"] as const) removeDurablySync(siblingPath(path, sibling));
 }
 
 export function removeStaleVolumeDirectories(paths: readonly string[], podUids: readonly string[]): void {
@@ -315,6 +322,7 @@ export function removeStaleVolumeDirectories(paths: readonly string[], podUids: 
 }
 
 function publish(path: string): void {
+  markVolume(path, siblingPath(path, "partial"));
   renameDurablySync(siblingPath(path, "partial"), path);
 }
 

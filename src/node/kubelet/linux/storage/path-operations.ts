@@ -6,12 +6,14 @@ import { readFileSystem } from "../machine-usage.ts";
 import { fileIdOf, fileSystemOf } from "./identities.ts";
 import { tracePath } from "./symlinks.ts";
 import { isBlockDevice, listDirectory, prepareHostPath, resolveBeneath, setVolumeOwnership } from "./volume-files.ts";
+import { isStandIn } from "./volume-identity.ts";
 
 export const pathOperations = {
   usage: readFileSystem,
   fileIdOf,
   fileSystemOf,
   isBlockDevice,
+  isStandIn: async (path: string) => isStandIn(path),
   list: listDirectory,
   prepareHostPath,
   resolveBelow: resolveBeneath,

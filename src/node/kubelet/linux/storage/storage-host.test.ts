@@ -99,6 +99,41 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
     );
   }
 
+  const [btrfs] = fileSystems;
+  test
+    .skipIf(cannotRun(noRoot, !supported.has(btrfs) && "this machine cannot mount btrfs"))
+    .each(["subvolume", "mount"])("are copied with the files in a nested %s on btrfs", async (nested) => {
+    const root = (await newFileSystem(btrfs!.make, btrfs!.options))!;
+    const [from, to] = [join(root, "volumes/one"), join(root, "snapshots/s")];
+    await here.prepareLocal(from, sized(0));
+    fs.mkdirSync(join(from, nested === "mount" ? "lib/db" : "lib"), { recursive: true });
+    if (nested === "mount") mount({ source: "tmpfs", target: join(from, "lib/db"), type: "tmpfs" });
+    else await mustRun(["btrfs", "subvolume", "create", join(from, "lib/db")]);
+    fs.writeFileSync(join(from, "lib/db/rows"), "precious");
+    await here.copyLocal(idleCopy({ from, to, sizeBytes: 0, isResolved: true }), watch);
+    expect(fs.readFileSync(join(to, "lib/db/rows"), "utf8")).toBe("precious");
+  });
+
+  test
+    .skipIf(cannotRun(noRoot, !supported.has(btrfs) && "this machine cannot mount btrfs"))
+    .each([
+      "btrfs subvolume snapshot data copy",
+      "mkdir copy; tar -C data --one-file-system --xattrs -c . | tar -C copy --xattrs -x",
+    ])("are missing from a copy of the host that omits subvolumes, and can be restored there: %s", async (command) => {
+    const root = (await newFileSystem(btrfs!.make, btrfs!.options))!;
+    await mustRun(["btrfs", "subvolume", "create", join(root, "data")]);
+    await here.prepareLocal(join(root, "data/volumes/one"), sized(0));
+    fs.writeFileSync(join(root, "data/volumes/one/rows"), "precious");
+    await mustRun(["sh", "-ec", `cd ${root}; ${command}`]);
+
+    const path = join(root, "copy/volumes/one");
+    expect(await here.prepareLocal(path, { sizeBytes: 0, mayCreate: false })).toBeUndefined();
+    const fill = { path, inner: "volume", capacityBytes: 0, sizeBytes: 0 };
+    fs.writeFileSync(`${await here.beginFill(fill)}/volume/rows`, "restored");
+    await here.endFill(fill);
+    expect(fs.readFileSync(join(path, "rows"), "utf8")).toBe("restored");
+  });
+
   test("report why their size limit is not enforced", async () => {
     const root = newDirectory();
     mount({ source: "tmpfs", target: root, type: "tmpfs" });

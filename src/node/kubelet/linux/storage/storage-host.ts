@@ -74,6 +74,7 @@ export function createStorageHost(
     fileIdOf: onPath("fileIdOf", "read"),
     fileSystemOf: onPath("fileSystemOf", "read"),
     isBlockDevice: onPath("isBlockDevice", "read"),
+    isStandIn: onPath("isStandIn", "read"),
     tracePath: onPath("tracePath", "read"),
     listHostPath: onPath("list", "read"),
     prepareHostPath: onPath("prepareHostPath", "write"),

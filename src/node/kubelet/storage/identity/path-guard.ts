@@ -131,6 +131,8 @@ export class VolumePathGuard {
     await this.#verify(path);
     const [problem] = await this.#compareWriters(path);
     if (problem) throw new PathError(problem);
+    if (this.#isLocalVolume(path) && (await this.#options.host.storage.isStandIn(path)))
+      throw new Error(`the volume's files are missing on this node: an empty directory has replaced ${path}`);
   }
 
   /** Accepts whatever the paths at or below `root` lead to now. Returns a line for each path that has a record. */
