@@ -209,7 +209,8 @@ transcript("a volume that cannot be mounted is explained by the last warning, an
 transcript("an exported archive keeps everything, and a directory loses setuid bits", async () => {
   await addSources();
   nodeAnswers({ stdout: [archive] });
-  fs.mkdirSync(pathOf("b.tar.d"));
+  fs.mkdirSync(pathOf("b.tar.d"), 0o700);
+  const { ino } = fs.statSync(pathOf("b.tar.d"));
   const written: Uint8Array[] = [];
   await runEach("volume export db", ["$DIR/b.tar", "$DIR/b.tgz", "$DIR/b.tar.gz", "$DIR/b.tar.d", "-"], {
     ...mounts,
@@ -222,6 +223,8 @@ transcript("an exported archive keeps everything, and a directory loses setuid b
     expect(Buffer.from(Bun.gunzipSync(fs.readFileSync(pathOf(name))))).toEqual(archive);
   const modeOf = (name: string) => (fs.statSync(pathOf(name)).mode & 0o7777).toString(8);
   expect(["b.tar", "b.tar.d/bin", "b.tar.d/bin/su"].map(modeOf)).toEqual(["600", "2755", "755"]);
+  expect(fs.statSync(pathOf("b.tar.d"))).toMatchObject({ ino, mode: 0o40700 });
+  expect(fs.readdirSync(pathOf("b.tar.d")).toSorted()).toEqual(["bin", "link"]);
 
   note("A user other than root cannot keep the owners of other users' files.");
   replace(process, "getuid", () => 4242);

@@ -1,4 +1,14 @@
-import { createWriteStream, lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statfsSync } from "node:fs";
+import {
+  chmodSync,
+  createWriteStream,
+  renameSync,
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statfsSync,
+} from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
@@ -6,7 +16,7 @@ import { resourceReferences } from "#api/client/index.ts";
 import { openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { errorMessage, formatBytes } from "#lib/base/index.ts";
-import { renameDurablySync, syncFile } from "#lib/base/io.ts";
+import { renameDurablySync, syncDirectorySync, syncFile } from "#lib/base/io.ts";
 import { writeTar } from "#lib/tar/index.ts";
 import { extractDirectory, readUntrustedEntries } from "#lib/tar/io.ts";
 import { dockerVolumeNameOf, writeDockerVolume } from "./docker-volume.ts";
@@ -71,13 +81,13 @@ async function exportVolume(
   if (destination !== "-") io.out(`persistentvolumeclaim/${name} exported to ${destination} (${formatBytes(bytes)})\n`);
 }
 
-/** `path` appears only once it is complete and durable. */
+/** The files appear only once they are complete and durable. An existing directory keeps its owner, mode and ACL. */
 async function writeLocalPath(io: Io, path: string, entries: Entries): Promise<void> {
   const isArchive = /\.(tar|tar\.gz|tgz)$/.test(path);
   const existing = lstatSync(path, { throwIfNoEntry: false });
   if (existing && (isArchive || !existing.isDirectory() || readdirSync(path).length > 0))
     throw new Error(`${path} exists; remove it, or choose another destination`);
-  const { bavail, bsize } = statfsSync(dirname(path));
+  const { bavail, bsize } = statfsSync(existing ? path : dirname(path));
   let leftBytes = 0.95 * bavail * bsize;
   const reserve = (bytes: number) => {
     leftBytes -= bytes;
@@ -89,7 +99,7 @@ async function writeLocalPath(io: Io, path: string, entries: Entries): Promise<v
       yield chunk;
     }
   }
-  const stage = mkdtempSync(`${path}.partial-`);
+  const stage = mkdtempSync(existing ? join(path, ".partial-") : `${path}.partial-`);
   const staged = join(stage, "volume");
   try {
     if (isArchive) {
@@ -102,10 +112,24 @@ async function writeLocalPath(io: Io, path: string, entries: Entries): Promise<v
       mkdirSync(staged);
       await extractDirectory(withoutPrivileges(io, entries), staged, { reserve, syncs: true });
     }
-    renameDurablySync(staged, path);
+    if (existing) moveEntries(staged, path);
+    else renameDurablySync(staged, path);
   } finally {
     rmSync(stage, { recursive: true, force: true });
   }
+}
+
+function moveEntries(from: string, to: string): void {
+  chmodSync(from, 0o700);
+  for (const name of readdirSync(from)) {
+    const info = lstatSync(join(from, name));
+    // Only root can move a read-only directory to another parent.
+    const isLocked = info.isDirectory() && (info.mode & 0o200) === 0 && process.getuid?.() !== 0;
+    if (isLocked) chmodSync(join(from, name), info.mode | 0o200);
+    renameSync(join(from, name), join(to, name));
+    if (isLocked) chmodSync(join(to, name), info.mode);
+  }
+  syncDirectorySync(to);
 }
 
 /** A container must not be able to put a setuid program on this machine. Warns about what a directory loses. */
@@ -115,7 +139,8 @@ async function* withoutPrivileges(io: Io, entries: Entries): Entries {
     const mode = entry.type === "file" ? entry.mode & ~0o6000 : entry.mode;
     if (mode !== entry.mode) lost.add("setuid and setgid bits");
     if (![0, entry.uid].includes(process.getuid?.() ?? -1)) lost.add("owners");
-    yield { ...entry, mode };
+    // A volume's root is open to all users only because its parent on the node is closed to them.
+    yield { ...entry, mode: entry.name === "." ? mode & ~process.umask() : mode };
   }
   for (const what of lost) io.error(`Warning: the files' ${what} were not kept; to keep them, export to an archive\n`);
 }
