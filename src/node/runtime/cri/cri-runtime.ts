@@ -468,8 +468,9 @@ class CriRuntime implements Runtime {
     for (const [id, { status, logPath }] of this.#state.containers) {
       const size = statSync(logPath, { throwIfNoEntry: false })?.size;
       if (status.state !== "running" || (size !== undefined && size < logSizeMax)) continue;
-      // A missing file means that the last rotation was interrupted.
-      if (size !== undefined) rotateLogFiles(logPath, logFilesMax);
+      // A missing file means that the last rotation was interrupted, or that someone deleted it.
+      if (size === undefined) mkdirSync(dirname(logPath), { recursive: true });
+      else rotateLogFiles(logPath, logFilesMax);
       await this.#connection.call(cri.reopenLog, { id }).catch(() => undefined);
     }
   }

@@ -73,8 +73,13 @@ export class LogWriter {
       if (count === 0) return;
       writeWhole(fd, this.#droppedLines === 0 ? records : Buffer.concat([this.#missingLines(), records]), this.#size);
       this.#droppedLines = 0;
-      this.#size = fstatSync(fd).size;
-      if (this.#size >= this.#options.sizeMax) this.#rotate(fd);
+      const { size, nlink } = fstatSync(fd);
+      this.#size = size;
+      // Someone has deleted the file or its directory.
+      if (nlink === 0) {
+        writeWhole(this.#reopen(fd), records, 0);
+        this.#size += records.byteLength;
+      } else if (size >= this.#options.sizeMax) this.#rotate(fd);
     } catch {
       this.#droppedLines += count;
     }
@@ -98,9 +103,13 @@ export class LogWriter {
     const { path, filesMax } = this.#options;
     if (filesMax > 1) rotateLogFiles(path, filesMax);
     else ftruncateSync(fd);
+    this.#reopen(fd);
+  }
+
+  #reopen(fd: number): number {
     this.#fd = undefined;
     closeSync(fd);
-    this.#fd = this.#open();
+    return (this.#fd = this.#open());
   }
 }
 
