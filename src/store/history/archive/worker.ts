@@ -1,5 +1,6 @@
 /** Entry point of the thread that owns the history file. Started by thread.ts. */
 import { rmSync } from "node:fs";
+import { renameDurablySync } from "#lib/base/io.ts";
 import { setPriority } from "node:os";
 import { collectGarbageWhenIdle } from "#lib/base/io.ts";
 import { serveThread } from "#lib/rpc/io.ts";
@@ -35,7 +36,8 @@ function open({ path, cluster, limits }: ArchiveSetup): string | undefined {
     return undefined;
   } catch (error) {
     if (!isDamage(error)) throw error;
-    for (const suffix of ["", "-wal", "-shm"]) rmSync(`${path}${suffix}`, { force: true });
+    for (const suffix of ["-wal", "-shm"]) rmSync(`${path}${suffix}`, { force: true });
+    renameDurablySync(path, `${path}.damaged`);
     archive = new HistoryArchive(path, cluster, limits);
     return (error as Error).message;
   }

@@ -3,10 +3,11 @@
  * therefore appends a few pages, where a table ordered by series would rewrite one page for each series.
  */
 import { Database } from "bun:sqlite";
-import { mkdirSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { type Clock, formatVersions, Retention } from "#lib/base/index.ts";
+import { renameDurablySync } from "#lib/base/io.ts";
 import { type MeasurementQuery, type MeasurementRow, resolutions } from "../../api/measurement.ts";
 import { limitCardinality, RowBuilder } from "./rows.ts";
 
@@ -17,7 +18,7 @@ const schema = `
   PRAGMA user_version = ${formatVersions.metricsHistory.writes};
   COMMIT;`;
 
-/** The file could not be read, and has been deleted. The next call starts a new one. */
+/** The file could not be read, and has been set aside. The next call starts a new one. */
 export class DamagedHistoryError extends Error {
   override readonly name = "DamagedHistoryError";
 }
@@ -109,7 +110,8 @@ export class MetricsDatabase {
       this.close();
       const { code = "", message } = error as NodeJS.ErrnoException;
       if (!(error instanceof DamagedHistoryError) && !/^SQLITE_(CORRUPT|NOTADB|ERROR)/.test(code)) throw error;
-      for (const suffix of ["-wal", ""]) rmSync(this.path + suffix, { force: true });
+      rmSync(`${this.path}-wal`, { force: true });
+      if (existsSync(this.path)) renameDurablySync(this.path, `${this.path}.damaged`);
       throw new DamagedHistoryError(message, { cause: error });
     }
   }
