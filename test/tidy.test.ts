@@ -373,7 +373,7 @@ const filesWithIo: readonly string[] = [
   "node/runtime/logs/{log-files,read-cri-log}.ts",
   "node/runtime/streams/dial.ts",
   "node/runtime/usage/{open-files,process-usage,usage-reader}.ts",
-  "node/runtime/{apparmor,node-stats,pinned-mounts,read-record,seccomp-profile,stopping}.ts",
+  "node/runtime/{apparmor,node-stats,pinned-mounts,seccomp-profile,stopping}.ts",
   "playground/browser/**",
   "store/cluster-snapshot/location.ts",
   "store/etcd/snapshot/sha256.ts",

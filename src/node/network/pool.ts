@@ -13,8 +13,9 @@
  */
 import * as v from "valibot";
 import { addressAt, type Cidr, cidrSize, formatCidr, formatVersions, parseIp } from "#lib/base/index.ts";
-import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, unlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { discardMirror, readMirroredFile, withoutMirrorSuffix, writeMirror } from "#lib/base/io.ts";
 import { decodeVersionedJson, type Infer, opaqueObject, SchemaError } from "#lib/base/schema/index.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
 import type { AttachRequest } from "./types.ts";
@@ -70,12 +71,13 @@ export class AddressPool {
     this.#byAddress.clear();
     this.#bySandbox.clear();
     let newestMs = -1;
-    for (const name of readdirSync(this.#directory)) {
+    for (const file of readdirSync(this.#directory)) {
+      const name = withoutMirrorSuffix(file);
       const address = parseIp(name);
-      if (address === undefined) continue;
+      if (address === undefined || this.#byAddress.has(name)) continue;
       const path = join(this.#directory, name);
       this.#remember(readReservation(path, name));
-      const { mtimeMs } = statSync(path);
+      const { mtimeMs } = statSync(path, { throwIfNoEntry: false }) ?? { mtimeMs: -1 };
       const index = Number(address.value - this.#ranges[0]!.value) - firstOffset;
       if (mtimeMs <= newestMs || index < 0 || index >= this.#count) continue;
       newestMs = mtimeMs;
@@ -102,12 +104,14 @@ export class AddressPool {
     const addresses = this.#ranges.map((range) => addressAt(range, firstOffset + index));
     const reservation = { sandboxId, addresses, portMappings, ...(dockerDns && { dnsNamespace: dockerDns.namespace }) };
     writeFileSync(this.#path(reservation), encode(reservation), { flag: "wx" });
+    writeMirror(this.#path(reservation), encode(reservation));
     this.#next = index + 1;
     this.#remember(reservation);
     return reservation;
   }
 
   release(reservation: IpReservation): void {
+    discardMirror(this.#path(reservation));
     rmSync(this.#path(reservation), { force: true });
     this.#byAddress.delete(reservation.addresses[0]!);
     if (this.#bySandbox.get(reservation.sandboxId) === reservation) this.#bySandbox.delete(reservation.sandboxId);
@@ -115,7 +119,6 @@ export class AddressPool {
 
   /** Removes all reservations, including their files. */
   clear(): void {
-    for (const reservation of this.#byAddress.values()) unlinkSync(this.#path(reservation));
     this.#byAddress.clear();
     this.#bySandbox.clear();
     removeTreeSync(this.#directory);
@@ -177,6 +180,7 @@ export function recordDnsNamespace(
   const [address] = addresses;
   if (address === undefined) return;
   const directory = poolDirectoryOf(networkDirectory);
+  discardMirror(join(directory, address));
   if (dockerDns === undefined) return rmSync(join(directory, address), { force: true });
   const reservation: IpReservation = { sandboxId, addresses, portMappings: [], dnsNamespace: dockerDns.namespace };
   mkdirSync(directory, { recursive: true, mode: 0o700 });
@@ -191,7 +195,7 @@ function readReservation(path: string, address: string): IpReservation {
     const { sandboxId, addresses, portMappings, dnsNamespace } = decodeVersionedJson(
       "addressRecord",
       ipReservationSchema,
-      readFileSync(path),
+      readMirroredFile(path) ?? "",
       path,
     );
     return { sandboxId, addresses, portMappings, ...(dnsNamespace && { dnsNamespace }) };

@@ -1,6 +1,6 @@
 /** Reads the records of images, sandboxes and containers when the agent starts. */
-import { readFileSync } from "node:fs";
 import type * as v from "valibot";
+import { readMirroredFile } from "#lib/base/io.ts";
 import { decodeJson, decodeVersionedJson, type Infer, SchemaError } from "#lib/base/schema/index.ts";
 
 /**
@@ -15,10 +15,10 @@ export function readRecord<S extends v.GenericSchema>(
   format?: "imageRecord" | "containerRecord",
 ): Infer<S> | undefined {
   try {
-    const json = readFileSync(path);
+    const json = readMirroredFile(path) ?? "";
     return format ? decodeVersionedJson(format, schema, json, path) : decodeJson(schema, json, path);
   } catch (error) {
-    if (error instanceof SchemaError || (error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    if (error instanceof SchemaError) return undefined;
     throw error;
   }
 }

@@ -7,7 +7,7 @@
  *
  * @see docs/decisions/0234-scrub-and-heal.md
  */
-import { existsSync, lstatSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, lstatSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { crc32 } from "../encoding/crc32.ts";
 
 const mirrorBytesMax = 16 * 2 ** 20;
@@ -74,6 +74,9 @@ export function writeMirror(path: string, text: string): void {
     // The next scrub tries again.
   }
 }
+
+/** Unlike `removeMirror`, this needs no sync. It suits the records of processes, which end with a power failure. */
+export const discardMirror = (path: string): void => rmSync(mirrorPathOf(path), { force: true });
 
 /** Distinguishes a flipped bit in the mirror of an intact file from a mirror that a power failure has torn. */
 export function hasFlippedMirror(path: string, text: string): boolean {

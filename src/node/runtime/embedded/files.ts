@@ -1,14 +1,18 @@
 /** Atomic writes of small JSON files. */
 import { renameSync, writeFileSync } from "node:fs";
+import { discardMirror, writeMirror } from "#lib/base/io.ts";
 
 /**
  * Writes without fsync, so that pods start quickly. Use it only for process state, which does not outlive a power
- * failure anyway.
+ * failure anyway. The file gets a mirror, because a container whose record is lost would be started a second time.
  */
 export function writeJson(path: string, value: unknown): void {
   const temporary = `${path}.tmp`;
-  writeFileSync(temporary, JSON.stringify(value), { mode: 0o600 });
+  const text = JSON.stringify(value);
+  writeFileSync(temporary, text, { mode: 0o600 });
+  discardMirror(path);
   renameSync(temporary, path);
+  writeMirror(path, text);
 }
 
 const retryMs = 5_000;

@@ -1,6 +1,6 @@
 /** Manages one sandbox's socket and containers in the shim, for as long as its pause process lives. */
 import { existsSync, rmSync } from "node:fs";
-import { readJsonFile } from "#lib/base/io.ts";
+import { discardMirror, readJsonFile } from "#lib/base/io.ts";
 import { RuntimeError } from "../../types.ts";
 import type { ShimRequest, StateEvent } from "../protocol.ts";
 import {
@@ -142,6 +142,7 @@ export class ShimSandbox {
     this.#isEnding = true;
     await Promise.allSettled([...this.#containers.values()].map((container) => container.end()));
     pause.close();
+    discardMirror(pauseRecordPath(config, config.sandboxId));
     rmSync(pauseRecordPath(config, config.sandboxId), { force: true });
     this.stopListening();
     for (const watcher of this.#watchers) watcher.end();
