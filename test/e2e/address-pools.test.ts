@@ -3,6 +3,7 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { NetworkSegment } from "#lab/chaos/segment.ts";
+import { mustRun } from "#scripts/run.ts";
 import { eventually } from "../support/eventually.ts";
 import { cannotRun } from "../support/skip.ts";
 import { Cluster, skipReason, request } from "./harness.ts";
@@ -169,6 +170,26 @@ describe.skipIf(cannotRun(skipReason))("address pools", () => {
       for (let count = 0; count < 10; count++) expect(await isSettled()).toBe(true);
     },
   );
+
+  test("an address outside the subnet is reported until the nodes have an on-link route, or the pool is edited", async () => {
+    const route = async (...words: string[]) => {
+      for (const { inside } of segment.machines) await mustRun(inside(["ip", "route", "replace", ...words]));
+    };
+    const untilReported = (isExpected: boolean) =>
+      eventually(`reported: ${isExpected}`, async () => {
+        const { stdout } = await first.cli(["status", "-o", "json", "--data-dir", first.dataDirectory]);
+        return stdout.includes("LoadBalancerOutsideSubnet") === isExpected;
+      });
+    await route("192.168.5.0/24", "via", "192.168.78.254");
+    await apply(first, pool("home", "192.168.5.200-192.168.5.201"));
+    await untilReported(true);
+    await route("192.168.5.0/24", "dev", "eth0");
+    await untilReported(false);
+    await route("192.168.5.0/24", "via", "192.168.78.254");
+    await untilReported(true);
+    await apply(first, pool("home", "192.168.78.200-192.168.78.201"));
+    await untilReported(false);
+  });
 });
 
 const pool = (name: string, ...addresses: readonly string[]) => ({

@@ -350,6 +350,12 @@ export const componentProblemDefinitions = {
     what: "Node {name} cannot announce a load balancer address, so clients cannot reach that address.",
     remedy: "Configure the address pool with addresses from this machine's subnet.",
   },
+  LoadBalancerOutsideSubnet: {
+    severity: "warning",
+    what: "A load balancer address is outside the subnets of node {name}, so clients probably cannot reach it.",
+    remedy:
+      'If the subnet has changed, run "agent edit addresspools". If a router forwards the range, give each node an on-link route: "ip route add RANGE dev INTERFACE".',
+  },
   ApiAddressNotAnnounced: {
     severity: "warning",
     what: "Server {name} cannot provide the floating API address.",

@@ -219,6 +219,11 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     what: "{name} 노드가 로드 밸런서 주소를 알릴 수 없어 클라이언트가 접근할 수 없습니다.",
     remedy: "주소 풀에 이 머신이 속한 네트워크의 주소를 지정하세요.",
   },
+  LoadBalancerOutsideSubnet: {
+    what: "로드 밸런서 주소가 {name} 노드의 서브넷 밖에 있어 클라이언트가 접근하지 못할 수 있습니다.",
+    remedy:
+      '서브넷이 바뀌었다면 "agent edit addresspools"를 실행하세요. 라우터가 이 범위를 전달한다면 각 노드에 링크 라우트를 추가하세요: "ip route add RANGE dev INTERFACE".',
+  },
   ApiAddressNotAnnounced: {
     what: "{name} 서버가 유동 API 주소를 제공할 수 없습니다.",
     remedy:

@@ -40,6 +40,7 @@ export interface AnnouncerOptions {
   readonly nodeName: string;
   /** Returns the name of the interface through which clients reach the address, if any. */
   readonly deviceFor: (address: string) => string | undefined;
+  readonly isOffLink?: (address: string) => boolean;
   readonly openDevice: (name: string, family: IpFamily) => NeighborDevice;
 }
 
@@ -94,7 +95,16 @@ class NodeAnnouncer implements Announcer {
   }
 
   get problems(): readonly ComponentProblem[] {
-    return Array.from(this.#failed.values(), (detail) => ({ code: "LoadBalancerNotAnnounced", detail }));
+    const failed = Array.from(
+      this.#failed.values(),
+      (detail) => ({ code: "LoadBalancerNotAnnounced", detail }) as const,
+    );
+    const unheard = [...this.#addresses]
+      .filter(([ip, { state }]) => state.role === "announcer" && this.#options.isOffLink?.(ip))
+      .map(
+        ([ip, { service }]) => ({ code: "LoadBalancerOutsideSubnet", detail: `Service ${service} has ${ip}` }) as const,
+      );
+    return [...failed, ...unheard];
   }
 
   stop(): void {

@@ -1,1 +1,1 @@
-export { neighborDeviceFor, openNeighborDevice } from "./neighbor-device.ts";
+export { isOffLink, neighborDeviceFor, openNeighborDevice } from "./neighbor-device.ts";

@@ -12,14 +12,23 @@ const ethernetAddressBytes = 6;
 /** Returns the name of the interface with the best route to the address, or undefined if it is not Ethernet. */
 export function neighborDeviceFor(address: string): string | undefined {
   using route = new RouteSocket();
-  const [best] = route
-    .routes(ipFamilyOf(address))
-    .map(({ destination, interfaceIndex }) => ({ cidr: cidrOf(destination), interfaceIndex }))
-    .filter(({ cidr }) => cidrContainsIpString(cidr, address))
-    .sort((a, b) => b.cidr.prefixLength - a.cidr.prefixLength);
+  const best = bestRouteTo(route, address);
   const link = route.links().find(({ index }) => index === best?.interfaceIndex);
   return link?.address.length === ethernetAddressBytes && link.name !== "lo" ? link.name : undefined;
 }
+
+/** Reports whether this machine would send a packet for the address to a router, as its neighbors then do too. */
+export function isOffLink(address: string): boolean {
+  using route = new RouteSocket();
+  return bestRouteTo(route, address)?.gateway !== undefined;
+}
+
+const bestRouteTo = (route: RouteSocket, address: string) =>
+  route
+    .routes(ipFamilyOf(address))
+    .map((each) => ({ ...each, cidr: cidrOf(each.destination) }))
+    .filter(({ cidr }) => cidrContainsIpString(cidr, address))
+    .sort((a, b) => b.cidr.prefixLength - a.cidr.prefixLength)[0];
 
 export function openNeighborDevice(name: string, family: IpFamily): NeighborDevice {
   using route = new RouteSocket();

@@ -3,7 +3,7 @@ import { createInformerSet, type InformerSet, RequestMetrics, resourceReferences
 import { serviceTraffic } from "#api/index.ts";
 import { untilAborted } from "#lib/base/index.ts";
 import { startAnnouncer } from "#node/announcer/index.ts";
-import { neighborDeviceFor, openNeighborDevice } from "#node/announcer/io.ts";
+import { isOffLink, neighborDeviceFor, openNeighborDevice } from "#node/announcer/io.ts";
 import { podNetworkPorts } from "#node/network/index.ts";
 import { listenersOf } from "#node/network/io.ts";
 import { withCache } from "#node/offline-mode/index.ts";
@@ -20,7 +20,7 @@ import type { NodeConfig } from "../../config/node-config.ts";
 
 export const proxyAccess = defineComponentSlot<ApiAccess>("proxy-access");
 
-const neighborDevices = { deviceFor: neighborDeviceFor, openDevice: openNeighborDevice };
+const neighborDevices = { deviceFor: neighborDeviceFor, isOffLink, openDevice: openNeighborDevice };
 
 /** The proxy and DNS share one Node watch, which is busy because every node updates its Node regularly. */
 export const sharedNodes = defineComponent({
