@@ -4,16 +4,17 @@
  * ```
  * uploads/<id>             see uploads.ts; emptied at start
  * blobs/<hex of digest>    blobs that the runtime does not hold: pushes in progress, indexes, other architectures, artifacts
+ * damaged                  the last blob that did not match its digest
  * namespaces/<name>.<uid>/ the same layout for each namespace's repositories
  * tags.json                the manifest of each tag
  * ```
  */
-import { existsSync, readdirSync, readFileSync, rmSync, statSync, utimesSync } from "node:fs";
+import { existsSync, readdirSync, rmSync, statSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import * as v from "valibot";
 import { QuotaExceededError } from "./quota.ts";
 import type { Clock } from "#lib/base/index.ts";
-import { makeDirectorySync, replaceFile, replaceFileSync } from "#lib/base/io.ts";
+import { makeDirectorySync, readMirroredFile, renameDurablySync, replaceFile, replaceFileSync } from "#lib/base/io.ts";
 import { decodeJson, dictionary, type Infer } from "#lib/base/schema/index.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
 import type { ImageCommands } from "#node/images/index.ts";
@@ -48,7 +49,7 @@ export class RegistryContentStore {
     this.uploadDir = join(directory, "uploads");
     removeTreeSync(this.uploadDir);
     for (const path of [this.uploadDir, this.blobDir]) makeDirectorySync(path);
-    const text = existsSync(this.#tagsPath) ? readFileSync(this.#tagsPath, "utf8") : "{}";
+    const text = readMirroredFile(this.#tagsPath) ?? "{}";
     this.#tags = new Map(Object.entries(decodeJson(dictionary(imageTagRecordSchema), text, this.#tagsPath)));
   }
 
@@ -80,10 +81,21 @@ export class RegistryContentStore {
    */
   async find(digest: string): Promise<string | undefined> {
     const path = this.pathOf(digest);
+    await this.#setAsideIfDamaged(digest);
     if (!existsSync(path)) return this.#images.blobPath(digest);
     const now = new Date(this.#clock.now());
     utimesSync(path, now, now);
     return path;
+  }
+
+  /** A client never uploads a blob that the registry claims to have. An untagged blob was verified in the last hour. */
+  async #setAsideIfDamaged(digest: string): Promise<void> {
+    const path = this.pathOf(digest);
+    if (!existsSync(path) || !this.#tags.values().some(({ blobs }) => blobs.includes(digest))) return;
+    const hash = new Bun.CryptoHasher("sha256");
+    for await (const chunk of Bun.file(path).stream()) hash.update(chunk);
+    if (`sha256:${hash.digest("hex")}` !== digest && existsSync(path))
+      renameDurablySync(path, join(this.#directory, "damaged"));
   }
 
   async addManifest(digest: string, bytes: Uint8Array): Promise<void> {

@@ -3,10 +3,10 @@ import { repairCaFiles } from "#cluster/certificates/index.ts";
 import { errorMessage, repeat } from "#lib/base/index.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
 import { Quarantine } from "#lib/scrub/io.ts";
-import { type ComponentHealthResult, defineHostComponent, startedComponent } from "../components/component.ts";
-import { certificates } from "../server/certificates/certificates.host.ts";
-import { encryption } from "../server/store/encryption.host.ts";
-import { smallFilePeriodMs } from "./scrub.host.ts";
+import { type ComponentHealthResult, defineHostComponent, startedComponent } from "../../components/component.ts";
+import { certificates } from "./certificates.host.ts";
+import { encryption } from "../store/encryption.host.ts";
+import { smallFilePeriodMs } from "../../scrub/scrub.host.ts";
 
 export const keyRepair = defineHostComponent({
   name: "key-repair",
