@@ -188,7 +188,11 @@ describe.skipIf(cannotRun(skipReason))("local volumes", () => {
     expect((await server.cli(["volume", "delete", location, "--yes"])).stderr).toContain("belongs to the volume");
     expect((await server.cli(["volume", "delete", `m2/${empty.directory}`])).code).toBe(1);
     await agent("volume", "delete", `m2/${empty.directory}`, "--yes");
-    expect(directoriesOn("m2").toSorted()).toEqual([`.${old.directory}.label`, old.directory]);
+    expect(directoriesOn("m2").toSorted()).toEqual([
+      `.${old.directory}.identity`,
+      `.${old.directory}.label`,
+      old.directory,
+    ]);
   });
 
   test("move between nodes without losing writes", async () => {

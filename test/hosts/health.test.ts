@@ -7,6 +7,7 @@ import { NetworkSegment } from "#lab/chaos/segment.ts";
 import { mustRun } from "#scripts/run.ts";
 import { skipReason } from "../e2e/harness.ts";
 import { importBusybox } from "../e2e/images.ts";
+import { removeDurablySync, removeMirror } from "#lib/base/io.ts";
 import { eventually } from "../support/eventually.ts";
 import { withConsequences } from "../support/problems.ts";
 import { cannotRun } from "../support/skip.ts";
@@ -162,17 +163,20 @@ describe.skipIf(cannotRun(skipReason))("agent status", () => {
       copyFileSync(pathOf("encryption.keys"), copy);
 
       // A running server has the keys in its memory.
-      rmSync(pathOf("encryption.keys"));
+      removeDurablySync(pathOf("encryption.keys"));
       await eventually("the key file", async () => existsSync(pathOf("encryption.keys")), waitMs);
       expect(readFileSync(pathOf("encryption.keys"))).toEqual(readFileSync(copy));
 
       const nodeFile = readFileSync(pathOf("node.json"));
-      rmSync(pathOf("node.json"));
+      await reports(first, "FilesRepaired");
+      rmSync(pathOf("quarantine"), { recursive: true });
+      removeDurablySync(pathOf("node.json"));
       expect((await reports(first, "DataFilesMissing")).detail).toContain("node.json");
       writeFileSync(pathOf("node.json"), nodeFile, { mode: 0o600 });
       await waitForHealthyHost(first);
 
       await first.node.stop();
+      removeMirror(pathOf("encryption.keys"));
       writeFileSync(pathOf("encryption.keys"), "garbage\n");
       await expect(first.node.start()).rejects.toThrow("encryption.keys");
       const { problems } = await first.status();

@@ -14,6 +14,7 @@ import { dataPaths } from "../config/data-directory/paths.ts";
 import { findUnrepairableFiles, scrubBeforeStart, scrubSmallFiles } from "./small-files.ts";
 
 const world = createSystemWorld({ level: "error" });
+const namespaceTags = "registry/namespaces/shop.1/tags.json";
 
 async function createServer() {
   const paths = dataPaths(testDirectory());
@@ -30,6 +31,7 @@ async function createServer() {
   const keys = keyFile(paths.encryptionKeys, paths.retiredEncryptionKeys);
   for (const _ of [1, 2]) keys.write([world.random.bytes(32), world.random.bytes(32)]);
   replaceFileSync(paths.alerts, '{"receiver":"aaaaaaaaaaaaaaaa1"}');
+  replaceFileSync(join(paths.root, namespaceTags), '{"web:1":{}}');
   const scrub = () => scrubSmallFiles(world, paths);
   expect(scrub()).toEqual([]);
   const quarantine = new Quarantine(world, paths.quarantine);
@@ -40,7 +42,7 @@ async function createServer() {
 const read = (path: string) => fs.readFileSync(path, "utf8");
 
 test("every path of a data directory has a declared kind", () => {
-  // The files in these directories have kinds of their own, which test/e2e/damage checks on real nodes.
+  // The files in these directories have kinds of their own, which test/e2e/scrub checks on real nodes.
   const mixed = ["", "pki", "member", "kubelet", "runtime", "registry", "network", "backups", "upgrade"];
   const undeclared = Object.values(dataPaths("/"))
     .map((path) => relative("/", path))
@@ -50,7 +52,7 @@ test("every path of a data directory has a declared kind", () => {
 });
 
 describe.each(Object.entries(damages))("a %s file", (name, damage) => {
-  test.each(["pki/ca.key", "pki/ca.crt", "pki/apiserver.crt", "encryption.keys", "alerts.json"])(
+  test.each(["pki/ca.key", "pki/ca.crt", "pki/apiserver.crt", "encryption.keys", "alerts.json", namespaceTags])(
     "%s is repaired from its mirror, kept and reported once",
     async (entry) => {
       const { paths, scrub, repaired } = await createServer();
@@ -108,6 +110,7 @@ test("an administrator's edit is kept, and becomes the protected version", async
   const { paths, keys, scrub, repaired } = await createServer();
   fs.appendFileSync(paths.encryptionKeys, `${world.random.bytes(32).toBase64()}\n`);
   expect([scrub(), repaired()]).toEqual([[], []]);
+  expect(fs.globSync(`${paths.quarantine}/*encryption.keys.mirror.damaged`)).toHaveLength(1);
   damages.deleted(paths.encryptionKeys);
   scrub();
   expect(keys.read()).toHaveLength(3);

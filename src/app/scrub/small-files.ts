@@ -1,10 +1,12 @@
 /** Compares the keys, certificates and records of a data directory with their mirrors, and repairs them. */
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, globSync, readdirSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import { errorMessage, shellQuoteIfNeeded, type World } from "#lib/base/index.ts";
 import {
+  discardMirror,
   hasFlippedMirror,
+  hasMirror,
   inspectMirroredFile,
   isWellFormed,
   mirrorPathOf,
@@ -73,7 +75,7 @@ function isUnrepairable({ path, isValid }: SmallFile): boolean {
 }
 
 /** Returns false if neither the file nor its mirror is usable. */
-function scrub({ path, mayBeDeleted, isValid }: SmallFile, repairs: RepairLog): boolean {
+function scrub({ path, kind, mayBeDeleted, isValid }: SmallFile, repairs: RepairLog): boolean {
   if (mayBeDeleted && !existsSync(path)) removeMirror(path);
   const found = inspectMirroredFile(path, isValid);
 
@@ -84,6 +86,9 @@ function scrub({ path, mayBeDeleted, isValid }: SmallFile, repairs: RepairLog): 
   } else if (found.state === "unmirrored") {
     if (!isWellFormed(path, found.text, isValid)) return false;
     const wasFlipped = hasFlippedMirror(path, found.text);
+    // Someone may have overwritten the only key by mistake.
+    if ((kind === "authority" || kind === "encryptionKeys") && hasMirror(path)) repairs.quarantine(mirrorPathOf(path));
+    discardMirror(path);
     writeMirror(path, found.text);
     // Another process may have replaced or removed the file meanwhile.
     if (inspectMirroredFile(path).state !== "intact") removeMirror(path);
@@ -101,6 +106,7 @@ const mirroredDirectories = new Set(
 /** Includes the files of which only the mirror is left. */
 function listSmallFiles({ root }: DataPaths): readonly SmallFile[] {
   const entries = [...mirroredDirectories]
+    .flatMap((pattern) => (pattern.includes("*") ? globSync(pattern, { cwd: root }) : pattern))
     .filter((directory) => existsSync(join(root, directory)))
     .flatMap((directory) =>
       readdirSync(join(root, directory)).map((name) => join(directory, withoutMirrorSuffix(name))),

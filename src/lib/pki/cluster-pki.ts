@@ -14,6 +14,7 @@ import {
 } from "./certificate.ts";
 import { describeCertificate } from "./describe.ts";
 import type { PkiDirectory } from "./directory.ts";
+import { type CaName, caNames, sharedPkiFiles, tokenKeyName } from "./file-names.ts";
 import { type CaPemFiles, rotateCa, type RotationStep } from "./rotate-ca.ts";
 
 export interface ClusterPki {
@@ -78,17 +79,6 @@ export const frontProxyName = "front-proxy-client";
  * simply be reissued.
  */
 const authorityTimes = { nowMs: 86_400_000, validDays: 36_525 };
-/** Each CA's common name, by file name without the extension. */
-export const caNames = {
-  ca: "kubun-ca",
-  "kubelet-client-ca": "kubun-kubelet-client-ca",
-  "front-proxy-ca": "kubun-front-proxy-ca",
-  "etcd-ca": "kubun-etcd-ca",
-  "peer-ca": "kubun-peer-ca",
-} as const;
-export type CaName = keyof typeof caNames;
-/** File name of `ClusterPki.tokenKeys`, without the extension. */
-export const tokenKeyName = "service-account";
 export const crossCertificateFile = "ca-cross.crt";
 
 const leafDays = 365;
@@ -213,8 +203,7 @@ class PkiFiles {
   }
 
   expectAuthorities(): void {
-    const files = Object.keys(caNames).flatMap((name) => [`${name}.crt`, `${name}.key`]);
-    const missing = [...files, `${tokenKeyName}.key`].filter((file) => !this.#read(file));
+    const missing = sharedPkiFiles.filter((file) => !this.#read(file));
     if (missing.length === 0) return;
     throw new Error(
       `${this.#directory.path} lacks ${missing.join(", ")}; copy them from another server or a backup, ` +

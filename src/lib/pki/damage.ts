@@ -2,7 +2,7 @@
 import { createPublicKey, X509Certificate } from "node:crypto";
 import { issuerOf, parseCa, splitPem } from "./authority.ts";
 import { proofOfPossession, publicKeyOf } from "./certificate.ts";
-import { caNames, tokenKeyName } from "./cluster-pki.ts";
+import { caNames, sharedPkiFiles } from "./file-names.ts";
 
 export interface PkiDamage {
   /** A file name, such as `ca.key`. */
@@ -15,12 +15,6 @@ export interface PkiDamage {
 
 const authorities = Object.keys(caNames);
 
-/** The files that all servers of a cluster share, and that none can generate again. */
-const sharedPkiFiles: readonly string[] = [
-  ...authorities.flatMap((name) => [`${name}.crt`, `${name}.key`]),
-  `${tokenKeyName}.key`,
-];
-
 /** Checks the `pki` directory of a server. `files` holds the texts by file name. */
 export function findPkiDamage(files: ReadonlyMap<string, string>): readonly PkiDamage[] {
   const reasons = new Map<string, string>();
@@ -31,7 +25,8 @@ export function findPkiDamage(files: ReadonlyMap<string, string>): readonly PkiD
   }
 
   for (const name of authorities) {
-    const [certificates, keys] = [`${name}.crt`, `${name}.key`];
+    const certificates = `${name}.crt`;
+    const keys = `${name}.key`;
     if (reasons.has(certificates) || reasons.has(keys)) continue;
     if (!parseCa(files.get(certificates) ?? "", files.get(keys) ?? ""))
       reasons.set(keys, `not the key of ${certificates}`);

@@ -16,7 +16,6 @@ export { createChallengeCertificate } from "./challenge-certificate.ts";
 export {
   casByName,
   caFiles,
-  type CaName,
   type ClusterPki,
   type ClusterPkiOptions,
   createNextKeyPair,
@@ -44,3 +43,4 @@ export {
 } from "./client-certificate.ts";
 export { type Revocation, revocationSchema } from "./revocation.ts";
 export { findPkiDamage, isPkiFileValid } from "./damage.ts";
+export { type CaName, sharedPkiFiles } from "./file-names.ts";

@@ -384,7 +384,7 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect((await pod("c", [], again)).ip).toBe("10.42.0.5");
     expect(b.ip).toBe("10.42.0.3");
     await again.retain(new Set(["a"]));
-    expect(readdirSync(join(directory, "addresses"))).toEqual([a.ip]);
+    expect(readdirSync(join(directory, "addresses")).toSorted()).toEqual([a.ip, `${a.ip}.mirror`]);
     expect(reach(node, a.ip, 80, a.namespace)).toBe(network.gateways[0]!);
   });
 

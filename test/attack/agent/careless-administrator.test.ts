@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { removeDurablySync } from "#lib/base/io.ts";
 import { Cluster, skipReason } from "../../e2e/harness.ts";
 import { eventually } from "../../support/eventually.ts";
 import { testDirectory } from "../../support/test-directory.ts";
@@ -50,11 +51,19 @@ describe.skipIf(cannotRun(skipReason))("a server with damaged PKI files", () => 
   });
 
   test.each([
-    ["deletes a CA key", () => rmSync(pki("ca.key")), "lacks ca.key"],
-    ["deletes the token signing key", () => rmSync(pki("service-account.key")), "lacks service-account.key"],
+    ["deletes a CA key and its mirror", () => removeDurablySync(pki("ca.key")), "lacks ca.key"],
+    [
+      "deletes the token signing key and its mirror",
+      () => removeDurablySync(pki("service-account.key")),
+      "lacks service-account.key",
+    ],
     ["deletes all files", () => rmSync(pki(), { recursive: true }), "lacks ca.crt, ca.key"],
     ["swaps in another CA's key", () => cpSync(pki("peer-ca.key"), pki("ca.key")), "does not belong to ca.crt"],
-    ["damages a certificate", () => writeFileSync(pki("ca.crt"), "x"), "ca.crt"],
+    [
+      "damages a certificate and its mirror",
+      () => ["ca.crt", "ca.crt.mirror"].forEach((name) => writeFileSync(pki(name), "x")),
+      "ca.crt",
+    ],
   ])("refuses to start after an administrator %s", async (_, damage, message) => {
     await second.stop();
     cpSync(pki(), copy, { recursive: true });

@@ -1,11 +1,11 @@
 /**
  * Every kind of file in a data directory, with how its damage is detected and where it is repaired from. The scrub
- * mirrors what this table tells it to, and test/e2e/damage damages each kind. A file without a kind fails that test.
+ * mirrors what this table tells it to, and test/e2e/scrub damages each kind. A file without a kind fails that test.
  */
 import type { RepairSource } from "#lib/scrub/index.ts";
 
 export interface FileKind {
-  /** Globs, relative to the data directory. For `mirror`, only the last component may be a pattern. */
+  /** Globs, relative to the data directory. */
   readonly paths: readonly string[];
   /**
    * - `mirror`: the scrub compares the file with a checksummed second copy.
@@ -25,7 +25,8 @@ export const fileKinds = {
   temporary: {
     paths: [
       "{.probe,*.sock,*.new,*.part,last-failure.json}",
-      "{sockets,tunnels,rejoin,backup-work,backups/.upload,registry/uploads,upgrade/uploads}/**",
+      "{sockets,tunnels,rejoin,backup-work,backups/.upload,upgrade/uploads}/**",
+      "registry/**/uploads/*",
       "member/{lock,reserve}",
     ],
     detection: "none",
@@ -49,6 +50,7 @@ export const fileKinds = {
       "network/{owner,paths}.json",
       "runtime/{owner,cri}.json",
       "registry/tags.json",
+      "registry/namespaces/*/tags.json",
       "upgrade/{state,formats}.json",
       "pending-credentials/*.crt",
     ],
@@ -73,7 +75,8 @@ export const fileKinds = {
   },
   imageLayer: { paths: ["runtime/images/layers/**"], detection: "checksum", sources: ["blobs"] },
   imageBlob: { paths: ["runtime/images/blobs/*"], detection: "checksum", sources: ["peer"] },
-  registryBlob: { paths: ["registry/blobs/**"], detection: "read", sources: [] },
+  /** A damaged blob counts as absent, so the next push uploads it. */
+  registryBlob: { paths: ["registry/**/blobs/*"], detection: "read", sources: [] },
 
   // Pods. These records are mirrored by their writers, because they come and go faster than the scrub runs.
   podRecord: {
@@ -108,7 +111,7 @@ export const fileKinds = {
   binary: { paths: ["agent.previous", "upgrade/*/**"], detection: "read", sources: ["peer"] },
   administrator: { paths: ["providers/**"], detection: "none", sources: [], mayBeDeleted: true },
   setAside: {
-    paths: ["{quarantine,lost-writes,former-*,*.lost-*}/**", "encryption.keys.kept*"],
+    paths: ["{quarantine,lost-writes,former-*,*.lost-*}/**", "encryption.keys.kept*", "registry/**/damaged"],
     detection: "none",
     sources: [],
     mayBeDeleted: true,

@@ -1,7 +1,14 @@
 /** Loads or issues a server's certificates, covering every name and address that clients use to reach it. */
+import { existsSync } from "node:fs";
 import { DynamicCertificates, type ServerRenewalContext } from "#cluster/certificates/index.ts";
 import { addressAt, cidrsOf, equalJson, isIp, type World } from "#lib/base/index.ts";
-import { type ClusterPki, loadOrCreateClusterPki, openPkiDirectory, type PkiDirectory } from "#lib/pki/index.ts";
+import {
+  type ClusterPki,
+  loadOrCreateClusterPki,
+  openPkiDirectory,
+  type PkiDirectory,
+  sharedPkiFiles,
+} from "#lib/pki/index.ts";
 import { Quarantine } from "#lib/scrub/io.ts";
 import type { NodeRecord } from "#store/cluster/index.ts";
 import { peerCertificate } from "#store/member/index.ts";
@@ -23,8 +30,14 @@ export const certificates = defineHostComponent({
   name: "certificates",
   runsIn: "agent",
   needs: { identity: nodeIdentity },
-  async start({ world, config, identity }) {
+  async start({ world, config, paths, identity }) {
+    const lost = existsSync(paths.storeRecord) ? sharedPkiFiles.filter((name) => !directoryOf(config).has(name)) : [];
     const pki = await loadPki({ world, config, identity, addresses: chooseAddresses(config) }, []);
+    // Only a single server generates lost CAs again.
+    if (lost.length > 0) {
+      const damage = `lost ${lost.join(", ")}; workers and users need new credentials`;
+      new Quarantine(world, paths.quarantine).report({ path: paths.pki, damage, source: "reissue" });
+    }
     return startedComponent(new DynamicCertificates(pki));
   },
 });

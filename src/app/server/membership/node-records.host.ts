@@ -1,4 +1,5 @@
 /** Follows the node records in the store. */
+import { existsSync, statSync } from "node:fs";
 import { type DynamicCertificates, renewCertificates } from "#cluster/certificates/index.ts";
 import { NodeRecordWatcher } from "#cluster/membership/index.ts";
 import { watchClockJumps, repeat } from "#lib/base/index.ts";
@@ -24,6 +25,9 @@ import { store } from "../store/store.ts";
 /** How often certificates are checked. Polling also copes with changes of the system clock. */
 const renewalPeriodMs = 60_000;
 
+/** No command works while the kubeconfig is damaged, so it is checked more often. */
+const kubeconfigPeriodMs = 10_000;
+
 const adminUser = "kubernetes-admin";
 
 /** Updates the certificates, `node.json` and the admin kubeconfig when nodes join or leave. */
@@ -40,6 +44,9 @@ export const nodeRecords = defineHostComponent({
   },
   start({ world, config, paths, print, identity, store, certificates: { pki, follow }, renewal, rotation, network }) {
     const repairs = new Quarantine(world, paths.quarantine);
+    const versionOnDisk = () =>
+      existsSync(paths.kubeconfig) ? statSync(paths.kubeconfig, { throwIfNoEntry: false })?.ctimeMs : undefined;
+    let checkedVersion: number | undefined;
     const writeAdminKubeconfig = (): void => {
       const servers = identity.cluster.servers.filter(({ name }) => name !== config.nodeName);
       const text = formatKubeconfig({
@@ -57,6 +64,7 @@ export const nodeRecords = defineHostComponent({
       for (const path of new Set([paths.kubeconfig, config.kubeconfigPath]))
         writeKubeconfig(path, withUserEdits(path, text, identity.cluster.clusterId));
       if (isDamaged) repairs.report({ path: paths.kubeconfig, damage: "not valid", source: "reissue" });
+      checkedVersion = versionOnDisk();
     };
     writeAdminKubeconfig();
     print("kubeconfig", config.kubeconfigPath);
@@ -80,6 +88,11 @@ export const nodeRecords = defineHostComponent({
     stack.defer(follow(["admin"], writeAdminKubeconfig));
     stack.defer(identity.followServers(() => records.refresh()));
     stack.defer(repeat(world.clock, renewalPeriodMs, () => records.refresh()));
+    stack.defer(
+      repeat(world.clock, kubeconfigPeriodMs, () => {
+        if (versionOnDisk() !== checkedVersion) records.refresh();
+      }),
+    );
     stack.defer(watchClockJumps(world.clock, () => records.refresh()));
     return startedComponent(records, stack);
   },

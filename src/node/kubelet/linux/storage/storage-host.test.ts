@@ -104,7 +104,8 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
     .skipIf(cannotRun(noRoot, !supported.has(btrfs) && "this machine cannot mount btrfs"))
     .each(["subvolume", "mount"])("are copied with the files in a nested %s on btrfs", async (nested) => {
     const root = (await newFileSystem(btrfs!.make, btrfs!.options))!;
-    const [from, to] = [join(root, "volumes/one"), join(root, "snapshots/s")];
+    const from = join(root, "volumes/one");
+    const to = join(root, "snapshots/s");
     await here.prepareLocal(from, sized(0));
     fs.mkdirSync(join(from, nested === "mount" ? "lib/db" : "lib"), { recursive: true });
     if (nested === "mount") mount({ source: "tmpfs", target: join(from, "lib/db"), type: "tmpfs" });
