@@ -32,7 +32,7 @@ const layers: Record<string, readonly string[]> = {
   "store/raft": ["lib/base"],
   "store/mvcc": ["lib/base"],
   "store/history": ["store/mvcc", "lib/rpc", "lib/base"],
-  "store/member": ["store/raft", "store/mvcc", "lib/linux", "lib/socket", "lib/metrics", "lib/base"],
+  "store/member": ["store/raft", "store/mvcc", "lib/linux", "lib/socket", "lib/metrics", "lib/scrub", "lib/base"],
   "store/etcd": ["store/mvcc", "lib/grpc", "lib/base"],
   "store/cluster-snapshot": ["store/etcd", "store/mvcc", "lib/pack", "lib/base"],
   "store/cluster": ["store/mvcc", "lib/base"],

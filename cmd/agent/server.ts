@@ -53,6 +53,7 @@ import { history } from "#app/server/store/history.host.ts";
 import { lostEntries } from "#app/server/store/lost-entries.ts";
 import { lostWrites } from "#app/server/store/lost-writes.host.ts";
 import { quorum } from "#app/server/store/quorum.ts";
+import { storeScrub } from "#app/server/store/scrub.host.ts";
 import { store } from "#app/server/store/store.ts";
 import { credentialRegistry } from "#app/server/users/credential-registry.host.ts";
 import { revocations } from "#app/server/users/revocations.host.ts";
@@ -76,6 +77,7 @@ export const serverComponents: ComponentList = [
   initialServerAddresses,
   nodeConnections,
   store,
+  storeScrub,
   disk,
   withoutQuorum,
   quorum,

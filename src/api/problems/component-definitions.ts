@@ -113,6 +113,13 @@ export const componentProblemDefinitions = {
     what: "The disk of server {name} is full, so the store rejects writes.",
     remedy: "Free up space on the disk that holds its data directory.",
   },
+  StoreFileDamaged: {
+    severity: "critical",
+    dependsOn: ["StoreDiskFull"],
+    what: "A file of the store on server {name} is damaged, and could not be rewritten from memory.",
+    remedy:
+      'Do not restart the agent yet. Free up disk space, start any servers that are down, and run "agent check" to retry. Meanwhile, "agent snapshot save FILE" saves the state to another disk.',
+  },
   StoreLostWrites: {
     severity: "critical",
     what: "The store on server {name} has lost writes that it had acknowledged, so objects are missing or outdated.",

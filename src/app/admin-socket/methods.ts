@@ -15,7 +15,7 @@ import type { OfflineStatus } from "#node/offline-mode/index.ts";
 import type { ImportOptions } from "#node/runtime/images/index.ts";
 import type { ClusterSnapshotInfo, SnapshotLocation, SnapshotScheduleStatus } from "#store/cluster-snapshot/index.ts";
 import { type ServerAddress, serverAddressSchema } from "#store/cluster/index.ts";
-import type { Member } from "#store/member/index.ts";
+import type { Member, ScrubResult } from "#store/member/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import type { ComponentStatus } from "../components/runner.ts";
 import { readEncryptionKeyFile } from "../config/data-directory/key-file.ts";
@@ -59,6 +59,7 @@ export interface AdminSocketNode {
   readonly encryption?: Encryption;
   readonly rotation?: RotationAdminContext;
   readonly storage?: Storage;
+  readonly scrubStore?: () => Promise<ScrubResult | undefined>;
   /** Absent with an external etcd. */
   readonly member?: Member;
 }
@@ -104,6 +105,9 @@ export const adminMethods = {
     );
     return { status: await status(), target: target.description, ...listed };
   },
+
+  /** Returns undefined if the node has no replica. */
+  scrubStore: async ({ scrubStore }: AdminSocketNode) => scrubStore?.(),
 
   async encryptionStatus(node: AdminSocketNode): Promise<EncryptionStatus> {
     return encryptionOf(node).status();

@@ -13,6 +13,7 @@ import { certificateRenewal } from "./certificates/certificate-renewal.host.ts";
 import { ClusterSnapshots } from "./snapshots/cluster-snapshots.ts";
 import { snapshotWatch } from "./snapshots/snapshot-watch.host.ts";
 import { encryption } from "./store/encryption.host.ts";
+import { storeScrub } from "./store/scrub.host.ts";
 import { store } from "./store/store.ts";
 import { credentialRegistry } from "./users/credential-registry.host.ts";
 
@@ -27,6 +28,7 @@ export const adminSocket = defineHostComponent({
     identity: nodeIdentity,
     client: nodeClient,
     store,
+    storeScrub,
     snapshots: snapshotWatch,
     encryption,
     renewal: certificateRenewal,
@@ -45,6 +47,7 @@ export const adminSocket = defineHostComponent({
     identity,
     client,
     store,
+    storeScrub,
     snapshots,
     encryption,
     renewal,
@@ -70,6 +73,7 @@ export const adminSocket = defineHostComponent({
       },
       storage: store.storage,
       member: store.member,
+      scrubStore: storeScrub.scrub,
       rotateCertificates: () => renewAllCertificates(renewal),
       recordCredentials: () => users.reconcile(),
       departure: createLeaveClient({

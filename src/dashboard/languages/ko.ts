@@ -250,6 +250,11 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     remedy:
       '{name}에서 "agent image pull IMAGE"를 실행하거나 이미지를 다시 로드하세요. 그런 다음 해당 파드를 재시작하세요.',
   },
+  StoreFileDamaged: {
+    what: "서버 {name}의 저장소 파일이 손상되었고, 메모리의 내용으로 다시 쓰지 못했습니다.",
+    remedy:
+      '아직 에이전트를 재시작하지 마세요. 디스크 공간을 확보하고 중지된 서버를 시작한 뒤 "agent check"로 다시 시도하세요. 그동안 "agent snapshot save FILE"로 상태를 다른 디스크에 저장할 수 있습니다.',
+  },
   StoreLostWrites: {
     what: "{name} 서버의 저장소가 이미 확인한 쓰기를 잃어 오브젝트가 없거나 오래된 상태입니다.",
     remedy:

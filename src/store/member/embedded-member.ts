@@ -12,7 +12,7 @@ import { isWriteAccepted } from "./accepted-writes.ts";
 import { decodeCommand, encodeCommand } from "./command-codec.ts";
 import { Compactor, compactionPolicyDefault } from "./compactor.ts";
 import type { CommittedEntry, ProposalErrorReason } from "./consensus/events.ts";
-import type { ConsensusHost, ConsensusHostEvents, MemberMessage } from "./consensus/consensus-host.ts";
+import type { ConsensusHost, ConsensusHostEvents, MemberMessage, SnapshotMessage } from "./consensus/consensus-host.ts";
 import { DiskError } from "./log/disk.ts";
 import type { DiskLock } from "./log/disk.ts";
 import { initialConfiguration, randomSeedFrom } from "./log/identity.ts";
@@ -27,9 +27,11 @@ import { receiveSnapshotStream, sendSnapshotStream } from "./snapshot/snapshot-s
 import { ProposalSessions } from "./consensus/sessions.ts";
 import type { SavedSession } from "./consensus/sessions.ts";
 import { CorruptionChecker } from "./corruption-checker.ts";
-import { adoptSnapshot, discardSnapshot, saveSnapshot } from "./snapshot/snapshot.ts";
+import { adoptSnapshot, discardSnapshot, saveSnapshot, snapshotPath } from "./snapshot/snapshot.ts";
 import type { LoadedSnapshot } from "./snapshot/snapshot.ts";
 import type { ReceivedSnapshot } from "./snapshot/snapshot-stream.ts";
+import type { LiveFile } from "./log/frame-reader.ts";
+import { Scrubber, type ScrubResult } from "./scrubber.ts";
 
 export interface OpenedMemberState {
   readonly lock: DiskLock;
@@ -65,6 +67,7 @@ export class EmbeddedMember implements Member {
   readonly #leaseRequests: ForwardedRequests<{ readonly ttlSeconds: number }>;
   readonly #followerRequests: ForwardedRequests<ReplicationStatus>;
   readonly #stateCheck: CorruptionChecker;
+  readonly #scrubber: Scrubber;
   readonly #proposals = new PendingProposals();
   readonly #batcher: ProposalBatcher;
   readonly #reads = new PendingReads();
@@ -124,6 +127,13 @@ export class EmbeddedMember implements Member {
       forwardTimeToLive: (lease) => this.#askLease("timeToLive", lease),
       confirmRead: () => this.#confirmRead(),
     });
+    this.#scrubber = new Scrubber({
+      clock: world.clock,
+      disk: options.disk,
+      repairs: options.repairs,
+      listFiles: () => this.#listFiles(),
+      rewrite: () => this.#rewriteFiles(),
+    });
     this.#replica.setPrimary(false);
     const policy = options.compaction ?? compactionPolicyDefault;
     this.#compactor = new Compactor(world.clock, policy, (revision) => void this.#compact(revision));
@@ -169,7 +179,7 @@ export class EmbeddedMember implements Member {
       onFatal: (error) => this.#fail(error),
       onMessage: (from, message) => this.#receive(from, message),
       onSnapshot: (from, chunks) => this.#receiveSnapshot(from, chunks),
-      openSnapshot: (message) => sendSnapshotStream(this.#options, message),
+      openSnapshot: (message) => this.#readSnapshot(message),
       install: (meta) => this.#install(meta),
     };
   }
@@ -229,6 +239,10 @@ export class EmbeddedMember implements Member {
   followers(): Promise<ReplicationStatus> {
     if (this.#consensus.isLeader) return Promise.resolve(this.#ownFollowers());
     return this.#followerRequests.ask((request) => this.#tellLeader({ type: "askFollowers", request }));
+  }
+
+  scrub(rest?: () => Promise<void>): Promise<ScrubResult> {
+    return this.#scrubber.scrub(rest);
   }
 
   close(): Promise<void> {
@@ -448,6 +462,10 @@ export class EmbeddedMember implements Member {
     if (this.#snapshotRunning !== undefined || this.#closing !== undefined || this.#failure !== undefined) return;
     const isDue = this.#consensus.logBytes >= this.#logBytesMax || this.#isSnapshotWanted || this.#isLogOld();
     if (!isDue || this.#applied.index <= this.#snapshotIndex) return;
+    this.#beginSnapshot();
+  }
+
+  #beginSnapshot(): void {
     this.#isSnapshotWanted = false;
     this.#snapshotBeganMs = this.#options.world.clock.monotonicMs();
     this.#snapshotRunning = this.#snapshot().finally(() => {
@@ -491,7 +509,7 @@ export class EmbeddedMember implements Member {
       const target = { disk, directory, identity, seed: randomSeedFrom(world.random)(), isCancelled };
       const sizeBytes = await saveSnapshot(target, { meta, sessions: this.#sessions.export(), picture });
       this.#crashPoint("afterSnapshot");
-      if (sizeBytes === undefined || meta.index <= this.#snapshotIndex) return;
+      if (sizeBytes === undefined || meta.index < this.#snapshotIndex) return;
       this.#snapshotBytes = sizeBytes;
       this.#snapshotIndex = meta.index;
       this.#consensus.snapshotTaken(meta);
@@ -549,6 +567,48 @@ export class EmbeddedMember implements Member {
     this.#compactor.applied(this.#store.revision, this.#store.compactRevision, this.#store.historyBytes);
     this.#reads.resolveUpTo(this.#applied.index);
     return this.#sessions.get(this.#opened.identity.memberId);
+  }
+
+  // --- Scrubbing
+
+  /** A damaged snapshot would keep the receiver from ever catching up, so a failed read starts a scrub. */
+  async *#readSnapshot(message: SnapshotMessage): AsyncIterable<Uint8Array> {
+    try {
+      yield* sendSnapshotStream(this.#options, message);
+    } catch (error) {
+      if (message.snapshot.index === this.#snapshotIndex) await this.scrub();
+      throw error;
+    }
+  }
+
+  async #listFiles(): Promise<readonly LiveFile[]> {
+    this.#assertRunning();
+    const segments = await this.#consensus.logFiles();
+    // A new snapshot deletes its predecessor before `#snapshotIndex` changes.
+    await this.#snapshotRunning;
+    if (this.#snapshotIndex === 0) return segments;
+
+    const path = snapshotPath(this.#options.directory, this.#snapshotIndex);
+    const sizeBytes = this.#snapshotBytes;
+    return [{ path, type: "snapshot", firstSequence: 1, end: sizeBytes, sizeBytes }, ...segments];
+  }
+
+  async #rewriteFiles(): Promise<void> {
+    this.#assertRunning();
+    await this.#options.disk.makeDirectory(this.#options.directory);
+    await this.#consensus.rotateLog();
+
+    // A snapshot that is already running may not cover the old segments.
+    await this.#snapshotRunning;
+    this.#assertRunning();
+    if (this.#snapshotRunning === undefined && this.#applied.index > 0) this.#beginSnapshot();
+    await this.#snapshotRunning;
+    await this.#consensus.rotateLog();
+  }
+
+  #assertRunning(): void {
+    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#closing !== undefined) throw new StorageError("Closed", "the member is closed");
   }
 
   // --- Failure

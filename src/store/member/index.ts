@@ -26,3 +26,4 @@ export { restoreMember } from "./restore-member.ts";
 export { createPeerTransport } from "./peers/tls-peers.ts";
 export type { TlsPeers, TlsPeersOptions } from "./peers/tls-peers.ts";
 export type { PeerTraffic } from "./peers/tls-peers.ts";
+export type { ScrubResult } from "./scrubber.ts";

@@ -10,6 +10,7 @@
  */
 import type { World } from "#lib/base/index.ts";
 import type { HistogramData } from "#lib/metrics/index.ts";
+import type { RepairLog } from "#lib/scrub/index.ts";
 import type { Configuration, FollowerStatus, MemberId, Membership } from "#store/raft/index.ts";
 import type { LeaseReader, Storage } from "#store/mvcc/index.ts";
 import type { CompactionPolicy } from "./compactor.ts";
@@ -18,6 +19,7 @@ import type { Disk } from "./log/disk.ts";
 import type { MemberIdentity } from "./log/identity.ts";
 import type { PeerTransport } from "./peers/peer-transport.ts";
 import type { CrashPoint } from "./crash-points.ts";
+import type { ScrubResult } from "./scrubber.ts";
 
 export interface MemberOptions {
   readonly world: Pick<World, "clock" | "random" | "log">;
@@ -29,6 +31,8 @@ export interface MemberOptions {
    * must exit. All pending requests have already been rejected with `OutcomeUnknown`.
    */
   readonly onFatal: (error: unknown) => void;
+  /** Receives the files that `scrub` repairs. */
+  readonly repairs?: RepairLog;
   readonly compaction?: CompactionPolicy;
   /** Log size that triggers a snapshot. The threshold is higher if the last snapshot was larger. */
   readonly snapshotLogBytes?: number;
@@ -85,6 +89,13 @@ export interface Member {
   followers(): Promise<ReplicationStatus>;
   /** Returns the consensus thread's event loop lag, or undefined if consensus runs on this thread. */
   consensusLag(): Promise<HistogramData | undefined>;
+  /**
+   * Verifies the snapshot and the log, and rewrites them from memory if they are damaged. Rejects if they could not be
+   * checked.
+   *
+   * @param rest awaited after each megabyte that is read
+   */
+  scrub(rest?: () => Promise<void>): Promise<ScrubResult>;
   /**
    * Finishes accepted proposals, transfers leadership, closes files and watches, and releases the directory.
    * Idempotent.

@@ -3,6 +3,7 @@ import { rejoinAdvice } from "#cluster/membership/index.ts";
 import { errorMessage, type World } from "#lib/base/index.ts";
 import { removeTreeDurablySync } from "#lib/linux/io.ts";
 import type { ClusterPki } from "#lib/pki/index.ts";
+import { Quarantine } from "#lib/scrub/io.ts";
 import {
   createFileDisk,
   type MemberOptions,
@@ -63,6 +64,7 @@ export const openReplicaIo = defineHostFunction(async (options: ReplicaOptions):
     memberOptions: {
       consensus,
       disk: createFileDisk(),
+      repairs: new Quarantine(world, paths.quarantine),
       origin: { clusterId, memberId, ...(clusterInit ? { clusterInit } : {}) },
       onFatal(error) {
         // After a failed write, it is unknown which log entries are durable, so no further request may be served.

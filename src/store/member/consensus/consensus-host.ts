@@ -17,6 +17,7 @@ import type { AcceptedWrites } from "./log-writer.ts";
 import type { MemberIdentity } from "../log/identity.ts";
 import type { PeerMessage } from "../peers/peer-codec.ts";
 import type { SavedSession } from "./sessions.ts";
+import type { LiveFile } from "../log/frame-reader.ts";
 
 export type SnapshotMessage = Message & { readonly type: "snapshot" };
 
@@ -88,6 +89,9 @@ export interface ConsensusHost {
   changeMembership(target: Membership): Promise<ConfChangeRejection | undefined>;
   transferLeadership(to: MemberId): boolean;
   snapshotTaken(meta: SnapshotMeta): void;
+  logFiles(): Promise<readonly LiveFile[]>;
+  /** See Consensus. */
+  rotateLog(): Promise<void>;
   /**
    * Offers a received snapshot to Raft. `taken` means that it will be installed, and `twice` that it is already being
    * installed.

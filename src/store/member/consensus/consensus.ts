@@ -91,6 +91,8 @@ export class Consensus {
   #previousSnapshot: number;
   /** Index up to which the log can be dropped once no write is in progress. */
   #dropUpTo: number | undefined;
+  /** A rotation of the log that is requested or in progress. */
+  #rotation: PromiseWithResolvers<void> | undefined;
   #ticksSinceSnapshot = 0;
   #isNotedComplete = false;
   #isScheduled = false;
@@ -176,6 +178,17 @@ export class Consensus {
     this.#schedule();
   }
 
+  /**
+   * Starts a new log segment, and deletes the segments that the newest snapshot covers. Also resolves if the disk is
+   * full or the member has stopped, so the caller must look at the result.
+   */
+  async rotateLog(): Promise<void> {
+    if (this.#state !== "running") return;
+    this.#rotation ??= Promise.withResolvers();
+    this.#schedule();
+    await this.#rotation.promise;
+  }
+
   snapshotSent(to: MemberId, isReceived: boolean): void {
     if (this.#isClosed()) return;
     this.#raft.reportSnapshot(to, isReceived);
@@ -222,6 +235,7 @@ export class Consensus {
     this.#state = "closed";
     this.#ticker?.();
     this.#log.stop();
+    this.#rotation?.resolve();
     this.#onIdle?.(false);
   }
 
@@ -271,10 +285,19 @@ export class Consensus {
       // The log is idle, so the outcome of recovery is durable.
       this.#isNotedComplete = true;
       this.#log.run(this.#options.noteComplete);
+    } else if (this.#rotation !== undefined) {
+      this.#log.run(() => this.#rotate());
     } else if (this.#state === "closing") {
       this.#state = "closed";
       this.#onIdle?.(true);
     }
+  }
+
+  async #rotate(): Promise<void> {
+    await this.#log.rotate();
+    await this.#log.dropUpTo(this.#newestSnapshot);
+    this.#rotation?.resolve();
+    this.#rotation = undefined;
   }
 
   #passOnProposals(): void {

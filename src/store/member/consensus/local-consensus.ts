@@ -31,6 +31,7 @@ import { SpaceReserve } from "../log/space-reserve.ts";
 import type { AcceptedWrites } from "./log-writer.ts";
 import { Wal } from "../log/wal.ts";
 import type { WalContents, WalOptions } from "../log/wal.ts";
+import type { LiveFile } from "../log/frame-reader.ts";
 
 export interface LocalConsensusOptions {
   readonly world: Pick<World, "clock" | "random" | "log">;
@@ -215,6 +216,14 @@ export class LocalConsensus implements ConsensusHost {
 
   snapshotTaken(meta: SnapshotMeta): void {
     this.#consensus.snapshotTaken(meta);
+  }
+
+  logFiles(): Promise<readonly LiveFile[]> {
+    return Promise.resolve(this.#wal?.files ?? []);
+  }
+
+  rotateLog(): Promise<void> {
+    return this.#consensus.rotateLog();
   }
 
   offerSnapshot(from: MemberId, message: SnapshotMessage): Promise<"taken" | "twice" | "unneeded"> {

@@ -137,6 +137,15 @@ export class LogWriter {
     }
   }
 
+  /** Starts a new segment, unless the disk is full. */
+  async rotate(): Promise<void> {
+    try {
+      await this.#options.wal.rotate();
+    } catch (error) {
+      if (!isDiskFullError(error)) throw error;
+    }
+  }
+
   /** Deletes segments that a snapshot covers. */
   async dropUpTo(index: number): Promise<void> {
     try {

@@ -23,6 +23,8 @@ export interface DiskFile {
   readonly sizeBytes: number;
   /** Returns fewer than `length` bytes only at the end of the file. */
   read(offset: number, length: number): Promise<Uint8Array>;
+  /** Makes later reads come from the device instead of the page cache, where the disk has such a cache. */
+  dropCache?(): void;
   /** Writes everything or rejects; after a rejection, any part may be written. `bytes` may be reused afterwards. */
   write(offset: number, bytes: Uint8Array): Promise<void>;
   /**
@@ -50,4 +52,16 @@ export class DiskError extends Error {
 
 export function isDiskFullError(error: unknown): boolean {
   return error instanceof DiskError && error.type === "NoSpace";
+}
+
+export function isNotFoundError(error: unknown): boolean {
+  return error instanceof DiskError && error.type === "NotFound";
+}
+
+export async function removeIfPresent(disk: Disk, path: string): Promise<void> {
+  try {
+    await disk.remove(path);
+  } catch (error) {
+    if (!isNotFoundError(error)) throw error;
+  }
 }

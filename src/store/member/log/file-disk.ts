@@ -12,6 +12,8 @@ const directWriteMaxBytes = 256 * 1024;
 /** After a sync that took longer than this, the next one runs in the thread pool. */
 const quickSyncMaxMs = 1;
 
+const fadviseDontNeed = 4;
+
 export interface FileDiskOptions {
   /**
    * Whether to sync on the calling thread while the disk is fast, because a thread pool round trip takes longer than
@@ -80,6 +82,10 @@ class File implements DiskFile {
       }
       return bytes.subarray(0, done);
     });
+  }
+
+  dropCache(): void {
+    trySystemCall("fadvise64", this.#fd, 0, 0, fadviseDontNeed);
   }
 
   async write(offset: number, bytes: Uint8Array): Promise<void> {

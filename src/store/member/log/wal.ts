@@ -21,7 +21,8 @@ import { assert } from "#lib/base/index.ts";
 import type { Configuration, Entry, HardState } from "#store/raft/index.ts";
 import { BootRecord } from "./boot-record.ts";
 import { ByteReader, ByteWriter, FormatError } from "../bytes.ts";
-import type { Disk, DiskFile } from "./disk.ts";
+import { type Disk, type DiskFile, removeIfPresent } from "./disk.ts";
+import type { LiveFile } from "./frame-reader.ts";
 import { readFileHeader, restoreAdvice, writeFileHeader } from "./file-header.ts";
 import type { FileHeader } from "./file-header.ts";
 import { findLaterFrame, frameAlignment, frameHeaderBytes, readFrame, writeFrame } from "./frame.ts";
@@ -63,6 +64,8 @@ interface Segment {
   readonly path: string;
   /** Index of the last entry, or 0. */
   lastIndex: number;
+  /** Offset past the last frame. Unset while the segment is active. */
+  end?: number;
 }
 
 interface ActiveSegment {
@@ -178,6 +181,22 @@ export class Wal {
     return this.#active.file.sizeBytes - this.#active.end;
   }
 
+  /** The segments, oldest first. */
+  get files(): readonly LiveFile[] {
+    return this.#segments.map(({ path, end }) => ({
+      path,
+      type: "log",
+      firstSequence: firstSequenceOf(path),
+      end: end ?? this.#active.end,
+      sizeBytes: end ?? this.#active.file.sizeBytes,
+    }));
+  }
+
+  /** Starts a segment, so that `dropUpTo` can delete all present segments. */
+  async rotate(): Promise<void> {
+    await this.#exclusively(() => this.#startSegment());
+  }
+
   /** Starts a segment in an existing zero-filled file, which needs no additional disk space. */
   async continueIn(path: string): Promise<void> {
     await this.#exclusively(() => this.#startSegment(path));
@@ -217,7 +236,7 @@ export class Wal {
       this.#bytesAppended = 0;
       const { disk, directory } = this.#options;
       while (this.#segments.length > 1 && this.#segments[0]!.lastIndex <= index) {
-        await disk.remove(this.#segments.shift()!.path);
+        await removeIfPresent(disk, this.#segments.shift()!.path);
         // Sync after each deletion, oldest first, so that a crash cannot leave a gap.
         await disk.syncDirectory(directory);
       }
@@ -247,6 +266,7 @@ export class Wal {
   async #startSegment(zeros?: string): Promise<void> {
     const old = this.#active;
     const next = await createSegment(this.#options, this.#identity, this.#sequence, zeros);
+    old.segment.end = old.end;
     this.#active = next;
     this.#segments.push(next.segment);
     await old.file.close();
@@ -316,6 +336,7 @@ class LogReader {
       const file = await this.#options.disk.open(path);
       const active = await this.#readSegment(path, file, isLast);
       if (isLast) return active;
+      active.segment.end = active.end;
       await file.close();
     }
     throw new RangeError("a log has at least one segment");
@@ -346,7 +367,7 @@ class LogReader {
   }
 
   #checkStart(path: string, header: FileHeader): void {
-    const first = Number.parseInt(path.slice(path.lastIndexOf("/") + 1), 16);
+    const first = firstSequenceOf(path);
     if (this.identity === undefined) {
       const { clusterId, memberId, joined } = header;
       this.identity = joined === undefined ? { clusterId, memberId } : { clusterId, memberId, joined };
@@ -394,6 +415,8 @@ class LogReader {
     await active.file.sync();
   }
 }
+
+const firstSequenceOf = (path: string): number => Number.parseInt(path.slice(path.lastIndexOf("/") + 1), 16);
 
 export const walSegmentPattern = /^[0-9a-f]{16}\.log$/;
 

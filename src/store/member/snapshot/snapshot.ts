@@ -11,11 +11,11 @@
  * newer one is durable.
  */
 import { ByteWriter, FormatError } from "../bytes.ts";
-import { DiskError } from "../log/disk.ts";
+import { removeIfPresent } from "../log/disk.ts";
 import type { Disk, DiskFile } from "../log/disk.ts";
-import { readFileHeader, restoreAdvice, writeFileHeader } from "../log/file-header.ts";
+import { writeFileHeader } from "../log/file-header.ts";
 import { beginFrame, endFrame, frameHeaderBytes, readFrame, writeFrame } from "../log/frame.ts";
-import { CorruptionError } from "../log/identity.ts";
+import { FrameReader } from "../log/frame-reader.ts";
 import type { MemberIdentity } from "../log/identity.ts";
 import { SnapshotReader, writeSnapshot } from "./snapshot-format.ts";
 import type { PayloadOutput, SnapshotContents, SnapshotSource } from "./snapshot-format.ts";
@@ -40,8 +40,6 @@ export interface LoadedSnapshot extends SnapshotContents {
 
 /** Snapshots are synced in steps of this size, because one large sync at the end would delay the log's small syncs. */
 const syncStepBytes = 4 * 1024 * 1024;
-/** Read size. A single frame may be larger. */
-const readStepBytes = 1024 * 1024;
 
 /**
  * Writes a snapshot and deletes older ones. Returns its size once it is durable, or undefined if it was canceled. A
@@ -67,7 +65,7 @@ export async function loadSnapshot(from: SnapshotDirectory): Promise<LoadedSnaps
   if (path === undefined) return undefined;
   const file = await from.disk.open(path);
   try {
-    const frames = await SnapshotFrames.open(path, file);
+    const frames = await FrameReader.open({ path, type: "snapshot", firstSequence: 1 }, file);
     const reader = new SnapshotReader();
     try {
       for (let payload = await frames.next(); payload !== undefined; payload = await frames.next())
@@ -87,7 +85,7 @@ export async function* readSnapshotChunks(from: SnapshotDirectory, index: number
   const path = snapshotPath(from.directory, index);
   const file = await from.disk.open(path);
   try {
-    const frames = await SnapshotFrames.open(path, file);
+    const frames = await FrameReader.open({ path, type: "snapshot", firstSequence: 1 }, file);
     let sequence = 1;
     for (let payload = await frames.next(); payload !== undefined; payload = await frames.next()) {
       yield encodeSnapshotChunk(payload, sequence++);
@@ -219,57 +217,6 @@ class SnapshotFile implements PayloadOutput {
   }
 }
 
-class SnapshotFrames {
-  readonly #path: string;
-  readonly #file: DiskFile;
-  readonly #seed: number;
-  readonly identity: MemberIdentity;
-  /** Read-ahead buffer, starting at file offset `#offset`. */
-  #bytes: Uint8Array;
-  #offset = 0;
-  /** Position within `#bytes`. */
-  #at: number;
-  #sequence = 1;
-
-  private constructor(path: string, file: DiskFile, bytes: Uint8Array) {
-    const { header, frame } = readFileHeader(bytes, { path, type: "snapshot" });
-    this.#path = path;
-    this.#file = file;
-    this.#seed = header.seed;
-    this.identity = header;
-    this.#bytes = bytes;
-    this.#at = frame.end;
-  }
-
-  static async open(path: string, file: DiskFile): Promise<SnapshotFrames> {
-    return new SnapshotFrames(path, file, await file.read(0, readStepBytes));
-  }
-
-  /** Returns the next payload, or undefined at the end of the file. Throws CorruptionError. */
-  async next(): Promise<Uint8Array | undefined> {
-    for (let length = readStepBytes; ; length *= 2) {
-      const id = { seed: this.#seed, sequence: this.#sequence };
-      const frame = readFrame(this.#bytes, this.#at, id);
-      if (frame !== undefined) {
-        this.#at = frame.end;
-        this.#sequence++;
-        return frame.payload;
-      }
-      const position = this.#offset + this.#at;
-      if (position === this.#file.sizeBytes) return undefined;
-      const isAllRead = this.#offset + this.#bytes.length === this.#file.sizeBytes;
-      if (isAllRead) throw this.damage();
-      this.#bytes = await this.#file.read(position, length);
-      this.#offset = position;
-      this.#at = 0;
-    }
-  }
-
-  damage(cause?: unknown): CorruptionError {
-    return new CorruptionError(`${this.#path} is damaged. ${restoreAdvice}`, { cause });
-  }
-}
-
 async function renameDurably(where: SnapshotDirectory, from: string, to: string): Promise<void> {
   await where.disk.rename(from, to);
   await where.disk.syncDirectory(where.directory);
@@ -277,13 +224,8 @@ async function renameDurably(where: SnapshotDirectory, from: string, to: string)
 
 async function removeOlder(from: SnapshotDirectory, path: string): Promise<void> {
   for (const older of await listSnapshots(from)) {
-    if (older >= path) continue;
-    try {
-      await from.disk.remove(older);
-    } catch (error) {
-      // Two concurrent snapshots may both try to delete it.
-      if (!(error instanceof DiskError) || error.type !== "NotFound") throw error;
-    }
+    // Two concurrent snapshots may both try to delete it.
+    if (older < path) await removeIfPresent(from.disk, older);
   }
 }
 
@@ -294,7 +236,7 @@ async function listSnapshots(from: SnapshotDirectory): Promise<string[]> {
   return names.sort().map((name) => `${directory}/${name}`);
 }
 
-function snapshotPath(directory: string, index: number): string {
+export function snapshotPath(directory: string, index: number): string {
   return `${directory}/${index.toString(16).padStart(16, "0")}.snapshot`;
 }
 

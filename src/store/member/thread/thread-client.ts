@@ -28,6 +28,7 @@ import { decodeCommittedEntries, writeProposal } from "./thread-codec.ts";
 import { deserializeThreadError } from "./thread-messages.ts";
 import type { ThreadPort, ThreadCall, ThreadEvent, ThreadMessage, ThreadStatus } from "./thread-messages.ts";
 import type { PeerTraffic } from "../peers/tls-peers.ts";
+import type { LiveFile } from "../log/frame-reader.ts";
 
 const unknownStatus: ThreadStatus = {
   role: "follower",
@@ -137,6 +138,14 @@ export class ThreadClient implements ConsensusHost {
   snapshotTaken(meta: SnapshotMeta): void {
     this.#snapshotsTaken++;
     this.#post({ type: "snapshotTaken", meta });
+  }
+
+  async logFiles(): Promise<readonly LiveFile[]> {
+    return (await this.#calls.call({ type: "logFiles" })) as readonly LiveFile[];
+  }
+
+  async rotateLog(): Promise<void> {
+    await this.#calls.call({ type: "rotateLog" });
   }
 
   async offerSnapshot(from: MemberId, message: SnapshotMessage): Promise<"taken" | "twice" | "unneeded"> {

@@ -32,6 +32,8 @@ export type ThreadCall =
   | { readonly type: "start"; readonly start: ConsensusInitialState }
   | { readonly type: "changeMembership"; readonly target: Membership }
   | { readonly type: "offerSnapshot"; readonly from: MemberId; readonly message: SnapshotMessage }
+  | { readonly type: "logFiles" }
+  | { readonly type: "rotateLog" }
   | { readonly type: "close" }
   | { readonly type: "abandon" }
   | { readonly type: "lag" }

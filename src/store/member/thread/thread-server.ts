@@ -102,6 +102,10 @@ export class ThreadServer {
         return host.changeMembership(call.target);
       case "offerSnapshot":
         return host.offerSnapshot(call.from, call.message);
+      case "logFiles":
+        return host.logFiles();
+      case "rotateLog":
+        return host.rotateLog();
       case "close":
         this.#cancelFollowers?.();
         this.#cancelWatchdog?.();

@@ -30,6 +30,7 @@ import { detectAppArmor, detectCgroups, findUnmetRequirements, readHostInfo } fr
 import { checkDisk, checkFsyncLatency } from "./disk.ts";
 import { checkFiles } from "./files.ts";
 import { checkImages } from "./images.ts";
+import { checkStore } from "./store.ts";
 
 export interface MachineCheckContext {
   readonly config: NodeConfig;
@@ -53,6 +54,7 @@ export const machineChecks = lookupTable<Check<MachineCheckContext>>({
   restic: checkRestic,
   files: ({ config, node }) => (node === "new" ? [] : checkFiles(config.dataDirectory, node)),
   images: checkImagesBriefly,
+  store: ({ config, node }) => (node === "running" ? checkStore(config.dataDirectory) : []),
 });
 
 /** A node must respond to the cluster-wide check within 15 s. */
