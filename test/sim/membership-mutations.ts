@@ -24,4 +24,14 @@ export const membershipMutations: readonly (Mutation & { readonly finding: RegEx
     finding: /do not match the records|lost its quorum/,
     edits: [edit(changer, "return { compare: unchanged,", "return { compare: [],")],
   },
+  {
+    name: "a server with a new replica returns under its old member ID",
+    finding: /a voter that has forgotten its log/,
+    edits: [edit("src/store/cluster/replacement-plan.ts", "memberId = unusedMemberId", "memberId = failed.memberId")],
+  },
+  {
+    name: "concurrent replacements are not serialized",
+    finding: /two replicas are replaced/,
+    edits: [edit("src/store/cluster/replacement.ts", "compare: unchanged", "compare: []")],
+  },
 ];

@@ -12,6 +12,8 @@ test("random membership changes preserve their guarantees, the quorum and all wr
       throw new Error(`replay with "npm run sim -- --membership --seed ${seed}"`, { cause });
     }
   }
+  expect(events).toContain("replacement");
+  expect(events).toContain("damage without a quorum");
   for (const verb of ["promote", "demote", "remove"])
     for (const outcome of ["succeeded", "refused", "unfinished"]) expect(events).toContain(`${verb} ${outcome}`);
 });

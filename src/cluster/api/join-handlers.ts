@@ -17,6 +17,7 @@ import { findNode, joinResponseFormat, promotionFormat, rejoinAdvice } from "#cl
 import { type CertificateAuthority, fingerprintOf, isPublicKey, proofOfPossession } from "#lib/pki/index.ts";
 import {
   checkDuplicateInstance,
+  handleStoreFailure,
   JoinRejection,
   type JoinRequest,
   joinRequestSchema,
@@ -78,8 +79,18 @@ export async function handleMembershipRequest(call: ClusterApiRequest): Promise<
   if (!v.is(membershipRequestSchema, body)) {
     throw badRequest("the body must have the name, the role, the member id and the proofs of a node");
   }
-  const { name, role, memberId, proofs, instance, address } = body;
-  const membership = await call.join.membership({ name, role, memberId, proofs });
+  const { name, role, memberId, proofs, instance, address, failure } = body;
+  const membership = await call.join.membership({ name, role, memberId, proofs, failure });
+  const { world, storage, member, clusterId } = call;
+  if (membership.type !== "unknown" && failure?.clusterId === clusterId && member !== undefined) {
+    const { detail, wantsReplacement } = failure;
+    const replacement = await handleStoreFailure(
+      { world, storage, member },
+      { name, memberId, detail, wantsReplacement },
+    );
+    return Response.json({ ...membership, replacement } satisfies MembershipResponse);
+  }
+
   if (membership.type !== "member" || instance === undefined) return Response.json(membership);
   const claim = await checkDuplicateInstance(call.storage, name, parseNodeInstance({ id: instance, address }));
   return Response.json({ ...membership, claim } satisfies MembershipResponse);

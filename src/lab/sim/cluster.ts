@@ -35,8 +35,7 @@ export class Cluster {
   }
 
   /** Adds and starts a machine with an empty disk. Does not add its member to the Raft configuration. */
-  add(how: Pick<MemberOrigin, "clusterInit" | "initialMembers"> = {}): Machine {
-    const id = this.#nextId++;
+  add(how: Pick<MemberOrigin, "clusterInit" | "initialMembers"> = {}, id = this.#nextId++): Machine {
     const random = this.#options.random.fork(`machine ${id}`);
     const machine = new Machine({ ...this.#options, id, random, origin: { clusterId, memberId: id, ...how } });
     this.machines.set(id, machine);

@@ -1,14 +1,17 @@
 /**
  * Simulates an administrator who adds, promotes, demotes and removes servers, on the real store and the real membership
- * code. Commands also run while servers are down, concurrently, and interrupted by a crash.
+ * code. Commands also run while servers are down, concurrently, and interrupted by a crash. Each run ends with
+ * damaged replicas, which their servers replace.
  */
 import { equalJson, repeat } from "#lib/base/index.ts";
 import {
+  handleStoreFailure,
   LeaderTaskRunner,
   MembershipReconciler,
   type NodeRecord,
   putNodeRecord,
   readNodeRecords,
+  registerServer,
   RoleChangeError,
   RoleChanger,
   RaftTermElection,
@@ -33,6 +36,7 @@ interface Command {
 type Outcome = "succeeded" | "refused" | "unfinished";
 
 const stepsPerRun = 16;
+const damagesPerRun = 3;
 const serversMax = 6;
 const maxVoters = 5;
 /** Time allowed for an election, or for the leader to finish its changes. */
@@ -86,6 +90,7 @@ export class MembershipSimulation {
       else this.#administer();
       this.#checkHealed();
     }
+    for (let step = 0; step < damagesPerRun; step++) this.#damage();
     return {
       seed: this.#seed,
       size: this.#servers.size,
@@ -132,6 +137,77 @@ export class MembershipSimulation {
     }
   }
 
+  /** Destroys replicas while a lagging server lacks the last writes, which may then survive on a single disk. */
+  #damage(): void {
+    const random = this.#random;
+    const voters = this.#cluster.configuration?.voters.flat() ?? [];
+    const toleratedCount = Math.floor(voters.length / 2);
+    const candidates = this.#records().filter(
+      ({ memberId, replacements = [] }) =>
+        replacements.length < 2 && (toleratedCount > 0 || !voters.includes(memberId)),
+    );
+    if (candidates.length === 0) return;
+    const victims = new Set(Array.from({ length: Math.max(1, toleratedCount) }, () => random.pick(candidates)));
+
+    if (toleratedCount > 0 && random.chance(0.6)) random.pick(this.#cluster.up).crash("power cut");
+    this.#write();
+    for (const { memberId } of victims) {
+      const machine = this.#cluster.machines.get(memberId);
+      if (machine) this.#discard(machine);
+      this.#note("damage", `m${memberId}`);
+    }
+
+    if (this.#cluster.up.filter(({ id }) => voters.includes(id)).length <= toleratedCount) {
+      this.#note("damage without a quorum", `${victims.size} replicas`);
+      assertInvariant(this.#requestReplacements(victims).length === 0, () => "a replica was replaced without a quorum");
+    }
+    for (const machine of this.#servers) machine.start();
+    this.#replace(victims);
+    this.#checkHealed();
+  }
+
+  #replace(victims: Set<NodeRecord>): void {
+    for (const endMs = this.#timeline.nowMs + commandMsMax; victims.size > 0; this.#pass(1_000)) {
+      assertInvariant(this.#timeline.nowMs < endMs, () => "a damaged replica was not replaced");
+      const [granted, second] = this.#requestReplacements(victims);
+      assertInvariant(second === undefined, () => "two replicas are replaced at the same time");
+      // The server may crash before it has saved the answer.
+      if (granted === undefined || this.#random.chance(0.2)) continue;
+
+      const { victim, memberId } = granted;
+      const isVoter = this.#cluster.up.some(({ member }) =>
+        member?.status().configuration.voters.flat().includes(memberId),
+      );
+      assertInvariant(!isVoter, () => `m${memberId} is a voter that has forgotten its log`);
+      const machine = this.#cluster.add({}, memberId);
+      this.#servers.add(machine);
+      this.#write();
+      this.#waitUntil("a new replica does not catch up", () => (machine.member?.status().appliedIndex ?? 0) > 0);
+      this.#askLeader(({ storage }) => registerServer(storage, { ...victim, memberId }));
+      victims.delete(victim);
+      this.#note("replacement", `m${victim.memberId} by m${memberId}`);
+    }
+  }
+
+  /** Sends the requests concurrently, and returns those that were granted. */
+  #requestReplacements(victims: ReadonlySet<NodeRecord>) {
+    if (this.#cluster.up.length === 0) return [];
+    const requests = Array.from(victims, async (victim) => {
+      const via = this.#random.pick(this.#cluster.up);
+      const world = via.process?.world;
+      if (world === undefined) return [];
+      const failed = { name: victim.name, memberId: victim.memberId, detail: "damaged", wantsReplacement: true };
+      const outcome = await this.#cluster.call(via, commandMsMax, (member) =>
+        handleStoreFailure({ world, storage: member.storage, member }, failed),
+      );
+      return outcome.type === "done" && outcome.value.type === "granted"
+        ? [{ victim, memberId: outcome.value.memberId }]
+        : [];
+    });
+    if (this.#random.chance(0.2)) this.#interrupt({ via: this.#random.pick(this.#cluster.up) });
+    return this.#wait(Promise.all(requests)).flat();
+  }
+
   #drawCommand(): Command {
     const random = this.#random;
     const target = (random.chance(0.3) && this.#cluster.leader) || random.pick([...this.#servers]);
@@ -139,7 +215,7 @@ export class MembershipSimulation {
     return { verb: random.pick(["promote", "promote", "demote", "remove", "remove"]), target, via };
   }
 
-  #interrupt({ via }: Command): void {
+  #interrupt({ via }: Pick<Command, "via">): void {
     this.#pass(this.#random.skewed(1, 3_000));
     const victim = (this.#random.chance(0.5) && this.#cluster.leader) || via;
     this.#note("interruption", `m${victim.id}`);

@@ -31,6 +31,7 @@ export type { TcpProbeResult, ProbeTarget } from "./node-probes.ts";
 export {
   clusterApiPaths,
   clusterSettingsSchema,
+  failureProofPayload,
   joinResponseSchema,
   joinRequestSchema,
   joinProofPayload,
@@ -45,6 +46,7 @@ export {
   renewalProofPayload,
   serverAddressSchema,
   serverListSchema,
+  storeFailureLengthMax,
 } from "./protocol.ts";
 export type {
   ClusterSettings,
@@ -56,9 +58,12 @@ export type {
   PublicCas,
   RenewalResponse,
   RenewalRequest,
+  ReplacementAnswer,
   ServerAddress,
   ServerList,
+  StoreFailureReport,
 } from "./protocol.ts";
+export { handleStoreFailure } from "./replacement.ts";
 export {
   decodeRecord,
   encodeRecord,

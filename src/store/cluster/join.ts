@@ -9,6 +9,7 @@ import { readCredentialRotation } from "./credential-rotation.ts";
 import { deleteRemovedServerOp, putRemovedServerOp } from "./exposures.ts";
 import {
   type ClusterSettings,
+  failureProofPayload,
   type JoinResponse,
   type JoinRequest,
   type MembershipResponse,
@@ -151,11 +152,11 @@ export class JoinService {
   }
 
   /** Tells a node whether it can start with its existing data directory. */
-  async membership({ name, role, memberId, proofs }: MembershipRequest): Promise<MembershipResponse> {
+  async membership({ name, role, memberId, proofs, failure }: MembershipRequest): Promise<MembershipResponse> {
     const records = await this.#records();
     const record = records.find((each) => each.name === name);
-    if (!(await this.#isOwnerOf(name, record, { text: membershipProofPayload(name), proofs })))
-      return { type: "unknown" };
+    const text = failure ? failureProofPayload(name, memberId, failure) : membershipProofPayload(name);
+    if (!(await this.#isOwnerOf(name, record, { text, proofs }))) return { type: "unknown" };
     // A worker may not know yet that it has been promoted to server.
     const isSame =
       role === "worker" ? record?.keys !== undefined : record?.role === role && record.memberId === memberId;

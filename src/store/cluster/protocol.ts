@@ -118,6 +118,26 @@ export const joinProofPayload = ({ token, node, nowMs }: Omit<JoinRequest, "proo
 export const rejoinProofPayload = (request: Omit<JoinRequest, "proof">): string =>
   `${joinProofPayload(request)} again, with the key ${request.keys.kubelet}`;
 
+export const storeFailureLengthMax = 300;
+
+/** A server's report that its replica does not work. */
+const storeFailureSchema = v.object({
+  clusterId: shortText,
+  detail: v.pipe(v.string(), v.maxLength(storeFailureLengthMax)),
+  /** False if a new replica would not help, as on a read-only disk. */
+  wantsReplacement: v.boolean(),
+});
+export type StoreFailureReport = Infer<typeof storeFailureSchema>;
+
+const replacementAnswerSchema = v.variant("type", [
+  /** The server must discard its replica, and start with this member ID. */
+  v.object({ type: v.literal("granted"), memberId: v.number() }),
+  /** A `deferred` request succeeds later without an administrator. */
+  v.object({ type: v.picklist(["deferred", "refused"]), why: v.string() }),
+  v.object({ type: v.literal("removed") }),
+]);
+export type ReplacementAnswer = Infer<typeof replacementAnswerSchema>;
+
 /**
  * Asks whether the cluster's record of a node matches the node's own identity. Signed, because the node's certificates
  * may have expired.
@@ -126,15 +146,20 @@ export const membershipRequestSchema = v.object({
   name: shortText,
   role: tokenRoleSchema,
   memberId: v.number(),
-  /** Base64 signatures of `membershipProofPayload(name)`, one per node key. */
+  /** Base64 signatures of `membershipProofPayload` or, with `failure`, of `failureProofPayload`, one per node key. */
   proofs: proofsSchema,
   /** Set by a starting node to also check whether another machine is running under its name. See `checkDuplicateInstance`. */
   instance: v.optional(v.string()),
   address: v.optional(v.string()),
+  failure: v.optional(storeFailureSchema),
 });
 export type MembershipRequest = Infer<typeof membershipRequestSchema>;
 
 export const membershipProofPayload = (name: string): string => `membership of ${name}`;
+
+/** Includes the member ID, so that a replay cannot affect a later replica. */
+export const failureProofPayload = (name: string, memberId: number, failure: StoreFailureReport): string =>
+  `failure of ${JSON.stringify([name, memberId, failure.clusterId, failure.wantsReplacement, failure.detail])}`;
 
 /**
  * `former` means that the caller has proved that it was a member, but must rejoin. `outsider` means that the caller
@@ -146,8 +171,9 @@ export const membershipResponseSchema = v.variant("type", [
     clusterId: v.string(),
     servers: v.array(serverAddressSchema),
     claim: v.optional(v.picklist(["free", "contested", "refused"])),
+    replacement: v.optional(replacementAnswerSchema),
   }),
-  v.object({ type: v.picklist(["former", "unknown"]) }),
+  v.object({ type: v.picklist(["former", "unknown"]), replacement: v.optional(replacementAnswerSchema) }),
 ]);
 export type MembershipResponse = Infer<typeof membershipResponseSchema>;
 

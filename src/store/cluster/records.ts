@@ -53,6 +53,10 @@ export const nodeRecordSchema = v.object({
   nodeKey: v.optional(v.string()),
   /** When the node was admitted as a Raft member, in Unix milliseconds. Removed once it runs as a server. */
   admittedMs: v.optional(v.number()),
+  /** Why the server's replica does not work, as that server reported it. Removed once it runs again. */
+  storeFailure: v.optional(v.string()),
+  /** The recent automatic replacements of the server's replica, oldest first. */
+  replacements: v.optional(v.array(v.object({ formerMemberId: v.number(), timeMs: v.number() }))),
 });
 export type NodeRecord = Infer<typeof nodeRecordSchema>;
 
@@ -87,6 +91,18 @@ export async function readNodeRecords(storage: Storage, serializable = false): P
   return kvs.map((kv) => decodeRecord(nodeRecordSchema, kv));
 }
 
+/** The comparisons in `unchanged` serialize concurrent changes, each of which could be safe alone. */
+export async function readServerRecords(storage: Storage) {
+  const { kvs } = await storage.range({ key: nodePrefix, rangeEnd: nodePrefixEnd });
+  const servers = kvs
+    .map((kv) => ({ kv, record: decodeRecord(nodeRecordSchema, kv) }))
+    .filter(({ record }) => record.role === "server");
+  const unchanged = servers.map(
+    ({ kv: { key, modRevision: value } }) => ({ key, target: "modRevision", result: "=", value }) as const,
+  );
+  return { records: servers.map(({ record }) => record), unchanged };
+}
+
 /** Skips the write if nothing changed, so that a server can start on a full disk. */
 export async function putNodeRecord(storage: Storage, record: NodeRecord): Promise<void> {
   if (JSON.stringify(await readNodeRecord(storage, record.name)) === JSON.stringify(record)) return;
@@ -94,12 +110,13 @@ export async function putNodeRecord(storage: Storage, record: NodeRecord): Promi
   await storage.txn({ compare: [], success: [{ type: "put", key: nodeRecordKey(record.name), value }], failure: [] });
 }
 
-/** Writes a starting server's record, but keeps the Raft role that `agent member` has assigned to that member. */
+/** Writes a starting server's record, but keeps its replacements and the Raft role that `agent member` has assigned. */
 export async function registerServer(storage: Storage, record: NodeRecord): Promise<void> {
   const stored = await readNodeRecord(storage, record.name);
   const isAssigned =
     stored?.memberId === record.memberId && (stored.requestedRole === "promoted" || stored.requestedRole === "learner");
-  await putNodeRecord(storage, isAssigned ? { ...record, requestedRole: stored.requestedRole } : record);
+  const { requestedRole } = isAssigned ? stored : record;
+  await putNodeRecord(storage, { ...record, requestedRole, replacements: stored?.replacements });
 }
 
 /** Compare-and-swap. Returns false if the stored record no longer equals `record`. */

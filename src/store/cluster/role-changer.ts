@@ -6,21 +6,13 @@ import { equalJson, sleep, type World } from "#lib/base/index.ts";
 import { type Storage, StorageError, type TxnRequest } from "#store/mvcc/index.ts";
 import { replicationLagEntriesMax } from "./membership-plan.ts";
 import type { LeaderMember } from "./membership.ts";
-import {
-  decodeRecord,
-  encodeRecord,
-  nodeRecordKey,
-  nodePrefix,
-  nodePrefixEnd,
-  type NodeRecord,
-  nodeRecordSchema,
-} from "./records.ts";
+import { encodeRecord, nodeRecordKey, type NodeRecord, readServerRecords } from "./records.ts";
 import { type LiveMembership, type NamedServer, planRoleChange, type RaftRole } from "./role-change-plan.ts";
 
 type MemberStatus = ReturnType<LeaderMember["status"]>;
 
 /** This server's Raft member, in any role. */
-interface ObservingMember {
+export interface ObservingMember {
   status(): MemberStatus & { readonly leader: number; readonly term: number };
   /** Asks the leader for its commit index and its view of the other members. */
   followers(): Promise<Pick<MemberStatus, "followers"> & { readonly committed: number }>;
@@ -97,7 +89,7 @@ export class RoleChanger {
     const { name, memberId } = server;
     await this.assign(server, "learner");
     const deleteRecord = async (): Promise<boolean> => {
-      const { records, unchanged } = await this.#readServers();
+      const { records, unchanged } = await readServerRecords(storage);
       const record = records.find((each) => each.memberId === memberId);
       if (record === undefined) return true;
       if (record.requestedRole !== "learner") throw unfinished(`${name} was promoted again before it could be removed`);
@@ -117,7 +109,7 @@ export class RoleChanger {
 
   /** Returns the transaction that requests the role, or undefined while another change is in progress. */
   async #plan({ name, memberId }: ServerIdentity, role: RaftRole): Promise<TxnRequest | undefined> {
-    const { records, unchanged } = await this.#readServers();
+    const { records, unchanged } = await readServerRecords(this.#options.storage);
     // The request of an interrupted command keeps running, and may have removed the server by now.
     if (role === "learner" && records.every((record) => record.name !== name))
       return { compare: [], success: [], failure: [] };
@@ -135,18 +127,6 @@ export class RoleChanger {
         : [{ type: "put", key: nodeRecordKey(record.name), value } as const];
     });
     return { compare: unchanged, success, failure: [] };
-  }
-
-  /** `unchanged` serializes concurrent changes, each of which could be safe alone. */
-  async #readServers() {
-    const { kvs } = await this.#options.storage.range({ key: nodePrefix, rangeEnd: nodePrefixEnd });
-    const servers = kvs
-      .map((kv) => ({ kv, record: decodeRecord(nodeRecordSchema, kv) }))
-      .filter(({ record }) => record.role === "server");
-    const unchanged = servers.map(
-      ({ kv: { key, modRevision: value } }) => ({ key, target: "modRevision", result: "=", value }) as const,
-    );
-    return { records: servers.map(({ record }) => record), unchanged };
   }
 
   /** A server is alive if it acknowledges a new log entry, or if its disk is slow but it keeps answering heartbeats. */
