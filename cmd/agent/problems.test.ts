@@ -892,6 +892,12 @@ test("a pod whose volume is on a failed node gets no advice about resource reque
   ]);
 });
 
+test("a server whose store failed after a reboot is not reported as shut down", () => {
+  const nodes = [node(condition("Ready", "Unknown", { reason: "NodeShutdown" }))];
+  const members = [leader, voter("b"), voter("n1", { isActive: false, storeFailure: "1.log is damaged" })];
+  expect(find({ nodes, members })).toMatchObject([{ code: "StoreFailed", detail: "1.log is damaged" }]);
+});
+
 test.each([
   [60, "warning"],
   [700, "critical"],

@@ -53,8 +53,9 @@ import { history } from "#app/server/store/history.host.ts";
 import { lostEntries } from "#app/server/store/lost-entries.ts";
 import { lostWrites } from "#app/server/store/lost-writes.host.ts";
 import { quorum } from "#app/server/store/quorum.ts";
+import { storeRepair } from "#app/server/store/repair.host.ts";
 import { storeScrub } from "#app/server/store/scrub.host.ts";
-import { store } from "#app/server/store/store.ts";
+import { store, storeAttempt } from "#app/server/store/store.ts";
 import { credentialRegistry } from "#app/server/users/credential-registry.host.ts";
 import { revocations } from "#app/server/users/revocations.host.ts";
 import { leaderlessAlerts } from "#features/alerts/app/server.host.ts";
@@ -76,10 +77,12 @@ export const serverComponents: ComponentList = [
   [earlyPodNetwork, certificates],
   initialServerAddresses,
   nodeConnections,
+  storeAttempt,
+  withoutQuorum,
+  storeRepair,
   store,
   storeScrub,
   disk,
-  withoutQuorum,
   quorum,
   lostWrites,
   history,

@@ -62,7 +62,7 @@ export interface StartNodeOptions {
 }
 
 /** The reasons for which a start that is waiting for servers must begin again. */
-export type NodeRestartReason = Extract<NodeStopReason, "readdressed" | "renewed">;
+export type NodeRestartReason = Extract<NodeStopReason, "readdressed" | "renewed" | "reopened">;
 
 /**
  * Starts the node's components. A failed first start removes everything that it created.
@@ -137,7 +137,7 @@ export async function startNode(
     const restart = Promise.withResolvers<NodeRestartReason>();
     runner.provide(endNode, (why) => {
       over.resolve(why);
-      if (why === "readdressed" || why === "renewed") restart.resolve(why);
+      if (why === "readdressed" || why === "renewed" || why === "reopened") restart.resolve(why);
     });
     runner.provide(onStartedOffline, () => onOffline?.());
     const server = role === "server" ? await composition.loadServer() : undefined;

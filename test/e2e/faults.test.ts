@@ -425,7 +425,7 @@ describe.skipIf(cannotRun(skipReason))("the write-ahead log", () => {
     );
   });
 
-  test("with a corrupt byte in the middle fails startup with recovery instructions", async () => {
+  test("with a corrupt byte in the middle is reported, and left unchanged", async () => {
     await using cluster = new Cluster();
     await cluster.start();
     for (let index = 0; index < 20; index++)
@@ -436,12 +436,9 @@ describe.skipIf(cannotRun(skipReason))("the write-ahead log", () => {
     const middle = lastFrame(bytes).end >> 1;
     bytes[middle] = bytes[middle]! ^ 0x10;
     writeFileSync(path, bytes);
-    const failure = await cluster.start().then(
-      () => "started",
-      (error: Error) => error.message,
-    );
-    expect(failure).not.toBe("started");
-    expect(failure).toContain(path);
+    await cluster.startDamaged();
+    expect(cluster.output).toContain(path);
+    await cluster.stop();
     // The failed start must not modify the log.
     expect(readFileSync(path).equals(bytes)).toBe(true);
     bytes[middle] = bytes[middle] ^ 0x10;

@@ -87,6 +87,11 @@ export class Cluster {
     return this.#run(["join"], "the HTTP proxy for Ingresses is ready");
   }
 
+  /** A server with a damaged store may never become ready, so this waits until it reports the damage. */
+  startDamaged(): Promise<number> {
+    return this.#run(["up"], "store failed");
+  }
+
   /** Like `start`, for a node created by `agent backup restore` with these flags. */
   restore(flags: readonly string[]): Promise<number> {
     return this.#run(["backup", "restore", ...flags]);

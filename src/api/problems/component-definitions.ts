@@ -8,19 +8,19 @@ import type { ProblemDefinition } from "./definition.ts";
 export const componentProblemDefinitions = {
   ComponentUnhealthy: {
     severity: "critical",
-    dependsOn: ["DiskNotWritable", "DataFilesMissing"],
+    dependsOn: ["StoreFailed", "DiskNotWritable", "DataFilesMissing"],
     what: 'Component "{component}" on node {name} is unhealthy.',
     remedy: "Fix the cause given in the message. Failed components restart automatically.",
   },
   ComponentStarting: {
     severity: "critical",
-    dependsOn: ["NodeCloned"],
+    dependsOn: ["NodeCloned", "StoreFailed"],
     what: 'Node {name} is still starting: component "{component}" is waiting.',
     remedy: "The message says what it is waiting for. Startup continues as soon as that is available.",
   },
   HealthUnknown: {
     severity: "warning",
-    dependsOn: ["ComponentUnhealthy", "ComponentStarting"],
+    dependsOn: ["StoreFailed", "ComponentUnhealthy", "ComponentStarting"],
     what: 'The health check of component "{component}" on node {name} could not be completed.',
     remedy: 'Run "agent status" again. If this persists, check the agent log on {name} and restart the agent.',
   },
@@ -112,6 +112,12 @@ export const componentProblemDefinitions = {
     severity: "critical",
     what: "The disk of server {name} is full, so the store rejects writes.",
     remedy: "Free up space on the disk that holds its data directory.",
+  },
+  StoreFailed: {
+    severity: "critical",
+    what: "The store on server {name} has failed. The server keeps its pods and volumes, but serves no API.",
+    remedy:
+      'The server fetches a new replica by itself if it can. If this persists, run "agent status" on {name} for the next step. If its machine is permanently lost, run "agent member remove {name}".',
   },
   StoreFileDamaged: {
     severity: "critical",

@@ -24,6 +24,7 @@ export interface ProblemDefinition extends ProblemText {
 
 /** Codes of the problems that prevent a node from running pods. */
 export const nodeDownCodes = [
+  "StoreFailed",
   "NodeNotReporting",
   "NodeOffline",
   "NodeShutDown",

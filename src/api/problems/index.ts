@@ -33,3 +33,4 @@ export {
   type StoreMember,
 } from "./state.ts";
 export { FailureTracker } from "./failure-tracker.ts";
+export { hasFailedStore } from "./state.ts";

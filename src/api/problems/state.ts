@@ -84,6 +84,7 @@ export interface StoreMember {
   /** When the node is expected to be away, because it joins or an upgrade restarts it. RFC 3339. */
   readonly plannedDowntime?: { readonly start: string; readonly end: string };
   readonly lostEntries?: number;
+  readonly storeFailure?: string;
   readonly awaitsPeering?: true;
   /** The floating API address, if this server holds it. */
   readonly apiAddress?: string;
@@ -159,3 +160,7 @@ export const coreProblemSources: Readonly<Record<keyof CoreClusterState, Problem
 
 /** The sources of the lists that a feature adds to the state. */
 export type ProblemSourcesOf<State> = Readonly<Record<Exclude<keyof State, keyof CoreClusterState>, ProblemSource>>;
+
+/** Such a server cannot update its Node, so it looks lost or shut down although it runs. */
+export const hasFailedStore = ({ members = [] }: CoreClusterState, nodeName: string | undefined): boolean =>
+  members.some(({ name, storeFailure }) => name === nodeName && storeFailure !== undefined);

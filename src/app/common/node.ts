@@ -14,10 +14,12 @@ import type { NodeTls } from "../subprocesses/protocol.ts";
  * - `left`: the node left its cluster and exits.
  * - `promoted` (from worker to server), `renewed` (certificates), `readdressed` (new IP address) and `failed` (a
  *   component that cannot restart on its own): the node restarts.
+ * - `reopened`: the node restarts to open its store again, after a failure.
  * - `probation`: an upgrade is about to run the new binary as a child process, to test whether it is healthy. That test
  *   ends as `proven` or `rejected`.
  */
-export type NodeStopReason = "left" | "promoted" | "renewed" | "readdressed" | "failed" | "probation" | ProbationResult;
+export type NodeStopReason =
+  "left" | "promoted" | "renewed" | "readdressed" | "reopened" | "failed" | "probation" | ProbationResult;
 
 /** Stops all components. `agent up` then uses the reason to decide whether to restart the node. */
 export const endNode = defineComponentSlot<(why: NodeStopReason) => void>("end-node");

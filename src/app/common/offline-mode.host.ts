@@ -19,9 +19,9 @@ export const offlineMode = defineHostComponent({
     const patienceMs = electionMs + (identity.cluster.servers.length > 1 ? connectMs : answerMs);
     const ownerOf = () => {
       const { clusterId, servers, hasLeft } = identity.cluster;
-      // A cluster's only server needs no offline cache, because its own store has everything.
-      const needsOthers = servers.some(({ name }) => name !== config.nodeName);
-      return hasRealPods(config) && needsOthers && !hasLeft ? `${clusterId}/${config.nodeName}` : undefined;
+      // A cluster's only server needs the cache when its replica fails.
+      const mayLoseApi = config.datastore === undefined || servers.some(({ name }) => name !== config.nodeName);
+      return hasRealPods(config) && mayLoseApi && !hasLeft ? `${clusterId}/${config.nodeName}` : undefined;
     };
     const mode = new OfflineMode({
       world,

@@ -171,8 +171,9 @@ async function findLockHolder({ member }: DataPaths): Promise<{ readonly pid: nu
     await (await createFileDisk().lock(file)).release();
     return undefined;
   } catch (error) {
-    if (error instanceof DiskError && error.type === "NotFound") return undefined;
-    if (!(error instanceof DiskError) || error.type !== "Locked") throw error;
+    if (!(error instanceof DiskError)) throw error;
+    // The store reports a failed disk when it opens.
+    if (error.type !== "Locked") return undefined;
     return { pid: Number(readFileSync(file, "utf8")) };
   }
 }

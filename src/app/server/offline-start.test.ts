@@ -20,7 +20,7 @@ import { certificates } from "./certificates/certificates.host.ts";
 import { earlyPodNetwork } from "./membership/pod-network.ts";
 import { withoutQuorum, withQuorum } from "./offline-start.ts";
 import { openReplicaIo } from "./store/replica-io.host.ts";
-import { store } from "./store/store.ts";
+import { storeAttempt } from "./store/store.ts";
 import { serverComposition } from "./composition.ts";
 
 /** Starts a server that has an offline cache and cannot reach its two peers, up to the wait for a quorum. */
@@ -48,17 +48,24 @@ async function startWithoutQuorum(...standIns: readonly ComponentStub[]) {
   runner.provide(endNode, onFatal);
   runner.provide(onStartedOffline, () => events.push("pods run"));
   runner.provide(preparePodNetwork, async (podCidr) => ({ podCidr, addresses: chooseAddresses(config) }));
-  runner.provide(openReplicaIo, async ({ cluster: { clusterId, memberId } }) => ({
-    memberOptions: {
-      disk: new FaultyDisk({ random: world.random.float }),
-      origin: { clusterId, memberId, initialMembers: { voters: [[memberId, 1, 2]], learners: [], addresses: {} } },
-      onFatal,
-    },
-    setAlternatives() {},
-    reload() {},
-    exitAsRemoved: () => onFatal("removed"),
-  }));
-  await runner.start([offlineMode, subprocesses, earlyPodNetwork, certificates, store, withoutQuorum]);
+  runner.provide(
+    openReplicaIo,
+    async ({
+      identity: {
+        cluster: { clusterId, memberId },
+      },
+    }) => ({
+      memberOptions: {
+        disk: new FaultyDisk({ random: world.random.float }),
+        origin: { clusterId, memberId, initialMembers: { voters: [[memberId, 1, 2]], learners: [], addresses: {} } },
+        onFatal,
+      },
+      setAlternatives() {},
+      reload() {},
+      exitAsRemoved: () => onFatal("removed"),
+    }),
+  );
+  await runner.start([offlineMode, subprocesses, earlyPodNetwork, certificates, storeAttempt, withoutQuorum]);
   await world.settle();
   return {
     events,

@@ -1,7 +1,7 @@
 /**
- * Offline mode for a starting server. A server has no API until it has a quorum. If reaching quorum takes long, the
- * server starts its subprocesses with the objects in their offline caches. Once the API is up, those subprocesses are
- * replaced in the same way as in an agent restart, so pods and ports are not interrupted.
+ * Offline mode for a starting server. A server has no API until it has a quorum. If reaching quorum takes long, or
+ * its store has failed, the server starts its subprocesses with the objects in their offline caches. Once the API is
+ * up, they are replaced in the same way as in an agent restart, so pods and ports are not interrupted.
  */
 import { errorMessage } from "#lib/base/index.ts";
 import { nodeAccess, onStartedOffline, podNetwork } from "../common/node.ts";
@@ -17,7 +17,7 @@ import { connectToApi } from "../subprocesses/api-access.host.ts";
 import { nodeCertificateAccessOf } from "./api/api-socket.host.ts";
 import { certificates } from "./certificates/certificates.host.ts";
 import { earlyPodNetwork } from "./membership/pod-network.ts";
-import { store } from "./store/store.ts";
+import { storeAttempt } from "./store/store.ts";
 import type { NodeStore } from "./store/node-store.ts";
 import { serverComposition } from "./composition.ts";
 
@@ -29,12 +29,12 @@ export const withoutQuorum = defineComponent({
     runner: ownRunner,
     composition: serverComposition,
     offlineMode,
-    store,
+    attempt: storeAttempt,
     certificates,
     network: earlyPodNetwork,
     onStartedOffline,
   },
-  start({ world, paths, runner, composition, offlineMode, store, certificates, network, onStartedOffline }) {
+  start({ world, paths, runner, composition, offlineMode, attempt, certificates, network, onStartedOffline }) {
     const nested = runner.nested("agent");
     let hasBegun = false;
     let isOver = false;
@@ -64,8 +64,13 @@ export const withoutQuorum = defineComponent({
         remedy: "Restart the agent.",
       };
     });
+    let { store } = attempt;
+    void attempt.failed.then(() => {
+      store = undefined;
+      offlineMode.use(probe);
+    });
     // These subprocesses cannot use the API, so they stay offline until they are replaced.
-    const probe = async () => ((isOver || !hasBegun) && hasLeader(store) ? ("connected" as const) : undefined);
+    const probe = async () => ((isOver || !hasBegun) && store && hasLeader(store) ? ("connected" as const) : undefined);
     offlineMode.use(probe);
     const end = async (): Promise<void> => {
       if (hasBegun) await nested.stop();

@@ -24,6 +24,8 @@ export interface MemberInfo {
    * Absent if there are none.
    */
   readonly lostEntries?: number;
+  /** Why the server's replica does not work. */
+  readonly storeFailure?: string;
   /** When the node is expected to be away, so that its silence is not a problem. RFC 3339. */
   readonly plannedDowntime?: { readonly start: string; readonly end: string };
 }
@@ -53,7 +55,7 @@ export async function readMemberInfos(storage: Storage, member: Member | undefin
     return learners.includes(memberId) ? "learner" : "joining";
   };
   return records.map((record): MemberInfo => {
-    const { memberId, name, requestedRole, address, zone, admittedMs } = record;
+    const { memberId, name, requestedRole, address, zone, admittedMs, storeFailure } = record;
     const lostEntries = status?.lostEntries.get(memberId);
     const follower = known?.followers.find((each) => each.member === memberId);
     return {
@@ -71,6 +73,7 @@ export async function readMemberInfos(storage: Storage, member: Member | undefin
         isActive: follower.isActive,
       }),
       ...(lostEntries === undefined ? {} : { lostEntries }),
+      ...(storeFailure !== undefined && { storeFailure }),
       ...(admittedMs !== undefined && { plannedDowntime: plannedDowntimeOf(admittedMs) }),
     };
   });

@@ -250,6 +250,11 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     remedy:
       '{name}에서 "agent image pull IMAGE"를 실행하거나 이미지를 다시 로드하세요. 그런 다음 해당 파드를 재시작하세요.',
   },
+  StoreFailed: {
+    what: "{name} 서버의 저장소에 장애가 발생했습니다. 파드와 볼륨은 유지되지만 API는 제공하지 않습니다.",
+    remedy:
+      '가능하면 서버가 스스로 새 복제본을 받아 옵니다. 문제가 계속되면 {name}에서 "agent status"를 실행해 다음 단계를 확인하세요. 머신을 영구히 잃었다면 "agent member remove {name}" 명령을 실행하세요.',
+  },
   StoreFileDamaged: {
     what: "서버 {name}의 저장소 파일이 손상되었고, 메모리의 내용으로 다시 쓰지 못했습니다.",
     remedy:

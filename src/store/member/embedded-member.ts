@@ -191,7 +191,7 @@ export class EmbeddedMember implements Member {
       ...this.#opened.identity,
       role,
       term,
-      leader,
+      leader: this.#failure === undefined ? leader : 0,
       leaderChanges: this.#leaderChanges,
       isRecovering,
       lostEntries: this.#lostEntries,
@@ -638,6 +638,7 @@ export class EmbeddedMember implements Member {
     this.#compactor.close();
     void this.#consensus.abandon();
     this.#replica.close(this.#failure);
+    this.#options.onLeadership?.(undefined);
     this.#options.onFatal(error);
   }
 }

@@ -27,12 +27,17 @@ export interface MemberOptions {
   /** Only this member uses the directory. It is created if it does not exist. */
   readonly directory: string;
   /**
-   * Called when the log cannot be written or contradicts the state. The durable state is then unknown, so the process
-   * must exit. All pending requests have already been rejected with `OutcomeUnknown`.
+   * Called when the log cannot be written or contradicts the state. The durable state is then unknown, so the member
+   * has stopped. All pending requests have already been rejected with `OutcomeUnknown`.
    */
   readonly onFatal: (error: unknown) => void;
   /** Receives the files that `scrub` repairs. */
   readonly repairs?: RepairLog;
+  /**
+   * An index that the log is known to have reached. If set, a log that ends earlier or whose file was cut is corrupt.
+   * Such a log looks valid, but may even lack the entries that added the other voters.
+   */
+  readonly reachedIndex?: number | undefined;
   readonly compaction?: CompactionPolicy;
   /** Log size that triggers a snapshot. The threshold is higher if the last snapshot was larger. */
   readonly snapshotLogBytes?: number;

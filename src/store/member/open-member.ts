@@ -3,7 +3,6 @@ import type { ConsensusHost, RecoveredLog } from "./consensus/consensus-host.ts"
 import { DiskError } from "./log/disk.ts";
 import type { DiskLock } from "./log/disk.ts";
 import { EmbeddedMember } from "./embedded-member.ts";
-import { restoreAdvice } from "./log/file-header.ts";
 import { CorruptionError, isSameIdentity, randomIdentity } from "./log/identity.ts";
 import type { MemberIdentity } from "./log/identity.ts";
 import { LocalConsensus } from "./consensus/local-consensus.ts";
@@ -23,15 +22,15 @@ import type { MemberOptions, Member } from "./member.ts";
  */
 export async function openMember(options: MemberOptions): Promise<Member> {
   const { disk, directory, world } = options;
-  await disk.makeDirectory(directory);
   const consensus = options.consensus ?? localConsensus(options);
   let lock: DiskLock | undefined;
   try {
+    await disk.makeDirectory(directory);
     lock = await lockDirectory(options);
     const found = await consensus.open();
     await cleanUpSnapshots({ disk, directory }, found?.snapshotIndex ?? 0);
     const snapshot = await loadSnapshot({ disk, directory });
-    checkFit(directory, snapshot, found);
+    checkFit(options, snapshot, found);
     if (found?.isTorn) {
       world.log.info("truncated an incomplete write at the end of the log", { directory });
     }
@@ -85,22 +84,29 @@ function newIdentity({ world, origin }: MemberOptions): MemberIdentity {
 }
 
 /** Throws when the snapshot and the log belong to different members, or when entries between them are missing. */
-function checkFit(directory: string, snapshot: LoadedSnapshot | undefined, log: RecoveredLog | undefined): void {
+function checkFit(
+  { directory, reachedIndex }: MemberOptions,
+  snapshot: LoadedSnapshot | undefined,
+  log: RecoveredLog | undefined,
+): void {
   if (log === undefined) {
     if (snapshot === undefined) return;
-    throw new CorruptionError(`${directory} has a snapshot but no log. ${restoreAdvice}`);
+    throw new CorruptionError(`${directory} has a snapshot but no log`);
   }
   if (snapshot !== undefined && !isSameIdentity(snapshot.identity, log.identity)) {
-    throw new CorruptionError(`${directory} has a snapshot and a log of different members. ${restoreAdvice}`);
+    throw new CorruptionError(`${directory} has a snapshot and a log of different members`);
   }
   const index = snapshot?.meta.index ?? 0;
   const first = log.firstIndex ?? Math.max(index, log.snapshotIndex) + 1;
   const last = log.lastIndex ?? Math.max(index, log.snapshotIndex);
   // If the log ends before the snapshot, later entries are lost too, and only other voters can supply them.
   const canRefill = snapshot !== undefined && new Set(snapshot.meta.configuration.voters.flat()).size > 1;
-  if (first > index + 1 || (last < index && !canRefill)) {
-    throw new CorruptionError(
-      `${directory}: entries between the snapshot (${index}) and the log (${first}–${last}) are missing. ${restoreAdvice}`,
-    );
+  if (first > index + 1 || log.committedIndex > Math.max(index, last)) {
+    const missing = snapshot === undefined ? "*.snapshot or an older *.log" : "*.log";
+    throw new CorruptionError(`${directory}/${missing} is missing: no file holds log entry ${index + 1}`);
   }
+
+  const hasForgotten = reachedIndex !== undefined && (log.isTruncated || Math.max(index, last) < reachedIndex);
+  if (hasForgotten || (last < index && !canRefill))
+    throw new CorruptionError(`${log.newestPath} is truncated, or a later segment is missing`);
 }

@@ -30,7 +30,7 @@ async function damagedAt(text: string): Promise<FaultyDisk> {
   await member.close();
   const damaged = disk.crash();
   damaged.flipBit(log, (await bytesOf(damaged)).indexOf(text));
-  await expect(openMember({ ...options, disk: damaged })).rejects.toThrow("agent recover");
+  await expect(openMember({ ...options, disk: damaged })).rejects.toThrow(log);
   return damaged;
 }
 

@@ -28,7 +28,7 @@ export interface MemberContents {
   readonly damage: readonly string[];
 }
 
-/** Locks the directory, and changes no other file. Rejects with CorruptionError only for a file of a newer format. */
+/** Locks the directory, and changes no other file. Rejects with FormatError for a file of a newer format. */
 export async function readMember(from: { readonly disk: Disk; readonly directory: string }): Promise<MemberContents> {
   const lock = await from.disk.lock(`${from.directory}/lock`);
   try {

@@ -95,3 +95,24 @@ test("files that compaction deletes during a scrub are not damage", async () => 
   expect(await member.scrub(() => writeKeys(60))).toEqual({ repaired: [], unrepaired: [] });
   await member.close();
 });
+
+test("a member does not open without the snapshot that a repair has written", async () => {
+  const { member, directory, open, pathsOf } = await start();
+  rmSync(directory, { recursive: true });
+  await member.scrub();
+  await member.close();
+  for (const path of pathsOf(".snapshot")) rmSync(path);
+  await expect(open()).rejects.toThrow(`${directory}/*.snapshot`);
+});
+
+test("with reachedIndex, a member does not open with a log that has lost its end", async () => {
+  const { member, open, pathsOf } = await start();
+  const { appliedIndex } = member.status();
+  await member.close();
+  const [newest = ""] = pathsOf(".log").toReversed();
+  await expect(open({ reachedIndex: appliedIndex + 1 })).rejects.toThrow(`${newest} is truncated`);
+  truncateSync(newest, 200);
+  // The first attempt erases the torn frame.
+  for (let attempt = 0; attempt < 2; attempt++)
+    await expect(open({ reachedIndex: 0 })).rejects.toThrow(`${newest} is truncated`);
+});

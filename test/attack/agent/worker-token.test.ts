@@ -8,6 +8,7 @@ import { proofOfPossession, publicKeyOf, signCertificate } from "#lib/pki/index.
 import { workerGroup } from "#apiserver/index.ts";
 import {
   clusterApiPaths,
+  failureProofPayload,
   membershipProofPayload,
   rejoinProofPayload,
   renewalProofPayload,
@@ -26,6 +27,7 @@ import {
   publicKeyIn,
   sendJoin,
 } from "./joining.ts";
+import { dataPaths, readNodeFile } from "#app/index.ts";
 
 function node(n: number): Cluster {
   return new Cluster(["--node-name", `n${n}`, "--runtime", "simulated", "--disable", "proxy,dns"], {
@@ -199,6 +201,19 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
     };
     const answer = await cluster.fetch(clusterApiPaths.membership, { method: "POST", body: JSON.stringify(question) });
     expect(await answer.json()).toEqual({ type: "unknown" });
+  });
+
+  test("cannot have a replica replaced", async () => {
+    const worker = await joinAs(cluster, token, "n8");
+    const { clusterId = "", memberId = 0 } = readNodeFile(dataPaths(cluster.dataDirectory).node)?.cluster ?? {};
+    const failure = { clusterId, detail: "forged", wantsReplacement: true };
+    const askAs = async (name: string): Promise<unknown> => {
+      const proofs = [proofOfPossession.create(worker.key, failureProofPayload(name, memberId, failure))];
+      const body = JSON.stringify({ name, role: "server", memberId, proofs, failure });
+      return (await cluster.fetch(clusterApiPaths.membership, { method: "POST", body })).json();
+    };
+    expect(await askAs("n1")).toEqual({ type: "unknown" });
+    expect(await askAs("n8")).toEqual({ type: "former", replacement: { type: "removed" } });
   });
 
   test("gets no CA keys, even if a server with the same name joins later", async () => {

@@ -225,7 +225,7 @@ describe("other disk faults", () => {
       const member = await open(damaged).catch((error: unknown) => error as Error);
       if (member instanceof Error) {
         expect(member).toBeInstanceOf(CorruptionError);
-        expect(member.message).toContain('"agent recover"');
+        expect(member.message).toContain(log);
         refused++;
       } else {
         // The bit was in the closing frame or in padding, so no write is missing.

@@ -14,6 +14,11 @@ const nodeFileClusterSchema = v.object({
   role: tokenRoleSchema,
   /** The server's Raft member ID. 0 for workers and with an external etcd. */
   memberId: v.number(),
+  /**
+   * `created` once this member has had a log, so that it never starts again without it. `obsolete` while the files in
+   * `member/` belong to the member that it replaces.
+   */
+  replica: v.optional(v.picklist(["created", "obsolete"])),
   /** Whether this node created the cluster. */
   clusterInit: v.boolean(),
   /**

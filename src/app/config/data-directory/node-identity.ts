@@ -41,7 +41,9 @@ export class NodeIdentity {
   }
 
   changeCluster(
-    change: Partial<Pick<NodeFileCluster, "servers" | "apiAddress" | "clusterId" | "hasLeft" | "role" | "memberId">>,
+    change: Partial<
+      Pick<NodeFileCluster, "servers" | "apiAddress" | "clusterId" | "hasLeft" | "role" | "memberId" | "replica">
+    >,
   ): void {
     const { servers, apiAddress } = this.cluster;
     try {

@@ -14,8 +14,10 @@ import * as v from "valibot";
 const storeRecordSchema = v.object({
   /** A copy of `node.json`, for `agent recover`. */
   node: nodeFileSchema,
-  /** The store had reached at least this revision. Written at the first start and at every clean shutdown. */
+  /** The store had reached at least this revision. Written at the first start, when the servers change, and at a stop. */
   revision: v.number(),
+  /** The Raft log had reached at least this index. */
+  index: v.optional(v.number()),
 });
 export type StoreRecord = Infer<typeof storeRecordSchema>;
 
@@ -39,18 +41,13 @@ export function writeStoreRecord(paths: DataPaths, record: StoreRecord): void {
 const hasLog = ({ member }: DataPaths): boolean =>
   existsSync(member) && readdirSync(member).some((name) => /^[0-9a-f]{16}\.log$/.test(name));
 
-export const recoveryAdvice = ({ root }: Pick<DataPaths, "root">): string =>
+const recoveryAdvice = ({ root }: Pick<DataPaths, "root">): string =>
   `On a single server, "agent recover --data-dir ${root}" shows what can be saved. If other servers are running, run ` +
   '"agent member remove NODE" on one of them, then "agent join SERVER --token-file FILE" here';
 
-/** Throws ConfigError if this member's Raft log is missing and cannot be refilled from other servers. */
-export function assertRaftLogExists(paths: DataPaths, cluster: NodeFileCluster, nodeName: string): void {
-  const wouldRefill = !cluster.clusterInit && cluster.servers.some(({ name }) => name !== nodeName);
-  if (wouldRefill || hasLog(paths) || readStoreRecord(paths, cluster) === undefined) return;
-  throw new ConfigError(
-    `the log of the store is missing from ${paths.member}, so this server would start an empty cluster. If it is on ` +
-      `another disk, mount that. ${recoveryAdvice(paths)}`,
-  );
+/** Without its log, a single server would start an empty cluster, and a voter would break its promises. */
+export function isRaftLogLost(paths: DataPaths, cluster: NodeFileCluster): boolean {
+  return !hasLog(paths) && (cluster.replica === "created" || readStoreRecord(paths, cluster) !== undefined);
 }
 
 /** Throws ConfigError if a directory without `node.json` holds the remains of a server. */

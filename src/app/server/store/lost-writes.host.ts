@@ -29,7 +29,7 @@ export const lostWrites = defineHostComponent({
   name: "lost-writes",
   runsIn: "agent",
   needs: { identity: nodeIdentity, store },
-  start({ world, paths, identity, store: { storage } }) {
+  start({ world, paths, identity, store: { storage, member } }) {
     const { revision } = storage;
     let unsaved: DataLossRecord | undefined;
     const value: LostWrites = {
@@ -61,13 +61,18 @@ export const lostWrites = defineHostComponent({
     };
     const saveRevision = (): void => {
       const node = readNodeFile(paths.node);
-      if (node && unsaved === undefined) writeStoreRecord(paths, { node, revision: storage.revision });
+      if (node && unsaved === undefined)
+        writeStoreRecord(paths, { node, revision: storage.revision, index: member?.status().appliedIndex });
     };
     const acknowledgedRevision = readStoreRecord(paths, identity.cluster)?.revision;
     const hasLost = acknowledgedRevision !== undefined && acknowledgedRevision > revision;
     if (hasLost) tryTo(() => value.record({ acknowledgedRevision, objects: [] }));
     if (hasLost || acknowledgedRevision === undefined) tryTo(saveRevision);
-    return startedComponent(value, () => tryTo(saveRevision));
+    const unfollow = identity.followServers(() => tryTo(saveRevision));
+    return startedComponent(value, () => {
+      unfollow();
+      tryTo(saveRevision);
+    });
   },
   health: (value) => value.health(),
 });

@@ -1,10 +1,11 @@
 /** The disk, the peer connections and the consensus thread of a server's Raft member. */
 import { rejoinAdvice } from "#cluster/membership/index.ts";
-import { errorMessage, type World } from "#lib/base/index.ts";
+import type { World } from "#lib/base/index.ts";
 import { removeTreeDurablySync } from "#lib/linux/io.ts";
 import type { ClusterPki } from "#lib/pki/index.ts";
 import { Quarantine } from "#lib/scrub/io.ts";
 import {
+  CorruptionError,
   createFileDisk,
   type MemberOptions,
   type PeerTraffic,
@@ -14,9 +15,9 @@ import {
 import { exitCodes } from "../../components/exit-codes.ts";
 import { defineHostFunction } from "../../components/on-host.ts";
 import { recordLastFailure } from "../../config/data-directory/last-failure.ts";
-import type { NodeFileCluster } from "../../config/data-directory/node-file.ts";
+import type { NodeIdentity } from "../../config/data-directory/node-identity.ts";
 import type { DataPaths } from "../../config/data-directory/paths.ts";
-import { assertRaftLogExists } from "../../config/data-directory/store-record.ts";
+import { isRaftLogLost, readStoreRecord } from "../../config/data-directory/store-record.ts";
 import { bindAddress } from "../../config/network/addresses.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 
@@ -36,7 +37,7 @@ export interface ReplicaOptions {
   readonly world: World;
   readonly config: NodeConfig;
   readonly paths: DataPaths;
-  readonly cluster: NodeFileCluster;
+  readonly identity: NodeIdentity;
   readonly pki: ClusterPki;
 }
 
@@ -44,9 +45,20 @@ export interface ReplicaOptions {
 const diskReserveBytes = 8 * 1024 * 1024;
 
 export const openReplicaIo = defineHostFunction(async (options: ReplicaOptions): Promise<ReplicaIo> => {
-  const { world, config, paths, cluster, pki } = options;
+  const { world, config, paths, identity, pki } = options;
+  const repairs = new Quarantine(world, paths.quarantine);
+  if (identity.cluster.replica === "obsolete") {
+    await setReplicaAside(paths.member, repairs);
+    identity.changeCluster({ replica: undefined });
+  }
+
+  const { cluster } = identity;
   const { clusterId, memberId, clusterInit } = cluster;
-  assertRaftLogExists(paths, cluster, config.nodeName);
+  if (isRaftLogLost(paths, cluster)) throw new CorruptionError(`the log ${paths.member}/*.log is missing`);
+  // A single server has no better copy, so it starts with a short log, and reports the lost writes.
+  const hasPeers = cluster.servers.some(({ name }) => name !== config.nodeName);
+  const reachedIndex = hasPeers ? (readStoreRecord(paths, cluster)?.index ?? 0) : undefined;
+
   const syncTimes = new FsyncDurations();
   const consensus = await startConsensusThread({
     syncTimes: syncTimes.buffer,
@@ -64,27 +76,38 @@ export const openReplicaIo = defineHostFunction(async (options: ReplicaOptions):
     memberOptions: {
       consensus,
       disk: createFileDisk(),
-      repairs: new Quarantine(world, paths.quarantine),
+      repairs,
+      reachedIndex,
       origin: { clusterId, memberId, ...(clusterInit ? { clusterInit } : {}) },
-      onFatal(error) {
-        // After a failed write, it is unknown which log entries are durable, so no further request may be served.
-        world.log.error("failed to write the Raft log, exiting", { error });
-        recordLastFailure(paths, `failed to write the store's log: ${errorMessage(error)}`);
-        process.exit(exitCodes.failed);
-      },
+      onFatal: (error) => world.log.error("the replica has stopped", { error }),
     },
     syncTimes,
     peerTraffic: () => consensus.traffic(),
     setAlternatives: (addresses) => consensus.setAlternatives(addresses),
     reload: (next) => consensus.reload(peerTls(next)),
-    exitAsRemoved() {
-      world.log.error(`this server was removed from the cluster; ${rejoinAdvice}`);
-      for (const path of [paths.offlineKey, paths.offline]) removeTreeDurablySync(path);
-      recordLastFailure(paths, `this server was removed from the cluster; ${rejoinAdvice}`);
-      process.exit(exitCodes.removed);
-    },
+    exitAsRemoved: () => exitAsRemoved(world, paths),
   };
 });
+
+export function exitAsRemoved({ log }: World, paths: DataPaths): never {
+  log.error(`this server was removed from the cluster; ${rejoinAdvice}`);
+  for (const path of [paths.offlineKey, paths.offline]) removeTreeDurablySync(path);
+  recordLastFailure(paths, `this server was removed from the cluster; ${rejoinAdvice}`);
+  process.exit(exitCodes.removed);
+}
+
+/** Moves the files one by one, because the directory may be a mount point. */
+async function setReplicaAside(directory: string, repairs: Quarantine): Promise<void> {
+  const disk = createFileDisk();
+  await disk.makeDirectory(directory);
+  for (const name of (await disk.list(directory)).filter(isReplicaFile)) {
+    repairs.quarantine(`${directory}/${name}`);
+    await disk.remove(`${directory}/${name}`);
+  }
+  await disk.syncDirectory(directory);
+}
+
+export const isReplicaFile = (name: string): boolean => /^[0-9a-f]{16}\.(log|snapshot|incoming)$/.test(name);
 
 function peerTls({ peer, peerCa }: ClusterPki) {
   if (peer === undefined) throw new TypeError("a server with a Raft member needs a certificate for its peers");

@@ -2,31 +2,60 @@
 import { totalmem } from "node:os";
 import { joinHostPort, splitHostPort } from "#lib/base/index.ts";
 import { readNodeRecords, RaftTermElection } from "#store/cluster/index.ts";
-import { openMember } from "#store/member/index.ts";
+import { CorruptionError, DiskError, openMember } from "#store/member/index.ts";
 import { nodeIdentity } from "../../common/node.ts";
 import { defineComponent, startedComponent } from "../../components/component.ts";
-import { ConfigError } from "../../config/config-error.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
 import { certificates } from "../certificates/certificates.host.ts";
 import { openReplicaIo, type ReplicaIo, type ReplicaOptions } from "./replica-io.host.ts";
 import type { NodeStore } from "./node-store.ts";
 import { describeEtcd, openEtcd } from "./external-etcd.host.ts";
 
-export const store = defineComponent({
-  name: "store",
+export interface StoreAttempt {
+  /** Undefined if the replica could not be opened. */
+  readonly store: NodeStore | undefined;
+  /** Resolves with the error that has kept the replica from opening, or has stopped it. */
+  readonly failed: Promise<unknown>;
+}
+
+/** Damage does not fail this component, so that the server can run its pods without a store (repair.host.ts). */
+export const storeAttempt = defineComponent({
+  name: "store-open",
   runsIn: "agent",
   needs: { identity: nodeIdentity, certificates, openReplicaIo },
   async start({ world, config, paths, print, identity, certificates, openReplicaIo }, { waitsFor }) {
     if (config.datastore) waitsFor(describeEtcd(config.datastore), "Check --datastore-endpoint and its certificates.");
     else waitsFor(`the store to load from ${paths.member}`, "A large store on a slow disk takes a while.");
     const { pki } = certificates;
-    const replica = { world, config, paths, cluster: identity.cluster, pki };
-    const opened = config.datastore
-      ? await openEtcd(world, config.nodeName, config.datastore)
-      : await openEmbedded(replica, await openReplicaIo(replica));
-    if (config.datastore) print("store", describeEtcd(config.datastore));
-    certificates.follow(["peer", "peerCa"], () => opened.reload(pki));
-    return startedComponent(opened, () => opened.close());
+    const replica = { world, config, paths, identity, pki };
+    const { promise: failed, resolve: fail } = Promise.withResolvers<unknown>();
+    try {
+      const opened = config.datastore
+        ? await openEtcd(world, config.nodeName, config.datastore)
+        : await openEmbedded(replica, await openReplicaIo(replica), fail);
+      if (config.datastore) print("store", describeEtcd(config.datastore));
+      certificates.follow(["peer", "peerCa"], () => opened.reload(pki));
+      return startedComponent<StoreAttempt>({ store: opened, failed }, () => opened.close());
+    } catch (error) {
+      if (identity.isFirstStart || !isReplicaFault(error)) throw error;
+      fail(error);
+      return startedComponent<StoreAttempt>({ store: undefined, failed });
+    }
+  },
+});
+
+function isReplicaFault(error: unknown): boolean {
+  if (error instanceof DiskError) return error.type === "Failed" || error.type === "NotFound";
+  return error instanceof CorruptionError || (error instanceof Error && isReplicaFault(error.cause));
+}
+
+export const store = defineComponent({
+  name: "store",
+  runsIn: "agent",
+  needs: { attempt: storeAttempt },
+  async start({ attempt }) {
+    if (attempt.store === undefined) throw await attempt.failed;
+    return startedComponent(attempt.store);
   },
   health: ({ member }) => (member?.status().isOutOfSpace ? { code: "StoreDiskFull" } : undefined),
 });
@@ -38,8 +67,12 @@ export const store = defineComponent({
 export const storeBytesMax = ({ storeMebibytes }: NodeConfig): number =>
   (storeMebibytes ?? Math.round(totalmem() / 2 ** 20 / 8)) * 2 ** 20;
 
-async function openEmbedded({ world, config, paths, cluster }: ReplicaOptions, io: ReplicaIo): Promise<NodeStore> {
-  const { clusterId, memberId } = cluster;
+async function openEmbedded(
+  { world, config, paths, identity }: ReplicaOptions,
+  io: ReplicaIo,
+  onFailed: (error: unknown) => void,
+): Promise<NodeStore> {
+  const { clusterId, memberId } = identity.cluster;
   let isLeaving = false;
   const election = new RaftTermElection(world);
   const member = await openMember({
@@ -47,6 +80,10 @@ async function openEmbedded({ world, config, paths, cluster }: ReplicaOptions, i
     world,
     directory: paths.member,
     onLeadership: (term) => election.setTerm(term),
+    onFatal(error) {
+      io.memberOptions.onFatal(error);
+      onFailed(error);
+    },
     onRemoved() {
       if (!isLeaving) io.exitAsRemoved();
     },
@@ -54,10 +91,7 @@ async function openEmbedded({ world, config, paths, cluster }: ReplicaOptions, i
   const found = member.status();
   if (found.clusterId !== clusterId || found.memberId !== memberId) {
     await member.close();
-    throw new ConfigError(
-      `the log in ${paths.root} belongs to a different node than ${paths.node}; if "agent recover" was interrupted, repeat it. ` +
-        'Otherwise run "agent member remove NODE" on another server, then "agent join SERVER --token-file FILE" here',
-    );
+    throw new CorruptionError(`the log in ${paths.member} belongs to a different member than ${paths.node}`);
   }
   return {
     storage: member.storage,

@@ -93,9 +93,10 @@ async function keepRunning(
     const why = await run(io, composition, config, stopped);
     if (why === "stopped" || why === "left") return 0;
     if (why === "proven") return probationPassedExitCode;
-    if (why === "rejected" || (why === "failed" && isOnProbation)) return 1;
+    const hasFailed = why === "failed" || why === "reopened";
+    if (why === "rejected" || (hasFailed && isOnProbation)) return 1;
     if (why === "probation" && (await tryOtherBinary(config, stopped)) === "stopped") return 0;
-    if (why === "failed") {
+    if (hasFailed) {
       failures = nextFailureCount(failures, performance.now() - startedAt);
       await Promise.race([Bun.sleep(restartDelayMs(failures, systemRandom)), stopped]);
     }
@@ -121,6 +122,7 @@ const endMessages: Readonly<Record<NodeStopReason, string>> = {
   failed: "unexpected error: restarting the node; pods keep running",
   renewed: "the certificates were renewed: restarting the node; pods keep running",
   readdressed: "the machine has a new address: restarting the node; pods keep running",
+  reopened: "opening the store again: restarting the node; pods keep running",
   probation: "upgrade: starting another binary on probation; pods keep running",
   proven: "upgrade: this binary is healthy and will be installed; pods keep running",
   rejected: "upgrade: rolling back to the installed binary; pods keep running",

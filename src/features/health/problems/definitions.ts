@@ -21,7 +21,14 @@ export const healthProblemDefinitions = {
   },
   ApiUnavailable: {
     severity: "critical",
-    dependsOn: ["AgentDown", "ComponentStarting", "ApiConnectionsFull", "ConntrackFull", "StoreDiskFull"],
+    dependsOn: [
+      "AgentDown",
+      "StoreFailed",
+      "ComponentStarting",
+      "ApiConnectionsFull",
+      "ConntrackFull",
+      "StoreDiskFull",
+    ],
     what: "The API server is unreachable or not ready, so the state of the cluster is unknown.",
     remedy: 'Fix the cause in the message. If the server runs on another machine, run "agent status" there.',
   },

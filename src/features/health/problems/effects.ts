@@ -2,7 +2,7 @@
 import { composeProjectLabel } from "#api/application/index.ts";
 import { backendsOf, findCondition, isConditionTrue, keyOf } from "#api/index.ts";
 import { hasKeepPodsLabel, isShutDown } from "#api/kubun/index.ts";
-import type { CoreClusterState, Problem, ProblemEffect } from "#api/problems/index.ts";
+import { type CoreClusterState, hasFailedStore, type Problem, type ProblemEffect } from "#api/problems/index.ts";
 import type { Deployment, StatefulSet } from "#api/types/apps.v1.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import { labelIndex } from "./rules/network.ts";
@@ -24,7 +24,8 @@ export function withEffects<Code extends string>(
   const effects = effectsByObject(state, nodes);
   return problems.map((problem) => {
     const effect = mayHaveEffect(problem) && effects.get(problemObjectKeyOf(problem.object));
-    return effect ? { ...problem, effect: { ...effect, node: failureOf(nodes.get(problem.node)) } } : problem;
+    const node = hasFailedStore(state, problem.node) ? undefined : nodes.get(problem.node);
+    return effect ? { ...problem, effect: { ...effect, node: failureOf(node) } } : problem;
   });
 }
 

@@ -1,7 +1,13 @@
 /** Rules for local volumes: missing or unreachable files, files without a volume, and failed moves. */
 import { inventoryDirectoriesMax } from "#api/bundled/index.ts";
 import { formatAge, isConditionTrue, localVolumeAnnotations, localVolumeDriver } from "#api/index.ts";
-import { agentCommandFor, withDescribeCommand, type ProblemObject, type RuleContext } from "#api/problems/index.ts";
+import {
+  agentCommandFor,
+  hasFailedStore,
+  withDescribeCommand,
+  type ProblemObject,
+  type RuleContext,
+} from "#api/problems/index.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
 import type { VolumeFinding } from "./definitions.ts";
 import { directoryIdOf, type InspectedVolume, volumeOverviewOf } from "./overview.ts";
@@ -11,6 +17,8 @@ export function* localVolumeProblems(state: BackupState, context: RuleContext): 
   const command = "agent volume list";
   for (const each of volumes.filter((volume) => isUnavailable(volume, context))) {
     const { volume, nodeName: node, nodeLostAt: since } = each;
+    // The files are intact, and a restore would lose their latest changes.
+    if (each.state === "NodeLost" && hasFailedStore(state, node)) continue;
     const object = claimOf(each);
     const claim = object.namespace === "default" ? object.name : `${object.name} -n ${object.namespace}`;
     const common = { object, node, command };

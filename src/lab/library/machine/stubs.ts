@@ -100,7 +100,8 @@ export function provideHostFunctions(runner: ComponentRunner, boot: BootContext)
     identity.setPodCidr(podCidr);
     return { podCidr, addresses: addressesOf(machine) };
   });
-  runner.provide(app.openReplicaIo, async ({ cluster: { clusterId, memberId } }) => {
+  runner.provide(app.openReplicaIo, async ({ identity }) => {
+    const { clusterId, memberId } = identity.cluster;
     const servers = surroundings.machines.filter(({ isServer }) => isServer);
     const addresses = Object.fromEntries(servers.map((each) => [each.id, peerAddressOf(each)]));
     const initialMembers = { voters: [servers.map(({ id }) => id)], learners: [], addresses };

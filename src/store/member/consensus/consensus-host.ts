@@ -32,6 +32,10 @@ export interface RecoveredLog {
   /** See WalContents. */
   readonly snapshotIndex: number;
   readonly isTorn: boolean;
+  /** See Wal. */
+  readonly isTruncated: boolean;
+  readonly committedIndex: number;
+  readonly newestPath: string | undefined;
 }
 
 export interface ConsensusInitialState {

@@ -80,8 +80,17 @@ export class LocalConsensus implements ConsensusHost {
     this.#wal = found.wal;
     this.#contents = found.contents;
     if (!(await this.#bootRecord.isValid())) this.#distrust(found.wal);
-    const { identity, entries, snapshotIndex, isTorn } = found.contents;
-    return { identity, firstIndex: entries[0]?.index, lastIndex: entries.at(-1)?.index, snapshotIndex, isTorn };
+    const { identity, entries, snapshotIndex, isTorn, hardState } = found.contents;
+    return {
+      identity,
+      firstIndex: entries[0]?.index,
+      lastIndex: entries.at(-1)?.index,
+      snapshotIndex,
+      isTorn,
+      isTruncated: found.wal.isTruncated,
+      committedIndex: hardState.commit,
+      newestPath: found.wal.files.at(-1)?.path,
+    };
   }
 
   async start(start: ConsensusInitialState, events: ConsensusHostEvents): Promise<void> {

@@ -81,7 +81,7 @@ class File implements DiskFile {
         done += count;
       }
       return bytes.subarray(0, done);
-    });
+    }, this.#path);
   }
 
   dropCache(): void {
@@ -94,7 +94,7 @@ class File implements DiskFile {
       const rest = bytes.length - done;
       done +=
         rest <= directWriteMaxBytes
-          ? await attempt(() => fs.writeSync(this.#fd, bytes, done, rest, offset + done))
+          ? await attempt(() => fs.writeSync(this.#fd, bytes, done, rest, offset + done), this.#path)
           : await this.#writeAside(bytes, done, offset + done);
     }
     this.#sizeBytes = Math.max(this.#sizeBytes, offset + bytes.length);
@@ -133,11 +133,11 @@ class File implements DiskFile {
   }
 }
 
-async function attempt<T>(action: () => T): Promise<T> {
+async function attempt<T>(action: () => T, path?: string): Promise<T> {
   try {
     return action();
   } catch (error) {
-    throw asDiskError(error);
+    throw asDiskError(error, path);
   }
 }
 

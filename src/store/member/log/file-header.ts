@@ -32,28 +32,23 @@ export function readFileHeader(
 ): { readonly header: FileHeader; readonly frame: Frame } {
   const { path, type } = expected;
   const frame = readFrame(bytes, 0, headerFrame);
-  if (frame === undefined) throw new CorruptionError(`${path}: its header cannot be read. ${restoreAdvice}`);
+  if (frame === undefined) throw new CorruptionError(`${path}: its header cannot be read`);
   const header = parse(frame.payload);
   if (header.format !== formatVersion) {
-    throw new NewerFormatError(
+    // Not a CorruptionError, because the file must not be replaced.
+    throw new FormatError(
       `${path} has format ${header.format}; this version reads ${formatVersion}. Use a newer version.`,
     );
   }
-  if (header.type !== type) throw new CorruptionError(`${path} is a ${header.type}, not a ${type}. ${restoreAdvice}`);
+  if (header.type !== type) throw new CorruptionError(`${path} is a ${header.type}, not a ${type}`);
   return { header, frame };
 }
 
-export const restoreAdvice =
-  'Starting would lose acknowledged writes. On a single server, "agent recover" shows the last intact state and what would ' +
-  'be lost. If other servers run, run "agent member remove NODE" on one of them, then "agent join SERVER --token-file FILE" here.';
-
-/** Returns the error's message without the recovery advice. Rethrows errors that are not about corruption. */
+/** Returns the error's message. Rethrows errors that are not about corruption. */
 export function describeCorruption(error: unknown): string {
-  if (!(error instanceof CorruptionError) || error instanceof NewerFormatError) throw error;
-  return error.message.replace(`. ${restoreAdvice}`, "");
+  if (!(error instanceof CorruptionError)) throw error;
+  return error.message;
 }
-
-class NewerFormatError extends CorruptionError {}
 
 function parse(payload: Uint8Array): FileHeader & { readonly format: number } {
   try {

@@ -1,6 +1,6 @@
 /** Reads the frames of a log segment or snapshot in order, without loading the whole file. */
 import type { DiskFile } from "./disk.ts";
-import { type FileHeader, readFileHeader, restoreAdvice } from "./file-header.ts";
+import { type FileHeader, readFileHeader } from "./file-header.ts";
 import { readFrame } from "./frame.ts";
 import { CorruptionError, type MemberIdentity } from "./identity.ts";
 
@@ -77,6 +77,6 @@ export class FrameReader {
   }
 
   damage(cause?: unknown): CorruptionError {
-    return new CorruptionError(`${this.#path} is damaged. ${restoreAdvice}`, { cause });
+    return new CorruptionError(`${this.#path} is damaged`, { cause });
   }
 }

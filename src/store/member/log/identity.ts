@@ -14,7 +14,7 @@ export interface MemberIdentity {
   readonly joined?: true;
 }
 
-/** A file is unusable. The message states the file, the problem and the remedy. */
+/** A file is unusable. The message states the file and the problem. */
 export class CorruptionError extends Error {
   override readonly name = "CorruptionError";
 }

@@ -18,7 +18,7 @@ export interface SalvagedLog {
   readonly damage: readonly string[];
 }
 
-/** Throws CorruptionError only for a file of a newer format. */
+/** Throws FormatError for a file of a newer format. */
 export async function salvageLog({
   disk,
   directory,

@@ -23,7 +23,7 @@ import { BootRecord } from "./boot-record.ts";
 import { ByteReader, ByteWriter, FormatError } from "../bytes.ts";
 import { type Disk, type DiskFile, removeIfPresent } from "./disk.ts";
 import type { LiveFile } from "./frame-reader.ts";
-import { readFileHeader, restoreAdvice, writeFileHeader } from "./file-header.ts";
+import { readFileHeader, writeFileHeader } from "./file-header.ts";
 import type { FileHeader } from "./file-header.ts";
 import { findLaterFrame, frameAlignment, frameHeaderBytes, readFrame, writeFrame } from "./frame.ts";
 import { CorruptionError, isSameIdentity } from "./identity.ts";
@@ -174,6 +174,12 @@ export class Wal {
       const growth = Math.min(Math.max(growthMinBytes, end), growthMaxBytes);
       await growZeros(file, Math.max(file.sizeBytes + growth, end + frameSizeMax(bytes) + spareBytes));
     });
+  }
+
+  /** Whether the active segment lacks the spare space that follows every frame, so that its file must have been cut. */
+  get isTruncated(): boolean {
+    // On a full disk, frames without entries use a little of that space.
+    return this.availableBytes < spareBytes / 2;
   }
 
   /** Preallocated bytes that are still unused. */
@@ -360,7 +366,7 @@ class LogReader {
     const id = { seed: header.seed, sequence: this.sequence };
     const later = findLaterFrame(bytes, end, id);
     if (later !== undefined) {
-      throw new CorruptionError(`${path} is damaged between byte ${end} and byte ${later}. ${restoreAdvice}`);
+      throw new CorruptionError(`${path} is damaged between byte ${end} and byte ${later}`);
     }
     if (isLast) await this.#cutTail(active, bytes);
     return active;
@@ -374,10 +380,12 @@ class LogReader {
       this.sequence = first;
     }
     if (!isSameIdentity(this.identity, header)) {
-      throw new CorruptionError(`${path} belongs to a different member than the segments before it. ${restoreAdvice}`);
+      throw new CorruptionError(`${path} belongs to a different member than the segments before it`);
     }
     if (first !== this.sequence) {
-      throw new CorruptionError(`${path} does not continue the segment before it, which is damaged. ${restoreAdvice}`);
+      throw new CorruptionError(
+        `${this.segments.at(-1)?.path} is damaged, or the segment between it and ${path} is missing`,
+      );
     }
   }
 

@@ -3,6 +3,7 @@ import { findCondition, isConditionTrue } from "#api/index.ts";
 import { reconnectRoleOf, isShutDown, hasKeepPodsLabel, rebootMsMax } from "#api/kubun/index.ts";
 import {
   type CoreClusterState,
+  hasFailedStore,
   withDescribeCommand,
   type LocalNodeState,
   type RuleContext,
@@ -34,9 +35,13 @@ export function* storeProblems(
   }
   const isDowntimePlanned = plannedDowntimeCheck(members, context);
   const spare = Math.max(0, voters.filter(({ isActive }) => isActive !== false).length - needed);
-  for (const { name, role, isActive, lostEntries: entries } of members) {
+  for (const { name, role, isActive, lostEntries: entries, storeFailure } of members) {
     const object = nodeNamed(name);
-    if (isActive === false && !isDowntimePlanned(name)) {
+    if (storeFailure !== undefined) {
+      // The server itself reports a more specific remedy.
+      const isReportedLocally = localNode?.name === name && localNode.components.length > 0;
+      if (!isReportedLocally) yield { code: "StoreFailed", object, detail: storeFailure };
+    } else if (isActive === false && !isDowntimePlanned(name)) {
       const isRebooting = nodes.some((node) => node.metadata.name === name && mayBeRebooting(node, context));
       const severity = role === "voter" && spare === 0 && !isRebooting ? "critical" : "warning";
       yield { code: "MemberDown", severity, object, parameters: { spare }, command };
@@ -60,6 +65,7 @@ export function* nodeProblems(
   for (const { spec } of pods) podCounts.set(spec?.nodeName, (podCounts.get(spec?.nodeName) ?? 0) + 1);
   for (const each of nodes) {
     const { metadata, status } = each;
+    if (hasFailedStore({ members }, metadata.name)) continue;
     const node = withDescribeCommand("Node", metadata);
     const ready = findCondition(status?.conditions, "Ready");
     const awaited = reconnectRoleOf(each);
