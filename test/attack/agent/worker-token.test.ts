@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { dataPaths, readNodeFile } from "#app/index.ts";
 import { joinResponseFormat } from "#cluster/membership/index.ts";
 import { proofOfPossession, publicKeyOf, signCertificate } from "#lib/pki/index.ts";
 import { workerGroup } from "#apiserver/index.ts";
@@ -27,7 +28,6 @@ import {
   publicKeyIn,
   sendJoin,
 } from "./joining.ts";
-import { dataPaths, readNodeFile } from "#app/index.ts";
 
 function node(n: number): Cluster {
   return new Cluster(["--node-name", `n${n}`, "--runtime", "simulated", "--disable", "proxy,dns"], {
@@ -205,7 +205,7 @@ describe.skipIf(cannotRun(skipReason))("the holder of a worker's token", () => {
 
   test("cannot have a replica replaced", async () => {
     const worker = await joinAs(cluster, token, "n8");
-    const { clusterId = "", memberId = 0 } = readNodeFile(dataPaths(cluster.dataDirectory).node)?.cluster ?? {};
+    const { clusterId = "", memberId = 0 } = readNodeFile(dataPaths(first.dataDirectory).node)?.cluster ?? {};
     const failure = { clusterId, detail: "forged", wantsReplacement: true };
     const askAs = async (name: string): Promise<unknown> => {
       const proofs = [proofOfPossession.create(worker.key, failureProofPayload(name, memberId, failure))];
