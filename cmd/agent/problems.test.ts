@@ -179,6 +179,12 @@ const backup = (status: object, spec: object = {}, secondsAgo = 600) => ({
 });
 const verified = { verification: { time: ago(60) } };
 const backupsOf = (...backups: object[]) => ({ backups, backupSchedules: [] });
+const damagedRepository = (damage: object) => ({
+  ...backupsOf(),
+  damagedRepositories: [
+    { metadata: { name: "r" }, spec: { target, location: target.location, name: "m1", ...damage } },
+  ],
+});
 const schedule = (status: object, spec: object = {}, annotations: object = {}) => ({
   backups: [],
   backupSchedules: [{ metadata: { name: "default", annotations }, spec: { target, ...spec }, status }],
@@ -328,6 +334,11 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
     backup({ verification: { time: ago(1), error: "damaged" } }),
     backup(verified, {}, 900),
   ),
+  BackupVerificationIncomplete: backupsOf(
+    backup({ verification: { uncheckedRepositories: [{ ...copy, name: "m1", error: "timeout" }] } }),
+  ),
+  BackupRepositoryDamaged: damagedRepository({ error: "bad pack" }),
+  BackupDataLost: damagedRepository({ incompleteSnapshots: [{ id: "1f0c", backupName: "b" }] }),
   BackupCopyLost: backupsOf(backup({ ...verified, sequence: 1, lostCopies: [copy], lostAtSequence: 1 })),
   BackupPeerMissing: {
     ...backupsOf(backup(verified, { target: { ...target, location: "nodes" } })),

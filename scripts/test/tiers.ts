@@ -128,6 +128,7 @@ export const tierRules: readonly Row[] = [
   ["test/peers/proxy-labels", "full", "shared", "caddy", "curl"],
   ["test/peers/smuggling", "full", "shared", "go", "python servers"],
   ["test/peers/*", "full", "shared", "nginx", "go", "python"],
+  ["test/integration/backup/real-restic", "full", "shared", "fast restic"],
   ["src/features/backup/restic/restic", "default", "shared", "restic"],
   ["test/{docs,playground,support}/browser", "full", "shared", "chromium"],
   ["test/release/*", "full", "shared", "nfpm", "skopeo", "rpm"],

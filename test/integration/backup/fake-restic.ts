@@ -1,6 +1,7 @@
 /** An in-memory restic. A repository is a list of snapshots, and a snapshot is a string. */
 import { createHash } from "node:crypto";
 import {
+  type DamagedFile,
   type OpenRepository,
   type Repository,
   type RepositoryAccess,
@@ -14,7 +15,10 @@ export interface FakeRepository {
   readonly keyDigest: string;
   readonly passwords: Set<string>;
   dataFileCount: number;
-  snapshots: (ResticSnapshot & { readonly content: string })[];
+  /** Returns what a check finds. A repair removes the function. */
+  readDamage?: (() => readonly DamagedFile[]) | undefined;
+  isAppendOnly?: boolean;
+  snapshots: (ResticSnapshot & { readonly content: string; isIncomplete?: boolean })[];
 }
 
 export interface FakeResticOptions {
@@ -87,10 +91,24 @@ export class FakeRestic implements Restic {
         const found = find("full");
         found.snapshots = found.snapshots.filter(({ id }) => !snapshotIds.includes(id));
       },
+      prune: async () => {
+        if (find("full").snapshots.some(({ isIncomplete }) => isIncomplete))
+          throw new ResticError("Damaged", `${label} is damaged`);
+      },
       check: async () => {
         await beforeTransfer?.(repository, signal);
-        find("read");
+        const { readDamage, snapshots } = find("read");
+        return { files: readDamage?.() ?? [], lacksBlobs: snapshots.some(({ isIncomplete }) => isIncomplete) };
       },
+      isComplete: async (snapshotId) => !find("read").snapshots.find(({ id }) => id === snapshotId)?.isIncomplete,
+      repairIndex: async () => {
+        const found = find("full");
+        if (found.isAppendOnly) throw new ResticError("Other", `${label} refuses: 403`);
+        found.readDamage = undefined;
+      },
+      canRepairPacks: async () => false,
+      repairPacks: async () => undefined,
+      async *readPack() {},
     };
   }
 

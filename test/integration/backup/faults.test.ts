@@ -77,17 +77,6 @@ test("a restore falls back to the second copy when the first cannot be read", as
   expect([await cluster.readVolume("db"), cluster.files.get("m1/db")]).toEqual([["m1", "db v1"], "damaged"]);
 });
 
-test("a verification names the repositories that fail, and checks the others", async () => {
-  const name = (await cluster.backUp()).metadata.name;
-  cluster.unreachable.add("node:m2");
-  await cluster.client.patch(backups, { name }, { spec: { verificationRequest: "1" } }, merge);
-  const { status } = await cluster.untilBackup(name, (each) => each.status!.verification);
-  expect(status!.verification!.failedRepositories).toEqual([
-    { location: "node:m2", name: "_cluster" },
-    { location: "node:m2", name: "m1" },
-  ]);
-});
-
 test("a repository that cannot be pruned blocks only the backups that have data in it", async () => {
   const onBoth = (await cluster.backUp()).metadata.name;
   await cluster.setReady("m3", false);

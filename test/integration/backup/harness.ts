@@ -21,8 +21,10 @@ import {
   backups,
   backupSchedules,
   backupSecretNamespace,
+  damagedRepositories,
   isBackupFinished,
   isRestoreFinished,
+  isVerificationPending,
   type HostPathRestoreJob,
   type HostPathRestoreOutcome,
   type PathQuery,
@@ -35,8 +37,9 @@ import {
   type VolumeToBackUp,
 } from "#features/backup/api/index.ts";
 import type { BackupEngine } from "#features/backup/controllers/index.ts";
+import { backupJobFailureOf as failureOf } from "#features/backup/node/volume-backups.ts";
 import type { Repository } from "#features/backup/restic/index.ts";
-import { type Clock, errorMessage, raceTimeout, streamFromChunks, untilAborted } from "#lib/base/index.ts";
+import { type Clock, raceTimeout, streamFromChunks, untilAborted } from "#lib/base/index.ts";
 import { createSystemWorld, systemClock } from "#lib/base/io.ts";
 import { eventually } from "../../support/eventually.ts";
 import { addNode, newNode, startCluster, type TestCluster } from "../controllers/cluster.ts";
@@ -213,6 +216,17 @@ export class BackupCluster implements AsyncDisposable {
     return this.until(`${name}: ${isWanted.toString()}`, probe, stepMs);
   }
 
+  /** Runs one attempt at a verification, and returns its result. */
+  async verify(name: string) {
+    await this.client.patch(
+      backups,
+      { name },
+      { spec: { verificationRequest: crypto.randomUUID() } },
+      { type: "merge" },
+    );
+    return (await this.untilBackup(name, (each) => !isVerificationPending(each))).status!.verification!;
+  }
+
   /** Runs a restore, and waits until it finishes. */
   async restore(spec: Restore["spec"]): Promise<Restore> {
     const { metadata } = await this.client.create(restores, { metadata: { generateName: "restore-" }, spec });
@@ -232,7 +246,7 @@ export class BackupCluster implements AsyncDisposable {
 
   /** Deletes all backups, schedules, restores and repositories, for the next test. */
   async reset(): Promise<void> {
-    for (const resource of [backupSchedules, backups, restores] as (typeof backups)[]) {
+    for (const resource of [backupSchedules, backups, restores, damagedRepositories] as (typeof backups)[]) {
       for (const { metadata } of (await this.client.list(resource, {})).items)
         await undefinedIfNotFound(this.client.delete(resource, { name: metadata.name }));
     }
@@ -260,7 +274,7 @@ export class BackupCluster implements AsyncDisposable {
   async problems(): Promise<readonly Problem[]> {
     const keys = Object.keys(problemSources) as (keyof ClusterState)[];
     const state: Record<string, unknown> = {};
-    for (const key of keys.filter((each) => /^(backup|restores|nodes|pods|persistent)/.test(each))) {
+    for (const key of keys.filter((each) => /^(backup|damaged|restores|nodes|pods|persistent)/.test(each))) {
       state[key] = (await this.#cluster.api.call("GET", problemSources[key].path)).body.items;
     }
     return problemCatalog
@@ -317,6 +331,7 @@ export class BackupCluster implements AsyncDisposable {
     const jobs: Record<string, (nodeName: string, job: never, signal: AbortSignal) => Promise<unknown>> = {
       save: this.#save,
       restore: this.#fill,
+      "keep-damaged": async () => true,
       inspect: this.#inspect,
       "restore-host-path": this.#fillHostPath,
     };
@@ -396,5 +411,3 @@ export const testBackupTarget = (location: string) => ({ location, secretName: "
 /** Returns the locations of each volume's copies, by claim. */
 export const volumeCopyLocations = ({ status }: Backup): Record<string, readonly string[]> =>
   Object.fromEntries(status!.volumes!.map(({ claim, copies }) => [claim, copies.map(({ location }) => location)]));
-
-const failureOf = (error: unknown) => ({ error: errorMessage(error), reason: "Other" });

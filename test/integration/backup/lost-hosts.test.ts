@@ -70,6 +70,6 @@ test("a verification stops waiting for a silent repository host", async () => {
   loseHostAt("node:m2");
   await cluster.client.patch(backups, { name }, { spec: { verificationRequest: "1" } }, { type: "merge" });
   const { status } = await cluster.untilBackup(name, (each) => each.status!.verification);
-  expect(status!.verification!.error).toContain("the node m2 is not responding");
-  expect(status!.verification!.failedRepositories!.map(({ location }) => location)).toEqual(["node:m2", "node:m2"]);
+  expect(status!.verification!.uncheckedRepositories![0]!.error).toContain("the node m2 is not responding");
+  expect(status!.verification!.uncheckedRepositories!.map(({ location }) => location)).toEqual(["node:m2", "node:m2"]);
 });

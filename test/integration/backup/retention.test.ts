@@ -124,15 +124,20 @@ describe("a schedule that keeps one backup", () => {
   });
 });
 
-/** `pruned` records the snapshot IDs of each `restic forget`, and `checked` the label of each checked repository. */
+/** `pruned` records the snapshot IDs that were forgotten before each prune, and `checked` the label of each checked repository. */
 async function startBackupController() {
   const { engine, restic, store } = await createEngine(api);
   const pruned: (readonly string[])[] = [];
+  let forgotten: readonly string[] = [];
   const checked: string[] = [];
   const open: typeof restic.open = (repository) => ({
     ...restic.open(repository),
-    forget: async (ids) => void pruned.push(ids),
-    check: async () => void checked.push(repository.label),
+    forget: async (ids) => void (forgotten = ids),
+    prune: async () => void pruned.push(forgotten),
+    async check() {
+      checked.push(repository.label);
+      return { files: [], lacksBlobs: false };
+    },
   });
   const controller = new ControllerStepper(api, backupController, { backups: { ...engine, restic: { open } } });
   return { controller, store, pruned, checked };
@@ -302,9 +307,7 @@ describe("a verification", () => {
     await controller.settle();
     expect((await statusOf("b")).verification).toEqual({
       request: "now",
-      sequence: 1,
-      time: hoursAgo(0),
-      error: noSecret,
+      uncheckedRepositories: [{ location: bucket, name: "_cluster", error: noSecret }],
     });
   });
 

@@ -322,7 +322,9 @@ describe("a backup", () => {
     });
     await addVolumes("db");
     const { errors, keyMismatchError } = await run();
-    const mismatch = `the repository m1 in ${bucket} has a different key than in earlier backups, so someone has replaced it`;
+    const mismatch = expect.stringContaining(
+      `the repository m1 in ${bucket} has a different key than in earlier backups, so someone has replaced it`,
+    );
     expect({ errors, keyMismatchError }).toEqual(
       isGenuine
         ? { errors: [], keyMismatchError: undefined }

@@ -209,7 +209,15 @@ export function scriptProcess(): (signal: string) => void {
 export function apiServer(): Promise<TestServer> {
   return (scene.api ??= startServer().then(async (api) => {
     scene.cleanup.use(api);
-    const kinds = ["backups", "backupschedules", "backuprules", "restores", "volumemoves", "localvolumeinventories"];
+    const kinds = [
+      "backups",
+      "backupschedules",
+      "backuprules",
+      "damagedrepositories",
+      "restores",
+      "volumemoves",
+      "localvolumeinventories",
+    ];
     await Promise.all(kinds.map((plural) => establishCrd(api, `${plural}.kubun.dev`)));
     await api.call("POST", "/api/v1/namespaces/default/serviceaccounts", { metadata: { name: "default" } });
     return api;

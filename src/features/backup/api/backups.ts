@@ -1,7 +1,7 @@
 /** Backup types and pure helpers shared by controllers, kubelets, the CLI and the dashboard (decision 0099). */
 import { type HostPathTarget, localVolumeAnnotations, parseTime } from "#api/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
-import type { Repository, RepositoryAccess, ResticSnapshot } from "../restic/index.ts";
+import type { DamagedFile, Repository, RepositoryAccess, ResticSnapshot } from "../restic/index.ts";
 import type { Backup, RepositoryName, BackedUpVolume, SnapshotCopy } from "./kinds/backup.ts";
 import type { Restore } from "./kinds/restore.ts";
 
@@ -84,6 +84,14 @@ export const hasUnacknowledgedWarnings = ({ spec, status }: Restore): boolean =>
 export const isVerificationPending = ({ spec, status }: Backup): boolean =>
   spec.verificationRequest !== undefined && spec.verificationRequest !== status?.verification?.request;
 
+/** Returns the backup with the latest conclusive verification, among the backups of one location. */
+export function lastVerifiedOf(ofLocation: readonly Backup[]): Backup | undefined {
+  const sequenceOf = ({ status }: Backup) => status?.verification?.sequence ?? 0;
+  return ofLocation
+    .filter(({ status }) => status?.verification?.time)
+    .toSorted((a, b) => sequenceOf(b) - sequenceOf(a))[0];
+}
+
 /** One copy of one part of a backup. */
 export interface StoredSnapshot extends RepositoryName {
   readonly snapshotId: string;
@@ -98,14 +106,21 @@ export function snapshotCopiesByPart({ status }: Backup): readonly (readonly Sto
   ].filter((copies) => copies.length > 0);
 }
 
-/** Returns true if the last verification found a part with no intact copy. */
+/** Returns true if a check found a part with no intact copy. */
 export function isBackupDamaged(backup: Backup): boolean {
-  const { error, failedRepositories: failed } = backup.status?.verification ?? {};
-  if (!error) return false;
-  if (failed === undefined) return true;
+  const { verification, damagedCopies = [] } = backup.status ?? {};
+  if (verification?.error && verification.failedRepositories === undefined) return true;
   const hasFailed = (copy: StoredSnapshot) =>
-    failed.some(({ location, name }) => location === copy.location && name === copy.name);
+    damagedCopies.some(({ snapshotId }) => snapshotId === copy.snapshotId) ||
+    verification?.failedRepositories?.some(({ location, name }) => location === copy.location && name === copy.name);
   return snapshotCopiesByPart(backup).some((copies) => copies.every(hasFailed));
+}
+
+/** Returns what is known about whether the backup can be restored. An inconclusive attempt changes no earlier result. */
+export function verificationStateOf({ status }: Backup): "Passed" | "Failed" | "Unknown" | "None" {
+  if (status?.verification?.error || status?.damagedCopies?.length) return "Failed";
+  if (status?.verification === undefined) return "None";
+  return status.verification.time === undefined ? "Unknown" : "Passed";
 }
 
 export const isBackupCopyLost = ({ status }: Backup, { location, snapshotId }: SnapshotCopy): boolean =>
@@ -226,6 +241,12 @@ export interface RepositoryGrant {
   readonly access: RepositoryAccess;
 }
 
+/** Tells a kubelet to keep the damaged files of a repository that it hosts. */
+export interface KeepDamagedFilesJob extends Pick<RepositoryGrant, "directory" | "name"> {
+  readonly files: readonly DamagedFile[];
+  readonly action: "copy" | "move";
+}
+
 /** Tells a kubelet to back up volumes, captured at a single point in time, to each of the repositories. */
 export interface VolumeBackupJob {
   readonly volumes: readonly VolumeToBackUp[];
@@ -234,6 +255,8 @@ export interface VolumeBackupJob {
   /** Total time allowed for these hooks. */
   readonly hookBudgetMs: number;
   readonly repositories: readonly Repository[];
+  /** Rereads unchanged files too, because a repository has lost data. */
+  readonly readsAll?: boolean;
 }
 
 export interface VolumeToBackUp {

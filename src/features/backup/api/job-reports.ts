@@ -6,6 +6,8 @@ import { failureReasonSchema, resticBackupSummarySchema } from "../restic/index.
 const backupJobFailureSchema = v.object({
   error: v.string(),
   reason: failureReasonSchema,
+  /** Stands for the reason `Damaged`, which an older leader would reject. */
+  isDamaged: v.optional(v.boolean()),
 });
 export type BackupJobFailure = Infer<typeof backupJobFailureSchema>;
 

@@ -2,7 +2,14 @@ import * as v from "valibot";
 import type { PathInspection } from "#api/index.ts";
 import { completion, defineKubeletRoute } from "#api/kubelet/index.ts";
 import { opaqueObject, type Schema } from "#lib/base/schema/index.ts";
-import type { HostPathRestoreJob, PathQuery, RepositoryGrant, VolumeBackupJob, VolumeRestoreJob } from "./backups.ts";
+import type {
+  HostPathRestoreJob,
+  KeepDamagedFilesJob,
+  PathQuery,
+  RepositoryGrant,
+  VolumeBackupJob,
+  VolumeRestoreJob,
+} from "./backups.ts";
 import { hostPathRestoreOutcomeSchema, repositoryListingSchema, volumeBackupResultSchema } from "./job-reports.ts";
 
 const post = <Input extends object, Output>(path: string, input: Schema<Input>, output: Schema<Output>) =>
@@ -14,6 +21,7 @@ export const backupJobRoutes = {
   restore: post("/backups/restore", opaqueObject<VolumeRestoreJob>(), v.unknown()),
   inspect: post("/backups/inspect", opaqueObject<PathQuery>(), v.array(opaqueObject<PathInspection>())),
   restoreHostPath: post("/backups/restore-host-path", opaqueObject<HostPathRestoreJob>(), hostPathRestoreOutcomeSchema),
+  keepDamaged: post("/backups/keep-damaged", opaqueObject<KeepDamagedFilesJob>(), v.unknown()),
 };
 
 export const repositoryHostRoutes = {

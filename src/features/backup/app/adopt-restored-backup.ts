@@ -14,6 +14,7 @@ import {
   suspendedByRestoreAnnotation,
 } from "../api/backups.ts";
 import { type Backup, backups, backupSchedules, type BackupStatus } from "../api/kinds/backup.ts";
+import { damagedRepositories } from "../api/kinds/damaged-repository.ts";
 import { type Restore, restores } from "../api/kinds/restore.ts";
 import { pinnedNodeOf, repinPodSpec } from "../controllers/restore/repin.ts";
 
@@ -57,6 +58,12 @@ export async function adoptRestoredBackup(
       spec: { suspend: true, target: { location: locationOf(spec.target.location) } },
     };
     await client.patch(backupSchedules, { name: metadata.name }, patch, merge);
+  }
+  for (const { metadata, spec } of (await client.list(damagedRepositories, {})).items) {
+    const patch = {
+      spec: { location: locationOf(spec.location), target: { location: locationOf(spec.target.location) } },
+    };
+    await client.patch(damagedRepositories, { name: metadata.name }, patch, merge);
   }
   for (const each of (await client.list(backups, {})).items) {
     const name = { name: each.metadata.name };
@@ -127,6 +134,7 @@ function withLocations(status: BackupStatus, locationOf: (location: string) => s
     ...status,
     repositories: moved(status.repositories),
     lostCopies: moved(status.lostCopies),
+    ...(status.damagedCopies && { damagedCopies: moved(status.damagedCopies) }),
     uncheckedRepositories: [],
     state: moved(status.state),
     objects: moved(status.objects),

@@ -4,6 +4,7 @@ import { parseTime } from "#api/index.ts";
 import { raceTimeout, type World } from "#lib/base/index.ts";
 import { formatLabels, Registry } from "#lib/metrics/index.ts";
 import { backups, backupSchedules } from "../api/kinds/backup.ts";
+import { damagedRepositories } from "../api/kinds/damaged-repository.ts";
 import { summarizeBackupTargets } from "../problems/summary.ts";
 
 /** Without a quorum the list requests may hang, and must not block the other metrics. */
@@ -11,10 +12,12 @@ const listsMsMax = 1_000;
 
 export async function backupMetrics({ clock, log }: World, { client }: { readonly client: Client }): Promise<string> {
   const cached = { resourceVersion: "0", isShared: true };
-  const result = Promise.all([client.list(backups, cached), client.list(backupSchedules, cached)]).catch(
-    (error: unknown) => void log.debug("failed to list backups for metrics", { error }),
-  );
-  const [made, schedules] = (await raceTimeout(clock, listsMsMax, { result, late: undefined })) ?? [];
+  const result = Promise.all([
+    client.list(backups, cached),
+    client.list(backupSchedules, cached),
+    client.list(damagedRepositories, cached),
+  ]).catch((error: unknown) => void log.debug("failed to list backups for metrics", { error }));
+  const [made, schedules, damaged] = (await raceTimeout(clock, listsMsMax, { result, late: undefined })) ?? [];
   const locations = summarizeBackupTargets(
     { backups: made?.items ?? [], backupSchedules: schedules?.items ?? [] },
     clock.now(),
@@ -37,7 +40,9 @@ export async function backupMetrics({ clock, log }: World, { client }: { readonl
     const labels = formatLabels({ location: each.location });
     success.set(seconds(each.lastSuccessfulTime), labels);
     verified.set(seconds(each.lastVerificationTime), labels);
-    failed.set(Number(each.failed !== undefined || each.damaged !== undefined), labels);
+    const needsRepair =
+      damaged?.items.some(({ spec }) => spec.error && spec.target.location === each.location) === true;
+    failed.set(Number(needsRepair || each.failed !== undefined || each.damaged !== undefined), labels);
     lost.set(Number(each.lost.length > 0), labels);
     late.set(Number(each.late.length > 0), labels);
   }

@@ -55,6 +55,7 @@ async function createBackup(io: Io, options: Options): Promise<number> {
     );
   }
   io.error(describeSkippedSources(backup));
+  for (const repair of backup.status?.repairs ?? []) io.error(`Warning: ${oneLine(repair)}\n`);
   for (const error of errors) io.error(`error: ${oneLine(error)}\n`);
   return phase === "Completed" ? 0 : 1;
 }

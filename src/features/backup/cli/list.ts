@@ -10,6 +10,7 @@ import {
   backupStateOf,
   snapshotTagOf,
   backupTimeOf,
+  verificationStateOf,
 } from "../api/backups.ts";
 import { type Backup, backups, backupSchedules } from "../api/kinds/backup.ts";
 import { formatSchedules } from "./backups.ts";
@@ -55,10 +56,11 @@ async function listBackups(io: Io, options: Options): Promise<void> {
 }
 
 function verificationOf(backup: Backup): string {
-  const { time, error } = backup.status?.verification ?? {};
   if (isVerificationPending(backup)) return "running";
   if (backup.status?.uncheckedRepositories?.length) return "unreachable";
-  return time === undefined ? "no" : error ? "FAILED" : `${formatAge(time, Date.now())} ago`;
+  const state = verificationStateOf(backup);
+  if (state === "Passed") return `${formatAge(backup.status?.verification?.time, Date.now())} ago`;
+  return { None: "no", Unknown: "unknown", Failed: "FAILED" }[state];
 }
 
 /** Reads a repository without a cluster. */

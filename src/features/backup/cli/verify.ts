@@ -35,9 +35,15 @@ async function verifyBackup(io: Io, given: string | undefined, options: Options)
     isDone: (each) => !isVerificationPending(each),
   });
   if (backup === undefined) throw new UsageError(`the backup ${name} was deleted during verification`);
-  const { error } = backup.status!.verification!;
+  const { repairs = [], verification } = backup.status ?? {};
+  const { error, uncheckedRepositories: unchecked = [] } = verification ?? {};
+  const hasPassed = !error && unchecked.length === 0;
   if (isDataFormat(options.output)) io.out(formatData(backup, options.output));
-  else if (!error) io.out(`backup/${name} is intact: restic read and checked all data\n`);
+  else if (hasPassed) io.out(`backup/${name} is intact: restic read and checked all data\n`);
+
+  for (const warning of repairs) io.error(`Warning: ${oneLine(warning)}\n`);
   if (error) io.error(`error: verification of ${name} failed: ${oneLine(error)}\n`);
-  return error ? 1 : 0;
+  for (const reason of new Set(unchecked.map((each) => each.error)))
+    io.error(`error: verification of ${name} could not finish, and will be retried: ${oneLine(reason)}\n`);
+  return hasPassed ? 0 : 1;
 }

@@ -8,6 +8,7 @@ export const backupPermissions: readonly PolicyRule[] = [
   { apiGroups: ["kubun.dev"], resources: ["backups/status"], verbs: ["patch"] },
   { apiGroups: ["kubun.dev"], resources: ["backupschedules/status", "restores/status"], verbs: ["update"] },
   { apiGroups: ["kubun.dev"], resources: ["backuprules"], verbs: ["create", "delete", "list", "patch"] },
+  { apiGroups: ["kubun.dev"], resources: ["damagedrepositories"], verbs: ["create", "delete", "list", "update"] },
   { apiGroups: ["apps"], resources: ["daemonsets", "deployments", "statefulsets"], verbs: ["list", "update"] },
   { apiGroups: ["batch"], resources: ["cronjobs"], verbs: ["list", "update"] },
   { apiGroups: ["kubun.dev"], resources: ["clusterimages"], verbs: ["list"] },

@@ -54,8 +54,8 @@ const identifyMsMax = 5 * 60_000;
 export class RepositoryMismatchError extends Error {
   override readonly name = "RepositoryMismatchError";
 
-  constructor(name: RepositoryName) {
-    super(`${describeRepository(name)} has a different key than in earlier backups, so someone has replaced it`);
+  constructor(name: RepositoryName, cause = "someone has replaced it") {
+    super(`${describeRepository(name)} has a different key than in earlier backups, so ${cause}`);
   }
 }
 
@@ -73,8 +73,8 @@ interface OpenTarget {
 
 export class BackupRepositories implements Disposable {
   readonly generation: string;
+  readonly target: BackupTarget;
   readonly #context: BackupContext;
-  readonly #target: BackupTarget;
   readonly #deadlines = new DisposableStack();
   readonly #userPassword: string;
   readonly #credentials: Readonly<Record<string, string>>;
@@ -135,7 +135,7 @@ export class BackupRepositories implements Disposable {
     all: readonly Backup[],
   ) {
     this.#context = context;
-    this.#target = target;
+    this.target = target;
     this.#userPassword = userPassword;
     this.#credentials = credentials;
     this.generation = generationOfPassword(userPassword);
@@ -145,7 +145,7 @@ export class BackupRepositories implements Disposable {
   /** Rejects with RepositoryMismatchError if the repository's key does not match the pinned digest. */
   async onLeader(name: RepositoryName, access: RepositoryAccess): Promise<OpenRepository> {
     const { password } = await this.#identify(name);
-    return this.#openHere(name, access, password, backupTimeoutOf(this.#target, describeRepository(name)));
+    return this.#openHere(name, access, password, backupTimeoutOf(this.target, describeRepository(name)));
   }
 
   /** Returns what a kubelet needs to use a node's repository. Rejects like `onLeader`. */
@@ -211,7 +211,8 @@ export class BackupRepositories implements Disposable {
     const repository = await this.#openHere(name, "read", password);
     const keyDigest = await unless("WrongPassword", repository.keyDigest());
     if (keyDigest === undefined) {
-      if (snapshotIds.length > 0) throw new RepositoryMismatchError(name);
+      if (snapshotIds.length > 0)
+        throw new RepositoryMismatchError(name, "someone has replaced it, or a file in its keys directory is damaged");
       throw resticErrorOf(describeRepository(name), "wrong password or no key found");
     }
     const isGenuine = pin === undefined ? await holdsAny(repository, snapshotIds) : keyDigest === pin;
@@ -322,6 +323,12 @@ async function holdsAny(repository: OpenRepository, snapshotIds: readonly string
   return (await repository.snapshots()).some(({ id }) => snapshotIds.some((prefix) => id.startsWith(prefix)));
 }
 
+/** Reports whether the repository was on a node that has left the cluster. */
+export async function isHostRemoved({ client }: BackupContext, { location }: RepositoryName): Promise<boolean> {
+  const name = repositoryHostOf(location)?.nodeName;
+  return name !== undefined && !(await undefinedIfNotFound(client.get(resourceReferences.nodes, { name })));
+}
+
 /** A kubelet is unreachable. The request may succeed on retry. */
 export class NodeUnreachableError extends Error {
   override readonly name = "NodeUnreachableError";
@@ -347,7 +354,7 @@ export async function runKubeletJob<Job extends object, Result>(
 
   if (outcome === undefined) throw new NodeUnreachableError(`the node ${nodeName} closed the connection`);
   if ("result" in outcome) return validate(route.output, outcome.result, what);
-  throw new ResticError(outcome.reason, `on ${nodeName}, ${outcome.error}`);
+  throw new ResticError(outcome.isDamaged ? "Damaged" : outcome.reason, `on ${nodeName}, ${outcome.error}`);
 }
 
 /** Lists the files in a repository that a node hosts. Rejects if the response is malformed. */

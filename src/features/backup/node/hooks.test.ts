@@ -45,7 +45,12 @@ test.each([
 test("a repository is served for a minute after access is granted, and never outside its directory", () => {
   let nowMs = 0;
   const clock = { monotonicMs: () => nowMs };
-  const kept = new HostedRepositories({ clock, directory: "/kept", list: async () => ({ snapshotIds: [] }) });
+  const kept = new HostedRepositories({
+    keepDamaged: async () => undefined,
+    clock,
+    directory: "/kept",
+    list: async () => ({ snapshotIds: [] }),
+  });
   const grant = { token: "t".repeat(48), name: "m2", access: "append" } as const;
   for (const wrong of [{ name: ".." }, { name: "a/b" }, { token: "" }])
     expect(() => kept.grant({ ...grant, ...wrong })).toThrow("invalid");

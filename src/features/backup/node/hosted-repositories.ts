@@ -2,12 +2,13 @@
  * The repositories that this node hosts for other nodes. Each is served only while the leader keeps renewing a grant.
  */
 import type { Clock } from "#lib/base/index.ts";
-import type { RepositoryGrant, RepositoryListing } from "../api/backups.ts";
-import type { ListRepository, ServedRepository } from "../restic/index.ts";
+import type { KeepDamagedFilesJob, RepositoryGrant, RepositoryListing } from "../api/backups.ts";
+import type { KeepDamagedFiles, ListRepository, ServedRepository } from "../restic/index.ts";
 
 export interface HostedRepositoriesOptions {
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly list: ListRepository;
+  readonly keepDamaged: KeepDamagedFiles;
   /** Default parent directory of the repositories. A grant may specify another. */
   readonly directory: string;
 }
@@ -47,6 +48,10 @@ export class HostedRepositories {
     const path = this.#pathOf(location);
     const list = () => this.#options.list(path).finally(() => this.#listings.delete(path));
     return this.#listings.getOrInsertComputed(path, list);
+  }
+
+  keepDamaged({ files, action, ...location }: KeepDamagedFilesJob): Promise<void> {
+    return this.#options.keepDamaged(this.#pathOf(location), files, action);
   }
 
   #pathOf({ directory = this.#options.directory, name }: RepositoryLocation): string {

@@ -1,6 +1,6 @@
 /** The kubelet's backup extension. It backs up and restores volumes, and hosts other nodes' repositories. */
 import type { KubeletExtension } from "#node/kubelet/public.ts";
-import type { ListRepository, Restic, ServeRepository } from "../restic/index.ts";
+import type { KeepDamagedFiles, ListRepository, Restic, ServeRepository } from "../restic/index.ts";
 import { HostPathRestores, rejectWhileRestoring } from "./host-path-restores.ts";
 import { HostedRepositories } from "./hosted-repositories.ts";
 import { serveBackups } from "./routes.ts";
@@ -11,6 +11,7 @@ export interface BackupExtensionOptions {
   readonly restic: Restic;
   readonly serve: ServeRepository;
   readonly list: ListRepository;
+  readonly keepDamaged: KeepDamagedFiles;
   /** Directory that holds other nodes' repositories. */
   readonly repositoriesDir: string;
   /** Returns the host paths pending in a cluster restore, until their Restores have been created. */
@@ -18,7 +19,7 @@ export interface BackupExtensionOptions {
 }
 
 export function backupExtension(options: BackupExtensionOptions): KubeletExtension {
-  const { restic, serve, list, repositoriesDir, pendingHostPaths } = options;
+  const { restic, serve, list, keepDamaged, repositoriesDir, pendingHostPaths } = options;
   return {
     routes(kubelet, router) {
       const { host, directory: kubeletDir, paths } = kubelet;
@@ -26,7 +27,7 @@ export function backupExtension(options: BackupExtensionOptions): KubeletExtensi
       const backups = {
         serve,
         probe: (directory = repositoriesDir) => host.storage.findBrokenMounts([directory]),
-        kept: new HostedRepositories({ clock, list, directory: repositoriesDir }),
+        kept: new HostedRepositories({ clock, list, keepDamaged, directory: repositoriesDir }),
         hostPaths: new HostPathRestores({ host, paths, restic, kubeletDir }),
         volumes: new VolumeBackups({ ...kubelet, clock, restic, volumes: new PointInTimeVolumeCopies(kubelet) }),
       };

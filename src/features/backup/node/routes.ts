@@ -38,6 +38,11 @@ export function serveBackups(
   serveJob(backupJobRoutes.restore, (job, control) => volumes.restore(job, control).then(() => true));
   serveJob(backupJobRoutes.inspect, (query, { signal }) => hostPaths.inspect(query, signal));
   serveJob(backupJobRoutes.restoreHostPath, (job, { signal }) => hostPaths.restore(job, signal));
+  serveJob(backupJobRoutes.keepDamaged, async (job) => {
+    await probe(job.directory);
+    await kept.keepDamaged(job);
+    return true;
+  });
 
   router.serve(repositoryHostRoutes.grant, async (grant) => {
     await probe(grant.directory);

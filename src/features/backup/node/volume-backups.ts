@@ -110,7 +110,7 @@ export class VolumeBackups {
     await using sources = await this.#options.volumes.view(this.#originsOf(job), control.signal);
     if (sources === undefined) return undefined;
     const keys = directories.flatMap((directory) => job.repositories.map(({ label }) => `${directory} ${label}`));
-    const readsAll = !keys.every((key) => this.#provenReads.get(key));
+    const readsAll = job.readsAll === true || !keys.every((key) => this.#provenReads.get(key));
     for (const key of keys) this.#provenReads.delete(key);
     const snapshots = await this.#saveDirectories(job, { paths: sources.paths, readsAll }, control);
     if (!(await sources.isUnchanged())) return undefined;
@@ -153,7 +153,7 @@ export class VolumeBackups {
       const untilHookMs = hookBudgetMs === 0 ? 0 : Math.max(hookBudgetMs, hookMs + cleanupMsMin);
       for (const hook of after) hookErrors.push(...[await run(hook, untilHookMs)].filter((each) => each !== undefined));
     }
-    const snapshots = await this.#saveDirectories(job, { paths, readsAll: false }, control);
+    const snapshots = await this.#saveDirectories(job, { paths, readsAll: job.readsAll === true }, control);
     // Check again: a volume that was unmounted in the meantime would have been read as an empty directory.
     this.#originsOf(job);
     return { snapshots, hookErrors, hookMs };
@@ -188,7 +188,8 @@ export class VolumeBackups {
   }
 }
 
-export const backupJobFailureOf = (error: unknown): BackupJobFailure => ({
-  error: errorMessage(error),
-  reason: error instanceof ResticError ? error.reason : "Other",
-});
+export function backupJobFailureOf(cause: unknown): BackupJobFailure {
+  const error = errorMessage(cause);
+  const reason = cause instanceof ResticError ? cause.reason : "Other";
+  return reason === "Damaged" ? { error, reason: "Other", isDamaged: true } : { error, reason };
+}

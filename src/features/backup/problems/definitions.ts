@@ -39,8 +39,26 @@ export const backupProblemDefinitions = {
   },
   BackupVerificationFailed: {
     severity: "critical",
-    what: "The backup {name} in {location} is damaged or unreadable.",
-    remedy: 'Fix the cause and run "agent backup verify". If data is damaged, back up to another target immediately.',
+    what: "The backup {name} in {location} failed verification.",
+    remedy: 'Fix the cause and run "agent backup create". The cluster verifies the new backup automatically.',
+  },
+  BackupVerificationIncomplete: {
+    severity: "warning",
+    dependsOn: nodeDownCodes,
+    what: "The verification of the backup {name} in {location} could not finish. That is no evidence of damage.",
+    remedy: "Make the backup target reachable again. The cluster retries automatically.",
+  },
+  BackupRepositoryDamaged: {
+    severity: "critical",
+    what: "The repository {repository} in {location} is damaged. Any backup in it may be affected.",
+    remedy:
+      'Check its disk, and follow the message. A new backup repairs the repository, or fails. If you need files from it now, restore them first with "agent volume restore CLAIM --partial". If you no longer use the repository, run "agent delete damagedrepository {name}".',
+  },
+  BackupDataLost: {
+    severity: "warning",
+    what: "The repository {repository} in {location} has lost data that some backups need. It frees no space while they exist.",
+    remedy:
+      'Create a backup, which uploads the data again if it still exists. Delete the backups that remain affected with "agent backup delete NAME", or with "restic forget" if the cluster no longer lists them.',
   },
   BackupCopyLost: {
     severity: "critical",

@@ -31,8 +31,22 @@ export const backupProblemsKorean: Readonly<Record<keyof typeof backupProblemDef
     remedy: "하나를 검증하세요. 클러스터가 모든 데이터를 읽고 확인합니다. 일정이 있으면 매주 검증합니다.",
   },
   BackupVerificationFailed: {
-    what: "{location}의 {name} 백업이 손상되었거나 읽을 수 없습니다.",
-    remedy: '원인을 없애고 "agent backup verify"를 실행하세요. 데이터가 손상되었다면 즉시 다른 곳에 백업하세요.',
+    what: "{location}의 {name} 백업이 검증에 실패했습니다.",
+    remedy: '원인을 해결하고 "agent backup create"를 실행하세요. 클러스터가 새 백업을 자동으로 검증합니다.',
+  },
+  BackupVerificationIncomplete: {
+    what: "{location}의 {name} 백업 검증을 끝내지 못했습니다. 백업이 손상되었다는 뜻은 아닙니다.",
+    remedy: "백업 대상에 다시 연결할 수 있게 하세요. 클러스터가 자동으로 다시 시도합니다.",
+  },
+  BackupRepositoryDamaged: {
+    what: "{location}의 {repository} 저장소가 손상되었습니다. 이 저장소의 모든 백업이 영향을 받을 수 있습니다.",
+    remedy:
+      '디스크를 점검하고 메시지를 따르세요. 새 백업은 저장소를 복구하며, 복구할 수 없으면 실패합니다. 지금 파일이 필요하면 먼저 "agent volume restore CLAIM --partial"로 복원하세요. 더 이상 쓰지 않는 저장소라면 "agent delete damagedrepository {name}" 명령을 실행하세요.',
+  },
+  BackupDataLost: {
+    what: "{location}의 {repository} 저장소에서 일부 백업에 필요한 데이터가 유실되었습니다. 해당 백업이 남아 있는 동안에는 공간이 회수되지 않습니다.",
+    remedy:
+      '백업을 만드세요. 데이터가 아직 있으면 다시 업로드됩니다. 그래도 영향을 받는 백업은 "agent backup delete NAME"으로 삭제하고, 클러스터의 목록에 없으면 "restic forget"으로 삭제하세요.',
   },
   BackupCopyLost: {
     what: "{locations}에서 {name} 백업의 사본이 사라졌습니다. 영향을 받은 백업: {count}개.",

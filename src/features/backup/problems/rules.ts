@@ -15,6 +15,8 @@ import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 import {
   backupSecretNamespace,
   failoverAfterMs,
+  finishedBackups,
+  isBackupDamaged,
   hasUnacknowledgedWarnings,
   isBackupLost,
   isVerificationPending,
@@ -34,6 +36,7 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
   const { backups = [], backupSchedules = [], restores = [] } = state;
   if (state.backups === undefined || state.backupSchedules === undefined) return;
   const surveys = summarizeBackupTargets(state, nowMs);
+  yield* repositoryProblems(state);
   for (const survey of surveys) {
     const { location, newest, failed, damaged, late, lastVerificationTime } = survey;
     // A missing peer replaces the problems whose remedy is a new backup, because that has nowhere to go.
@@ -73,8 +76,14 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
         parameters,
       };
     }
-    const isVerifying = backups.some((each) => each.spec.target.location === location && isVerificationPending(each));
-    if (damaged && !damaged.status!.verification!.keyMismatchError) {
+    yield* inconclusiveVerificationProblems(survey);
+    const isVerifying =
+      survey.inconclusive !== undefined ||
+      backups.some((each) => each.spec.target.location === location && isVerificationPending(each));
+    const isReported = state.damagedRepositories?.some(
+      ({ spec }) => spec.error === damaged?.status?.verification?.error,
+    );
+    if (damaged && !isReported && !damaged.status!.verification!.keyMismatchError) {
       const { time: since, error: detail } = damaged.status!.verification!;
       yield {
         code: "BackupVerificationFailed",
@@ -122,6 +131,43 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
       detail: status.error,
     };
   }
+}
+
+function* repositoryProblems({ backups = [], damagedRepositories = [] }: BackupState): Iterable<BackupFinding> {
+  for (const { metadata, spec } of damagedRepositories) {
+    const { target, location, name: repository, error, incompleteSnapshots = [] } = spec;
+    const { object } = withDescribeCommand("DamagedRepository", metadata, "kubun.dev");
+    const common = {
+      object,
+      since: metadata.creationTimestamp,
+      parameters: { location, repository },
+      command: `agent backup create --to ${shellQuoteIfNeeded(target.location)}`,
+    };
+    const affected = new Set(
+      incompleteSnapshots.map(({ id, backupName }) => backupName || `snapshot ${id.slice(0, 8)}`),
+    );
+    const newest = finishedBackups(backups).find(
+      (each) => each.spec.target.location === target.location && each.status?.phase === "Completed",
+    );
+    const severity = newest !== undefined && isBackupDamaged(newest) ? "critical" : "warning";
+    if (error === undefined)
+      yield { code: "BackupDataLost", severity, ...common, detail: `affected: ${[...affected].join(", ")}` };
+    else yield { code: "BackupRepositoryDamaged", ...common, detail: error };
+  }
+}
+
+function* inconclusiveVerificationProblems({ location, inconclusive }: BackupTargetSummary): Iterable<BackupFinding> {
+  const [unchecked] = inconclusive?.status?.verification?.uncheckedRepositories ?? [];
+  if (inconclusive === undefined || unchecked === undefined) return;
+  const { object } = withDescribeCommand("Backup", inconclusive.metadata, "kubun.dev");
+  yield {
+    code: "BackupVerificationIncomplete",
+    object,
+    node: repositoryHostOf(unchecked.location)?.nodeName,
+    parameters: { location },
+    detail: unchecked.error,
+    command: `agent backup verify ${object.name}`,
+  };
 }
 
 /** Returns true if a schedule writes to the target, or no other target has a complete backup that is as recent. */

@@ -1,7 +1,14 @@
 /** Summarizes the state of the backups in each location. */
 import { parseTime } from "#api/index.ts";
 import { type BackupSource, findBackupSources, withoutSpecialFiles } from "../api/backup-sources.ts";
-import { finishedBackups, isBackupLost, isInFuture, backupTimeOf, backupsWithLostCopies } from "../api/backups.ts";
+import {
+  finishedBackups,
+  isBackupLost,
+  isInFuture,
+  lastVerifiedOf,
+  backupTimeOf,
+  backupsWithLostCopies,
+} from "../api/backups.ts";
 import type { Backup, BackupSchedule } from "../api/kinds/backup.ts";
 import type { BackupState } from "./state.ts";
 
@@ -13,6 +20,8 @@ export interface BackupTargetSummary {
   readonly failed: Backup | undefined;
   /** The most recently verified backup, if its verification failed. */
   readonly damaged: Backup | undefined;
+  /** The newest backup whose verification could not read every repository. */
+  readonly inconclusive: Backup | undefined;
   /** Backups with a lost copy that no later backup has replaced, newest first. */
   readonly lost: readonly Backup[];
   /** The backups with a repository that cannot be checked, newest first. */
@@ -34,12 +43,10 @@ export function summarizeBackupTargets(
     const isHere = ({ spec }: Backup | BackupSchedule) => spec.target.location === location;
     const ended = finishedBackups(backups.filter(isHere));
     const schedules = backupSchedules.filter(isHere);
-    const verified = ended
-      .filter(({ status }) => status!.verification)
-      .sort((a, b) => (b.status!.verification!.sequence ?? 0) - (a.status!.verification!.sequence ?? 0));
-    const isGood = ({ status }: Backup) => !status!.verification!.error;
+    const verified = lastVerifiedOf(ended);
+    const isGood = ({ status }: Backup) => !status?.verification?.error;
     const verifiedTimes = [
-      verified.find(isGood)?.status!.verification!.time,
+      lastVerifiedOf(ended.filter(isGood))?.status?.verification?.time,
       ...schedules.map(({ status }) => status?.lastVerificationTime),
     ];
     const success = ended.find(({ status }) => status!.phase === "Completed");
@@ -47,7 +54,8 @@ export function summarizeBackupTargets(
       location,
       newest: ended.find((each) => each.status!.phase !== "Failed" && !isBackupLost(each)),
       failed: ended[0] === success ? undefined : ended[0],
-      damaged: verified[0] === undefined || isGood(verified[0]) ? undefined : verified[0],
+      damaged: verified === undefined || isGood(verified) ? undefined : verified,
+      inconclusive: ended.find(({ status }) => status?.verification?.uncheckedRepositories?.length),
       lost: backupsWithLostCopies(ended),
       unchecked: ended.filter(({ status }) => status!.uncheckedRepositories?.length),
       datedInFuture: ended.filter((each) => isInFuture(backupTimeOf(each), nowMs)),

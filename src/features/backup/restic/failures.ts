@@ -2,6 +2,7 @@
  * Turns restic failures into actionable errors. Before restic 0.17 every failure exits with 1, so this matches stderr.
  * Pure.
  */
+import { mentionsDamage } from "./damage.ts";
 import { type FailureReason, ResticError } from "./types.ts";
 
 export const resticInstallHint =
@@ -17,7 +18,7 @@ const patterns: readonly (readonly [FailureReason, RegExp])[] = [
 const detailLengthMax = 500;
 
 export const resticFailureReason = (output: string): FailureReason =>
-  patterns.find(([, pattern]) => pattern.test(output))?.[0] ?? "Other";
+  patterns.find(([, pattern]) => pattern.test(output))?.[0] ?? (mentionsDamage(output) ? "Damaged" : "Other");
 
 /** `output` is restic's stderr. */
 export function resticErrorOf(label: string, output: string): ResticError {
@@ -37,6 +38,8 @@ function explanationOf(reason: FailureReason, output: string): string {
       const holder = /PID \d+ on \S+/.exec(output)?.[0] ?? "another process";
       return `is locked by ${holder}; if that process has exited, wait up to 30 minutes for the lock to expire, or run "restic unlock --remove-all"`;
     }
+    case "Damaged":
+      return `is damaged: ${detailOf(output)}`;
     default:
       if (output.includes("Host key verification failed"))
         return 'has an unknown host key; pass the output of "ssh-keyscan HOST" with --known-hosts';

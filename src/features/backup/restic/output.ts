@@ -30,6 +30,6 @@ export const failureReasonSchema = v.picklist([
   "Full",
   "Other",
 ]);
-export type FailureReason = Infer<typeof failureReasonSchema>;
+export type FailureReason = Infer<typeof failureReasonSchema> | "Damaged";
 
 export const masterKeySchema = v.object({ encrypt: v.string(), mac: v.object({ k: v.string(), r: v.string() }) });

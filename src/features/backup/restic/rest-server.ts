@@ -1,11 +1,12 @@
 /** Serves a directory over version 2 of restic's REST backend protocol. restic can also open the directory directly. */
 import { createHash, randomUUID } from "node:crypto";
+import { createReadStream } from "node:fs";
 import { link, open, readdir, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { Semaphore } from "#lib/base/index.ts";
-import { findDiskShortage, makeDirectory, syncDirectory } from "#lib/base/io.ts";
+import { findDiskShortage, makeDirectory, replaceFile, syncDirectory } from "#lib/base/io.ts";
 import { pathsOnRemoteFileSystems } from "#lib/linux/io.ts";
-import type { ListRepository, RepositoryAccess, ServedRepository, ServeRepository } from "./types.ts";
+import type { KeepDamagedFiles, ListRepository, RepositoryAccess, ServedRepository, ServeRepository } from "./types.ts";
 
 const listType = "application/vnd.x.restic.rest.v2";
 const types = ["data", "index", "keys", "locks", "snapshots"];
@@ -47,6 +48,29 @@ export const listRepository: ListRepository = (directory) =>
     const dataFileCount = (await filesOf("data")).length + (await filesOf("index")).length;
     return { snapshotIds: await filesOf("snapshots"), dataFileCount };
   });
+
+export const keepDamagedFiles: KeepDamagedFiles = (directory, files, action) =>
+  inTurn(directory, async () => {
+    for (const type of ["data", "index", "snapshots"]) {
+      const isNamed = (path: string) => files.some((file) => file.type === type && basename(path).startsWith(file.id));
+      for (const path of (await filesBelow(join(directory, type))).filter(isNamed)) {
+        if ((await digestOf(path)) === basename(path)) continue;
+
+        const kept = join(directory, "damaged", type);
+        await makeDirectory(kept);
+        await replaceFile(join(kept, basename(path)), createReadStream(path));
+        if (action === "copy") continue;
+        await rm(path);
+        await syncDirectory(dirname(path));
+      }
+    }
+  });
+
+async function digestOf(path: string): Promise<string> {
+  const hash = createHash("sha256");
+  for await (const chunk of createReadStream(path)) hash.update(chunk);
+  return hash.digest("hex");
+}
 
 const shareTurn = new Semaphore(1);
 

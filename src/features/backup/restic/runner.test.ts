@@ -23,7 +23,7 @@ const full = { stderr: "no space left on device" };
 const tagged = { host: "m1", tags: ["a=1", "b=2"] };
 const save = (restic: OpenRepository) => restic.saveDirectory("/data/volume", tagged);
 const restore = (restic: OpenRepository) => restic.restore("abc", "/data/volume");
-const prune = (restic: OpenRepository) => restic.forget([]);
+const prune = (restic: OpenRepository) => restic.prune();
 async function* lines() {
   yield Buffer.from("one");
   yield Buffer.from("two");
@@ -129,7 +129,7 @@ test.each<[string, (restic: OpenRepository) => Promise<unknown>, Reply[]]>([
     async (restic) => (await Array.fromAsync(restic.dump("abc", "objects"))).join(),
     [{ stdout: "text" }],
   ],
-  ["forgets and prunes", (restic) => restic.forget(["abc", "def"]), []],
+  ["forgets and prunes", (restic) => restic.forget(["abc", "def"]).then(() => restic.prune()), []],
   ["prunes a full repository without repacking", prune, [full]],
   ["does not repeat a prune that fails otherwise", prune, [{ stderr: "timeout" }]],
   ["reads all data in a check", (restic) => restic.check(), []],

@@ -9,6 +9,7 @@ import { decodeJson } from "#lib/base/schema/index.ts";
 import { pathsOnRemoteFileSystems, removeTreeSync } from "#lib/linux/io.ts";
 import type { Sandbox, SandboxPath } from "#lib/linux/index.ts";
 import { findDiskShortage, makeDirectorySync } from "#lib/base/io.ts";
+import { damagedFilesIn, parseFailedCheck } from "./damage.ts";
 import { resticErrorOf, resticInstallHint, resticFailureReason } from "./failures.ts";
 import { resticInvocationOf } from "./invocation.ts";
 import { type NodeProxy, type NodeRoute, openNodeProxy } from "./node-proxy.ts";
@@ -16,6 +17,7 @@ import { masterKeySchema, resticSnapshotSchema } from "./output.ts";
 import { backendPathsOf } from "./sandbox-paths.ts";
 import { watchForStall, watchFreeSpace } from "./stall.ts";
 import {
+  type CheckResult,
   type NodeEndpoint,
   type OpenRepository,
   type Repository,
@@ -48,10 +50,17 @@ interface Run {
   readonly directory?: SandboxPath;
   readonly input?: () => AsyncIterable<Uint8Array>;
   readonly newPassword?: string;
+  /** Reads only the repository, because an intact copy in the cache would hide damage. */
+  readonly skipsCache?: boolean;
+  /** Receives each piece of stderr, and returns true to stop restic. */
+  readonly onStderr?: (text: string) => boolean;
 }
 
 const lineLengthMax = 2 ** 20;
 const errorLengthMax = 16 * 1024;
+const diagnosisLengthMax = 16 * 2 ** 20;
+/** restic copies the packs that it repairs to the local disk. */
+const packsPerRepair = 8;
 const listBytesMax = 64 * 2 ** 20;
 /** Time after SIGINT for restic to remove its lock. */
 const stopMs = 5_000;
@@ -127,12 +136,16 @@ class ResticRepository implements OpenRepository {
   }
 
   dump(snapshotId: string, name: string): AsyncIterable<Uint8Array> {
-    return this.#run({ args: ["dump", "--quiet", "--no-lock", "--", snapshotId, `/${name}`] });
+    return this.#run({ args: ["dump", "--quiet", "--no-lock", "--", snapshotId, `/${name}`], skipsCache: true });
   }
 
   async forget(snapshotIds: readonly string[]): Promise<void> {
+    if (snapshotIds.length > 0)
+      await this.#unlocking(() => this.#text({ args: ["forget", "--quiet", "--", ...snapshotIds] }));
+  }
+
+  async prune(): Promise<void> {
     const run = (...args: string[]) => this.#unlocking(() => this.#text({ args }));
-    if (snapshotIds.length > 0) await run("forget", "--quiet", "--", ...snapshotIds);
     try {
       await run("prune", "--quiet");
     } catch (error) {
@@ -142,8 +155,56 @@ class ResticRepository implements OpenRepository {
     }
   }
 
-  async check(): Promise<void> {
-    await this.#text({ args: ["check", "--quiet", "--no-lock", "--read-data"] });
+  async check(): Promise<CheckResult> {
+    const failure = await this.#diagnose({ args: ["check", "--quiet", "--no-lock", "--read-data"] });
+    if (failure === undefined) return { files: [], lacksBlobs: false };
+
+    const result = parseFailedCheck(failure.output);
+    if (result === undefined) throw failure.error;
+    return result;
+  }
+
+  async isComplete(snapshotId: string): Promise<boolean> {
+    const failure = await this.#diagnose({ args: ["stats", "--no-lock", "--mode=raw-data", "--", snapshotId] });
+    if (failure !== undefined && failure.error.reason !== "Damaged") throw failure.error;
+    return failure === undefined;
+  }
+
+  async repairIndex(): Promise<void> {
+    const args = (await this.canRepairPacks()) ? ["repair", "index"] : ["rebuild-index"];
+    await this.#unlocking(() => this.#text({ args, skipsCache: true }));
+  }
+
+  async canRepairPacks(): Promise<boolean> {
+    return !/^restic 0\.1[4-6]\./.test(await this.#text({ args: ["version"] }));
+  }
+
+  async repairPacks(packIds: readonly string[]): Promise<void> {
+    for (let start = 0; start < packIds.length; start += packsPerRepair) {
+      const args = ["repair", "packs", "--", ...packIds.slice(start, start + packsPerRepair)];
+      await this.#unlocking(() => this.#text({ args, skipsCache: true }));
+    }
+  }
+
+  readPack(packId: string): AsyncIterable<Uint8Array> {
+    return this.#run({ args: ["cat", "pack", "--quiet", "--no-lock", "--", packId], skipsCache: true });
+  }
+
+  /** Returns the error and the stderr of a failed run, or undefined if it succeeds. */
+  async #diagnose(run: Run): Promise<{ readonly error: ResticError; readonly output: string } | undefined> {
+    let output = "";
+    const onStderr = (text: string): boolean => {
+      if (output.length < diagnosisLengthMax) output += text;
+      // Version 0.14 retries each read from a pack for a minute, although it has just found the pack to be missing.
+      return text.includes("retrying after") && damagedFilesIn(output).length > 0;
+    };
+    try {
+      await this.#text({ ...run, onStderr });
+      return undefined;
+    } catch (error) {
+      if (error instanceof ResticError) return { error, output };
+      throw error;
+    }
   }
 
   async #save(run: Run, { host, tags, readsAll, onProgress }: ResticBackupOptions): Promise<ResticBackupSummary> {
@@ -230,7 +291,7 @@ class ResticRepository implements OpenRepository {
       stop();
     };
     if (findShortage) stack.defer(watchFreeSpace(findShortage, onFull));
-    const stderrText = readStderr(child.stderr, stop);
+    const stderrText = readStderr(child.stderr, stop, run.onStderr);
     const feeding = Promise.allSettled([run.input && feed(child, run.input())]);
     yield* child.stdout;
     const [code, output, [fed]] = await Promise.all([child.exited, stderrText, feeding]);
@@ -307,7 +368,8 @@ class ResticRepository implements OpenRepository {
     // During a restore, restic can write only to the destination directory.
     const isUnpacking = directory?.access === "writeUntrusted";
     const cacheDirectory = join(this.#options.directory, "cache");
-    const cacheFlags = isUnpacking ? ["--no-cache"] : [`--cache-dir=${cacheDirectory}`, "--cleanup-cache"];
+    const cacheFlags =
+      isUnpacking || run.skipsCache ? ["--no-cache"] : [`--cache-dir=${cacheDirectory}`, "--cleanup-cache"];
     const paths: SandboxPath[] = [
       ...backendPathsOf(url, env),
       ...[realpathSync(binary), ...helpersOf(url)].map((path) => ({ path, access: "system" as const })),
@@ -342,15 +404,20 @@ function helpersOf(url: string): readonly string[] {
 }
 
 /** Returns the tail of stderr. Calls `giveUp` if the target is full, because restic would retry in vain for minutes. */
-async function readStderr(stream: ReadableStream<Uint8Array>, giveUp: () => void): Promise<string> {
+async function readStderr(
+  stream: ReadableStream<Uint8Array>,
+  giveUp: () => void,
+  onStderr: Run["onStderr"],
+): Promise<string> {
   const decoder = new TextDecoder();
   let text = "";
   let isFull = false;
   for await (const chunk of stream) {
     if (isFull) continue;
-    text = (text + decoder.decode(chunk, { stream: true })).slice(-errorLengthMax);
+    const piece = decoder.decode(chunk, { stream: true });
+    text = (text + piece).slice(-errorLengthMax);
     isFull = resticFailureReason(text) === "Full";
-    if (isFull) giveUp();
+    if (isFull || onStderr?.(piece)) giveUp();
   }
   return text;
 }

@@ -55,10 +55,36 @@ export interface OpenRepository {
   /** Restores into the existing directory `path`. The snapshot must come from `saveDirectory` with the same base name. */
   restore(snapshotId: string, path: string): Promise<void>;
   dump(snapshotId: string, name: string): AsyncIterable<Uint8Array>;
-  /** Deletes the given snapshots, if any, and then prunes unreferenced data. */
+  /** Deletes snapshots, but not their data. */
   forget(snapshotIds: readonly string[]): Promise<void>;
-  /** Reads and checks all data. */
-  check(): Promise<void>;
+  /** Deletes the data that no snapshot references. */
+  prune(): Promise<void>;
+  /** Reads all data. Rejects if that proves neither health nor damage. One damaged file may hide others. */
+  check(): Promise<CheckResult>;
+  /** Reports whether the index has every blob of the snapshot. Reads no file contents. */
+  isComplete(snapshotId: string): Promise<boolean>;
+  /** Makes the index match the packs that exist. */
+  repairIndex(): Promise<void>;
+  /** Reports whether the installed restic has `repairPacks` and `readPack`, which need version 0.17. */
+  canRepairPacks(): Promise<boolean>;
+  /** Moves the intact blobs of these packs to new packs, and deletes the old packs. */
+  repairPacks(packIds: readonly string[]): Promise<void>;
+  /** Returns the bytes of a pack, even if it is damaged. */
+  readPack(packId: string): AsyncIterable<Uint8Array>;
+}
+
+export interface CheckResult {
+  readonly files: readonly DamagedFile[];
+  /** Some snapshot references blobs that are not in the index. */
+  readonly lacksBlobs: boolean;
+}
+
+export interface DamagedFile {
+  /** The directory in the repository. Packs are in `data`. */
+  readonly type: "data" | "index" | "snapshots";
+  /** The file's name, or a prefix of it. */
+  readonly id: string;
+  readonly isMissing?: boolean;
 }
 
 export interface ResticBackupOptions {
@@ -88,6 +114,13 @@ export type ServeRepository = (request: Request, path: string, repository: Serve
 export type ListRepository = (
   directory: string,
 ) => Promise<{ readonly snapshotIds: readonly string[]; readonly dataFileCount?: number }>;
+
+/** Copies or moves files to the repository's `damaged` directory. Skips any file whose content matches its name. */
+export type KeepDamagedFiles = (
+  directory: string,
+  files: readonly DamagedFile[],
+  action: "copy" | "move",
+) => Promise<void>;
 
 export class ResticError extends Error {
   override readonly name = "ResticError";

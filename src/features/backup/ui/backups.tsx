@@ -7,6 +7,7 @@ import {
   Card,
   type Column,
   CopyableCommand,
+  Notice,
   ObjectLink,
   Page,
   StatusBadge,
@@ -21,8 +22,10 @@ import {
   backupSequenceOf,
   backupStateOf,
   backupTimeOf,
+  verificationStateOf,
 } from "../api/backups.ts";
 import type { Backup, BackupSchedule } from "../api/kinds/backup.ts";
+import type { DamagedRepository } from "../api/kinds/damaged-repository.ts";
 import { backupProblemSources } from "../problems/state.ts";
 
 const tones = {
@@ -39,10 +42,16 @@ const tones = {
 export function Backups() {
   const backups = useList<Backup>(backupProblemSources.backups.path);
   const schedules = useList<BackupSchedule>(backupProblemSources.backupSchedules.path);
+  const damaged = useList<DamagedRepository>(backupProblemSources.damagedRepositories.path);
   const scheduleColumns = useMemo(columnsOfSchedules, []);
   const backupColumns = useMemo(columnsOfBackups, []);
   return (
     <Page title={t.backups}>
+      {damaged.items.map(({ metadata, spec }) => (
+        <Notice key={metadata.uid} tone="bad">
+          {(spec.error ? t.repositoryDamaged : t.repositoryLostData)(spec.name, spec.location)}
+        </Notice>
+      ))}
       <Card title={t.backupSchedules}>
         <Table
           label={t.backupSchedules}
@@ -149,12 +158,12 @@ const columnsOfBackups = (): readonly Column<Backup>[] => [
     title: t.verified,
     width: 110,
     value: ({ status }) => status?.verification?.time,
-    cell: ({ status }) =>
-      status?.verification?.error ? (
-        <StatusBadge tone="bad">{t.backupStates.Failed}</StatusBadge>
-      ) : (
-        <Age time={status?.verification?.time} />
-      ),
+    cell: (backup) => {
+      const state = verificationStateOf(backup);
+      if (state === "Failed") return <StatusBadge tone="bad">{t.backupStates.Failed}</StatusBadge>;
+      if (state === "Unknown") return <StatusBadge tone="idle">{t.verificationUnknown}</StatusBadge>;
+      return <Age time={backup.status?.verification?.time} />;
+    },
   },
   locationColumn(),
 ];

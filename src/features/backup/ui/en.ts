@@ -23,6 +23,11 @@ export const backupEnglish = {
   backUpText: "Pods that write to a local volume may be paused briefly.",
   verify: "Verify",
   verified: "Verified",
+  verificationUnknown: "Unknown",
+  repositoryDamaged: (name: string, location: string) =>
+    `The repository ${name} in ${location} is damaged. The next backup repairs it, or fails and says what to do.`,
+  repositoryLostData: (name: string, location: string) =>
+    `The repository ${name} in ${location} has lost data. The backups that need it are marked as failed.`,
   verifyPrompt: (name: string) => `Verify ${name}?`,
   verifyText: "The cluster reads and checks all data in this backup's repositories.",
 };

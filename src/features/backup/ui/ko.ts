@@ -25,6 +25,11 @@ export const backupKorean: typeof backupEnglish = {
   backUpText: "로컬 볼륨에 쓰는 파드가 잠시 멈출 수 있습니다.",
   verify: "검증",
   verified: "검증됨",
+  verificationUnknown: "알 수 없음",
+  repositoryDamaged: (name: string, location: string) =>
+    `${location}의 ${name} 저장소가 손상되었습니다. 다음 백업이 저장소를 복구하며, 복구할 수 없으면 실패하고 해결 방법을 알려 줍니다.`,
+  repositoryLostData: (name: string, location: string) =>
+    `${location}의 ${name} 저장소에서 데이터가 유실되었습니다. 이 데이터가 필요한 백업은 실패로 표시됩니다.`,
   verifyPrompt: (name: string) => `${name} 백업을 검증할까요?`,
   verifyText: "클러스터가 이 백업의 저장소에 있는 모든 데이터를 읽고 확인합니다.",
 };

@@ -76,12 +76,19 @@ export interface BackupStatus {
     readonly request: string;
     /** Orders the verifications within a location. */
     readonly sequence?: number;
-    readonly time: string;
+    /** When the last conclusive attempt ended. */
+    readonly time?: string;
     readonly error?: string | undefined;
     readonly keyMismatchError?: string | undefined;
     /** Repositories that failed verification. Copies elsewhere are intact. Absent if no repository was checked. */
     readonly failedRepositories?: readonly RepositoryName[] | undefined;
+    /** Repositories that the last attempt could not read. The verification is retried until there are none. */
+    readonly uncheckedRepositories?: readonly UncheckedRepository[];
   };
+  /** Copies that reference data that their repositories have lost. Derived from the DamagedRepositories. */
+  readonly damagedCopies?: readonly SnapshotCopy[];
+  /** The repairs that this backup or its verification last made to a repository. */
+  readonly repairs?: readonly string[];
   /** Copies that are missing from their repositories. A copy that reappears is removed from this list. */
   readonly lostCopies?: readonly SnapshotCopy[];
   /**
@@ -90,7 +97,7 @@ export interface BackupStatus {
    */
   readonly lostAtSequence?: number;
   /** Repositories whose copies currently cannot be checked. */
-  readonly uncheckedRepositories?: readonly (RepositoryName & { readonly error: string })[];
+  readonly uncheckedRepositories?: readonly UncheckedRepository[];
   readonly discardError?: string;
 }
 
@@ -102,6 +109,10 @@ export interface RepositoryName {
   readonly location: string;
   /** Name of the node that writes to the repository, or `clusterRepository`. */
   readonly name: string;
+}
+
+export interface UncheckedRepository extends RepositoryName {
+  readonly error: string;
 }
 
 export interface PinnedRepository extends RepositoryName {
@@ -195,8 +206,11 @@ const limit = (description: string, value: number): JSONSchemaProps => ({
   maximum: backupLimitSecondsMax,
 });
 const copies = arrayProperty(objectProperty({ location: stringProperty, snapshotId: stringProperty }));
+const uncheckedRepositories = arrayProperty(
+  objectProperty({ location: stringProperty, name: stringProperty, error: stringProperty }),
+);
 
-const target = objectProperty(
+export const backupTargetProperty = objectProperty(
   {
     location: {
       ...describedStringProperty(
@@ -234,7 +248,7 @@ export const { reference: backups, definition: backupDefinition } = defineBundle
   ],
   spec: objectProperty(
     {
-      target,
+      target: backupTargetProperty,
       scheduleName: describedStringProperty(
         "The schedule that created the backup, and whose retention policy deletes it.",
       ),
@@ -293,12 +307,13 @@ export const { reference: backups, definition: backupDefinition } = defineBundle
       error: stringProperty,
       keyMismatchError: stringProperty,
       failedRepositories: arrayProperty(objectProperty({ location: stringProperty, name: stringProperty })),
+      uncheckedRepositories,
     }),
+    damagedCopies: copies,
+    repairs: arrayProperty(stringProperty),
     lostCopies: copies,
     lostAtSequence: countProperty,
-    uncheckedRepositories: arrayProperty(
-      objectProperty({ location: stringProperty, name: stringProperty, error: stringProperty }),
-    ),
+    uncheckedRepositories,
     discardError: stringProperty,
   }),
 });
@@ -319,7 +334,7 @@ export const { reference: backupSchedules, definition: backupScheduleDefinition 
       schedule: describedStringProperty(
         "When to back up, in CronJob syntax (UTC). The first backup starts immediately.",
       ),
-      target,
+      target: backupTargetProperty,
       keep: {
         ...objectProperty({
           last: setting("Number of most recent backups to keep.", 3, 1),

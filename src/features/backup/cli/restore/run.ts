@@ -40,7 +40,7 @@ export async function chooseBackup(
   );
   if (other === undefined) return newest;
   throw new UsageError(
-    `the newest backup, ${describeBackup(newest)}, failed verification: ${oneLine(newest.status!.verification!.error!)}\n` +
+    `the newest backup, ${describeBackup(newest)}, failed verification: ${oneLine(newest.status?.verification?.error ?? "its repository has lost data")}\n` +
       `Pass its name to try it anyway, or use the previous backup: ${describeBackup(other)}.`,
   );
 }

@@ -15,6 +15,8 @@ import { type BackupSource, claimOfVolume } from "../../api/backup-sources.ts";
 import {
   clusterRepository,
   earlyStateTag,
+  isRestoreFinished,
+  lastVerifiedOf,
   repositoryHostOf,
   savedPathAnnotation,
   type VolumeBackupJob,
@@ -42,9 +44,15 @@ import type { OpenRepository, Repository, ResticBackupSummary, ResticBackupOptio
 import { backupCopyCheckStatusOf } from "../copy-check/plan.ts";
 import { backupTimeoutOf, withDeadline, withSignals } from "../deadline.ts";
 import type { BackupContext, SkippedImage } from "../engine.ts";
-import { describeRepository, BackupRepositories, runKubeletJob, RepositoryMismatchError } from "../repositories.ts";
+import {
+  describeRepository,
+  BackupRepositories,
+  hasResticReason,
+  runKubeletJob,
+  RepositoryMismatchError,
+} from "../repositories.ts";
 import type { RepositoryHostMonitor } from "../repository-host-monitor.ts";
-import { patchBackupStatus, uidTagOf } from "../status.ts";
+import { patchBackupStatus, requestVerification, uidTagOf } from "../status.ts";
 import { UnreachableNodes } from "../unreachable-nodes.ts";
 import { exportObjects } from "./export-objects.ts";
 import { inspectPaths } from "./inspect-paths.ts";
@@ -62,6 +70,7 @@ import {
   type BackupSourceGroup,
   volumeToBackUp,
 } from "./plan.ts";
+import { RepositoryHealth, reviewDamagedRepositories, startOverRemedy } from "./repository-health.ts";
 
 const nodeConcurrency = 8;
 /** How long to wait for the other parts before saving the store early. */
@@ -88,6 +97,12 @@ export class BackupRun {
   readonly #prepared = new Map<string, Promise<void>>();
   readonly #unreachableNodes: UnreachableNodes;
   readonly #recordingLoss = new Semaphore(1);
+  /** The repositories in which restic has met damage during this attempt, by `repositoryKeyOf`. */
+  readonly #suspects = new Map<string, RepositoryName>();
+  /** The names of the repositories that have lost data, which this backup must upload again. */
+  readonly #lacksData = new Set<string>();
+  readonly #repairs: string[] = [];
+  readonly #onRepair = (description: string) => void this.#repairs.push(description);
   #substitution: string | undefined;
   #sizeBytes = 0;
   #addedBytes = 0;
@@ -189,7 +204,42 @@ export class BackupRun {
 
     const state = await this.#saveState(repositories, cluster, { ...parts, ...this.#outcome() }, []);
     signal.throwIfAborted();
+    await this.#followUpDamage(repositories);
     return { ...parts, state, ...this.#outcome(), ...(state.length === 0 && { phase: "Failed" }) };
+  }
+
+  /** Checks the repositories in which this backup has met damage, and those that it may have healed. */
+  async #followUpDamage(repositories: BackupRepositories): Promise<void> {
+    const context = this.#context;
+    for (const name of this.#suspects.values())
+      await new RepositoryHealth(context, repositories, name).investigate({ onRepair: this.#onRepair });
+    await reviewDamagedRepositories(context, repositories.target.location, (health) => health.refresh());
+
+    // Only another verification can supersede a failed one.
+    const hasFailed = lastVerifiedOf(this.#earlier)?.status?.verification?.error !== undefined;
+    if (hasFailed && this.#errors.size === 0) await requestVerification(context, this.#backup);
+  }
+
+  /** Rejects if the repository has damage that cannot be repaired, because restic would reuse the damaged data. */
+  async #repairIfDamaged(repositories: BackupRepositories, name: RepositoryName): Promise<void> {
+    const health = new RepositoryHealth(this.#context, repositories, name);
+    const recorded = await health.recorded();
+    if (recorded === undefined) return;
+    this.#lacksData.add(name.name);
+    if (recorded.spec.error === undefined) return;
+
+    // A restore may still need the intact blobs of a damaged pack.
+    const mayDropPacks = (await this.#context.client.list(restores, {})).items.every(isRestoreFinished);
+    const label = describeRepository(name);
+    this.#progress.set(label, "repairing");
+    const { error } = await health
+      .check({ mayDropPacks, onRepair: this.#onRepair })
+      .finally(() => this.#progress.delete(label));
+    if (error !== undefined) throw new Error(error);
+  }
+
+  #suspect(name: RepositoryName): void {
+    this.#suspects.set(repositoryKeyOf(name), name);
   }
 
   /**
@@ -248,6 +298,7 @@ export class BackupRun {
           : [...all.slice(0, errorsMax), `There are ${all.length - errorsMax} more errors.`],
       repositories: [...this.#touched.values()],
       ...(this.#substitution && { keyMismatchError: this.#substitution }),
+      ...(this.#repairs.length > 0 && { repairs: this.#repairs.slice(0, errorsMax) }),
       volumes: this.#volumes.toSorted((a, b) => a.claim.localeCompare(b.claim) || a.name.localeCompare(b.name)),
       skipped: this.#skipped.toSorted((a, b) => a.source.localeCompare(b.source)).slice(0, skippedMax),
       sizeBytes: this.#sizeBytes,
@@ -296,7 +347,11 @@ export class BackupRun {
         );
         this.#touched.set(repositoryKeyOf(name), { ...name, keyDigest });
         await this.#writeRepositories();
-      } catch (error) {
+        await this.#repairIfDamaged(repositories, name);
+      } catch (cause) {
+        const error = hasResticReason(cause, "Damaged")
+          ? new Error(`${errorMessage(cause)}. ${startOverRemedy(repositories, name)}`, { cause })
+          : cause;
         if (error instanceof RepositoryMismatchError) this.#substitution ??= error.message;
         this.#errors.add(errorMessage(error));
         throw error;
@@ -364,7 +419,12 @@ export class BackupRun {
       const tags = [...this.#tags(), `part=${part}`, `location=${name.location}`];
       await this.#prepare(repositories, name);
       const repository = await this.#retry(name, () => repositories.onLeader(name, "append"));
-      return save(repository, { host: "kubun", tags });
+      try {
+        return await save(repository, { host: "kubun", tags, readsAll: this.#lacksData.has(name.name) });
+      } catch (error) {
+        if (hasResticReason(error, "Damaged")) this.#suspect(name);
+        throw error;
+      }
     };
     this.#progress.set(part, `saving to ${names.map(({ location }) => location).join(" and ")}`);
     // Write the copies concurrently, so that a stalled repository host does not block the others.
@@ -506,6 +566,7 @@ export class BackupRun {
       podUids: group.pods.flatMap(({ metadata, status }) => (status?.phase === "Running" ? [metadata.uid] : [])),
       hookBudgetMs,
       repositories: granted.map(({ repository }) => repository),
+      ...(this.#lacksData.has(nodeName) && { readsAll: true }),
     };
     const onProgress = (text: string) => this.#progress.set(titles, text.slice(0, errorLengthMax));
     const save = () => runKubeletJob(context, { nodeName, route: backupJobRoutes.save, input: job }, onProgress);
@@ -522,8 +583,10 @@ export class BackupRun {
       let sizeBytes = 0;
       for (const [position, { location }] of granted.entries()) {
         const saved = snapshots[index]![position]!;
-        if ("error" in saved) this.#errors.add(`${source.id} was not saved: on ${nodeName}, ${saved.error}`);
-        else {
+        if ("error" in saved) {
+          this.#errors.add(`${source.id} was not saved: on ${nodeName}, ${saved.error}`);
+          if (saved.isDamaged) this.#suspect({ location, name: nodeName });
+        } else {
           this.#count(saved, copies);
           copies.push({ location, snapshotId: saved.snapshotId });
           ({ sizeBytes } = saved);

@@ -18,6 +18,8 @@ import { patchBackupStatus } from "../status.ts";
  */
 const attemptsMax = 8;
 const discardRetryMs = 60_000;
+/** An inconclusive verification is retried after a quarter of the time for which it has been failing. */
+const verificationRetryMs = { min: 10_000, max: 3_600_000 };
 
 /** Poll interval while a backup waits for a credential rotation. */
 const heldMs = 2_000;
@@ -36,37 +38,67 @@ export const backupController: ControllerDescriptor<BackupOptions> = {
       recorder.event(backup, { type: "Warning", reason, message });
     /** Monotonic time of the next deletion attempt, by location. */
     const discardPausedUntil = new Map<string, number>();
+    /** When verifications became inconclusive, and when to retry, on the monotonic clock and by location. */
+    const retries = new Map<string, { readonly sinceMs: number; dueMs: number }>();
 
     async function make(backup: Backup, others: readonly Backup[], sequence: number): Promise<void> {
       const { BackupRun } = await import("./backup-run.ts");
-      const status =
+      const status: BackupStatus =
         (backup.status?.attempts ?? 0) >= attemptsMax
           ? {
-              phase: "Failed" as const,
+              phase: "Failed",
               errors: [`the backup was interrupted ${attemptsMax} times`],
               completionTime: formatTime(world.clock.now()),
             }
           : await runs.run(backup, (signal) => new BackupRun(contextOf(signal), backup, others).run(sequence));
       await patchBackupStatus(client, backup, { ...status, message: null });
       if (status.phase !== "Completed") warn(backup, "BackupFailed", status.errors![0]!);
+      for (const repair of status.repairs ?? []) warn(backup, "BackupRepositoryRepaired", repair);
     }
 
-    async function verify(backup: Backup, sequence: number): Promise<void> {
-      const { verifyBackup } = await import("./maintenance.ts");
-      const result = await runs.run(backup, (signal) =>
-        verifyBackup(contextOf(signal), backup).catch((cause: unknown) => {
-          signal.throwIfAborted();
-          return { error: errorMessage(cause), keyMismatchError: null, failedRepositories: null };
-        }),
-      );
-      const time = formatTime(world.clock.now());
-      const verification = { request: backup.spec.verificationRequest, sequence, time, ...result };
-      await patchBackupStatus(client, backup, { verification });
+    async function verify(backup: Backup, all: readonly Backup[]): Promise<void> {
+      const { BackupVerification } = await import("./verify.ts");
+      const found = await runs.run(backup, (signal) => new BackupVerification(contextOf(signal), backup).run());
+      const { errors, failedRepositories, uncheckedRepositories, repairs } = found;
+      const result = {
+        sequence: nextOf(all, ({ verification }) => verification?.sequence),
+        time: formatTime(world.clock.now()),
+        error: errors.join("; ") || null,
+        keyMismatchError: found.keyMismatchError ?? null,
+        failedRepositories,
+      };
+      const isConclusive = errors.length > 0 || uncheckedRepositories.length === 0;
+      const verification = {
+        request: backup.spec.verificationRequest,
+        uncheckedRepositories: uncheckedRepositories.length > 0 ? uncheckedRepositories : null,
+        ...(isConclusive && result),
+      };
+      await patchBackupStatus(client, backup, { verification, repairs: repairs.length > 0 ? repairs : null });
       if (result.error !== null) warn(backup, "BackupVerificationFailed", result.error);
+      for (const repair of repairs) warn(backup, "BackupRepositoryRepaired", repair);
+    }
+
+    /** Retries the newest inconclusive verification if that is due. Returns the time until the next call. */
+    async function retryVerification(location: string, kept: readonly Backup[]): Promise<number> {
+      const backup = kept.findLast(({ status }) => status?.verification?.uncheckedRepositories?.length);
+      if (backup === undefined) {
+        retries.delete(location);
+        return Infinity;
+      }
+      const { min, max } = verificationRetryMs;
+      const startMs = world.clock.monotonicMs();
+      const retry = retries.getOrInsert(location, { sinceMs: startMs, dueMs: startMs + min });
+      if (startMs < retry.dueMs) return retry.dueMs - startMs;
+
+      const { isWorthRetrying } = await import("./verify.ts");
+      if (await runs.run(backup, (signal) => isWorthRetrying(contextOf(signal), backup))) await verify(backup, kept);
+      const endMs = world.clock.monotonicMs();
+      retry.dueMs = endMs + Math.min(max, Math.max(min, (endMs - retry.sinceMs) / 4));
+      return 0;
     }
 
     async function discard(location: string, discarded: readonly Backup[]): Promise<void> {
-      const { discardBackups } = await import("./maintenance.ts");
+      const { discardBackups } = await import("./discard.ts");
       const failures = await discardBackups(contextOf(runs.stopped), discarded).catch((error: unknown) => {
         runs.stopped.throwIfAborted();
         return new Map(discarded.map((backup) => [backup, errorMessage(error)]));
@@ -112,13 +144,12 @@ export const backupController: ControllerDescriptor<BackupOptions> = {
             // A loss may refer to the number of a deleted backup, which must not be used again.
             nextOf(items, ({ sequence = 0, lostAtSequence = 0 }) => Math.max(sequence, lostAtSequence)),
           );
-        else if (unverified)
-          await verify(
-            unverified,
-            nextOf(all, ({ verification }) => verification?.sequence),
-          );
+        else if (unverified) await verify(unverified, all);
         else if (isHeld) return { requeueAfterMs: heldMs };
-        else return pauseMs > 0 ? { requeueAfterMs: pauseMs } : undefined;
+        else {
+          const waitMs = Math.min(await retryVerification(location, kept), pauseMs > 0 ? pauseMs : Infinity);
+          return waitMs === Infinity ? undefined : { requeueAfterMs: waitMs };
+        }
         return { requeueAfterMs: 0 };
       },
     };

@@ -3,7 +3,7 @@
  * work queue is keyed by location. The check writes a status only when its result changes.
  */
 import { resourceReferences } from "#api/client/index.ts";
-import { formatTime, isNodeReady } from "#api/index.ts";
+import { isNodeReady } from "#api/index.ts";
 import {
   type ControllerDescriptor,
   createIfAbsent,
@@ -18,6 +18,7 @@ import { type Backup, backups, backupSchedules } from "../../api/kinds/backup.ts
 import { restores } from "../../api/kinds/restore.ts";
 import { backupControllerIdentity, backupPermissions, restorePendingMs } from "../descriptor.ts";
 import type { BackupOptions } from "../engine.ts";
+import { requestVerification } from "../status.ts";
 import type { BackupCopyCheck } from "./copy-check.ts";
 import { planReplacementBackup } from "./plan.ts";
 
@@ -99,9 +100,7 @@ export const backupCopyCheckController: ControllerDescriptor<BackupOptions> = {
           );
           const outcome = await check.run(group, all, backupSequenceOf(ended[0]!));
           hasChanged ||= outcome.hasChanged;
-          if (outcome.suspect === undefined) continue;
-          const spec = { verificationRequest: formatTime(world.clock.now()) };
-          await client.patch(backups, { name: outcome.suspect.metadata.name }, { spec }, { type: "merge" });
+          if (outcome.suspect !== undefined) await requestVerification(context, outcome.suspect);
         }
         // If the check changed a status, the informer requeues this location.
         if (!hasChanged) await replaceLost(location);
