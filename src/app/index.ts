@@ -91,6 +91,10 @@ export async function planRestore(snapshot: ClusterSnapshot, options: RestoreOpt
   return (await import("./maintenance/restore.ts")).planRestore(snapshot, options);
 }
 
+export async function findSnapshotDamage(snapshot: ClusterSnapshot): Promise<string | undefined> {
+  return (await import("./maintenance/restore.ts")).findSnapshotDamage(snapshot);
+}
+
 export async function restoreNode(snapshot: ClusterSnapshot, options: RestoreOptions): Promise<RestoreOutcome> {
   return (await import("./maintenance/restore.ts")).restoreNode(snapshot, options);
 }

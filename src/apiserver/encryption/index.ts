@@ -2,3 +2,4 @@ export { Encryption, type EncryptionOptions, type EncryptionStatus } from "./enc
 export { EncryptionConfigurationError } from "./configuration.ts";
 export type { KeyFile } from "./keys.ts";
 export { checkReadable, isUnreadable, unreadableError } from "./unreadable.ts";
+export { createDecryptionCheck } from "./decryption-check.ts";

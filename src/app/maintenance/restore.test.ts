@@ -4,6 +4,7 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { replaceFileSync } from "#lib/base/io.ts";
 import type { ClusterSnapshot } from "#store/cluster-snapshot/index.ts";
+import { createSnapshotFiles } from "#test/support/snapshot-files.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
 import { readMachineId, readNodeFile } from "../config/data-directory/node-file.ts";
 import { scanDataDirectory } from "../config/data-directory/ownership.ts";
@@ -12,6 +13,7 @@ import type { MissingNodePolicy } from "./new-cluster.ts";
 import { undoFirstStart } from "./reset.ts";
 import { planRestore, restoredNodeFile, restoreNode } from "./restore.ts";
 
+const intactFiles = await createSnapshotFiles();
 const bytes = (text: string) => new TextEncoder().encode(text);
 
 function snapshotOf(nodes: readonly string[], nodeFile = JSON.stringify(sampleNodeFile)): ClusterSnapshot {
@@ -20,10 +22,7 @@ function snapshotOf(nodes: readonly string[], nodeFile = JSON.stringify(sampleNo
     info: { revision: 1 } as ClusterSnapshot["info"],
     kvs: nodes.map((name) => ({ key: `/registry/nodes/${name}`, value: bytes("{}"), ...versions })),
     leases: [],
-    files: new Map([
-      ["pki/ca.key", bytes("key")],
-      ["node.json", bytes(nodeFile)],
-    ]),
+    files: new Map([...intactFiles, ["node.json", bytes(nodeFile)]]),
   };
 }
 
@@ -50,7 +49,11 @@ describe("data left over from a previous node", () => {
   test("survives a restore that fails", async () => {
     const dataDirectory = directoryWithKeptData();
     const before = listing(dataDirectory);
+    const writeMore = () => {
+      throw new Error("the disk is full");
+    };
     await expect(restoreNode(snapshotOf(["a"], "rubbish"), { dataDirectory })).rejects.toThrow("is damaged");
+    await expect(restoreNode(snapshotOf(["a"]), { dataDirectory, writeMore })).rejects.toThrow("is full");
     expect(listing(dataDirectory)).toEqual(before);
   });
 
@@ -130,7 +133,7 @@ describe("a restored data directory", () => {
       "member",
       "node.json.part",
       "pki",
-      "pki/ca.key",
+      ...[...intactFiles.keys()].filter((path) => path !== "node.json").sort(),
     ]);
     const { clusterId } = readNodeFile(join(dataDirectory, "node.json"))!.cluster;
     expect(outcome).toMatchObject({ dataDirectory, clusterId, nodeName: hostname().toLowerCase() });
@@ -154,7 +157,7 @@ describe("a restored data directory", () => {
 
   test("needs the node's settings", async () => {
     const restore = restoreNode({ ...snapshotOf(["a"]), files: new Map() }, { dataDirectory: testDirectory() });
-    await expect(restore).rejects.toThrow("the backup contains no node settings (node.json)");
+    await expect(restore).rejects.toThrow("node.json is missing");
   });
 
   test.each([

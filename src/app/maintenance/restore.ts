@@ -1,9 +1,11 @@
 /** `agent snapshot restore`: creates the data directory of a new single-server cluster from a cluster snapshot. */
 import { chmodSync, existsSync } from "node:fs";
 import { hostname } from "node:os";
-import { join, resolve } from "node:path";
+import { basename, join, resolve } from "node:path";
+import { errorMessage } from "#lib/base/index.ts";
 import { createSystemWorld, makeDirectorySync, renameDurablySync, replaceFileSync } from "#lib/base/io.ts";
 import { removeTreeExceptMounts } from "#lib/linux/io.ts";
+import { findPkiDamage } from "#lib/pki/index.ts";
 import type { ClusterSnapshot } from "#store/cluster-snapshot/index.ts";
 import { apiAddressKey } from "#store/cluster/index.ts";
 import { createFileDisk, type MemberIdentity, restoreMember } from "#store/member/index.ts";
@@ -51,10 +53,9 @@ export function planRestore(
   snapshot: ClusterSnapshot,
   options: RestoreOptions,
 ): PreviousNodesPlan & { readonly nodeName: string } {
-  const stray = [...snapshot.files.keys()].find((path) => path.split("/").includes(".."));
-  if (stray !== undefined) {
-    throw new ConfigError(`the backup is forged: its file ${JSON.stringify(stray)} lies outside of the data directory`);
-  }
+  const damage = findSnapshotDamage(snapshot);
+  if (damage !== undefined)
+    throw new ConfigError(`the snapshot cannot be restored: ${damage}. Choose an older one from "agent snapshot list"`);
   const root = resolve(options.dataDirectory);
   assertNoFileCollisions(root);
   if (!isInterrupted(root) && hasNodeStateFiles(root)) {
@@ -66,6 +67,25 @@ export function planRestore(
   }
   const nodeName = options.nodeName ?? hostname().toLowerCase();
   return { nodeName, ...planPreviousNodes(snapshot.kvs, nodeName, options) };
+}
+
+/** Returns why no server could start from the snapshot's files, if so. Verifications use this too. */
+export function findSnapshotDamage({ files }: ClusterSnapshot): string | undefined {
+  const stray = [...files.keys()].find((path) => path.split("/").includes(".."));
+  if (stray !== undefined) return `it is forged: its file ${JSON.stringify(stray)} lies outside of the data directory`;
+
+  const textOf = (path: string) => new TextDecoder().decode(files.get(path));
+  if (!files.has("node.json")) return "node.json is missing";
+  try {
+    parseNodeFile("node.json", textOf("node.json"));
+  } catch (error) {
+    return error instanceof ConfigError ? "node.json is damaged" : errorMessage(error);
+  }
+
+  const pkiPaths = [...files.keys()].filter((path) => path.startsWith("pki/"));
+  const damaged = findPkiDamage(new Map(pkiPaths.map((path) => [basename(path), textOf(path)])));
+  const fatal = damaged.filter(({ isReissuable }) => !isReissuable);
+  return fatal.map(({ name, reason }) => `pki/${name} is ${reason}`).join(", and ") || undefined;
 }
 
 /** Exists from the first write of a restore until it is renamed to `node.json`. */
@@ -82,8 +102,6 @@ export async function restoreNode(snapshot: ClusterSnapshot, options: RestoreOpt
         "them, --missing-nodes remove to continue without them, or --exclude NODE for each one that will not return",
     );
   }
-  const settings = snapshot.files.get("node.json");
-  if (settings === undefined) throw new ConfigError("the backup contains no node settings (node.json)");
   const root = resolve(options.dataDirectory);
   const pending = pendingNodeFile(root);
   const leftovers = isInterrupted(root) ? scanDataDirectory(root).state.filter((path) => path !== pending) : [];
@@ -102,7 +120,7 @@ export async function restoreNode(snapshot: ClusterSnapshot, options: RestoreOpt
     const identity = await restoreMember({ world, disk: createFileDisk(), directory: paths.member, ...contents });
     options.writeMore?.(paths);
     // Written last, so that an incomplete directory is not mistaken for a node.
-    const node = parseNodeFile(paths.node, new TextDecoder().decode(settings));
+    const node = parseNodeFile(paths.node, new TextDecoder().decode(snapshot.files.get("node.json")));
     writeNodeFile(pending, restoredNodeFile(node, identity, nodeName));
     renameDurablySync(pending, paths.node);
     const { revision, kvs } = contents;

@@ -68,9 +68,16 @@ export async function planClusterSnapshot(options: {
   return { info, file };
 }
 
-/** Reads the whole file. Throws SnapshotError if it is corrupt, incomplete or not a snapshot. */
-export async function readClusterSnapshot(file: RandomAccessFile): Promise<ClusterSnapshot> {
-  const { kvs, leases, revision, extra } = await readSnapshotFile(file, bucket).catch((error: unknown) => {
+/**
+ * Reads the whole file. Throws SnapshotError if it is corrupt, incomplete or not a snapshot.
+ *
+ * @param keepsValue see `readSnapshotFile`
+ */
+export async function readClusterSnapshot(
+  file: RandomAccessFile,
+  keepsValue?: (kv: KeyValue) => boolean,
+): Promise<ClusterSnapshot> {
+  const { kvs, leases, revision, extra } = await readSnapshotFile(file, bucket, keepsValue).catch((error: unknown) => {
     if (!(error instanceof BoltError)) throw error;
     throw new SnapshotError(error.message, { cause: error });
   });

@@ -1,6 +1,7 @@
 /** Damaged and unreachable repositories, with the fake restic. real-restic.test.ts damages real files. */
 import { afterAll, beforeAll, beforeEach, expect, test } from "bun:test";
 import { backups, isBackupDamaged, restores, verificationStateOf } from "#features/backup/api/index.ts";
+import { UnusableBackupError } from "#features/backup/controllers/engine.ts";
 import { BackupCluster } from "./harness.ts";
 import { bucket } from "./stored-backups.ts";
 
@@ -112,4 +113,18 @@ test("an unreachable repository is unknown, is retried by the next leader, and c
     cluster.unreachable.clear();
     await cluster.untilHealthy();
   }
+});
+
+test("an unusable state fails its backup but not the repository, and a full disk fails neither", async () => {
+  const { name } = await backUp();
+  for (const [error, code] of [
+    [new Error("not enough disk space"), "BackupVerificationIncomplete"],
+    [new UnusableBackupError("pki/ca.key is missing"), "BackupVerificationFailed"],
+  ] as const) {
+    cluster.verifyState = () => Promise.reject(error);
+    await cluster.verify(name);
+    expect(await cluster.problems()).toMatchObject([{ code, detail: expect.stringContaining(error.message) }]);
+  }
+  cluster.verifyState = async () => ["the image a"];
+  expect([(await cluster.verify(name)).omissions, await codes()]).toEqual([["the image a"], []]);
 });

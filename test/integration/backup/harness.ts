@@ -114,6 +114,7 @@ export class BackupCluster implements AsyncDisposable {
   /** The labels for which `hangs` has returned true. */
   readonly hung: string[] = [];
   isPasswordExposed = (): boolean => false;
+  verifyState = async (): Promise<readonly string[]> => [];
   /** Locations that restic cannot reach. */
   readonly unreachable = new Set<string>();
   /** Keyed by token. */
@@ -294,6 +295,7 @@ export class BackupCluster implements AsyncDisposable {
       passwordOf: async (userPassword, name) => btoa(`${name} ${userPassword}`),
       isRestorePending: () => false,
       isPasswordExposed: async () => this.isPasswordExposed(),
+      verifyState: () => this.verifyState(),
       stageState: async (backup) => {
         const path = `state/${crypto.randomUUID()}`;
         this.files.set(path, JSON.stringify(backup));

@@ -132,7 +132,9 @@ async function startBackupController() {
   const checked: string[] = [];
   const open: typeof restic.open = (repository) => ({
     ...restic.open(repository),
-    forget: async (ids) => void (forgotten = ids),
+    async forget(ids) {
+      forgotten = ids;
+    },
     prune: async () => void pruned.push(forgotten),
     async check() {
       checked.push(repository.label);

@@ -53,6 +53,7 @@ export async function createEngine(api: SharedApiServer) {
     passwordOf: async () => "derived",
     isRestorePending: () => false,
     isPasswordExposed: async () => false,
+    verifyState: async () => [],
     stageState: async () => ({ path: "state", [Symbol.dispose]: () => undefined }),
   };
   /** Creates the repository `PLACE NAME`. */

@@ -48,12 +48,14 @@ function scriptRepository(all: readonly object[], status = {}): readonly string[
         snapshots: async () => all,
         async *dump(name: string, path: string) {
           recordCall("restic dump", name, path);
-          yield Buffer.from(JSON.stringify({ metadata: { name }, status: { startTime: hoursAgo(1), ...status } }));
+          if (path.endsWith(".json"))
+            yield Buffer.from(JSON.stringify({ metadata: { name }, status: { startTime: hoursAgo(1), ...status } }));
         },
       };
     },
   }));
-  replace(snapshots, "readClusterSnapshot", () => "store");
+  replace(snapshots, "readClusterSnapshot", () => ({ kvs: [] }));
+  replace(app, "findSnapshotDamage", () => undefined);
   replace(pendingRestore, "writePendingRestore", (_paths, ...input) => recordCall("writePendingRestore", ...input));
   withNodes();
   return directories;
@@ -85,6 +87,12 @@ transcript("the newest finished backup is restored, unless another one is named"
   await runEach("backup list --from $DIR", formats);
   await runEach("backup restore --from $DIR --dry-run", ["", "b1 -o json", "b3", "b9"]);
   expect(directories.filter((each) => existsSync(each))).toEqual([]);
+});
+
+transcript("an unusable backup names the file and the previous backup", async () => {
+  scriptRepository([stored("b1", 1), stored("b2", 2)]);
+  replace(app, "findSnapshotDamage", () => "pki/ca.key is not a valid private key");
+  await runEach("backup restore --from $DIR", ["", "b1"]);
 });
 
 transcript("the restored node is started, installed, or left stopped", async () => {

@@ -54,6 +54,15 @@ export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
     }
   }
 
+  async function* whileDiskHasSpace(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const chunk of chunks) {
+      const shortage = findDiskShortage(staging, diskReserves(), { bytes: chunk.length });
+      if (shortage !== undefined)
+        throw new Error(`not enough disk space on ${config.nodeName} for the saved store: ${shortage}`);
+      yield chunk;
+    }
+  }
+
   return {
     nodeName: config.nodeName,
     clusterId,
@@ -88,6 +97,15 @@ export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
       }
       const staged = stack.move();
       return { path, [Symbol.dispose]: () => staged.dispose() };
+    },
+    async verifyState(repository, snapshotIds) {
+      const { findOmittedImages, openSavedState } = await import("./saved-state.ts");
+      using temporary = newDirectory();
+      const read = (path: string) => whileDiskHasSpace(repository.dump(snapshotIds.state, path));
+      const { store, omissions } = await openSavedState({ read, directory: temporary.path, purpose: "verification" });
+      const archive =
+        snapshotIds.images === undefined ? undefined : repository.dump(snapshotIds.images, snapshotContents.images);
+      return [...omissions, ...(await findOmittedImages(store, archive))];
     },
     ...(images && {
       images: {

@@ -18,6 +18,9 @@ export function describeSkippedSources({ status }: Backup): string {
   return (status?.skipped ?? []).map(lineOf).join("");
 }
 
+export const describeOmissions = (omissions: readonly string[]): string =>
+  omissions.map((omission) => `Warning: the backup does not contain ${oneLine(omission)}.\n`).join("");
+
 export function formatSchedules(schedules: readonly BackupSchedule[]): string {
   const rows = schedules.map(({ metadata, spec: { schedule, suspend, keep = {}, target } }) => [
     metadata.name,

@@ -30,6 +30,7 @@ const syntax = defineCommand(
   .option("--claim <name>", "restore this PersistentVolumeClaim")
   .option("--as <name>", "restore the namespace or claim under another name ([NAMESPACE/]NAME)")
   .option("--node <node>", "node to restore the claim to (default: its current node, or one where the pods fit)")
+  .option("--partial", "restore what is readable from a damaged backup, and list the rest")
   .option("--force", "also delete pods that have no controller to recreate them")
   .with(credentialFlags)
   .with(kubeconfigFlags)

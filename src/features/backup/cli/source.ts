@@ -43,7 +43,9 @@ export async function openRestoreSource(io: Io, options: RestoreSourceOptions) {
   const location = { url: repositoryUrl(url, name), label, credentials };
   // Nodes never learn the derived password, so they cannot forge a repository that this password opens (decision 0137).
   const repository = restic.open({ ...location, password: await deriveClusterPassword(password) }, io.signal);
-  const all = await withProgress(io, `reading ${url}`, () => repository.snapshots());
+  const warn = (id: string) =>
+    io.error(`Warning: the snapshot ${id} in ${label} is unreadable, so a backup may be missing.\n`);
+  const all = await withProgress(io, `reading ${url}`, () => repository.snapshots(warn));
   const stored = all
     .filter((each) => snapshotTagOf(each, "part") === snapshotContents.state)
     .sort((a, b) => snapshotSequenceOf(a) - snapshotSequenceOf(b));
@@ -56,6 +58,7 @@ export async function openRestoreSource(io: Io, options: RestoreSourceOptions) {
     url,
     directory,
     repository,
+    repositoryUrl: location.url,
     states,
     secret: secretDataOf(password, credentials),
     [Symbol.dispose]: () => kept.dispose(),

@@ -3,12 +3,13 @@ import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.t
 import { formatData, isDataFormat, oneLine } from "#cli/output/index.ts";
 import { isVerificationPending } from "../api/backups.ts";
 import { backups } from "../api/kinds/backup.ts";
-import { findBackup } from "./backups.ts";
+import { describeOmissions, describeSkippedSources, findBackup } from "./backups.ts";
 
 const syntax = defineCommand(
   "verify [backup]",
-  "read and check all data in a backup",
-  "Read and check all data in the named backup, or in the newest one.",
+  "check that a backup can be restored",
+  "Read and check all data in the named backup, or in the newest one. The cluster opens the saved store as a " +
+    "restore does, checks its keys, decrypts its Secrets, and repairs a damaged repository where that loses no data.",
 )
   .outputs("table", "json", "yaml")
   .connected()
@@ -35,13 +36,18 @@ async function verifyBackup(io: Io, given: string | undefined, options: Options)
     isDone: (each) => !isVerificationPending(each),
   });
   if (backup === undefined) throw new UsageError(`the backup ${name} was deleted during verification`);
-  const { repairs = [], verification } = backup.status ?? {};
-  const { error, uncheckedRepositories: unchecked = [] } = verification ?? {};
-  const hasPassed = !error && unchecked.length === 0;
+  const { phase, repairs = [], verification } = backup.status ?? {};
+  const { error, omissions = [], uncheckedRepositories: unchecked = [] } = verification ?? {};
+  // A complete backup may also have omissions, such as a volume that was created while it ran.
+  const isIncomplete = phase !== "Completed" && omissions.length > 0;
+  const hasPassed = !error && !isIncomplete && unchecked.length === 0;
   if (isDataFormat(options.output)) io.out(formatData(backup, options.output));
-  else if (hasPassed) io.out(`backup/${name} is intact: restic read and checked all data\n`);
+  else if (hasPassed)
+    io.out(`backup/${name} is intact: all data was read, and the saved store and its keys are usable\n`);
 
   for (const warning of repairs) io.error(`Warning: ${oneLine(warning)}\n`);
+  io.error(describeSkippedSources(backup) + describeOmissions(omissions));
+  if (isIncomplete) io.error(`error: ${name} is incomplete; run "agent backup create"\n`);
   if (error) io.error(`error: verification of ${name} failed: ${oneLine(error)}\n`);
   for (const reason of new Set(unchecked.map((each) => each.error)))
     io.error(`error: verification of ${name} could not finish, and will be retried: ${oneLine(reason)}\n`);

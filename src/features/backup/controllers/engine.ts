@@ -3,7 +3,7 @@ import type { Client } from "#api/client/index.ts";
 import type { World } from "#lib/base/index.ts";
 import type { ImageSelection } from "#api/index.ts";
 import type { Backup } from "../api/kinds/backup.ts";
-import type { Restic } from "../restic/index.ts";
+import type { OpenRepository, Restic } from "../restic/index.ts";
 
 export interface BackupContext {
   readonly world: World;
@@ -16,6 +16,11 @@ export interface BackupContext {
 export interface SkippedImage {
   readonly reference: string;
   readonly reason: string;
+}
+
+/** The repository returns what was saved, but that cannot be restored. */
+export class UnusableBackupError extends Error {
+  override readonly name = "UnusableBackupError";
 }
 
 export interface BackupEngine {
@@ -32,6 +37,16 @@ export interface BackupEngine {
    * @param passwords the password of each node's repository in base64, by node name
    */
   stageState(backup: Backup, passwords: ReadonlyMap<string, string>): Promise<{ readonly path: string } & Disposable>;
+  /**
+   * Opens the saved state as a cluster restore does, and reads the images.
+   *
+   * @returns the names of what the saved store refers to, but the backup lacks
+   * @throws UnusableBackupError
+   */
+  verifyState(
+    repository: OpenRepository,
+    snapshotIds: { readonly state: string; readonly images: string | undefined },
+  ): Promise<readonly string[]>;
   /** Absent unless this server uses the embedded container runtime. */
   readonly images?: {
     readonly architecture: string;

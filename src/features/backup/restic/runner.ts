@@ -119,8 +119,12 @@ class ResticRepository implements OpenRepository {
     return this.#unlocking(() => this.#save({ args: ["--stdin", `--stdin-filename=${name}`], input }, options));
   }
 
-  async snapshots(): Promise<readonly ResticSnapshot[]> {
-    const text = await this.#text({ args: ["snapshots", "--json", "--no-lock"] });
+  async snapshots(onUnreadable?: (snapshotId: string) => void): Promise<readonly ResticSnapshot[]> {
+    const onStderr = (output: string): boolean => {
+      for (const [, id = ""] of output.matchAll(/load snapshot ([0-9a-f]+)/g)) onUnreadable?.(id);
+      return false;
+    };
+    const text = await this.#text({ args: ["snapshots", "--json", "--no-lock"], onStderr });
     const listed = decodeJson(
       v.nullable(v.array(resticSnapshotSchema)),
       text,

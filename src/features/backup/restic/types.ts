@@ -50,8 +50,8 @@ export interface OpenRepository {
     read: () => AsyncIterable<Uint8Array>,
     options: ResticBackupOptions,
   ): Promise<ResticBackupSummary>;
-  /** Returns the snapshots, oldest first. */
-  snapshots(): Promise<readonly ResticSnapshot[]>;
+  /** Returns the snapshots, oldest first. Those that cannot be read are only passed to `onUnreadable`. */
+  snapshots(onUnreadable?: (snapshotId: string) => void): Promise<readonly ResticSnapshot[]>;
   /** Restores into the existing directory `path`. The snapshot must come from `saveDirectory` with the same base name. */
   restore(snapshotId: string, path: string): Promise<void>;
   dump(snapshotId: string, name: string): AsyncIterable<Uint8Array>;

@@ -29,7 +29,8 @@ export const backupEnglish = {
   repositoryLostData: (name: string, location: string) =>
     `The repository ${name} in ${location} has lost data. The backups that need it are marked as failed.`,
   verifyPrompt: (name: string) => `Verify ${name}?`,
-  verifyText: "The cluster reads and checks all data in this backup's repositories.",
+  verifyText:
+    "The cluster reads and checks all data in this backup's repositories, and opens the saved store as a restore does.",
 };
 
 declare module "#dashboard/languages/index.ts" {

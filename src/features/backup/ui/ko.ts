@@ -31,5 +31,6 @@ export const backupKorean: typeof backupEnglish = {
   repositoryLostData: (name: string, location: string) =>
     `${location}의 ${name} 저장소에서 데이터가 유실되었습니다. 이 데이터가 필요한 백업은 실패로 표시됩니다.`,
   verifyPrompt: (name: string) => `${name} 백업을 검증할까요?`,
-  verifyText: "클러스터가 이 백업의 저장소에 있는 모든 데이터를 읽고 확인합니다.",
+  verifyText:
+    "클러스터가 이 백업의 저장소에 있는 모든 데이터를 읽고 확인하며, 저장된 클러스터 상태를 복원할 때와 같은 방식으로 열어 봅니다.",
 };

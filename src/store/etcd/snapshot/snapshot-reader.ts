@@ -21,10 +21,19 @@ const hashLength = 32;
 /** The database consists of whole pages, so a 32-byte remainder is the hash. */
 const sectorSize = 512;
 const hashStepBytes = 4 * 1024 * 1024;
+const noValue = new Uint8Array();
 const WireLease = message({ id: int(1), ttl: int(2) });
 
-/** Rejects with BoltError if the file is corrupt or incomplete. The file must end with its SHA-256. */
-export async function readSnapshotFile(file: RandomAccessFile, extraBucket: string): Promise<SnapshotFile> {
+/**
+ * Rejects with BoltError if the file is corrupt or incomplete. The file must end with its SHA-256.
+ *
+ * @param keepsValue sees each entry, and returns false to save memory by leaving its value empty in the result
+ */
+export async function readSnapshotFile(
+  file: RandomAccessFile,
+  extraBucket: string,
+  keepsValue: (kv: KeyValue) => boolean = () => true,
+): Promise<SnapshotFile> {
   await checkHash(file);
   const bolt = await BoltReader.open(file);
   const newest = new Map<string, KeyValue>();
@@ -35,7 +44,7 @@ export async function readSnapshotFile(file: RandomAccessFile, extraBucket: stri
     const kv = WireKeyValue.decode(value);
     // A longer key marks a deletion.
     if (key.length > revisionKeyLength) newest.delete(kv.key);
-    else newest.set(kv.key, { ...kv, value: kv.value.slice() });
+    else newest.set(kv.key, { ...kv, value: keepsValue(kv) ? kv.value.slice() : noValue });
   }
   for await (const [name, value] of bolt.bucket("meta")) {
     const isCompaction = new TextDecoder().decode(name) === "finishedCompactRev" && value.length >= 8;

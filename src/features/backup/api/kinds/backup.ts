@@ -82,6 +82,8 @@ export interface BackupStatus {
     readonly keyMismatchError?: string | undefined;
     /** Repositories that failed verification. Copies elsewhere are intact. Absent if no repository was checked. */
     readonly failedRepositories?: readonly RepositoryName[] | undefined;
+    /** What the saved store refers to but the backup lacks, such as `the volume shop/data`. */
+    readonly omissions?: readonly string[];
     /** Repositories that the last attempt could not read. The verification is retried until there are none. */
     readonly uncheckedRepositories?: readonly UncheckedRepository[];
   };
@@ -307,6 +309,7 @@ export const { reference: backups, definition: backupDefinition } = defineBundle
       error: stringProperty,
       keyMismatchError: stringProperty,
       failedRepositories: arrayProperty(objectProperty({ location: stringProperty, name: stringProperty })),
+      omissions: arrayProperty(stringProperty),
       uncheckedRepositories,
     }),
     damagedCopies: copies,

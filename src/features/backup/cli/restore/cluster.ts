@@ -1,5 +1,5 @@
 /** `agent backup restore --from`: makes this empty machine the first server of the restored cluster. */
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { hostPathId } from "#api/index.ts";
 import {
@@ -25,13 +25,16 @@ import {
   snapshotTagOf,
   nodeBackupTarget,
 } from "#features/backup/api/index.ts";
-import { openSnapshotLocation, readClusterSnapshot, writeFileDurably } from "#store/cluster-snapshot/index.ts";
-import { shellQuoteIfNeeded } from "#lib/base/index.ts";
-import { stateFiles, writePendingRestore } from "../../app/pending-restore.ts";
-import { describeSkippedSources } from "../backups.ts";
+import { errorMessage, shellQuoteIfNeeded } from "#lib/base/index.ts";
+import { writePendingRestore } from "../../app/pending-restore.ts";
+import { openSavedState } from "../../app/saved-state.ts";
+import { UnusableBackupError } from "../../controllers/engine.ts";
+import { ResticError } from "../../restic/index.ts";
+import { describeOmissions, describeSkippedSources } from "../backups.ts";
 import { isEarlyStateSnapshot, openRestoreSource, type RestoreSourceOptions } from "../source.ts";
 
 export interface ClusterRestoreOptions extends RestoreSourceOptions, MissingNodePolicy {
+  readonly partial?: boolean;
   readonly install?: boolean;
   /** False with `--no-start`. */
   readonly start: boolean;
@@ -54,7 +57,7 @@ export async function planClusterRestore(
     interaction: "quiet",
     async describe() {
       using source = await openRestoreSource(io, options);
-      const { store, saved } = await readClusterBackup(io, source, name);
+      const { store, saved } = await readClusterBackup(io, source, name, options);
       const { nodes } = await planRestore(store, given);
       const text =
         `This creates a new cluster in ${dataDirectory} from ${saved.metadata.name}, as of ${saved.status!.startTime}.\n` +
@@ -73,11 +76,12 @@ export async function planClusterRestore(
   };
 }
 
-/** Downloads the store and the keys of the named backup, or of the newest one, into the source's temporary directory. */
+/** Downloads and checks the state of the named backup, or of the newest one, in the source's temporary directory. */
 async function readClusterBackup(
   io: Io,
   source: Awaited<ReturnType<typeof openRestoreSource>>,
   name: string | undefined,
+  { partial }: ClusterRestoreOptions,
 ) {
   const named = source.states.filter((each) => name === undefined || snapshotTagOf(each, "backup") === name);
   const snapshot = named.findLast((each) => !isEarlyStateSnapshot(each)) ?? named.at(-1);
@@ -91,30 +95,43 @@ async function readClusterBackup(
   if (isInFuture(snapshot.time, Date.now())) {
     io.error(`Warning: ${snapshotTagOf(snapshot, "backup")} is dated in the future. Check this machine's clock.\n`);
   }
-  const state = join(source.directory, snapshotContents.state);
-  // Unlike `restic restore`, a dump does not trust file names, links or modes from the repository.
-  await withProgress(io, `reading ${snapshotTagOf(snapshot, "backup")}`, async () => {
-    for (const file of [stateFiles.store, stateFiles.keys, stateFiles.backup]) {
-      await writeFileDurably(
-        join(state, file),
-        source.repository.dump(snapshot.id, `${snapshotContents.state}/${file}`),
-      );
-    }
-  });
-  const store = await openSnapshotLocation(state, {}).read(stateFiles.store, readClusterSnapshot);
-  const saved = JSON.parse(readFileSync(join(state, stateFiles.backup), "utf8")) as Backup;
-  return { snapshot, store, saved, keysFile: join(state, stateFiles.keys) };
+
+  const backupName = snapshotTagOf(snapshot, "backup");
+  try {
+    const { omissions, ...state } = await withProgress(io, `reading ${backupName}`, () =>
+      openSavedState({
+        read: (path) => source.repository.dump(snapshot.id, path),
+        directory: join(source.directory, snapshotContents.state),
+        purpose: partial ? "partialRestore" : "restore",
+      }),
+    );
+    io.error(describeOmissions(omissions));
+    return { snapshot, ...state };
+  } catch (error) {
+    const isRepositoryDamaged = error instanceof ResticError && error.reason === "Damaged";
+    if (!isRepositoryDamaged && !(error instanceof UnusableBackupError)) throw error;
+    const older = source.states[source.states.indexOf(snapshot) - 1];
+    const advice = older
+      ? `To try the previous backup, add its name to this command: ${snapshotTagOf(older, "backup")}`
+      : `${source.url} has no older backup.`;
+    const repair = isRepositoryDamaged
+      ? `\nIf only the index is damaged, repair it with "restic rebuild-index -r ${shellQuoteIfNeeded(source.repositoryUrl)}".`
+      : "";
+    throw new UsageError(
+      `${backupName} cannot be restored: ${oneLine(errorMessage(error))}\nNothing was written. ${advice}${repair}`,
+    );
+  }
 }
 
 async function writeDataDirectory(
   io: Io,
   name: string | undefined,
-  options: RestoreSourceOptions,
+  options: ClusterRestoreOptions,
   given: MissingNodePolicy & { readonly dataDirectory: string; readonly nodeName: string },
 ): Promise<Report> {
   const { dataDirectory, nodeName } = given;
   using source = await openRestoreSource(io, options);
-  const { snapshot, store, saved, keysFile } = await readClusterBackup(io, source, name);
+  const { snapshot, store, saved, keysFile } = await readClusterBackup(io, source, name, options);
   const choice = await promptForMissingNodes(io, await planRestore(store, given));
 
   const from = snapshotTagOf(snapshot, "location");

@@ -66,6 +66,7 @@ export const backupController: ControllerDescriptor<BackupOptions> = {
         error: errors.join("; ") || null,
         keyMismatchError: found.keyMismatchError ?? null,
         failedRepositories,
+        omissions: found.omissions.size > 0 ? [...found.omissions] : null,
       };
       const isConclusive = errors.length > 0 || uncheckedRepositories.length === 0;
       const verification = {

@@ -1,9 +1,10 @@
 /** Verifies a backup. Each repository passes, fails, or remains unchecked. */
 import { errorMessage } from "#lib/base/index.ts";
-import type { StoredSnapshot } from "../../api/backups.ts";
+import { clusterRepository, type StoredSnapshot } from "../../api/backups.ts";
 import { passwordGenerationOf } from "../../api/generations.ts";
-import type { Backup, RepositoryName, UncheckedRepository } from "../../api/kinds/backup.ts";
-import type { BackupContext } from "../engine.ts";
+import type { Backup, RepositoryName, SnapshotCopy, UncheckedRepository } from "../../api/kinds/backup.ts";
+import type { OpenRepository } from "../../restic/index.ts";
+import { type BackupContext, UnusableBackupError } from "../engine.ts";
 import {
   BackupRepositories,
   describeRepository,
@@ -15,12 +16,14 @@ import { copiedRepositories, mayRecreateTarget, repositoryKeyOf, snapshotsOf } f
 import { isIncomplete, RepositoryHealth, reviewDamagedRepositories } from "./repository-health.ts";
 
 const errorLengthMax = 1_000;
+const omissionsMax = 100;
 
 export class BackupVerification {
   readonly errors: string[] = [];
   readonly failedRepositories: RepositoryName[] = [];
   readonly uncheckedRepositories: UncheckedRepository[] = [];
   readonly repairs: string[] = [];
+  readonly omissions = new Set<string>();
   keyMismatchError: string | undefined;
   readonly #context: BackupContext;
   readonly #backup: Backup;
@@ -64,14 +67,34 @@ export class BackupVerification {
     if (damage.error !== undefined) return damage.error;
 
     const repository = await repositories.onLeader(name, "read");
-    const present = await repository.snapshots();
+    const unreadable: string[] = [];
+    const present = await repository.snapshots((id) => unreadable.push(id));
+    // The check has just read them, so the connection must have failed.
+    if (unreadable.length > 0) throw new Error(`${label} failed to return the snapshot ${unreadable[0]}`);
+
     const copies = snapshotsOf(this.#backup).filter((copy) => repositoryKeyOf(copy) === repositoryKeyOf(name));
     const missing = copies.find(({ snapshotId }) => !present.some(({ id }) => id.startsWith(snapshotId)));
     if (missing !== undefined) return `${label} is missing the snapshot ${missing.snapshotId}`;
 
     const incomplete = copies.filter((copy) => isIncomplete(damage, copy)).map((copy) => this.#describe(copy));
     if (incomplete.length > 0) return `${label} has lost data of ${incomplete.join(", ")}`;
+
+    if (name.name === clusterRepository) await this.#verifyState(repository, name);
     return undefined;
+  }
+
+  async #verifyState(repository: OpenRepository, { location }: RepositoryName): Promise<void> {
+    const idOf = (copies: readonly SnapshotCopy[] = []) =>
+      copies.find((copy) => copy.location === location)?.snapshotId;
+    const state = idOf(this.#backup.status?.state);
+    if (state === undefined) return;
+
+    const omissions = await this.#context.engine.verifyState(repository, {
+      state,
+      images: idOf(this.#backup.status?.images),
+    });
+    for (const omission of omissions.slice(0, omissionsMax)) this.omissions.add(omission.slice(0, errorLengthMax));
+    if (omissions.length > omissionsMax) this.omissions.add(`${omissions.length - omissionsMax} more items`);
   }
 
   /** Returns the message of an error that proves the copy unusable. Any other error leaves the repository unchecked. */
@@ -82,6 +105,7 @@ export class BackupVerification {
       this.keyMismatchError ??= error;
       return error;
     }
+    if (cause instanceof UnusableBackupError) return `the copy in ${name.location} cannot be restored: ${error}`;
     if (hasResticReason(cause, "NoRepository") && mayRecreateTarget(this.#backup.spec.target.location)) return error;
 
     this.uncheckedRepositories.push({ ...name, error });
