@@ -77,6 +77,7 @@ export { isOnProbation, probationPassedExitCode } from "./probation/probation-pr
 
 export const loadInstallModule = () => import("./install/install.ts");
 export const loadUninstallModule = () => import("./install/uninstall.ts");
+export const loadFailingAgentModule = () => import("./maintenance/failing-agent.ts");
 export const loadStopModule = () => import("./maintenance/stop.ts");
 export const loadRemovalModule = () => import("./maintenance/removal.ts");
 export const loadUserDataModule = () => import("./maintenance/user-data.ts");

@@ -14,6 +14,7 @@ import { fetchNodeMembership } from "./common/membership.ts";
 import { type NodeFile, readNodeFile, writeNodeFile } from "./config/data-directory/node-file.ts";
 import { type DataPaths, dataPaths } from "./config/data-directory/paths.ts";
 import type { NodeConfig } from "./config/node-config.ts";
+import { stopServiceIfBroken } from "./maintenance/failing-agent.ts";
 import { planRejoin } from "./maintenance/rejoin-plan.ts";
 import { checkArchivedStateLimit, commitRejoin, finishRejoin } from "./maintenance/archived-state.ts";
 import { joinAsNewNode, locateServers } from "./new-node.ts";
@@ -28,6 +29,8 @@ export async function rejoinIfNeeded(config: NodeConfig, print: (text: string) =
   await finish(paths, print);
   const old = readNodeFile(paths.node);
   if (old === undefined || config.join === undefined) return;
+  if (await stopServiceIfBroken(paths.root))
+    print('Stopped the failing service. Once the node has joined, press Ctrl-C and run "systemctl start kubun".\n');
   // `agent join` has no flags for cluster-wide settings, so use the saved ones.
   (await preflight({ ...config, ...old.cluster.settings })).release();
   const world = createSystemWorld({ level: config.logLevel });

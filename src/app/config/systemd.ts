@@ -25,6 +25,9 @@ export async function systemctl(...words: readonly string[]): Promise<string> {
 export const isServiceActive = async (name = unitName): Promise<boolean> =>
   (await runProgram(["systemctl", "is-active", "--quiet", name], { exitCodes: "any" })).exitCode === 0;
 
+export const readServiceProperty = async (name: "ActiveState" | "MainPID" | "NRestarts"): Promise<string> =>
+  (await systemctl("show", `--property=${name}`, "--value", unitName)).trim();
+
 /** Returns the service's last log lines since `sinceMs` (wall clock), or the error that prevented reading them. */
 export async function readJournal(sinceMs: number): Promise<string> {
   const since = `--since=@${Math.floor(sinceMs / 1000)}`;

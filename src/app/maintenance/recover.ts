@@ -13,7 +13,9 @@ import { keyFile, readEncryptionKeyFile } from "../config/data-directory/key-fil
 import { type NodeFile, readNodeFile, writeNodeFile } from "../config/data-directory/node-file.ts";
 import { type DataPaths, dataPaths } from "../config/data-directory/paths.ts";
 import { readStoreRecord, writeStoreRecord } from "../config/data-directory/store-record.ts";
+import { systemctl, unitName } from "../config/systemd.ts";
 import { assertAgentNotRunning } from "../preflight/preflight.ts";
+import { isRunningWithoutStore, isServiceFailing } from "./failing-agent.ts";
 import { type StoreCorruption, findRecoverableStoreState } from "./recoverable-store-state.ts";
 import {
   newClusterContents,
@@ -45,6 +47,8 @@ export interface RecoveryReport extends PreviousNodesPlan {
   readonly damage?: StoreCorruption | undefined;
   /** Where the old log is kept. */
   readonly kept: string;
+  /** An agent is running without a store, and opens the new log by itself. */
+  readonly isAgentWaiting: boolean;
 }
 
 export async function recoverNode(options: RecoveryOptions): Promise<RecoveryReport> {
@@ -54,8 +58,15 @@ export async function recoverNode(options: RecoveryOptions): Promise<RecoveryRep
   if (node.cluster.role !== "server") {
     throw new ConfigError("a worker has no replica to recover from; run this on a server, or restore a backup");
   }
-  await assertAgentNotRunning(paths);
+  const isAgentWaiting = await isRunningWithoutStore(paths.root);
+  const mustStopService = !isAgentWaiting && (await isServiceFailing(paths.root));
+  if (!isAgentWaiting && !mustStopService) await assertAgentNotRunning(paths);
   await refuseLiveCluster(node);
+  if (mustStopService && !options.isDry) {
+    await systemctl("stop", unitName);
+    await assertAgentNotRunning(paths);
+  }
+
   const { kvs, leases, revision, uncertainEntries, members, damage } = await findRecoverableStoreState(paths, node);
   const others = planPreviousNodes(kvs, node.nodeName, options);
   const savedTime = damage?.snapshot?.time;
@@ -71,6 +82,7 @@ export async function recoverNode(options: RecoveryOptions): Promise<RecoveryRep
     members,
     damage,
     kept,
+    isAgentWaiting,
     ...others,
   };
   if (options.isDry) return report;
@@ -90,14 +102,13 @@ export async function recoverNode(options: RecoveryOptions): Promise<RecoveryRep
 }
 
 /** A second cluster beside a working one would run the same pods, and compete for the workers. */
-async function refuseLiveCluster({ nodeName, cluster: { clusterId, servers } }: NodeFile): Promise<void> {
+async function refuseLiveCluster({ cluster: { clusterId, servers } }: NodeFile): Promise<void> {
   const answers = await Promise.all(servers.map((server) => serverReportsQuorum(clusterId, server)));
   const live = servers.find((_, index) => answers[index]);
   if (live === undefined) return;
   throw new ConfigError(
-    `the cluster still has a quorum on ${live.name}, so a recovery would split it in two. Nothing was changed. If this ` +
-      `server does not start, run "agent member remove ${nodeName}" on ${live.name}, and then ` +
-      `"agent join ${live.address} --token-file FILE" here. To abandon that cluster, stop its servers first`,
+    `the cluster still has a quorum on ${live.name}, so a recovery would split it in two. Nothing was changed. A server ` +
+      `with a damaged store fetches a new replica by itself while its agent runs; see "agent status". To abandon that cluster, stop its servers first`,
   );
 }
 

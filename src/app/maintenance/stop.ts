@@ -14,7 +14,7 @@ import { type NodeFile, readNodeFile } from "../config/data-directory/node-file.
 import { dataPaths, type DataPaths } from "../config/data-directory/paths.ts";
 import { findDetachedProcesses } from "../config/data-directory/sockets-file.ts";
 import { defaultShutdownMs } from "../config/flags/pod-flags.ts";
-import { hasSystemd, systemctl, unitName } from "../config/systemd.ts";
+import { hasSystemd, readServiceProperty, systemctl, unitName } from "../config/systemd.ts";
 import { terminateProcesses } from "../preflight/stray-processes.ts";
 import { probationEnvVar } from "../probation/probation-protocol.ts";
 import { removeApiRedirect } from "../server/api/hold-api-address.ts";
@@ -95,7 +95,7 @@ function findAgent({ root }: DataPaths): readonly ProcessIdentity[] {
 async function stopService(): Promise<void> {
   // During a shutdown, this job waits for the present command, so waiting for the job would be a deadlock.
   await systemctl("stop", "--no-block", unitName);
-  const main = identifyProcess(Number(await systemctl("show", "--property=MainPID", "--value", unitName)));
+  const main = identifyProcess(Number(await readServiceProperty("MainPID")));
   if (main) await terminateProcesses([main], exitMsMax);
 }
 

@@ -22,7 +22,7 @@ import { type DataPaths, dataPaths } from "../config/data-directory/paths.ts";
 import { assertNodeFileNotLost } from "../config/data-directory/store-record.ts";
 import { bindAddress } from "../config/network/addresses.ts";
 import type { NodeConfig } from "../config/node-config.ts";
-import { isServiceActive } from "../config/systemd.ts";
+import { hasSystemd, readServiceProperty } from "../config/systemd.ts";
 import { type PortCheck, PreflightError, waitForPort } from "./check-port.ts";
 import { type DataplaneLock, lockDataplane } from "./dataplane-lock.ts";
 import { findCidrConflicts } from "./cidr-conflicts.ts";
@@ -159,7 +159,8 @@ export async function assertAgentNotRunning(paths: DataPaths): Promise<void> {
     (await findLockHolder(paths)) ??
     (existsSync(paths.adminSocket) ? listeningProcessOf(paths.adminSocket) : undefined);
   if (agent === undefined) return;
-  const stop = isSystemdService(paths.root) && (await isServiceActive()) ? "systemctl stop kubun" : `kill ${agent.pid}`;
+  const isService = hasSystemd() && isSystemdService(paths.root) && (await readServiceProperty("MainPID")) !== "0";
+  const stop = isService ? "systemctl stop kubun" : `kill ${agent.pid}`;
   throw new ConfigError(
     `an agent (process ${agent.pid}) is running on ${paths.root}; stop it first with "${stop}", or choose another --data-dir`,
   );

@@ -55,7 +55,7 @@ async function planRecovery(io: Io, options: Options & Consent): Promise<Plan> {
       if (data.damage?.snapshot) io.error(restoredAccessWarning);
       const text =
         `${data.nodeName} is now the only server of the new cluster ${data.clusterId}; the old log is in ${data.kept}. Next:\n\n` +
-        `  ${startCommandOf(dataDirectory)}\n${describeNodes(data.nodes)}`;
+        `  ${data.isAgentWaiting ? `agent status --data-dir ${dataDirectory}` : startCommandOf(dataDirectory)}\n${describeNodes(data.nodes)}`;
       print({ text, data });
     },
   };
@@ -85,7 +85,7 @@ function describeDamage({ nodeName, keys, revision, members, kept, damage }: Rec
     formatObjects(lostObjects) +
     `The damaged files are kept in ${kept}.\n` +
     (members > 1
-      ? 'Other servers have replicas. It is better to rejoin this server to them, or to run "agent recover" on one of them.\n'
+      ? 'Other servers have replicas. It is better to start them, so that this server fetches a new replica, or to run "agent recover" on one of them.\n'
       : "")
   );
 }

@@ -12,6 +12,7 @@ import {
   isOnProbation,
   kubernetesVersion,
   kubunVersion,
+  loadFailingAgentModule,
   loadProbationModule,
   type NodeComposition,
   type NodeConfig,
@@ -57,12 +58,48 @@ export async function up(io: Io, composition: NodeComposition, settings: NodeSet
   // orphaned, this process would hold the ports that the next start needs.
   if (isOnProbation) processControl(PR.SET_PDEATHSIG, signals.SIGKILL);
   resetProcess();
+  let stopped: Promise<string> | undefined;
+  const untilStopped = () => (stopped ??= signalled());
+  for (;;) {
+    try {
+      return await tryToRun(io, composition, { settings, peer, untilStopped });
+    } catch (error) {
+      if (!(await shouldRetryStart())) throw error;
+      notifySystemd(`STATUS=cannot start: ${errorMessage(error).replaceAll("\n", " ")}`);
+      const signal = await Promise.race([Bun.sleep(startRetryMs), untilStopped()]);
+      if (signal !== undefined) return 0;
+    }
+  }
+}
+
+const startRetryMs = 10_000;
+/** Leaves the last attempt enough of the 90 s that systemd allows for a start. */
+const retryingMsMax = 45_000;
+
+/**
+ * systemd restarts a failed agent after one second, and has no backoff before version 254. No error is certain to last,
+ * so the agent paces further attempts itself. A start that a user has requested still fails at once.
+ */
+async function shouldRetryStart(): Promise<boolean> {
+  return performance.now() < retryingMsMax && (await loadFailingAgentModule()).isAutomaticRestart();
+}
+
+interface Invocation {
+  readonly settings: NodeSettings;
+  readonly peer: string | undefined;
+  /** The first call installs the signal handlers. */
+  readonly untilStopped: () => Promise<string>;
+}
+
+/** Records the cause of a failure for `agent status`. */
+async function tryToRun(io: Io, composition: NodeComposition, invocation: Invocation): Promise<number> {
+  const { settings, peer } = invocation;
   let dataDirectory = resolve(String(settings["dataDir"] ?? defaultDataDirectory()));
   try {
     const config = await resolveConfig(settings, peer);
     dataDirectory = config.dataDirectory;
     await composition.checkConfig(config);
-    return await keepRunning(io, composition, config, peer);
+    return await keepRunning(io, composition, config, invocation);
   } catch (error) {
     if (error instanceof NodeLeftError) {
       io.error(`${describeError(error)}\n`);
@@ -81,12 +118,12 @@ async function keepRunning(
   io: Io,
   composition: NodeComposition,
   config: NodeConfig,
-  peer: string | undefined,
+  { peer, untilStopped }: Invocation,
 ): Promise<number> {
   // Rejoin only once per command, so that a node removed while running cannot return with its old token.
   const mayRejoin = peer !== undefined || existsSync(dataPaths(config.dataDirectory).rejoin);
   if (mayRejoin && !isOnProbation) await rejoinIfNeeded(config, io.error);
-  const stopped = signalled();
+  const stopped = untilStopped();
   io.detach();
   for (let failures = 0; ;) {
     const startedAt = performance.now();

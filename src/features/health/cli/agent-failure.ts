@@ -1,5 +1,5 @@
 /** Diagnoses why the local agent is down. */
-import { accessSync, constants, statfsSync } from "node:fs";
+import { accessSync, closeSync, constants, existsSync, openSync, statfsSync } from "node:fs";
 import { dataPaths, explainMissingNode, readLastFailure } from "#app/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 
@@ -18,6 +18,9 @@ export function explainAgentFailure(
 function findDiskFault(dataDirectory: string): string | undefined {
   try {
     accessSync(dataDirectory, constants.W_OK);
+    // A file system that an error has shut down may still be mounted as writable.
+    const { node } = dataPaths(dataDirectory);
+    if (existsSync(node)) closeSync(openSync(node, constants.O_WRONLY));
     return statfsSync(dataDirectory).bavail === 0 ? `The disk of ${dataDirectory} is full.` : undefined;
   } catch (error) {
     return `The data directory cannot be written: ${errorMessage(error)}.`;

@@ -71,7 +71,7 @@ export async function checkFsyncLatency(directory: string): Promise<CheckOutcome
     return {
       code: "DiskNotWritable",
       detail: `${dirname(path)} cannot be written: ${errorMessage(error).split(",")[0]}`,
-      remedy: `Use sudo, or ${elsewhere}`,
+      ...(errorMessage(error).startsWith("EACCES") && { remedy: `Use sudo, or ${elsewhere}` }),
     };
   }
   timesMs.sort((a, b) => a - b);
