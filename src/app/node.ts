@@ -7,6 +7,7 @@ import { equalJson, errorMessage, type World } from "#lib/base/index.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
 import { setOomScoreAdj } from "#lib/linux/io.ts";
 import { openPkiDirectory } from "#lib/pki/index.ts";
+import { MemberFailedError } from "#store/member/index.ts";
 import { startingAdminSocketNode } from "./admin-socket/methods.ts";
 import { serveAdminSocket } from "./admin-socket/socket.ts";
 import { adminSocketServer, endNode, type NodeStopReason, nodeIdentity, onStartedOffline } from "./common/node.ts";
@@ -95,6 +96,8 @@ export async function startNode(
   const over = Promise.withResolvers<NodeStopReason>();
   const failed = Promise.withResolvers<Error>();
   const onFatal = (error: unknown): void => {
+    // `storeRepair` restarts the node once that can succeed. On a read-only disk, a restart would end DNS and the Ingress.
+    if (error instanceof MemberFailedError) return;
     world.log.error("unexpected error", { error });
     recordLastFailure(paths, error);
     over.resolve("failed");

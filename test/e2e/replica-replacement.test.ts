@@ -58,7 +58,7 @@ describe.skipIf(cannotRun(skipReason))("the server that created the cluster", ()
     // What remains says that this server is the only voter.
     truncateSync(log, 4_096);
     await first.startDamaged();
-    expect((await untilStoreFailed(first, "Start the other servers")).detail).toContain(log);
+    expect((await untilStoreFailed(first, "Start any that are down")).detail).toContain(log);
     expect([memberId(), readFileSync(log).length]).toEqual([formerId, 4_096]);
 
     await third.join();

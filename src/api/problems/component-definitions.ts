@@ -332,7 +332,7 @@ export const componentProblemDefinitions = {
   },
   PodNetworkBroken: {
     severity: "critical",
-    dependsOn: ["ConntrackFull"],
+    dependsOn: ["ConntrackFull", "StoreFailed"],
     what: "The pod network does not work on node {name}.",
     remedy: 'Check the firewall and routes on the node, then run "agent check" to retest the pod network.',
   },

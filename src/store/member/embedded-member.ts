@@ -22,6 +22,7 @@ import { PendingProposals, PendingReads } from "./pending-requests.ts";
 import type { PendingProposal } from "./pending-requests.ts";
 import { ProposalBatcher } from "./proposal-batcher.ts";
 import type { ReplicationStatus, Member, MemberOptions, MemberStatus } from "./member.ts";
+import { MemberFailedError } from "./member-failed-error.ts";
 import { MembershipError } from "./membership-error.ts";
 import { receiveSnapshotStream, sendSnapshotStream } from "./snapshot/snapshot-stream.ts";
 import { ProposalSessions } from "./consensus/sessions.ts";
@@ -628,7 +629,7 @@ export class EmbeddedMember implements Member {
 
   #fail(error: unknown): void {
     if (this.#failure !== undefined) return;
-    this.#failure = outcomeUnknown("the member has failed", error);
+    this.#failure = new MemberFailedError(error);
     this.#batcher.clear();
     this.#proposals.rejectAll(this.#failure);
     this.#reads.rejectAll(this.#failure);
@@ -649,7 +650,6 @@ function refusal(reason: ProposalErrorReason): StorageError {
     : new StorageError("NotLeader", "no leader accepted the write in time; nothing was written");
 }
 
-function outcomeUnknown(why: string, cause?: unknown): StorageError {
-  const detail = cause instanceof Error ? `: ${cause.message}` : "";
-  return new StorageError("OutcomeUnknown", `${why}; the write may or may not have happened${detail}`, { cause });
+function outcomeUnknown(why: string): StorageError {
+  return new StorageError("OutcomeUnknown", `${why}; the write may or may not have happened`);
 }

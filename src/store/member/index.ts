@@ -14,6 +14,7 @@ export type { MemberIdentity } from "./log/identity.ts";
 export { LocalConsensus } from "./consensus/local-consensus.ts";
 export { openMember } from "./open-member.ts";
 export type { ReplicationStatus, Member, MemberOptions, MemberOrigin, MemberStatus } from "./member.ts";
+export { MemberFailedError } from "./member-failed-error.ts";
 export { MembershipError } from "./membership-error.ts";
 export { decodePeerMessage } from "./peers/peer-codec.ts";
 export type { PeerMessage } from "./peers/peer-codec.ts";

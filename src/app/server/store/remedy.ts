@@ -27,7 +27,7 @@ export function remedyOf({ nodeName, dataDirectory, hasPeers, isDiskWritable, an
     );
   }
   return (
-    "Start the other servers. Once they have a quorum, this server fetches a new replica by itself. If they cannot " +
+    "This server fetches a new replica by itself once the others have a quorum. Start any that are down. If they cannot " +
     `reach a quorum without it, stop a server whose store is intact, and run "agent recover" there. If there is none, run ${recover} here.`
   );
 }

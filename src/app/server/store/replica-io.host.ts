@@ -55,9 +55,9 @@ export const openReplicaIo = defineHostFunction(async (options: ReplicaOptions):
   const { cluster } = identity;
   const { clusterId, memberId, clusterInit } = cluster;
   if (isRaftLogLost(paths, cluster)) throw new CorruptionError(`the log ${paths.member}/*.log is missing`);
-  // A single server has no better copy, so it starts with a short log, and reports the lost writes.
+  // A single server has no better copy, so it starts after its disk has dropped the last writes, and reports them.
   const hasPeers = cluster.servers.some(({ name }) => name !== config.nodeName);
-  const reachedIndex = hasPeers ? (readStoreRecord(paths, cluster)?.index ?? 0) : undefined;
+  const reachedIndex = hasPeers ? (readStoreRecord(paths, cluster)?.index ?? 0) : 0;
 
   const syncTimes = new FsyncDurations();
   const consensus = await startConsensusThread({

@@ -62,7 +62,8 @@ class File implements DiskFile {
 
   constructor(fd: number, path: string, pace: Pace) {
     this.#fd = fd;
-    this.#path = path;
+    // A log segment stays open after it is renamed, and errors must name the file that exists.
+    this.#path = path.replace(/\.log\.tmp$/, ".log");
     this.#pace = pace;
     this.#sizeBytes = fs.fstatSync(fd).size;
   }
