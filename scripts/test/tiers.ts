@@ -75,6 +75,7 @@ export const tierRules: readonly Row[] = [
   ["test/e2e/{backup,power}/*", "full", "binary", "fast restic"],
   ["test/e2e/{faults,users,local-volumes,node-loss,upgrade,install}", "full", "binary"],
   ["test/e2e/disks", "full", "binary", "restic", "bindfs"],
+  ["test/e2e/store-failure", "full", "binary", "restic"],
   ["test/e2e/older-binary", "full", "binary", "restic"],
   ["test/e2e/reboot", "full", "binary"],
   ["test/e2e/upgrade-paths", "full", "binary", "future releases"],

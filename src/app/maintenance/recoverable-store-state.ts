@@ -3,16 +3,19 @@
  * changes have been lost.
  */
 import { existsSync, readdirSync } from "node:fs";
-import { join } from "node:path";
+import { basename, dirname, join } from "node:path";
+import { errorMessage } from "#lib/base/index.ts";
 import {
   type ClusterSnapshot,
-  SnapshotError,
+  isS3,
   openSnapshotLocation,
   readClusterSnapshot,
 } from "#store/cluster-snapshot/index.ts";
 import { openArchive } from "#store/history/index.ts";
 import { createFileDisk, readMember } from "#store/member/index.ts";
 import { ConfigError } from "../config/config-error.ts";
+import { withInstalledSettings } from "../config/data-directory/data-disk.ts";
+import { readConfigFile } from "../config/user-files/config-file.ts";
 import { lostObjectsMax } from "../config/data-directory/loss-report.ts";
 import type { NodeFile } from "../config/data-directory/node-file.ts";
 import type { DataPaths } from "../config/data-directory/paths.ts";
@@ -32,7 +35,7 @@ export interface StoreCorruption {
   /** One sentence per piece of damage. */
   readonly findings: readonly string[];
   /** The snapshot that the state comes from. If absent, the state is the log up to the damage. */
-  readonly snapshot?: { readonly path: string; readonly time: string };
+  readonly snapshot?: { readonly path: string; readonly time: string; readonly isOfBackup: boolean };
   /** The store had reached at least this revision. */
   readonly acknowledgedRevision: number;
   /** Number of log entries at or after the damage. */
@@ -45,12 +48,12 @@ export interface StoreCorruption {
 export async function findRecoverableStoreState(paths: DataPaths, node: NodeFile): Promise<RecoverableStoreState> {
   const log = await readLog(paths);
   const recorded = readStoreRecord(paths, node.cluster)?.revision ?? 0;
-  const snapshot = await findSnapshot(paths, node.cluster.clusterId, log.revision);
+  const { snapshot, unusable } = await findSnapshot(paths, node.cluster.clusterId, log.revision);
   if (snapshot === undefined && log.kvs.length === 0) {
     throw new ConfigError(
-      `${[...log.findings, `${paths.backups} has no intact snapshot of this cluster`].join(", and ")}. Nothing was changed. ` +
-        `If you have a copy of a snapshot, put it there and run this again. To restore a backup instead, run ` +
-        `"agent reset --data-dir ${paths.root}", which keeps the volumes, and then "agent backup restore"`,
+      `${[...log.findings, ...unusable, `${paths.backups} has no intact snapshot of this cluster`].join(", and ")}. Nothing was changed. ` +
+        `If you have a copy of a snapshot, put it there and run this again. To restore a backup instead, stop the agent, run ` +
+        `"agent reset --data-dir ${paths.root}", which keeps the volumes, and then "agent backup restore --from TARGET --password-file FILE"`,
     );
   }
   const { kvs, leases } = snapshot?.contents ?? log;
@@ -60,8 +63,14 @@ export async function findRecoverableStoreState(paths: DataPaths, node: NodeFile
   const isShort = log.findings.length === 0 && acknowledgedRevision > log.revision;
   const findings = isShort ? [`the log in ${paths.member} ends too early, at revision ${log.revision}`] : log.findings;
   const damage: StoreCorruption = {
-    findings,
-    ...(snapshot && { snapshot: { path: snapshot.path, time: snapshot.contents.info.time } }),
+    findings: [...findings, ...unusable],
+    ...(snapshot && {
+      snapshot: {
+        path: snapshot.path,
+        time: snapshot.contents.info.time,
+        isOfBackup: snapshot.path === paths.lastBackup,
+      },
+    }),
     acknowledgedRevision,
     unreadableEntries: log.unreadableEntries,
     lostObjects: history.objects,
@@ -107,18 +116,29 @@ async function readLog({ root, member }: DataPaths) {
 }
 
 /** Returns this cluster's intact snapshot with the highest revision above `revisionMin`. Timestamps are not trusted. */
-async function findSnapshot({ backups }: DataPaths, clusterId: string, revisionMin: number) {
-  const location = openSnapshotLocation(backups, {});
-  let best: { readonly path: string; readonly contents: ClusterSnapshot } | undefined;
-  for (const { name } of (await location.list()).filter((file) => file.name.endsWith(".db"))) {
-    const contents = await location.read(name, readClusterSnapshot).catch((error: unknown) => {
-      if (!(error instanceof SnapshotError)) throw error;
-    });
-    if (contents?.info.clusterId !== clusterId) continue;
-    if (contents.info.revision > (best?.contents.info.revision ?? revisionMin))
-      best = { path: join(backups, name), contents };
+async function findSnapshot(paths: DataPaths, clusterId: string, revisionMin: number) {
+  let snapshot: { readonly path: string; readonly contents: ClusterSnapshot } | undefined;
+  const unusable: string[] = [];
+  for (const path of listLocalSnapshots(paths)) {
+    try {
+      const contents = await openSnapshotLocation(dirname(path), {}).read(basename(path), readClusterSnapshot);
+      const isNewer = contents.info.revision > (snapshot?.contents.info.revision ?? revisionMin);
+      if (contents.info.clusterId === clusterId && isNewer) snapshot = { path, contents };
+    } catch (error) {
+      unusable.push(`${path} cannot be used: ${errorMessage(error)}`);
+    }
   }
-  return best;
+  return { snapshot, unusable };
+}
+
+function listLocalSnapshots({ root, backups, lastBackup }: DataPaths): readonly string[] {
+  const { config } = withInstalledSettings({ dataDir: root });
+  const configured = typeof config === "string" ? readConfigFile(config)["snapshotTarget"] : undefined;
+  const directories = typeof configured === "string" && !isS3(configured) ? [backups, configured] : [backups];
+  const files = directories
+    .filter(existsSync)
+    .flatMap((directory) => readdirSync(directory).map((name) => join(directory, name)));
+  return [...files.filter((path) => path.endsWith(".db")), lastBackup].filter(existsSync);
 }
 
 /** Returns an empty result if the history is missing or unreadable. */

@@ -37,6 +37,8 @@ export interface DataPaths {
   readonly backups: string;
   /** The restic repositories that this node hosts for other nodes. */
   readonly keptBackups: string;
+  /** The cluster snapshot in the latest backup that this server made, for `agent recover`. */
+  readonly lastBackup: string;
   /** restic's caches and temporary files. */
   readonly backupWork: string;
   /** Remaining restore work for the first leader of a restored cluster. */
@@ -103,6 +105,7 @@ export function dataPaths(root: string): DataPaths {
     network: join(root, "network"),
     backups: join(root, "backups"),
     keptBackups: join(root, "backups", "nodes"),
+    lastBackup: join(root, "last-backup.db"),
     backupWork: join(root, "backup-work"),
     pendingRestore: join(root, "restore.json"),
     alerts: join(root, "alerts.json"),

@@ -71,7 +71,8 @@ const describeLostQuorum = ({ nodeName, keys, revision, members, uncertainEntrie
 
 function describeDamage({ nodeName, keys, revision, members, kept, damage }: Recovery): string {
   const { findings, snapshot, acknowledgedRevision, unreadableEntries, lostObjects } = damage!;
-  const source = snapshot ? `the snapshot ${snapshot.path} of ${snapshot.time}` : "the intact part of the log";
+  const kind = snapshot?.isOfBackup ? "the latest backup's snapshot" : "the snapshot";
+  const source = snapshot ? `${kind} ${snapshot.path} of ${snapshot.time}` : "the intact part of the log";
   const losses = [
     ...(acknowledgedRevision > revision ? [`at least the revisions ${revision + 1} to ${acknowledgedRevision}`] : []),
     ...(unreadableEntries > 0 && !snapshot ? [`${unreadableEntries} log entries`] : []),
@@ -83,6 +84,9 @@ function describeDamage({ nodeName, keys, revision, members, kept, damage }: Rec
       ? `Lost: ${losses.join(", in ")}.\n`
       : "Any later writes are lost, but there is no evidence of any.\n") +
     formatObjects(lostObjects) +
+    (snapshot?.isOfBackup
+      ? ""
+      : 'Only files on this machine were searched. "agent backup list --from TARGET" lists the backups.\n') +
     `The damaged files are kept in ${kept}.\n` +
     (members > 1
       ? 'Other servers have replicas. It is better to start them, so that this server fetches a new replica, or to run "agent recover" on one of them.\n'

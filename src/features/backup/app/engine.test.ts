@@ -75,6 +75,7 @@ test.each([
     [dirname(state.path), `${state.path}/passwords`, ...files].filter((path) => fs.statSync(path).mode & 0o077),
   ).toEqual([]);
   state[Symbol.dispose]();
+  expect(fs.readFileSync(paths.lastBackup, "utf8")).toBe("store");
   expect(staged()).toEqual([]);
 });
 

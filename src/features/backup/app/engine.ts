@@ -16,6 +16,7 @@ import { clusterRepository, snapshotContents } from "../api/backups.ts";
 import { passwordRotationStep } from "../api/generations.ts";
 import type { BackupEngine } from "../controllers/engine.ts";
 import { createRestic, deriveClusterPassword, deriveNodePassword } from "../restic/io.ts";
+import { keepForRecovery } from "./last-backup.ts";
 import { stateFiles } from "./pending-restore.ts";
 
 export interface BackupEngineOptions extends ClusterSnapshotsOptions {
@@ -89,6 +90,7 @@ export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
       const readKeys = () => linesOfFile(paths.encryptionKeys);
       const before = readKeys();
       await new ClusterSnapshots(options).save(join(path, stateFiles.store));
+      keepForRecovery(join(path, stateFiles.store), options);
       writeFileSync(join(path, stateFiles.keys), [...new Set([...before, ...readKeys()])].join("\n"), { mode: 0o600 });
       writeFileSync(join(path, stateFiles.backup), JSON.stringify(backup, undefined, 2), { mode: 0o600 });
       mkdirSync(join(path, stateFiles.passwords), { mode: 0o700 });

@@ -2,6 +2,7 @@
 import { formatVersions } from "#lib/base/index.ts";
 import { FormatError } from "../bytes.ts";
 import type { ByteWriter } from "../bytes.ts";
+import { DiskError } from "./disk.ts";
 import { readFrame, writeFrame } from "./frame.ts";
 import type { Frame } from "./frame.ts";
 import { CorruptionError } from "./identity.ts";
@@ -44,9 +45,9 @@ export function readFileHeader(
   return { header, frame };
 }
 
-/** Returns the error's message. Rethrows errors that are not about corruption. */
+/** Returns the error's message. Rethrows errors that are not about corruption or an unreadable file. */
 export function describeCorruption(error: unknown): string {
-  if (!(error instanceof CorruptionError)) throw error;
+  if (!(error instanceof CorruptionError || error instanceof DiskError)) throw error;
   return error.message;
 }
 

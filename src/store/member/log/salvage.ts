@@ -35,7 +35,11 @@ export async function salvageLog({
   for (const name of names) {
     const path = `${directory}/${name}`;
     const file = await disk.open(path);
-    const bytes = await file.read(0, file.sizeBytes).finally(() => file.close());
+    const bytes = await file.read(0, file.sizeBytes).catch((error: unknown) => {
+      damage.push(describeCorruption(error));
+    });
+    await file.close();
+    if (bytes === undefined) continue;
     const start = startOf(bytes, path, damage);
     if (start === undefined) continue;
     identity ??= start.identity;
