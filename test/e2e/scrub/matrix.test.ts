@@ -115,6 +115,7 @@ async function createFiles(site: Site, kinds: readonly FileKindName[]): Promise<
   for (const name of ["encryption.keys.retired", "encryption.keys.kept-1"])
     await Bun.write(site.pathOf(name), `${new Uint8Array(32).toBase64()}\n`);
   await site.must("snapshot", "save");
+  expect(await site.createBackup()).toMatchObject({ code: 0 });
 
   await eventually("a file of each kind", async () => {
     const files = await site.files();
@@ -134,9 +135,17 @@ function applyDamage(damage: keyof typeof damages, path: string): void {
   }
 }
 
-/** A node with a failed store never becomes ready, and says so in its status. */
+/** A single server with a failed store becomes ready only after its remedy. */
 async function startVictim(site: Site): Promise<void> {
-  await site.victim.start();
+  const started = site.victim.start();
+  await eventually("the node is ready", async () => {
+    if (Bun.peek.status(started) !== "pending") return true;
+    if (site.nodes.length > 1 || !site.victim.output.includes("store failed")) return false;
+    const problem = (await site.problems()).find(({ code }) => code === "StoreFailed");
+    const [, command] = /"agent (recover [^"]*)"/.exec(problem?.remedy ?? "") ?? [];
+    return command !== undefined && site.must(...command.split(" "), "--yes");
+  });
+  await started;
 }
 
 /** Runs the remedies until the status has no problem, and returns all that it has reported. */
@@ -153,12 +162,14 @@ async function followRemedies(site: Site): Promise<string> {
   return reported;
 }
 
-/** These describe the test's setup, or a loss that nothing can undo. */
+/** Nothing can undo this loss, so its warning expires instead. */
 const notices = ["HistoryLost"];
 
 async function runRemedy(site: Site, { code, remedy = "" }: Problem): Promise<void> {
   if (code === "ImageUnavailable") return importBusybox(site.victim);
-  for (const [, command = ""] of remedy.matchAll(/"((?:rm|agent (?:snapshot save|recover))\b[^"]*)"/g)) {
+  for (const [, command = ""] of remedy.matchAll(
+    /"((?:rm|agent (?:snapshot save|rotate-credentials --dismiss))\b[^"]*)"/g,
+  )) {
     const [program, ...words] = command.split(" ");
     await (program === "agent" ? site.must(...words) : mustRun(["sh", "-c", command]));
   }

@@ -27,7 +27,7 @@ export const fileKinds = {
       "{.probe,*.sock,*.new,*.part,last-failure.json}",
       "{sockets,tunnels,rejoin,backup-work,backups/.upload,upgrade/uploads}/**",
       "registry/**/uploads/*",
-      "member/{lock,reserve}",
+      "member/{lock,reserve,*.tmp,*.incoming}",
     ],
     detection: "none",
     sources: ["reissue"],
@@ -65,6 +65,8 @@ export const fileKinds = {
   raftSnapshot: { paths: ["member/*.snapshot"], detection: "checksum", sources: ["memory", "peer"] },
   raftBootRecord: { paths: ["member/boot"], detection: "read", sources: ["reissue"] },
   clusterSnapshot: { paths: ["backups/kubun-*.db"], detection: "checksum", sources: [], mayBeDeleted: true },
+  /** `agent recover` checks it, and the next backup replaces it. */
+  lastBackup: { paths: ["last-backup.db"], detection: "read", sources: ["reissue"] },
   history: { paths: ["{history,metrics}/*.db*"], detection: "read", sources: [], mayBeDeleted: true },
 
   // Images.
