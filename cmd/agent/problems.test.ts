@@ -361,6 +361,10 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   BackupNotDeleted: backupsOf(backup({ discardError: "locked" }, { discard: true })),
   BackupScheduleInvalid: schedule({ message: "the schedule never fires" }),
   BackupScheduleSuspended: schedule({}, { suspend: true }, { "kubun.dev/suspended-by-restore": "b" }),
+  RestoreDataDamaged: restore({
+    phase: "Restoring",
+    error: 'the backup is damaged; to restore its readable files, run "agent volume restore db --partial"',
+  }),
   RestoreFailing: restore({ phase: "Pending", error: "no node" }),
   RestoreFailed: restore({ phase: "Failed", error: "no node" }),
   VolumeRestoring: disks([], { persistentVolumes: [localVolume], ...restore({ phase: "Restoring" }) }),

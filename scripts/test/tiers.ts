@@ -51,8 +51,8 @@ export const tierRules: readonly Row[] = [
 
   // End-to-end tests of the promises in the README and the threat model.
   ["test/attack/agent/thief", "e2e", "binary", "fast restic"],
-  ["test/e2e/{backup/{hostile,one-node},{destructive,power}/commands}", "e2e", "binary", "fast restic"],
   ["test/e2e/scrub/*", "e2e", "binary", "fast restic"],
+  ["test/e2e/{backup/{damage,hostile,one-node},{destructive,power}/commands}", "e2e", "binary", "fast restic"],
   ["test/e2e/backup/new-machine", "e2e", "binary", "restic", "faketime"],
   ["test/e2e/join", "e2e", "binary", "etcdctl"],
   ["test/e2e/replica-replacement", "e2e", "binary"],

@@ -18,6 +18,7 @@ export {
   removeTreeDurablySync,
   removeTreeExceptMounts,
   removeTreeSync,
+  removeUnmounted,
   removeUnmountedSync,
 } from "./remove-tree.ts";
 export { enterSandbox } from "./sandbox.ts";

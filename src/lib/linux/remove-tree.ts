@@ -70,7 +70,7 @@ function partsAround(path: string, mounts: readonly string[]): readonly string[]
 /** The calls that can be slow. The walk leaves them to its caller, and gets back one error or undefined per path. */
 type Walk<T> = Generator<{ readonly call: "unlink" | "rmdir"; readonly paths: readonly Buffer[] }, T, unknown[]>;
 
-async function removeUnmounted(path: string): Promise<void> {
+export async function removeUnmounted(path: string | Buffer): Promise<void> {
   const steps = walk(Buffer.from(path));
   for (let step = steps.next(); !step.done;) {
     const remove = step.value.call === "unlink" ? unlink : rmdir;

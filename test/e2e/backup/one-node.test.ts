@@ -215,7 +215,7 @@ describe.skipIf(cannotRun(skipReason))("backups to a directory", () => {
     chmodSync(pack, 0o600);
     writeFileSync(pack, bytes);
     expect(await failureOf("backup", "verify")).toContain("the repository m1 in node:m1:");
-    await problem("BackupVerificationFailed");
+    expect(await agent("get", "damagedrepositories")).toContain("m1");
     const refusal = await failureOf("volume", "restore", "data-db-0", "-n", "shop", "--yes");
     expect(refusal).toMatch(/failed verification: .*\n.*use the previous backup/);
   });

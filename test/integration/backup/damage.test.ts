@@ -128,3 +128,40 @@ test("an unusable state fails its backup but not the repository, and a full disk
   cluster.verifyState = async () => ["the image a"];
   expect([(await cluster.verify(name)).omissions, await codes()]).toEqual([["the image a"], []]);
 });
+
+const volumes = [{ source: "db", volumeName: "db" }];
+const lostFiles = ["a", "b"].map((name) => `default/db lacks "${name}", which is damaged in the backup`);
+
+test("a host path is restored partially only on request", async () => {
+  const { name: backupName, repository } = await backUp();
+  repository.snapshots[0]!.isIncomplete = true;
+  const spec = { backupName, hostPath: { source: "db", path: "/srv/out" } };
+  expect((await cluster.restore(spec)).status!.error).toContain("--node m1 --path /srv/out --partial");
+  expect(await codes()).toContain("BackupDataLost");
+  expect((await cluster.restore({ ...spec, partial: true })).status!.warnings).toEqual(lostFiles);
+  expect(cluster.files.get("m1:/srv/out")).toBe("part of db v1");
+});
+
+test("a partial restore prefers an intact copy", async () => {
+  await cluster.addNode("m3");
+  const { name: backupName, repository } = await backUp();
+  repository.snapshots[0]!.isIncomplete = true;
+  expect((await cluster.restore({ backupName, volumes, partial: true })).status!.warnings).toBeUndefined();
+  expect(await cluster.readVolume("db")).toEqual(["m1", "db v1"]);
+});
+
+test("after a disaster, a partial restore ends the automatic restore that damage has blocked", async () => {
+  const { name: backupName, repository } = await backUp(bucket);
+  repository.snapshots[0]!.isIncomplete = true;
+  cluster.files.clear();
+  const automatic = cluster.restore({ backupName, volumes, policy: "Missing" });
+  expect((await cluster.untilProblem("RestoreDataDamaged")).command).toBe(
+    `agent volume restore default/db --backup ${backupName} --partial`,
+  );
+
+  expect((await cluster.restore({ backupName, volumes, partial: true })).status!.warnings).toEqual(lostFiles);
+  expect([(await automatic).status!.phase, await cluster.readVolume("db")]).toEqual([
+    "Succeeded",
+    ["m1", "part of db v1"],
+  ]);
+});

@@ -67,6 +67,8 @@ export class FakeRestic implements Restic {
       if (snapshot === undefined) throw new ResticError("Other", `${label} has no snapshot ${snapshotId}`);
       return snapshot.content;
     };
+    const isDamaged = (snapshotId: string) =>
+      find("read").snapshots.some(({ id, isIncomplete }) => id.startsWith(snapshotId) && isIncomplete);
     return {
       init: async () => {
         const created = { keyDigest: this.#newId(), passwords: new Set([password]), dataFileCount: 10, snapshots: [] };
@@ -82,7 +84,12 @@ export class FakeRestic implements Restic {
       snapshots: async () => find("read").snapshots.toSorted((a, b) => a.time.localeCompare(b.time)),
       restore: async (snapshotId, path) => {
         await beforeTransfer?.(repository, signal);
+        if (isDamaged(snapshotId)) throw new ResticError("Damaged", `${label} is damaged`);
         files.set(path, read(snapshotId));
+      },
+      restoreReadable: async (snapshotId, path) => {
+        files.set(path, `part of ${read(snapshotId)}`);
+        return ["a", "b"];
       },
       async *dump(snapshotId) {
         yield Buffer.from(read(snapshotId));
@@ -100,7 +107,7 @@ export class FakeRestic implements Restic {
         const { readDamage, snapshots } = find("read");
         return { files: readDamage?.() ?? [], lacksBlobs: snapshots.some(({ isIncomplete }) => isIncomplete) };
       },
-      isComplete: async (snapshotId) => !find("read").snapshots.find(({ id }) => id === snapshotId)?.isIncomplete,
+      isComplete: async (snapshotId) => !isDamaged(snapshotId),
       repairIndex: async () => {
         const found = find("full");
         if (found.isAppendOnly) throw new ResticError("Other", `${label} refuses: 403`);

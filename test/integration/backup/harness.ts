@@ -37,6 +37,7 @@ import {
   type VolumeToBackUp,
 } from "#features/backup/api/index.ts";
 import type { BackupEngine } from "#features/backup/controllers/index.ts";
+import { restoreSnapshot } from "#features/backup/node/restore-snapshot.ts";
 import { backupJobFailureOf as failureOf } from "#features/backup/node/volume-backups.ts";
 import type { Repository } from "#features/backup/restic/index.ts";
 import { type Clock, raceTimeout, streamFromChunks, untilAborted } from "#lib/base/index.ts";
@@ -371,14 +372,9 @@ export class BackupCluster implements AsyncDisposable {
     return { snapshots: await Promise.all(wanted.map(saveCopies)), hookErrors: [] };
   }
 
-  async #fill(
-    nodeName: string,
-    { repository, snapshotId, directory }: VolumeRestoreJob,
-    signal: AbortSignal,
-  ): Promise<unknown> {
+  async #fill(nodeName: string, { directory, ...snapshot }: VolumeRestoreJob, signal: AbortSignal): Promise<unknown> {
     const path = `${nodeName}/${directory}`;
-    if (!this.files.has(path)) await this.restic.open(repository, signal).restore(snapshotId, path);
-    return true;
+    return this.files.has(path) || ((await restoreSnapshot(this.restic, snapshot, path, signal)) ?? true);
   }
 
   async #inspect(nodeName: string, { paths }: PathQuery): Promise<readonly PathInspection[]> {
@@ -395,8 +391,7 @@ export class BackupCluster implements AsyncDisposable {
   ): Promise<HostPathRestoreOutcome> {
     if (this.files.has(`${nodeName}:${path}`) && asideSuffix === undefined) return { isKept: true };
     if (snapshot === undefined) return { needsSnapshot: true };
-    await this.restic.open(snapshot.repository, signal).restore(snapshot.snapshotId, `${nodeName}:${path}`);
-    return {};
+    return { lost: await restoreSnapshot(this.restic, snapshot, `${nodeName}:${path}`, signal) };
   }
 
   #locate({ label, credentials }: Repository) {

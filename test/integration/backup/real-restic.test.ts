@@ -51,7 +51,7 @@ async function start({ isRemote = false } = {}) {
   const repository = restic.open({ url: root, label: "m1", password: btoa("secret"), credentials: {} }, signal);
   const save = () => repository.saveDirectory(volume, { host: "m1", tags: ["backup=b"], readsAll: true });
   await repository.init();
-  const { snapshotId } = await save();
+  await save();
 
   const engine: Partial<BackupEngine> = { nodeName: "m1", restic, passwordOf: async () => btoa("secret") };
   const context = {
@@ -79,7 +79,7 @@ async function start({ isRemote = false } = {}) {
   const restored = join(directory, "restored/volume");
   fs.mkdirSync(restored, { recursive: true });
   const health = new RepositoryHealth(context, repositories, { location, name: "m1" });
-  return { root, volume, restored, repository, snapshotId, health, save, damage };
+  return { root, volume, restored, repository, health, save, damage };
 }
 
 describe.skipIf(cannotRun(findRestic() ? undefined : "restic is not installed"))("with the real restic", () => {
@@ -123,6 +123,26 @@ describe.skipIf(cannotRun(findRestic() ? undefined : "restic is not installed"))
       expect(await health.recorded()).toBeUndefined();
     },
   );
+
+  test.each([
+    ["data pack", "before"],
+    ["tree pack", "before"],
+    ["data pack", "after"],
+  ])("a partial restore returns or lists each file of a flipped %s, %s the repair", async (kind, when) => {
+    const { volume, restored, repository, health, save, damage } = await start();
+    damage(kind, "flipped");
+    fs.writeFileSync(join(volume, "later"), "in another pack");
+    const { snapshotId } = await save();
+    if (when === "after") await health.check({ mayDropPacks: true });
+    await expect(repository.restore(snapshotId, join(testDirectory(), "volume"))).rejects.toMatchObject({
+      reason: "Damaged",
+    });
+
+    const lost = await repository.restoreReadable(snapshotId, restored);
+    expect(lost).toHaveLength(when === "after" && !(await repository.canRepairPacks()) ? fileNames.length : 1);
+    for (const path of lost) fs.rmSync(join(volume, path), { recursive: true });
+    expect(contentsOf(restored)).toEqual(contentsOf(volume));
+  });
 
   test("a damaged pack on a server is kept in a snapshot, or left for the user to move", async () => {
     const { repository, health, save, damage } = await start({ isRemote: true });

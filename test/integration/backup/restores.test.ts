@@ -65,7 +65,10 @@ async function start(spec: Partial<Restore["spec"]>, changes: Partial<BackupEngi
     backups: { ...engine, ...changes },
     chooseNodeForVolumes,
   });
-  const kubelet = { jobs: [] as object[], answer: (_job: HostPathRestoreJob): object => ({ result: {} }) };
+  const kubelet = {
+    jobs: [] as object[],
+    answer: (job: HostPathRestoreJob): object => ({ result: "directory" in job || {} }),
+  };
   /** The response for each request that should fail. */
   const faults = new Map<string, Response>();
   controller.intercept = async (line, request) => {

@@ -76,7 +76,7 @@ export function newBackupRule(spec: Manifest<BackupRule>["spec"]): Manifest<Back
   return { apiVersion: "kubun.dev/v1alpha1", kind: "BackupRule", metadata: { name }, spec };
 }
 
-export const claimOfVolume = ({ spec }: PersistentVolume): string =>
+export const claimOfVolume = ({ spec }: Draft<PersistentVolume>): string =>
   spec?.claimRef ? `${spec.claimRef.namespace}/${spec.claimRef.name}` : "";
 
 /** Reports whether a volume, or its name, has passed to another namespace since the backup. */

@@ -9,6 +9,7 @@ export type {
   HostPathRestoreOutcome,
   BackupJobFailure,
   BackupJobReport,
+  LostFiles,
   RepositoryListing,
   VolumeBackupResult,
 } from "./job-reports.ts";
@@ -233,6 +234,13 @@ export function failoverAfterMs({ metadata }: PersistentVolumeClaim): number | u
   return whole ? parts.reduce((sum, part = "0") => sum * 60 + Number(part), 0) * 1000 : undefined;
 }
 
+/** Returns the command that the error of a Restore suggests if its data is damaged. */
+export const partialRestoreCommandIn = (error = ""): string | undefined =>
+  /^the backup is damaged; to restore its readable files, run "(.+? --partial)"/.exec(error)?.[1];
+
+export const damagedRestoreError = (command: string, cause: string): string =>
+  `the backup is damaged; to restore its readable files, run "${command}". Cause: ${cause}`;
+
 /** Tells a kubelet to serve one repository, for one minute, to any client that presents the token. */
 export interface RepositoryGrant {
   readonly token: string;
@@ -280,13 +288,18 @@ export interface HostPathRestoreJob extends HostPathTarget {
   /** Idempotency key: repeating a job with the same ID changes nothing. */
   readonly restoreId: string;
   /** If absent, the kubelet only reports whether it needs the snapshot. */
-  readonly snapshot?: { readonly repository: Repository; readonly snapshotId: string };
+  readonly snapshot?: SnapshotToRestore;
+}
+
+export interface SnapshotToRestore {
+  readonly repository: Repository;
+  readonly snapshotId: string;
+  /** Set for a partial restore, whose result lists the lost files. Otherwise, damage fails the job. */
+  readonly onDamage?: "fail" | "skip" | undefined;
 }
 
 /** Tells a kubelet to restore a volume directory from a snapshot. The kubelet does nothing if the directory exists. */
-export interface VolumeRestoreJob {
-  readonly repository: Repository;
-  readonly snapshotId: string;
+export interface VolumeRestoreJob extends SnapshotToRestore {
   readonly directory: string;
   readonly capacityBytes: number;
   readonly sizeBytes: number;

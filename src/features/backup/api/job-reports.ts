@@ -18,7 +18,15 @@ export const repositoryListingSchema = v.object({
 });
 export type RepositoryListing = Infer<typeof repositoryListingSchema>;
 
+/** What a partial restore has left out. `paths` has only the first of them. */
+const lostFilesSchema = v.object({ count: v.number(), paths: v.array(v.string()) });
+export type LostFiles = Infer<typeof lostFilesSchema>;
+
+/** `true` unless this job has made a partial restore. */
+export const volumeRestoreOutcomeSchema = v.union([v.literal(true), lostFilesSchema]);
+
 export const hostPathRestoreOutcomeSchema = v.object({
+  lost: v.optional(lostFilesSchema),
   needsSnapshot: v.optional(v.boolean()),
   /** Why the node will never restore this snapshot. */
   refusal: v.optional(v.string()),

@@ -10,7 +10,12 @@ import type {
   VolumeBackupJob,
   VolumeRestoreJob,
 } from "./backups.ts";
-import { hostPathRestoreOutcomeSchema, repositoryListingSchema, volumeBackupResultSchema } from "./job-reports.ts";
+import {
+  hostPathRestoreOutcomeSchema,
+  repositoryListingSchema,
+  volumeBackupResultSchema,
+  volumeRestoreOutcomeSchema,
+} from "./job-reports.ts";
 
 const post = <Input extends object, Output>(path: string, input: Schema<Input>, output: Schema<Output>) =>
   defineKubeletRoute({ method: "POST", path, access: "proxy", input, output, timeoutMs: 60_000 });
@@ -18,7 +23,7 @@ const post = <Input extends object, Output>(path: string, input: Schema<Input>, 
 /** Each responds with a stream of `BackupJobReport`, whose result is the route's output. */
 export const backupJobRoutes = {
   save: post("/backups/save", opaqueObject<VolumeBackupJob>(), volumeBackupResultSchema),
-  restore: post("/backups/restore", opaqueObject<VolumeRestoreJob>(), v.unknown()),
+  restore: post("/backups/restore", opaqueObject<VolumeRestoreJob>(), volumeRestoreOutcomeSchema),
   inspect: post("/backups/inspect", opaqueObject<PathQuery>(), v.array(opaqueObject<PathInspection>())),
   restoreHostPath: post("/backups/restore-host-path", opaqueObject<HostPathRestoreJob>(), hostPathRestoreOutcomeSchema),
   keepDamaged: post("/backups/keep-damaged", opaqueObject<KeepDamagedFilesJob>(), v.unknown()),

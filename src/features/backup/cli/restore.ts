@@ -68,6 +68,8 @@ async function planRestore(
     return planClusterRestore(io, composition, name, { ...options, from }, nodeSettingsOf(options));
   }
   if (claim !== undefined) return planClaimRestore(io, claim, name, options);
+  if (options.partial)
+    throw new UsageError("--partial needs --claim or --from; restore the namespace first, and then each damaged claim");
   if (namespace !== undefined) return planNamespaceRestore(io, name, { ...options, namespace });
   throw new UsageError(
     "specify what to restore: -n NAMESPACE, --claim NAME, or --from TARGET for the whole cluster on an empty machine",

@@ -19,7 +19,10 @@ export async function patchBackupStatus(
 }
 
 /** Does nothing if the Backup was deleted. */
-export async function requestVerification({ world, client }: BackupContext, { metadata }: Backup): Promise<void> {
+export async function requestVerification(
+  { world, client }: Pick<BackupContext, "world" | "client">,
+  name: string,
+): Promise<void> {
   const spec = { verificationRequest: formatTime(world.clock.now()) };
-  await undefinedIfNotFound(client.patch(backups, { name: metadata.name }, { spec }, { type: "merge" }));
+  await undefinedIfNotFound(client.patch(backups, { name }, { spec }, { type: "merge" }));
 }

@@ -16,6 +16,7 @@ import {
   isRestoreFinished,
   type HostPathRestoreJob,
   type HostPathRestoreOutcome,
+  type LostFiles,
   type PathQuery,
   savedPathAnnotation,
   snapshotContents,
@@ -23,6 +24,7 @@ import {
 import { backupRules } from "../api/kinds/backup-rule.ts";
 import { restores } from "../api/kinds/restore.ts";
 import type { Restic } from "../restic/index.ts";
+import { restoreSnapshot } from "./restore-snapshot.ts";
 
 export interface HostPathRestoresOptions {
   readonly host: KubeletHost;
@@ -89,10 +91,12 @@ export class HostPathRestores {
     await host.storage.findBrokenMounts([job.path]);
     const start = await host.storage.beginHostPathRestore(fill);
     let outcome: string = start.state;
+    let lost: LostFiles | undefined;
     if (start.state === "staged") {
       try {
         if (snapshot === undefined) return { needsSnapshot: true };
-        await restic.open(snapshot.repository, signal).restore(snapshot.snapshotId, `${start.stage}/${fill.inner}`);
+        lost = await restoreSnapshot(restic, snapshot, `${start.stage}/${fill.inner}`, signal);
+        if (job.isFile && lost?.count) return { refusal: "the only file is damaged; choose another backup" };
         await this.#options.paths.distrust(job.path);
         const end = await host.storage.commitHostPathRestore(fill, start.stage);
         if (typeof end !== "string") return { refusal: `the backup ${end.refusal}` };
@@ -104,7 +108,7 @@ export class HostPathRestores {
     if (outcome === "kept") return { isKept: true };
     await this.#options.paths.accept(job.path);
     await this.#record(job.path, `${restoreId} ${outcome}`);
-    return { setAside: outcome === "replaced" };
+    return { setAside: outcome === "replaced", ...(lost && { lost }) };
   }
 }
 

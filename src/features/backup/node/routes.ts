@@ -35,7 +35,7 @@ export function serveBackups(
   ) => router.serve(route, async (job, signal) => answerJob(clock, signal, (control) => work(job, control)));
 
   serveJob(backupJobRoutes.save, (job, control) => volumes.save(job, control));
-  serveJob(backupJobRoutes.restore, (job, control) => volumes.restore(job, control).then(() => true));
+  serveJob(backupJobRoutes.restore, (job, control) => volumes.restore(job, control).then((lost) => lost ?? true));
   serveJob(backupJobRoutes.inspect, (query, { signal }) => hostPaths.inspect(query, signal));
   serveJob(backupJobRoutes.restoreHostPath, (job, { signal }) => hostPaths.restore(job, signal));
   serveJob(backupJobRoutes.keepDamaged, async (job) => {

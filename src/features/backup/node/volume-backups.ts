@@ -5,6 +5,7 @@ import { Cache } from "#lib/cache/index.ts";
 import type { KubeletEvents, LocalVolumes } from "#node/kubelet/public.ts";
 import {
   type BackupJobFailure,
+  type LostFiles,
   type VolumeRestoreJob,
   type VolumeBackupJob,
   type VolumeBackupResult,
@@ -13,6 +14,7 @@ import {
 import { type Restic, ResticError, type ResticBackupSummary } from "../restic/index.ts";
 import { type BackupHook, type HookDependencies, backupHookOf, runBackupHook } from "./hooks.ts";
 import type { BackupOrigin, PointInTimeVolumeCopies } from "./point-in-time-volume-copies.ts";
+import { restoreSnapshot } from "./restore-snapshot.ts";
 
 export interface VolumeBackupsOptions extends HookDependencies {
   readonly nodeName: string;
@@ -67,13 +69,15 @@ export class VolumeBackups {
     return this.#saving.run(() => this.#save(job, control));
   }
 
-  async restore(
-    { repository, snapshotId, directory, ...sizes }: VolumeRestoreJob,
-    { signal }: BackupJobControl,
-  ): Promise<void> {
+  async restore(job: VolumeRestoreJob, { signal }: BackupJobControl): Promise<LostFiles | undefined> {
     const { restic, localVolumes } = this.#options;
-    const write = (path: string, until: AbortSignal) => restic.open(repository, until).restore(snapshotId, path);
-    await localVolumes.fill(directory, { ...sizes, inner: snapshotContents.volume, write }, signal);
+    const { directory, capacityBytes, sizeBytes } = job;
+    let lost: LostFiles | undefined;
+    const write = async (path: string, until: AbortSignal): Promise<void> => {
+      lost = await restoreSnapshot(restic, job, path, until);
+    };
+    await localVolumes.fill(directory, { capacityBytes, sizeBytes, inner: snapshotContents.volume, write }, signal);
+    return lost;
   }
 
   async #save(job: VolumeBackupJob, control: BackupJobControl): Promise<VolumeBackupResult> {

@@ -117,6 +117,12 @@ export const backupProblemDefinitions = {
     remedy:
       'Fix the cause, and the restore continues automatically. To cancel it, run "agent delete restore.kubun.dev {name}".',
   },
+  RestoreDataDamaged: {
+    severity: "critical",
+    what: "A restore cannot finish, because the backup {backup} is damaged. No files were replaced.",
+    remedy:
+      'Restore another backup, or get the readable files with "{command}". If the problem remains afterwards, clear it with "agent delete restore.kubun.dev {name}".',
+  },
   RestoreSkippedData: {
     severity: "warning",
     what: "A restore from the backup {backup} skipped some data.",

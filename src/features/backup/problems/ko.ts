@@ -94,6 +94,11 @@ export const backupProblemsKorean: Readonly<Record<keyof typeof backupProblemDef
     remedy:
       '원인을 없애면 자동으로 계속됩니다. "agent delete restore.kubun.dev {name}" 명령을 실행하면 복원을 포기합니다.',
   },
+  RestoreDataDamaged: {
+    what: "{backup} 백업이 손상되어 복원을 끝낼 수 없습니다. 교체된 파일은 없습니다.",
+    remedy:
+      '다른 백업을 복원하거나, "{command}" 명령으로 읽을 수 있는 파일을 복원하세요. 그 뒤에도 문제가 남아 있으면 "agent delete restore.kubun.dev {name}" 명령으로 지우세요.',
+  },
   RestoreSkippedData: {
     what: "{backup} 백업의 복원에서 일부가 빠졌습니다.",
     remedy:

@@ -22,6 +22,7 @@ import {
   isVerificationPending,
   repositoryHostOf,
   latestVolumeCopies,
+  partialRestoreCommandIn,
   peerNodesBackupTarget,
   restoredBackupAnnotation,
   suspendedByRestoreAnnotation,
@@ -124,10 +125,12 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
   for (const { metadata, spec, status } of restores) {
     if (status?.error === undefined) continue;
     const code = status.phase === "Failed" ? "RestoreFailed" : "RestoreFailing";
+    const command = partialRestoreCommandIn(status.error);
     yield {
-      code,
+      code: command === undefined ? code : "RestoreDataDamaged",
       ...withDescribeCommand("Restore", metadata, "kubun.dev"),
-      parameters: { backup: spec.backupName },
+      ...(command && { command }),
+      parameters: { backup: spec.backupName, ...(command && { command }) },
       detail: status.error,
     };
   }

@@ -43,6 +43,28 @@ export function pathOfDamagedFile({ type, id }: DamagedFile): string {
   return type === "data" ? `data/${id.slice(0, 2)}/${name}` : `${type}/${name}`;
 }
 
+export const missingBlobsIn = (checkOutput: string): readonly string[] =>
+  capturesOf(checkOutput, /blob ([0-9a-f]{64}) not found in index$/gm);
+
+/** `restic find --json` mixes messages about unreadable trees into its JSON. */
+export const foundPathsIn = (findOutput: string): readonly string[] =>
+  capturesOf(findOutput, /"path":("(?:[^"\\]|\\.)*")/g).map((quoted) => String(JSON.parse(quoted)));
+
+/** A path may contain colons and newlines, so it ends where one of restic's read errors begins. */
+const readErrorPattern =
+  /^(\/[^]*?): ((?:ciphertext |decrypting blob |nonce is |read blob |ReadFull|StreamPack|id \w+ not found).*)/;
+
+/** Returns the paths in the snapshot that `restic restore` could not read because of damage. */
+export function unreadablePathsIn(restoreOutput: string): readonly string[] {
+  return restoreOutput.split(/^ignoring error for /m).flatMap((report) => {
+    const [, path, cause = ""] = readErrorPattern.exec(report) ?? [];
+    return path !== undefined && mentionsDamage(cause) ? [path] : [];
+  });
+}
+
+/** Escapes a path for `--exclude`. A byte that is not UTF-8 was lost in decoding, so it matches any byte. */
+export const patternOfPath = (path: string): string => path.replaceAll(/[\\*?[]/g, "\\$&").replaceAll("\uFFFD", "?");
+
 const capturesOf = (text: string, pattern: RegExp): readonly string[] => [
   ...new Set(Array.from(text.matchAll(pattern), ([, capture = ""]) => capture)),
 ];

@@ -1,15 +1,23 @@
 /** Runs the restic binary. Supports restic 0.14 (Debian 12) and later. */
 import { createHash } from "node:crypto";
-import { mkdirSync, mkdtempSync, realpathSync, writeFileSync } from "node:fs";
+import { closeSync, mkdirSync, mkdtempSync, realpathSync, writeFileSync } from "node:fs";
+import { readdir } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import * as v from "valibot";
 import { type DiskReserve, errorMessage, isJsonObject, linesOf } from "#lib/base/index.ts";
 import { decodeJson } from "#lib/base/schema/index.ts";
-import { pathsOnRemoteFileSystems, removeTreeSync } from "#lib/linux/io.ts";
+import { openWithoutSymlinks, pathsOnRemoteFileSystems, removeTreeSync, removeUnmounted } from "#lib/linux/io.ts";
 import type { Sandbox, SandboxPath } from "#lib/linux/index.ts";
 import { findDiskShortage, makeDirectorySync } from "#lib/base/io.ts";
-import { damagedFilesIn, parseFailedCheck } from "./damage.ts";
+import {
+  damagedFilesIn,
+  foundPathsIn,
+  missingBlobsIn,
+  parseFailedCheck,
+  patternOfPath,
+  unreadablePathsIn,
+} from "./damage.ts";
 import { resticErrorOf, resticInstallHint, resticFailureReason } from "./failures.ts";
 import { resticInvocationOf } from "./invocation.ts";
 import { type NodeProxy, type NodeRoute, openNodeProxy } from "./node-proxy.ts";
@@ -61,6 +69,11 @@ const errorLengthMax = 16 * 1024;
 const diagnosisLengthMax = 16 * 2 ** 20;
 /** restic copies the packs that it repairs to the local disk. */
 const packsPerRepair = 8;
+/** An unreadable file can hide another, such as a hard link to it. */
+const restorePassesMax = 8;
+/** These two keep the command line below the kernel's limit. */
+const blobsPerSearch = 5_000;
+const lostPathsLengthMax = 1_000_000;
 const listBytesMax = 64 * 2 ** 20;
 /** Time after SIGINT for restic to remove its lock. */
 const stopMs = 5_000;
@@ -134,9 +147,59 @@ class ResticRepository implements OpenRepository {
   }
 
   async restore(snapshotId: string, path: string): Promise<void> {
+    await this.#text(await this.#restoreRunOf(snapshotId, path, []));
+  }
+
+  /** A failed pass leaves incomplete files behind. So each pass starts afresh, and only one without errors counts. */
+  async restoreReadable(snapshotId: string, path: string): Promise<readonly string[]> {
+    const { label } = this.#repository;
+    const root = `/${basename(path)}/`;
+    const listIndexes = async () => (await this.#text({ args: ["list", "index", "--quiet", "--no-lock"] })).split("\n");
+    const indexes = new Set(await listIndexes());
+    const lost = new Set<string>();
+
+    for (let pass = 1; ; pass++) {
+      const failure = await this.#diagnose(await this.#restoreRunOf(snapshotId, path, [...lost]));
+      if (failure === undefined) break;
+
+      // restic gives up at the first blob that is not in the index, and does not name its file.
+      const found = /Unknown blob/i.test(failure.output)
+        ? await this.#findFilesWithoutBlobs(snapshotId)
+        : unreadablePathsIn(failure.output);
+      const added = found.filter((each) => each.startsWith(root) && !lost.has(each));
+      if (added.length === 0 || pass === restorePassesMax) throw failure.error;
+      for (const each of added) lost.add(each);
+      if ([...lost].join(" --exclude=").length > lostPathsLengthMax)
+        throw new ResticError(
+          "Other",
+          `${label} has lost ${lost.size} files, which is too many to leave out; use restic directly`,
+        );
+      await emptyDirectory(path);
+    }
+
+    // A restore takes no lock, so data that a prune or a repair has moved would look lost.
+    if (lost.size > 0 && !indexes.isSubsetOf(new Set(await listIndexes())))
+      throw new ResticError("Other", `${label} was reorganized during the restore`);
+    return Array.from(lost, (each) => each.slice(root.length)).sort();
+  }
+
+  async #findFilesWithoutBlobs(snapshotId: string): Promise<readonly string[]> {
+    const blobs = missingBlobsIn((await this.#diagnose({ args: ["check", "--quiet", "--no-lock"] }))?.output ?? "");
+    const find = ["find", "--json", "--no-lock", `--snapshot=${snapshotId}`, "--blob"];
+    const groups: (readonly string[])[] = [];
+    for (let start = 0; start < blobs.length; start += blobsPerSearch)
+      groups.push(foundPathsIn(await this.#text({ args: [...find, ...blobs.slice(start, start + blobsPerSearch)] })));
+    return groups.flat();
+  }
+
+  async #restoreRunOf(snapshotId: string, path: string, excluded: readonly string[]): Promise<Run> {
     const keepsHoles = (await this.#text({ args: ["restore", "--help"] })).includes("--sparse");
     const flags = ["--quiet", "--no-lock", `--target=${dirname(path)}`, ...(keepsHoles ? ["--sparse"] : [])];
-    await this.#text({ args: ["restore", ...flags, "--", snapshotId], directory: { path, access: "writeUntrusted" } });
+    const excludes = excluded.map((each) => `--exclude=${patternOfPath(each)}`);
+    return {
+      args: ["restore", ...flags, ...excludes, "--", snapshotId],
+      directory: { path, access: "writeUntrusted" },
+    };
   }
 
   dump(snapshotId: string, name: string): AsyncIterable<Uint8Array> {
@@ -398,6 +461,14 @@ class ResticRepository implements OpenRepository {
       stderr: "pipe",
     });
   }
+}
+
+/** Others may be able to replace the directory's parents with symlinks. */
+async function emptyDirectory(path: string): Promise<void> {
+  using stack = new DisposableStack();
+  const pinned = Buffer.from(`/proc/self/fd/${stack.adopt(openWithoutSymlinks(path), closeSync)}/`);
+  for (const name of await readdir(pinned, { encoding: "buffer" }))
+    await removeUnmounted(Buffer.concat([pinned, name]));
 }
 
 /** Returns the paths of the helper binaries that restic runs for a backend. */

@@ -54,6 +54,12 @@ export interface OpenRepository {
   snapshots(onUnreadable?: (snapshotId: string) => void): Promise<readonly ResticSnapshot[]>;
   /** Restores into the existing directory `path`. The snapshot must come from `saveDirectory` with the same base name. */
   restore(snapshotId: string, path: string): Promise<void>;
+  /**
+   * Like `restore`, but leaves out the files and directories that are damaged. Every file that it restores is complete.
+   *
+   * @returns the paths that it left out, relative to `path`
+   */
+  restoreReadable(snapshotId: string, path: string): Promise<readonly string[]>;
   dump(snapshotId: string, name: string): AsyncIterable<Uint8Array>;
   /** Deletes snapshots, but not their data. */
   forget(snapshotIds: readonly string[]): Promise<void>;

@@ -40,6 +40,7 @@ const syntax = defineCommand(
   .option("--empty", "accept an empty volume")
   .option("--path <directory>", "restore the backup into this directory on the node instead")
   .option("--node <node>", "node to restore to (default: the current one, if it is ready)")
+  .option("--partial", "restore what is readable from a damaged backup, and list the rest")
   .option("--force", "also delete pods without a controller, which are not recreated")
   .connected()
   .examples(
@@ -67,6 +68,7 @@ async function planRestore(io: Io, argument: string, options: Options): Promise<
   if (options.directory === undefined && !options.empty)
     return planSourceRestore(io, argument, options.backup, options);
   if (options.path !== undefined) throw new UsageError("--path restores from a backup; omit --directory and --empty");
+  if (options.partial) throw new UsageError("--partial restores from a backup; omit --directory and --empty");
   if (options.directory !== undefined && options.node !== undefined)
     throw new UsageError("--directory already specifies the node; omit --node");
   const { client, namespace: usualNamespace } = await openSession(io, options);

@@ -8,6 +8,7 @@ import {
   type ProblemObject,
   type RuleContext,
 } from "#api/problems/index.ts";
+import { partialRestoreCommandIn } from "#features/backup/api/index.ts";
 import type { BackupState } from "#features/backup/problems/index.ts";
 import type { VolumeFinding } from "./definitions.ts";
 import { directoryIdOf, type InspectedVolume, volumeOverviewOf } from "./overview.ts";
@@ -23,7 +24,13 @@ export function* localVolumeProblems(state: BackupState, context: RuleContext): 
     const claim = object.namespace === "default" ? object.name : `${object.name} -n ${object.namespace}`;
     const common = { object, node, command };
     if (each.state === "Restoring") {
-      yield { code: "VolumeRestoring", object, command: "agent get restores.kubun.dev" };
+      // Waiting does not help with a damaged backup, and RestoreDataDamaged says what does.
+      const isStuck = state.restores?.some(
+        ({ spec, status }) =>
+          partialRestoreCommandIn(status?.error) &&
+          spec.volumes?.some(({ volumeName }) => volumeName === volume.metadata.name),
+      );
+      if (!isStuck) yield { code: "VolumeRestoring", object, command: "agent get restores.kubun.dev" };
     } else if (each.backupTime !== undefined) {
       const code = each.state === "NodeLost" ? "VolumeNodeLostWithBackup" : "VolumeMissingWithBackup";
       const parameters = { node, claim, age: formatAge(each.backupTime, context.nowMs) };

@@ -34,6 +34,8 @@ export interface Restore extends LiveObject {
     /** Creates the objects from namespace `source` that are missing in namespace `name`, and restores their volumes. */
     readonly namespace?: { readonly source: string; readonly name: string };
     readonly images?: boolean;
+    /** With `volumes` or `hostPath`, leaves out the damaged files, and lists them in the warnings. */
+    readonly partial?: boolean;
   };
   readonly status?: RestoreStatus;
 }
@@ -108,6 +110,10 @@ export const { reference: restores, definition: restoreDefinition } = defineBund
           },
           ["source", "name"],
         ),
+        partial: {
+          type: "boolean",
+          description: "Leave out the damaged files of volumes or a host path, and list them.",
+        },
         images: { type: "boolean", description: "Load the images in the backup." },
       },
       ["backupName"],

@@ -8,6 +8,7 @@ import { type Io, type Plan, UsageError } from "#cli/index.ts";
 import { restorableVolumes } from "../../api/backups.ts";
 import type { Backup, BackedUpVolume } from "../../api/kinds/backup.ts";
 import type { Restore } from "../../api/kinds/restore.ts";
+import { findBackup } from "../backups.ts";
 import { newClaim } from "./new-claim.ts";
 import { chooseBackup, describeBackup, type PartialRestoreOptions, reportRestores, runRestore } from "./run.ts";
 import { planVolumeRestore } from "../../api/volume-restore.ts";
@@ -34,11 +35,16 @@ export async function planClaimRestore(
       named.find((each) => each.name === volume?.metadata.name) ?? named.find((each) => !each.released) ?? named[0]
     );
   };
-  const backup = await chooseBackup(client, backupName, (each) => savedIn(each) !== undefined, `the claim ${source}`);
+  const choose = options.partial ? findBackup : chooseBackup;
+  const backup = await choose(client, backupName, (each) => savedIn(each) !== undefined, `the claim ${source}`);
   const saved = savedIn(backup)!;
-  const spec = { backupName: backup.metadata.name, ...(options.node && { node: options.node }) };
+  const spec = {
+    backupName: backup.metadata.name,
+    ...(options.node && { node: options.node }),
+    ...(options.partial && { partial: true }),
+  };
   const restored = (restore: Restore) =>
-    `persistentvolumeclaim/${name} was restored from ${describeBackup(backup)} on ${restore.status!.node}\n`;
+    `persistentvolumeclaim/${name} was ${restore.status?.warnings?.length ? "partially " : ""}restored from ${describeBackup(backup)} on ${restore.status!.node}\n`;
 
   if (volume === undefined) {
     const text = `This gives the claim ${namespace}/${name} a new volume with the files from ${describeBackup(backup)}.\n`;

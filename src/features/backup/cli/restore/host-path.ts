@@ -20,6 +20,7 @@ import { type Io, type Plan, UsageError } from "#cli/index.ts";
 import { hasChangedNamespace } from "../../api/backup-sources.ts";
 import { restorableVolumes } from "../../api/backups.ts";
 import type { Backup, BackedUpVolume } from "../../api/kinds/backup.ts";
+import { findBackup } from "../backups.ts";
 import { chooseBackup, describeBackup, type PartialRestoreOptions, reportRestores, runRestore } from "./run.ts";
 
 const { nodes, pods } = resourceReferences;
@@ -48,7 +49,8 @@ export async function planHostPathRestore(
       named !== undefined && !claim && hostPath?.path === named.path && !nodeNames.has(node);
     return all.find(({ name, claim }) => name === id || claim === id) ?? all.find(isFormer);
   };
-  const backup = await chooseBackup(client, backupName, (each) => savedIn(each) !== undefined, id);
+  const choose = options.partial ? findBackup : chooseBackup;
+  const backup = await choose(client, backupName, (each) => savedIn(each) !== undefined, id);
   const saved = savedIn(backup)!;
   if (options.path?.startsWith("/") === false) throw new UsageError("--path must be an absolute path on the node");
   const path = options.path ? normalizeHostPath(options.path) : (named?.path ?? (volume && hostPathOfVolume(volume)));
@@ -71,7 +73,12 @@ export async function planHostPathRestore(
     throw new UsageError(`the pod ${keyOf(bare)} has no controller to recreate it; delete it first, or pass --force`);
   }
   const text = `${hostPathId(node, path)} will be restored from ${describeBackup(backup)}, and its pods will restart. The current files will be set aside.\n`;
-  const spec = { backupName: backup.metadata.name, node, hostPath: { source: saved.name, path } };
+  const spec = {
+    backupName: backup.metadata.name,
+    node,
+    hostPath: { source: saved.name, path },
+    ...(options.partial && { partial: true }),
+  };
   return {
     interaction: "confirm",
     describe: () => ({ text, data: spec }),

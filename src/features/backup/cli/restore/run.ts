@@ -20,6 +20,7 @@ export interface PartialRestoreOptions extends ConnectionOptions {
   readonly as?: string;
   readonly node?: string;
   readonly path?: string;
+  readonly partial?: boolean;
   readonly force?: boolean;
 }
 
@@ -41,7 +42,7 @@ export async function chooseBackup(
   if (other === undefined) return newest;
   throw new UsageError(
     `the newest backup, ${describeBackup(newest)}, failed verification: ${oneLine(newest.status?.verification?.error ?? "its repository has lost data")}\n` +
-      `Pass its name to try it anyway, or use the previous backup: ${describeBackup(other)}.`,
+      `Pass its name to try it anyway, restore the readable files of a volume with --partial, or use the previous backup: ${describeBackup(other)}.`,
   );
 }
 

@@ -217,7 +217,7 @@ export class BackupRun {
 
     // Only another verification can supersede a failed one.
     const hasFailed = lastVerifiedOf(this.#earlier)?.status?.verification?.error !== undefined;
-    if (hasFailed && this.#errors.size === 0) await requestVerification(context, this.#backup);
+    if (hasFailed && this.#errors.size === 0) await requestVerification(context, this.#backup.metadata.name);
   }
 
   /** Rejects if the repository has damage that cannot be repaired, because restic would reuse the damaged data. */

@@ -100,7 +100,7 @@ export const backupCopyCheckController: ControllerDescriptor<BackupOptions> = {
           );
           const outcome = await check.run(group, all, backupSequenceOf(ended[0]!));
           hasChanged ||= outcome.hasChanged;
-          if (outcome.suspect !== undefined) await requestVerification(context, outcome.suspect);
+          if (outcome.suspect !== undefined) await requestVerification(context, outcome.suspect.metadata.name);
         }
         // If the check changed a status, the informer requeues this location.
         if (!hasChanged) await replaceLost(location);

@@ -4,8 +4,10 @@ import { defineController, PermanentError, type PhaseFailure, runPhases } from "
 import { hasUnacknowledgedWarnings, isBackupFinished } from "../../api/backups.ts";
 import { backups } from "../../api/kinds/backup.ts";
 import { type Restore, restores, type RestoreStatus } from "../../api/kinds/restore.ts";
+import { ResticError } from "../../restic/index.ts";
 import { backupControllerIdentity, backupPermissions, restorePendingMs } from "../descriptor.ts";
 import type { BackupOptions } from "../engine.ts";
+import { requestVerification } from "../status.ts";
 
 const retryMs = { first: 2_000, max: 60_000 };
 /** An interactive restore gives up after failing for this long, which is enough for an agent to restart. */
@@ -48,13 +50,21 @@ export const restoreController = defineController<Restore, BackupOptions>({
       };
     }
 
+    /** A verification records the damage, and may repair it in time for a retry. Rethrows the error. */
+    async function verifyIfDamaged({ spec, status }: Restore, error: unknown): Promise<never> {
+      const isNew =
+        error instanceof ResticError && error.reason === "Damaged" && !status?.error?.includes(" is damaged");
+      if (isNew) await requestVerification({ world, client }, spec.backupName);
+      throw error;
+    }
+
     /** The garbage collector would delete the Restores that this one owns along with it. */
     const isOwner = ({ metadata }: Restore) =>
       [...informer.list()].some((other) => other.metadata.ownerReferences?.some(({ uid }) => uid === metadata.uid));
 
     const runner = runPhases({ client, world }, informer, {
       resource: restores,
-      advance,
+      advance: (restore, signal) => advance(restore, signal).catch((error: unknown) => verifyIfDamaged(restore, error)),
       afterError,
       backoffMs: (failingMs) => Math.min(retryMs.max, Math.max(retryMs.first, failingMs / 4)),
       isKept: (restore) => hasUnacknowledgedWarnings(restore) || isOwner(restore),

@@ -35,7 +35,7 @@ import { backupTimeoutOf, withDeadline, withSignals } from "../deadline.ts";
 import type { BackupContext } from "../engine.ts";
 import { BackupRepositories, runKubeletJob } from "../repositories.ts";
 import { repinPodSpec } from "./repin.ts";
-import { readFromAnyCopy } from "./restore-copies.ts";
+import { describeLostFiles, readVolume, type VolumeRead } from "./restore-copies.ts";
 
 const { cronJobs, daemonSets, deployments, nodes, persistentVolumes, pods, statefulSets } = resourceReferences;
 const workloadResources = [deployments, statefulSets, daemonSets, cronJobs] as readonly ResourceReference<Workload>[];
@@ -86,7 +86,7 @@ export class HostPathRestore {
     const nodeName = this.#restore.status!.node!;
     if (!isNodeReady(await undefinedIfNotFound(client.get(nodes, { name: nodeName }))))
       return { phase: "Pending", node: nodeName, message: `the node ${nodeName} is not ready` };
-    const { isKept, setAside, refusal } = await this.#fill(nodeName);
+    const { isKept, setAside, refusal, lost } = await this.#fill(nodeName);
     if (refusal !== undefined) throw new PermanentError(refusal);
     const isMove = nodeName !== this.#saved.node && this.#path === this.#saved.hostPath?.path;
     const named = this.#saved.claim
@@ -101,11 +101,12 @@ export class HostPathRestore {
     // On the original node, an existing directory is newer than the backup. On another node, an existing directory
     // holds unrelated data.
     const warning = `${where} exists and was not overwritten. To replace it, run ${this.#commandFor(nodeName)}`;
+    const lostFiles = this.#restore.spec.partial && !isKept ? describeLostFiles(this.#saved, lost) : [];
     return {
       phase: "Succeeded",
       node: nodeName,
       message: isKept ? `${where} exists and was left unchanged` : `the files are in ${where}${aside}`,
-      warnings: isKept && isMove ? [warning] : [],
+      warnings: isKept && isMove ? [warning] : lostFiles,
     };
   }
 
@@ -120,7 +121,7 @@ export class HostPathRestore {
   }
 
   async #fill(nodeName: string): Promise<HostPathRestoreOutcome> {
-    const { name, node, copies, sizeBytes, hostPath } = this.#saved;
+    const { name, claim, sizeBytes, hostPath } = this.#saved;
     const { target } = this.#backup.spec;
     const fill = {
       path: this.#path,
@@ -139,15 +140,17 @@ export class HostPathRestore {
     };
     const present = await ask(fill);
     if (!present.needsSnapshot) return present;
-    const read: Parameters<typeof readFromAnyCopy<HostPathRestoreOutcome>>[2] = async (repositoryName, snapshotId) =>
+    const read: VolumeRead<HostPathRestoreOutcome>["read"] = async (repositoryName, snapshotId, onDamage) =>
       ask(
         {
           ...fill,
-          snapshot: { repository: await repositories.forNode(repositoryName, nodeName, "read"), snapshotId },
+          snapshot: { repository: await repositories.forNode(repositoryName, nodeName, "read"), snapshotId, onDamage },
         },
         repositories.monitorOf(repositoryName.location).lost,
       );
-    return await readFromAnyCopy(name, copies, read, node);
+    const destination = ["--node", nodeName, ...(this.#path === hostPath?.path ? [] : ["--path", this.#path])];
+    const command = ["volume", "restore", claim || name, "--backup", this.#backup.metadata.name, ...destination];
+    return await readVolume(name, { restore: this.#restore, saved: this.#saved, command, read });
   }
 
   /** Returns the paths in the destination that pods mount or will mount, relative to it. */

@@ -32,15 +32,15 @@ import {
   removeVolumeFromNode,
   PermanentError,
 } from "#control/controllers/public.ts";
-import { hasChangedNamespace } from "../../api/backup-sources.ts";
-import type { VolumeRestoreJob } from "../../api/backups.ts";
+import { claimOfVolume, hasChangedNamespace } from "../../api/backup-sources.ts";
+import { type LostFiles, partialRestoreCommandIn, type VolumeRestoreJob } from "../../api/backups.ts";
 import type { Backup, BackedUpVolume } from "../../api/kinds/backup.ts";
 import type { Restore, RestoreStatus } from "../../api/kinds/restore.ts";
 import { backupJobRoutes } from "../../api/kubelet-routes.ts";
 import { backupTimeoutOf, withDeadline, withSignals } from "../deadline.ts";
 import type { BackupContext } from "../engine.ts";
 import { BackupRepositories, runKubeletJob } from "../repositories.ts";
-import { readFromAnyCopy } from "./restore-copies.ts";
+import { describeLostFiles, readVolume, type VolumeRead } from "./restore-copies.ts";
 
 const { nodes, persistentVolumeClaims: claims, persistentVolumes: volumes, pods } = resourceReferences;
 
@@ -95,7 +95,11 @@ export class VolumeRestore {
       if (this.#restore.spec.policy === "Missing" || !hasSwitched)
         return { phase: "Pending", message: `the node ${nodeName} is not ready` };
     }
-    await this.#fill(planned, nodeName, directories);
+    if (await this.#isOvertaken(planned, directories)) {
+      await this.#removeUnusedCopies(planned, nodeName, directories);
+      return { phase: "Pending" };
+    }
+    const warnings = await this.#fill(planned, nodeName, directories);
 
     const destinations = await this.#destinations();
     const unneeded = hasSwitched ? undefined : await this.#whyUnneeded(destinations);
@@ -107,7 +111,39 @@ export class VolumeRestore {
     for (const [index, destination] of destinations.entries())
       await this.#switch(destination, nodeName, directories[index]!);
     await this.#replacePods(destinations, nodeName, directories);
-    return { phase: "Succeeded", node: nodeName, directories, message: `the files are on ${nodeName}` };
+    return {
+      phase: "Succeeded",
+      node: nodeName,
+      directories,
+      message: `the files are on ${nodeName}`,
+      ...(warnings.length > 0 && { warnings }),
+    };
+  }
+
+  /** An automatic restore must plan again if the user has given a volume other files, such as with a partial restore. */
+  async #isOvertaken(destinations: readonly Destination[], directories: readonly string[]): Promise<boolean> {
+    const [first] = destinations;
+    if (this.#restore.spec.policy !== "Missing" || !first?.exists) return false;
+    if (destinations.every(({ volume }, index) => localDirectoryOf(volume) === directories[index])) return false;
+    // While their node is gone, the volumes are expected to have their old directories.
+    return (
+      (await undefinedIfNotFound(this.#context.client.get(nodes, { name: localVolumeNodeOf(first.volume) }))) !==
+      undefined
+    );
+  }
+
+  /** If damage has stopped this restore, it has switched no volume, and no pod has used the directories that it created. */
+  async #removeUnusedCopies(
+    destinations: readonly Destination[],
+    nodeName: string,
+    directories: readonly string[],
+  ): Promise<void> {
+    const { metadata, status } = this.#restore;
+    if (partialRestoreCommandIn(status?.error) === undefined) return;
+    const inUse = new Set(destinations.map(({ volume }) => localDirectoryOf(volume)));
+    const unused = directories.filter((each) => each.endsWith(`.${metadata.uid.slice(0, 8)}`) && !inUse.has(each));
+    for (const directory of unused)
+      await removeVolumeFromNode(this.#context, { nodeName, kind: "localVolumes", directory });
   }
 
   async #choose(chooseNode: ChooseNodeForVolumes, destinations: readonly Destination[], from: string): Promise<string> {
@@ -132,19 +168,46 @@ export class VolumeRestore {
     throw new Error(`${to === undefined ? "no node can" : `the node ${to} cannot`} take the volume: ${choice.reason}`);
   }
 
-  async #fill(destinations: readonly Destination[], nodeName: string, directories: readonly string[]): Promise<void> {
+  /** Returns the warnings of a partial restore. */
+  async #fill(
+    destinations: readonly Destination[],
+    nodeName: string,
+    directories: readonly string[],
+  ): Promise<readonly string[]> {
+    const restore = this.#restore;
+    const warnings: string[] = [];
     using repositories = await BackupRepositories.of(this.#context, this.#backup);
     for (const [index, { saved, volume }] of destinations.entries()) {
       const sizes = { capacityBytes: storageBytes(volume.spec.capacity), sizeBytes: saved.sizeBytes };
-      const read: Parameters<typeof readFromAnyCopy>[2] = async (name, snapshotId) => {
+      const read: VolumeRead<LostFiles | true>["read"] = async (name, snapshotId, onDamage) => {
         const repository = await repositories.forNode(name, nodeName, "read");
-        const job: VolumeRestoreJob = { repository, snapshotId, directory: directories[index]!, ...sizes };
+        const job: VolumeRestoreJob = { repository, snapshotId, onDamage, directory: directories[index]!, ...sizes };
         using context = withDeadline(this.#context, backupTimeoutOf(this.#backup.spec.target, `the node ${nodeName}`));
         const { lost } = repositories.monitorOf(name.location);
-        await runKubeletJob(withSignals(context, lost), { nodeName, route: backupJobRoutes.restore, input: job });
+        return await runKubeletJob(withSignals(context, lost), {
+          nodeName,
+          route: backupJobRoutes.restore,
+          input: job,
+        });
       };
-      await readFromAnyCopy(`the volume ${saved.name}`, saved.copies, read, saved.node);
+      const outcome = await readVolume(`the volume ${saved.name}`, {
+        restore,
+        saved,
+        read,
+        command: this.#commandFor(saved, volume),
+      });
+      if (restore.spec.partial)
+        warnings.push(...describeLostFiles(saved, outcome === true ? undefined : outcome, destinations.length));
     }
+    return warnings;
+  }
+
+  #commandFor({ claim }: BackedUpVolume, volume: Destination["volume"]): readonly string[] {
+    const { backupName } = this.#restore.spec;
+    const destination = claimOfVolume(volume);
+    if (destination === claim) return ["volume", "restore", claim, "--backup", backupName];
+    const [namespace = "", name = ""] = claim.split("/");
+    return ["backup", "restore", backupName, "-n", namespace, "--claim", name, "--as", destination];
   }
 
   async #switch({ volume, exists }: Destination, nodeName: string, directory: string): Promise<void> {
