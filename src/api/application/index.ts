@@ -8,3 +8,4 @@ export {
   retainedImagesAnnotation,
 } from "./releases.ts";
 export { ignoreLostPodsAnnotation } from "./lost-jobs.ts";
+export { composeReplicasAnnotation, replicasBeforeStopAnnotation, stoppedNodeLabel } from "./stopped.ts";

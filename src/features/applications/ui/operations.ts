@@ -1,4 +1,5 @@
 /** Restarts, stops, starts and scales applications, each in the way of the tool that created it. */
+import { replicasBeforeStopAnnotation } from "#api/application/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import { patchViewedObject } from "#dashboard/browser/object/index.ts";
 import { clock, showToast } from "#dashboard/browser/state/index.ts";
@@ -38,9 +39,6 @@ function composeOperations({ name: project, namespace }: Application): Applicati
   };
 }
 
-/** On a stopped Deployment, the number of replicas that "Start" restores. */
-const replicasAnnotation = "kubun.dev/replicas-before-stop";
-
 function deployOperations(): ApplicationOperations {
   const changeAll = (parts: readonly ApplicationService[], patchOf: (deployment: Deployment) => Patch) =>
     Promise.all(
@@ -50,10 +48,10 @@ function deployOperations(): ApplicationOperations {
     );
   const withReplicas = (replicas: number, remembered: string | null): Patch => ({
     type: "merge",
-    body: { metadata: { annotations: { [replicasAnnotation]: remembered } }, spec: { replicas } },
+    body: { metadata: { annotations: { [replicasBeforeStopAnnotation]: remembered } }, spec: { replicas } },
   });
   const replicasToRun = ({ metadata, spec }: Deployment) =>
-    spec?.replicas || Number(metadata.annotations?.[replicasAnnotation]) || 1;
+    spec?.replicas || Number(metadata.annotations?.[replicasBeforeStopAnnotation]) || 1;
   return {
     restart: (parts) => changeAll(parts, () => restartPatch(clock.now())),
     stop: (parts) => changeAll(parts, (each) => withReplicas(0, String(replicasToRun(each)))),

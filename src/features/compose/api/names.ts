@@ -1,6 +1,6 @@
 /** The names and labels that identify a project's objects. */
 import { fnv1a32, type KubeObject } from "#api/index.ts";
-import { composeProjectLabel } from "#api/application/index.ts";
+import { composeProjectLabel, composeReplicasAnnotation, stoppedNodeLabel } from "#api/application/index.ts";
 
 export const composeLabels = {
   project: composeProjectLabel,
@@ -12,8 +12,7 @@ export const composeLabels = {
   scheduledRun: "compose.kubun.dev/scheduled-run",
   /** The Secret of `agent compose env` has this label instead of `project`, so `down` and releases leave it alone. */
   variablesOf: "compose.kubun.dev/variables-of",
-  /** No node has this label. A DaemonSet is stopped by selecting it. */
-  stopped: "compose.kubun.dev/stopped",
+  stopped: stoppedNodeLabel,
 } as const;
 
 export const composeAnnotations = {
@@ -24,8 +23,7 @@ export const composeAnnotations = {
   dependsOn: "compose.kubun.dev/depends-on",
   /** Comma-separated `SERVICE=CONDITION` pairs that `start` waits for. */
   awaits: "compose.kubun.dev/wait-for",
-  /** The number of replicas that `start` gives a stopped Deployment. */
-  replicas: "compose.kubun.dev/replicas",
+  replicas: composeReplicasAnnotation,
   /** On a workload, its `ImageInfo` as JSON. */
   image: "compose.kubun.dev/image",
   /** On the claim of an anonymous volume, the service that it was created for. */
