@@ -3,7 +3,7 @@
 /** Node label whose value is the name of the node's NodePool. */
 export const nodePoolLabel = "kubun.dev/node-pool";
 
-/** A restore changes this annotation when it moves the directory of a PersistentVolume to another node. */
+/** Names the restore that created an object, or that moved the directory of a PersistentVolume to another node. */
 export const restoredByAnnotation = "kubun.dev/restored-by";
 
 export const gatewayGroup = "gateway.networking.k8s.io";

@@ -96,6 +96,7 @@ describe.skipIf(cannotRun(skipReason))("backups to a directory", () => {
 
   test("restore a namespace, even under another name, with its files in place before its pod starts", async () => {
     expect(await agent("backup", "restore", "-n", "shop", "--as", "copy")).toContain("namespace/copy was restored");
+    await agent("scale", "statefulset/db", "-n", "copy", "--replicas", "1");
     const copy = await takesOrders("copy/data-db-0", 1);
     expect(statSync(pathOf(copy)).mode & 0o777).toBe(0o710);
     expect(await agent("get", "services", "-n", "copy")).toContain("NodePort");

@@ -62,14 +62,17 @@ test.each<[string[], boolean, string[] | undefined]>([
 
 test("the copy's releases refer to its own images, and other Secrets are unchanged", async () => {
   const release = { [releaseOfLabel]: "shop" };
-  const data = { text: btoa(imageOf("shop")) };
+  const dataOf = (namespace: string) => ({
+    manifests: btoa(JSON.stringify([{ metadata: {}, image: imageOf(namespace) }])),
+  });
+  const data = dataOf("shop");
   await restore([
     objectOf("Secret", "release", { data }, release),
     objectOf("Secret", "empty", {}, release),
     objectOf("Secret", "other", { data }),
     objectOf("ConfigMap", "record", { data: { text: imageOf("shop") } }, release),
   ]);
-  expect((await api.get(secrets, "release")).data).toEqual({ text: btoa(imageOf("default")) });
+  expect((await api.get(secrets, "release")).data).toEqual(dataOf("default"));
   expect((await api.get(secrets, "other")).data).toEqual(data);
   expect((await api.get(configMaps, "record")).data).toEqual({ text: imageOf("default") });
 });

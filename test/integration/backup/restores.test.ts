@@ -696,12 +696,12 @@ describe("a namespace restore", () => {
         data: { version: "old" },
       }),
       saved("ConfigMap", { metadata: { name: "foreign", namespace: "bank" } }),
-      saved("ConfigMap", { apiVersion: "example.com/v1", metadata: { name: "custom" } }),
+      saved("ConfigMap", { apiVersion: "example.k8s.io/v1", metadata: { name: "custom" } }),
     ]);
     expect(await step(2)).toEqual({
       phase: "Succeeded",
       message: "1 objects were created, and 2 already existed",
-      warnings: ["ConfigMap custom was not restored: the cluster does not serve example.com/v1"],
+      warnings: ["ConfigMap custom was not restored: the cluster does not serve example.k8s.io/v1"],
     });
     expect(await api.get(configMaps, "existing")).toMatchObject(existing);
     expect((await api.get(configMaps, "child")).metadata.ownerReferences).toEqual([
@@ -709,9 +709,9 @@ describe("a namespace restore", () => {
     ]);
   });
 
-  test("restores the files of new PVCs by group, and keeps the files of existing PVCs", async () => {
-    const own = (name: string, group = name) => savedVolume(name, { claim: `shop/${name}`, group });
-    await setSaved(own("data"), own("wal", "data"), own("logs"), own("kept"));
+  test("restores the files of new PVCs on their nodes, and keeps the files of existing PVCs", async () => {
+    const own = (name: string, node = "m1") => savedVolume(name, { claim: `shop/${name}`, node });
+    await setSaved(own("data"), own("wal"), own("logs", "gone"), own("kept"));
     for (const name of ["kept", "kept-nfs"]) await api.add(claims, claimOf(name));
     const all = ["data", "logs", "wal", "kept", "nfs", "kept-nfs"].map((name) =>
       saved("PersistentVolumeClaim", claimOf(name, { spec: { volumeName: name } })),
@@ -719,7 +719,7 @@ describe("a namespace restore", () => {
     const { step, uid, unique } = await startWith("default", all);
     expect((await step(2)).warnings).toEqual([
       'the claim kept exists and keeps its files; use "agent volume restore" to replace them',
-      "the backup has no files for the claim nfs, which is waiting for its volume nfs; to get an empty volume, delete and recreate the claim",
+      "PersistentVolumeClaim nfs is empty, because the backup does not have its files",
     ]);
     const child = (name: string, ...names: string[]) => ({
       metadata: { name, ownerReferences: [{ kind: "Restore", name: "r", uid }] },
@@ -728,6 +728,10 @@ describe("a namespace restore", () => {
     expect((await api.client.list(restores, {})).items.slice(1)).toMatchObject([
       child("r-1", "data", "wal"),
       child("r-2", "logs"),
+    ]);
+    expect((await api.client.list(restores, {})).items.slice(1).map(({ spec }) => spec.node)).toEqual([
+      "m1",
+      undefined,
     ]);
   });
 

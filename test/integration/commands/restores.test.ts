@@ -1,4 +1,6 @@
 import { composeProjectLabel } from "#api/application/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { suspendedByRestoreAnnotation } from "#features/backup/api/backups.ts";
 import { backups, restores } from "#features/backup/api/index.ts";
 import { dryRuns, helpTranscript, note, run, runEach, transcript } from "./harness.ts";
 import {
@@ -52,9 +54,12 @@ transcript("the user chooses between a damaged backup and an older intact one", 
 
 transcript("a namespace is restored only if its objects and all of its volumes are", async () => {
   await addBackup("b1", 1, { objects: [copy] });
-  for (const [name, project] of Object.entries({ a: "blog", b: "shop", c: "shop" }))
-    await addClaim(name, {}, { labels: { [composeProjectLabel]: project } });
-  await addClaim("unlabeled");
+  const template = { spec: { restartPolicy: "Never", containers: [{ name: "c", image: "app" }] } };
+  for (const [name, project] of Object.entries({ a: "blog", b: "shop", c: "shop", d: undefined })) {
+    const labels = { [composeProjectLabel]: project };
+    const metadata = { namespace: "default", labels, annotations: { [suspendedByRestoreAnnotation]: "true" } };
+    await add(resourceReferences.jobs, name, { metadata, spec: { suspend: true, template } });
+  }
   await run("backup restore -n default", {
     meanwhile: [
       advance(restores, { phase: "Restoring", message: "reading" }),
@@ -65,7 +70,7 @@ transcript("a namespace is restored only if its objects and all of its volumes a
   await run("backup restore -n shop --as default", succeeds);
   await run("backup restore -n shop --as default", {
     ...succeeds,
-    "GET /api/v1/namespaces/default/services": refusal(403, "Forbidden"),
+    "GET /api/v1/namespaces/default/pods": refusal(403, "Forbidden"),
   });
   await run("backup restore -n shop", {
     meanwhile: [advance(restores, { ...success, warnings: ["a port changed", "Pod web was not restored: denied"] })],

@@ -4,7 +4,6 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { resourceReferences } from "#api/client/index.ts";
 import { usersPath } from "#api/kubun/index.ts";
-import { describeComposeProjects } from "#features/backup/cli/restore/namespace.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
 import { apiErrorResponse } from "../controllers/storage-objects.ts";
 import { agent } from "./agent.ts";
@@ -62,7 +61,6 @@ test("a viewer's status misses Secrets only if an Ingress names one", async () =
 test("a project in a namespace of another name is pointed out", async () => {
   const { namespace } = await deploy({ web: {} });
   const flags = `-p shop -n ${namespace}`;
-  expect(await describeComposeProjects(cluster.client, namespace)).toContain(flags);
   expect(await agent(`${writeProject(namespace, { image: "app" })} up -d`, 1)).toContain(flags);
 });
 

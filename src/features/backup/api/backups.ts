@@ -21,7 +21,7 @@ export const clusterRepository = "_cluster";
 export const backupSecretNamespace = "kube-system";
 /** Velero's label for excluding a PersistentVolumeClaim from backups. */
 export const excludeFromBackupLabel = "velero.io/exclude-from-backup";
-/** Marks the schedules that a cluster restore suspended, because the original cluster may still be running. */
+/** Marks the schedules and workloads that a restore suspended, because their originals may still be running. */
 export const suspendedByRestoreAnnotation = "kubun.dev/suspended-by-restore";
 /** Marks the Backups that a restored cluster inherited. The value is the name of the restored backup. */
 export const restoredBackupAnnotation = "kubun.dev/inherited-from-restore";

@@ -310,6 +310,7 @@ describe("a namespace restore", () => {
       name: "copy",
       objects,
       volumes: [{ name: "pvc-1", claim: "shop/x", claimUid: "1" } as BackedUpVolume],
+      rules: [],
       unique: "u",
     });
   const owned = { ownerReferences: [{ kind: "Database", controller: true }] };
@@ -398,7 +399,7 @@ describe("a namespace restore", () => {
       { labels: { "controller-uid": "1" } },
       { spec: { template: { metadata: { labels: { app: "x" } } } } },
     ],
-    ["Service", { spec: { clusterIPs: ["10.43.0.9"], healthCheckNodePort: 30001 } }, {}, { spec: {} }],
+    ["Service", { spec: { clusterIPs: ["10.43.0.9"] } }, {}, { spec: {} }],
     [
       "PersistentVolumeClaim",
       { spec: { volumeName: "pvc-1", dataSource: {}, dataSourceRef: {} } },
@@ -448,6 +449,7 @@ describe("a namespace restore", () => {
       name: "shop",
       objects,
       volumes: [{ name: `${name}-old`, claim: "shop/x" } as BackedUpVolume],
+      rules: [],
       unique: "u",
     });
     expect(planned).toMatchObject([{ wanted: { spec: { volumeName: `${name}-u` } } }, { wanted: { spec } }]);
@@ -460,7 +462,8 @@ describe("a namespace restore", () => {
       const objects = [object("PersistentVolumeClaim", { spec: { volumeName: "pv" } })];
       const own = { name: "pv", claim: "shop/x", claimUid: "1" } as BackedUpVolume;
       const received = (volume: BackedUpVolume) =>
-        planNamespaceRestore({ source: "shop", name: "shop", objects, volumes: [volume], unique: "u" })[0]!.volume;
+        planNamespaceRestore({ source: "shop", name: "shop", objects, volumes: [volume], rules: [], unique: "u" })[0]!
+          .volume;
       expect([received({ ...own, ...other }), received(own)]).toEqual([undefined, own]);
     },
   );
@@ -507,10 +510,10 @@ describe("a namespace restore", () => {
     });
   });
 
-  test("does not reuse the source namespace's addresses, ports or permissions", () => {
+  test("does not reuse the source namespace's cluster IPs or permissions", () => {
     const subjects = [{ namespace: "shop" }, { namespace: "monitoring" }];
     const [binding, service] = plan(
-      object("Service", { spec: { clusterIP: "10.43.0.9", ports: [{ port: 80, nodePort: 30080 }] } }),
+      object("Service", { spec: { clusterIP: "10.43.0.9", ports: [{ port: 80 }] } }),
       object("RoleBinding", { subjects }),
     );
     expect(service!.wanted).toHaveProperty("spec", { ports: [{ port: 80 }] });

@@ -27,9 +27,10 @@ export function workloadImagesOf(object: KubeObject): readonly string[] {
 /** Labels and annotations that the API server, controllers and kubectl add. */
 const generatedKey =
   /^(deployment|batch|kubectl)\.kubernetes\.io\/|^deprecated\.|^(controller-uid|job-name|kubernetes\.io\/change-cause)$/;
+const restoreKey = /^kubun\.dev\/(restored-by|suspended-by-restore)$/;
 
 function withoutGeneratedKeys(map: Readonly<Record<string, string>> = {}): Record<string, string> | undefined {
-  const entries = Object.entries(map).filter(([key]) => !generatedKey.test(key));
+  const entries = Object.entries(map).filter(([key]) => !generatedKey.test(key) && !restoreKey.test(key));
   return entries.length > 0 ? Object.fromEntries(entries) : undefined;
 }
 

@@ -1,11 +1,11 @@
 /** `agent backup restore -n`: restores one namespace into the running cluster. */
 import { openSession } from "#cli/connection/index.ts";
 import { type Io, type Plan, UsageError } from "#cli/index.ts";
-import { composeProjectLabel } from "#api/application/index.ts";
 import { type Client, resourceReferences, type ResourceReference } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import { isBackupCopyLost } from "../../api/backups.ts";
 import { type Restore, restores } from "../../api/kinds/restore.ts";
+import { startCommandsOf } from "../../api/stopped-workloads.ts";
 import {
   chooseBackup,
   describeBackup,
@@ -39,7 +39,7 @@ export async function planNamespaceRestore(
       for (const each of (await client.list(restores, {})).items.filter(isOwned))
         all.push(await followRestore(io, client, each));
       // A restore must not appear to have failed because of a hint.
-      const hint = name === source ? "" : await describeComposeProjects(client, name).catch(() => "");
+      const hint = name === source ? "" : await describeStart(client, name).catch(() => unknownStart);
       return reportRestores(
         io,
         all,
@@ -50,15 +50,26 @@ export async function planNamespaceRestore(
   };
 }
 
-/** Says how to address the Compose projects in a namespace, which keep their names when it is restored under another. */
-export async function describeComposeProjects(client: Client, namespace: string): Promise<string> {
-  const { services, cronJobs, persistentVolumeClaims } = resourceReferences;
-  const list = (resource: ResourceReference<KubeObject>) =>
-    client.list(resource, { namespace, labelSelector: composeProjectLabel });
-  const lists = await Promise.all([services, cronJobs, persistentVolumeClaims].map(list));
-  const projects = lists.flatMap(({ items }) => items.map(({ metadata }) => metadata.labels![composeProjectLabel]));
-  return Array.from(
-    new Set(projects),
-    (name) => `To manage this copy of the project ${name}, use "agent compose -p ${name} -n ${namespace}".\n`,
-  ).join("");
+const unknownStart = "Its workloads are stopped. To see how to start them, run this command again.\n";
+
+const workloadResources: readonly ResourceReference<KubeObject>[] = [
+  resourceReferences.statefulSets,
+  resourceReferences.deployments,
+  resourceReferences.daemonSets,
+  resourceReferences.replicaSets,
+  resourceReferences.replicationControllers,
+  resourceReferences.pods,
+  resourceReferences.jobs,
+  resourceReferences.cronJobs,
+];
+
+async function describeStart(client: Client, namespace: string): Promise<string> {
+  const lists = await Promise.all(workloadResources.map((resource) => client.list(resource, { namespace })));
+  const commands = startCommandsOf(lists.flatMap(({ items }) => items));
+  if (commands.length === 0) return "";
+  return (
+    "Its workloads are stopped and its schedules are suspended, because they have the original's credentials\n" +
+    "and could repeat its mail or payments. Review its Secrets, and then start them with:\n" +
+    commands.map((command) => `  ${command}\n`).join("")
+  );
 }

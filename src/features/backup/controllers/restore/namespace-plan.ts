@@ -1,8 +1,10 @@
 /** Plans which objects a namespace restore creates, in which order and with which changes. Pure. */
+import { composeProjectLabel } from "#api/application/index.ts";
 import { controllerOf, type Draft, hostMountsOf, isMirrorPod, type KubeObject, podSpecOf } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { PersistentVolumeClaim, Pod, Secret, Service } from "#api/types/core.v1.ts";
 import type { RoleBinding } from "#api/types/rbac.v1.ts";
+import type { BackupRule } from "../../api/kinds/backup-rule.ts";
 import type { BackedUpVolume } from "../../api/kinds/backup.ts";
 
 export interface NamespaceRestoreInput {
@@ -11,6 +13,7 @@ export interface NamespaceRestoreInput {
   /** The Namespace and its objects, as backed up. */
   readonly objects: readonly KubeObject[];
   readonly volumes: readonly BackedUpVolume[];
+  readonly rules: readonly Pick<BackupRule, "spec">[];
   /** Suffix for the names of new volumes. */
   readonly unique: string;
 }
@@ -43,15 +46,19 @@ const firstKinds = [
 const derivedKinds = ["Pod", "ReplicaSet", "Job", "EndpointSlice", "ResourceClaim"];
 
 export function planNamespaceRestore(input: NamespaceRestoreInput): readonly PlannedObject[] {
-  const rankOf = ({ kind = "" }: KubeObject) =>
-    firstKinds.includes(kind) ? firstKinds.indexOf(kind) : firstKinds.length + Number(kind === "ResourceQuota");
-  return input.objects
-    .filter((object) => isWanted(object, input))
-    .sort((a, b) => rankOf(a) - rankOf(b))
-    .map((saved) => planObject(saved, input));
+  return inCreationOrder(input.objects.filter((each) => isWanted(each, input)).map((each) => planObject(each, input)));
 }
 
-function isWanted(object: KubeObject, { objects }: NamespaceRestoreInput): boolean {
+export function inCreationOrder(planned: readonly PlannedObject[]): readonly PlannedObject[] {
+  const rankOf = ({ wanted: { kind = "" } }: PlannedObject) =>
+    firstKinds.includes(kind) ? firstKinds.indexOf(kind) : firstKinds.length + Number(kind === "ResourceQuota");
+  return planned.toSorted((a, b) => rankOf(a) - rankOf(b));
+}
+
+export const isBuiltIn = ({ apiVersion = "" }: KubeObject): boolean =>
+  !apiVersion.includes(".") || apiVersion.includes(".k8s.io/");
+
+function isWanted(object: KubeObject, { objects, source, name }: NamespaceRestoreInput): boolean {
   const { kind = "", metadata } = object;
   const controller = controllerOf(object);
   if (metadata.deletionTimestamp || (controller && derivedKinds.includes(kind))) return false;
@@ -62,6 +69,8 @@ function isWanted(object: KubeObject, { objects }: NamespaceRestoreInput): boole
         !["Succeeded", "Failed"].includes((object as Draft<Pod>).status?.phase ?? "")
       );
     case "Job":
+      // "agent compose start" needs the Jobs that other services depend on. In a copy, they are suspended.
+      if (name !== source && metadata.labels?.[composeProjectLabel]) return true;
       return !(object as Draft<Job>).status?.conditions?.some(
         ({ type, status }) => ["Complete", "Failed"].includes(type) && status === "True",
       );
@@ -86,8 +95,7 @@ function planObject(saved: KubeObject, input: NamespaceRestoreInput): PlannedObj
     ...copy,
     metadata: { ...(isNamespace ? { name: namespace } : { name, namespace }), labels, annotations },
   };
-  const isBuiltIn = !copy.apiVersion!.includes(".") || copy.apiVersion!.includes(".k8s.io/");
-  switch (isBuiltIn ? copy.kind : undefined) {
+  switch (isBuiltIn(copy) ? copy.kind : undefined) {
     case "PersistentVolumeClaim":
       return {
         saved,
@@ -95,7 +103,7 @@ function planObject(saved: KubeObject, input: NamespaceRestoreInput): PlannedObj
         ...rebindClaim(wanted as Draft<PersistentVolumeClaim>, ownVolumesOf(saved, input), input.unique),
       };
     case "Service":
-      releaseAddresses(wanted as Draft<Service>, { keepsPorts: source === namespace });
+      releaseClusterIp(wanted as Draft<Service>);
       break;
     case "Pod":
       delete (wanted as Draft<Pod>).spec!.nodeName;
@@ -115,7 +123,7 @@ function planObject(saved: KubeObject, input: NamespaceRestoreInput): PlannedObj
       break;
     default:
   }
-  const written = hostMountsOf(isBuiltIn ? podSpecOf(wanted) : undefined).find(({ isWritable }) => isWritable);
+  const written = hostMountsOf(isBuiltIn(copy) ? podSpecOf(wanted) : undefined).find(({ isWritable }) => isWritable);
   const warning =
     written &&
     `${copy.kind} ${name} writes to the host path ${written.path}, which was not restored; use "agent volume restore" to restore its files`;
@@ -154,14 +162,10 @@ function rebindClaim(
   return { volume };
 }
 
-function releaseAddresses({ spec = {} }: Draft<Service>, { keepsPorts }: { readonly keepsPorts: boolean }): void {
-  if (spec.clusterIP !== "None") {
-    delete spec.clusterIP;
-    delete spec.clusterIPs;
-  }
-  if (keepsPorts) return;
-  delete spec.healthCheckNodePort;
-  for (const port of spec.ports ?? []) delete port.nodePort;
+function releaseClusterIp({ spec = {} }: Draft<Service>): void {
+  if (spec.clusterIP === "None") return;
+  delete spec.clusterIP;
+  delete spec.clusterIPs;
 }
 
 function forgetUid({ metadata, spec }: Draft<Job>): void {

@@ -7,23 +7,17 @@ import {
   resourceReferences,
   undefinedIfNotFound,
 } from "#api/client/index.ts";
-import {
-  type Draft,
-  imageNamespaceOf,
-  isDigestReference,
-  isReason,
-  type KubeObject,
-  namespaceImagePrefix,
-} from "#api/index.ts";
-import type { PersistentVolumeClaim, Secret } from "#api/types/core.v1.ts";
+import { type Draft, imageNamespaceOf, isDigestReference, isNodeReady, isReason, type KubeObject } from "#api/index.ts";
+import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { createIfAbsent, PermanentError } from "#control/controllers/public.ts";
 import { errorMessage, linesOf, parseJson } from "#lib/base/index.ts";
-import { releaseOfLabel } from "#api/application/index.ts";
 import { notRestoredWarning, snapshotContents } from "../../api/backups.ts";
+import { backupRules } from "../../api/kinds/backup-rule.ts";
 import type { Backup } from "../../api/kinds/backup.ts";
 import { type Restore, restores } from "../../api/kinds/restore.ts";
 import type { BackupContext } from "../engine.ts";
 import { BackupRepositories } from "../repositories.ts";
+import { planNamespaceCopy } from "./copy/plan.ts";
 import { type PlannedObject, planNamespaceRestore } from "./namespace-plan.ts";
 import { readFromAnyCopy } from "./restore-copies.ts";
 import { restoreImages } from "./restore-images.ts";
@@ -43,15 +37,18 @@ export async function restoreNamespace(
   restore: Restore,
   backup: Backup,
 ): Promise<NamespaceRestoreResult> {
-  const { engine, signal } = context;
+  const { client, engine, signal } = context;
   const { administrator } = engine;
   const { source, name } = restore.spec.namespace!;
-  const objects = (await readObjects(context, backup, source)).map((each) => withImagesOf(name, each));
+  const objects = await readObjects(context, backup, source);
   if (objects.length === 0) throw new PermanentError(`the backup has no namespace ${source}`);
   const present = await undefinedIfNotFound(administrator.get(resourceReferences.namespaces, { name }));
   if (present?.metadata.deletionTimestamp) throw new Error(`the namespace ${name} is still being deleted`);
   const unique = restore.metadata.uid.slice(0, 8);
-  const planned = planNamespaceRestore({ source, name, objects, volumes: backup.status!.volumes ?? [], unique });
+  const { items: rules } = await client.list(backupRules, {});
+  const input = { source, name, objects, volumes: backup.status!.volumes ?? [], rules, unique };
+  const { planned, omissions } =
+    name === source ? { planned: planNamespaceRestore(input), omissions: [] } : planNamespaceCopy(input);
   const { resources } = await discoverResources(administrator, signal);
   const resourceOf = ({ apiVersion, kind }: KubeObject): DiscoveredResource => {
     const found = resources.find((each) => each.kind === kind && apiVersionOf(each) === apiVersion);
@@ -59,7 +56,7 @@ export async function restoreNamespace(
     return found;
   };
 
-  const warnings: string[] = [];
+  const warnings = [...omissions];
   /** New UID by the object's UID in the backup. */
   const uids = new Map<string, string>();
   const created: PlannedObject[] = [];
@@ -113,17 +110,6 @@ export async function restoreNamespace(
   };
 }
 
-/** Pods cannot run the images of another namespace, so a copy of a namespace refers to its own copies of them. */
-function withImagesOf(target: string, object: KubeObject): KubeObject {
-  const { namespace = target, labels } = object.metadata;
-  if (namespace === target) return object;
-  const rename = (text: string) => text.replaceAll(namespaceImagePrefix(namespace), namespaceImagePrefix(target));
-  const renamed = parseJson(rename(JSON.stringify(object))) as Draft<Secret>;
-  if (object.kind === "Secret" && labels?.[releaseOfLabel] && renamed.data)
-    for (const [key, value] of Object.entries(renamed.data)) renamed.data[key] = btoa(rename(atob(value)));
-  return renamed;
-}
-
 const volumeNameOf = (claim: KubeObject): string => (claim as Draft<PersistentVolumeClaim>).spec!.volumeName ?? "";
 
 async function restoreClaims(
@@ -135,7 +121,15 @@ async function restoreClaims(
   const ownerReferences = [
     { apiVersion: apiVersionOf(restores), kind: restores.kind, name: metadata.name, uid: metadata.uid },
   ];
-  for (const [index, group] of [...Map.groupBy(claims, ({ volume }) => volume!.group).values()].entries()) {
+  // A copy has no pods yet whose constraints could choose the node, so volumes that shared a node stay together on it.
+  const isCopy = spec.namespace?.name !== spec.namespace?.source;
+  const nodes = isCopy ? (await client.list(resourceReferences.nodes, {})).items : [];
+  const usable = nodes
+    .filter((node) => isNodeReady(node) && !node.spec?.unschedulable)
+    .map((node) => node.metadata.name);
+  const groups = Map.groupBy(claims, ({ volume }) => (isCopy ? volume?.node : volume?.group));
+  for (const [index, [key, group]] of [...groups].entries()) {
+    const node = usable.find((name) => name === key);
     const volumes = group.map(({ volume, saved, wanted }) => ({
       source: volume!.name,
       volumeName: volumeNameOf(wanted),
@@ -143,7 +137,7 @@ async function restoreClaims(
     }));
     await createIfAbsent(client, restores, {
       metadata: { name: `${metadata.name}-${index + 1}`, ownerReferences },
-      spec: { backupName: spec.backupName, volumes },
+      spec: { backupName: spec.backupName, volumes, ...(node && { node }) },
     });
   }
 }
