@@ -10,5 +10,5 @@ export { findRunningContainer } from "./server/find-container.ts";
 export { RequestError } from "./server/request-error.ts";
 export type { KubeletRouter } from "./server/router.ts";
 export type { NodeSample } from "./stats/sampler.ts";
-export { isEffectivelyEmptyDirectory, restoreStagingName, savedFileName } from "./storage/host-path-layout.ts";
+export { isEffectivelyEmptyDirectory, restoreStagingName } from "./storage/host-path-layout.ts";
 export type { LocalVolumes } from "./storage/local-volumes.ts";

@@ -8,6 +8,9 @@ export interface HostMount {
   readonly isWritable: boolean;
 }
 
+/** A snapshot of a single file is a directory that contains the file under this name. */
+export const savedFileName = "file";
+
 /** Like `isWithin` of lib/base, which the problem rules cannot import because they are bundled for browsers on their own. */
 export const isInDirectory = (path: string, directory: string): boolean =>
   `${path}/`.startsWith(directory === "/" ? directory : `${directory}/`);

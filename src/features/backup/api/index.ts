@@ -12,6 +12,7 @@ export * from "./kinds/backup-rule.ts";
 export * from "./kinds/backup.ts";
 export * from "./kinds/damaged-repository.ts";
 export * from "./kinds/restore.ts";
+export { stopWorkload } from "./stopped-workloads.ts";
 
 export const backupKinds: readonly Manifest<CustomResourceDefinition>[] = [
   backupDefinition,

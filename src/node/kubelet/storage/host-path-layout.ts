@@ -1,8 +1,5 @@
 /** File names shared by the code that copies host paths and the code that fills them. */
 
-/** A snapshot of a single file is a directory that contains the file under this name. */
-export const savedFileName = "file";
-
 /** A restore into a mount point unpacks its files in this subdirectory. */
 export const restoreStagingName = ".kubun-restore";
 

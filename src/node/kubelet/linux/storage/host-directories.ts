@@ -5,12 +5,12 @@
  */
 import * as fs from "node:fs";
 import { basename, dirname, join } from "node:path/posix";
-import { isSystemPath, normalizeHostPath, type PathInspection, pathsOverlap } from "#api/index.ts";
+import { isSystemPath, normalizeHostPath, type PathInspection, pathsOverlap, savedFileName } from "#api/index.ts";
 import { type DiskReserve, errorMessage, isWithin } from "#lib/base/index.ts";
 import { renameDurablySync, syncDirectorySync } from "#lib/base/io.ts";
 import { O } from "#lib/linux/index.ts";
 import { mountPointsBelow, removeTreeSync, syncFileSystem } from "#lib/linux/io.ts";
-import { isEffectivelyEmptyDirectory, restoreStagingName, savedFileName } from "../../storage/host-path-layout.ts";
+import { isEffectivelyEmptyDirectory, restoreStagingName } from "../../storage/host-path-layout.ts";
 import type {
   HostPathRestoreRequest,
   HostPathRestoreResult,

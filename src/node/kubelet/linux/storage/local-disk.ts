@@ -33,8 +33,8 @@ import {
   replaceFileSync,
   syncDirectorySync,
 } from "#lib/base/io.ts";
+import { savedFileName } from "#api/index.ts";
 import { exchangePaths, mountPointsBelowSync, removeTreeSync, syncFileSystem, throwIfMounted } from "#lib/linux/io.ts";
-import { savedFileName } from "../../storage/host-path-layout.ts";
 import { siblingPath } from "../../storage/local-directories.ts";
 import type {
   LocalCopyPaths,

@@ -13,11 +13,10 @@ import {
   normalizeHostPath,
   pathsOverlap,
   podSpecOf,
+  savedFileName,
 } from "#api/index.ts";
 import type { PersistentVolumeClaim, PodSpec, Volume, VolumeMount } from "#api/types/core.v1.ts";
-import { savedFileName } from "#node/kubelet/public.ts";
-import { nfsShareId } from "../../../api/backup-sources.ts";
-import type { BackedUpVolume } from "../../../api/kinds/backup.ts";
+import { type BackedUpVolume, nfsShareId } from "#features/backup/api/index.ts";
 import type { NamespaceRestoreInput, PlannedObject } from "../namespace-plan.ts";
 import { pinnedNodeOf } from "../repin.ts";
 

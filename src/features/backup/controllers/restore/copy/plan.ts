@@ -1,10 +1,9 @@
 /** Plans the restore of a namespace under another name, so that the copy cannot harm its original (decision 0237). Pure. */
-import * as v from "valibot";
 import { releaseOfLabel } from "#api/application/index.ts";
 import { controllerOf, type Draft, type KubeObject, namespaceImagePrefix } from "#api/index.ts";
 import type { PersistentVolumeClaim, Secret } from "#api/types/core.v1.ts";
-import { decodeJson, opaqueObject } from "#lib/base/schema/index.ts";
-import { stopWorkload } from "../../../api/stopped-workloads.ts";
+import { parseJson } from "#lib/base/index.ts";
+import { stopWorkload } from "#features/backup/api/index.ts";
 import {
   inCreationOrder,
   isBuiltIn,
@@ -72,7 +71,7 @@ function withOwnReferences(object: KubeObject, { source, name }: NamespaceRestor
   const renamed = text
     .replaceAll(namespaceImagePrefix(source), namespaceImagePrefix(name))
     .replaceAll(`.${source}.svc`, `.${name}.svc`);
-  return decodeJson(opaqueObject<KubeObject>(), renamed, "an object in the backup");
+  return parseJson(renamed) as KubeObject;
 }
 
 function planCopiedObject(planned: PlannedObject, mounts: MountIsolator, input: NamespaceRestoreInput): PlannedObject {
@@ -107,11 +106,7 @@ const isRelease = ({ kind, metadata }: KubeObject): boolean =>
 /** Isolates the manifests that a rollback would apply. Returns false if they are malformed: no server validates them. */
 function tryIsolateRelease({ data = {} }: Draft<Secret>, mounts: MountIsolator, input: NamespaceRestoreInput): boolean {
   try {
-    const stored = decodeJson(
-      v.array(opaqueObject<KubeObject>()),
-      Uint8Array.fromBase64(data["manifests"] ?? ""),
-      "a release",
-    );
+    const stored = parseJson(new TextDecoder().decode(Uint8Array.fromBase64(data["manifests"] ?? ""))) as KubeObject[];
     const manifests = stored.map((each) => withOwnReferences(each, input));
     for (const manifest of manifests) mounts.noteWrites(manifest);
     for (const manifest of manifests) {
