@@ -254,7 +254,7 @@ describe("other disk faults", () => {
     await expect(open(damaged)).rejects.toThrow("is damaged");
     const gap = disk.crash();
     await gap.remove(`${directory}/${snapshot}`);
-    await expect(open(gap)).rejects.toThrow("are missing");
+    await expect(open(gap)).rejects.toThrow("no file holds log entry 1");
   });
 });
 
