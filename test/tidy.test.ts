@@ -370,7 +370,7 @@ const filesWithIo: readonly string[] = [
   "node/runtime/embedded/agent/**",
   "node/runtime/embedded/shim/**",
   "node/runtime/embedded/{cgroup,connection,device-cgroup,files}.ts",
-  "node/runtime/images/{archive-writer,archive,blobs,build-self,populate-volume,layered-rootfs,registry,service,store,tree-checksum,unpack,unpacker,untar}.ts",
+  "node/runtime/images/{archive-writer,archive,blobs,build-self,digest,populate-volume,layered-rootfs,registry,service,store,tree-checksum,unpack,unpacker,untar}.ts",
   "node/runtime/logs/{log-files,read-cri-log}.ts",
   "node/runtime/streams/dial.ts",
   "node/runtime/usage/{open-files,process-usage,usage-reader}.ts",

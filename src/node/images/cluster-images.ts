@@ -271,7 +271,13 @@ export class ClusterImages {
     const found: ImageToSave[] = [];
     if (wanted === undefined) found.push(...this.loaded().map(({ reference }) => this.#localToSave(reference)));
     else for (const image of wanted) found.push(...(await this.#toSave(image)));
-    yield* images.archive(found);
+    yield* images.archive(found.flatMap((image) => [image, ...this.#byDigest(image)]));
+  }
+
+  /** containerd finds the image of a pod that names a digest only if the archive has that name too. */
+  #byDigest(image: ImageToSave): readonly ImageToSave[] {
+    const spec = this.#entryOf(image.reference)?.spec;
+    return spec?.digest === image.digest ? [{ ...image, reference: digestReferenceOf(spec) }] : [];
   }
 
   /**
@@ -312,7 +318,13 @@ export class ClusterImages {
   }
 
   #localToSave(reference: string): ImageToSave {
-    return { reference, digest: this.#options.images.tags().get(reference)!.digest!, sources: [] };
+    const local = this.#options.images.tags().get(reference)!;
+    const entry = this.#entryOf(reference);
+    // One image ID can have several manifests.
+    const isPublished = entry?.spec.id === local.id && this.blob(entry.spec.digest) !== undefined;
+    return isPublished
+      ? { ...entry.spec, sources: this.#sourcesOf(entry) }
+      : { reference, digest: local.digest!, sources: [] };
   }
 
   /**

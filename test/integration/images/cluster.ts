@@ -17,6 +17,12 @@ import { startServer } from "../apiserver/harness.ts";
 
 export type ImageCluster = Awaited<ReturnType<typeof startCluster>>;
 
+export async function fileOf(bytes: AsyncIterable<Uint8Array>): Promise<string> {
+  const path = join(newScratchDirectory(), "images.tar");
+  writeFileSync(path, Buffer.concat(await Array.fromAsync(bytes)));
+  return path;
+}
+
 /** Names that begin with `s` are servers. The first node has the registry. */
 export async function startCluster(names: readonly string[]) {
   const world = createSystemWorld({ level: "error" });

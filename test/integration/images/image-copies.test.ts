@@ -18,7 +18,7 @@ import {
   tarOf,
 } from "../../support/registry.ts";
 import { cannotRun, noRoot } from "../../support/skip.ts";
-import { type ImageCluster, startCluster } from "./cluster.ts";
+import { fileOf, type ImageCluster, startCluster } from "./cluster.ts";
 
 /** Waits until all running nodes list these nodes as those with a copy. */
 async function untilCopies({ nodes }: ImageCluster, expected: string): Promise<void> {
@@ -37,12 +37,6 @@ function freeDisk(cluster: ImageCluster, name: string, onListed?: () => Promise<
     onRemoved: () => undefined,
   };
   return new ImageGcManager(options as ImageGcManagerOptions).removeUnused();
-}
-
-async function fileOf(bytes: AsyncIterable<Uint8Array>): Promise<string> {
-  const path = join(newScratchDirectory(), "images.tar");
-  writeFileSync(path, Buffer.concat(await Array.fromAsync(bytes)));
-  return path;
 }
 
 describe.skipIf(cannotRun(noRoot))("replicas of a loaded image", () => {

@@ -4,8 +4,16 @@ import type { Session } from "#cli/connection/index.ts";
 import { type Io, UsageError, withProgress } from "#cli/index.ts";
 import { formatBytes, streamFromChunks } from "#lib/base/index.ts";
 import { temporaryDirectory } from "#lib/base/io.ts";
-import { imageNameHeader, manifestMediaTypes, type ParsedManifest, parseManifest } from "#node/runtime/images/index.ts";
-import { ImageArchive } from "#node/runtime/images/io.ts";
+import {
+  digestOf,
+  formatManifest,
+  type ImageBlobs,
+  imageNameHeader,
+  manifestMediaTypes,
+  mediaTypeOfLayer,
+  mediaTypeOfManifest,
+} from "#node/runtime/images/index.ts";
+import { type ArchivedManifest, ImageArchive } from "#node/runtime/images/io.ts";
 
 export interface ArchiveUploadResult {
   readonly names: readonly string[];
@@ -14,7 +22,7 @@ export interface ArchiveUploadResult {
   readonly sentBytes: number;
 }
 
-const [indexType, manifestType] = manifestMediaTypes;
+const [indexType] = manifestMediaTypes;
 
 /** @param rename maps the names of an image in the archive to its names in the cluster */
 export async function uploadImageArchive(
@@ -44,10 +52,8 @@ export async function uploadImageArchive(
   });
 }
 
-interface Descriptor {
-  readonly digest: string;
-  readonly size: number;
-}
+type BlobDescriptor = ImageBlobs["config"];
+type Descriptor = ImageBlobs["layers"][number];
 
 class Sender {
   readonly #repository: string;
@@ -68,17 +74,35 @@ class Sender {
     this.#onSent = onSent;
   }
 
-  /**
-   * Rebuilds the manifest, because a Docker archive has no registry manifest, and an index may reference images that
-   * are not in the archive.
-   */
-  async sendManifest(
-    parsed: ParsedManifest,
-    headers: Readonly<Record<string, string>> = {},
-  ): Promise<Descriptor & { mediaType: string }> {
-    const mediaType = parsed.type === "index" ? indexType : manifestType;
-    const body = JSON.stringify({ schemaVersion: 2, mediaType, ...(await this.#sendParts(parsed)) });
-    const digest = `sha256:${Bun.SHA256.hash(body, "hex")}`;
+  async sendManifest(archived: ArchivedManifest, headers: Readonly<Record<string, string>> = {}): Promise<Descriptor> {
+    if (archived.type === "manifest") {
+      const layers: Descriptor[] = [];
+      for (const { digest } of archived.manifest.layers) {
+        const blob = await this.#sendBlob(digest);
+        // A blob that has the digest of Docker's list is uncompressed, whatever the archive holds.
+        const head =
+          archived.text === "" && blob.digest === digest ? new Uint8Array() : await this.#archive.head(digest);
+        layers.push({ ...blob, mediaType: mediaTypeOfLayer(head) });
+      }
+      const config = await this.#sendBlob(archived.manifest.config.digest);
+      const body = formatManifest({ config, layers }, archived.text);
+      return this.#put(body, mediaTypeOfManifest(body), headers);
+    }
+
+    // An index may list platforms and attestations that are not in the archive.
+    const present = archived.manifests.filter(
+      ({ platform, digest }) => platform?.os !== "unknown" && this.#archive.has(digest),
+    );
+    const [only] = present;
+    if (only && present.length === 1) return this.sendManifest(await this.#archive.manifest(only.digest), headers);
+    const manifests: object[] = [];
+    for (const { digest, platform } of present)
+      manifests.push({ ...(await this.sendManifest(await this.#archive.manifest(digest))), platform });
+    return this.#put(JSON.stringify({ schemaVersion: 2, mediaType: indexType, manifests }), indexType, headers);
+  }
+
+  async #put(body: string, mediaType: string, headers: Readonly<Record<string, string>>): Promise<Descriptor> {
+    const digest = digestOf(body);
     await this.#client.raw(`${this.#repository}/manifests/${digest}`, {
       method: "PUT",
       body,
@@ -87,32 +111,8 @@ class Sender {
     return { mediaType, digest, size: Buffer.byteLength(body) };
   }
 
-  async #sendParts(parsed: ParsedManifest): Promise<object> {
-    if (parsed.type === "index") {
-      const manifests: object[] = [];
-      for (const { digest, platform } of parsed.manifests.filter(
-        (each) => each.platform?.os !== "unknown" && this.#archive.has(each.digest),
-      )) {
-        manifests.push({ ...(await this.sendManifest(parseManifest(await this.#archive.text(digest)))), platform });
-      }
-      return { manifests };
-    }
-    const { config, layers } = parsed.manifest;
-    const sent: object[] = [];
-    for (const { digest, mediaType } of layers) {
-      sent.push({
-        mediaType: mediaType || "application/vnd.oci.image.layer.v1.tar",
-        ...(await this.#sendBlob(digest)),
-      });
-    }
-    return {
-      config: { mediaType: "application/vnd.oci.image.config.v1+json", ...(await this.#sendBlob(config.digest)) },
-      layers: sent,
-    };
-  }
-
   /** A Docker archive identifies a layer by its uncompressed digest, even if the file is compressed. */
-  async #sendBlob(named: string): Promise<Descriptor> {
+  async #sendBlob(named: string): Promise<BlobDescriptor> {
     const known = await this.#find(named);
     if (known) return known;
     const hasher = new Bun.CryptoHasher("sha256");
@@ -140,7 +140,7 @@ class Sender {
   }
 
   /** A HEAD response has no error message, so other errors are left for the following upload to report. */
-  async #find(digest: string): Promise<Descriptor | undefined> {
+  async #find(digest: string): Promise<BlobDescriptor | undefined> {
     try {
       const { headers } = await this.#client.raw(`${this.#repository}/blobs/${digest}`, { method: "HEAD" });
       return { digest, size: Number(headers.get("content-length")) };

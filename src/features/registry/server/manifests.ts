@@ -15,6 +15,8 @@ import { type Clock, errorMessage, type Semaphore } from "#lib/base/index.ts";
 import { type ImageCommands, upsertClusterImage } from "#node/images/index.ts";
 import {
   choosePlatform,
+  configMediaTypes,
+  digestOf,
   type ImageManifest,
   localRegistry,
   type ParsedManifest,
@@ -31,7 +33,6 @@ const tagsMax = 10_000;
 const childrenMax = 256;
 /** What a layer unpacks to beyond this multiple of its size counts toward the quota too. */
 const compressionRatioMax = 10;
-const imageConfigTypes = ["application/vnd.oci.image.config.v1+json", "application/vnd.docker.container.image.v1+json"];
 
 export interface ManifestServiceOptions {
   readonly clock: Pick<Clock, "now">;
@@ -63,8 +64,6 @@ interface ChosenImage {
   /** JSON of the indexes that lead from the pushed digest to `digest`, outermost first. */
   readonly indexes: readonly string[];
 }
-
-export const digestOf = (bytes: Uint8Array): string => `sha256:${Bun.SHA256.hash(bytes, "hex")}`;
 
 export class ManifestService {
   readonly #of: ManifestServiceOptions;
@@ -204,7 +203,7 @@ export class ManifestService {
       return undefined;
     }
     const { config, layers } = parsed.manifest;
-    if (!imageConfigTypes.includes(config.mediaType)) return undefined;
+    if (!configMediaTypes.includes(config.mediaType)) return undefined;
     const { os, architecture, rootfs } = configOf(await this.#text(config.digest));
     if (layers.length === 0 || rootfs?.diff_ids?.length !== layers.length || !os || os === "unknown") return undefined;
     if (os !== wanted.os || architecture !== wanted.architecture) throw refuse([`${os}/${architecture}`]);

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { createSystemWorld } from "#lib/base/io.ts";
 import type { ImageCommands } from "#node/images/commands.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
-import { digestOf } from "./manifests.ts";
+import { digestOf } from "#node/runtime/images/index.ts";
 import { Registry } from "./registry.ts";
 
 /** Opens a registry on a server without images. */

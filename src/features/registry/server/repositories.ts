@@ -9,6 +9,7 @@ import { namespaceImagePrefix } from "#api/index.ts";
 import { concatBytes, type DiskReserve, type Semaphore, type World } from "#lib/base/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import {
+  digestOf,
   digestPattern,
   normalizeImageName,
   imageNameHeader,
@@ -17,7 +18,7 @@ import {
 } from "#node/runtime/images/index.ts";
 import { RegistryContentStore } from "./content.ts";
 import { RegistryError } from "./errors.ts";
-import { digestOf, manifestBytesMax, type ManifestPush, ManifestService } from "./manifests.ts";
+import { manifestBytesMax, type ManifestPush, ManifestService } from "./manifests.ts";
 import { BlobUploads } from "./uploads.ts";
 import { QuotaExceededError } from "./quota.ts";
 

@@ -4,12 +4,24 @@ import { join, posix } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import { RuntimeError } from "../types.ts";
-import { type ParsedManifest, parseManifest } from "./manifest.ts";
+import { digestOf } from "./digest.ts";
+import { digestMismatch, layoutPathOf, type ParsedManifest, parseManifest } from "./manifest.ts";
+import { normalizeImageName } from "./reference.ts";
 import { applyExtensions, blockBytes, cString, paddedSize, parseHeader, parsePax } from "#lib/tar/index.ts";
 
 export interface ArchivedImage {
   readonly names: readonly string[];
-  readonly manifest: ParsedManifest & { readonly text: string };
+  readonly manifest: ArchivedManifest;
+}
+
+/** `text` is empty for an image that only Docker's `manifest.json` describes. */
+export type ArchivedManifest = ParsedManifest & { readonly text: string };
+
+/** An entry of Docker's `manifest.json`. `Config` and `Layers` are paths in the archive. */
+interface DockerImage {
+  readonly Config: string;
+  readonly RepoTags: readonly string[] | null;
+  readonly Layers: readonly string[];
 }
 
 interface ArchiveEntry {
@@ -62,9 +74,19 @@ export class ImageArchive implements Disposable {
     return this.#entries.has(this.#blobPath(digest));
   }
 
-  /** Returns a small blob by digest. */
-  async text(digest: string): Promise<string> {
-    return (await this.#document(this.#blobPath(digest))).toString();
+  /** Returns a manifest or an index. Throws if it does not have this digest. */
+  async manifest(digest: string): Promise<ArchivedManifest> {
+    const text = (await this.#document(this.#blobPath(digest))).toString();
+    if (digestOf(text) !== digest) throw digestMismatch(digest, digestOf(text));
+    return { ...parseManifest(text), text };
+  }
+
+  /** Returns the first bytes of a blob, which tell its compression. */
+  head(digest: string): Promise<Uint8Array> {
+    const { offset, size } = this.#entry(this.#blobPath(digest));
+    return Bun.file(this.#path)
+      .slice(offset, offset + Math.min(size, 4))
+      .bytes();
   }
 
   blob(digest: string): ReadableStream<Uint8Array> {
@@ -76,27 +98,43 @@ export class ImageArchive implements Disposable {
     if (index.type !== "index") throw malformed("index.json is not an image index");
     return Promise.all(
       index.manifests.map(async ({ digest, annotations }) => {
-        const text = await this.text(digest);
         // The annotation holds a bare tag or a full name, depending on the tool. A bare tag names no image.
         const candidates = [
           annotations["io.containerd.image.name"],
           annotations["org.opencontainers.image.ref.name"],
         ].filter((name) => name?.includes("/") || name?.includes(":"));
-        return { names: candidates.slice(0, 1) as string[], manifest: { ...parseManifest(text), text } };
+        return { names: candidates.slice(0, 1) as string[], manifest: await this.manifest(digest) };
       }),
     );
   }
 
+  /** Returns the layout's image manifests, without its indexes. Docker's archives may have no layout, or a broken one. */
+  async #layoutManifests(): Promise<readonly ArchivedImage[]> {
+    try {
+      const images = await Promise.all((await this.#layoutImages()).map((image) => this.#platformsOf(image)));
+      return images.flat();
+    } catch (error) {
+      if (error instanceof RuntimeError) return [];
+      throw error;
+    }
+  }
+
+  async #platformsOf({ names, manifest }: ArchivedImage): Promise<readonly ArchivedImage[]> {
+    if (manifest.type === "manifest") return [{ names, manifest }];
+    const present = new Set(manifest.manifests.map(({ digest }) => digest).filter((digest) => this.has(digest)));
+    return Promise.all(Array.from(present, async (digest) => ({ names, manifest: await this.manifest(digest) })));
+  }
+
   async #dockerImages(): Promise<readonly ArchivedImage[]> {
-    const entries = JSON.parse((await this.#document("manifest.json")).toString()) as readonly {
-      readonly Config: string;
-      readonly RepoTags: readonly string[] | null;
-      readonly Layers: readonly string[];
-    }[];
+    const entries = JSON.parse((await this.#document("manifest.json")).toString()) as readonly DockerImage[];
+    const originals = await this.#layoutManifests();
     return Promise.all(
       entries.map(async (entry) => {
+        const original = findOriginal(entry, originals);
+        if (original) return original;
+
         const bytes = await this.#document(entry.Config);
-        const configDigest = `sha256:${new Bun.CryptoHasher("sha256").update(bytes).digest("hex")}`;
+        const configDigest = digestOf(bytes);
         this.#aliases.set(configDigest, entry.Config);
         const diffIds = (JSON.parse(bytes.toString()) as { rootfs: { diff_ids: string[] } }).rootfs.diff_ids;
         const layers = entry.Layers.map((path, index) => {
@@ -114,7 +152,7 @@ export class ImageArchive implements Disposable {
   }
 
   #blobPath(digest: string): string {
-    return this.#aliases.get(digest) ?? `blobs/${digest.replace(":", "/")}`;
+    return this.#aliases.get(digest) ?? layoutPathOf(digest);
   }
 
   #entry(path: string): ArchiveEntry {
@@ -132,6 +170,27 @@ export class ImageArchive implements Disposable {
         .arrayBuffer(),
     );
   }
+}
+
+/** Returns the image with its manifest from the layout, if the layout has one for exactly these files. */
+function findOriginal(
+  { Config, RepoTags, Layers }: DockerImage,
+  layout: readonly ArchivedImage[],
+): ArchivedImage | undefined {
+  const candidates = layout.filter(
+    ({ manifest: parsed }) =>
+      parsed.type === "manifest" &&
+      [parsed.manifest.config, ...parsed.manifest.layers].map(({ digest }) => layoutPathOf(digest)).join() ===
+        [Config, ...Layers].join(),
+  );
+  const tags = RepoTags ?? [];
+  const tag = normalizeImageName(tags[0] ?? "") ?? "";
+  const found = candidates.find(({ names }) => names.includes(tag)) ?? candidates[0];
+  if (found === undefined) return undefined;
+
+  // Docker's list cannot hold a name with a digest.
+  const digestNames = found.names.filter((name) => name.endsWith(`@${digestOf(found.manifest.text)}`));
+  return { names: tags.length > 0 ? tags : digestNames, manifest: found.manifest };
 }
 
 /** Reads a part of a file. With Bun 1.4.5, a process whose stdin is a slice of a Bun.file gets the whole file. */

@@ -1,6 +1,7 @@
 /** Image names and sources, independent of any runtime. */
 export { applyDockerfileChanges, type RunConfig } from "./changes.ts";
 export { type RegistryCredentials, type HostTls, type Mirror, parseEndpoint, type Registries } from "./registries.ts";
+export { digestOf } from "./digest.ts";
 export { download } from "./download.ts";
 export type {
   BlobSource,
@@ -19,8 +20,13 @@ export type {
 export { digestPattern, normalizeImageName, imageNameHeader, localRegistry } from "./reference.ts";
 export {
   choosePlatform,
+  configMediaTypes,
+  formatManifest,
+  type ImageBlobs,
   type ImageManifest,
   manifestMediaTypes,
+  mediaTypeOfLayer,
+  mediaTypeOfManifest,
   type ParsedManifest,
   parseManifest,
 } from "./manifest.ts";

@@ -1,2 +1,2 @@
 /** Reads image archives. Works on any operating system. */
-export { ImageArchive } from "./archive.ts";
+export { type ArchivedManifest, ImageArchive } from "./archive.ts";

@@ -35,6 +35,12 @@ export const manifestMediaTypes = [
   "application/vnd.docker.distribution.manifest.list.v2+json",
   "application/vnd.docker.distribution.manifest.v2+json",
 ] as const;
+const [, ociManifestType, , dockerManifestType] = manifestMediaTypes;
+
+export const configMediaTypes: readonly string[] = [
+  "application/vnd.oci.image.config.v1+json",
+  "application/vnd.docker.container.image.v1+json",
+];
 
 /** Images with more layers than overlayfs supports are rejected early. */
 const layersMax = 500;
@@ -82,16 +88,53 @@ export function choosePlatform(
   return fitting ?? (manifests.length === 1 && only?.platform === undefined ? only : undefined);
 }
 
-/**
- * Returns a manifest for local blobs. The manifest omits the blobs' compression, which is unknown here and is detected
- * by the unpacker.
- */
-export function formatManifest(image: {
+/** The blobs that an image consists of. */
+export interface ImageBlobs {
   readonly config: Pick<Descriptor, "digest" | "size">;
-  readonly layers: readonly Pick<Descriptor, "digest" | "size">[];
-}): string {
-  return JSON.stringify({ schemaVersion: 2, config: image.config, layers: image.layers });
+  readonly layers: readonly Omit<Descriptor, "annotations">[];
 }
+
+/**
+ * Returns the `original` manifest if it describes the blobs correctly, so that the image keeps its digest. Otherwise,
+ * returns a new OCI manifest.
+ *
+ * @see https://github.com/opencontainers/image-spec/blob/main/manifest.md
+ */
+export function formatManifest({ config, layers }: ImageBlobs, original?: string): string {
+  const parsed = original ? parseManifest(original) : undefined;
+  if (original && parsed?.type === "manifest" && describes(parsed.manifest, { config, layers })) return original;
+  return JSON.stringify({
+    schemaVersion: 2,
+    mediaType: ociManifestType,
+    config: { mediaType: configMediaTypes[0], digest: config.digest, size: config.size },
+    layers: layers.map(({ mediaType, digest, size }) => ({ mediaType, digest, size })),
+  });
+}
+
+function describes(manifest: ImageManifest, { config, layers }: ImageBlobs): boolean {
+  const blobs = [config, ...layers];
+  return (
+    configMediaTypes.includes(manifest.config.mediaType) &&
+    [manifest.config, ...manifest.layers].every(
+      ({ mediaType, digest, size }, at) => mediaType !== "" && digest === blobs[at]?.digest && size === blobs[at].size,
+    )
+  );
+}
+
+/** A manifest need not state its type. */
+export const mediaTypeOfManifest = (text: string): string =>
+  asObject(parseJson(text), "manifest")["mediaType"] === dockerManifestType ? dockerManifestType : ociManifestType;
+
+/** @param head at least the layer's first four bytes */
+export function mediaTypeOfLayer(head: Uint8Array): string {
+  const magic = head.subarray(0, 4).toHex();
+  // The second magic number of zstd is a skippable frame.
+  const compression = magic.startsWith("1f8b") ? "+gzip" : /^(28b52ffd|5.2a4d18)$/.test(magic) ? "+zstd" : "";
+  return `application/vnd.oci.image.layer.v1.tar${compression}`;
+}
+
+/** Returns a blob's path in an OCI layout. */
+export const layoutPathOf = (digest: string): string => `blobs/${digest.replace(":", "/")}`;
 
 export function digestMismatch(expected: string, actual: string): RuntimeError {
   return new RuntimeError("ImagePullFailed", `content digest mismatch: expected ${expected}, got ${actual}`);

@@ -25,6 +25,7 @@ import { type ImageToWrite, writeArchive } from "./archive-writer.ts";
 import { type ArchivedImage, ImageArchive } from "./archive.ts";
 import { type BlobDescriptor, type BlobLease, BlobStore } from "./blobs.ts";
 import { agentRootfsTar } from "./build-self.ts";
+import { digestOf } from "./digest.ts";
 import { defaultMinTransferRate, type MinTransferRate } from "./download.ts";
 import { populateVolume } from "./populate-volume.ts";
 import { LayeredRootfs } from "./layered-rootfs.ts";
@@ -35,6 +36,8 @@ import {
   digestMismatch,
   formatManifest,
   type ImageManifest,
+  mediaTypeOfLayer,
+  type ParsedManifest,
   parseImageConfig,
   parseManifest,
   type Platform,
@@ -308,16 +311,16 @@ export class EmbeddedImageService implements EmbeddedImages {
     options: Pick<PullOptions, "signal" | "mustVerify">,
   ): Promise<string> {
     const top = await client.manifest(reference.digest ?? reference.tag ?? "latest");
-    const digest = sha256(top);
+    const digest = digestOf(top);
     if (reference.digest !== undefined && digest !== reference.digest) throw digestMismatch(reference.digest, digest);
     const fetchVerified = async (wanted: Descriptor, fetch: (digest: string) => Promise<Uint8Array>) => {
       const bytes = await fetch(wanted.digest);
-      const actual = sha256(bytes);
+      const actual = digestOf(bytes);
       if (actual !== wanted.digest) throw digestMismatch(wanted.digest, actual);
       return bytes;
     };
-    const manifest = await selectManifest(decode(top), async (chosen) =>
-      decode(await fetchVerified(chosen, (id) => client.manifest(id))),
+    const { manifest } = await selectManifest(parseManifest(decode(top)), async (chosen) =>
+      parseManifest(decode(await fetchVerified(chosen, (id) => client.manifest(id)))),
     );
     const config = await fetchVerified(manifest.config, (id) => client.document(id));
     return this.#layers.install({
@@ -367,21 +370,19 @@ export class EmbeddedImageService implements EmbeddedImages {
   /** Returns the image's names, or its ID if it has none. */
   async #loadImage(archive: ImageArchive, image: ArchivedImage, options: LoadOptions): Promise<readonly string[]> {
     using lease = this.#blobs.lease();
-    const manifest =
-      image.manifest.type === "manifest"
-        ? image.manifest.manifest
-        : await selectManifest(image.manifest.text, async ({ digest }) => verified(await archive.text(digest), digest));
-    const original = options.onSkipped && image.manifest.type === "manifest" ? image.manifest.text : undefined;
+    const { manifest, text } = await selectManifest(image.manifest, ({ digest }) => archive.manifest(digest));
+    const isBackup = options.onSkipped !== undefined;
     // A backup has the digest of a multi-platform image, but not its index.
     const repoTags = image.names.map((name) =>
-      original ? formatReference(parseReference(name)) : verifiedName(name, image.manifest.text),
+      isBackup ? formatReference(parseReference(name)) : verifiedName(name, image.manifest.text),
     );
     const config = await lease.add(archive.blob(manifest.config.digest), manifest.config.digest);
     // Docker archives do not list layer digests. The content is verified when it is unpacked.
     const layers: BlobDescriptor[] = [];
-    for (const { digest } of manifest.layers) layers.push(await lease.add(archive.blob(digest), original && digest));
+    for (const { digest } of manifest.layers)
+      layers.push(await lease.add(archive.blob(digest), text ? digest : undefined));
     const own = { config, layers, repoTags, mustProveLayers: true, mustVerify: true };
-    const id = await this.#installOwn(lease, own, options, original);
+    const id = await this.#installOwn(lease, own, options, text);
     return repoTags.length > 0 ? repoTags : [id];
   }
 
@@ -453,8 +454,13 @@ export class EmbeddedImageService implements EmbeddedImages {
     lease: BlobLease,
     image: { readonly config: BlobDescriptor; readonly layers: BlobDescriptor[] } & Omit<Naming, "isCopy">,
     { onLoaded }: LoadOptions,
-    manifest = formatManifest(image),
+    original?: string,
   ): Promise<string> {
+    const withType = async (layer: BlobDescriptor) => ({
+      ...layer,
+      mediaType: mediaTypeOfLayer(await this.#blobs.get(layer.digest)!.slice(0, 4).bytes()),
+    });
+    const manifest = formatManifest({ ...image, layers: await Promise.all(image.layers.map(withType)) }, original);
     const { digest } = await lease.add([Buffer.from(manifest)]);
     const id = await this.#installBlobs(digest, { ...image, isCopy: false });
     const sizeBytes = image.layers.reduce((sum, { size }) => sum + size, 0);
@@ -514,8 +520,8 @@ export class EmbeddedImageService implements EmbeddedImages {
       const sources = new Map(named.flatMap((image) => image.sources).map((source) => [source.name, source]));
       try {
         const { config, layers } = await this.#fetchBlobs(lease, digest, [...sources.values()]);
-        const originalManifest = onSkipped && blobOf({ digest, size: 0 });
-        toWrite.push({ references, originalManifest, config: blobOf(config), layers: layers.map(blobOf) });
+        const manifest = await this.#blobs.get(digest)!.text();
+        toWrite.push({ references, manifest, config: blobOf(config), layers: layers.map(blobOf) });
       } catch (cause) {
         const reason = `the files of ${references[0]} cannot be fetched: ${errorMessage(cause)}`;
         if (onSkipped === undefined) throw new Error(reason, { cause });
@@ -622,8 +628,11 @@ async function fetchBlob(lease: BlobLease, blob: BlobDescriptor, sources: BlobSo
   throw new RuntimeError("ImagePullFailed", failures.join("; ") || "no other node is ready");
 }
 
-async function selectManifest(text: string, fetch: (chosen: Descriptor) => Promise<string>): Promise<ImageManifest> {
-  let parsed = parseManifest(text);
+async function selectManifest<Parsed extends ParsedManifest>(
+  top: Parsed,
+  fetch: (chosen: Descriptor) => Promise<Parsed>,
+): Promise<Parsed & { readonly type: "manifest" }> {
+  let parsed = top;
   // An index may refer to other indexes. The depth is bounded.
   for (let depth = 0; parsed.type === "index" && depth < 3; depth++) {
     const wanted = hostPlatform();
@@ -634,17 +643,19 @@ async function selectManifest(text: string, fetch: (chosen: Descriptor) => Promi
         `no match for platform in manifest: ${wanted.os}/${wanted.architecture}`,
       );
     }
-    parsed = parseManifest(await fetch(chosen));
+    parsed = await fetch(chosen);
   }
-  if (parsed.type === "index")
-    throw new RuntimeError("ImagePullFailed", "malformed image: indexes are nested too deeply");
-  return parsed.manifest;
+  if (isManifest(parsed)) return parsed;
+  throw new RuntimeError("ImagePullFailed", "malformed image: indexes are nested too deeply");
 }
+
+const isManifest = (parsed: ParsedManifest): parsed is ParsedManifest & { readonly type: "manifest" } =>
+  parsed.type === "manifest";
 
 /** Returns the fully qualified name. Throws if it contains a digest that does not match `manifest`. */
 function verifiedName(name: string, manifest: string | undefined): string {
   const reference = parseReference(name);
-  const actual = manifest ? sha256(Buffer.from(manifest)) : undefined;
+  const actual = manifest ? digestOf(manifest) : undefined;
   if (reference.digest === undefined || reference.digest === actual) return formatReference(reference);
   throw new RuntimeError(
     "InvalidImageName",
@@ -652,18 +663,8 @@ function verifiedName(name: string, manifest: string | undefined): string {
   );
 }
 
-function verified(text: string, digest: string): string {
-  const actual = sha256(Buffer.from(text));
-  if (actual !== digest) throw digestMismatch(digest, actual);
-  return text;
-}
-
 function hostPlatform(): Platform {
   return { os: "linux", architecture: process.arch === "x64" ? "amd64" : process.arch };
-}
-
-function sha256(bytes: Uint8Array): string {
-  return `sha256:${new Bun.CryptoHasher("sha256").update(bytes).digest("hex")}`;
 }
 
 function decode(bytes: Uint8Array): string {
