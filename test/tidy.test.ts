@@ -71,6 +71,7 @@ const layers: Record<string, readonly string[]> = {
   "node/network": ["lib/linux", "lib/netlink", "lib/base"],
   "node/runtime": [
     "node/network",
+    "lib/scrub",
     "lib/tar",
     "lib/cache",
     "lib/grpc",
@@ -81,7 +82,7 @@ const layers: Record<string, readonly string[]> = {
     "lib/socket",
     "lib/base",
   ],
-  "node/images": ["node/runtime", "api/client", "api", "lib/linux", "lib/base"],
+  "node/images": ["node/runtime", "api/client", "api", "lib/scrub", "lib/linux", "lib/base"],
   "node/kubelet": [
     "node/egress",
     "node/offline-mode",
@@ -338,7 +339,7 @@ const filesWithIo: readonly string[] = [
   "lib/http/sockets/**",
   "lib/linux/**",
   "lib/log-file/**",
-  "lib/scrub/quarantine.ts",
+  "lib/scrub/{mirrored-file,quarantine}.ts",
   "lib/netlink/**",
   "lib/pki/**",
   "features/backup/restic/{entry,node-proxy,passwords,rest-server,runner,stall}.ts",

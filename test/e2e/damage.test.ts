@@ -161,7 +161,7 @@ describe.skipIf(cannotRun(skipReason))("a single server", () => {
   );
 
   test(
-    "finds a damaged layer with agent check, and reports an image whose files are gone",
+    "repairs a damaged layer in agent check, and reports an image whose files are gone",
     async () => {
       await using cluster = new Cluster();
       await cluster.start();
@@ -173,25 +173,20 @@ describe.skipIf(cannotRun(skipReason))("a single server", () => {
       };
       writeFileSync(join(images, "layers/1/etc/group"), "damaged");
       expect(await startPod("old")).toBe("damaged");
-      const remedy = `agent image pull ${busyboxImage}`;
-      expect(await on(cluster, "check", "-o", "json")).toMatchObject({
-        code: 1,
-        stdout: expect.stringContaining(remedy),
-      });
-      await problem(cluster, "ImageDamaged");
-      expect(await on(cluster, ...remedy.split(" ").slice(1))).toMatchObject({ code: 0 });
+      expect((await on(cluster, "check", "-o", "json")).stdout).toContain("containers still use");
       expect(await startPod("new")).toStartWith("root:");
       expect(await cluster.must(["exec", "old", "--", "cat", "/etc/group"])).toBe("damaged");
-      expect(await on(cluster, "check", "--images")).toMatchObject({
-        code: 0,
-        stdout: expect.stringContaining("containers still use"),
-      });
+      await problem(cluster, "DamagedLayerInUse");
+      await cluster.must(["delete", "pod", "old", "--grace-period=1"]);
+      expect((await problem(cluster, "FilesRepaired")).detail).toContain("layers/1");
+      rmSync(join(cluster.dataDirectory, "quarantine"), { recursive: true });
       await untilHealthy(cluster);
 
       await importBusybox(cluster);
       for (const name of readdirSync(join(images, "blobs"))) rmSync(join(images, "blobs", name));
       expect((await problem(cluster, "ImageUnavailable")).detail).toContain("which has lost them");
       await importBusybox(cluster);
+      rmSync(join(cluster.dataDirectory, "quarantine"), { recursive: true });
       await untilHealthy(cluster);
     },
     timeoutMs,

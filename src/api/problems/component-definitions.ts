@@ -108,6 +108,11 @@ export const componentProblemDefinitions = {
     what: "Image files on node {name} do not match their checksums, so pods that use the image may fail or misbehave.",
     remedy: 'Run "agent image pull IMAGE" on {name}, or reload the image there. Then restart the affected pods.',
   },
+  DamagedLayerInUse: {
+    severity: "warning",
+    what: "Node {name} has repaired an image, but containers that started earlier still use its damaged files.",
+    remedy: "Delete the pods that use the image on {name}, so that they are recreated.",
+  },
   StoreDiskFull: {
     severity: "critical",
     what: "The disk of server {name} is full, so the store rejects writes.",

@@ -34,10 +34,6 @@ export const checkDefinitions = {
     severity: "warning",
     remedy: 'Check /etc/resolv.conf. Without internet access, use a registry mirror or "agent image load".',
   },
-  DamagedLayerInUse: {
-    severity: "warning",
-    remedy: "Delete the pods that use the image on this node, so that they are recreated.",
-  },
   ResticMissing: { severity: "warning", remedy: "Install restic." },
   PeerUnreachable: { severity: "critical", remedy: "Start the other node, and open its port." },
   VersionSkew: { severity: "warning", remedy: 'Finish the upgrade with "agent upgrade".' },

@@ -12,14 +12,13 @@ import {
   mirrorPathOf,
   removeDurablySync,
   removeMirror,
-  replaceFileSync,
   type TextValidator,
   withoutMirrorSuffix,
   writeMirror,
 } from "#lib/base/io.ts";
 import { isPkiFileValid } from "#lib/pki/index.ts";
 import type { RepairLog } from "#lib/scrub/index.ts";
-import { Quarantine } from "#lib/scrub/io.ts";
+import { Quarantine, repairFromMirror } from "#lib/scrub/io.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { type FileKindName, fileKindOf, fileKinds } from "../config/data-directory/file-kinds.ts";
 import { isKeyFileValid } from "../config/data-directory/key-file.ts";
@@ -77,13 +76,8 @@ function isUnrepairable({ path, isValid }: SmallFile): boolean {
 /** Returns false if neither the file nor its mirror is usable. */
 function scrub({ path, kind, mayBeDeleted, isValid }: SmallFile, repairs: RepairLog): boolean {
   if (mayBeDeleted && !existsSync(path)) removeMirror(path);
-  const found = inspectMirroredFile(path, isValid);
-
-  if (found.state === "damaged") {
-    repairs.quarantine(path);
-    replaceFileSync(path, found.text, { isRepair: true, temporary: `${path}.part.new` });
-    repairs.report({ path, damage: found.damage, source: "copy" });
-  } else if (found.state === "unmirrored") {
+  const found = repairFromMirror(path, repairs, isValid);
+  if (found.state === "unmirrored") {
     if (!isWellFormed(path, found.text, isValid)) return false;
     const wasFlipped = hasFlippedMirror(path, found.text);
     // Someone may have overwritten the only key by mistake.

@@ -250,6 +250,10 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     remedy:
       '{name}에서 "agent image pull IMAGE"를 실행하거나 이미지를 다시 로드하세요. 그런 다음 해당 파드를 재시작하세요.',
   },
+  DamagedLayerInUse: {
+    what: "{name} 노드가 이미지를 복구했지만, 그 전에 시작된 컨테이너는 아직 손상된 파일을 사용합니다.",
+    remedy: "{name}에서 해당 이미지를 사용하는 파드를 삭제하여 다시 생성되게 하세요.",
+  },
   StoreFailed: {
     what: "{name} 서버의 저장소에 장애가 발생했습니다. 파드와 볼륨은 유지되지만 API는 제공하지 않습니다.",
     remedy:

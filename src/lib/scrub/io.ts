@@ -1,1 +1,2 @@
+export { repairFromMirror } from "./mirrored-file.ts";
 export { Quarantine } from "./quarantine.ts";

@@ -6,7 +6,7 @@ const passPauseMs = 24 * 3_600_000;
 /** The fraction of the time in which one scrubber works. A server runs three, and all scrubbing may use 0.2% of a core. */
 const dutyCycle = 0.000_5;
 /** A step that was slow because the machine was busy or suspended must not stop the scrub for days. */
-const stepPauseMsMax = 3_600_000;
+const stepPauseMsMax = passPauseMs;
 
 /**
  * Runs a pass ten minutes from now, and then a day after each pass ends. A failed pass is logged.
@@ -14,7 +14,7 @@ const stepPauseMsMax = 3_600_000;
  * @param pass must await `rest` after each small step, such as hashing one megabyte. `rest` pauses in proportion to the
  *   duration of the step, and rejects once the scrub is cancelled.
  */
-export function repeatScrub({ clock, log }: World, pass: (rest: () => Promise<void>) => Promise<void>): Cancel {
+export function repeatScrub({ clock, log }: World, pass: (rest: () => Promise<void>) => Promise<unknown>): Cancel {
   const cancelled = new AbortController();
   const { signal } = cancelled;
   let stepStartMs = 0;

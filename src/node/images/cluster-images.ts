@@ -45,6 +45,7 @@ import {
   preferredReplicaNodes,
 } from "./plan.ts";
 import { ImageReplicator } from "./replicator.ts";
+import { ImageScrubber } from "./scrubber.ts";
 import { upsertClusterImage } from "./upsert-cluster-image.ts";
 
 export interface ClusterImagesOptions {
@@ -84,6 +85,7 @@ const manifestBytesMax = 1024 * 1024;
 const apiWaitMs = 10_000;
 
 export class ClusterImages {
+  readonly scrubber: ImageScrubber;
   readonly #options: ClusterImagesOptions;
   readonly #entries: RunningInformer<ClusterImage>;
   readonly #names = new KeyedLock();
@@ -111,6 +113,11 @@ export class ClusterImages {
         if (isCopy || endsWithEntry(reference)) this.#follow(reference, false);
     });
     void Promise.all([this.#entries.current, nodes.synced]).then(() => this.#startReplicator());
+    this.scrubber = new ImageScrubber({
+      world,
+      images,
+      repair: (name) => this.#names.run(name, () => this.#repair(name)),
+    });
   }
 
   #startReplicator(): void {
@@ -121,7 +128,8 @@ export class ClusterImages {
       images: () => this.#ownEntries(),
       holds: ({ spec }) => images.holds(spec),
       copy: ({ spec }) => this.#names.run(spec.reference, () => this.#keep(spec.reference)),
-      onComplete: () => images.removeLeftovers(),
+      isLeftover: ({ spec }) => images.isLeftover(spec.digest),
+      onComplete: () => void images.removeLeftovers(unclaimedImagePrefix),
     });
   }
 
@@ -144,6 +152,7 @@ export class ClusterImages {
   stop(): void {
     this.#isStopped = true;
     this.#replicator?.stop();
+    this.scrubber.stop();
     this.#entries.stop();
   }
 
@@ -167,7 +176,11 @@ export class ClusterImages {
     const entry = await this.#entryByDigest(image);
     if (entry?.spec.id !== id) return false;
     const { images } = this.#options;
-    if (!(await images.holds(entry.spec))) await this.#names.run(entry.spec.reference, () => this.#copy(entry));
+    // The manifest was verified when the image was installed, so a blob that is damaged since then keeps no pod waiting.
+    const local = images.tags().get(entry.spec.reference);
+    const isProven = local?.id === id && local.digest === entry.spec.digest;
+    if (!isProven && !(await images.holds(entry.spec)))
+      await this.#names.run(entry.spec.reference, () => this.#copy(entry));
     return true;
   }
 
@@ -209,7 +222,7 @@ export class ClusterImages {
     if ((await this.stateOf(image)) === "other") return images.pull(image, options);
     const reference = normalizeImageName(image)!;
     await this.#names.run(reference, () =>
-      options.mustVerify ? this.#repair(reference) : this.#copyIfMissing(reference),
+      options.mustVerify ? this.#copyUnlessIntact(reference) : this.#copyIfMissing(reference),
     );
     return images.tags().get(reference)?.id ?? images.pull(image, options);
   }
@@ -585,8 +598,22 @@ export class ClusterImages {
     if (this.#stateOf(reference) === "missing") await this.#copyOrExplain(this.#entryOf(reference)!);
   }
 
-  /** Re-extracts corrupt layers from the image's blobs, and refetches corrupt blobs from other nodes. */
-  async #repair(reference: string): Promise<void> {
+  /** Unpacks damaged layers again from the image's blobs, and fetches damaged blobs from other nodes. */
+  async #repair(name: string): Promise<void> {
+    const { images } = this.#options;
+    const local = images.tags().get(name);
+    if (local?.digest === undefined) return;
+    const entries = this.#ownEntries().filter(
+      ({ spec }) => images.tags().get(spec.reference)?.id === spec.id && spec.id === local.id,
+    );
+    const sources = entries.slice(0, 1).flatMap((entry) => this.#sourcesOf(entry));
+    // One image ID can have several manifests.
+    for (const digest of new Set([...entries.map(({ spec }) => spec.digest), local.digest]))
+      await images.repair(digest, sources);
+    this.#replicator?.check();
+  }
+
+  async #copyUnlessIntact(reference: string): Promise<void> {
     const { damaged } = await this.#options.images.verify({ reference });
     const state = this.#stateOf(reference);
     if (state === "other" || (state === "present" && damaged.length === 0)) return;

@@ -24,7 +24,7 @@ export const imageCommands = (images: EmbeddedImages, shared: ClusterImages, sen
     }
     return shared.pull(reference, { mustVerify: true });
   },
-  verify: (options: { readonly timeMsMax?: number | undefined }) => images.verify(options),
+  verify: ({ timeMsMax }: { readonly timeMsMax?: number | undefined }) => shared.scrubber.scrubNow(timeMsMax),
   save: (references: readonly string[], socket: string) => send(socket, shared.archive(references)),
   /** Like `save`, but skips images that fail, and returns them. */
   async saveUsable(references: readonly string[], socket: string): Promise<readonly SkippedImage[]> {

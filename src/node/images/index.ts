@@ -1,3 +1,4 @@
 export { ClusterImages } from "./cluster-images.ts";
 export { imageCommands, type ImageCommands } from "./commands.ts";
+export { imageProblemsOf } from "./problems.ts";
 export { upsertClusterImage } from "./upsert-cluster-image.ts";

@@ -25,6 +25,8 @@ export interface ImageReplicatorOptions {
   /** Returns the ClusterImages for this node's architecture. */
   readonly images: () => readonly ClusterImage[];
   readonly holds: (image: ClusterImage) => Promise<boolean>;
+  /** Reports whether the node has the image's files, but has lost its record. */
+  readonly isLeftover: (image: ClusterImage) => boolean;
   readonly copy: (image: ClusterImage) => Promise<void>;
   /** Called whenever the node holds all images that it must store. */
   readonly onComplete: () => void;
@@ -82,12 +84,14 @@ export class ImageReplicator {
   }
 
   async #reconcile(): Promise<void> {
-    const { world, nodeName, nodes, images, holds, onComplete } = this.#options;
+    const { world, nodeName, nodes, images, holds, isLeftover, onComplete } = this.#options;
     const stored = new Set<string>();
     const missing: ClusterImage[] = [];
     for (const image of images()) {
       if (await holds(image)) stored.add(imageKey(image));
-      else if (replicaNodesOf(image, [...nodes.list()], world.clock.now()).includes(nodeName)) missing.push(image);
+      // Leftovers may be the last copy, even if the node has been away for too long to count as a replica.
+      else if (isLeftover(image) || replicaNodesOf(image, [...nodes.list()], world.clock.now()).includes(nodeName))
+        missing.push(image);
     }
     if (this.#state === "stopped") return;
     const missingKeys = new Set(missing.map(imageKey));

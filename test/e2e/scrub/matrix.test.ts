@@ -166,7 +166,8 @@ async function followRemedies(site: Site): Promise<string> {
 const notices = ["HistoryLost"];
 
 async function runRemedy(site: Site, { code, remedy = "" }: Problem): Promise<void> {
-  if (code === "ImageUnavailable") return importBusybox(site.victim);
+  if (code === "ImageUnavailable" || code === "ImageDamaged") return importBusybox(site.victim);
+  if (code === "DamagedLayerInUse") return site.recreatePod();
   for (const [, command = ""] of remedy.matchAll(
     /"((?:rm|agent (?:snapshot save|rotate-credentials --dismiss))\b[^"]*)"/g,
   )) {

@@ -7,6 +7,7 @@ import { problemCatalog } from "#cmd/agent/problems.ts";
 import { registryApi } from "#features/registry/apiserver/index.ts";
 import { Registry } from "#features/registry/server/entry.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
+import { Quarantine } from "#lib/scrub/io.ts";
 import { ClusterImages, imageCommands } from "#node/images/index.ts";
 import { download } from "#node/runtime/images/index.ts";
 import { RuntimeError } from "#node/runtime/index.ts";
@@ -16,6 +17,12 @@ import { establishCrd } from "../apiserver/establish.ts";
 import { startServer } from "../apiserver/harness.ts";
 
 export type ImageCluster = Awaited<ReturnType<typeof startCluster>>;
+
+/** Waits until all running nodes list these nodes as those with a copy. */
+export async function untilCopies({ nodes }: ImageCluster, expected: string): Promise<void> {
+  for (const { shared } of nodes.values())
+    await until(async () => (await shared.list())[0]?.nodes?.join() === expected);
+}
 
 export async function fileOf(bytes: AsyncIterable<Uint8Array>): Promise<string> {
   const path = join(newScratchDirectory(), "images.tar");
@@ -45,7 +52,9 @@ export async function startCluster(names: readonly string[]) {
     const nodeRole = nodeName.startsWith("s") ? "server" : "worker";
     const groups = ["system:nodes", ...(nodeRole === "server" ? ["kubun:servers"] : [])];
     const client = api.clientAs({ username: `system:node:${nodeName}`, groups });
-    const images = createTestImageService(path);
+    const quarantinePath = `${path}.quarantine`;
+    const quarantine = new Quarantine(world, quarantinePath);
+    const images = createTestImageService(path, { repairs: quarantine });
     const shared = new ClusterImages({
       world,
       client,
@@ -67,6 +76,8 @@ export async function startCluster(names: readonly string[]) {
     });
     return {
       path,
+      quarantine,
+      quarantinePath,
       client,
       images,
       shared,

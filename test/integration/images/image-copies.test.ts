@@ -18,13 +18,7 @@ import {
   tarOf,
 } from "../../support/registry.ts";
 import { cannotRun, noRoot } from "../../support/skip.ts";
-import { fileOf, type ImageCluster, startCluster } from "./cluster.ts";
-
-/** Waits until all running nodes list these nodes as those with a copy. */
-async function untilCopies({ nodes }: ImageCluster, expected: string): Promise<void> {
-  for (const { shared } of nodes.values())
-    await until(async () => (await shared.list())[0]?.nodes?.join() === expected);
-}
+import { fileOf, type ImageCluster, startCluster, untilCopies } from "./cluster.ts";
 
 /** Frees disk space as eviction does under disk pressure. `onListed` runs before the first removal. */
 function freeDisk(cluster: ImageCluster, name: string, onListed?: () => Promise<unknown>): Promise<void> {
@@ -267,8 +261,9 @@ describe.skipIf(cannotRun(noRoot))("a loaded image", () => {
       expect([await specs(), origin.textOf("app:1")]).toEqual([before, "two"]);
     }
 
+    for (const name of ["s2", "w1"]) cluster.stop(name);
     const damaged = join(origin.path, "blobs", before[0]!.id.slice("sha256:".length));
     writeFileSync(damaged, "rot");
-    await expect(fileOf(origin.shared.archive())).rejects.toThrow("is damaged on this node");
+    await expect(fileOf(origin.shared.archive())).rejects.toThrow("missing or damaged here");
   });
 });

@@ -70,10 +70,11 @@ export const fileKinds = {
   history: { paths: ["{history,metrics}/*.db*"], detection: "read", sources: [], mayBeDeleted: true },
 
   // Images.
+  /** The image store keeps their mirrors, and reads them too rarely for the kind `mirror`. */
   imageRecord: {
     paths: ["runtime/images/{records,layers}/*.json"],
     detection: "checksum",
-    sources: ["memory", "blobs"],
+    sources: ["copy", "memory", "blobs"],
   },
   imageLayer: { paths: ["runtime/images/layers/**"], detection: "checksum", sources: ["blobs"] },
   imageBlob: { paths: ["runtime/images/blobs/*"], detection: "checksum", sources: ["peer"] },

@@ -40,11 +40,7 @@ export const storeScrub = defineHostComponent({
         await scrub();
         for (const file of unrepaired) world.log.error("stopping with a damaged store file", { ...file });
       });
-      stack.defer(
-        repeatScrub(world, async (rest) => {
-          await scrub(rest);
-        }),
-      );
+      stack.defer(repeatScrub(world, scrub));
       stack.defer(repeat(world.clock, listingPeriodMs, () => scrubIf(hasNewLoss)));
       stack.defer(repeat(world.clock, retryMs, () => scrubIf(() => unrepaired.length > 0)));
     }

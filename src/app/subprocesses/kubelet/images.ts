@@ -1,8 +1,9 @@
 /** The embedded runtime's images, which the node shares with other nodes and `agent image` manages. */
 import type { ComponentProblem } from "#api/problems/index.ts";
-import { ClusterImages, type ImageCommands, imageCommands } from "#node/images/index.ts";
+import { ClusterImages, type ImageCommands, imageCommands, imageProblemsOf } from "#node/images/index.ts";
 import { connectToPeer, sendToSocket } from "#node/images/io.ts";
 import { withCache } from "#node/offline-mode/index.ts";
+import type { ImageDamage } from "#node/runtime/images/index.ts";
 import {
   defineComponent,
   completedOneShot,
@@ -21,7 +22,7 @@ import { kubeletSetup } from "./setup.ts";
 export interface NodeImages {
   readonly shared: ClusterImages;
   readonly commands: ImageCommands;
-  readonly damaged: () => readonly string[];
+  readonly findDamage: () => ImageDamage;
   useCertificates(tls: NodeTls): void;
 }
 
@@ -57,16 +58,16 @@ export const sharedImages = defineComponent({
       tls = next;
     };
     const commands = imageCommands(images, shared, sendToSocket);
-    return startedComponent({ shared, commands, damaged: () => images.damaged(), useCertificates }, () =>
+    return startedComponent({ shared, commands, findDamage: () => images.findDamage(), useCertificates }, () =>
       shared.stop(),
     );
   },
   health(images) {
-    const names = images?.damaged() ?? [];
-    const [failure] = images?.shared.removalFailures() ?? [];
-    const problems: ComponentProblem[] = [];
-    if (names.length > 0) problems.push({ code: "ImageDamaged", detail: `damaged: ${names.slice(0, 5).join(", ")}` });
-    if (failure) problems.push({ code: "ComponentUnhealthy", detail: failure });
-    return problems;
+    if (images === undefined) return undefined;
+    const failures = images.shared.removalFailures().slice(0, 1);
+    return [
+      ...imageProblemsOf(images.findDamage()),
+      ...failures.map((detail): ComponentProblem => ({ code: "ComponentUnhealthy", detail })),
+    ];
   },
 });

@@ -1,6 +1,7 @@
 /** A node's container runtime and, if the runtime needs one, the pod network. */
 import { cidrsOf, type World } from "#lib/base/index.ts";
 import { persistOwnerDigest } from "#lib/base/io.ts";
+import { Quarantine } from "#lib/scrub/io.ts";
 import { CniNetwork, CniConfigMonitor, createPodNetwork, type NodePodNetwork } from "#node/network/io.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import type { EmbeddedImages } from "#node/runtime/io.ts";
@@ -91,6 +92,7 @@ async function createNodeRuntime(options: NodeRuntimeOptions): Promise<NodeRunti
     agentCommand: agentCommand(),
     ...config.containerLogs,
     diskReserves: diskReservesOf(config, paths),
+    repairs: new Quarantine(common.world, paths.quarantine),
     // Imported lazily: validating the file needs the custom resource code, which the kubelet otherwise does not load.
     registries: async () => (await import("../../config/user-files/registries-file.ts")).readRegistries(config),
   });

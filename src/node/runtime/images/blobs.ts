@@ -3,6 +3,7 @@ import { createReadStream, existsSync, linkSync, readdirSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { makeDirectorySync, renameDurablySync, syncDirectory } from "#lib/base/io.ts";
+import type { RepairLog } from "#lib/scrub/index.ts";
 import { digestMismatch, type Descriptor } from "./manifest.ts";
 import { digestPattern } from "./reference.ts";
 import type { ImageStore } from "./store.ts";
@@ -11,7 +12,7 @@ export type BlobDescriptor = Pick<Descriptor, "digest" | "size">;
 
 /** Protects the blobs of an image that has no record yet from garbage collection, until it is disposed. */
 export interface BlobLease extends Disposable {
-  /** Reports whether the blob already exists. */
+  /** Reports whether the blob already exists, and is not known to be damaged. */
   holds(digest: string): boolean;
   /** Adds an already verified blob. Uses no extra space if `path` is on the same file system. */
   link(digest: string, path: string): Promise<void>;
@@ -20,6 +21,10 @@ export interface BlobLease extends Disposable {
 }
 
 export class BlobStore {
+  /** The digests of the blobs that are missing, or have failed their last verification. */
+  readonly damaged = new Set<string>();
+  readonly #repairs: RepairLog | undefined;
+  #replacements = 0;
   readonly #directory: string;
   readonly #store: Pick<ImageStore, "temporary" | "discard" | "list">;
   /**
@@ -29,7 +34,12 @@ export class BlobStore {
   readonly #foundAtStart = new Set<string>();
   readonly #leases = new Set<Set<string>>([this.#foundAtStart]);
 
-  constructor(directory: string, store: Pick<ImageStore, "temporary" | "discard" | "list">) {
+  constructor(
+    directory: string,
+    store: Pick<ImageStore, "temporary" | "discard" | "list">,
+    repairs: RepairLog | undefined,
+  ) {
+    this.#repairs = repairs;
     this.#directory = directory;
     this.#store = store;
   }
@@ -42,47 +52,65 @@ export class BlobStore {
     }
   }
 
+  /** The blobs that had no record at the start, until `removeLeftovers` is called. */
+  get leftovers(): ReadonlySet<string> {
+    return this.#foundAtStart;
+  }
+
   removeLeftovers(): void {
-    if (this.#leases.delete(this.#foundAtStart)) this.collect();
+    if (this.#foundAtStart.size === 0) return;
+    this.#foundAtStart.clear();
+    this.collect();
   }
 
   get(digest: string): Bun.BunFile | undefined {
-    return digestPattern.test(digest) && existsSync(this.#pathOf(digest)) ? Bun.file(this.#pathOf(digest)) : undefined;
+    return digestPattern.test(digest) && existsSync(this.pathOf(digest)) ? Bun.file(this.pathOf(digest)) : undefined;
   }
 
-  /** Reads the whole blob. A missing or unreadable blob is not intact. */
-  async isIntact(digest: string, signal?: AbortSignal): Promise<boolean> {
+  /** Like `get`, but returns undefined for a blob that has failed a verification. */
+  getIfSound(digest: string): Bun.BunFile | undefined {
+    return this.damaged.has(digest) ? undefined : this.get(digest);
+  }
+
+  /**
+   * Reads the whole blob. A damaged blob stays in place until a good copy replaces it.
+   *
+   * @param rest awaited after each megabyte
+   */
+  async isIntact(digest: string, signal?: AbortSignal, rest?: () => Promise<void>): Promise<boolean> {
+    const replacements = this.#replacements;
     const hasher = new Bun.CryptoHasher("sha256");
-    try {
-      for await (const chunk of createReadStream(this.#pathOf(digest), { signal, highWaterMark: 1024 * 1024 })) {
-        hasher.update(chunk as Buffer);
-      }
-    } catch {
+    for await (const chunk of readChunks(this.pathOf(digest))) {
       signal?.throwIfAborted();
-      return false;
+      hasher.update(chunk);
+      await rest?.();
     }
-    return `sha256:${hasher.digest("hex")}` === digest;
-  }
-
-  /** Removes the blob if it is damaged, so that it is fetched again. */
-  async discardIfDamaged(digest: string): Promise<void> {
-    if (!(await this.isIntact(digest))) this.#store.discard(this.#pathOf(digest));
+    if (`sha256:${hasher.digest("hex")}` === digest) {
+      this.damaged.delete(digest);
+      return true;
+    }
+    // A slow read may have finished on a file that has been repaired in the meantime.
+    if (replacements !== this.#replacements) return this.isIntact(digest, signal, rest);
+    this.damaged.add(digest);
+    return false;
   }
 
   lease(): BlobLease {
     const digests = new Set<string>();
     this.#leases.add(digests);
-    const holds = (digest: string) => this.get(digest) !== undefined && digests.add(digest).has(digest);
+    const holds = (digest: string) => this.getIfSound(digest) !== undefined && digests.add(digest).has(digest);
     return {
       holds,
       link: async (digest, path) => {
         if (holds(digest)) return;
         try {
-          linkSync(path, this.#pathOf(digest));
+          linkSync(path, this.pathOf(digest));
           digests.add(digest);
+          this.damaged.delete(digest);
           await syncDirectory(this.#directory);
         } catch (error) {
-          if ((error as NodeJS.ErrnoException).code !== "EXDEV") throw error;
+          // An existing file is damaged.
+          if (!["EXDEV", "EEXIST"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
           await this.#add(Bun.file(path).stream(), digest, digests);
         }
       },
@@ -101,6 +129,7 @@ export class BlobStore {
 
   collect(): void {
     const needed = new Set([...this.#named(), ...[...this.#leases].flatMap((digests) => [...digests])]);
+    for (const digest of this.damaged) if (!needed.has(digest)) this.damaged.delete(digest);
     for (const hex of readdirSync(this.#directory)) {
       if (!needed.has(`sha256:${hex}`)) this.#store.discard(join(this.#directory, hex));
     }
@@ -127,14 +156,34 @@ export class BlobStore {
       leased.add(digest);
       // A blob that exists is replaced, because it may be damaged.
       await file.datasync();
-      renameDurablySync(path, this.#pathOf(digest));
+      this.#replace(digest, path);
       return { digest, size };
     } finally {
       this.#store.discard(directory);
     }
   }
 
-  #pathOf(digest: string): string {
+  #replace(digest: string, verifiedPath: string): void {
+    const path = this.pathOf(digest);
+    const exists = existsSync(path);
+    const isRepair = exists ? this.damaged.has(digest) : this.#named().includes(digest);
+    if (isRepair) this.#repairs?.quarantine(path);
+    renameDurablySync(verifiedPath, path);
+    this.damaged.delete(digest);
+    if (exists || isRepair) this.#replacements++;
+    if (isRepair) this.#repairs?.report({ path, damage: exists ? "checksum mismatch" : "missing", source: "peer" });
+  }
+
+  pathOf(digest: string): string {
     return join(this.#directory, digest.slice("sha256:".length));
+  }
+}
+
+/** Ends early if the file is missing or has a bad sector, which then shows in its digest. */
+async function* readChunks(path: string): AsyncIterable<Uint8Array> {
+  try {
+    yield* createReadStream(path, { highWaterMark: 1024 * 1024 });
+  } catch (error) {
+    if (!["ENOENT", "EIO", "EISDIR"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
   }
 }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { cachedTool } from "#scripts/tools.ts";
 import {
@@ -76,14 +76,16 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     using registry = fakeRegistry(new Map(images.flatMap(({ content }) => [...content])));
     const names = ["x", "y"].map((name) => `${registry.host}/${name}:1`);
     const path = newScratchDirectory();
-    const inUse = new Set([1]);
+    const inUse = new Set<number>();
     const service = createTestImageService(path, { layersInUse: () => inUse });
     for (const name of names) await service.pull(name, {});
     await service.pull(names[0]!, { mustVerify: true });
     expect([service.find(names[0]!)!.layers, (await service.verify({})).damaged]).toEqual([[1], []]);
 
+    inUse.add(1);
     writeFileSync(join(path, "layers/1/app"), "evil\n");
-    expect([(await service.verify({})).damaged, service.damaged()]).toEqual([names, names]);
+    const damaged = names.map((name) => ({ name, path: join(path, "layers/1"), isLoaded: false }));
+    expect([(await service.verify({})).damaged, service.findDamage().damaged]).toEqual([damaged, damaged]);
     await service.pull(names[0]!, { mustVerify: true });
     expect(await service.verify({})).toMatchObject({ damaged: [], runningDamaged: names });
     const restarted = createTestImageService(path, { layersInUse: () => inUse });
@@ -93,6 +95,19 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
     inUse.clear();
     restarted.collect();
     expect(existsSync(join(path, "layers/1"))).toBe(false);
+  });
+
+  test("a pulled image whose layer was deleted is pulled again after a restart", async () => {
+    using registry = fakeRegistry(serveImage(buildImage([tarOf("echo good > app")])).content);
+    const name = `${registry.host}/x:1`;
+    const path = newScratchDirectory();
+    await createTestImageService(path).pull(name, {});
+    rmSync(join(path, "layers/1"), { recursive: true });
+
+    const service = createTestImageService(path);
+    expect(await service.status(name)).toBeUndefined();
+    await service.pull(name, {});
+    expect(service.readFile(service.find(name)!, "/app")).toBe("good\n");
   });
 
   test("importing an image again repairs its layer and its blobs", async () => {

@@ -5,6 +5,8 @@ export { digestOf } from "./digest.ts";
 export { download } from "./download.ts";
 export type {
   BlobSource,
+  DamagedImage,
+  ImageDamage,
   ImageToSave,
   ImageVerification,
   ImportOptions,

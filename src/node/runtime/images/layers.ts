@@ -44,8 +44,6 @@ interface PinnedLayer extends Disposable {
 export class LayerInstaller {
   readonly #store: ImageStore;
   readonly #unpacker: Unpacker;
-  /** The numbers of the layers that have failed their last verification. */
-  readonly damaged = new Set<number>();
   readonly #running = new Map<string, Promise<unknown>>();
 
   constructor(store: ImageStore, unpacker: Unpacker) {
@@ -67,8 +65,9 @@ export class LayerInstaller {
         image.mustProveLayers === true &&
         source.digest !== source.diffId &&
         image.proven?.get(source.digest) !== source.diffId;
-      const existing = image.mustVerify && !isUnproven ? this.#store.findLayer(source.diffId) : undefined;
-      const isSuspect = existing !== undefined && !(await this.isIntact(existing, signal));
+      const existing = isUnproven ? undefined : this.#store.findLayer(source.diffId);
+      const mustVerify = existing !== undefined && (image.mustVerify || this.#store.damagedLayers.has(existing.number));
+      const isSuspect = mustVerify && !(await this.isIntact(existing, signal));
       return isUnproven || isSuspect ? this.extract(source, signal) : this.#findOrExtract(source, signal);
     };
     const install = image.unpackLimit ? withUnpackLimit(installLayer, image.unpackLimit) : installLayer;
@@ -106,8 +105,8 @@ export class LayerInstaller {
   async isIntact({ number, checksum }: StoredLayer, signal?: AbortSignal): Promise<boolean> {
     using _ = { [Symbol.dispose]: this.#store.pin([number]) };
     const isIntact = (await this.#unpacker.checksum(this.#store.layerPath(number), signal)) === checksum;
-    if (isIntact) this.damaged.delete(number);
-    else this.damaged.add(number);
+    if (isIntact) this.#store.damagedLayers.delete(number);
+    else this.#store.damagedLayers.add(number);
     return isIntact;
   }
 

@@ -36,23 +36,34 @@ export interface LocalImageService {
       readonly mustVerify?: boolean;
     },
   ): Promise<void>;
-  /** Verifies the layers and blobs of one image or of all images, for at most `timeMsMax` (unlimited by default). */
-  verify(options: { readonly reference?: string; readonly timeMsMax?: number | undefined }): Promise<ImageVerification>;
-  /** Returns the names of the images with a layer that has failed a verification since the runtime started. */
-  damaged(): readonly string[];
-  /** Describes the layers that could not be deleted, and are still on disk. */
+  /**
+   * Verifies the layers and blobs of one image or of all images, for at most `timeMsMax` (unlimited by default), and
+   * repairs the records. Awaits `rest` between steps.
+   */
+  verify(options: {
+    readonly reference?: string;
+    readonly timeMsMax?: number | undefined;
+    readonly rest?: () => Promise<void>;
+  }): Promise<ImageVerification>;
+  /** Returns the damage that has been found since the runtime started, and is not repaired yet. */
+  findDamage(): ImageDamage;
+  /** Replaces the damaged blobs and layers of the image with this manifest. Changes no name. */
+  repair(digest: string, sources: BlobSource[]): Promise<void>;
+  /** Describes the layers and blobs that could not be deleted, and are still on disk. */
   removalFailures(): readonly string[];
   /** Reports whether the image is present under this name with all its blobs, verified against `digest`. */
   holds(image: Omit<LocalImage, "sizeBytes">): Promise<boolean>;
   /**
-   * Returns the images as one archive that `load` and Docker accept. Missing blobs are fetched before the archive's
-   * first byte is yielded, and are removed again after its last byte.
+   * Returns the images as one archive that `load` and Docker accept. Missing and damaged blobs are fetched
+   * before the archive's first byte is yielded. Those of other nodes' images are removed again after its last byte.
    */
   archive(images: readonly ImageToSave[], onSkipped?: OnImageSkipped): AsyncIterable<Uint8Array>;
   renameCopy(from: string, to: string): void;
-  /** Removes the blobs that were unreferenced when the runtime started. Until then, `copy` can reuse them. */
-  removeLeftovers(): void;
-  /** Returns the blob with this digest, or undefined if the node does not have it. */
+  /** Reports whether the blob had no record when the runtime started. `copy` can reuse it until `removeLeftovers`. */
+  isLeftover(digest: string): boolean;
+  /** Removes those blobs. An image whose record is still unreadable is first rebuilt under a name that starts with `prefix`. */
+  removeLeftovers(prefix: string): Promise<void>;
+  /** Returns the blob with this digest, or undefined if it is absent or known to be damaged. */
   blob(digest: string): Blob | undefined;
   /** Returns the path of the file that `blob` returns. With `prefix`, only for images with such a name. */
   blobPath(digest: string, prefix?: string): string | undefined;
@@ -60,14 +71,25 @@ export interface LocalImageService {
   tags(): ReadonlyMap<string, TaggedImage>;
 }
 
-/** Each list has one name per image. */
-export interface ImageVerification {
-  readonly images: number;
-  readonly damaged: readonly string[];
-  /** Images that were not fully read before the timeout. */
-  readonly unread: readonly string[];
+/** Each list has one entry per image. */
+export interface ImageDamage {
+  readonly damaged: readonly DamagedImage[];
   /** Images that have been repaired, but whose damaged layer is still in use by existing containers. */
   readonly runningDamaged: readonly string[];
+}
+
+export interface DamagedImage {
+  readonly name: string;
+  /** The first damaged blob or layer. */
+  readonly path: string;
+  /** Whether the image has original blobs, from which `repair` works. */
+  readonly isLoaded: boolean;
+}
+
+export interface ImageVerification extends ImageDamage {
+  readonly images: number;
+  /** Images that were not fully read before the timeout. */
+  readonly unread: readonly string[];
 }
 
 export interface LocalImage {

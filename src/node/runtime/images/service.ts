@@ -10,6 +10,7 @@ import {
   type World,
 } from "#lib/base/index.ts";
 import { findDiskShortage, lookupAddresses } from "#lib/base/io.ts";
+import type { RepairLog } from "#lib/scrub/index.ts";
 import type { ImageProcessConfig } from "../embedded/process-spec.ts";
 import type { DirectoryAttributes } from "../embedded/records.ts";
 import {
@@ -44,6 +45,7 @@ import {
 } from "./manifest.ts";
 import type {
   BlobSource,
+  ImageDamage,
   ImageToSave,
   ImageVerification,
   ImportOptions,
@@ -72,7 +74,7 @@ import {
 import { RegistryClient } from "./registry.ts";
 import { type ImageRecord, ImageStore, loadedTagsOf, imageStatusOf } from "./store.ts";
 import { Unpacker } from "./unpacker.ts";
-import { imageDisplayName, ImageVerifier } from "./verifier.ts";
+import { ImageVerifier } from "./verifier.ts";
 
 export interface EmbeddedImagesOptions {
   readonly world: World;
@@ -80,6 +82,7 @@ export interface EmbeddedImagesOptions {
   readonly agentCommand: readonly string[];
   /** Returns the layers of existing containers. */
   readonly layersInUse: () => ReadonlySet<number>;
+  readonly repairs?: RepairLog | undefined;
   /** Called for each pull. Defaults to no mirrors and no settings. */
   readonly registries?: (() => Registries | Promise<Registries>) | undefined;
   /** Returns the free space that a copy with `mustKeepFreeSpace` must leave. */
@@ -131,15 +134,23 @@ export class EmbeddedImageService implements EmbeddedImages {
   readonly #verifier: ImageVerifier;
   readonly #volumes = new KeyedLock();
   readonly #pulls = new Map<string, SharedPull>();
+  #leftoverRemoval: Promise<void> | undefined;
+  #leftoverFailure: string | undefined;
 
   constructor(options: EmbeddedImagesOptions) {
     this.#options = options;
-    this.#store = new ImageStore({ world: options.world, directory: options.directory, inUse: options.layersInUse });
-    this.#blobs = new BlobStore(join(options.directory, "blobs"), this.#store);
+    const { world, directory, layersInUse, repairs } = options;
+    this.#store = new ImageStore({ world, directory, inUse: layersInUse, repairs });
+    this.#blobs = new BlobStore(join(directory, "blobs"), this.#store, repairs);
     this.#unpacker = new Unpacker(options.agentCommand);
     this.#layers = new LayerInstaller(this.#store, this.#unpacker);
-    const { layersInUse } = options;
-    this.#verifier = new ImageVerifier({ store: this.#store, blobs: this.#blobs, layers: this.#layers, layersInUse });
+    this.#verifier = new ImageVerifier({
+      random: world.random,
+      store: this.#store,
+      blobs: this.#blobs,
+      layers: this.#layers,
+      layersInUse,
+    });
   }
 
   start(): void {
@@ -147,9 +158,11 @@ export class EmbeddedImageService implements EmbeddedImages {
     this.#blobs.start();
   }
 
-  /** Finds by any name or id that the API may show. */
+  /** Finds the image for a new container, by any name or id that the API may show. */
   find(reference: string): ResolvedImage | undefined {
-    return this.#find(reference);
+    const image = this.#find(reference);
+    this.#store.checkPresence(image?.layers ?? []);
+    return image;
   }
 
   readFile(image: Pick<ResolvedImage, "layers">, path: string): string {
@@ -196,20 +209,24 @@ export class EmbeddedImageService implements EmbeddedImages {
     await this.#store.deleted();
   }
 
-  verify({ reference, timeMsMax }: Parameters<LocalImageService["verify"]>[0]): Promise<ImageVerification> {
+  verify({ reference, timeMsMax, rest }: Parameters<LocalImageService["verify"]>[0]): Promise<ImageVerification> {
     const images = this.#store.list().filter((image) => reference === undefined || image === this.#find(reference));
-    return this.#verifier.verify(images, timeMsMax === undefined ? undefined : AbortSignal.timeout(timeMsMax));
+    const signal = timeMsMax === undefined ? undefined : AbortSignal.timeout(timeMsMax);
+    return this.#verifier.verify(images, { signal, rest });
+  }
+
+  findDamage(): ImageDamage {
+    return this.#verifier.findDamage(this.#store.list());
+  }
+
+  async repair(digest: string, sources: BlobSource[]): Promise<void> {
+    using lease = this.#blobs.lease();
+    await this.#fetchBlobs(lease, digest, sources, new Set());
+    await this.#installBlobs(digest, { repoTags: [], isCopy: false, mustProveLayers: true });
   }
 
   removalFailures(): readonly string[] {
-    return this.#store.removalFailures();
-  }
-
-  damaged(): readonly string[] {
-    const { damaged } = this.#layers;
-    return this.#store
-      .list()
-      .flatMap((image) => (image.layers.some((each) => damaged.has(each)) ? imageDisplayName(image) : []));
+    return [...this.#store.removalFailures(), ...(this.#leftoverFailure ? [this.#leftoverFailure] : [])];
   }
 
   #find(reference: string): ImageRecord | undefined {
@@ -474,12 +491,11 @@ export class EmbeddedImageService implements EmbeddedImages {
     >
   ): Promise<void> {
     using lease = this.#blobs.lease();
-    if (mustVerify) for (const blob of this.#store.get(id)?.blobs ?? []) await this.#blobs.discardIfDamaged(blob);
     if (mustKeepFreeSpace) {
       await fetchBlob(lease, { digest, size: documentBytesMax }, sources);
       this.#requireFreeSpace((await this.#manifestOf(digest)).layers.filter((layer) => !lease.holds(layer.digest)));
     }
-    const { config } = await this.#fetchBlobs(lease, digest, sources);
+    const { config } = await this.#fetchBlobs(lease, digest, sources, mustVerify ? new Set() : undefined);
     if (config.digest !== id) throw digestMismatch(id, config.digest);
     await this.#installBlobs(digest, { repoTags: [reference], isCopy: !isOwn, mustProveLayers: true, mustVerify });
   }
@@ -492,8 +508,18 @@ export class EmbeddedImageService implements EmbeddedImages {
     if (shortage) throw new Error(`the node's disk has too little free space: ${shortage}`);
   }
 
-  async #fetchBlobs(lease: BlobLease, digest: string, sources: BlobSource[]): Promise<ImageManifest> {
-    const fetch = (blob: BlobDescriptor) => fetchBlob(lease, blob, sources);
+  /** @param verified if given, each blob on this node is read first, unless it is in this set already */
+  async #fetchBlobs(
+    lease: BlobLease,
+    digest: string,
+    sources: BlobSource[],
+    verified?: Set<string>,
+  ): Promise<ImageManifest> {
+    const fetch = async (blob: BlobDescriptor): Promise<void> => {
+      if (verified && !verified.has(blob.digest) && lease.holds(blob.digest)) await this.#blobs.isIntact(blob.digest);
+      await fetchBlob(lease, blob, sources);
+      verified?.add(blob.digest);
+    };
     await fetch({ digest, size: documentBytesMax });
     const manifest = await this.#manifestOf(digest);
     await fetch({ digest: manifest.config.digest, size: documentBytesMax });
@@ -503,7 +529,7 @@ export class EmbeddedImageService implements EmbeddedImages {
 
   async holds({ reference, id, digest }: Parameters<LocalImageService["holds"]>[0]): Promise<boolean> {
     const record = this.#store.findByName(reference);
-    if (record?.id !== id || !record.blobs?.includes(digest) || !this.#blobs.get(digest)) return false;
+    if (record?.id !== id || !record.blobs?.includes(digest) || !this.blob(digest)) return false;
     // The manifest is damaged, or the image has just been removed.
     const manifest = await this.#manifestOf(digest).catch(() => undefined);
     return (
@@ -515,15 +541,17 @@ export class EmbeddedImageService implements EmbeddedImages {
     using lease = this.#blobs.lease();
     const blobOf = ({ digest }: BlobDescriptor) => ({ digest, content: this.#blobs.get(digest)! });
     const toWrite: ImageToWrite[] = [];
+    // A damaged blob that is only noticed while it is written would spoil the whole archive.
+    const verified = new Set<string>();
     for (const [digest, named] of Map.groupBy(images, (image) => image.digest)) {
       const references = [...new Set(named.map(({ reference }) => reference))];
       const sources = new Map(named.flatMap((image) => image.sources).map((source) => [source.name, source]));
       try {
-        const { config, layers } = await this.#fetchBlobs(lease, digest, [...sources.values()]);
+        const { config, layers } = await this.#fetchBlobs(lease, digest, [...sources.values()], verified);
         const manifest = await this.#blobs.get(digest)!.text();
         toWrite.push({ references, manifest, config: blobOf(config), layers: layers.map(blobOf) });
       } catch (cause) {
-        const reason = `the files of ${references[0]} cannot be fetched: ${errorMessage(cause)}`;
+        const reason = `the files of ${references[0]} are missing or damaged here, and cannot be fetched: ${errorMessage(cause)}`;
         if (onSkipped === undefined) throw new Error(reason, { cause });
         for (const reference of references) onSkipped({ reference, reason });
       }
@@ -535,7 +563,29 @@ export class EmbeddedImageService implements EmbeddedImages {
     this.#store.renameCopy(from, to);
   }
 
-  removeLeftovers(): void {
+  isLeftover(digest: string): boolean {
+    return this.#blobs.leftovers.has(digest);
+  }
+
+  removeLeftovers(prefix: string): Promise<void> {
+    return (this.#leftoverRemoval ??= this.#removeLeftovers(prefix).catch((error: unknown) => {
+      const records = join(this.#options.directory, "records");
+      this.#leftoverFailure = `failed to rebuild an image whose record in ${records} is unreadable: ${errorMessage(error)}; fix the cause or delete that record, and restart the agent`;
+    }));
+  }
+
+  async #removeLeftovers(prefix: string): Promise<void> {
+    const { unreadable } = this.#store;
+    for (const digest of this.#blobs.leftovers) {
+      if (unreadable.size === 0) break;
+      if ((this.blob(digest)?.size ?? Infinity) > documentBytesMax) continue;
+      // Most blobs are not manifests.
+      const id = (await this.#manifestOf(digest).catch(() => undefined))?.config.digest;
+      if (id === undefined || !unreadable.has(id)) continue;
+      const reference = `${prefix}${id.slice("sha256:".length).slice(0, 12)}:latest`;
+      await this.copy({ reference, id, digest }, { sources: [], isOwn: false, mustVerify: true });
+    }
+    this.#store.dropUnreadable();
     this.#blobs.removeLeftovers();
   }
 
@@ -569,14 +619,20 @@ export class EmbeddedImageService implements EmbeddedImages {
       // An image without a name has lost its blobs.
       const manifest = await this.#manifestOf(blobs[0]!).catch(() => undefined);
       const config = manifest && (await this.#blobs.get(manifest.config.digest)?.text());
-      if (!manifest || !config) continue;
+      // A damaged image must not keep another image from being installed.
+      if (!manifest || !config || digestOf(config) !== manifest.config.digest) continue;
       parseImageConfig(config).diffIds.forEach((diffId, index) => proven.set(manifest.layers[index]!.digest, diffId));
     }
     return proven;
   }
 
   async #manifestOf(digest: string): Promise<ImageManifest> {
-    const parsed = parseManifest(await this.#blobs.get(digest)!.text());
+    const bytes = await this.#blobs.get(digest)!.bytes();
+    if (digestOf(bytes) !== digest) {
+      await this.#blobs.isIntact(digest);
+      throw digestMismatch(digest, digestOf(bytes));
+    }
+    const parsed = parseManifest(decode(bytes));
     if (parsed.type === "manifest") return parsed.manifest;
     throw new RuntimeError("ImagePullFailed", "malformed image: an index instead of a manifest");
   }
@@ -586,14 +642,14 @@ export class EmbeddedImageService implements EmbeddedImages {
   }
 
   blob(digest: string): Blob | undefined {
-    return this.#blobs.get(digest);
+    return this.#blobs.getIfSound(digest);
   }
 
   blobPath(digest: string, prefix?: string): string | undefined {
     const hasBlob = ({ repoTags, blobs }: ImageRecord) =>
       blobs?.includes(digest) && repoTags.some((tag) => tag.startsWith(prefix!));
     if (prefix && !this.#store.list().some(hasBlob)) return undefined;
-    return this.#blobs.get(digest)?.name;
+    return this.#blobs.getIfSound(digest)?.name;
   }
 
   tags(): ReadonlyMap<string, TaggedImage> {

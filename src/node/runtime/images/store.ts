@@ -10,6 +10,7 @@
  * ```
  *
  * Blobs and layers are durable before the record that names them, and a record is removed durably before its layers.
+ * Each record has a mirror (decision 0234).
  */
 import {
   closeSync,
@@ -23,16 +24,28 @@ import {
   renameSync,
   rmSync,
 } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import * as v from "valibot";
 import { errorMessage, formatVersions, type World } from "#lib/base/index.ts";
 import { type Infer, opaqueObject } from "#lib/base/schema/index.ts";
 import { removeTree } from "#lib/linux/io.ts";
-import { makeDirectorySync, removeDurablySync, renameDurablySync, replaceFileSync } from "#lib/base/io.ts";
+import {
+  isWellFormed,
+  makeDirectorySync,
+  mirrorPathOf,
+  removeDurablySync,
+  renameDurablySync,
+  replaceFileSync,
+  withoutMirrorSuffix,
+  writeMirror,
+} from "#lib/base/io.ts";
+import type { RepairLog } from "#lib/scrub/index.ts";
+import { repairFromMirror } from "#lib/scrub/io.ts";
 import type { ImageProcessConfig } from "../embedded/process-spec.ts";
 import type { DirectoryAttributes } from "../embedded/records.ts";
 import { readRecord } from "../read-record.ts";
 import { inheritedDirectories, LayeredRootfs } from "./layered-rootfs.ts";
+import { digestPattern } from "./reference.ts";
 import type { ImageHealthcheck, ImageStatus } from "../types.ts";
 
 const imageRecordSchema = v.object({
@@ -70,7 +83,24 @@ export interface StoredLayer extends Omit<LayerRecord, "impliedDirectories"> {
   readonly number: number;
 }
 
+export interface ImageStoreOptions {
+  readonly world: World;
+  readonly directory: string;
+  /** Returns the layers of existing containers, which outlive their image. */
+  readonly inUse: () => ReadonlySet<number>;
+  readonly repairs?: RepairLog | undefined;
+}
+
+/** Stands for a layer whose record is lost. It matches no digest and no checksum. */
+const unknownLayer: LayerRecord = { diffId: "", bytes: 0, checksum: "" };
+
 export class ImageStore {
+  /** The numbers of the layers that are missing, or have failed their last verification. */
+  readonly damagedLayers = new Set<number>();
+  /** The IDs of the images whose records were unreadable at the start. Their files are kept until `dropUnreadable`. */
+  readonly unreadable = new Set<string>();
+  readonly #repairs: RepairLog | undefined;
+  #unpinLeftovers: (() => void) | undefined;
   readonly #world: World;
   readonly #directory: string;
   readonly #images = new Map<string, ImageRecord>();
@@ -84,15 +114,11 @@ export class ImageStore {
   readonly #failedDeletions = new Map<string, string>();
   #nextLayer = 1;
 
-  /** `inUse` returns the layers of existing containers, which outlive their image. */
-  constructor(options: {
-    readonly world: World;
-    readonly directory: string;
-    readonly inUse: () => ReadonlySet<number>;
-  }) {
+  constructor(options: ImageStoreOptions) {
     this.#world = options.world;
     this.#directory = options.directory;
     this.#inUse = options.inUse;
+    this.#repairs = options.repairs;
   }
 
   load(): void {
@@ -100,23 +126,102 @@ export class ImageStore {
     for (const name of readdirSync(join(this.#directory, "tmp"))) this.discard(join(this.#directory, "tmp", name));
     this.#images.clear();
     this.#layers.clear();
-    for (const name of readdirSync(join(this.#directory, "layers"))) {
-      if (!/^\d+$/.test(name)) continue;
-      const number = Number(name);
-      this.#nextLayer = Math.max(this.#nextLayer, number + 1);
-      const record = readRecord(layerRecordSchema, this.#layerRecordPath(number));
-      if (record) this.#remember(number, record);
-      else this.discard(this.layerPath(number));
-    }
-    for (const name of readdirSync(join(this.#directory, "records"))) {
-      const path = join(this.#directory, "records", name);
-      const record = name.endsWith(".json") ? readRecord(imageRecordSchema, path, "imageRecord") : undefined;
-      if (record?.layers.every((number) => this.#layers.has(number))) this.#images.set(record.id, record);
-      else rmSync(path, { force: true });
+    this.#loadImages();
+    this.#loadLayers();
+    if (this.unreadable.size > 0) this.#unpinLeftovers = this.pin([...this.#layers.keys()]);
+
+    // A pulled image has no blobs to unpack again. Without its record, the kubelet pulls it again.
+    for (const { id, layers, blobs = [] } of this.list()) {
+      if (blobs.length === 0 && layers.some((number) => this.damagedLayers.has(number)))
+        this.#dropRecord(id, "a layer is missing");
     }
     // After a crash in `putImage`, two images may have the same tag. Either image may keep the tag, because the move
     // was never acknowledged.
     for (const id of this.#images.keys()) this.#removeTagsFromOthers(this.#images.get(id)!);
+  }
+
+  #loadImages(): void {
+    const directory = join(this.#directory, "records");
+    for (const name of new Set(readdirSync(directory).map(withoutMirrorSuffix))) {
+      const path = join(directory, name);
+      const record = name.endsWith(".json") ? this.#repairAndRead(imageRecordSchema, path, "imageRecord") : undefined;
+      const id = `sha256:${basename(name, ".json")}`;
+      if (record) this.#images.set(record.id, record);
+      else if (digestPattern.test(id) && existsSync(path)) this.unreadable.add(id);
+      else for (const each of [path, mirrorPathOf(path)]) rmSync(each, { force: true });
+    }
+  }
+
+  #loadLayers(): void {
+    const present = readdirSync(join(this.#directory, "layers")).flatMap(
+      (name) => /^\d+/.exec(name)?.map(Number) ?? [],
+    );
+    const needed = new Set([...this.list().flatMap(({ layers }) => layers), ...this.#inUse()]);
+    for (const number of new Set([...present, ...needed])) {
+      this.#nextLayer = Math.max(this.#nextLayer, number + 1);
+      const record = this.#repairAndRead(layerRecordSchema, this.#layerRecordPath(number));
+      if (record === undefined && !needed.has(number)) {
+        this.discard(this.layerPath(number));
+        continue;
+      }
+      this.#remember(number, record ?? unknownLayer);
+      if (record === undefined) this.damagedLayers.add(number);
+    }
+    this.checkPresence([...this.#layers.keys()]);
+  }
+
+  #repairAndRead<S extends v.GenericSchema>(schema: S, path: string, format?: "imageRecord"): Infer<S> | undefined {
+    try {
+      const { state, text } = repairFromMirror(path, this.#repairs);
+      if (state === "unmirrored" && isWellFormed(path, text)) writeMirror(path, text);
+    } catch (error) {
+      // The mirror is read instead, and the next scrub tries again.
+      this.#world.log.warn("failed to repair an image record", { path, error });
+    }
+    return readRecord(schema, path, format);
+  }
+
+  /** Repairs the records of a running node. A layer whose record is lost counts as damaged. */
+  async scrubRecords(rest?: () => Promise<void>): Promise<void> {
+    // A Map's iterator skips the entries that are removed during a pause.
+    for (const image of this.#images.values()) {
+      const path = this.#recordPath(image.id);
+      if (!this.#repairAndRead(imageRecordSchema, path, "imageRecord")) {
+        this.#repairs?.quarantine(path);
+        this.#write(image);
+        this.#repairs?.report({ path, damage: "missing or unreadable", source: "memory" });
+      }
+      await rest?.();
+    }
+
+    for (const number of this.#layers.keys()) {
+      if (!this.#repairAndRead(layerRecordSchema, this.#layerRecordPath(number))) {
+        this.#remember(number, unknownLayer);
+        this.damagedLayers.add(number);
+      }
+      await rest?.();
+    }
+  }
+
+  /** Marks the layers whose directories are gone as damaged. */
+  checkPresence(numbers: readonly number[]): void {
+    for (const number of numbers) if (!existsSync(this.layerPath(number))) this.damagedLayers.add(number);
+  }
+
+  /** Gives up the records that are still unreadable, and the layers that only they may have needed. */
+  dropUnreadable(): void {
+    for (const id of this.unreadable) this.#dropRecord(id, "unreadable");
+    this.unreadable.clear();
+    this.#unpinLeftovers?.();
+    this.#unpinLeftovers = undefined;
+  }
+
+  #dropRecord(id: string, damage: string): void {
+    const path = this.#recordPath(id);
+    this.#images.delete(id);
+    this.#repairs?.quarantine(path);
+    removeDurablySync(path);
+    this.#repairs?.report({ path, damage, source: "blobs" });
   }
 
   list(): readonly ImageRecord[] {
@@ -168,7 +273,7 @@ export class ImageStore {
   addLayer(directory: string, layer: LayerRecord): void {
     const number = this.#nextLayer++;
     renameDurablySync(directory, this.layerPath(number));
-    replaceFileSync(this.#layerRecordPath(number), JSON.stringify(layer));
+    writeRecord(this.#layerRecordPath(number), layer);
     this.#remember(number, layer);
     const isReplaced = (each: number): boolean => this.#layers.get(each)?.diffId === layer.diffId;
     for (const image of this.list().filter(({ layers }) => layers.some(isReplaced))) {
@@ -257,6 +362,7 @@ export class ImageStore {
     for (const { number, diffId } of this.#layers.values()) {
       if (needed.has(number) || (among && among.diffId !== diffId)) continue;
       this.#layers.delete(number);
+      this.damagedLayers.delete(number);
       removeDurablySync(this.#layerRecordPath(number));
       this.discard(this.layerPath(number));
     }
@@ -282,8 +388,16 @@ export class ImageStore {
   }
 
   #write(image: ImageRecord): void {
-    replaceFileSync(this.#recordPath(image.id), JSON.stringify(image));
+    const path = this.#recordPath(image.id);
+    if (this.unreadable.has(image.id)) this.#repairs?.quarantine(path);
+    const before = this.#images.get(image.id)?.layers ?? [];
+    writeRecord(path, image);
     this.#images.set(image.id, image);
+
+    const isDropped = (number: number) => this.list().every(({ layers }) => !layers.includes(number));
+    for (const number of new Set(before.filter((each) => this.damagedLayers.has(each) && isDropped(each))))
+      this.#repairs?.report({ path: this.layerPath(number), damage: "missing or changed files", source: "blobs" });
+    if (this.unreadable.delete(image.id)) this.#repairs?.report({ path, damage: "unreadable", source: "blobs" });
   }
 
   #recordPath(id: string): string {
@@ -324,6 +438,12 @@ export class ImageStore {
   async deleted(): Promise<void> {
     await Promise.all(this.#deletions);
   }
+}
+
+function writeRecord(path: string, record: ImageRecord | LayerRecord): void {
+  const text = JSON.stringify(record);
+  replaceFileSync(path, text);
+  writeMirror(path, text);
 }
 
 export function loadedTagsOf({ repoTags, loadedTags }: ImageRecord): readonly string[] {

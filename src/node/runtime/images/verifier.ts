@@ -1,14 +1,22 @@
-/** Verifies the files of images against their checksums, for `agent check`. It changes nothing. */
+/** Verifies the files of images against their checksums, and remembers the damage. */
+import type { Random } from "#lib/base/index.ts";
 import type { BlobStore } from "./blobs.ts";
 import type { LayerInstaller } from "./layers.ts";
-import type { ImageVerification } from "./local-images.ts";
-import type { ImageRecord, ImageStore } from "./store.ts";
+import type { ImageDamage, ImageVerification } from "./local-images.ts";
+import { type ImageRecord, type ImageStore, loadedTagsOf } from "./store.ts";
 
 export interface ImageVerifierOptions {
+  readonly random: Random;
   readonly store: ImageStore;
   readonly blobs: BlobStore;
   readonly layers: LayerInstaller;
   readonly layersInUse: () => ReadonlySet<number>;
+}
+
+interface Pace {
+  readonly signal?: AbortSignal | undefined;
+  /** Awaited after each record and layer, and after each megabyte of a blob. */
+  readonly rest?: (() => Promise<void>) | undefined;
 }
 
 /** A part of an image is a layer, by its number, or a blob, by its digest. */
@@ -24,43 +32,66 @@ export class ImageVerifier {
   }
 
   /** When `signal` aborts, the remaining parts count as unread. */
-  async verify(images: readonly ImageRecord[], signal?: AbortSignal): Promise<ImageVerification> {
-    const { store, layers, layersInUse } = this.#options;
+  async verify(images: readonly ImageRecord[], { signal, rest }: Pace): Promise<ImageVerification> {
+    const { store, random } = this.#options;
+    await store.scrubRecords(rest);
+
+    // The parts that were never read have a random order, so that a node that restarts often still reads them all.
     const ranks = new Map(this.#order.map((part, index) => [part, index]));
-    const parts = [...new Set(images.flatMap(partsOf))].sort((a, b) => (ranks.get(a) ?? -1) - (ranks.get(b) ?? -1));
-    const verdicts = new Map<Part, boolean>();
+    const rankOf = (part: Part) => ranks.getOrInsertComputed(part, () => -1 - random.float());
+    const parts = [...new Set(images.flatMap(partsOf))].sort((a, b) => rankOf(a) - rankOf(b));
+    const unread = new Set(parts);
     const tried = new Set<Part>();
     for (const part of parts) {
       if (signal?.aborted) break;
       tried.add(part);
       try {
-        verdicts.set(part, await this.#isIntact(part, signal));
+        await this.#verifyPart(part, { signal, rest });
+        unread.delete(part);
       } catch (error) {
         if (!signal?.aborted) throw error;
       }
     }
+
     // An image may have been removed or repaired meanwhile.
     const present = images.flatMap(({ id }) => store.get(id) ?? []);
     const known = new Set(store.list().flatMap(partsOf));
     this.#order = [...this.#order.filter((part) => known.has(part) && !tried.has(part)), ...tried];
-    const namesWith = (isAffected: (part: Part) => boolean): readonly string[] =>
-      present.filter((image) => partsOf(image).some(isAffected)).map(imageDisplayName);
-    const replacements = [...layersInUse()]
-      .filter((number) => layers.damaged.has(number) && !known.has(number))
-      .map((number) => store.findLayer(store.layer(number)?.diffId ?? "")?.number);
-    return {
-      images: present.length,
-      damaged: namesWith((part) => verdicts.get(part) === false || layers.damaged.has(Number(part))),
-      unread: namesWith((part) => !verdicts.has(part)),
-      runningDamaged: namesWith((part) => replacements.includes(Number(part))),
-    };
+    const unfinished = present.filter((image) => partsOf(image).some((part) => unread.has(part)));
+    return { images: present.length, unread: unfinished.map(imageDisplayName), ...this.findDamage(present) };
   }
 
-  async #isIntact(part: Part, signal: AbortSignal | undefined): Promise<boolean> {
+  /** Reads no file. */
+  findDamage(images: readonly ImageRecord[]): ImageDamage {
+    const { store, blobs, layersInUse } = this.#options;
+    if (store.damagedLayers.size + blobs.damaged.size === 0) return { damaged: [], runningDamaged: [] };
+
+    const isDamaged = (part: Part) =>
+      typeof part === "string" ? blobs.damaged.has(part) : store.damagedLayers.has(part);
+    const damaged = images.flatMap((image) => {
+      const part = partsOf(image).find(isDamaged);
+      if (part === undefined) return [];
+      const path = typeof part === "string" ? blobs.pathOf(part) : store.layerPath(part);
+      const [loadedName] = loadedTagsOf(image);
+      return { name: loadedName ?? imageDisplayName(image), path, isLoaded: loadedName !== undefined };
+    });
+
+    const current = new Set(store.list().flatMap(({ layers }) => layers));
+    const replacements = [...layersInUse()]
+      .filter((number) => isDamaged(number) && !current.has(number))
+      .map((number) => store.findLayer(store.layer(number)?.diffId ?? "")?.number);
+    const running = images.filter(({ layers }) => layers.some((number) => replacements.includes(number)));
+    return { damaged, runningDamaged: running.map(imageDisplayName) };
+  }
+
+  async #verifyPart(part: Part, { signal, rest }: Pace): Promise<void> {
     const { store, blobs, layers } = this.#options;
-    if (typeof part === "string") return blobs.isIntact(part, signal);
-    const layer = store.layer(part);
-    return layer !== undefined && layers.isIntact(layer, signal);
+    if (typeof part === "string") await blobs.isIntact(part, signal, rest);
+    else {
+      const layer = store.layer(part);
+      if (layer !== undefined) await layers.isIntact(layer, signal);
+    }
+    await rest?.();
   }
 }
 
@@ -70,5 +101,4 @@ const partsOf = ({ layers, blobs = [], repoTags }: ImageRecord): readonly Part[]
   ...(repoTags.length > 0 ? blobs : []),
 ];
 
-export const imageDisplayName = ({ repoTags, repoDigests, id }: ImageRecord): string =>
-  repoTags[0] ?? repoDigests[0] ?? id;
+const imageDisplayName = ({ repoTags, repoDigests, id }: ImageRecord): string => repoTags[0] ?? repoDigests[0] ?? id;

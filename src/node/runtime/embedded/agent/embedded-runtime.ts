@@ -12,6 +12,7 @@ import { isAbsolute, join, resolve } from "node:path";
 import { type Cancel, type DiskReserve, KeyedLock, repeat, Semaphore, type World } from "#lib/base/index.ts";
 import { parseSignal } from "#lib/linux/index.ts";
 import { architecture, measureDiskUsage, removeTree, removeTreeSync } from "#lib/linux/io.ts";
+import type { RepairLog } from "#lib/scrub/index.ts";
 import type { PodNetwork } from "#node/network/index.ts";
 import { AppArmorProfiles } from "../../apparmor.ts";
 import { attachRequestOf } from "../../attach-request.ts";
@@ -93,6 +94,8 @@ export interface EmbeddedRuntimeOptions {
   readonly registries?: () => Registries | Promise<Registries>;
   /** Returns the free space that image replicas must leave. */
   readonly diskReserves?: () => readonly DiskReserve[];
+  /** Receives the image files that are repaired. */
+  readonly repairs?: RepairLog;
 }
 
 export interface EmbeddedRuntime extends Runtime {
@@ -152,6 +155,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
       layersInUse: () => this.#layersInUse(),
       registries: options.registries,
       diskReserves: options.diskReserves,
+      repairs: options.repairs,
     });
   }
 
