@@ -709,6 +709,25 @@ describe("a namespace restore", () => {
     ]);
   });
 
+  test("ignores cluster-scoped objects that are named like the namespace", async () => {
+    const namedShop = (apiVersion: string, kind: string) => ({ ...shop, apiVersion, kind });
+    const rbac = "rbac.authorization.k8s.io";
+    const { step } = await startWith("shop", [
+      namedShop(`${rbac}/v1`, "ClusterRole"),
+      {
+        ...namedShop(`${rbac}/v1`, "ClusterRoleBinding"),
+        roleRef: { apiGroup: rbac, kind: "ClusterRole", name: "cluster-admin" },
+      },
+      namedShop("example.com/v1", "Namespace"),
+      shop,
+    ]);
+    expect(await step(2)).toEqual({
+      phase: "Succeeded",
+      message: "1 objects were created, and 0 already existed",
+      warnings: [],
+    });
+  });
+
   test("restores the files of new PVCs on their nodes, and keeps the files of existing PVCs", async () => {
     const own = (name: string, node = "m1") => savedVolume(name, { claim: `shop/${name}`, node });
     await setSaved(own("data"), own("wal"), own("logs", "gone"), own("kept"));

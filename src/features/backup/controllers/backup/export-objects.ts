@@ -1,34 +1,41 @@
 /**
- * Exports the objects in all namespaces as JSON Lines. The same backup's copy of the store also contains these objects,
- * but that copy is encrypted and only a new cluster can use it. This export allows restoring a single namespace, even
- * by hand.
+ * Exports the cluster's objects as JSON Lines. The same backup's copy of the store also contains these objects, but
+ * that copy is encrypted and only a new cluster can use it. This export allows restoring a single namespace, and moving
+ * to another Kubernetes (docs/guides/to-kubernetes.md).
  */
 import { type Client, type DiscoveredResource, discoverResources } from "#api/client/index.ts";
 import { errorMessage } from "#lib/base/index.ts";
 
 /** Resources that the cluster recreates, or that are transient. */
 const leftOut: ReadonlySet<string> = new Set([
+  "certificatesigningrequests.certificates.k8s.io",
   "controllerrevisions.apps",
+  "csinodes.storage.k8s.io",
   "csistoragecapacities.storage.k8s.io",
   "events.",
   "events.events.k8s.io",
+  "ipaddresses.networking.k8s.io",
   "leases.coordination.k8s.io",
+  "localvolumeinventories.kubun.dev",
   "podcertificaterequests.certificates.k8s.io",
+  "resourceslices.resource.k8s.io",
+  "restores.kubun.dev",
   "servicetraffic.kubun.dev",
+  "storageversionmigrations.storagemigration.k8s.io",
+  "volumeattachments.storage.k8s.io",
+  "volumemoves.kubun.dev",
+  "volumesnapshotcontents.snapshot.storage.k8s.io",
   "volumesnapshots.snapshot.storage.k8s.io",
 ]);
 
 const pageSize = 200;
 
 /** Returns the preferred version of each kind that can be listed and created. */
-export async function restorableResources(client: Client, signal: AbortSignal): Promise<readonly DiscoveredResource[]> {
+async function restorableResources(client: Client, signal: AbortSignal): Promise<readonly DiscoveredResource[]> {
   const { resources } = await discoverResources(client, signal);
   return Array.from(Map.groupBy(resources, ({ plural, group }) => `${plural}.${group}`))
     .flatMap(([name, [preferred]]) => (leftOut.has(name) ? [] : [preferred]))
-    .filter(
-      ({ verbs, namespaced, kind, group }) =>
-        (namespaced || (kind === "Namespace" && group === "")) && verbs.includes("list") && verbs.includes("create"),
-    );
+    .filter(({ verbs }) => verbs.includes("list") && verbs.includes("create"));
 }
 
 /** Calls `onError` for each kind that cannot be listed, and continues with the remaining kinds. */

@@ -150,7 +150,7 @@ async function readObjects(context: BackupContext, backup: Backup, namespace: st
     let length = 0;
     for await (const line of linesOf(bytes, lineLengthMax)) {
       const object = parseJson(line) as KubeObject;
-      if ((object.metadata.namespace ?? object.metadata.name) !== namespace) continue;
+      if (namespaceOf(object) !== namespace) continue;
       length += line.length;
       if (length > namespaceLengthMax)
         throw new PermanentError("the namespace is too large; restore the whole cluster on another machine");
@@ -159,3 +159,7 @@ async function readObjects(context: BackupContext, backup: Backup, namespace: st
     return objects;
   });
 }
+
+/** A Namespace belongs to itself. Other cluster-scoped objects belong to no namespace, whatever their name is. */
+const namespaceOf = ({ apiVersion, kind, metadata }: KubeObject): string | undefined =>
+  apiVersion === "v1" && kind === "Namespace" ? metadata.name : metadata.namespace;
