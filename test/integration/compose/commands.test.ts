@@ -30,6 +30,24 @@ async function addTenant(namespace: string, role: string) {
   return { namespace, transport };
 }
 
+test.each([
+  [[], 0],
+  [["ipallowlist.sourcerange=10.0.0.0/8"], 1],
+  [["ipallowlist.sourcerange=10.0.0.0/8", "basicauth.users=jane:{SHA}x", "forwardauth.address=http://web/"], 3],
+])("convert warns of each route that only annotations protect: %j", async (middlewares, count) => {
+  const labels = [
+    "traefik.http.routers.open.rule=Host(`open.example`)",
+    ...middlewares.flatMap((middleware, index) => [
+      `traefik.http.routers.r${index}.rule=Host(\`r${index}.example\`)`,
+      `traefik.http.routers.r${index}.middlewares=m${index}`,
+      `traefik.http.middlewares.m${index}.${middleware}`,
+    ]),
+  ];
+  const output = await agent(`${writeProject("guarded", { image: "a", labels })} convert`);
+  expect(output.match(/Ingress web-\w+ .* other Ingress controllers may ignore/g) ?? []).toHaveLength(count);
+  expect(output.includes("may ignore")).toBe(count > 0);
+});
+
 test("history shows changes that no release has recorded", async () => {
   const project = await deploy({ web: {} });
   const { namespace } = project;

@@ -10,6 +10,7 @@ export {
   readVariables,
 } from "./load/load-project.ts";
 export { serviceTemplateOf } from "./convert/pod-template.ts";
+export { isProtectedRoute } from "./convert/routes.ts";
 export { readEnvFile } from "./load/dotenv.ts";
 export { isWithinDirectory } from "./load/local-paths.ts";
 export { selectsProject } from "./load/variable-origins.ts";

@@ -1,7 +1,7 @@
 import { dumpYaml } from "#api/index.ts";
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { formatList } from "#cli/output/index.ts";
-import { convertProject, objectsInApplyOrder, withDependencies } from "../api/index.ts";
+import { convertProject, isProtectedRoute, objectsInApplyOrder, withDependencies } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { localFiles } from "./local-files.ts";
 import { projectNamespaceOf, readProjectToPrint, progressReporters } from "./project.ts";
@@ -30,5 +30,11 @@ async function composeConvert(io: Io, args: readonly string[], options: Options)
     { apiVersion: "v1", kind: "Namespace", metadata: { name: namespace } },
     ...objectsInApplyOrder(conversion, args.length > 0 ? withDependencies(project, args) : undefined),
   ];
+  for (const { metadata } of objects.filter(isProtectedRoute)) {
+    warn(
+      `the Ingress ${metadata.name} is protected only by annotations, which other Ingress controllers may ignore; ` +
+        "on another cluster, set up its allow list or authentication before you apply it",
+    );
+  }
   io.out(options.output === "json" ? formatList(objects, "json") : objects.map((each) => dumpYaml(each)).join("---\n"));
 }
