@@ -1,6 +1,6 @@
 /** Third-party tools for tests and benchmarks. They are downloaded once, into .cache/tools. */
 import { existsSync, mkdirSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { unpackDebianPackages } from "./debian.ts";
 import { lastLine, mustRun, run } from "./run.ts";
 
@@ -111,6 +111,19 @@ export async function ensureTool(name: ToolName): Promise<string> {
 export function cachedTool(name: ToolName): string | undefined {
   const path = join(cache, name, tools[name].binary);
   return existsSync(path) ? path : undefined;
+}
+
+/** Debian has no package of upstream's control plane, and building it from source takes many minutes. */
+const kubernetesServer = "kubernetes-server=1.34.3";
+
+/** Contains kube-apiserver, kube-controller-manager and kube-scheduler, after `ensureKubernetesServer`. */
+export const kubernetesServerDirectory = join(cache, kubernetesServer.replace("=", "-"), "bin");
+
+/** Installs upstream's control plane from conda-forge unless it is cached. Rejects with micromamba's output on failure. */
+export async function ensureKubernetesServer(): Promise<void> {
+  if (existsSync(join(kubernetesServerDirectory, "kube-apiserver"))) return;
+  const prefix = dirname(kubernetesServerDirectory);
+  await mustRun(["micromamba", "create", "--yes", "--prefix", prefix, "--channel", "conda-forge", kubernetesServer]);
 }
 
 /** JavaScript runtimes besides Bun, as npm packages. */

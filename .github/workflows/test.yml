@@ -55,6 +55,8 @@ jobs:
     steps:
       - *checkout
       - *trust-checkout
+      # Debian has no package of upstream's control plane, so one test installs it from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
       - run: npm run test:full -- --shard ${{ matrix.shard }}/${{ strategy.job-total }}
 
   conformance:

@@ -4,7 +4,7 @@ import { debianSkipReason } from "../debian.ts";
 import { ensureFutureReleases, gitSkipReason } from "../other-versions.ts";
 import { ensureGoModule, ensureGoBinary, findGo } from "../go-binaries.ts";
 import { ensurePythonPackages, type PythonPackages } from "../python-packages.ts";
-import { ensureInstalled, ensureRuntime, ensureTool, type ToolName } from "../tools.ts";
+import { ensureInstalled, ensureKubernetesServer, ensureRuntime, ensureTool, type ToolName } from "../tools.ts";
 import { writeFastRestic } from "./fast-restic.ts";
 
 interface Source {
@@ -70,6 +70,11 @@ export const downloads = {
   alertmanager: fromDebian("alertmanager"),
   faketime: fromDebian("faketime"),
   containerd: fromDebian("containerd"),
+  "kubernetes server": {
+    skipReason: () => (Bun.which("micromamba") ? undefined : "micromamba is not installed"),
+    ensure: ensureKubernetesServer,
+  },
+  jq: installed("jq", "jq"),
   "cni-plugins": fromDebian("cni-plugins"),
   iptables: installed("iptables", "iptables"),
   chromium: fromDebian("chromium"),

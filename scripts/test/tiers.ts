@@ -72,6 +72,7 @@ export const tierRules: readonly Row[] = [
   ["test/hosts/{health,reverse-tunnel}", "full", "binary", "host binaries", "restic"],
   ["test/{hosts/*,e2e/{simulated,failover}}", "full", "binary", "host binaries"],
   ["test/e2e/backup/disaster", "full", "binary", "fast restic", "faketime"],
+  ["test/e2e/backup/to-kubernetes", "full", "binary", "fast restic", "jq", "containerd", "etcd", "kubernetes server"],
   ["test/e2e/{backup,power}/*", "full", "binary", "fast restic"],
   ["test/e2e/{faults,users,local-volumes,node-loss,upgrade,install}", "full", "binary"],
   ["test/e2e/disks", "full", "binary", "restic", "bindfs"],

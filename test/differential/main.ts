@@ -79,7 +79,7 @@ async function runOnUpstream(): Promise<void> {
   const needsRun = (each: Case) => each.upstream.length <= Number(flags.retries) && verdictOf(each) !== "same";
   const queue = cases.filter(needsRun);
   if (queue.length === 0) return;
-  await using cluster = await startUpstream(binDirectory);
+  await using cluster = await startUpstream((binary) => join(binDirectory, binary));
   async function work(): Promise<void> {
     for (let next = queue.shift(); next; next = queue.shift()) {
       const trace = await runScenario(cluster, next.scenario, next.upstream.length > 0 ? { quietMs: 3_000 } : {});

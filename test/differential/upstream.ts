@@ -52,13 +52,15 @@ const transport: Transport = async (request) => {
   return fetch(server + pathname + search, { method, signal, headers, body, tls: { rejectUnauthorized: false } });
 };
 
-export async function startUpstream(binDirectory: string): Promise<Cluster & AsyncDisposable> {
+export async function startUpstream(
+  pathOf: (binary: Binary) => string,
+): Promise<Cluster & AsyncDisposable & { readonly kubeconfig: string }> {
   const cwd = mkdtempSync(join(tmpdir(), "kubun-differential-"));
   writeCredentials(cwd);
   const children: Bun.Subprocess[] = [];
   const start = (binary: Binary) =>
     children.push(
-      Bun.spawn([join(binDirectory, binary), ...flags[binary]], {
+      Bun.spawn([pathOf(binary), ...flags[binary]], {
         cwd,
         stdout: "ignore",
         stderr: Bun.file(join(cwd, `${binary}.log`)),
@@ -107,6 +109,7 @@ export async function startUpstream(binDirectory: string): Promise<Cluster & Asy
   await idle(3_000);
 
   return {
+    kubeconfig: join(cwd, "kubeconfig"),
     transport,
     informers,
     nowMs: () => Date.now(),
