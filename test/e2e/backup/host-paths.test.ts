@@ -2,13 +2,14 @@
  * Three databases must survive the loss of their machine: in a Compose bind mount, in a claim, and on a user's disk.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { volumeNodeAffinityFor } from "#api/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
-import { Cluster, skipReason } from "../harness.ts";
+import { testDirectory } from "../../support/test-directory.ts";
+import { Cluster, run as runProgram, skipReason } from "../harness.ts";
 import { busyboxImage, importBusybox } from "../images.ts";
 import { database, orderWriterScript, countOrders, secret, shopFixtureOf, waitMs } from "./shop.ts";
 
@@ -164,4 +165,60 @@ describe.skipIf(cannotRun(skipReason))("host paths", () => {
         .sort(),
     ).toEqual(["default/data-own-0", `n2:${pgdata()}`, "shop/wiki"]);
   });
+});
+
+test.skipIf(cannotRun(skipReason))("a copy of a Compose project has its own files, host name and ports", async () => {
+  await using cluster = new Cluster(["--node-name", "m1", "--log-level", "warn"]);
+  await cluster.start();
+  await importBusybox(cluster);
+  const { agent } = shopFixtureOf({ m1: cluster });
+  const directory = testDirectory();
+  const inProject = (path: string) => join(directory, "shop", path);
+  const common = { image: busyboxImage, init: true, volumes: ["./data:/data"] };
+  const services = {
+    web: {
+      ...common,
+      command: "httpd -f -p 80 -h /data",
+      ports: ["8090:80"],
+      "x-kubun": { host: "shop.localhost" },
+    },
+    report: {
+      ...common,
+      command: ["sh", "-c", "cat /data/index.html > /data/report"],
+      "x-kubun": { schedule: "0 0 29 2 *" },
+    },
+  };
+  mkdirSync(inProject("data"), { recursive: true });
+  writeFileSync(inProject("data/index.html"), "yesterday");
+  writeFileSync(inProject("compose.yaml"), JSON.stringify({ name: "shop", services }));
+  await agent("compose", "-f", inProject("compose.yaml"), "up", "--wait");
+  await agent("backup", "create", "--to", join(directory, "backups"));
+  writeFileSync(inProject("data/index.html"), "today");
+
+  const output = await agent("backup", "restore", "-n", "shop", "--as", "copy");
+  const get = (kind: string, path: string) => agent("get", kind, "-n", "copy", "-o", `jsonpath={${path}}`);
+  expect([await get("pods", ".items[*].metadata.name"), await get("cronjob/report", ".spec.suspend")]).toEqual([
+    "",
+    "true",
+  ]);
+
+  const commands = Array.from(output.matchAll(/^ {2}agent (.+)$/gm), ([, command = ""]) => command.split(" "));
+  expect(commands).toHaveLength(1);
+  await agent(...commands[0]!);
+  await agent("rollout", "status", "deployment/web", "-n", "copy");
+  expect(await get("cronjob/report", ".spec.suspend")).toBe("false");
+
+  const inCopy = (script: string) => agent("exec", "deployment/web", "-n", "copy", "--", "sh", "-c", script);
+  expect(await inCopy("cat /data/index.html; printf copy > /data/index.html")).toBe("yesterday");
+  await agent("create", "job", "now", "--from=cronjob/report", "-n", "copy");
+  await agent("wait", "--for=condition=Complete", "job/now", "-n", "copy", "--timeout=120s");
+  expect(await inCopy("cat /data/report")).toBe("copy");
+  expect(readdirSync(inProject("data"))).toEqual(["index.html"]);
+  expect(readFileSync(inProject("data/index.html"), "utf8")).toBe("today");
+
+  const read = async (url: string) => (await runProgram(["curl", "-fsk", "--noproxy", "*", url])).stdout;
+  const copyHost = "https://shop.localhost.copy.localhost/";
+  await eventually("the copy's host name serves it", async () => (await read(copyHost)) === "copy", waitMs, 200);
+  expect([await read("https://shop.localhost/"), await read("http://127.0.0.1:8090/")]).toEqual(["today", "today"]);
+  expect(await get("services", ".items[*].spec.type")).not.toContain("LoadBalancer");
 });
