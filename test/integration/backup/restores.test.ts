@@ -728,6 +728,38 @@ describe("a namespace restore", () => {
     });
   });
 
+  test("a retry completes the objects of its first attempt, but not those of another restore", async () => {
+    const annotations = { [restoredByAnnotation]: "another" };
+    const existing = await api.add(configMaps, { metadata: { name: "existing", annotations } });
+    let isDown = true;
+    const create: typeof api.client.create = (resource, object, ...rest) => {
+      if (isDown && object.metadata.name === "last") return unavailable.create(resource, object, ...rest);
+      return api.client.create(resource, object, ...rest);
+    };
+    const unavailable = createClient({ transport: async () => apiErrorResponse(503, "Timeout"), userAgent: "test" });
+    const ownerReferences = [owner("parent")];
+    const objects = [
+      saved("ConfigMap", { metadata: { name: "parent" } }),
+      saved("ConfigMap", { metadata: { name: "child", ownerReferences, annotations } }),
+      saved("ConfigMap", { metadata: { name: "existing", ownerReferences } }),
+      saved("PersistentVolumeClaim", claimOf("nfs", { spec: { volumeName: "nfs" } })),
+      saved("PersistentVolumeClaim", claimOf("last")),
+    ];
+    const { controller, step } = await startWith("default", objects, { administrator: { ...api.client, create } });
+    expect(await step(2)).toEqual({ phase: "Restoring", error: "Timeout" });
+
+    isDown = false;
+    await controller.world.advance(10_000);
+    expect(await step()).toMatchObject({
+      message: "4 objects were created, and 1 already existed",
+      warnings: expect.arrayContaining([expect.stringContaining("PersistentVolumeClaim nfs is empty")]),
+    });
+    expect((await api.get(configMaps, "child")).metadata.ownerReferences).toEqual([
+      { ...owner("parent"), uid: (await api.get(configMaps, "parent")).metadata.uid },
+    ]);
+    expect(await api.get(configMaps, "existing")).toMatchObject(existing);
+  });
+
   test("restores the files of new PVCs on their nodes, and keeps the files of existing PVCs", async () => {
     const own = (name: string, node = "m1") => savedVolume(name, { claim: `shop/${name}`, node });
     await setSaved(own("data"), own("wal"), own("logs", "gone"), own("kept"));

@@ -8,6 +8,7 @@ import {
   undefinedIfNotFound,
 } from "#api/client/index.ts";
 import { type Draft, imageNamespaceOf, isDigestReference, isNodeReady, isReason, type KubeObject } from "#api/index.ts";
+import { restoredByAnnotation } from "#api/kubun/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { createIfAbsent, PermanentError } from "#control/controllers/public.ts";
 import { errorMessage, linesOf, parseJson } from "#lib/base/index.ts";
@@ -70,8 +71,10 @@ export async function restoreNamespace(
         administrator.get(resource, { name: wanted.metadata.name!, namespace: wanted.metadata.namespace });
       // Read first, because a quota or a webhook may deny the creation of an object that already exists.
       const existing = await undefinedIfNotFound(read());
-      const isNew = existing === undefined && (await createIfAbsent(administrator, resource, wanted));
+      const isCreated =
+        existing === undefined && (await createIfAbsent(administrator, resource, markedBy(restore, wanted)));
       const object = existing ?? (await read());
+      const isNew = isCreated || object.metadata.annotations?.[restoredByAnnotation] === restore.metadata.uid;
       uids.set(saved.metadata.uid!, object.metadata.uid!);
       if (isNew) created.push(each);
       if (isNew && warning) warnings.push(warning);
@@ -108,6 +111,12 @@ export async function restoreNamespace(
     message: `${created.length} objects were created, and ${uids.size - created.length} already existed`,
     warnings,
   };
+}
+
+/** Lets a retry tell the objects of an earlier attempt from those that existed before the restore. */
+function markedBy(restore: Restore, object: KubeObject): KubeObject {
+  const annotations = { ...object.metadata.annotations, [restoredByAnnotation]: restore.metadata.uid };
+  return { ...object, metadata: { ...object.metadata, annotations } };
 }
 
 const volumeNameOf = (claim: KubeObject): string => (claim as Draft<PersistentVolumeClaim>).spec!.volumeName ?? "";

@@ -1,4 +1,5 @@
 /** Reads one object's annotations and records the outcome of each, so that none is dropped silently. Pure. */
+import { restoredByAnnotation } from "#api/kubun/index.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
 import type { AnnotationSupport } from "../../kinds/route-report.ts";
 import type { DataReference } from "../route.ts";
@@ -83,7 +84,9 @@ export class AnnotationReader {
    * read.
    */
   verdicts(whyUnread = "it needs another annotation, which is missing"): readonly AnnotationSupport[] {
-    const names = Object.keys(this.#given).filter((name) => proxyPrefix.test(name) || this.#groupOf(name));
+    const names = Object.keys(this.#given).filter(
+      (name) => name !== restoredByAnnotation && (proxyPrefix.test(name) || this.#groupOf(name)),
+    );
     return names.toSorted().map((name) => this.#verdicts.get(name) ?? this.#verdictOfUnread(name, whyUnread));
   }
 
