@@ -190,13 +190,13 @@ describe.skipIf(cannotRun(skipReason))("backups to a directory", () => {
     const keep = ["--keep-last", "1", "--keep-daily", "0", "--keep-weekly", "0", "--keep-monthly", "0"];
     await agent("backup", "schedule", "@every 1s", "--to", disk, ...keep);
     const scheduled = async () => (await backups()).filter(({ spec }) => spec.scheduleName === "default");
-    const first = (await eventually("a backup begins", async () => (await scheduled())[0], waitMs, 200)).metadata.name;
-    await eventually(
-      "it is discarded",
-      async () => (await scheduled()).every(({ metadata }) => metadata.name !== first),
-      2 * waitMs,
-      1000,
-    );
+    const seen = new Set<string>();
+    const findDiscarded = async () => {
+      const names = (await scheduled()).map(({ metadata }) => metadata.name);
+      for (const name of names) seen.add(name);
+      return [...seen].find((name) => !names.includes(name));
+    };
+    const discarded = await eventually("a backup is discarded", findDiscarded, 2 * waitMs, 1000);
     await agent("backup", "schedule", "--suspend");
     await eventually(
       "the work ends",
@@ -206,7 +206,8 @@ describe.skipIf(cannotRun(skipReason))("backups to a directory", () => {
     );
     expect((await backups()).map(({ metadata }) => metadata.name)).toEqual(expect.arrayContaining(byHand));
     for (const repository of ["m1", "_cluster"])
-      expect(await restic(repository, "snapshots", "--json")).not.toContain(first);
+      expect(await restic(repository, "snapshots", "--json")).not.toContain(discarded);
+    expect((await scheduled()).filter(({ status }) => status?.verification?.time)).toHaveLength(1);
   });
 
   test("fail their verification when a byte has changed", async () => {

@@ -94,6 +94,12 @@ transcript("a dry run of backup schedule names the backups that a shorter retent
   for (const age of [1, 2, 3]) await addBackup(`b${age}`, age, {}, { scheduleName: "default" });
   await addBackup("manual", 4);
   await runEach("backup schedule --dry-run --keep-last", ["3", "2", "1", "1 --suspend", "1 --to node:m2:/other"]);
+  note("As in the controller, a verified backup and the last copy of an existing volume do not expire.");
+  await addVolume("data", "m1");
+  await addBackup("verified", 5, { verification: { time: hoursAgo(5) } }, { scheduleName: "default" });
+  await addBackup("last-copy", 6, { volumes: [savedVolume("data")] }, { scheduleName: "default" });
+  await addBackup("deleted-volume", 7, { volumes: [savedVolume("gone")] }, { scheduleName: "default" });
+  await run("backup schedule --dry-run --keep-last 3");
 });
 
 transcript("a directory belongs to this machine's node, and credentials go into the target's Secret", async () => {

@@ -1,7 +1,16 @@
-import { parseTime } from "#api/index.ts";
+import { type LiveObject, parseTime } from "#api/index.ts";
 import { applyRetentionPolicy } from "#lib/base/index.ts";
-import { backupTimeOf, isBackupLost, isVerificationPending, latestVolumeCopies } from "./backups.ts";
+import {
+  backupTimeOf,
+  isBackupDamaged,
+  isBackupLost,
+  isRestoreFinished,
+  isVerificationPending,
+  latestVolumeCopies,
+} from "./backups.ts";
+import type { BackupRule } from "./kinds/backup-rule.ts";
 import type { Backup, BackupSchedule } from "./kinds/backup.ts";
+import type { Restore } from "./kinds/restore.ts";
 
 export interface RetentionExceptions {
   /** Existing volumes. The newest copy of each is kept regardless of the retention policy. */
@@ -12,7 +21,8 @@ export interface RetentionExceptions {
 
 /**
  * Returns the backups to delete. A complete backup can be displaced only by another complete backup. The retention
- * policy is applied separately to the incomplete backups made since the last complete backup.
+ * policy is applied separately to the incomplete backups made since the last complete backup. The newest verified
+ * backup is always kept.
  *
  * @param ended the result of `finishedBackups`
  */
@@ -26,17 +36,46 @@ export function expiredBackups(
   const keep = { last, calendar: { daily, weekly, monthly, timeMsOf } };
   const withPhase = (all: readonly Backup[], phase: string) => all.filter(({ status }) => status!.phase === phase);
   const complete = withPhase(ended, "Completed");
-  // A lost backup never displaces an intact backup. It is still retained as usual, because its disk may come back.
-  const intact = complete.filter((each) => !isBackupLost(each));
-  const sinceComplete = intact.length === 0 ? ended : ended.slice(0, ended.indexOf(intact[0]!));
+  // A lost or damaged backup never displaces an intact backup. It is still retained as usual, because its disk may come
+  // back, and most of its files may be readable.
+  const retain = (all: readonly Backup[]) => [
+    ...applyRetentionPolicy(all, keep),
+    ...applyRetentionPolicy(all.filter(isIntact), keep),
+  ];
+  const lastComplete = complete.find(isIntact);
+  const sinceComplete = lastComplete === undefined ? ended : ended.slice(0, ended.indexOf(lastComplete));
   const newestWith = (name: string) => ended.find(({ status }) => status!.volumes?.some((each) => each.name === name));
+  const volumeCopies = [...latestVolumeCopies(ended).values(), ...latestVolumeCopies(ended.filter(isIntact)).values()];
   const kept = new Set([
-    ...applyRetentionPolicy(complete, keep),
-    ...applyRetentionPolicy(intact, keep),
-    ...Array.from(volumeNames, newestWith),
-    ...applyRetentionPolicy(withPhase(sinceComplete, "PartiallyFailed"), keep),
+    ...retain(complete),
+    ...retain(withPhase(sinceComplete, "PartiallyFailed")),
     ...withPhase(sinceComplete, "Failed").slice(0, 1),
-    ...[...latestVolumeCopies(ended)].flatMap(([name, { backup }]) => (volumeNames.has(name) ? [backup] : [])),
+    ended.find(isVerified),
+    complete.find(isVerified),
+    ...Array.from(volumeNames, newestWith),
+    ...volumeCopies.filter(({ saved }) => volumeNames.has(saved.name)).map(({ backup }) => backup),
   ]);
   return ended.filter((each) => !kept.has(each) && !inUse.has(each.metadata.name) && !isVerificationPending(each));
+}
+
+export function retentionExceptionsOf(
+  volumes: readonly Pick<LiveObject, "metadata">[],
+  rules: readonly BackupRule[],
+  restores: readonly Restore[],
+): RetentionExceptions {
+  return {
+    volumeNames: new Set([
+      ...volumes.map(({ metadata }) => metadata.name),
+      ...rules.flatMap(({ spec }) => (spec.action === "Include" ? [spec.source] : [])),
+    ]),
+    inUse: new Set(restores.filter((each) => !isRestoreFinished(each)).map(({ spec }) => spec.backupName)),
+  };
+}
+
+const isIntact = (backup: Backup): boolean => !isBackupLost(backup) && !isBackupDamaged(backup);
+
+/** An inconclusive verification has no time. */
+function isVerified(backup: Backup): boolean {
+  const { time, error } = backup.status?.verification ?? {};
+  return time !== undefined && !error && isIntact(backup);
 }

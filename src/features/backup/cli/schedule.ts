@@ -1,10 +1,12 @@
-import { type Client, undefinedIfNotFound } from "#api/client/index.ts";
+import { type Client, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
 import { nextScheduleTimeMs, parseSchedule } from "#api/index.ts";
 import { openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, parseIntegerFlag, type Plan, UsageError } from "#cli/index.ts";
 import { finishedBackups, suspendedByRestoreAnnotation } from "../api/backups.ts";
+import { backupRules } from "../api/kinds/backup-rule.ts";
 import { backups, type BackupSchedule, backupSchedules } from "../api/kinds/backup.ts";
-import { expiredBackups } from "../api/retention.ts";
+import { restores } from "../api/kinds/restore.ts";
+import { expiredBackups, retentionExceptionsOf } from "../api/retention.ts";
 import { formatSchedules } from "./backups.ts";
 import { prepareBackupTarget, targetFlags } from "./target.ts";
 
@@ -64,10 +66,7 @@ async function planSchedule(io: Io, cron: string | undefined, options: Options):
       const expired = suspend
         ? []
         : await findExpiredBackups(client, name, { ...spec, keep: { ...before?.spec.keep, ...keep } });
-      const deletions =
-        expired.length === 0
-          ? ""
-          : `These backups expire, unless one has a volume's newest copy: ${expired.join(", ")}.\n`;
+      const deletions = expired.length === 0 ? "" : `These backups expire: ${expired.join(", ")}.\n`;
       const text = `This ${before ? "changes" : "creates"} the schedule ${name}. ${effect}.\n${deletions}`;
       return { text, data: { name, ...spec, expired } };
     },
@@ -91,9 +90,15 @@ async function planSchedule(io: Io, cron: string | undefined, options: Options):
 
 /** Returns the names of the schedule's backups that fall outside its retention policy. */
 async function findExpiredBackups(client: Client, name: string, spec: BackupSchedule["spec"]) {
-  const own = finishedBackups((await client.list(backups, {})).items).filter(
+  const [all, volumes, rules, restoring] = await Promise.all([
+    client.list(backups, {}),
+    client.list(resourceReferences.persistentVolumes, { metadataOnly: true }),
+    client.list(backupRules, {}),
+    client.list(restores, {}),
+  ]);
+  const own = finishedBackups(all.items).filter(
     (each) => each.spec.scheduleName === name && each.spec.target.location === spec.target.location,
   );
-  const expired = expiredBackups(own, spec.keep, { volumeNames: new Set(), inUse: new Set() });
+  const expired = expiredBackups(own, spec.keep, retentionExceptionsOf(volumes.items, rules.items, restoring.items));
   return expired.map((each) => each.metadata.name);
 }

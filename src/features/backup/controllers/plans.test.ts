@@ -218,6 +218,39 @@ describe("a backup schedule", () => {
     expect(discarded(all, { keep: none }, { volumeNames: new Set(["v"]) })).toEqual(["4h"]);
   });
 
+  describe("after verifications", () => {
+    const state = [{ location: "node:a", snapshotId: "1" }];
+    const passed = { state, verification: { time: formatTime(nowMs) } };
+    const inconclusive = { state, verification: { uncheckedRepositories: [{ ...state[0], name: "_cluster" }] } };
+    const failed = { state, verification: { time: formatTime(nowMs), error: "bad key" } };
+    const damaged = { ...passed, damagedCopies: state };
+    const partial = { phase: "PartiallyFailed" };
+    const volumes = [{ name: "v", copies: state }];
+
+    test.each<[string, object[], string[]]>([
+      ["keeps the newest verified backup", [{}, {}, passed, passed], ["2h", "4h"]],
+      ["counts no inconclusive attempt", [{}, inconclusive, passed], ["2h"]],
+      ["counts no failed attempt", [{}, failed, passed], ["2h"]],
+      ["counts no backup that was damaged since", [{}, damaged, passed], ["2h"]],
+      ["counts no backup that was lost since", [{}, { ...passed, lostCopies: state }, passed], ["2h"]],
+      ["also keeps a complete verified backup", [{}, { ...passed, ...partial }, passed, passed], ["4h"]],
+      ["keeps an intact backup beside damaged ones", [damaged, failed, {}, {}], ["2h", "4h"]],
+      ["keeps an intact incomplete backup too", [{ ...damaged, ...partial }, partial, partial], ["3h"]],
+      ["keeps an intact copy of a volume", [{}, { ...damaged, volumes }, { volumes }, { volumes }], ["4h"]],
+    ])("%s", (_, statuses, expected) => {
+      const all = statuses.map((status, index) => backup(index + 1, status));
+      expect(discarded(all, { keep: none }, { volumeNames: new Set(["v"]) })).toEqual(expected);
+    });
+
+    test("verifies the next backup after an inconclusive attempt, which the backup controller retries", () => {
+      expect(plan([backup(2, inconclusive)]).verify).toBeUndefined();
+      expect(plan([backup(1), backup(2, inconclusive)])).toMatchObject({
+        verify: { metadata: { name: "1h" } },
+        status: { lastVerificationTime: undefined },
+      });
+    });
+  });
+
   test("deletes the failed and incomplete backups that precede a complete one", () => {
     expect(discarded([backup(1), backup(2, { phase: "Failed" }), backup(3, { phase: "PartiallyFailed" })])).toEqual([
       "2h",

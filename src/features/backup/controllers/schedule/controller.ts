@@ -8,11 +8,12 @@ import {
   watch,
   writeStatus,
 } from "#control/controllers/public.ts";
-import { isRestoreFinished, newBackupName } from "../../api/backups.ts";
+import { newBackupName } from "../../api/backups.ts";
 import type { BackupSchedule } from "../../api/index.ts";
 import { backupRules } from "../../api/kinds/backup-rule.ts";
 import { type Backup, backups, backupSchedules } from "../../api/kinds/backup.ts";
 import { restores } from "../../api/kinds/restore.ts";
+import { retentionExceptionsOf } from "../../api/retention.ts";
 import { backupControllerIdentity, backupPermissions, restorePendingMs } from "../descriptor.ts";
 import type { BackupOptions } from "../engine.ts";
 import { planBackupSchedule } from "./plan.ts";
@@ -52,11 +53,7 @@ export const backupScheduleController = defineController<BackupSchedule, BackupO
           backups: all.items.filter(
             ({ spec }) => spec.scheduleName === name && spec.target.location === target.location,
           ),
-          volumeNames: new Set([
-            ...volumes.items.map(({ metadata }) => metadata.name),
-            ...rules.items.flatMap(({ spec }) => (spec.action === "Include" ? [spec.source] : [])),
-          ]),
-          inUse: new Set(restoring.items.filter((each) => !isRestoreFinished(each)).map(({ spec }) => spec.backupName)),
+          ...retentionExceptionsOf(volumes.items, rules.items, restoring.items),
           nowMs,
         });
         if (plan.isDue) {
