@@ -2,8 +2,9 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Problem } from "#api/problems/index.ts";
+import type { RootCauseProblem } from "#api/problems/index.ts";
 import { eventually } from "../support/eventually.ts";
+import { withConsequences } from "../support/problems.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testDirectory } from "../support/test-directory.ts";
 import { agentPath, skipReason } from "./harness.ts";
@@ -26,7 +27,7 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("disk changes", () => {
     until(`${pod} runs`, () => sh(`agent exec ${pod} -- sh -ec '${script}'`));
   const problems = async () => {
     const { stdout } = await machine.run("agent", "status", "-o", "json");
-    return (JSON.parse(stdout) as { problems: Problem[] }).problems;
+    return (JSON.parse(stdout) as { problems: RootCauseProblem[] }).problems;
   };
   const problem = (code: string) => until(code, async () => (await problems()).find((each) => each.code === code));
   const rows: Record<string, number> = {};
@@ -97,6 +98,12 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("disk changes", () => {
     await machine.reboot();
     await write("db");
     expect((await problem("FileSystemMissing")).detail).toContain("the mount /mnt/usb (ext4, UUID=");
+    const findPod = async () =>
+      withConsequences<RootCauseProblem>(await problems()).find(({ object }) => object.name === "files");
+    expect(await until("status reports the pod", findPod)).toMatchObject({
+      code: "PodNotStarted",
+      detail: expect.stringContaining("/mnt/usb/files belongs on"),
+    });
     await expect(backUp()).rejects.toThrow("/mnt/usb/files belongs on");
     expect(await sh("ls /mnt/usb")).toBe("");
     await sh(`mount ${usb} /mnt/usb`);

@@ -77,6 +77,19 @@ test.each([
   expect(s.codes()).toEqual([]);
 });
 
+test("after a reboot, the status of a container says that it waits for its disk", async () => {
+  await using s = await start();
+  s.disk.mount = root;
+  await s.t.kubelet.stop();
+  s.t.runtime.killSandbox((await s.t.runtime.listSandboxes())[0]!.id);
+  await s.t.restart();
+  const pod = await s.t.until("db", (each) => waitingReason(each, "app") === "ContainerCreating");
+  expect(containerStatusByName(pod, "app")).toMatchObject({
+    state: { waiting: { message: expect.stringContaining("belongs on") } },
+    lastState: { terminated: { exitCode: expect.any(Number) } },
+  });
+});
+
 test("a new hostPath on a missing disk blocks its pod until agent volume accept", async () => {
   await using s = await start();
   s.disk.mount = root;

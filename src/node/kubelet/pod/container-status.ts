@@ -114,13 +114,16 @@ function statesOf(
 }
 
 /** Returns why the next instance is not running yet, or undefined if there is no known reason or no next instance. */
-function waitingAfter({ view, plan }: ContainerStatusInput, target: ContainerWithRole, exited: ContainerStatus) {
+function waitingAfter(input: ContainerStatusInput, target: ContainerWithRole, exited: ContainerStatus) {
+  const { view, plan, volumeFailure } = input;
   if (view.termination || view.shutdown || plan.finished || !willRestart(view, target, exited)) return undefined;
   const { name } = target.container;
   const held = view.busy.has(containerStartKey(name)) ? undefined : plan.waiting.get(name);
   const known = held ?? view.lastStarts.get(name)?.failure;
   if (known) return { reason: known.reason, message: known.message };
   if (isFromPastRestartRound(view, exited)) return { reason: "RestartingAllContainers" };
+  // The sandbox does not wait for the volumes, so nothing else in the status shows that they are missing.
+  if (volumeFailure !== undefined) return creatingState(input, name);
   const hasInit = (specOf(view.pod).initContainers ?? []).length > 0;
   if (target.role === "app" && hasInit && !hasInitialized(view)) return { reason: "PodInitializing" };
   // The API server rejects a status in which a container restarts after an exit that is final under its restart policy.
@@ -156,14 +159,17 @@ function stateWithoutInstance(
 
 function waitingState(input: ContainerStatusInput, name: string): ContainerState {
   const known = input.plan.waiting.get(name) ?? input.view.lastStarts.get(name)?.failure;
-  if (known) return { waiting: { reason: known.reason, message: known.message } };
+  return { waiting: known ? { reason: known.reason, message: known.message } : creatingState(input, name) };
+}
+
+function creatingState(input: ContainerStatusInput, name: string) {
   const hasInit = (specOf(input.view.pod).initContainers ?? []).length > 0;
   const isInit = containersOf(input.view.pod).some(
     ({ container, role }) => container.name === name && (role === "init" || role === "sidecar"),
   );
   const isInitialized = hasInitialized(input.view);
   const reason = hasInit && (isInit || !isInitialized) ? "PodInitializing" : "ContainerCreating";
-  return { waiting: { reason, ...(input.volumeFailure && { message: input.volumeFailure }) } };
+  return { reason, ...(input.volumeFailure && { message: input.volumeFailure }) };
 }
 
 function stateOf(input: ContainerStatusInput, container: ContainerStatus): ContainerState {

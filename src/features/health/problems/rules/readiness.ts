@@ -17,7 +17,7 @@ export function unreadyCause(pod: Pod, context: RuleContext): Cause {
   const lacksSandbox = findCondition(conditions, "PodReadyToStartContainers")?.status === "False";
   if (phase !== "Running" || lacksSandbox || containerStatuses.some(({ state }) => state?.waiting)) {
     const recorded = statusesOf(pod).find(({ state }) => state?.waiting?.message)?.state?.waiting?.message;
-    // The status of an exited container has no place for the error that delays its restart.
+    // The status of an exited container does not record every error that delays its restart.
     const reasons = phase === "Running" ? ["FailedMount"] : [];
     if (lacksSandbox) reasons.push("FailedCreatePodSandBox");
     const detail = recorded ?? context.warningOf(pod.metadata, reasons)?.message;
