@@ -347,6 +347,14 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
   BackupCopyUnchecked: backupsOf(backup({ ...verified, uncheckedRepositories: [{ ...copy, error: "refused" }] })),
   BackupDatedInFuture: backupsOf(backup(verified, {}, -3_600)),
   VolumeNotInBackup: unsaved({ nfs: { server: "nas", path: "/" } }),
+  BackupVolumeEmptied: {
+    ...unsaved({ nfs: { server: "nas", path: "/" } }),
+    backupRules: [{ spec: { source: "shop/data", action: "Include" } }],
+    backups: [
+      backup({ volumes: [{ name: "v", claim: "shop/data", sizeBytes: 0, emptiedTime: ago(600), copies: [copy] }] }),
+      backup({ ...verified, volumes: [{ name: "v", claim: "shop/data", sizeBytes: 1, copies: [copy] }] }, {}, 900),
+    ],
+  },
   BlockVolumeNotInBackup: unsaved({ local: { path: "/dev/sdb" }, volumeMode: "Block" }),
   RestoreSkippedData: {
     ...backupsOf(),
@@ -959,7 +967,7 @@ test("the browser bundle is small", async () => {
     minify: true,
     plugins: [treeShakingPlugin],
   });
-  expect(outputs[0]!.size).toBeLessThan(142_000);
+  expect(outputs[0]!.size).toBeLessThan(146_000);
 });
 
 test.each(["jobs", "daemonSets"])("a Service for %s is not reported when no pod is running", (kind) => {

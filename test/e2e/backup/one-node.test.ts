@@ -120,6 +120,36 @@ describe.skipIf(cannotRun(skipReason))("backups to a directory", () => {
     await takesOrders(claim, 1);
   });
 
+  test("warn about a volume that has become empty, until it is restored or may be empty", async () => {
+    const spool = join(outside, "spool");
+    const mail = join(spool, "mail");
+    mkdirSync(spool);
+    writeFileSync(mail, "dear");
+    await agent("volume", "include", `m1:${spool}`);
+    await agent("backup", "create");
+    const run = (command = "") => agent(...command.split(" ").slice(1));
+    /** Returns the commands in the remedy. */
+    const empty = async () => {
+      rmSync(mail);
+      const { code, stderr } = await cluster.cli(["backup", "create"]);
+      expect([code, stderr]).toEqual([0, expect.stringContaining(`Warning: m1:${spool} is empty, but had data`)]);
+      const { remedy = "" } = await problem("BackupVolumeEmptied");
+      return Array.from(remedy.matchAll(/"(.+?)"/g), ([, command]) => command);
+    };
+
+    const [restore, backUp] = await empty();
+    await run(`${restore} --yes`);
+    await run(backUp);
+    expect(readFileSync(mail, "utf8")).toBe("dear");
+    expect(await codes()).not.toContain("BackupVolumeEmptied");
+
+    await run((await empty()).at(-1));
+    expect(await codes()).not.toContain("BackupVolumeEmptied");
+    await agent("volume", "include", `m1:${spool}`);
+    expect(await codes()).toContain("BackupVolumeEmptied");
+    await agent("volume", "exclude", `m1:${spool}`);
+  });
+
   test("skip and report a volume whose pre-hook fails, and still run its post-hook", async () => {
     const path = pathOf(await volume(claim));
     writeFileSync(join(path, "refuse"), "");

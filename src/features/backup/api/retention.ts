@@ -8,12 +8,13 @@ import {
   isVerificationPending,
   latestVolumeCopies,
 } from "./backups.ts";
+import { emptiedVolumesOf } from "./emptied-volumes.ts";
 import type { BackupRule } from "./kinds/backup-rule.ts";
 import type { Backup, BackupSchedule } from "./kinds/backup.ts";
 import type { Restore } from "./kinds/restore.ts";
 
 export interface RetentionExceptions {
-  /** Existing volumes. The newest copy of each is kept regardless of the retention policy. */
+  /** Existing volumes. Their newest copies, and the last data of emptied ones, are kept regardless of the policy. */
   readonly volumeNames: ReadonlySet<string>;
   /** Backups that a restore is reading. */
   readonly inUse: ReadonlySet<string>;
@@ -54,6 +55,7 @@ export function expiredBackups(
     complete.find(isVerified),
     ...Array.from(volumeNames, newestWith),
     ...volumeCopies.filter(({ saved }) => volumeNames.has(saved.name)).map(({ backup }) => backup),
+    ...emptiedVolumesOf(ended).flatMap(({ saved, lastWithData }) => (volumeNames.has(saved.name) ? lastWithData : [])),
   ]);
   return ended.filter((each) => !kept.has(each) && !inUse.has(each.metadata.name) && !isVerificationPending(each));
 }

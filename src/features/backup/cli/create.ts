@@ -1,10 +1,11 @@
-import { ignoreAlreadyExists } from "#api/client/index.ts";
+import { type Client, ignoreAlreadyExists } from "#api/client/index.ts";
 import { awaitObject, openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { formatData, isDataFormat, oneLine } from "#cli/output/index.ts";
 import { formatBytes } from "#lib/base/index.ts";
 import { backupNameAt, isBackupFinished } from "../api/backups.ts";
-import { backups } from "../api/kinds/backup.ts";
+import { describeEmptiedVolume, emptiedVolumesOf } from "../api/emptied-volumes.ts";
+import { type Backup, backups } from "../api/kinds/backup.ts";
 import { describeSkippedSources } from "./backups.ts";
 import { prepareBackupTarget, targetFlags } from "./target.ts";
 
@@ -55,7 +56,22 @@ async function createBackup(io: Io, options: Options): Promise<number> {
     );
   }
   io.error(describeSkippedSources(backup));
+  await warnOfEmptiedVolumes(io, client, backup);
   for (const repair of backup.status?.repairs ?? []) io.error(`Warning: ${oneLine(repair)}\n`);
   for (const error of errors) io.error(`error: ${oneLine(error)}\n`);
   return phase === "Completed" ? 0 : 1;
+}
+
+async function warnOfEmptiedVolumes(io: Io, client: Client, { status }: Backup): Promise<void> {
+  const names = new Set(status?.volumes?.filter(({ emptiedTime }) => emptiedTime).map(({ name }) => name));
+  if (names.size === 0) return;
+
+  const { items } = await client.list(backups, {});
+  for (const emptied of emptiedVolumesOf(items).filter(({ saved }) => names.has(saved.name))) {
+    const { source, backup, command } = describeEmptiedVolume(emptied);
+    const warning =
+      `${source} is empty, but had data in ${backup}. To get the data back, run "${command}". ` +
+      `If the volume may be empty, run "agent volume include ${source} --allow-empty".`;
+    io.error(`Warning: ${oneLine(warning)}\n`);
+  }
 }

@@ -106,6 +106,12 @@ export const backupProblemDefinitions = {
     what: "{source} is not backed up, although pods can write to it.",
     remedy: 'To back it up, run "agent volume include {source}". To skip it, run "agent volume exclude {source}".',
   },
+  BackupVolumeEmptied: {
+    severity: "warning",
+    what: "{source} is empty in its newest backup. The last backup with its data is {backup}.",
+    remedy:
+      'If the data is lost, run "{command}", and then "agent backup create". If the volume may be empty, run "agent volume include {source} --allow-empty". Otherwise, this warning ends after 30 days, and a schedule may then delete {backup}.',
+  },
   BlockVolumeNotInBackup: {
     severity: "warning",
     what: "{source} cannot be backed up because it is a raw block device.",

@@ -85,6 +85,11 @@ export const backupProblemsKorean: Readonly<Record<keyof typeof backupProblemDef
     what: "파드가 쓸 수 있는 {source} 볼륨이 백업에 포함되지 않습니다.",
     remedy: '백업하려면 "agent volume include {source}", 제외하려면 "agent volume exclude {source}" 명령을 실행하세요.',
   },
+  BackupVolumeEmptied: {
+    what: "최신 백업에서 {source} 볼륨이 비어 있습니다. 데이터가 있는 마지막 백업은 {backup}입니다.",
+    remedy:
+      '데이터가 유실되었다면 "{command}" 명령을 실행한 다음 "agent backup create"를 실행하세요. 비어 있어도 되는 볼륨이면 "agent volume include {source} --allow-empty" 명령을 실행하세요. 그대로 두면 이 경고는 30일 뒤에 사라지고, 그 뒤에는 일정이 {backup} 백업을 삭제할 수 있습니다.',
+  },
   BlockVolumeNotInBackup: {
     what: "{source} 볼륨은 원시 블록 장치라서 백업할 수 없습니다.",
     remedy: '애플리케이션의 도구로 백업한 다음 "agent volume exclude {source}" 명령을 실행하세요.',

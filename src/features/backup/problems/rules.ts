@@ -12,6 +12,7 @@ import { keepPodsLabel, hasKeepPodsLabel } from "#api/kubun/index.ts";
 import { withDescribeCommand, type RuleContext } from "#api/problems/index.ts";
 import type { PersistentVolume } from "#api/types/core.v1.ts";
 import { shellQuoteIfNeeded } from "#lib/base/index.ts";
+import type { BackupSource } from "../api/backup-sources.ts";
 import {
   backupSecretNamespace,
   failoverAfterMs,
@@ -28,6 +29,7 @@ import {
   suspendedByRestoreAnnotation,
   backupTimeOf,
 } from "../api/backups.ts";
+import { describeEmptiedVolume, emptiedVolumesOf, mayBeEmpty } from "../api/emptied-volumes.ts";
 import type { Backup } from "../api/kinds/backup.ts";
 import type { BackupFinding } from "./definitions.ts";
 import type { BackupState } from "./state.ts";
@@ -38,6 +40,7 @@ export function* backupProblems(state: BackupState, { nowMs }: RuleContext): Ite
   if (state.backups === undefined || state.backupSchedules === undefined) return;
   const surveys = summarizeBackupTargets(state, nowMs);
   yield* repositoryProblems(state);
+  yield* emptiedVolumeProblems(state);
   for (const survey of surveys) {
     const { location, newest, failed, damaged, late, lastVerificationTime } = survey;
     // A missing peer replaces the problems whose remedy is a new backup, because that has nowhere to go.
@@ -218,23 +221,48 @@ export function* missingVolumeBackupProblems(state: BackupState): Iterable<Backu
     ({ id, decision, volume }) => decision === "Undecided" && (volume === undefined || claims.has(id)),
   );
   for (const sources of Map.groupBy(undecided, ({ id, volume, path }) => (volume ? id : (path ?? id))).values()) {
-    const { id, type, volume, nodeName, path } = sources[0];
+    const { id, type, path } = sources[0];
     const source = sources.length > 1 ? hostPathId("*", path!) : id;
-    const { namespace = "", name = "" } = volume?.spec.claimRef ?? {};
     const pod = sources.flatMap(({ pods }) => pods)[0];
-    const object = volume
-      ? { kind: "PersistentVolumeClaim", namespace, name }
-      : { kind: nodeName === "" ? "Volume" : "Node", name: nodeName || id };
     const isBlock = type === "Block";
     yield {
       code: isBlock ? "BlockVolumeNotInBackup" : "VolumeNotInBackup",
-      object,
+      object: objectOfSource(sources[0]),
       part: source,
       parameters: { source: shellQuoteIfNeeded(source) },
       detail: pod && `used by the pod ${keyOf(pod)}`,
       command: `agent volume ${isBlock ? "exclude" : "include"} ${shellQuoteIfNeeded(source)}`,
     };
   }
+}
+
+function* emptiedVolumeProblems(state: BackupState): Iterable<BackupFinding> {
+  const emptied = emptiedVolumesOf(state.backups ?? []);
+  const sources = emptied.length === 0 ? [] : backupSourcesOf(state);
+  for (const each of emptied) {
+    const { saved } = each;
+    const source = sources.find(
+      ({ name, volume }) => name === saved.name && volume?.spec.claimRef?.uid === saved.claimUid,
+    );
+    if (source?.decision !== "Included" || source.volume?.status?.phase === "Released") continue;
+    if (mayBeEmpty(saved, state.backupRules ?? [])) continue;
+
+    const parameters = describeEmptiedVolume(each);
+    yield {
+      code: "BackupVolumeEmptied",
+      object: objectOfSource(source),
+      part: source.id,
+      since: saved.emptiedTime,
+      parameters,
+      command: parameters.command,
+    };
+  }
+}
+
+function objectOfSource({ id, volume, nodeName }: BackupSource) {
+  const { namespace = "", name = "" } = volume?.spec.claimRef ?? {};
+  if (volume) return { kind: "PersistentVolumeClaim", namespace, name };
+  return { kind: nodeName === "" ? "Volume" : "Node", name: nodeName || id };
 }
 
 export function* backupPasswordProblems(state: BackupState, context: RuleContext): Iterable<BackupFinding> {

@@ -7,6 +7,7 @@ export interface BackupRule extends LiveObject {
     /** `NAMESPACE/CLAIM`, `NODE:/PATH`, `*:/PATH` for all nodes, or `nfs://SERVER/PATH`. A path includes its subdirectories. */
     readonly source: string;
     readonly action: "Include" | "Exclude";
+    readonly allowEmpty?: boolean;
     /** Namespace of the Compose project, if `agent compose` created the rule for a bind mount. */
     readonly project?: string;
   };
@@ -29,6 +30,7 @@ export const { reference: backupRules, definition: backupRuleDefinition } = defi
         maxLength: 4_400,
       },
       action: { ...describedStringProperty("Include or Exclude."), enum: ["Include", "Exclude"] },
+      allowEmpty: { type: "boolean", description: "Do not warn when the volume becomes empty." },
       project: describedStringProperty("The namespace of the Compose project that mounts the path."),
     },
     ["source", "action"],

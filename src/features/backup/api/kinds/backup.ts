@@ -159,6 +159,8 @@ export interface BackedUpVolume {
   readonly group: string;
   readonly capacityBytes: number;
   readonly sizeBytes: number;
+  /** When a backup first found this volume empty, although it had data before. See emptied-volumes.ts. */
+  readonly emptiedTime?: string;
   readonly copies: readonly SnapshotCopy[];
 }
 
@@ -291,6 +293,7 @@ export const { reference: backups, definition: backupDefinition } = defineBundle
         group: stringProperty,
         capacityBytes: countProperty,
         sizeBytes: countProperty,
+        emptiedTime: stringProperty,
         copies,
       }),
     ),

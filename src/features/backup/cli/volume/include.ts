@@ -7,6 +7,7 @@ export const volumeIncludeCommand = defineCommand(
   "Include a volume in backups. Specify a PersistentVolumeClaim, [NODE:]/PATH, '*:/PATH' for all nodes, or " +
     "nfs://SERVER/PATH.",
 )
+  .option("--allow-empty", "do not warn when the volume becomes empty, as a spool or a cache does")
   .outputs("table", "json", "yaml")
   .connected()
   .examples("agent volume include shop/uploads", "agent volume include m1:/srv/media")

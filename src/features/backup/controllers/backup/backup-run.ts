@@ -25,6 +25,7 @@ import {
   snapshotSequenceOf,
   snapshotContents,
 } from "../../api/backups.ts";
+import { markEmptiedVolumes } from "../../api/emptied-volumes.ts";
 import { passwordGenerationOf } from "../../api/generations.ts";
 import { backupRules } from "../../api/kinds/backup-rule.ts";
 import {
@@ -87,7 +88,7 @@ export class BackupRun {
   /** The other backups in the same location. */
   readonly #earlier: readonly Backup[];
   readonly #errors = new Set<string>();
-  readonly #volumes: BackedUpVolume[] = [];
+  #volumes: BackedUpVolume[] = [];
   readonly #skipped: SkippedSource[] = [];
   /** Progress message for each part that is being saved. */
   readonly #progress = new Map<string, string>();
@@ -201,6 +202,7 @@ export class BackupRun {
     await saving;
     signal.throwIfAborted();
     await this.#markSavedPaths();
+    await this.#markEmptiedVolumes();
 
     const state = await this.#saveState(repositories, cluster, { ...parts, ...this.#outcome() }, []);
     signal.throwIfAborted();
@@ -255,6 +257,17 @@ export class BackupRun {
       const patch = { metadata: { annotations: { [savedPathAnnotation]: path } } };
       await undefinedIfNotFound(client.patch(backupRules, { name: metadata.name }, patch, { type: "merge" }));
     }
+  }
+
+  async #markEmptiedVolumes(): Promise<void> {
+    if (this.#volumes.every(({ sizeBytes }) => sizeBytes > 0)) return;
+    const { world, client } = this.#context;
+    const [all, rules] = await Promise.all([client.list(backups, {}), client.list(backupRules, {})]);
+    this.#volumes = markEmptiedVolumes(this.#volumes, {
+      earlier: all.items,
+      rules: rules.items,
+      nowMs: world.clock.now(),
+    });
   }
 
   async #saveState(
