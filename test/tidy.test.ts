@@ -342,7 +342,7 @@ const filesWithIo: readonly string[] = [
   "lib/scrub/{mirrored-file,quarantine}.ts",
   "lib/netlink/**",
   "lib/pki/**",
-  "features/backup/restic/{entry,node-proxy,passwords,rest-server,runner,stall}.ts",
+  "features/backup/restic/{cache,entry,node-proxy,passwords,rest-server,runner,stall}.ts",
   "lib/rpc/io.ts",
   "lib/tar/directory.ts",
   "lib/web-assets/io.ts",

@@ -6,6 +6,7 @@ import { basename, dirname, join } from "node:path";
 import { Semaphore } from "#lib/base/index.ts";
 import { findDiskShortage, makeDirectory, replaceFile, syncDirectory } from "#lib/base/io.ts";
 import { pathsOnRemoteFileSystems } from "#lib/linux/io.ts";
+import { matchesItsName } from "./cache.ts";
 import type { KeepDamagedFiles, ListRepository, RepositoryAccess, ServedRepository, ServeRepository } from "./types.ts";
 
 const listType = "application/vnd.x.restic.rest.v2";
@@ -54,7 +55,7 @@ export const keepDamagedFiles: KeepDamagedFiles = (directory, files, action) =>
     for (const type of ["data", "index", "snapshots"]) {
       const isNamed = (path: string) => files.some((file) => file.type === type && basename(path).startsWith(file.id));
       for (const path of (await filesBelow(join(directory, type))).filter(isNamed)) {
-        if ((await digestOf(path)) === basename(path)) continue;
+        if (await matchesItsName(path)) continue;
 
         const kept = join(directory, "damaged", type);
         await makeDirectory(kept);
@@ -65,12 +66,6 @@ export const keepDamagedFiles: KeepDamagedFiles = (directory, files, action) =>
       }
     }
   });
-
-async function digestOf(path: string): Promise<string> {
-  const hash = createHash("sha256");
-  for await (const chunk of createReadStream(path)) hash.update(chunk);
-  return hash.digest("hex");
-}
 
 const shareTurn = new Semaphore(1);
 

@@ -3,6 +3,7 @@ import { describe, expect, onTestFinished, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { damages } from "#test/support/damage.ts";
 import { cannotRun } from "#test/support/skip.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
 import { serveRepository } from "./rest-server.ts";
@@ -78,6 +79,27 @@ describe.skipIf(cannotRun(findRestic() ? undefined : "restic is not installed"))
     expect(indexes).not.toBeEmpty();
     for (const path of indexes) writeFileSync(path, readFileSync(path).fill(0));
     expect(await boot().saveDirectory(volume, options)).toMatchObject({ sizeBytes: 4 });
+  });
+
+  test("a damaged cache is not taken for a damaged repository", async () => {
+    const directory = testDirectory();
+    const volume = testDirectory();
+    const repository = { url: testDirectory(), label: "it", password: btoa("secret"), credentials: {} };
+    const restic = createRestic({ directory }).open(repository, signal);
+    writeFileSync(join(volume, "file"), "text");
+    await restic.init();
+    const { snapshotId } = await restic.saveDirectory(volume, options);
+    const damageCache = () => {
+      const cached = [...new Bun.Glob("cache/*/*/*/*").scanSync({ cwd: directory, absolute: true })];
+      expect(cached).not.toBeEmpty();
+      for (const path of cached) damages.flipped(path);
+    };
+
+    damageCache();
+    expect(await restic.isComplete(snapshotId)).toBe(true);
+    expect(await restic.saveDirectory(volume, options)).toMatchObject({ sizeBytes: 4 });
+    damageCache();
+    expect(await restic.snapshots(() => expect.unreachable())).toHaveLength(2);
   });
 });
 

@@ -10,6 +10,7 @@ import { decodeJson } from "#lib/base/schema/index.ts";
 import { openWithoutSymlinks, pathsOnRemoteFileSystems, removeTreeSync, removeUnmounted } from "#lib/linux/io.ts";
 import type { Sandbox, SandboxPath } from "#lib/linux/index.ts";
 import { findDiskShortage, makeDirectorySync } from "#lib/base/io.ts";
+import { removeDamagedCacheFiles } from "./cache.ts";
 import {
   damagedFilesIn,
   foundPathsIn,
@@ -116,12 +117,12 @@ class ResticRepository implements OpenRepository {
   }
 
   async addPassword(newPassword: string): Promise<void> {
-    await this.#unlocking(() => this.#text({ args: ["key", "add"], newPassword }));
+    await this.#retrying(() => this.#text({ args: ["key", "add"], newPassword }));
   }
 
   saveDirectory(path: string, options: ResticBackupOptions): Promise<ResticBackupSummary> {
     const run: Run = { args: [basename(path)], directory: { path, access: "readUntrusted" } };
-    return this.#unlocking(() => this.#save(run, options));
+    return this.#retrying(() => this.#save(run, options));
   }
 
   saveStream(
@@ -129,15 +130,23 @@ class ResticRepository implements OpenRepository {
     input: () => AsyncIterable<Uint8Array>,
     options: ResticBackupOptions,
   ): Promise<ResticBackupSummary> {
-    return this.#unlocking(() => this.#save({ args: ["--stdin", `--stdin-filename=${name}`], input }, options));
+    return this.#retrying(() => this.#save({ args: ["--stdin", `--stdin-filename=${name}`], input }, options));
   }
 
   async snapshots(onUnreadable?: (snapshotId: string) => void): Promise<readonly ResticSnapshot[]> {
+    const unreadable = new Set<string>();
     const onStderr = (output: string): boolean => {
-      for (const [, id = ""] of output.matchAll(/load snapshot ([0-9a-f]+)/g)) onUnreadable?.(id);
+      for (const [, id = ""] of output.matchAll(/load snapshot ([0-9a-f]+)/g)) unreadable.add(id);
       return false;
     };
-    const text = await this.#text({ args: ["snapshots", "--json", "--no-lock"], onStderr });
+    const list = () => this.#text({ args: ["snapshots", "--json", "--no-lock"], onStderr });
+    let text = await list();
+    if (unreadable.size > 0 && (await removeDamagedCacheFiles(this.#cacheDirectory))) {
+      unreadable.clear();
+      text = await list();
+    }
+
+    for (const id of unreadable) onUnreadable?.(id);
     const listed = decodeJson(
       v.nullable(v.array(resticSnapshotSchema)),
       text,
@@ -188,7 +197,11 @@ class ResticRepository implements OpenRepository {
     const find = ["find", "--json", "--no-lock", `--snapshot=${snapshotId}`, "--blob"];
     const groups: (readonly string[])[] = [];
     for (let start = 0; start < blobs.length; start += blobsPerSearch)
-      groups.push(foundPathsIn(await this.#text({ args: [...find, ...blobs.slice(start, start + blobsPerSearch)] })));
+      groups.push(
+        foundPathsIn(
+          await this.#text({ args: [...find, ...blobs.slice(start, start + blobsPerSearch)], skipsCache: true }),
+        ),
+      );
     return groups.flat();
   }
 
@@ -208,11 +221,11 @@ class ResticRepository implements OpenRepository {
 
   async forget(snapshotIds: readonly string[]): Promise<void> {
     if (snapshotIds.length > 0)
-      await this.#unlocking(() => this.#text({ args: ["forget", "--quiet", "--", ...snapshotIds] }));
+      await this.#retrying(() => this.#text({ args: ["forget", "--quiet", "--", ...snapshotIds] }));
   }
 
   async prune(): Promise<void> {
-    const run = (...args: string[]) => this.#unlocking(() => this.#text({ args }));
+    const run = (...args: string[]) => this.#retrying(() => this.#text({ args }));
     try {
       await run("prune", "--quiet");
     } catch (error) {
@@ -232,14 +245,17 @@ class ResticRepository implements OpenRepository {
   }
 
   async isComplete(snapshotId: string): Promise<boolean> {
-    const failure = await this.#diagnose({ args: ["stats", "--no-lock", "--mode=raw-data", "--", snapshotId] });
+    const failure = await this.#diagnose({
+      args: ["stats", "--no-lock", "--mode=raw-data", "--", snapshotId],
+      skipsCache: true,
+    });
     if (failure !== undefined && failure.error.reason !== "Damaged") throw failure.error;
     return failure === undefined;
   }
 
   async repairIndex(): Promise<void> {
     const args = (await this.canRepairPacks()) ? ["repair", "index"] : ["rebuild-index"];
-    await this.#unlocking(() => this.#text({ args, skipsCache: true }));
+    await this.#retrying(() => this.#text({ args, skipsCache: true }));
   }
 
   async canRepairPacks(): Promise<boolean> {
@@ -249,7 +265,7 @@ class ResticRepository implements OpenRepository {
   async repairPacks(packIds: readonly string[]): Promise<void> {
     for (let start = 0; start < packIds.length; start += packsPerRepair) {
       const args = ["repair", "packs", "--", ...packIds.slice(start, start + packsPerRepair)];
-      await this.#unlocking(() => this.#text({ args, skipsCache: true }));
+      await this.#retrying(() => this.#text({ args, skipsCache: true }));
     }
   }
 
@@ -294,17 +310,22 @@ class ResticRepository implements OpenRepository {
   }
 
   /**
-   * If `work` fails on a lock, removes stale locks and retries once. A lock is stale if its local process has exited or
-   * if it is older than 30 minutes.
+   * Retries `work` once if it has failed on a stale lock or on a damaged cache. A lock is stale if its local process has
+   * exited or if it is older than 30 minutes.
    */
-  async #unlocking<T>(work: () => Promise<T>): Promise<T> {
+  async #retrying<T>(work: () => Promise<T>): Promise<T> {
     try {
       return await work();
     } catch (error) {
-      if (!(error instanceof ResticError && error.reason === "Locked")) throw error;
-      await this.#text({ args: ["unlock"] });
+      if (!(error instanceof ResticError)) throw error;
+      if (error.reason === "Locked") await this.#text({ args: ["unlock"] });
+      else if (error.reason !== "Damaged" || !(await removeDamagedCacheFiles(this.#cacheDirectory))) throw error;
       return work();
     }
+  }
+
+  get #cacheDirectory(): string {
+    return join(this.#options.directory, "cache");
   }
 
   async #text(run: Run): Promise<string> {
@@ -434,7 +455,7 @@ class ResticRepository implements OpenRepository {
     };
     // During a restore, restic can write only to the destination directory.
     const isUnpacking = directory?.access === "writeUntrusted";
-    const cacheDirectory = join(this.#options.directory, "cache");
+    const cacheDirectory = this.#cacheDirectory;
     const cacheFlags =
       isUnpacking || run.skipsCache ? ["--no-cache"] : [`--cache-dir=${cacheDirectory}`, "--cleanup-cache"];
     const paths: SandboxPath[] = [
