@@ -159,8 +159,7 @@ export const componentProblemDefinitions = {
     severity: "warning",
     dependsOn: ["DiskNotWritable", "StoreDiskFull", "DiskNearlyFull"],
     what: "Server {name} cannot record its object history. Current objects are not affected.",
-    remedy:
-      'Fix the cause given in the message, such as a full disk. If the file is malformed, delete the folder "history" in the data directory of that server. The server retries every minute.',
+    remedy: "Fix the cause given in the message, such as a full disk. The server retries every minute.",
   },
   HistoryLost: {
     severity: "warning",

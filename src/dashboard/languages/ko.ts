@@ -281,8 +281,7 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
   },
   HistoryNotRecorded: {
     what: "{name} 서버에서 오브젝트 기록을 저장할 수 없습니다. 현재 오브젝트에는 영향이 없습니다.",
-    remedy:
-      "디스크 부족 등 메시지에 나온 원인을 해결하세요. 파일이 손상되었다면(malformed) 그 서버의 데이터 디렉터리에서 history 디렉터리를 삭제하세요. 서버는 1분마다 다시 시도합니다.",
+    remedy: "디스크 부족 등 메시지에 나온 원인을 해결하세요. 서버는 1분마다 다시 시도합니다.",
   },
   HistoryLost: {
     what: "{name} 서버의 오브젝트 기록을 읽을 수 없어 새로 시작했습니다. 현재 오브젝트에는 영향이 없습니다.",

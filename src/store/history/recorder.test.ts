@@ -172,6 +172,28 @@ test("closing the recorder while the file is being opened closes the file, too",
   expect(isClosed).toBe(true);
 });
 
+test.each([
+  ["database disk image is malformed", ["database disk image is malformed"]],
+  ["database or disk is full", [undefined]],
+])("after a write has failed with %j, the file is reopened with the known damage", async (message, expected) => {
+  const { world, storage, archive } = await setUp();
+  const known: (string | undefined)[] = [];
+  const history = new HistoryRecorder({
+    world,
+    storage,
+    revisionAtStart: storage.revision,
+    onLostWrites: async () => {},
+    async open(_onDamage, knownDamage) {
+      const maintain = () => Promise.reject(new Error(message));
+      return { ...clientOf(archive), ...(known.push(knownDamage) === 1 && { maintain }) };
+    },
+  });
+  open.push(history);
+  await history.start();
+  await world.advance(60_000);
+  expect(known).toEqual([undefined, ...expected]);
+});
+
 test("a replaced file is reported for an hour", async () => {
   const { world, storage, archive } = await setUp();
   const history = new HistoryRecorder({

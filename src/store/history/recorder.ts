@@ -30,8 +30,11 @@ import { estimateTimeOfChange } from "./time-estimate.ts";
 export interface HistoryRecorderOptions {
   readonly world: World;
   readonly storage: Storage;
-  /** Opens the file, and calls `onDamage` if it replaced a corrupt one. It is called again after a failure. */
-  readonly open: (onDamage: (why: string) => void) => Promise<ArchiveClient>;
+  /**
+   * Opens the file, and calls `onDamage` if it replaced a corrupt one. It is called again after a failure, with
+   * `knownDamage` if that failure has proved the file corrupt.
+   */
+  readonly open: (onDamage: (why: string) => void, knownDamage: string | undefined) => Promise<ArchiveClient>;
   /** The store's revision once it had caught up after startup, before any new write. */
   readonly revisionAtStart: number;
   /**
@@ -89,6 +92,7 @@ export class HistoryRecorder implements History {
   #retries = 0;
   #isClosed = false;
   /** Whether the file has been checked against `revisionAtStart`. After that it may contain later revisions. */
+  #knownDamage: string | undefined;
   #isCompared = false;
   #unavailableReason = "it has not been loaded yet";
   #loss: { readonly atMs: number; readonly why: string } | undefined;
@@ -103,7 +107,7 @@ export class HistoryRecorder implements History {
    */
   async start(): Promise<void> {
     try {
-      this.#archive = await this.#options.open((why) => this.#onDamage(why));
+      this.#archive = await this.#options.open((why) => this.#onDamage(why), this.#knownDamage);
       if (this.#isClosed) return await this.#archive.close();
       const newest = await this.#archive.newest();
       if (this.#isClosed) return;
@@ -329,6 +333,7 @@ export class HistoryRecorder implements History {
   }
 
   #onDamage(why: string): void {
+    this.#knownDamage = undefined;
     this.#world.log.warn("replaced a corrupt history file", { why });
     this.#loss = { atMs: this.#world.clock.monotonicMs(), why };
   }
@@ -340,6 +345,8 @@ export class HistoryRecorder implements History {
     if (this.#unavailableReason !== why)
       this.#world.log.warn("failed to write the object history; retrying", { error });
     this.#unavailableReason = why;
+    // SQLite notices most damage only when it reads that page, long after it has opened the file.
+    if (/is malformed|is not a database/.test(why)) this.#knownDamage = why;
     this.#watch?.cancel();
     this.#watch = undefined;
     this.#changes = [];

@@ -37,9 +37,9 @@ export const history = defineHostComponent({
         for (const suffix of ["-wal", ""])
           if (existsSync(path + suffix)) renameDurablySync(path + suffix, kept + suffix);
       },
-      open(onDamage) {
+      open(onDamage, knownDamage) {
         makeDirectorySync(paths.history);
-        return openArchive({ path, cluster: identity.cluster.clusterId, limits }, onDamage);
+        return openArchive({ path, cluster: identity.cluster.clusterId, limits, knownDamage }, onDamage);
       },
     });
     void recorder.start();

@@ -8,6 +8,8 @@ export interface ArchiveSetup {
   /** Cluster ID. A file from another cluster is emptied. */
   readonly cluster: string;
   readonly limits: ArchiveLimits;
+  /** If set, the file is replaced without being opened. */
+  readonly knownDamage?: string | undefined;
 }
 
 export type ArchiveFunctions = {

@@ -1,8 +1,7 @@
 /** Entry point of the thread that owns the history file. Started by thread.ts. */
-import { rmSync } from "node:fs";
-import { renameDurablySync } from "#lib/base/io.ts";
+import { existsSync, rmSync } from "node:fs";
 import { setPriority } from "node:os";
-import { collectGarbageWhenIdle } from "#lib/base/io.ts";
+import { collectGarbageWhenIdle, renameDurablySync } from "#lib/base/io.ts";
 import { serveThread } from "#lib/rpc/io.ts";
 import { HistoryArchive } from "./archive.ts";
 import { type ArchiveFunctions, type ArchiveSetup, withCopiedValue } from "./thread.ts";
@@ -30,17 +29,20 @@ serveThread<ArchiveFunctions>({
   close: () => archive.close(),
 });
 
-function open({ path, cluster, limits }: ArchiveSetup): string | undefined {
+function open({ path, cluster, limits, knownDamage }: ArchiveSetup): string | undefined {
+  let damage = knownDamage;
   try {
-    archive = new HistoryArchive(path, cluster, limits);
-    return undefined;
+    if (damage === undefined) archive = new HistoryArchive(path, cluster, limits);
   } catch (error) {
     if (!isDamage(error)) throw error;
-    for (const suffix of ["-wal", "-shm"]) rmSync(`${path}${suffix}`, { force: true });
-    renameDurablySync(path, `${path}.damaged`);
-    archive = new HistoryArchive(path, cluster, limits);
-    return (error as Error).message;
+    damage = (error as Error).message;
   }
+  if (damage === undefined) return undefined;
+
+  for (const suffix of ["-wal", "-shm"]) rmSync(`${path}${suffix}`, { force: true });
+  if (existsSync(path)) renameDurablySync(path, `${path}.damaged`);
+  archive = new HistoryArchive(path, cluster, limits);
+  return damage;
 }
 
 function isDamage(error: unknown): boolean {
