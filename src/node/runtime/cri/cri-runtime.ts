@@ -5,7 +5,7 @@ import { type Cancel, KeyedLock, repeat, sleep, timerMsMax, raceTimeout, type Wo
 import { kill } from "#lib/linux/io.ts";
 import { parseSignal } from "#lib/linux/index.ts";
 import type { PodNetwork } from "#node/network/index.ts";
-import { directoryOwnerDigest, readJsonFile, replaceFileSync } from "#lib/base/io.ts";
+import { directoryOwnerDigest, readJsonFile, removeDurablySync, replaceFileSync } from "#lib/base/io.ts";
 import {
   type CniDirectories,
   installLoopbackStub,
@@ -543,7 +543,8 @@ export function reopenCriRuntime(
 /** Removes the CNI plugin, and the runtime's pods that belong to the node with this directory. */
 export async function destroyCriRuntime(world: World, directory: string): Promise<void> {
   const installation = readJsonFile<Installation>(installationPath(directory));
-  if (installation === undefined) return;
+  // A deletion is deliberate here, because the error below asks for it.
+  if (installation === undefined || !existsSync(installationPath(directory))) return;
   const connection = new CriConnection(world.clock, installation.socketPath);
   const nothing = async () => undefined;
   const state = new CriState({ world, connection, owner: ownerOf(directory), onReady: nothing, onGone: nothing });
@@ -563,7 +564,7 @@ export async function destroyCriRuntime(world: World, directory: string): Promis
     await unpinAll(join(directory, "mounts"), () => true);
   }
   removeBuiltInPlugin(installation.cni);
-  rmSync(installationPath(directory));
+  removeDurablySync(installationPath(directory));
 }
 
 const sigterm = 15;
