@@ -4,16 +4,13 @@ import { createReadStream } from "node:fs";
 import { glob, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 
-/** Returns whether any file was damaged. Other restic processes may use the cache meanwhile. */
-export async function removeDamagedCacheFiles(directory: string): Promise<boolean> {
-  let hasRemoved = false;
+/** Other restic processes may use the cache meanwhile, and another caller may have removed the files already. */
+export async function removeDamagedCacheFiles(directory: string): Promise<void> {
   for await (const name of glob("*/{data,index,snapshots}/*/*", { cwd: directory })) {
     const path = join(directory, name);
-    if (!/^[0-9a-f]{64}$/.test(basename(name)) || (await matchesItsName(path).catch(() => false))) continue;
-    await rm(path, { force: true });
-    hasRemoved = true;
+    const isComplete = /^[0-9a-f]{64}$/.test(basename(name));
+    if (isComplete && !(await matchesItsName(path).catch(() => false))) await rm(path, { force: true });
   }
-  return hasRemoved;
 }
 
 /** Verifies a pack, an index or a snapshot. */

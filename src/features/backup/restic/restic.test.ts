@@ -97,9 +97,10 @@ describe.skipIf(cannotRun(findRestic() ? undefined : "restic is not installed"))
 
     damageCache();
     expect(await restic.isComplete(snapshotId)).toBe(true);
-    expect(await restic.saveDirectory(volume, options)).toMatchObject({ sizeBytes: 4 });
+    const save = () => restic.saveDirectory(volume, options);
+    expect(await Promise.all([save(), save()])).toMatchObject([{ sizeBytes: 4 }, { sizeBytes: 4 }]);
     damageCache();
-    expect(await restic.snapshots(() => expect.unreachable())).toHaveLength(2);
+    expect(await restic.snapshots(() => expect.unreachable())).toHaveLength(3);
   });
 });
 

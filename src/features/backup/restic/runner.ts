@@ -141,7 +141,8 @@ class ResticRepository implements OpenRepository {
     };
     const list = () => this.#text({ args: ["snapshots", "--json", "--no-lock"], onStderr });
     let text = await list();
-    if (unreadable.size > 0 && (await removeDamagedCacheFiles(this.#cacheDirectory))) {
+    if (unreadable.size > 0) {
+      await removeDamagedCacheFiles(this.#cacheDirectory);
       unreadable.clear();
       text = await list();
     }
@@ -310,7 +311,7 @@ class ResticRepository implements OpenRepository {
   }
 
   /**
-   * Retries `work` once if it has failed on a stale lock or on a damaged cache. A lock is stale if its local process has
+   * Retries `work` once if it has failed on a stale lock, or on damage that may be only in the cache. A lock is stale if its local process has
    * exited or if it is older than 30 minutes.
    */
   async #retrying<T>(work: () => Promise<T>): Promise<T> {
@@ -319,7 +320,8 @@ class ResticRepository implements OpenRepository {
     } catch (error) {
       if (!(error instanceof ResticError)) throw error;
       if (error.reason === "Locked") await this.#text({ args: ["unlock"] });
-      else if (error.reason !== "Damaged" || !(await removeDamagedCacheFiles(this.#cacheDirectory))) throw error;
+      else if (error.reason === "Damaged") await removeDamagedCacheFiles(this.#cacheDirectory);
+      else throw error;
       return work();
     }
   }
