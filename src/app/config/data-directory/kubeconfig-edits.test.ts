@@ -53,6 +53,11 @@ test.each([
   expect(rewrite(present)).toBe(renewed);
 });
 
+test("the stump of a truncated entry is not taken for the user's", () => {
+  const stump = "- cluster:\n    certificate-authority-data: LS0tL";
+  expect(rewrite(`clusters:\n- cluster: {extensions: [{extension: {id: id-1}}]}\n  name: m1\n${stump}`)).toBe(renewed);
+});
+
 test("edits are not read through a symlink, which another user could have planted", () => {
   writeFileSync(path, generate("old", ["m3"]));
   symlinkSync(path, `${path}.link`);

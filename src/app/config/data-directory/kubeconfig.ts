@@ -136,7 +136,8 @@ export function withUserEdits(path: string, text: string, clusterId: string): st
 /** The node owns its cluster's addresses and the administrator's certificate. Everything else belongs to the user. */
 function mergeUserEdits(generated: Kubeconfig, edited: Kubeconfig, clusterId: string): Kubeconfig {
   const find = (entries: readonly KubeconfigEntry[], name: unknown) => entries.find((entry) => entry.name === name);
-  const foreignClusters = edited.clusters.filter((entry) => !JSON.stringify(entry).includes(clusterId));
+  // The name comes last, so an entry that was truncated has none.
+  const foreignClusters = edited.clusters.filter((entry) => entry.name && !JSON.stringify(entry).includes(clusterId));
   const merged = mergeKubeconfigs([generated, { ...edited, clusters: foreignClusters }]);
 
   const users = merged.users.map(({ name, user }) => ({ name, user: { ...find(edited.users, name)?.user, ...user } }));
