@@ -60,6 +60,8 @@ export class MetricsDatabase {
 
   /** Adds rows at both resolutions in one transaction, and deletes expired rows and those of other namespaces. */
   append(rows: readonly MeasurementRow[], namespaceUids: ReadonlySet<string> | undefined): void {
+    // SQLite would keep writing to a deleted file.
+    if (!existsSync(this.path) || !existsSync(`${this.path}-wal`)) this.close();
     this.#use((db) => {
       // After an error, closing the connection rolls back.
       db.run("BEGIN");
