@@ -175,7 +175,7 @@ export class BackupRun {
       exportObjects(engine.administrator, { signal, onError: (text) => this.#errors.add(text) });
     const onSkipped = ({ reference, reason }: SkippedImage): void => {
       const image = withoutTaggedDigests(images.saved).find(({ spec }) => spec.reference === reference);
-      if (image !== undefined) this.#errors.add(describeImageBackupFailure(image, reason));
+      if (image !== undefined) this.#errors.add(describeImageBackupFailure(image, `${reason}. Load it again`));
     };
     const references = images.saved.map(({ spec }) => spec.reference);
     const readImages = () => engine.images!.archive(references, signal, onSkipped);
