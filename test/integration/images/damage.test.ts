@@ -100,6 +100,25 @@ describe.skipIf(cannotRun(noRoot))("damaged images", () => {
     expect(readdirSync(node.quarantinePath).filter((name) => name.endsWith(".damaged"))).toHaveLength(1);
   });
 
+  test.each([
+    ["configuration", '"os":"linux"', '"os":"linuy"'],
+    ["layer", "\0one\0", "\0ond\0"],
+  ])("a lost record is not rebuilt from a damaged %s", async (_, intact, damaged) => {
+    await using cluster = await startCluster(["s1", "s2"]);
+    const before = cluster.node("s1");
+    await before.load("web:1", "one");
+    await untilCopies(cluster, "s1,s2");
+    cluster.stop("s1");
+    for (const path of filesOf(before, "{layers,records}/*")) rmSync(path, { recursive: true });
+    const blob = filesOf(before, "blobs/*").find((path) => readFileSync(path, "latin1").includes(intact)) ?? "";
+    const text = readFileSync(blob, "latin1");
+    writeFileSync(blob, text.replace(intact, damaged), "latin1");
+
+    const node = cluster.start("s1", before.path);
+    await until(() => node.textOf("web:1") === "one");
+    expect(readFileSync(blob, "latin1")).toBe(text);
+  });
+
   test("the last copy of a damaged blob is named and not served, and its image still runs", async () => {
     await using cluster = await startCluster(["s1"]);
     const node = cluster.node("s1");

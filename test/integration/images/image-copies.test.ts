@@ -264,6 +264,6 @@ describe.skipIf(cannotRun(noRoot))("a loaded image", () => {
     for (const name of ["s2", "w1"]) cluster.stop(name);
     const damaged = join(origin.path, "blobs", before[0]!.id.slice("sha256:".length));
     writeFileSync(damaged, "rot");
-    await expect(fileOf(origin.shared.archive())).rejects.toThrow("missing or damaged here");
+    await expect(fileOf(origin.shared.archive())).rejects.toThrow("missing or damaged");
   });
 });

@@ -508,22 +508,28 @@ export class EmbeddedImageService implements EmbeddedImages {
     if (shortage) throw new Error(`the node's disk has too little free space: ${shortage}`);
   }
 
-  /** @param verified if given, each blob on this node is read first, unless it is in this set already */
+  /**
+   * Fetches the missing and the damaged blobs. Of the layers on this node, only leftovers are verified, which no scrub
+   * has read.
+   *
+   * @param verified if given, all layers are verified, unless they are in this set already
+   */
   async #fetchBlobs(
     lease: BlobLease,
     digest: string,
     sources: BlobSource[],
     verified?: Set<string>,
   ): Promise<ImageManifest> {
-    const fetch = async (blob: BlobDescriptor): Promise<void> => {
-      if (verified && !verified.has(blob.digest) && lease.holds(blob.digest)) await this.#blobs.isIntact(blob.digest);
+    const fetch = async (blob: BlobDescriptor, mustVerify = true): Promise<void> => {
+      if (mustVerify && !verified?.has(blob.digest) && lease.holds(blob.digest))
+        await this.#blobs.isIntact(blob.digest);
       await fetchBlob(lease, blob, sources);
       verified?.add(blob.digest);
     };
     await fetch({ digest, size: documentBytesMax });
     const manifest = await this.#manifestOf(digest);
     await fetch({ digest: manifest.config.digest, size: documentBytesMax });
-    for (const layer of manifest.layers) await fetch(layer);
+    for (const layer of manifest.layers) await fetch(layer, verified !== undefined || this.isLeftover(layer.digest));
     return manifest;
   }
 
@@ -551,7 +557,7 @@ export class EmbeddedImageService implements EmbeddedImages {
         const manifest = await this.#blobs.get(digest)!.text();
         toWrite.push({ references, manifest, config: blobOf(config), layers: layers.map(blobOf) });
       } catch (cause) {
-        const reason = `the files of ${references[0]} are missing or damaged here, and cannot be fetched: ${errorMessage(cause)}`;
+        const reason = `the files of ${references[0]} are missing or damaged, and cannot be fetched: ${errorMessage(cause)}`;
         if (onSkipped === undefined) throw new Error(reason, { cause });
         for (const reference of references) onSkipped({ reference, reason });
       }
