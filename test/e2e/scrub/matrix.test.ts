@@ -13,7 +13,7 @@ import { eventually } from "../../support/eventually.ts";
 import { isLongRun } from "../../support/long-run.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { skipReason } from "../harness.ts";
-import { importBusybox } from "../images.ts";
+import { busyboxImage, importBusybox } from "../images.ts";
 import { Site } from "./site.ts";
 
 /** Every other kind must have a file on the test's node. */
@@ -68,7 +68,7 @@ async function runCell({ size, kinds, damage, state }: Cell): Promise<void> {
   const files = await site.files();
   const pathsOf = (names: readonly FileKindName[]) => files.filter((entry) => isOfKind(entry, names)).map(site.pathOf);
   const keys = fs.globSync(site.pathOf("{pki/*ca.key,pki/node.key,encryption.keys}"));
-  const readKeys = () => keys.map((path) => fs.readFileSync(path, "utf8"));
+  const readKeys = () => keys.flatMap((path) => fs.readFileSync(path, "utf8").split("\n"));
   const keysBefore = readKeys();
   for (const path of pathsOf(kinds)) applyDamage(damage, path);
   const provider = site.pathOf("providers/cloud");
@@ -78,10 +78,13 @@ async function runCell({ size, kinds, damage, state }: Cell): Promise<void> {
   if (state === "stopped") await startVictim(site);
   else {
     await eventually("the kubeconfig works", async () => (await site.agent("get", "nodes")).code === 0, 90_000);
-    const isVerified = await site.backUp();
+    const error = await site.backUp();
     // Only a single node can lose the last copy of an image.
-    expect(isVerified || (size === 1 && kinds.includes("imageBlob"))).toBe(true);
-    if (isVerified) await site.expectRestorable();
+    if (size === 1 && kinds.includes("imageBlob")) expect(error).toContain(busyboxImage);
+    else {
+      expect(error).toBeUndefined();
+      await site.expectRestorable();
+    }
   }
   await site.agent("check");
   const reported = await followRemedies(site);
@@ -97,8 +100,15 @@ async function runCell({ size, kinds, damage, state }: Cell): Promise<void> {
   await site.victim.start();
   await site.recreatePod();
   await site.expectData();
-  expect([site.countWriters(), readKeys(), readProvider()]).toEqual([1, keysBefore, edited]);
+  // A recovery adds the retired keys.
+  expect([site.countWriters(), readKeys(), readProvider()]).toEqual([1, expect.arrayContaining(keysBefore), edited]);
   await followRemedies(site);
+
+  if (state === "stopped") {
+    await site.writeRow();
+    expect(await site.backUp()).toBeUndefined();
+    await site.expectRestorable();
+  }
 }
 
 const isOfKind = (entry: string, kinds: readonly FileKindName[]): boolean =>
@@ -115,7 +125,7 @@ async function createFiles(site: Site, kinds: readonly FileKindName[]): Promise<
   for (const name of ["encryption.keys.retired", "encryption.keys.kept-1"])
     await Bun.write(site.pathOf(name), `${new Uint8Array(32).toBase64()}\n`);
   await site.must("snapshot", "save");
-  expect(await site.createBackup()).toMatchObject({ code: 0 });
+  expect(await site.backUp()).toBeUndefined();
 
   await eventually("a file of each kind", async () => {
     const files = await site.files();
@@ -167,9 +177,11 @@ const notices = ["HistoryLost"];
 
 async function runRemedy(site: Site, { code, remedy = "" }: Problem): Promise<void> {
   if (code === "ImageUnavailable" || code === "ImageDamaged") return importBusybox(site.victim);
+  // A recovery returns to the time of the backup, which is before its verification.
+  if (code === "BackupNotVerified") await site.agent("backup", "verify");
   if (code === "DamagedLayerInUse") return site.recreatePod();
   for (const [, command = ""] of remedy.matchAll(
-    /"((?:rm|agent (?:snapshot save|rotate-credentials --dismiss))\b[^"]*)"/g,
+    /"((?:rm|agent (?:snapshot save|backup create|rotate-credentials --dismiss))\b[^"]*)"/g,
   )) {
     const [program, ...words] = command.split(" ");
     await (program === "agent" ? site.must(...words) : mustRun(["sh", "-c", command]));

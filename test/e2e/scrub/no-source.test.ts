@@ -12,7 +12,7 @@ test.skipIf(cannotRun(skipReason))(
   async () => {
     await using site = new Site(1);
     await site.start();
-    expect(await site.backUp()).toBe(true);
+    expect(await site.backUp()).toBeUndefined();
     await site.must("stop");
     const [volume = ""] = fs.globSync(site.pathOf("kubelet/volumes/pvc-*"));
     fs.rmSync(volume, { recursive: true });
@@ -20,7 +20,7 @@ test.skipIf(cannotRun(skipReason))(
 
     await site.victim.start();
     await eventually("Missing", async () => (await site.must("volume", "list")).includes("Missing"));
-    expect(await site.backUp()).toBe(false);
+    expect(await site.backUp()).toContain("data-db-0");
     expect(site.countWriters()).toBe(0);
     await site.must("volume", "restore", "data-db-0", "--yes");
     await site.expectData();

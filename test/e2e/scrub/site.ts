@@ -109,12 +109,11 @@ export class Site implements AsyncDisposable {
     await eventually("a new pod", isNew);
   }
 
-  createBackup = () => this.agent("backup", "create", "--to", ...this.#backupFlags);
-
-  /** Returns whether a new backup has succeeded and verifies. */
-  async backUp(): Promise<boolean> {
-    const created = await this.createBackup();
-    return created.code === 0 && (await this.agent("backup", "verify")).code === 0;
+  /** Creates and verifies a backup. Returns the error if either fails. */
+  async backUp(): Promise<string | undefined> {
+    const created = await this.agent("backup", "create", "--to", ...this.#backupFlags);
+    const { code, stderr } = created.code === 0 ? await this.agent("backup", "verify") : created;
+    return code === 0 ? undefined : stderr;
   }
 
   /** Restores a copy of the backups on a new machine. */
