@@ -89,9 +89,12 @@ async function runCell({ size, kinds, damage, state }: Cell): Promise<void> {
   await site.agent("check");
   const reported = await followRemedies(site);
 
+  // A log that still begins with its first entry replaces the snapshot.
+  const isRedundant = (name: FileKindName) =>
+    "mayBeDeleted" in fileKinds[name] || (name === "raftSnapshot" && files.includes("member/0000000000000001.log"));
   const mustBeNamed = kinds
     .filter((name) => hasChecksum(name) || fileKinds[name].detection === "mirror")
-    .filter((name) => !(damage === "deleted" && "mayBeDeleted" in fileKinds[name]));
+    .filter((name) => !(damage === "deleted" && isRedundant(name)));
   expect(mustBeNamed.filter((name) => !namesAny(reported + site.victim.output, pathsOf([name])))).toEqual([]);
   expect(reported).toMatch(/FilesRepaired|Damaged|ImageUnavailable|Store/);
 
