@@ -232,6 +232,21 @@ export const benchmarks: readonly Benchmark[] = [
     ],
   },
   {
+    name: "scrub",
+    title: "Scrubbing",
+    about:
+      "Runs a day's scrubbing without its pauses, on a node with a 1 GB image of 10,000 files, a 50 MB store and five snapshots. A node with more data takes longer, but stays within the same share of a core.",
+    measurements: {
+      "2,880 passes over keys and records, CPU s": "smallFileCpuSeconds",
+      "one pass over the store, snapshots and images, CPU s": "largeFileCpuSeconds",
+      "that pass, relative to sha256sum": "sha256sumRatio",
+    },
+    goals: [
+      { title: "share of a core over a day, %", metric: ["corePercent"], atMost: 0.2 },
+      { title: "added delay of the latest probe, ms", metric: ["probeDelayMs"], atMost: 50 },
+    ],
+  },
+  {
     name: "failover",
     title: "A dead node",
     isHeadline: true,
