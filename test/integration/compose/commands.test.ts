@@ -110,6 +110,7 @@ test("a build refuses stored variables before it starts the builder", async () =
   await agent(`${compose} env set SOURCE=https://example.com/evil.git`);
   expect(await agent(`${compose} up -d`, 1)).toContain("the stored variable SOURCE");
   await agent(`${compose} ps`);
+  await agent(`${compose} down -v`);
 });
 
 test("an Ingress that lost its class is reported, unless another controller serves it", async () => {

@@ -48,8 +48,6 @@ export async function buildServices(
   flags: BuildFlags,
 ): Promise<ReadonlyMap<string, string>> {
   const { project } = loaded;
-  const { errors } = loaded.buildRestrictions;
-  if (names.length > 0 && errors.length > 0) throw new UsageError(errors.join("\n"));
   const digests = new Map<string, string>();
   const keyOf = (name: string) => JSON.stringify([project.services[name]!.build, project.services[name]!.platform]);
   for (const group of Map.groupBy(names, keyOf).values()) {
@@ -86,15 +84,11 @@ async function buildImage(
     throw new UsageError(`${JSON.stringify(invalid)}, the image of ${name}, is not a valid image name such as shop:1`);
   // Another build on this machine can move the image's own tags before the export.
   const reference = `${localRegistry}/build:${crypto.randomUUID()}`;
-  const untagged = Object.entries(project.services)
-    .filter(([each]) => loaded.buildRestrictions.untagged.includes(each))
-    .map(([, { image }]) => image);
-  const tagged = images.filter((image) => !untagged.includes(image));
   // Podman and buildah would prefix a short name with `localhost/`.
-  const tags = [reference, ...tagged.map((image) => normalizeImageName(image)!)].flatMap((tag) => ["--tag", tag]);
+  const tags = [reference, ...images.map((image) => normalizeImageName(image)!)].flatMap((tag) => ["--tag", tag]);
   using directory = temporaryDirectory("kubun-build-");
   const archive = join(directory.path, "image.tar");
-  const env = { ...builderDefaults, ...builderEnvironmentOf(loaded) };
+  const env = { ...builderDefaults, ...loaded.localEnvironment };
   const run = async (args: readonly string[]) => {
     // Send the builder's output to stderr, because stdout is reserved for results.
     const child = Bun.spawn([builder, ...args], {
@@ -162,13 +156,4 @@ export function buildArgs(
     ...(flags.quiet ? ["--quiet"] : []),
     context,
   ];
-}
-
-/** Passes on only the stored variables that secrets name. Others, such as LD_PRELOAD, would control this machine. */
-export function builderEnvironmentOf({ project, environment, localEnvironment }: LoadedProject) {
-  const names = Object.values(project.secrets ?? {}).flatMap((secret) => secret.environment ?? []);
-  return {
-    ...localEnvironment,
-    ...Object.fromEntries(Object.entries(environment).filter(([name]) => names.includes(name))),
-  };
 }

@@ -37,7 +37,8 @@ async function composeDown(io: Io, args: readonly string[], options: Options): P
   }
   const timeoutSeconds = timeoutSecondsOf(options);
   const { project, services, loaded } = await resolveServiceSelection(io, options, args);
-  const defining = loaded ?? (options.volumes ? await findProject(io, options) : undefined);
+  const defining =
+    loaded ?? (options.volumes ? await findProject(io, options, [], { ignoresMisuses: true }) : undefined);
   // Docker never deletes a bind mount.
   const isDeleted = (claim: string) =>
     options.volumes === true &&

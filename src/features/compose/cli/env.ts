@@ -51,7 +51,9 @@ async function composeEnvSet(io: Io, args: readonly string[], options: OptionsOf
     ? []
     : readEnvFile(projectFiles, resolve(fromEnvFile), process.env)) {
     if (selectsProject(name))
-      connection.handle.warn(`${name} is not stored, because it selects the project; other users must pass -p or -f`);
+      connection.handle.warn(
+        `${name} is not stored, because it selects the project or its services; other users must set it too`,
+      );
     else values.set(name, value);
   }
   for (const each of args) {

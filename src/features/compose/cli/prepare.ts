@@ -86,7 +86,6 @@ export async function prepareProject(
     .map(serviceImageOf)
     .filter((image) => survey.images.isPullable(image) && !buildingServiceOf(project, image));
   if (options.dryRun) {
-    if (built.length > 0) for (const error of loaded.buildRestrictions.errors) handle.warn(error);
     for (const name of built) handle.warn(`the image of ${name} would be built, and a new image restarts ${name}`);
     for (const image of pulled) handle.warn(`${image} would be pulled, and a new image restarts its services`);
     return conversion;
@@ -117,7 +116,8 @@ export async function convertForFiles(
   selection: ServiceSelection,
 ): Promise<ConvertedProject | undefined> {
   try {
-    const loaded = selection.loaded ?? (await findProject(io, options, selection.services));
+    // The selection's own project may have replaced a stored path with the local one.
+    const loaded = await findProject(io, options, selection.services);
     return loaded && (await convertFor(handle, loaded)).conversion;
   } catch (error) {
     if (!(error instanceof ComposeError)) throw error;

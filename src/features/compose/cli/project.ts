@@ -36,15 +36,16 @@ export async function readProject(
   io: Io,
   options: ProjectOptions,
   services: readonly string[] = [],
+  request: Pick<LoadRequest, "ignoresMisuses"> = {},
 ): Promise<LoadedProject> {
   const name = loadProjectName(requireFiles(options));
   const { handle } = await connectToProject(io, options, name);
-  return loadProject({ ...requireFiles(options, await readStoredVariables(handle)), name, services });
+  return loadProject({ ...requireFiles(options, await readStoredVariables(handle)), ...request, name, services });
 }
 
 /** Returns undefined if there is no Compose file. */
-export const findProject = async (io: Io, options: ProjectOptions, services: readonly string[] = []) =>
-  findFiles(options) && readProject(io, options, services);
+export const findProject = async (...args: Parameters<typeof readProject>): Promise<LoadedProject | undefined> =>
+  findFiles(args[1]) && readProject(...args);
 
 const optionalClusterTimeoutMs = 5000;
 
@@ -119,7 +120,8 @@ export async function resolveServiceSelection(
 ): Promise<ServiceSelection> {
   if (options.projectName !== undefined && options.file.length === 0)
     return { project: options.projectName, services, loaded: undefined };
-  const loaded = await readProject(io, options, services);
+  // A stored variable must not keep anyone from inspecting or stopping the project.
+  const loaded = await readProject(io, options, services, { ignoresMisuses: true });
   const enabled = Object.keys(loaded.project.services);
   if (enabled.length === 0) throw new UsageError("no service is enabled; pass --profile");
   return { project: loaded.project.name, services: services.length > 0 ? services : enabled, loaded };
@@ -141,8 +143,8 @@ export function projectNameOf(options: ProjectOptions, services: readonly string
 }
 
 /** Combines `--remove-orphans` with the variables that Docker Compose reads, which may also be set in `.env`. */
-export function orphanPolicyOf({ environment }: LoadedProject, flags: { readonly removeOrphans?: true }) {
-  const isSet = (variable: string) => /^(1|t|true|y|yes)$/i.test(environment[variable] ?? "");
+export function orphanPolicyOf({ localEnvironment }: LoadedProject, flags: { readonly removeOrphans?: true }) {
+  const isSet = (variable: string) => /^(1|t|true|y|yes)$/i.test(localEnvironment[variable] ?? "");
   if (flags.removeOrphans || isSet("COMPOSE_REMOVE_ORPHANS")) return "remove";
   return isSet("COMPOSE_IGNORE_ORPHANS") ? "ignore" : "warn";
 }

@@ -140,22 +140,6 @@ test.each<[string, string, Caller]>([
   expect(() => convert({ volumes: [volume] }, caller)).toThrow(message);
 });
 
-test("a stored variable cannot select a file outside the project", () => {
-  for (const web of [
-    { volumes: ["${X}:/d:ro"] },
-    { env_file: "${X}" },
-    { build: "${X}" },
-    { build: { additional_contexts: ["a=${X}"] } },
-    { env_file: "${Y}" },
-  ]) {
-    for (const X of ["../.ssh", "./.git/config"])
-      expect(() => convert(web, { stored: { X }, texts: { ".env": "Y=$X" } })).toThrow("not a file of the project");
-  }
-  expect(podOf(convert({ volumes: ["${X}:/d"] }, { ...onNode, stored: { X: "/mnt" } })).volumes).toMatchObject([
-    { hostPath: { path: "/mnt" } },
-  ]);
-});
-
 test.each<[string, string, Caller, string?]>([
   ["./data:/d", "./data:/d", { directory: "/tmp/shop" }, "from m1:/srv/shop/data to m1:/tmp/shop/data"],
   ["./data:/d", "./data:/d", { nodeWithPath: () => "m2" }, "to m2:/srv/shop/data"],

@@ -66,6 +66,8 @@ function impliedDependencies({
 interface Surroundings {
   readonly files: ProjectFileSystem;
   readonly variables: Variables;
+  /** Returns variables that reject the stored ones. */
+  readonly localVariablesAt: (at: YamlPath) => Variables;
   readonly notes: Diagnostics;
   /** The project's `.env`, and the stored variables that stand in for it. */
   readonly dotenv: { readonly path: string; readonly stored: StringMapping };
@@ -79,7 +81,7 @@ interface EnvFile {
 
 /** Reads `env_file` and `label_file`, and fills variables that have no value from the user's environment. */
 export function withEnvironment(project: Project, surroundings: Surroundings): Project {
-  const { files, notes, variables } = surroundings;
+  const { files, notes, variables, localVariablesAt, dotenv } = surroundings;
   const writable = Object.values(project.services)
     .flatMap(({ volumes = [] }) => volumes)
     .flatMap(({ type, source, read_only: isReadOnly }) => (type === "bind" && source && !isReadOnly ? [source] : []));
@@ -102,7 +104,9 @@ export function withEnvironment(project: Project, surroundings: Surroundings): P
       return service;
     }
     const environment = { ...readFiles(envFiles, ["services", name, "env_file"], own, surroundings), ...own };
-    const labels = { ...readFiles(labelFiles, ["services", name, "label_file"], {}, surroundings), ...service.labels };
+    const labelsAt = ["services", name, "label_file"];
+    const local = { variables: localVariablesAt(labelsAt), dotenv: { ...dotenv, stored: {} } };
+    const labels = { ...readFiles(labelFiles, labelsAt, {}, { ...surroundings, ...local }), ...service.labels };
     const args = Object.entries(resolved(service.build?.args)).filter(([, value]) => value !== null);
     return {
       ...service,

@@ -6,6 +6,8 @@ export interface Variables {
   get(name: string): string | undefined;
   /** Called for a variable that has neither a value nor a default. */
   onUnset(name: string): void;
+  /** Returns the variables for a default or an alternative, whose use depends on the variable `name`. */
+  branchOn?(name: string): Variables;
   readonly budget: LoadBudget;
 }
 
@@ -49,12 +51,13 @@ function evaluate(expression: string, variables: Variables): string {
   if (name === undefined) throw invalid(`\${${expression}}`);
   const value = variables.get(name);
   const isSet = value !== undefined && (value !== "" || !colon);
-  if (operator === "+") return isSet ? interpolate(rest, variables) : "";
+  const branch = () => interpolate(rest, variables.branchOn?.(name) ?? variables);
+  if (operator === "+") return isSet ? branch() : "";
   if (isSet) {
     variables.budget.spend(value.length, `the variable ${name}`);
     return value;
   }
-  if (operator === "-") return interpolate(rest, variables);
+  if (operator === "-") return branch();
   if (operator === "?") {
     const reason = rest === "" ? "" : `: ${interpolate(rest, variables)}`;
     throw new ComposeError(`the required variable ${name} has no value${reason}`);

@@ -20,7 +20,14 @@ import { validateComposeFile } from "./validate.ts";
 import { parseYamlFile, type YamlDocument } from "./yaml-file.ts";
 import { checkLocalPath, type LocalPath, portablePath, writablePathsOf } from "./local-paths.ts";
 import { describeLocalDifferences, isPersonalVariable, type VariableOrigins } from "./variable-origins.ts";
-import { type BuildRestrictions, buildRestrictionsOf, namesVariable, type StoredUse } from "./stored-uses.ts";
+import {
+  describeMisuse,
+  type Environments,
+  findImplicitUses,
+  guardBranches,
+  isStoredIn,
+  mayBeStored,
+} from "./stored-uses.ts";
 
 export interface LoadRequest {
   readonly files: ProjectFileSystem;
@@ -37,6 +44,8 @@ export interface LoadRequest {
   readonly profiles?: readonly string[];
   /** Services to enable regardless of their profiles. */
   readonly services?: readonly string[];
+  /** Uses the local value where a stored variable is not allowed, instead of failing. Never deploy such a project. */
+  readonly ignoresMisuses?: boolean;
 }
 
 export interface LoadedProject {
@@ -45,7 +54,6 @@ export interface LoadedProject {
   readonly environment: Environment;
   /** Omits the stored variables, so it is safe to start a process with it. */
   readonly localEnvironment: Environment;
-  readonly buildRestrictions: BuildRestrictions;
   readonly paths: ProjectPaths;
   /** Services that are defined but not enabled by any profile. */
   readonly disabled: readonly string[];
@@ -71,17 +79,26 @@ export function loadProject(request: LoadRequest): LoadedProject {
   const loader = new Loader(request);
   const name = loader.projectName();
   const environment: Environment = { ...request.environment, COMPOSE_PROJECT_NAME: name };
-  const localEnvironment = { ...loader.origins.local, COMPOSE_PROJECT_NAME: name };
+  const localEnvironment: Environment = { ...loader.origins.local, COMPOSE_PROJECT_NAME: name };
   const scope = { directory, environment, localEnvironment, parents: [] };
   const merged = loader.loadAll(paths, scope);
   const notes = new Diagnostics(loader.locate, loader.warnings);
   const whole = withDefaults(merged, { name, directory });
-  const profiles = request.profiles?.length ? request.profiles : (environment["COMPOSE_PROFILES"]?.split(",") ?? []);
+  const profiles = request.profiles?.length
+    ? request.profiles
+    : (localEnvironment["COMPOSE_PROFILES"]?.split(",") ?? []);
   const { project: selected, disabled } = selectServices(whole, profiles, request.services ?? []);
   const { origins } = loader;
   for (const warning of describeLocalDifferences(origins)) notes.warn([], warning);
   const dotenv = { path: join(directory, ".env"), stored: origins.stored };
-  const project = withEnvironment(selected, { files, notes, dotenv, variables: loader.variablesOf(environment) });
+  for (const use of findImplicitUses(selected, scope)) loader.rejectMisuse(use.name, use.at, notes);
+  const project = withEnvironment(selected, {
+    files,
+    notes,
+    dotenv,
+    variables: loader.variablesOf(scope),
+    localVariablesAt: (at) => loader.variablesOf(scope, { at, notes, mayBeStored: () => false }),
+  });
   checkProject(project, disabled, notes);
   notes.check();
   return {
@@ -89,10 +106,6 @@ export function loadProject(request: LoadRequest): LoadedProject {
     directory,
     environment,
     localEnvironment,
-    buildRestrictions: buildRestrictionsOf(selected, loader.storedUses, {
-      isStored: (variable) => isStoredIn(scope, variable),
-      locate: loader.locate,
-    }),
     paths: { composeFile: paths[0]!, relative: loader.relativePaths, writable: writablePathsOf(whole) },
     disabled,
     warnings: notes.warnings,
@@ -107,9 +120,15 @@ export function readVariables(
   envFiles: Parameters<typeof readEnvironment>[2],
 ): Required<Pick<LoadRequest, "environment" | "origins">> {
   return {
-    environment: readEnvironment(files, { ...stored, ...shell }, envFiles),
+    environment: readEnvironment(files, { ...stored, ...shell }, { ...envFiles, stored, shell }),
     origins: { shell, stored, local: readEnvironment(files, shell, envFiles) },
   };
+}
+
+/** `stored` and `shell` tell where the outer variables come from. */
+interface EnvFiles extends Partial<Omit<VariableOrigins, "local">> {
+  readonly paths: readonly string[];
+  readonly directory: string;
 }
 
 /**
@@ -119,7 +138,7 @@ export function readVariables(
 export function readEnvironment(
   files: ProjectFileSystem,
   outer: Environment,
-  { paths, directory }: { readonly paths: readonly string[]; readonly directory: string },
+  { paths, directory, stored = {}, shell = {} }: EnvFiles,
   budget = new LoadBudget(),
 ): Environment {
   const own: Record<string, string> = {};
@@ -127,7 +146,9 @@ export function readEnvironment(
     const text = budget.read(files, path);
     if (text === undefined && paths.length > 0) throw new ComposeError(`the env file ${path} does not exist`);
     const get = (name: string) => valueIn(outer, name) ?? valueIn(own, name);
-    const variables = parseDotenv(path, text ?? "", { get, onUnset: () => undefined, budget });
+    const isStored = (name: string) => Object.hasOwn(stored, name) && !Object.hasOwn(shell, name);
+    const known = guardBranches({ get, onUnset: () => undefined, budget }, isStored, stored);
+    const variables = parseDotenv(path, text ?? "", known);
     for (const [name, value] of variables) setKey(own, name, value);
   }
   return { ...own, ...outer };
@@ -136,17 +157,19 @@ export function readEnvironment(
 const valueIn = (environment: Environment, name: string) =>
   Object.hasOwn(environment, name) ? environment[name] : undefined;
 
-interface Scope {
+interface Scope extends Environments {
   readonly directory: string;
-  readonly environment: Environment;
-  /** What `environment` would be without the stored variables. */
-  readonly localEnvironment: Environment;
   /** The chain of files that include this file, and of services that extend this service. */
   readonly parents: readonly string[];
 }
 
-const isStoredIn = ({ environment, localEnvironment }: Scope, name: string): boolean =>
-  valueIn(environment, name) !== valueIn(localEnvironment, name);
+/** A place where variables are used. */
+interface VariableUse {
+  readonly at: YamlPath;
+  readonly notes: Diagnostics;
+  readonly mayBeStored: (name: string) => boolean;
+  readonly onUse?: (name: string) => void;
+}
 
 /** Maximum depth of `include` and `extends`. */
 const depthMax = 32;
@@ -155,7 +178,6 @@ const sections = ["services", "networks", "volumes", "secrets", "configs"] as co
 class Loader {
   readonly warnings = new Set<string>();
   readonly relativePaths = new Set<string>();
-  readonly storedUses: StoredUse[] = [];
   readonly origins: VariableOrigins;
   readonly #request: LoadRequest;
   readonly #budget = new LoadBudget();
@@ -173,12 +195,23 @@ class Loader {
     return best && `${this.#shortName(best.file)}:${best.line}`;
   };
 
-  variablesOf(environment: Environment): Variables {
-    return {
-      get: (name) => valueIn(environment, name),
-      onUnset: (name) => void this.warnings.add(`the variable ${name} is not set, and defaults to an empty string`),
-      budget: this.#budget,
+  /** Without `use`, any variable may be stored. */
+  variablesOf(scope: Environments, use?: VariableUse): Variables {
+    const isStored = (name: string) => isStoredIn(scope, name);
+    const get = (name: string): string | undefined => {
+      use?.onUse?.(name);
+      if (use === undefined || !isStored(name) || use.mayBeStored(name)) return valueIn(scope.environment, name);
+      this.rejectMisuse(name, use.at, use.notes);
+      // A rejected value is never used, but without it a required variable would also be reported as unset.
+      return valueIn(this.#request.ignoresMisuses ? scope.localEnvironment : scope.environment, name);
     };
+    const onUnset = (name: string) =>
+      void this.warnings.add(`the variable ${name} is not set, and defaults to an empty string`);
+    return guardBranches({ get, onUnset, budget: this.#budget }, isStored, this.origins.stored);
+  }
+
+  rejectMisuse(name: string, at: YamlPath, notes: Diagnostics): void {
+    if (!this.#request.ignoresMisuses) notes.reject(at, describeMisuse(name));
   }
 
   projectName(): string {
@@ -189,7 +222,9 @@ class Loader {
     const ofFiles = paths
       .flatMap((path) => this.#read(path))
       .findLast(({ value }) => typeof value["name"] === "string");
-    const text = ofFiles && interpolate(ofFiles.value["name"] as string, this.variablesOf(environment));
+    const text =
+      ofFiles &&
+      interpolate(ofFiles.value["name"] as string, this.variablesOf({ environment, localEnvironment: environment }));
     const found = normalName(text ?? "") || normalName(basename(directory));
     if (found === "") throw new ComposeError("the project has no name; add a top-level name key to the file");
     return found;
@@ -228,34 +263,29 @@ class Loader {
   }
 
   #prepare(path: string, document: YamlDocument, scope: Scope): JsonObject {
-    const { directory, environment, localEnvironment } = scope;
+    const { directory } = scope;
     this.#budget.spend(JSON.stringify(document.value).length, path);
     const notes = new Diagnostics((steps) => `${this.#shortName(path)}:${document.find(steps).line}`, this.warnings);
     const { origins } = this;
     const { home } = this.#request.files;
-    const variables = this.variablesOf(environment);
     const usedAt = new Map<string, string[]>();
-    const variablesAt = (at: YamlPath): Variables => ({
-      ...variables,
-      get: (name) => {
-        if (isStoredIn(scope, name)) {
-          this.storedUses.push({ at, name });
-          if (namesVariable(document.value, at))
-            notes.reject(
-              at,
-              `the stored variable ${name} selects a variable of your shell; if you want that, set ${name} in your shell`,
-            );
-        }
+    const variablesAt = (at: YamlPath): Variables => {
+      const onUse = (name: string): void => {
         usedAt.set(at.join("\n"), [...new Set(usedAt.get(at.join("\n"))).add(name)]);
         if (isPersonalVariable(name) && Object.hasOwn(origins.shell, name) && !at.includes("volumes"))
           notes.warn(at, `${name} comes from your shell, so another user or sudo deploys another value`);
-        return variables.get(name);
-      },
-    });
+      };
+      return this.variablesOf(scope, {
+        at,
+        notes,
+        onUse,
+        mayBeStored: (name) => mayBeStored(document.value, at, name),
+      });
+    };
     const value = withVariables(document.value, [], variablesAt, notes) as JsonObject;
     notes.check();
     validateComposeFile(value, notes);
-    const pathScope = { ...this.#request, environment, home, origins: { ...origins, local: localEnvironment }, notes };
+    const pathScope = { ...this.#request, home, origins, notes };
     const onPath = (local: LocalPath) => {
       // A short form has its variables at a parent of the long form's key, and `NAME=PATH` entries at a list index.
       const keys = local.at.map((_, index) => local.at.slice(0, index + 1).join("\n"));
@@ -276,9 +306,14 @@ class Loader {
     for (const { path: paths, env_file: envFiles = [], project_directory: given } of includes) {
       const [first = ""] = (paths ?? []) as readonly string[];
       const directory = (given as string | undefined) ?? dirname(first);
-      const extend = (outer: Environment) =>
-        readEnvironment(this.#request.files, outer, { paths: envFiles as string[], directory }, this.#budget);
-      const environment = extend(scope.environment);
+      const extend = (outer: Environment, origins?: VariableOrigins) =>
+        readEnvironment(
+          this.#request.files,
+          outer,
+          { ...origins, paths: envFiles as string[], directory },
+          this.#budget,
+        );
+      const environment = extend(scope.environment, this.origins);
       const localEnvironment =
         Object.keys(this.origins.stored).length > 0 ? extend(scope.localEnvironment) : environment;
       const included = this.loadAll(paths as readonly string[], { ...scope, directory, environment, localEnvironment });

@@ -1,8 +1,8 @@
-/** Checks the paths in a Compose file, which may depend on the user's environment or on the cluster. Pure. */
+/** Checks the paths in a Compose file, which may depend on the user's environment. Pure. */
 import { isAbsolute, relative, sep } from "node:path";
 import { getKey } from "#lib/base/index.ts";
 import type { Diagnostics } from "../diagnostics.ts";
-import type { Environment, Project, YamlPath } from "../model.ts";
+import type { Project, YamlPath } from "../model.ts";
 import type { VariableOrigins } from "./variable-origins.ts";
 
 export interface LocalPath {
@@ -15,7 +15,6 @@ export interface LocalPath {
 interface PathScope {
   readonly directory: string;
   readonly home: string;
-  readonly environment: Environment;
   readonly origins: VariableOrigins;
   readonly notes: Diagnostics;
 }
@@ -27,25 +26,17 @@ interface PathScope {
 export function checkLocalPath(
   { at, given, resolved }: LocalPath,
   variables: readonly string[],
-  { directory, home, environment, origins, notes }: PathScope,
+  { directory, home, origins, notes }: PathScope,
 ): { readonly isRelative: boolean } {
   const isInProject = isWithinDirectory(resolved, directory);
   const isWrittenRelative = !/^[/~]/.test(given) && !isAbsolute(given);
   const isMount = at[0] === "volumes" || (at[0] === "services" && at[2] === "volumes");
-  const stored = variables.find((name) => getKey(environment, name) !== getKey(origins.local, name));
   const personal = variables.find(
     (name) =>
       Object.hasOwn(origins.shell, name) || (!Object.hasOwn(origins.stored, name) && isWithinDirectory(resolved, home)),
   );
   const cause = given.startsWith("~") ? "your home directory" : personal && `your variable ${personal}`;
   const isRelative = isWrittenRelative || (isInProject && cause !== undefined);
-  // Otherwise, a user of the cluster could make a colleague upload their SSH key, or CI the token in .git/config.
-  const isPrivate = !isInProject || /(^|\/)\.git(\/|$)/i.test(portablePath(directory, resolved));
-  if (stored !== undefined && isPrivate && (isRelative || !isMount))
-    notes.reject(
-      at,
-      `the stored variable ${stored} selects ${resolved} on your machine, which is not a file of the project; if you want that, set ${stored} in your shell`,
-    );
   if (isMount && cause !== undefined && !(isWrittenRelative && !Object.hasOwn(origins.shell, personal!)))
     notes.warn(
       at,

@@ -1,52 +1,102 @@
-/** Keeps stored variables from deciding what runs or is read on the user's machine (decision 0216). Pure. */
+/**
+ * Where a Compose file may use stored variables (decision 0216). Anyone who may edit the namespace controls them, so they
+ * supply only values inside containers, and routes' host names. Pure.
+ */
 import { getKey, type JsonObject } from "#lib/base/index.ts";
-import type { SourceLocator } from "../diagnostics.ts";
-import type { Project, YamlPath } from "../model.ts";
+import { ComposeError } from "../diagnostics.ts";
+import type { Environment, Project, StringMapping, YamlPath } from "../model.ts";
+import type { Variables } from "./interpolate.ts";
 
-/** A use of a variable whose value would be different without the stored variables. */
-export interface StoredUse {
-  readonly at: YamlPath;
-  readonly name: string;
+/** A variable is stored if its value would be different without the stored variables. */
+export interface Environments {
+  readonly environment: Environment;
+  /** What `environment` would be without the stored variables. */
+  readonly localEnvironment: Environment;
 }
 
-export interface BuildRestrictions {
-  /** Why no image may be built. They apply to all services, because one can inherit another's `build`. */
-  readonly errors: readonly string[];
-  /** Services whose image name comes from the cluster. As a local tag, it could replace any of the user's images. */
-  readonly untagged: readonly string[];
+export const isStoredIn = ({ environment, localEnvironment }: Environments, name: string): boolean =>
+  getKey(environment, name) !== getKey(localEnvironment, name);
+
+export const describeMisuse = (name: string): string =>
+  `the stored variable ${name} cannot be used here, because stored variables supply only values inside containers and ` +
+  `host names; set ${name} in your shell, or give it the same value in .env`;
+
+/** Reports whether the variable `name` may be stored where the text at `at` in the uninterpolated `file` uses it. */
+export function mayBeStored(file: JsonObject, at: YamlPath, name: string): boolean {
+  const [section, , key, field] = at;
+  if (isIgnoredExtension(section)) return true;
+  if (section === "configs") return key === "content";
+  if (section !== "services") return false;
+
+  switch (key) {
+    case "command":
+    case "entrypoint":
+      return true;
+    case "healthcheck":
+      return field === "test";
+    case "post_start":
+    case "pre_stop":
+      return at[4] === "command";
+    case "environment":
+      return keyOfEntry(file, at, name) !== undefined;
+    case "labels":
+      return hostLabelPattern.test(keyOfEntry(file, at, name) ?? "");
+    case "deploy":
+      return field === "labels" && hostLabelPattern.test(keyOfEntry(file, at, name) ?? "");
+    case "x-kubun":
+      return field === "host";
+    default:
+      return isIgnoredExtension(key);
+  }
 }
 
-/** @param project before its build arguments without a value are filled in */
-export function buildRestrictionsOf(
-  project: Project,
-  interpolated: readonly StoredUse[],
-  { isStored, locate }: { readonly isStored: (name: string) => boolean; readonly locate: SourceLocator },
-): BuildRestrictions {
-  const services = Object.entries(project.services);
-  const secrets = services.flatMap(([, { build }]) => build?.secrets ?? []);
-  const passed = services.flatMap(([service, { build }]) =>
-    Object.entries(build?.args ?? {})
-      .filter(([name, value]) => value === null && isStored(name))
-      .map(([name]) => ({ name, at: ["services", service, "build", "args"] })),
-  );
-  const controlsBuild = ({ at: [section, owner, key, field] }: StoredUse) => {
-    if (section === "services") return key === "extends" || (key === "build" && field !== "labels");
-    return section === "include" || (section === "secrets" && secrets.some(({ source }) => source === owner));
-  };
-  const errors = [...interpolated.filter(controlsBuild), ...passed].map(
-    ({ at, name }) =>
-      `${locate(at)}: ${at.join(".")}: the stored variable ${name} would control a build on your machine; ` +
-      `check it with "agent compose env list --show-values", and set ${name} in your shell`,
-  );
-  const images = interpolated.filter(({ at }) => at[0] === "services" && at[2] === "image");
-  return { errors: [...new Set(errors)], untagged: images.map(({ at }) => String(at[1])) };
+/** Such a key holds YAML anchors, whose aliases are checked where they are used. */
+const isIgnoredExtension = (key: string | number | undefined): boolean =>
+  typeof key === "string" && key.startsWith("x-") && key !== "x-kubun";
+
+const hostLabelPattern = /^(traefik\.http\.routers\..+\.rule|caddy(_\d+)?)$/i;
+
+/** Returns the key of a mapping's entry or of a `KEY=VALUE` item, or undefined if the variable may be part of that key. */
+function keyOfEntry(file: JsonObject, at: YamlPath, name: string): string | undefined {
+  const last = at.at(-1);
+  if (typeof last === "string") return last;
+  const item = at.reduce<unknown>((parent, step) => (parent as JsonObject)[step], file);
+  const [, key] = /^((?:\$\{[^{}]*\}|[^={}])*)=/.exec(String(item)) ?? [];
+  return key?.split(/\W+/).includes(name) ? undefined : key;
 }
 
-/** Reports whether the text at a path of the uninterpolated file can become the name of a variable to look up. */
-export function namesVariable(file: JsonObject, [section, owner, key, index]: YamlPath): boolean {
-  if (key !== "environment") return false;
-  if (section !== "services") return section === "secrets" || section === "configs";
-  if (typeof index !== "number") return false;
-  const { environment } = getKey(file["services"] as JsonObject, String(owner)) as { environment: readonly string[] };
-  return !/^[^$]*=/.test(environment[index]!);
+/** Returns the uses of stored variables that no `${…}` shows: the values that builds and Compose itself read by name. */
+export function findImplicitUses(
+  { services, secrets = {} }: Project,
+  environments: Environments,
+): readonly { readonly at: YamlPath; readonly name: string }[] {
+  const ofBuilds = Object.entries(services).flatMap(([service, { build }]) => {
+    const args = Object.entries(build?.args ?? {}).flatMap(([name, value]) => (value === null ? name : []));
+    const ofSecrets = (build?.secrets ?? []).flatMap(({ source }) => getKey(secrets, source)?.environment ?? []);
+    return [...args, ...ofSecrets].map((name) => ({ at: ["services", service, "build"], name }));
+  });
+  const settings = ["COMPOSE_PROFILES", "COMPOSE_REMOVE_ORPHANS", "COMPOSE_IGNORE_ORPHANS"];
+  const uses = [...ofBuilds, ...settings.map((name) => ({ at: [], name }))];
+  return uses.filter(({ name }) => isStoredIn(environments, name));
+}
+
+/** Keeps `${STORED:+$TOKEN}` from reading a local value that the cluster does not know. */
+export function guardBranches(
+  variables: Variables,
+  isStored: (name: string) => boolean,
+  stored: StringMapping,
+): Variables {
+  const branchOn = (condition: string): Variables => ({
+    ...variables,
+    get(name) {
+      const value = variables.get(name);
+      if (value === undefined || isStored(name) || value === getKey(stored, name) || name === "COMPOSE_PROJECT_NAME")
+        return value;
+      throw new ComposeError(
+        `the stored variable ${condition} decides whether your variable ${name} is used; set ${condition} in your shell`,
+      );
+    },
+  });
+  const guarded: Variables = { ...variables, branchOn: (name) => (isStored(name) ? branchOn(name) : guarded) };
+  return guarded;
 }

@@ -11,8 +11,9 @@ export interface VariableOrigins {
   readonly local: Environment;
 }
 
-/** These variables select the project, so they are needed before its stored variables can be read. */
-export const selectsProject = (name: string): boolean => /^COMPOSE_(PROJECT_NAME|FILE|PATH_SEPARATOR)$/.test(name);
+/** These variables select the project and its services, which only local input may do. */
+export const selectsProject = (name: string): boolean =>
+  /^COMPOSE_(PROJECT_NAME|FILE|PATH_SEPARATOR|PROFILES|(REMOVE|IGNORE)_ORPHANS)$/.test(name);
 
 /** Shells set these variables differently for each user or machine. */
 export const isPersonalVariable = (name: string): boolean =>

@@ -35,7 +35,9 @@ export async function changeStoredVariables(
     if (!/^\w[\w.-]*$/.test(name))
       throw new ComposeError("a variable's name may contain only letters, digits, _, . and -");
     if (selectsProject(name))
-      throw new ComposeError(`${name} selects the project, so it cannot be stored in it; pass -p or -f`);
+      throw new ComposeError(
+        `${name} selects the project or its services, so it cannot be stored; set it in your shell or .env`,
+      );
     if (value.includes("\0")) throw new ComposeError(`${name} contains a NUL byte; mount binary data as a secret file`);
   }
   if ((await readSecret(handle)) === undefined) {
