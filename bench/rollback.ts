@@ -52,7 +52,9 @@ const responses: string[] = [];
 const rounds = Number(stringFlag("--rounds", "10"));
 for (let round = 0; round < rounds; round++) {
   const startMs = performance.now();
-  const rollback = agent("compose", "rollback", "--yes").then(() => durationsMs.push(performance.now() - startMs));
+  const rollback = agent("compose", "rollback", String(round + 1), "--yes").then(() =>
+    durationsMs.push(performance.now() - startMs),
+  );
   // The load continues until the old pods are gone.
   const done = rollback.then(() => eventually("the old pods are gone", async () => (await podNames()).length === 2));
   for (; Bun.peek.status(done) === "pending"; await Bun.sleep(5)) responses.push(await get());

@@ -19,6 +19,8 @@ export interface ProjectModel {
   readonly running: Version;
   /** Release N is at index N - 1. */
   readonly releases: readonly Version[];
+  /** The numbers of the releases that a rollback has gone back past. */
+  readonly abandoned: readonly number[];
   readonly migrationRuns: number;
 }
 
@@ -47,7 +49,13 @@ export function generateSteps(seed: number, count: number): readonly Step[] {
   return Array.from({ length: projects.length + count }, (_, index) => {
     const project = projects[index] ?? random.pick(projects);
     const fresh = { code: `code-${seed}-${index}`, config: `config-${index}` };
-    const model = models.get(project) ?? { source: fresh, running: fresh, releases: [], migrationRuns: 0 };
+    const model = models.get(project) ?? {
+      source: fresh,
+      running: fresh,
+      releases: [],
+      abandoned: [],
+      migrationRuns: 0,
+    };
     const deploy: Action = { type: "up", source: fresh, builds: true };
     const restorable = model.releases.flatMap((each, at) => (isBroken(each) ? [] : at + 1));
     const action = !models.has(project)
@@ -98,10 +106,12 @@ function predict(model: ProjectModel, action: Action): readonly [ProjectModel, e
     return [{ ...deployed(source), source, migrationRuns: migrationRuns + 1 }, 0];
   }
   if (action.type !== "rollback") return [model, 0];
-  const target = action.release
-    ? releases[action.release - 1]
-    : releases.findLast((each) => !isBroken(each) && isNew(each));
+  const isEligible = (each: Version, at: number) => !isBroken(each) && isNew(each) && !model.abandoned.includes(at + 1);
+  const number = action.release ?? releases.findLastIndex(isEligible) + 1;
+  const target = releases[number - 1];
   if (target === undefined) return [model, 1];
   const hasNewBuild = !releases.some(({ code }) => code === model.source.code);
-  return [{ ...deployed(target), source: hasNewBuild ? model.source : { ...model.source, code: target.code } }, 0];
+  const source = hasNewBuild ? model.source : { ...model.source, code: target.code };
+  const passed = isNew(target) ? releases.map((_, at) => at + 1).slice(number) : [];
+  return [{ ...deployed(target), source, abandoned: [...model.abandoned, ...passed] }, 0];
 }

@@ -97,7 +97,7 @@ describe("the history", () => {
     [
       "a rollback",
       [{}, other, {}, { ...other, changes: [], rollbackTo: 2, historyLimit: 2 }],
-      "3 Succeeded, 4 Succeeded as 2",
+      "1 Succeeded, 3 Succeeded, 4 Succeeded as 2",
     ],
   ])("after %s", async (_, drafts, expected) => {
     const deploy = mock();

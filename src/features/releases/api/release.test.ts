@@ -20,6 +20,11 @@ test.each<[Entry[], number | undefined, number[]]>([
   [["Succeeded", "Succeeded", "Applied", "Failed", "Interrupted"], 3, [1, 4]],
   [["Succeeded", "Succeeded", "Failed", { rollbackTo: 2, sameAs: 2 }], 1, [2, 3]],
   [["Applied", "Applied", "Applied", { rollbackTo: 2, status: "Failed" }], 2, [1]],
+  [["Succeeded", "Succeeded", { rollbackTo: 1, sameAs: 1 }], undefined, [1, 2]],
+  [["Succeeded", "Succeeded", "Succeeded", { rollbackTo: 2, sameAs: 2 }], 1, [2, 3]],
+  [["Succeeded", "Succeeded", { rollbackTo: 1, status: "Interrupted" }, "Succeeded"], 1, [2, 3]],
+  [["Succeeded", "Succeeded", { rollbackTo: 1, sameAs: 1 }, { rollbackTo: 2, sameAs: 2 }, "Succeeded"], 4, [1, 2, 3]],
+  [["Succeeded", "Failed", { rollbackTo: 2, status: "Failed" }], 1, [2]],
 ])("after %j, a rollback restores %p, and a limit of one deletes %j", (entries, target, expired) => {
   const history = entries.map(releaseOf);
   expect([defaultRollbackTarget(history)?.number, expiredReleases(history, 1).map(({ number }) => number)]).toEqual([

@@ -50,16 +50,19 @@ export const isCompletedRelease = ({ status }: Release): boolean => status === "
 export const contentIdOf = ({ sameAs, number }: Release): number => sameAs ?? number;
 
 /**
- * Returns the release that a rollback without a number restores: the last one that completed and is not what runs now.
+ * Returns the release that a rollback without a number restores: the last one that completed, is not what runs now, and
+ * has not been abandoned by a rollback to an earlier one. An unfinished rollback is repeated.
  *
  * @param history oldest first
  */
 export function defaultRollbackTarget(history: readonly Release[]): Release | undefined {
   const latest = history.at(-1);
-  if (latest?.rollbackTo !== undefined && !isCompletedRelease(latest))
-    return history.find(({ number }) => number === latest.rollbackTo);
   const running = latest && isCompletedRelease(latest) ? contentIdOf(latest) : undefined;
-  return history.findLast((each) => isCompletedRelease(each) && contentIdOf(each) !== running);
+  const completed = history.filter(isCompletedRelease);
+  const retried = running === undefined ? completed.find(({ number }) => number === latest?.rollbackTo) : undefined;
+  const isAbandoned = ({ number }: Release) =>
+    history.some((later) => later.number > number && (later.rollbackTo ?? Infinity) < number);
+  return retried ?? completed.findLast((each) => contentIdOf(each) !== running && !isAbandoned(each));
 }
 
 /** Returns the releases beyond `limit`. A series of failures never displaces the release that a rollback needs. */
