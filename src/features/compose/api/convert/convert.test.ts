@@ -86,6 +86,15 @@ describe("storage", () => {
     expect(web(fileOf("ports: ['8080:80']")).spec.strategy?.rollingUpdate?.maxUnavailable).toBe(0);
   });
 
+  test("start-first overlaps the users of a volume, and warns where a port makes that impossible", () => {
+    const startFirst = "deploy: {update_config: {order: start-first}}";
+    const withVolume = web(fileOf(`volumes: ['data:/d'], ${startFirst}`, "volumes: {data: }"));
+    expect([withVolume.spec.strategy?.type, withVolume.warnings]).toEqual(["RollingUpdate", []]);
+    const withPort = web(fileOf(`network_mode: host, ${startFirst}`));
+    expect(withPort.spec.strategy?.type).toBe("Recreate");
+    expect(withPort.warnings.join()).toContain("order: has no effect");
+  });
+
   test("a volume with empty options is a PVC, and one of an unknown type is rejected", () => {
     const file = (type: string) =>
       `services: {web: {image: a, volumes: ["data:/data"]}}\nvolumes: {data: {driver_opts: {type: "${type}", o: "", device: ""}}}`;

@@ -99,6 +99,11 @@ export function workloadOf(context: ServiceContext, parts: WorkloadParts): Workl
       at("deploy", "update_config", "failure_action"),
       "has no effect, because a failed rollout can only pause or roll back",
     );
+  if (isExclusive && service.deploy?.update_config?.order === "start-first")
+    notes.warn(
+      at("deploy", "update_config", "order"),
+      "has no effect, because two containers cannot use the same device or port of a node",
+    );
   const strategy: DeploymentStrategy = isExclusive
     ? { type: "Recreate" }
     : { type: "RollingUpdate", rollingUpdate: { maxUnavailable: 0, maxSurge: "25%" } };
@@ -147,16 +152,19 @@ function restartOf({ service, notes, at }: ServiceContext): Restart {
 
 /**
  * Returns true if old and new pods must not overlap, because they would write the same files or need the same port or
- * device.
+ * device. With `order: start-first`, the user declares that the files can be shared.
  */
 export function needsRecreateStrategy(
   { service }: ServiceContext,
   { attachments, exposure }: Pick<WorkloadParts, "attachments" | "exposure">,
 ): boolean {
-  const isShared = ({ source, mount, isDevice }: ConvertedMount) =>
-    isDevice || (!mount.readOnly && (source.persistentVolumeClaim ?? source.hostPath ?? source.nfs) !== undefined);
   const hasPorts = exposure.hostPorts.length > 0 || service.network_mode === "host";
-  return attachments.some(isShared) || hasPorts || service.deploy?.update_config?.order === "stop-first";
+  if (hasPorts || attachments.some(({ isDevice }) => isDevice)) return true;
+
+  const order = service.deploy?.update_config?.order;
+  const isWritable = ({ source, mount }: ConvertedMount) =>
+    !mount.readOnly && (source.persistentVolumeClaim ?? source.hostPath ?? source.nfs) !== undefined;
+  return order === undefined ? attachments.some(isWritable) : order === "stop-first";
 }
 
 function templateOf(
