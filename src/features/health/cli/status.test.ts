@@ -1,5 +1,6 @@
 import { problemCatalog } from "#cmd/agent/problems.ts";
 import { expect, test } from "bun:test";
+import { containerOptionsPrefix } from "#api/index.ts";
 import { podPathsAnnotation } from "#api/kubun/index.ts";
 import { liveMeta } from "#test/support/live-objects.ts";
 import { formatStatus, summarizeNodes, summarizePods } from "./status.ts";
@@ -27,6 +28,15 @@ test("terminated and terminating pods are not counted as unready", () => {
       { name: "default/new", status: "Pending" },
     ],
   });
+});
+
+test("a slow pull is a problem of an application's pod, but not of the pod that a deployment pulls with", () => {
+  const codesOf = (options: object) => {
+    const annotations = { [`${containerOptionsPrefix}c`]: JSON.stringify(options) };
+    const pods = [pod("p", "Pending", false, { annotations, creationTimestamp: "2026-01-01T00:00:00Z" })];
+    return problemCatalog.find({ pods }, { nowMs: Date.UTC(2026, 0, 1, 0, 10) }).map(({ code }) => code);
+  };
+  expect([codesOf({}).length, codesOf({ inspectImage: true })]).toEqual([1, []]);
 });
 
 test("pod network paths omit nodes that have left the cluster", () => {

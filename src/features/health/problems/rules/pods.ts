@@ -78,7 +78,7 @@ export function* podProblems(state: BackupState, context: RuleContext): Iterable
     let cause =
       pinned ??
       (downNode ? nodeDownCause(pod, downNode, context) : (hiddenCause(pod, state) ?? causeOf(pod, state, context)));
-    if (cause === undefined) continue;
+    if (cause === undefined || (isPullPod(pod) && cause.code !== "PodStuckTerminating")) continue;
     // A caller that checks a single object has not tried to read the nodes.
     if (cause.code === "CauseHidden" && !hasAllWorkloads(state)) continue;
     const isUnscheduled = !pod.spec?.nodeName && !pinned && !pod.metadata.deletionTimestamp;
@@ -117,6 +117,10 @@ export function* podProblems(state: BackupState, context: RuleContext): Iterable
     };
   }
 }
+
+/** Such a pod only obtains an image for a deployment, which reports the outcome itself. */
+const isPullPod = (pod: Pod): boolean =>
+  pod.spec?.containers?.every(({ name }) => containerOptionsOf(pod, name)?.inspectImage) === true;
 
 /** Maps the keys of workloads to the reasons that they give for being pinned. */
 function pinsOf({ deployments = [], statefulSets = [], jobs = [] }: BackupState): ReadonlyMap<string, string> {
