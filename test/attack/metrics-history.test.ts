@@ -59,8 +59,8 @@ test("usage and requests add up across nodes, and a shared volume counts once", 
     memoryBytes: [200, null],
     restarts: [0, null],
     storageBytes: [70, null],
-    requestsPerSecond: [1, 0],
-    errorsPerSecond: [0.1, 0],
+    requestsPerSecond: [1, null],
+    errorsPerSecond: [0.1, null],
     latencyP50Seconds: [expect.closeTo(0.03, 2), null],
     latencyP95Seconds: [expect.closeTo(1, 1), null],
   };
@@ -70,6 +70,16 @@ test("usage and requests add up across nodes, and a shared volume counts once", 
     series: [{ object: "total", values }],
     unavailable: [],
   });
+});
+
+test("a minute without requests is zero only if a node that serves the route has measured it", async () => {
+  const served = row(attackerNamespace, { "Ingress/web": { requests: 60, errors: 0 } });
+  const measured = { ...row("", {}), startMs: startMs + minuteMs };
+  const requestRates = async () => ((await asTenant()).body as MetricsHistory).series[0]!.values.requestsPerSecond;
+  responses = { a: [served, measured], b: [] };
+  expect(await requestRates()).toEqual([1, 0]);
+  responses = { a: [served], b: [measured] };
+  expect(await requestRates()).toEqual([1, null]);
 });
 
 test("a tenant reads only the history of its own namespace's UID", async () => {

@@ -103,6 +103,16 @@ describe("the metrics recorder", () => {
     });
   });
 
+  test("tells a namespace which minutes it has measured, but not its own usage", async () => {
+    const node = new TestNode();
+    node.pods = [];
+    await node.run(2);
+    const query = { sinceMs: startMs, untilMs: startMs + hourMs, stepMs: minuteMs, namespaceUid: "first" };
+    expect(await node.store.queryWithCoverage(query)).toEqual(
+      [startMs, startMs + minuteMs].map((each) => ({ startMs: each, namespaceUid: "", objects: {} })),
+    );
+  });
+
   test("keeps all runs of a CronJob in one series", async () => {
     const node = new TestNode();
     node.pods = [

@@ -46,8 +46,7 @@ export function metricValuesOf(
     const durationMs = Math.min(stepMs, measuredUntilMs - startMs);
     for (const [name, value] of Object.entries(metricsOf(measurement, durationMs))) {
       if (value === undefined) continue;
-      // Nodes record nothing for a route without requests.
-      values[name] ??= Array<number | null>((untilMs - sinceMs) / stepMs).fill(name.endsWith("PerSecond") ? 0 : null);
+      values[name] ??= Array<number | null>((untilMs - sinceMs) / stepMs).fill(null);
       values[name][(startMs - sinceMs) / stepMs] = Number.isInteger(value) ? value : Number(value.toPrecision(4));
     }
   }

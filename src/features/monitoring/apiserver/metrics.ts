@@ -65,6 +65,13 @@ export async function serveMetrics(request: MonitoringRequest): Promise<Response
         const combine = object.startsWith("PersistentVolumeClaim/") ? downsample : addMeasurements;
         measurements.set(startMs, combine(measurements.get(startMs), measurement));
       }
+      // A node records nothing for a route without requests.
+      const routes = new Set(found.flatMap(({ key, measurement }) => (measurement.requests === undefined ? [] : key)));
+      const measuredMs = new Set(rows.map(({ startMs }) => startMs));
+      for (const { measurements } of Array.from(routes, (key) => merged.get(key)!)) {
+        for (const startMs of measuredMs)
+          measurements.set(startMs, addMeasurements(measurements.get(startMs), { requests: 0, errors: 0 }));
+      }
     } catch (error) {
       unavailable.push({ node: name, reason: errorMessage(error) });
     }

@@ -35,7 +35,7 @@ export function metricsHistoryKubeletExtension({ config, paths, namespaces }: Ku
         disks: () => [...diskReservesOf(config, paths)(), volumes].filter(({ directory }) => existsSync(directory)),
       });
     },
-    routes: (_kubelet, router) => router.serve(nodeMetricsRoute, (query) => store.query(query)),
+    routes: (_kubelet, router) => router.serve(nodeMetricsRoute, (query) => store.queryWithCoverage(query)),
     problems: () => recorder.problems,
     stop: () => recorder.stop(),
   };

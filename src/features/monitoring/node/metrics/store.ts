@@ -80,6 +80,12 @@ export class MetricsStore {
     return result.rows;
   }
 
+  /** Adds an empty row for each interval that the node has measured, which distinguishes an idle route from a gap. */
+  async queryWithCoverage(query: MeasurementQuery): Promise<readonly MeasurementRow[]> {
+    const own = await this.query({ ...query, namespaceUid: "", objects: ["Node"] });
+    return [...(await this.query(query)), ...own.map((row) => ({ ...row, objects: {} }))];
+  }
+
   close(): void {
     // Closing would wait for the disk too. The next start recovers the write-ahead log.
     if (!this.#isSyncing) this.#database.close();
