@@ -4,6 +4,7 @@ import { basename, dirname, join, relative } from "node:path";
 import type { Secret } from "#api/types/core.v1.ts";
 import { keyFingerprint } from "#apiserver/encryption/ciphers.ts";
 import { KeyRing } from "#apiserver/encryption/key-ring.ts";
+import { withoutMirrorSuffix } from "#lib/base/io.ts";
 import { openSnapshotLocation, readClusterSnapshot } from "#store/cluster-snapshot/index.ts";
 
 export interface FoundSecret {
@@ -41,12 +42,12 @@ function scanText(location: string, raw: string): readonly FoundSecret[] {
   ];
 }
 
-/** Skips images, and the store's own files, which `scanSnapshotForSecrets` reads in their decoded form. */
+/** Skips images, and the store's files and snapshots, which `scanSnapshotForSecrets` reads in their decoded form. */
 export function scanDirectoryForSecrets(root: string, directory = root): readonly FoundSecret[] {
   return readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
     const path = join(directory, entry.name);
-    const location = relative(root, path);
-    if (/^(runtime|member|history|backups|cluster\.db)$/.test(location)) return [];
+    const location = withoutMirrorSuffix(relative(root, path));
+    if (/^(runtime|member|history|backups|(cluster|last-backup)\.db)$/.test(location)) return [];
     if (entry.isDirectory()) return scanDirectoryForSecrets(root, path);
     const size = entry.isFile() ? statSync(path, { throwIfNoEntry: false })?.size : undefined;
     return size !== undefined && size < fileBytesMax ? scanText(location, readFileSync(path, "latin1")) : [];

@@ -175,8 +175,8 @@ async function followRemedies(site: Site): Promise<string> {
   return reported;
 }
 
-/** Nothing can undo this loss, so its warning expires instead. */
-const notices = ["HistoryLost"];
+/** Nothing can undo these losses, so their warnings expire instead. */
+const notices = ["HistoryLost", "MetricsHistoryLost"];
 
 async function runRemedy(site: Site, { code, remedy = "" }: Problem): Promise<void> {
   if (code === "ImageUnavailable" || code === "ImageDamaged") return importBusybox(site.victim);
