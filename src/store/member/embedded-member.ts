@@ -132,7 +132,7 @@ export class EmbeddedMember implements Member {
       clock: world.clock,
       disk: options.disk,
       repairs: options.repairs,
-      listFiles: () => this.#listFiles(),
+      listFiles: () => this.listFiles(),
       rewrite: () => this.#rewriteFiles(),
     });
     this.#replica.setPrimary(false);
@@ -582,7 +582,7 @@ export class EmbeddedMember implements Member {
     }
   }
 
-  async #listFiles(): Promise<readonly LiveFile[]> {
+  async listFiles(): Promise<readonly LiveFile[]> {
     this.#assertRunning();
     const segments = await this.#consensus.logFiles();
     // A new snapshot deletes its predecessor before `#snapshotIndex` changes.

@@ -101,6 +101,8 @@ export interface Member {
    * @param rest awaited after each megabyte that is read
    */
   scrub(rest?: () => Promise<void>): Promise<ScrubResult>;
+  /** Returns the snapshot and the log segments that a restart would need. */
+  listFiles(): Promise<readonly { readonly path: string }[]>;
   /**
    * Finishes accepted proposals, transfers leadership, closes files and watches, and releases the directory.
    * Idempotent.

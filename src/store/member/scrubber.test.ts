@@ -57,7 +57,9 @@ async function start() {
 
 function flipBit(path: string): void {
   const bytes = readFileSync(path);
-  const offset = bytes.findLastIndex((byte) => byte !== 0);
+  // A seal is a frame without a payload, and holds no data.
+  const seal = bytes.lastIndexOf("KBN2\0\0\0\0");
+  const offset = bytes.subarray(0, seal < 0 ? undefined : seal).findLastIndex((byte) => byte !== 0);
   bytes.writeUInt8(bytes.readUInt8(offset) ^ 1, offset);
   writeFileSync(path, bytes);
 }

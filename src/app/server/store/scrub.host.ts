@@ -1,5 +1,5 @@
 /** Scrubs the store's files in the background, on request, and before the state in memory is discarded. */
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
 import { repeat } from "#lib/base/index.ts";
 import { repeatScrub } from "#lib/scrub/index.ts";
@@ -16,16 +16,16 @@ export const storeScrub = defineHostComponent({
   name: "store-scrub",
   runsIn: "agent",
   needs: { store },
-  start({ world, paths, store: { member } }) {
+  start({ world, store: { member } }) {
     let unrepaired: ScrubResult["unrepaired"] = [];
     const scrub = async (rest: () => Promise<void> = () => setImmediate()): Promise<ScrubResult | undefined> => {
       const result = await member?.scrub(rest);
       unrepaired = result?.unrepaired ?? [];
       return result;
     };
-    const scrubIf = async (isNeeded: () => boolean): Promise<void> => {
+    const scrubIf = async (isNeeded: () => boolean | Promise<boolean>): Promise<void> => {
       try {
-        if (isNeeded()) await scrub();
+        if (await isNeeded()) await scrub();
       } catch (error) {
         world.log.warn("failed to scrub the store", { error });
       }
@@ -35,7 +35,7 @@ export const storeScrub = defineHostComponent({
 
     const stack = new AsyncDisposableStack();
     if (member !== undefined) {
-      const hasNewLoss = () => unrepaired.length === 0 && lacksFiles(member, paths.member);
+      const hasNewLoss = () => unrepaired.length === 0 && lacksFiles(member);
       stack.defer(async () => {
         await scrub();
         for (const file of unrepaired) world.log.error("stopping with a damaged store file", { ...file });
@@ -49,8 +49,5 @@ export const storeScrub = defineHostComponent({
   health: ({ health }) => health(),
 });
 
-function lacksFiles(member: Member, directory: string): boolean {
-  const names = existsSync(directory) ? readdirSync(directory) : [];
-  const suffixes = member.status().snapshotIndex > 0 ? [".log", ".snapshot"] : [".log"];
-  return suffixes.some((suffix) => !names.some((name) => name.endsWith(suffix)));
-}
+const lacksFiles = async (member: Member): Promise<boolean> =>
+  (await member.listFiles()).some(({ path }) => !existsSync(path));

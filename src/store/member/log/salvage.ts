@@ -4,7 +4,7 @@ import type { Disk } from "./disk.ts";
 import { describeCorruption, readFileHeader } from "./file-header.ts";
 import { findLaterFrame, readFrame, frameSequenceAt } from "./frame.ts";
 import type { MemberIdentity } from "./identity.ts";
-import { type FrameContents, decodeWalFrame, walSegmentPattern } from "./wal.ts";
+import { type FrameContents, decodeWalFrame, describeLostSuccessor, isSealed, walSegmentPattern } from "./wal.ts";
 
 export interface SalvagedLog {
   /** Undefined if no segment has an intact header. */
@@ -43,7 +43,8 @@ export async function salvageLog({
     const start = startOf(bytes, path, damage);
     if (start === undefined) continue;
     identity ??= start.identity;
-    for (const frame of framesOf(bytes, { ...start, path, sequence: Number.parseInt(name, 16) }, damage)) {
+    const segment = { ...start, path, sequence: Number.parseInt(name, 16), isLast: name === names.at(-1) };
+    for (const frame of framesOf(bytes, segment, damage)) {
       ({ commit } = frame.hardState);
       if (frame.snapshotIndex !== undefined) {
         ({ snapshotIndex } = frame);
@@ -81,7 +82,7 @@ function startOf(bytes: Uint8Array, path: string, damage: string[]): SegmentStar
 
 function* framesOf(
   bytes: Uint8Array,
-  start: SegmentStart & { readonly path: string; readonly sequence: number },
+  start: SegmentStart & { readonly path: string; readonly sequence: number; readonly isLast: boolean },
   damage: string[],
 ): Iterable<FrameContents> {
   const { path, seed } = start;
@@ -93,6 +94,7 @@ function* framesOf(
       sequence++;
       continue;
     }
+    if (start.isLast && isSealed(bytes, offset, { seed, sequence })) damage.push(describeLostSuccessor(path));
     const later = findLaterFrame(bytes, offset, { seed, sequence: sequence - 1 });
     if (later === undefined) return;
     if (offset > 0) damage.push(`${path} is damaged between byte ${offset} and byte ${later}`);

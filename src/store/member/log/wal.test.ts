@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { ByteReader, ByteWriter } from "../bytes.ts";
 import { FaultyDisk } from "./faulty-disk.ts";
 import { readFrame, writeFrame } from "./frame.ts";
+import { salvageLog } from "./salvage.ts";
 import { Wal } from "./wal.ts";
 import type { WalOptions } from "./wal.ts";
 
@@ -37,6 +38,21 @@ test("WAL replay returns the newest hard state, and the newest entry for each in
   expect(found.hardState).toEqual(hardState(3, 2));
   await found.wal.append(hardState(4), [entry(3, 4, "d")]);
   expect((await reopen(disk.crash())).lines).toEqual(["1/1:a", "2/2:B"]);
+});
+
+test("a log whose newest segment was deleted does not open, and its salvage says so", async () => {
+  const disk = newDisk();
+  const wal = await Wal.create(optionsFor(disk), identity);
+  await wal.append(hardState(1), [entry(1, 1)]);
+  await wal.rotate();
+  await wal.append(hardState(1), [entry(2, 1)]);
+  const after = disk.crash();
+  expect((await salvageLog(optionsFor(after))).damage).toEqual([]);
+
+  await after.remove(wal.files.at(-1)!.path);
+  const message = "the segment after data/0000000000000001.log is missing";
+  await expect(reopen(after)).rejects.toThrow(message);
+  expect(await salvageLog(optionsFor(after))).toMatchObject({ entries: [{ index: 1 }], damage: [message] });
 });
 
 test("a member's joined state persists across restarts", async () => {

@@ -11,6 +11,9 @@
  * one is corruption, and the log fails to open. `close` appends an empty frame. After a clean shutdown the last real
  * write is then not the final frame, so damage to it is detected as corruption too.
  *
+ * Once a segment has a successor, it is sealed with an empty frame that repeats the last sequence number. Without the
+ * seal, a log that has lost its newest segment would look complete.
+ *
  * Segments are preallocated with zeros. A sync then need not update file metadata, and a full disk is detected while
  * proposals can still be rejected.
  *
@@ -21,7 +24,7 @@ import { assert } from "#lib/base/index.ts";
 import type { Configuration, Entry, HardState } from "#store/raft/index.ts";
 import { BootRecord } from "./boot-record.ts";
 import { ByteReader, ByteWriter, FormatError } from "../bytes.ts";
-import { type Disk, type DiskFile, removeIfPresent } from "./disk.ts";
+import { type Disk, DiskError, type DiskFile, removeIfPresent } from "./disk.ts";
 import type { LiveFile } from "./frame-reader.ts";
 import { readFileHeader, writeFileHeader } from "./file-header.ts";
 import type { FileHeader } from "./file-header.ts";
@@ -275,6 +278,7 @@ export class Wal {
     old.segment.end = old.end;
     this.#active = next;
     this.#segments.push(next.segment);
+    await seal(old, this.#sequence);
     await old.file.close();
     // Start each segment with the hard state, because earlier segments may be deleted.
     const writer = this.#writer;
@@ -368,6 +372,7 @@ class LogReader {
     if (later !== undefined) {
       throw new CorruptionError(`${path} is damaged between byte ${end} and byte ${later}`);
     }
+    if (isLast && isSealed(bytes, end, id)) throw new CorruptionError(describeLostSuccessor(path));
     if (isLast) await this.#cutTail(active, bytes);
     return active;
   }
@@ -423,6 +428,24 @@ class LogReader {
     await active.file.sync();
   }
 }
+
+/** Tolerates a full or damaged disk, because leaving a bad segment is how the log is repaired. */
+async function seal({ file, header, end }: ActiveSegment, nextSequence: number): Promise<void> {
+  const writer = new ByteWriter();
+  writeFrame(writer, { seed: header.seed, sequence: nextSequence - 1 }, () => undefined);
+  try {
+    await file.write(end, writer.view());
+    await file.sync();
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error;
+  }
+}
+
+/** `end` is the offset past the segment's last frame, and `next` identifies the frame that would follow it. */
+export const isSealed = (bytes: Uint8Array, end: number, next: { seed: number; sequence: number }): boolean =>
+  readFrame(bytes, end, { ...next, sequence: next.sequence - 1 }) !== undefined;
+
+export const describeLostSuccessor = (path: string): string => `the segment after ${path} is missing`;
 
 const firstSequenceOf = (path: string): number => Number.parseInt(path.slice(path.lastIndexOf("/") + 1), 16);
 
