@@ -500,7 +500,7 @@ describe("repository conventions", () => {
       "cli/commands/{changes/diff,changes/edit,cluster/upgrade,other/bench/harness,other/chaos/harness}.ts",
       "features/volumes/cli/transfer/export.ts",
       "lab/{chaos/component-faults,library/platforms/https-listener}.ts",
-      "lib/{base/io,web-assets/io}.ts",
+      "lib/{base/io,scrub/quarantine,web-assets/io}.ts",
       "node/kubelet/linux/atomic-volume.ts",
       "node/runtime/images/archive.ts",
       "store/cluster-snapshot/location.ts",

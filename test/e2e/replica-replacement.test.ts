@@ -64,7 +64,9 @@ describe.skipIf(cannotRun(skipReason))("the server that created the cluster", ()
     await third.join();
     await untilAllVote();
     expect(memberId()).not.toBe(formerId);
-    expect(readdirSync(paths.quarantine)).toContainEqual(expect.stringMatching(/\.log\.damaged$/));
+    expect(readdirSync(paths.quarantine, { recursive: true })).toContainEqual(
+      expect.stringMatching(/^replica-.*\.log$/),
+    );
   });
 
   test("does not return under its member ID without its files", async () => {

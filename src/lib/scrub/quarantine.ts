@@ -5,6 +5,7 @@
  * ```
  * 20270103T062328Z-1a2b3c4d-ca.key.damaged
  * 20270103T062328Z-5e6f7a8b-ca.key.repair
+ * replica-7/0000000000000001.log
  * ```
  */
 import { copyFileSync, existsSync, linkSync, lstatSync, readdirSync, readFileSync, rmSync } from "node:fs";
@@ -25,6 +26,8 @@ const reportSchema = v.object({
 
 const bytesMax = 256 * 2 ** 20;
 const entriesMax = 100;
+/** A file this small may be the last copy of a key, and dropping it would free nothing. */
+const smallBytesMax = 64 * 1024;
 
 type EntryType = "damaged" | "repair";
 
@@ -49,6 +52,27 @@ export class Quarantine implements RepairLog {
     }
   }
 
+  /**
+   * Keeps the files of a store that is being replaced, instead of the previous store's. They are useless one by one, so
+   * the budget does not apply. Call it again with the same `replacementId` after an interruption.
+   */
+  keepReplica(replacementId: number, paths: readonly string[]): void {
+    const directory = join(this.#directory, `replica-${replacementId}`);
+    try {
+      makeDirectorySync(directory);
+      for (const name of readdirSync(this.#directory)) {
+        if (name.startsWith("replica-") && name !== basename(directory))
+          rmSync(join(this.#directory, name), { recursive: true });
+      }
+      for (const path of paths) {
+        rmSync(join(directory, basename(path)), { force: true });
+        linkOrCopy(path, join(directory, basename(path)));
+      }
+    } catch (error) {
+      this.#world.log.warn("failed to quarantine the old replica", { directory, error });
+    }
+  }
+
   report(repair: Repair): void {
     const { clock, log } = this.#world;
     log.warn("repaired a damaged file", { ...repair });
@@ -70,8 +94,10 @@ export class Quarantine implements RepairLog {
     makeDirectorySync(this.#directory);
     let totalBytes = sizeBytes;
     for (const [index, path] of this.#list(type).toReversed().entries()) {
-      totalBytes += lstatSync(path, { throwIfNoEntry: false })?.size ?? 0;
-      if (totalBytes > bytesMax || index + 1 >= entriesMax) rmSync(path, { force: true });
+      const entryBytes = lstatSync(path, { throwIfNoEntry: false })?.size ?? 0;
+      totalBytes += entryBytes;
+      if ((totalBytes > bytesMax && entryBytes > smallBytesMax) || index + 1 >= entriesMax)
+        rmSync(path, { force: true });
     }
 
     const { clock, random } = this.#world;

@@ -48,7 +48,7 @@ export const openReplicaIo = defineHostFunction(async (options: ReplicaOptions):
   const { world, config, paths, identity, pki } = options;
   const repairs = new Quarantine(world, paths.quarantine);
   if (identity.cluster.replica === "obsolete") {
-    await setReplicaAside(paths.member, repairs);
+    await setReplicaAside(paths.member, identity.cluster.memberId, repairs);
     identity.changeCluster({ replica: undefined });
   }
 
@@ -97,13 +97,12 @@ export function exitAsRemoved({ log }: World, paths: DataPaths): never {
 }
 
 /** Moves the files one by one, because the directory may be a mount point. */
-async function setReplicaAside(directory: string, repairs: Quarantine): Promise<void> {
+async function setReplicaAside(directory: string, newMemberId: number, repairs: Quarantine): Promise<void> {
   const disk = createFileDisk();
   await disk.makeDirectory(directory);
-  for (const name of (await disk.list(directory)).filter(isReplicaFile)) {
-    repairs.quarantine(`${directory}/${name}`);
-    await disk.remove(`${directory}/${name}`);
-  }
+  const paths = (await disk.list(directory)).filter(isReplicaFile).map((name) => `${directory}/${name}`);
+  if (paths.length > 0) repairs.keepReplica(newMemberId, paths);
+  for (const path of paths) await disk.remove(path);
   await disk.syncDirectory(directory);
 }
 
