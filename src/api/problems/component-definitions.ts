@@ -87,6 +87,11 @@ export const componentProblemDefinitions = {
     what: "A key or record of node {name} is damaged, and could not be repaired.",
     remedy: "Fix the cause in the message, or restore the file from a backup of the machine.",
   },
+  RegistryBlobDamaged: {
+    severity: "warning",
+    what: "The registry on server {name} has lost a blob, so some tags cannot be pulled from it.",
+    remedy: "Push these tags to that server again, and check its disk.",
+  },
   SnapshotDamaged: {
     severity: "warning",
     what: "A cluster snapshot on node {name} is damaged, and cannot be restored.",

@@ -54,6 +54,10 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     what: "{name} 노드의 키 또는 레코드가 손상되었고 복구하지 못했습니다.",
     remedy: "메시지에 나온 원인을 해결하거나, 머신의 백업에서 파일을 복원하세요.",
   },
+  RegistryBlobDamaged: {
+    what: "{name} 서버의 레지스트리가 blob을 잃어 일부 태그를 받을 수 없습니다.",
+    remedy: "해당 태그를 이 서버에 다시 푸시하고 디스크를 점검하세요.",
+  },
   SnapshotDamaged: {
     what: "{name} 노드의 클러스터 스냅샷이 손상되어 복원할 수 없습니다.",
     remedy: '{name}에서 "agent snapshot save"를 실행하고 손상된 파일을 삭제하세요.',

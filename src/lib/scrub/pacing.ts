@@ -3,8 +3,8 @@ import { type Cancel, untilAborted, type World } from "#lib/base/index.ts";
 
 const firstPassDelayMs = 10 * 60_000;
 const passPauseMs = 24 * 3_600_000;
-/** The fraction of the time in which one scrubber works. A server runs three, and all scrubbing may use 0.2% of a core. */
-const dutyCycle = 0.000_5;
+/** The fraction of the time in which one scrubber works. A server runs up to four, and all scrubbing may use 0.2% of a core. */
+const dutyCycle = 0.000_45;
 /** A step that was slow because the machine was busy or suspended must not stop the scrub for days. */
 const stepPauseMsMax = passPauseMs;
 

@@ -9,7 +9,7 @@ import { Quarantine } from "./quarantine.ts";
 
 const dayMs = 86_400_000;
 
-test("an endless pass works for 0.05% of a day, and stops when it is cancelled", async () => {
+test("an endless pass works for 0.045% of a day, and stops when it is cancelled", async () => {
   const world = createFakeWorld();
   let workedMs = 0;
   const cancel = repeatScrub(world, async (rest) => {
@@ -22,7 +22,7 @@ test("an endless pass works for 0.05% of a day, and stops when it is cancelled",
   await world.advance(dayMs);
   cancel();
   await world.advance(dayMs);
-  expect(workedMs / dayMs).toBeWithin(0.000_49, 0.000_5);
+  expect(workedMs / dayMs).toBeWithin(0.000_44, 0.000_451);
 });
 
 test("a failed pass runs again on the next day", async () => {
@@ -46,6 +46,38 @@ test("the quarantine drops its oldest files to stay within its budget, and leave
   }
   const kept = fs.readdirSync(join(root, "quarantine")).map((name) => name.split("-").at(-1));
   expect([kept.toSorted(), fs.readdirSync(root).length]).toEqual([["b.damaged", "c.damaged"], 5]);
+});
+
+test("large files do not displace a key from the quarantine", async () => {
+  const world = createFakeWorld();
+  const root = testDirectory();
+  const quarantine = new Quarantine(world, join(root, "quarantine"));
+  for (const [name, bytes] of Object.entries({ key: 200, a: 200 * 2 ** 20, b: 200 * 2 ** 20 })) {
+    fs.writeFileSync(join(root, name), "");
+    fs.truncateSync(join(root, name), bytes);
+    quarantine.quarantine(join(root, name));
+    await world.advance(1000);
+  }
+  const kept = fs.readdirSync(join(root, "quarantine")).map((name) => name.split("-").at(-1));
+  expect(kept.toSorted()).toEqual(["b.damaged", "key.damaged"]);
+});
+
+test("the quarantine keeps the last replica whole, whatever its size, and also after an interruption", () => {
+  const root = testDirectory();
+  const quarantine = new Quarantine(createFakeWorld(), join(root, "quarantine"));
+  for (const [id, name] of [
+    [1, "old"],
+    [2, "log"],
+    [2, "snapshot"],
+  ] as const) {
+    fs.writeFileSync(join(root, name), "");
+    fs.truncateSync(join(root, name), 300 * 2 ** 20);
+    quarantine.keepReplica(id, [join(root, name)]);
+  }
+  expect(fs.globSync("*/*", { cwd: join(root, "quarantine") }).toSorted()).toEqual([
+    "replica-2/log",
+    "replica-2/snapshot",
+  ]);
 });
 
 test("the quarantine keeps the newest 100 reports", async () => {

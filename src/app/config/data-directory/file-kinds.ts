@@ -78,8 +78,8 @@ export const fileKinds = {
   },
   imageLayer: { paths: ["runtime/images/layers/**"], detection: "checksum", sources: ["blobs"] },
   imageBlob: { paths: ["runtime/images/blobs/*"], detection: "checksum", sources: ["peer"] },
-  /** A damaged blob counts as absent, so the next push uploads it. */
-  registryBlob: { paths: ["registry/**/blobs/*"], detection: "read", sources: [] },
+  /** A damaged blob is reported and counts as absent, so the next push uploads it. */
+  registryBlob: { paths: ["registry/**/blobs/*"], detection: "checksum", sources: [] },
 
   // Pods. These records are mirrored by their writers, because they come and go faster than the scrub runs.
   podRecord: {

@@ -26,8 +26,10 @@ export const imageRegistry = defineHostComponent({
     if (existsSync(paths.registry)) await open();
     const handle: MountedApi["serve"] = async (request, { sendAsCaller, sendAsDelegate }) =>
       (await open())?.handle(request, sendAsCaller, sendAsDelegate) ?? withoutImages();
-    return startedComponent(registryApi(handle), () => registry?.stop());
+    const problems = () => registry?.problems() ?? [];
+    return startedComponent({ ...registryApi(handle), problems }, () => registry?.stop());
   },
+  health: ({ problems }) => problems(),
 });
 
 function withoutImages(): Response {

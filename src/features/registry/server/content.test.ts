@@ -25,3 +25,20 @@ test.each(Object.entries(damages))(
     expect(await content.find(digest)).toBe(content.pathOf(digest));
   },
 );
+
+test.each(Object.entries(damages))(
+  "a scrub names the tag of a %s blob, until it is pushed again",
+  async (_, damage) => {
+    const content = new RegistryContentStore(testDirectory(), systemClock, { blobPath: async () => undefined });
+    const digests = ["a", "b"].map((text) => `sha256:${Bun.SHA256.hash(text, "hex")}`);
+    for (const [index, text] of ["a", "b"].entries()) {
+      await content.addManifest(digests[index]!, Buffer.from(text));
+      await content.setTag(`chart:${text}`, { digest: digests[index]!, blobs: [digests[index]!] });
+    }
+    damage(content.pathOf(digests[1]!));
+    await content.scrub(async () => undefined);
+    expect(content.damagedTags()).toEqual([{ tag: "chart:b", path: content.pathOf(digests[1]!) }]);
+    await content.addManifest(digests[1]!, Buffer.from("b"));
+    expect(content.damagedTags()).toEqual([]);
+  },
+);

@@ -10,6 +10,7 @@
  * ```
  */
 import { existsSync, readdirSync, rmSync, statSync, utimesSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { join } from "node:path";
 import * as v from "valibot";
 import { QuotaExceededError } from "./quota.ts";
@@ -29,6 +30,13 @@ const imageTagRecordSchema = v.object({
 });
 export type Tag = Infer<typeof imageTagRecordSchema>;
 
+export interface DamagedTag {
+  /** `repository:tag`. */
+  readonly tag: string;
+  /** One of its blobs that is lost. */
+  readonly path: string;
+}
+
 /** How long an untagged blob is kept after its last use, because its manifest may still arrive. */
 export const untaggedBlobTtlMs = 3_600_000;
 
@@ -38,6 +46,8 @@ export class RegistryContentStore {
   readonly uploadDir: string;
   /** Keyed by `repository:tag`. */
   readonly #tags: Map<string, Tag>;
+  /** Digests of tagged blobs that were found damaged or missing. */
+  readonly #lost = new Set<string>();
   readonly #directory: string;
   readonly #clock: Pick<Clock, "now">;
   readonly #images: Pick<ImageCommands, "blobPath">;
@@ -89,13 +99,38 @@ export class RegistryContentStore {
   }
 
   /** A client never uploads a blob that the registry claims to have. An untagged blob was verified in the last hour. */
-  async #setAsideIfDamaged(digest: string): Promise<void> {
+  async #setAsideIfDamaged(digest: string, rest?: () => Promise<void>): Promise<void> {
     const path = this.pathOf(digest);
-    if (!existsSync(path) || !this.#tags.values().some(({ blobs }) => blobs.includes(digest))) return;
-    const hash = new Bun.CryptoHasher("sha256");
-    for await (const chunk of Bun.file(path).stream()) hash.update(chunk);
-    if (`sha256:${hash.digest("hex")}` !== digest && existsSync(path))
-      renameDurablySync(path, join(this.#directory, "damaged"));
+    if (!this.#tags.values().some(({ blobs }) => blobs.includes(digest))) return;
+    const file = await open(path).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== "ENOENT") throw error;
+    });
+    if (file !== undefined) {
+      const hash = new Bun.CryptoHasher("sha256");
+      for await (const chunk of file.createReadStream({ highWaterMark: 2 ** 20 })) {
+        hash.update(chunk as Buffer);
+        await rest?.();
+      }
+      if (`sha256:${hash.digest("hex")}` === digest) return;
+      if (existsSync(path)) renameDurablySync(path, join(this.#directory, "damaged"));
+    }
+    this.#lost.add(digest);
+  }
+
+  /** Verifies all tagged blobs, and awaits `rest` after each megabyte. */
+  async scrub(rest: () => Promise<void>): Promise<void> {
+    for (const digest of new Set(this.#tags.values().flatMap(({ blobs }) => blobs)))
+      await this.#setAsideIfDamaged(digest, rest);
+  }
+
+  /** Returns the tags that a scrub or a pull has found incomplete, and that have not been pushed again. */
+  damagedTags(): readonly DamagedTag[] {
+    for (const digest of this.#lost) if (existsSync(this.pathOf(digest))) this.#lost.delete(digest);
+    if (this.#lost.size === 0) return [];
+    return [...this.#tags].flatMap(([tag, { blobs }]) => {
+      const digest = blobs.find((each) => this.#lost.has(each));
+      return digest === undefined ? [] : { tag, path: this.pathOf(digest) };
+    });
   }
 
   async addManifest(digest: string, bytes: Uint8Array): Promise<void> {

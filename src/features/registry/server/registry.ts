@@ -3,14 +3,17 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { createClient, resourceReferences, type Transport } from "#api/client/index.ts";
 import { ApiError, clusterImages, imageNamespaceOf } from "#api/index.ts";
+import type { ComponentProblem } from "#api/problems/index.ts";
 import { repeat, Semaphore } from "#lib/base/index.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
+import { repeatScrub } from "#lib/scrub/index.ts";
 import { repositoryNamespaceOf } from "../api/index.ts";
 import { RegistryError } from "./errors.ts";
 import { ImageQuota } from "./quota.ts";
 import { type RegistryOptions, Repositories } from "./repositories.ts";
 
 const collectMs = 10 * 60_000;
+const namedTagsMax = 5;
 
 export class Registry {
   readonly #options: RegistryOptions;
@@ -20,6 +23,7 @@ export class Registry {
   readonly #namespaces = new Map<string, { readonly repositories: Repositories; requests: number }>();
   readonly #namespacesDir: string;
   readonly #stopCollecting: () => void;
+  readonly #stopScrubbing: () => void;
 
   constructor(options: RegistryOptions) {
     const { world, directory } = options;
@@ -32,12 +36,28 @@ export class Registry {
         world.log.info("failed to collect registry garbage; will retry", { error }),
       ),
     );
+    this.#stopScrubbing = repeatScrub(world, async (rest) => {
+      for (const { content } of this.#all()) await content.scrub(rest);
+    });
   }
 
   stop(): void {
     this.#stopCollecting();
-    this.#clusterWide.stop();
-    for (const { repositories } of this.#namespaces.values()) repositories.stop();
+    this.#stopScrubbing();
+    for (const repositories of this.#all()) repositories.stop();
+  }
+
+  /** Only a push can repair these blobs, because no other node has them. */
+  problems(): readonly ComponentProblem[] {
+    const damaged = this.#all().flatMap(({ content }) => content.damagedTags());
+    if (damaged.length === 0) return [];
+    const named = damaged.slice(0, namedTagsMax).map(({ tag, path }) => `${tag} (${path})`);
+    const more = damaged.length > named.length ? ` and ${damaged.length - named.length} more` : "";
+    return [{ code: "RegistryBlobDamaged", detail: named.join(", ") + more }];
+  }
+
+  #all(): readonly Repositories[] {
+    return [this.#clusterWide, ...this.#namespaces.values().map(({ repositories }) => repositories)];
   }
 
   /** The API server has already authorized the request for the namespace in its path. */

@@ -86,6 +86,10 @@ export class Repositories {
     return this.#manifests.collect();
   }
 
+  get content(): Pick<RegistryContentStore, "scrub" | "damagedTags"> {
+    return this.#content;
+  }
+
   get isEmpty(): boolean {
     return (
       this.#content.tags.size === 0 && this.#uploads.count === 0 && readdirSync(this.#content.blobDir).length === 0
