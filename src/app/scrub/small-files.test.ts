@@ -65,6 +65,14 @@ describe.each(Object.entries(damages))("a %s file", (name, damage) => {
     },
   );
 
+  test("keeps its encryption keys when more are added before its repair", async () => {
+    const { paths, keys } = await createServer();
+    const wanted = [...keys.read(), world.random.bytes(32)];
+    damage(paths.encryptionKeys);
+    keys.write([...keys.read(), wanted.at(-1)!]);
+    expect(keys.read().map((key) => key.toBase64())).toEqual(wanted.map((key) => key.toBase64()));
+  });
+
   test("is never read, even before its repair", async () => {
     const { paths } = await createServer();
     const readAll = () => [readPkiFiles(paths.pki), readJsonFile(paths.alerts)];

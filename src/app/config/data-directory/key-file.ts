@@ -1,7 +1,7 @@
 /** Reads and writes `encryption.keys`, which holds the store's encryption keys, one per line. */
 import { existsSync, readFileSync } from "node:fs";
 import type { KeyFile } from "#apiserver/encryption/index.ts";
-import { readMirroredFile, replaceFileSync } from "#lib/base/io.ts";
+import { hasMirror, readMirroredFile, replaceFileSync } from "#lib/base/io.ts";
 import { ConfigError } from "../config-error.ts";
 
 const explanation = "# Keys that encrypt the store, oldest first. Without them, Secrets are lost.\n";
@@ -12,7 +12,7 @@ const retiredKeysMax = 1_000;
 /** Keys removed from the file are appended to `retiredPath`, because backups may still need them. */
 export function keyFile(path: string, retiredPath: string): KeyFile {
   return {
-    read: () => (existsSync(path) ? readEncryptionKeyFile(path) : []),
+    read: () => (existsSync(path) || hasMirror(path) ? readEncryptionKeyFile(path) : []),
     write(keys) {
       const lines = keys.map((key) => key.toBase64());
       const leaving = linesIn(path).filter((line) => keyPattern.test(line) && !lines.includes(line));
