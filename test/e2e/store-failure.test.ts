@@ -74,6 +74,8 @@ describe.skipIf(cannotRun(skipReason, noSystemd))("an installed single server", 
     await untilReady(machine, 1);
     expect(await property("MainPID")).toBe(pid);
 
+    // The unit of a node that has joined runs this command instead.
+    await sh("sed -i '/^ExecStart=/s/ up/ join/' /etc/systemd/system/kubun.service; systemctl daemon-reload");
     await breakSettings();
     await sh(`agent recover --yes; ${fixSettings}; systemctl start kubun`);
     await untilReady(machine, 1);

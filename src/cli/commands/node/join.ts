@@ -1,9 +1,15 @@
 import { existsSync } from "node:fs";
-import { dataPaths, type NodeComposition, type NodeSettings, readNodeFile, resolveConfig } from "#app/index.ts";
+import {
+  dataPaths,
+  type NodeComposition,
+  type NodeConfig,
+  type NodeSettings,
+  readNodeFile,
+  resolveConfig,
+} from "#app/index.ts";
 import { UsageError } from "../../errors.ts";
 import { nodeFlags, nodeSettingsOf } from "../../program/node-flags.ts";
 import { type CommandDefinition, defineCommand } from "../../program/syntax.ts";
-import type { Io } from "../../terminal/io.ts";
 import { readJoinToken } from "./join-token.ts";
 import { up } from "./up.ts";
 
@@ -22,27 +28,28 @@ const syntax = defineCommand(
   .needsLinux();
 
 export const joinCommand = (composition: NodeComposition): CommandDefinition =>
-  syntax.runs("non-destructive", (io, peer, options) => join(io, composition, peer, nodeSettingsOf(options)));
+  syntax.runs("non-destructive", (io, peer, options) => {
+    const settings = nodeSettingsOf(options);
+    return up(io, composition, { settings, peer, configure: () => resolveJoin(peer, settings) });
+  });
 
 /** A first start needs the peer and a token. A restart uses them only if the node is no longer a member. */
-async function join(
-  io: Io,
-  composition: NodeComposition,
-  peer: string | undefined,
-  settings: NodeSettings,
-): Promise<number> {
+async function resolveJoin(peer: string | undefined, settings: NodeSettings): Promise<NodeConfig> {
   const config = await resolveConfig(settings);
-  const hasNode = readNodeFile(dataPaths(config.dataDirectory).node) !== undefined;
+  const paths = dataPaths(config.dataDirectory);
+  const hasNode = readNodeFile(paths.node) !== undefined;
   // The token file is often deleted after the first start.
   const isTokenGone =
     hasNode && config.token === undefined && (config.tokenFile ?? "-") !== "-" && !existsSync(config.tokenFile!);
-  if (hasNode && peer === undefined) return up(io, composition, settings);
+  if (hasNode && peer === undefined) return config;
   const token = isTokenGone ? undefined : readJoinToken(config);
-  if (hasNode) return up(io, composition, token ? { ...settings, token } : settings, peer);
-  if (peer === undefined)
-    throw new UsageError("specify any node of the cluster: agent join 10.0.0.5 --token-file token");
+  if (hasNode) return resolveConfig(token ? { ...settings, token } : settings, peer);
+  if (peer === undefined) {
+    const loss = existsSync(paths.pki) ? `${paths.node} is missing. To join again, ` : "";
+    throw new UsageError(`${loss}specify any node of the cluster: agent join 10.0.0.5 --token-file token`);
+  }
   if (token === undefined) {
     throw new UsageError('a new node needs a token; create one with "agent token create" on a server');
   }
-  return up(io, composition, { ...settings, token }, peer);
+  return resolveConfig({ ...settings, token }, peer);
 }

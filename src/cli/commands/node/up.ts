@@ -50,10 +50,18 @@ const syntax = defineCommand(
   .needsLinux();
 
 export const upCommand = (composition: NodeComposition): CommandDefinition =>
-  syntax.runs("non-destructive", (io, options) => up(io, composition, nodeSettingsOf(options)));
+  syntax.runs("non-destructive", (io, options) => up(io, composition, { settings: nodeSettingsOf(options) }));
 
-/** Returns the exit code once the node has stopped. `peer` is the argument of `agent join`. */
-export async function up(io: Io, composition: NodeComposition, settings: NodeSettings, peer?: string): Promise<number> {
+interface StartRequest {
+  readonly settings: NodeSettings;
+  /** The argument of `agent join`. */
+  readonly peer?: string | undefined;
+  /** Replaces `resolveConfig`. Each attempt calls it, so that its errors are paced and recorded like all others. */
+  readonly configure?: () => Promise<NodeConfig>;
+}
+
+/** Returns the exit code once the node has stopped. */
+export async function up(io: Io, composition: NodeComposition, request: StartRequest): Promise<number> {
   // Die with the supervising parent. During an upgrade, the old binary runs this binary as a child on probation. If
   // orphaned, this process would hold the ports that the next start needs.
   if (isOnProbation) processControl(PR.SET_PDEATHSIG, signals.SIGKILL);
@@ -62,7 +70,7 @@ export async function up(io: Io, composition: NodeComposition, settings: NodeSet
   const untilStopped = () => (stopped ??= signalled());
   for (;;) {
     try {
-      return await tryToRun(io, composition, { settings, peer, untilStopped });
+      return await tryToRun(io, composition, { ...request, untilStopped });
     } catch (error) {
       if (!(await shouldRetryStart())) throw error;
       notifySystemd(`STATUS=cannot start: ${errorMessage(error).replaceAll("\n", " ")}`);
@@ -84,19 +92,17 @@ async function shouldRetryStart(): Promise<boolean> {
   return performance.now() < retryingMsMax && (await loadFailingAgentModule()).isAutomaticRestart();
 }
 
-interface Invocation {
-  readonly settings: NodeSettings;
-  readonly peer: string | undefined;
+interface Invocation extends StartRequest {
   /** The first call installs the signal handlers. */
   readonly untilStopped: () => Promise<string>;
 }
 
 /** Records the cause of a failure for `agent status`. */
 async function tryToRun(io: Io, composition: NodeComposition, invocation: Invocation): Promise<number> {
-  const { settings, peer } = invocation;
+  const { settings, configure = () => resolveConfig(settings) } = invocation;
   let dataDirectory = resolve(String(settings["dataDir"] ?? defaultDataDirectory()));
   try {
-    const config = await resolveConfig(settings, peer);
+    const config = await configure();
     dataDirectory = config.dataDirectory;
     await composition.checkConfig(config);
     return await keepRunning(io, composition, config, invocation);

@@ -69,7 +69,7 @@ export async function planClusterRestore(
     async apply(print) {
       print(await writeDataDirectory(io, name, options, given));
       if (options.install) return installNode(io, composition, { settings });
-      if (options.start) return up(io, composition, settings);
+      if (options.start) return up(io, composition, { settings });
       io.out('\nStart the node with "agent up" or "agent install". It then restores the volumes and the images.\n');
       return 0;
     },
