@@ -19,6 +19,7 @@ import { planRejoin } from "./maintenance/rejoin-plan.ts";
 import { checkArchivedStateLimit, commitRejoin, finishRejoin } from "./maintenance/archived-state.ts";
 import { joinAsNewNode, locateServers } from "./new-node.ts";
 import { preflight } from "./preflight/preflight.ts";
+import { scrubSmallFiles } from "./scrub/small-files.ts";
 
 /**
  * Prepares the data directory for `startNode`, and completes an earlier call that was interrupted by a crash. Changes
@@ -28,9 +29,10 @@ export async function rejoinIfNeeded(config: NodeConfig, print: (text: string) =
   const paths = dataPaths(config.dataDirectory);
   await finish(paths, print);
   const old = readNodeFile(paths.node);
-  if (old === undefined || config.join === undefined) return;
+  if (config.join === undefined) return;
   if (await stopServiceIfBroken(paths.root))
     print('Stopped the failing service. Once the node has joined, press Ctrl-C and run "systemctl start kubun".\n');
+  if (old === undefined) return;
   // `agent join` has no flags for cluster-wide settings, so use the saved ones.
   (await preflight({ ...config, ...old.cluster.settings })).release();
   const world = createSystemWorld({ level: config.logLevel });
@@ -61,6 +63,8 @@ async function joinAgain(
   old: NodeFile,
 ): Promise<void> {
   checkArchivedStateLimit(paths);
+  // The files that are set aside must be there, and not only their mirrors.
+  scrubSmallFiles(world, paths);
   const proveFormerKeys = (text: string) => signIdentityProof(openPkiDirectory(paths.pki), text);
   const staged = dataPaths(paths.rejoin);
   const { file, answer } = await joinAsNewNode({ world, config, paths: staged, proveFormerKeys }).catch(

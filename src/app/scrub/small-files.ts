@@ -22,7 +22,7 @@ import { Quarantine, repairFromMirror } from "#lib/scrub/io.ts";
 import { ConfigError } from "../config/config-error.ts";
 import { type FileKindName, fileKindOf, fileKinds } from "../config/data-directory/file-kinds.ts";
 import { isKeyFileValid } from "../config/data-directory/key-file.ts";
-import { isNodeFileValid } from "../config/data-directory/node-file.ts";
+import { isNodeFileValid, readNodeFile } from "../config/data-directory/node-file.ts";
 import type { DataPaths } from "../config/data-directory/paths.ts";
 
 interface SmallFile {
@@ -68,7 +68,7 @@ export function findUnrepairableFiles(paths: DataPaths): readonly ComponentProbl
     .map((file) => unrepairableProblemOf(file, paths));
 }
 
-function isUnrepairable({ path, isValid }: SmallFile): boolean {
+function isUnrepairable({ path, isValid }: Pick<SmallFile, "path" | "isValid">): boolean {
   const found = inspectMirroredFile(path, isValid);
   return found.state === "unmirrored" && !isWellFormed(path, found.text, isValid);
 }
@@ -120,11 +120,19 @@ const validators: Partial<Record<FileKindName, TextValidator>> = {
   retiredKeys: isKeyFileValid,
 };
 
-function unrepairableProblemOf({ path, kind }: SmallFile, { root }: DataPaths): ComponentProblem {
+function unrepairableProblemOf({ path, kind }: SmallFile, paths: DataPaths): ComponentProblem {
+  const { root } = paths;
   const remove = `"rm ${shellQuoteIfNeeded(path)}"`;
+  const nodeName = isUnrepairable({ path: paths.node, isValid: isNodeFileValid })
+    ? undefined
+    : readNodeFile(paths.node)?.nodeName;
+  const rejoin = `run "agent member remove ${nodeName ?? "NAME"}" on another server, and then "agent join SERVER --token-file FILE" here`;
   const remedies: Partial<Record<FileKindName, string>> = {
-    authority: `Copy it from another server. On the only server, you can instead run ${remove}: the next start generates a new one, and workers and users then need new credentials.`,
-    certificate: `A server reissues it. On a worker, join again with "agent join SERVER --token-file FILE".`,
+    authority:
+      basename(path) === "node.key"
+        ? `It identifies this node, so never copy another node's. To replace it, ${rejoin}. On the only server, run ${remove}.`
+        : `Copy it from another server. On the only server, you can instead run ${remove}: the next start generates a new one, and workers and users then need new credentials.`,
+    certificate: `A server reissues it. For a worker, ${rejoin}.`,
     encryptionKeys: "Copy it from another server, or from your own copy of the keys.",
     nodeFile: `On the only server, run "agent recover --data-dir ${shellQuoteIfNeeded(root)}". Otherwise, restore it from a backup of this machine.`,
   };

@@ -6,6 +6,7 @@ import {
   createKey,
   describeCertificate,
   fingerprintOf,
+  isPkiFileValid,
   isValidFor,
   type KeyPair,
   proofOfPossession,
@@ -164,8 +165,8 @@ const identityKeys = ["kubelet.key", "node.key"];
 export const isIdentityFile = (file: string): boolean =>
   [...identityKeys, nextKeysFile].some((name) => file.startsWith(name));
 
-/** Signs a text with each of the node's identity keys. */
+/** Signs a text with each of the node's identity keys, except a damaged one. */
 export const signIdentityProof = (directory: PkiDirectory, text: string): readonly string[] =>
   identityKeys
-    .filter((file) => directory.has(file))
+    .filter((file) => directory.has(file) && isPkiFileValid(file, directory.read(file)))
     .map((file) => proofOfPossession.create(directory.read(file), text));

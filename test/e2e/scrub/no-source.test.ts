@@ -43,3 +43,20 @@ test.skipIf(cannotRun(skipReason))(
     expect(JSON.stringify(await site.problems())).toContain("lost ca.key; workers and users need new credentials");
   },
 );
+
+test.skipIf(cannotRun(skipReason))(
+  "a worker names its key without a good copy, and its remedy lets it rejoin",
+  async () => {
+    await using site = new Site(2);
+    await site.start("worker");
+    const worker = site.nodes[1]!;
+    await worker.stop();
+    const key = `${worker.dataDirectory}/pki/kubelet.key`;
+    for (const path of [key, `${key}.mirror`]) damages.truncated(path);
+    await expect(worker.start()).rejects.toThrow(/kubelet\.key\s+is\s+damaged[^]*"agent\s+member\s+remove\s+m2"/);
+
+    await site.must("member", "remove", "m2", "--yes");
+    await site.join(worker, "worker");
+    await site.victim.must(["wait", "--for=condition=Ready", "--timeout=90s", "node/m2"]);
+  },
+);

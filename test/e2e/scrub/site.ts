@@ -35,11 +35,10 @@ export class Site implements AsyncDisposable {
     return new Cluster(["--node-name", name], { bind: "0.0.0.0", address, wrap: inside });
   }
 
-  async start(): Promise<void> {
+  async start(role?: "worker"): Promise<void> {
     const { victim, nodes } = this;
     await victim.start();
-    for (const node of nodes.slice(1))
-      await node.join(this.#segment.machines[0]!.address, (await this.must("token", "create")).trim());
+    for (const node of nodes.slice(1)) await this.join(node, role);
     await importBusybox(victim);
     for (const node of nodes.slice(1)) {
       const pull = () => node.cli(["image", "pull", busyboxImage, "--data-dir", node.dataDirectory]);
@@ -47,6 +46,11 @@ export class Site implements AsyncDisposable {
     }
     await victim.must(["apply", "-f", "-"], { stdin: manifests });
     await this.writeRow();
+  }
+
+  async join(node: Cluster, role?: "worker"): Promise<void> {
+    const token = await this.must("token", "create", ...(role ? ["--role", role] : []));
+    await node.join(this.#segment.machines[0]!.address, token.trim());
   }
 
   pathOf = (entry: string): string => join(this.victim.dataDirectory, entry);
