@@ -35,9 +35,15 @@ export function createSubvolume(path: string): void {
   ioctlDirectory(dirname(path), requests.create, volumeArguments(path, 0));
 }
 
-/** The snapshot is atomic, and is on disk when the function returns. */
-export function snapshot(from: string, to: string): void {
-  withDirectoryFd(from, (source) => ioctlDirectory(dirname(to), requests.snapshot, volumeArguments(to, source)));
+/**
+ * The snapshot is atomic, and is on disk when the function returns. Returns false if `to` is on another file system,
+ * or if the subvolume holds a swap file.
+ */
+export function snapshot(from: string, to: string): boolean {
+  if (!isBtrfs(dirname(to))) return false;
+  return withDirectoryFd(from, (source) =>
+    ioctlDirectory(dirname(to), requests.snapshot, volumeArguments(to, source), ["EXDEV", "ETXTBSY"]),
+  );
 }
 
 /** Returns false if the files must be removed one by one, as when a container has created a nested subvolume. */

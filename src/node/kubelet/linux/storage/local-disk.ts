@@ -85,8 +85,10 @@ export async function copyLocalVolumes(
   using partials = new DisposableStack();
   for (const { to } of present) discardPartial(partials.adopt(to, discardPartial));
   if (present[0]?.isFile) await copyFile(present[0], writers, reserves, onFreeze);
-  else if (present.every(({ from }) => btrfs.canSnapshot(from))) await snapshotSubvolumes(present, writers, onFreeze);
-  else await copyDirectories(present, writers, reserves, onFreeze);
+  else if (!(await trySnapshotSubvolumes(present, writers, onFreeze))) {
+    for (const { to } of present) discardPartial(to);
+    await copyDirectories(present, writers, reserves, onFreeze);
+  }
   for (const { to, sizeBytes } of present) {
     publish(to);
     limit(to, sizeBytes);
@@ -94,17 +96,19 @@ export async function copyLocalVolumes(
 }
 
 /** A single subvolume snapshot is atomic, so pods are frozen only when there are several subvolumes. */
-async function snapshotSubvolumes(
+async function trySnapshotSubvolumes(
   directories: readonly LocalCopyPaths[],
   { podUids, freezeMsMax }: VolumeWriters,
   onFreeze: (isFrozen: boolean) => void,
-): Promise<void> {
+): Promise<boolean> {
+  if (!directories.every(({ from }) => btrfs.canSnapshot(from))) return false;
   const freezer = directories.length > 1 ? await freezePods(podUids, freezeMsMax, onFreeze) : undefined;
   try {
-    for (const { from, to } of directories) btrfs.snapshot(from, siblingPath(to, "partial"));
+    if (!directories.every(({ from, to }) => btrfs.snapshot(from, siblingPath(to, "partial")))) return false;
     freezer?.checkTime();
     if (!directories.every(({ from }) => btrfs.canSnapshot(from)))
       throw new Error("a subvolume or mount was created in the volume while it was being copied; try again");
+    return true;
   } finally {
     await freezer?.thaw();
   }

@@ -115,6 +115,18 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
     expect(fs.readFileSync(join(to, "lib/db/rows"), "utf8")).toBe("precious");
   });
 
+  test.skipIf(cannotRun(noRoot, !supported.has(btrfs) && "this machine cannot mount btrfs")).each(["btrfs", "other"])(
+    "are copied from a btrfs subvolume to a second disk of type %s",
+    async (type) => {
+      const from = (await newFileSystem(btrfs!.make, btrfs!.options))!;
+      const root = type === "btrfs" ? (await newFileSystem(btrfs!.make, btrfs!.options))! : newDirectory();
+      const to = join(root, "snapshots/s");
+      fs.writeFileSync(join(from, "rows"), "precious");
+      await here.copyLocal(idleCopy({ from, to, sizeBytes: 0, isResolved: true }), watch);
+      expect(fs.readFileSync(join(to, "rows"), "utf8")).toBe("precious");
+    },
+  );
+
   test
     .skipIf(cannotRun(noRoot, !supported.has(btrfs) && "this machine cannot mount btrfs"))
     .each([
