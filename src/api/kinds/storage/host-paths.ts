@@ -101,6 +101,8 @@ export interface HostPathTarget {
   readonly sizeBytes: number;
   /** Existing files at the path are renamed with this suffix. If absent, they are kept and nothing is restored. */
   readonly asideSuffix?: string;
+  /** The files come from another path or a claim, so `path` does not take over that directory's owner and mode. */
+  readonly isElsewhere?: boolean;
   /** Paths, relative to `path`, that pods mount. No symlink in the snapshot may lead them out of `path`. */
   readonly mountPoints: readonly string[];
 }

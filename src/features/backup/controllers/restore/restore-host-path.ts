@@ -129,6 +129,7 @@ export class HostPathRestore {
       sizeBytes,
       restoreId: this.#restore.metadata.uid,
       ...(this.#isNamed && { asideSuffix: this.#asideSuffix() }),
+      ...(this.#path !== hostPath?.path && { isElsewhere: true }),
       mountPoints: await this.#mountPoints(),
     };
     using repositories = await BackupRepositories.of(this.#context, this.#backup);

@@ -38,6 +38,21 @@ describe.skipIf(cannotRun(noRoot))("restoring a host path", () => {
     expect([rowsIn(path), rowsIn(`${path}.old`), fs.readdirSync(project).length]).toEqual(["saved", "newer", 2]);
   });
 
+  test("at another path, keeps the owner and mode of an existing directory, and opens no new one to all users", async () => {
+    const unpack = (directory: string) => fs.chmodSync(directory, 0o777);
+    const existing = testDirectory();
+    fs.chownSync(existing, 7, 8);
+    fs.chmodSync(existing, 0o700);
+    const created = join(testDirectory(), "out");
+    const original = join(testDirectory(), "data");
+    for (const path of [existing, created, original]) await restore(path, { isElsewhere: path !== original }, unpack);
+    expect([existing, created, original].map((path) => fs.statSync(path))).toMatchObject([
+      { uid: 7, gid: 8, mode: 0o40_700 },
+      { mode: 0o40_755 },
+      { mode: 0o40_777 },
+    ]);
+  });
+
   test("restores into an empty disk mounted at the path", async () => {
     const path = testDirectory();
     mount({ source: "tmpfs", target: path, type: "tmpfs" });

@@ -103,6 +103,7 @@ export function commitHostPathRestore(fill: HostPathRestoreRequest, stagePath: s
     };
   }
   removePrivileges(unpacked.path);
+  if (fill.isElsewhere && !isFile) adoptPermissions(unpacked.path, real);
   withDirectoryFd(stage.path, syncFileSystem);
 
   if (isWithin(stagePath, real)) {
@@ -121,6 +122,15 @@ export function commitHostPathRestore(fill: HostPathRestoreRequest, stagePath: s
   else if (fs.existsSync(target)) fs.rmdirSync(target);
   renameDurablySync(source, target);
   return isOccupied ? "replaced" : "restored";
+}
+
+/** Gives `directory` the owner, mode and ACLs of the one that it replaces. A claim's own mode lets every user write. */
+function adoptPermissions(directory: string, replaced: string): void {
+  const info = fs.lstatSync(replaced, { throwIfNoEntry: false });
+  if (!info?.isDirectory()) return fs.chmodSync(directory, fs.statSync(directory).mode & 0o7755);
+  fs.chownSync(directory, info.uid, info.gid);
+  writeXattrs(Buffer.from(`${directory}/.`), readXattrs(replaced));
+  fs.chmodSync(directory, info.mode & 0o7777);
 }
 
 /** Removes a staged restore, unless part of it has already been moved into place. */
