@@ -219,6 +219,9 @@ transcript("backup verify waits for the answer to its own request", async () => 
   await run("backup verify", answering("new"));
   await run("backup verify old -o json", answering("old"));
   await run("backup verify bad", answering("bad", "bad\npack"));
+  const errors = ["the objects were not saved: timeout"];
+  await addBackup("partial", 9, { phase: "PartiallyFailed", errors, verification: { request: "earlier" } });
+  await run("backup verify partial", answering("partial"));
   await run("backup verify gone", { meanwhile: [() => remove(backups, "gone")] });
 });
 

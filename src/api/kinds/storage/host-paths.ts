@@ -27,11 +27,14 @@ const systemRoots =
 const driverDirectories = /\/kubelet\/(device-plugins|logs|plugins|plugins_registry|pod-resources|pods)(\/|$)/;
 const specialTypes: ReadonlySet<string> = new Set(["Socket", "CharDevice", "BlockDevice"]);
 
+/** Docker's volumes, removable disks and projects, which lie in system directories. */
+const applicationTrees = /^\/(var\/lib\/docker\/volumes\/|run\/media\/|usr\/src\/(?!linux|kernels))./;
+
 export const isSystemPath = (path: string): boolean =>
   systemRoots.test(path) ||
   driverDirectories.test(path) ||
   /\.sock(et)?$/.test(path) ||
-  systemDirectories.some((directory) => isInDirectory(path, directory));
+  (systemDirectories.some((directory) => isInDirectory(path, directory)) && !applicationTrees.test(path));
 
 /** Trees that the kernel or a known node agent manages, and whose symlinks lead elsewhere by design. */
 const agentTrees = [

@@ -104,6 +104,34 @@ test.each<[string, Partial<BackupSourceInput>, ...string[]]>([
     "m2:/srv HostPath Included m2 /srv [b]",
   ],
   [
+    "a common rule without pods",
+    { rules: [ruleOf("Include", "*:/srv"), ruleOf("Exclude", "*:/opt")] },
+    "m2:/srv HostPath Included m2 /srv []",
+    "m1:/srv HostPath Included m1 /srv []",
+  ],
+  [
+    "an included hostPath volume with pods on two nodes",
+    {
+      ...db(hostPath),
+      pods: [pod("a", "db", "m1"), pod("b", "db", "m2")],
+      rules: [ruleOf("Include", "default/db")],
+    },
+    "default/db HostPath Included m1 /srv [a]",
+    "m2:/srv HostPath Undecided m2 /srv [b]",
+  ],
+  [
+    "applications' data in system directories",
+    {
+      pods: [
+        livePod("a", ["/var/lib/docker/volumes/pg/_data", "/usr/src/shop/data", "/run/media/me/disk"]),
+        livePod("agent", ["/var/lib/docker/volumes", "/usr/src", "/usr/src/linux-headers-6", "/usr/src/shop/a.sock"]),
+      ],
+    },
+    ...["/var/lib/docker/volumes/pg/_data", "/usr/src/shop/data", "/run/media/me/disk"].map(
+      (path) => `m1:${path} HostPath Undecided m1 ${path} [a]`,
+    ),
+  ],
+  [
     "rules without pods",
     { rules: [ruleOf("Include", "m3:/srv"), ruleOf("Include", "nfs://nas/a")] },
     "m3:/srv HostPath Included m3 /srv []",
@@ -121,6 +149,14 @@ test.each<[string, Partial<BackupSourceInput>, ...string[]]>([
       .join(" "),
   );
   expect(lines).toEqual(expected);
+});
+
+test("omits a path that the last backup did not find, until a pod mounts it", () => {
+  const rules = [ruleOf("Include", "*:/srv")];
+  const backups = [backupOf(1, { skipped: [{ source: "m2:/srv", reason: "Missing" }] })];
+  const idsWith = (...pods: BackupSourceInput["pods"]) =>
+    withoutSpecialFiles(find({ rules, pods }), backups).map(({ id }) => id);
+  expect([idsWith(), idsWith(pod("a", "/srv", "m2"))]).toEqual([["m1:/srv"], ["m2:/srv", "m1:/srv"]]);
 });
 
 test("omits the paths that the last usable backup found to be special", () => {

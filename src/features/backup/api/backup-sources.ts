@@ -46,6 +46,8 @@ export interface BackupSource {
   readonly pods: readonly Pod[];
   /** For a Compose bind mount, the project. */
   readonly project?: string | undefined;
+  /** True if the path need not exist: no pod mounts it, and its rule is for a Compose project or for all nodes. */
+  readonly mayBeMissing?: boolean;
 }
 
 export interface BackupSourceInput {
@@ -56,17 +58,18 @@ export interface BackupSourceInput {
   readonly nodeNames: readonly string[];
 }
 
-export const findBackupSources = (input: BackupSourceInput): readonly BackupSource[] => [
-  ...volumeSources(input),
-  ...hostPathSources(input),
-  ...nfsSources(input),
-];
+export function findBackupSources(input: BackupSourceInput): readonly BackupSource[] {
+  const ofVolumes = [...volumeSources(input)];
+  return [...ofVolumes, ...hostPathSources(input, ofVolumes), ...nfsSources(input)];
+}
 
-/** Filters out host paths that the last backup identified as sockets or devices. */
+/** Filters out host paths that the last backup identified as sockets or devices, or as missing without harm. */
 export function withoutSpecialFiles(sources: readonly BackupSource[], all: readonly Backup[]): readonly BackupSource[] {
   const skipped = finishedBackups(all).find(({ status }) => status!.phase !== "Failed")?.status!.skipped ?? [];
-  const special = new Set(skipped.filter(({ reason }) => reason === "Special").map(({ source }) => source));
-  return sources.filter(({ id }) => !special.has(id));
+  const reasons = new Map(skipped.map(({ source, reason }) => [source, reason]));
+  return sources.filter(
+    ({ id, mayBeMissing }) => reasons.get(id) !== "Special" && !(mayBeMissing && reasons.get(id) === "Missing"),
+  );
 }
 
 /** Returns a rule whose name is derived from its source, so that a later decision replaces an earlier one. */
@@ -147,7 +150,10 @@ const nodeOfPods = (pods: readonly Pod[]): string | undefined =>
   (pods.find(({ status }) => status?.phase === "Running") ?? pods.find(({ spec }) => spec.nodeName))?.spec.nodeName;
 
 /** Only a BackupRule can add a host path to backups. Labels and other fields that a tenant controls have no effect. */
-function* hostPathSources({ pods, rules }: BackupSourceInput): Iterable<BackupSource> {
+function* hostPathSources(
+  { pods, rules, nodeNames }: BackupSourceInput,
+  ofVolumes: readonly BackupSource[],
+): Iterable<BackupSource> {
   const pathRules = rules.flatMap(({ spec }) => {
     const parsed = parseHostPathId(spec.source);
     return parsed ? [{ ...parsed, ...spec }] : [];
@@ -157,15 +163,24 @@ function* hostPathSources({ pods, rules }: BackupSourceInput): Iterable<BackupSo
       ? hostMountsOf(pod.spec).flatMap(({ path, isWritable }) => (isWritable ? [{ path, pod }] : []))
       : [],
   );
+  // A PersistentVolume is saved from one node. On the others, its path may hold different files.
+  for (const { path, decision, nodeName, volume } of ofVolumes) {
+    if (path === undefined || decision !== "Included") continue;
+    const elsewhere = pods.filter((pod) => usesVolume(pod, volume!) && (pod.spec.nodeName || nodeName) !== nodeName);
+    mounts.push(...elsewhere.map((pod) => ({ path, pod })));
+  }
   const mountsByNode = Map.groupBy(mounts, ({ pod }) => pod.spec.nodeName!);
-  const ruleNodes = pathRules.map(({ nodeName }) => nodeName).filter((name) => name !== "*");
+  const ruleNodes = pathRules.flatMap(({ nodeName, action }) =>
+    nodeName === "*" ? (action === "Include" ? nodeNames : []) : nodeName,
+  );
   for (const nodeName of new Set([...mountsByNode.keys(), ...ruleNodes])) {
     const mounted = mountsByNode.get(nodeName) ?? [];
     const own = pathRules.filter((rule) => rule.nodeName === nodeName);
     const common = pathRules.filter((rule) => rule.nodeName === "*" && !own.some(({ path }) => path === rule.path));
     const outermostFirst = [...own, ...common].sort((a, b) => a.path.length - b.path.length);
     const seen = new Set<string>();
-    for (const candidate of new Set([...own, ...mounted].map(({ path }) => path))) {
+    const everywhere = common.filter(({ action }) => action === "Include");
+    for (const candidate of new Set([...own, ...mounted, ...everywhere].map(({ path }) => path))) {
       const covering = outermostFirst.filter((rule) => isInDirectory(candidate, rule.path));
       // An included directory is backed up with all of its contents.
       const saved = covering.find(({ action }) => action === "Include");
@@ -182,6 +197,7 @@ function* hostPathSources({ pods, rules }: BackupSourceInput): Iterable<BackupSo
         path,
         pods: [...new Set(writers.map(({ pod }) => pod))],
         project: saved?.project,
+        mayBeMissing: writers.length === 0 && (saved?.project !== undefined || saved?.nodeName === "*"),
       };
     }
   }

@@ -53,6 +53,7 @@ test.each<[string, BackedUpVolume[][], string[]]>([
 
 test.each<[string, BackedUpVolume, string, string[]]>([
   ["keeps the last backup with data during the warning", emptied(1), "db", ["b3", "b1"]],
+  ["keeps it for a rule on all nodes", emptied(1), "*:/srv/db", ["b3", "b1"]],
   ["releases it afterwards", empty, "db", ["b3", "b2", "b1"]],
   ["releases it with the volume", emptied(1), "other", ["b3", "b2", "b1"]],
 ])("retention %s", (_, newest, existing, expected) => {

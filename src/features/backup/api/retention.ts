@@ -1,4 +1,4 @@
-import { type LiveObject, parseTime } from "#api/index.ts";
+import { hostPathId, type LiveObject, parseTime } from "#api/index.ts";
 import { applyRetentionPolicy } from "#lib/base/index.ts";
 import {
   backupTimeOf,
@@ -10,7 +10,7 @@ import {
 } from "./backups.ts";
 import { emptiedVolumesOf } from "./emptied-volumes.ts";
 import type { BackupRule } from "./kinds/backup-rule.ts";
-import type { Backup, BackupSchedule } from "./kinds/backup.ts";
+import type { BackedUpVolume, Backup, BackupSchedule } from "./kinds/backup.ts";
 import type { Restore } from "./kinds/restore.ts";
 
 export interface RetentionExceptions {
@@ -47,6 +47,8 @@ export function expiredBackups(
   const sinceComplete = lastComplete === undefined ? ended : ended.slice(0, ended.indexOf(lastComplete));
   const newestWith = (name: string) => ended.find(({ status }) => status!.volumes?.some((each) => each.name === name));
   const volumeCopies = [...latestVolumeCopies(ended).values(), ...latestVolumeCopies(ended.filter(isIntact)).values()];
+  const isInUse = ({ name, hostPath }: BackedUpVolume) =>
+    volumeNames.has(name) || (hostPath !== undefined && volumeNames.has(hostPathId("*", hostPath.path)));
   const kept = new Set([
     ...retain(complete),
     ...retain(withPhase(sinceComplete, "PartiallyFailed")),
@@ -54,8 +56,8 @@ export function expiredBackups(
     ended.find(isVerified),
     complete.find(isVerified),
     ...Array.from(volumeNames, newestWith),
-    ...volumeCopies.filter(({ saved }) => volumeNames.has(saved.name)).map(({ backup }) => backup),
-    ...emptiedVolumesOf(ended).flatMap(({ saved, lastWithData }) => (volumeNames.has(saved.name) ? lastWithData : [])),
+    ...volumeCopies.filter(({ saved }) => isInUse(saved)).map(({ backup }) => backup),
+    ...emptiedVolumesOf(ended).flatMap(({ saved, lastWithData }) => (isInUse(saved) ? lastWithData : [])),
   ]);
   return ended.filter((each) => !kept.has(each) && !inUse.has(each.metadata.name) && !isVerificationPending(each));
 }

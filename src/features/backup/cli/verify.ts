@@ -36,16 +36,16 @@ async function verifyBackup(io: Io, given: string | undefined, options: Options)
     isDone: (each) => !isVerificationPending(each),
   });
   if (backup === undefined) throw new UsageError(`the backup ${name} was deleted during verification`);
-  const { phase, repairs = [], verification } = backup.status ?? {};
+  const { phase, errors = [], repairs = [], verification } = backup.status ?? {};
   const { error, omissions = [], uncheckedRepositories: unchecked = [] } = verification ?? {};
-  // A complete backup may also have omissions, such as a volume that was created while it ran.
-  const isIncomplete = phase !== "Completed" && omissions.length > 0;
+  // Omissions alone are no failure, because a volume may have been created while the backup ran.
+  const isIncomplete = phase !== "Completed";
   const hasPassed = !error && !isIncomplete && unchecked.length === 0;
   if (isDataFormat(options.output)) io.out(formatData(backup, options.output));
   else if (hasPassed)
     io.out(`backup/${name} is intact: all data was read, and the saved store and its keys are usable\n`);
 
-  for (const warning of repairs) io.error(`Warning: ${oneLine(warning)}\n`);
+  for (const warning of [...repairs, ...errors]) io.error(`Warning: ${oneLine(warning)}\n`);
   io.error(describeSkippedSources(backup) + describeOmissions(omissions));
   if (isIncomplete) io.error(`error: ${name} is incomplete; run "agent backup create"\n`);
   if (error) io.error(`error: verification of ${name} failed: ${oneLine(error)}\n`);

@@ -127,7 +127,7 @@ export interface SnapshotCopy {
   readonly snapshotId: string;
 }
 
-/** `Special`: the path is a socket or a device. `Missing`: the path belonged to a Compose project that was removed. */
+/** `Special`: the path is a socket or a device. `Missing`: see `BackupSource.mayBeMissing`. */
 const skipReasons = ["Undecided", "Excluded", "Special", "Missing"] as const;
 
 export interface SkippedSource {

@@ -487,8 +487,7 @@ export class BackupRun {
       if (inspection === undefined || inspection.type === "Directory" || inspection.type === "File") return true;
       const { type } = inspection;
       if (type === "Special" && !source.volume) this.#skipped.push({ source: source.id, reason: type });
-      else if (type === "Missing" && source.project !== undefined && source.pods.length === 0)
-        this.#skipped.push({ source: source.id, reason: type });
+      else if (type === "Missing" && source.mayBeMissing) this.#skipped.push({ source: source.id, reason: type });
       else {
         const reason = type === "Unusable" ? inspection.reason : `${source.path} is missing or is not a directory`;
         this.#errors.add(describeSourceBackupFailure(source, reason));

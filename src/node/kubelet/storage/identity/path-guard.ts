@@ -7,7 +7,7 @@ import { dirname } from "node:path/posix";
 import { isNodeAgentPath, isSystemPath, pathsOverlap } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { type Cancel, isWithin, repeat } from "#lib/base/index.ts";
+import { type Cancel, repeat } from "#lib/base/index.ts";
 import type { KubeletDependencies } from "../../base.ts";
 import { localDirectories } from "../local-directories.ts";
 import { describePods, type MountMonitor } from "../mount-monitor.ts";
@@ -76,7 +76,7 @@ export class VolumePathGuard {
 
   /** Returns false for host state such as sockets and logs. Desktop systems mount removable disks in /run/media. */
   tracks(path: string): boolean {
-    return !isSystemPath(path) || isWithin(path, "/run/media") || this.#isLocalVolume(path);
+    return !isSystemPath(path) || this.#isLocalVolume(path);
   }
 
   /** Rejects if the pod must wait before it creates or mounts `path`. */
