@@ -696,12 +696,12 @@ describe("a namespace restore", () => {
         data: { version: "old" },
       }),
       saved("ConfigMap", { metadata: { name: "foreign", namespace: "bank" } }),
-      saved("ConfigMap", { apiVersion: "example.k8s.io/v1", metadata: { name: "custom" } }),
+      saved("ConfigMap", { apiVersion: "storage.k8s.io/v0", metadata: { name: "custom" } }),
     ]);
     expect(await step(2)).toEqual({
       phase: "Succeeded",
       message: "1 objects were created, and 2 already existed",
-      warnings: ["ConfigMap custom was not restored: the cluster does not serve example.k8s.io/v1"],
+      warnings: ["ConfigMap custom was not restored: the cluster does not serve storage.k8s.io/v0"],
     });
     expect(await api.get(configMaps, "existing")).toMatchObject(existing);
     expect((await api.get(configMaps, "child")).metadata.ownerReferences).toEqual([

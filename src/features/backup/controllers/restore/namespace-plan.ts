@@ -55,8 +55,12 @@ export function inCreationOrder(planned: readonly PlannedObject[]): readonly Pla
   return planned.toSorted((a, b) => rankOf(a) - rankOf(b));
 }
 
+/** Other groups in `k8s.io`, such as ExternalDNS's, belong to operators. */
+const builtInGroups =
+  /^(certificates|coordination|discovery|events|(gateway\.)?networking|rbac\.authorization|resource|scheduling|(snapshot\.)?storage)\.k8s\.io\//;
+
 export const isBuiltIn = ({ apiVersion = "" }: KubeObject): boolean =>
-  !apiVersion.includes(".") || apiVersion.includes(".k8s.io/");
+  !apiVersion.includes(".") || builtInGroups.test(apiVersion);
 
 function isWanted(object: KubeObject, { objects, source, name }: NamespaceRestoreInput): boolean {
   const { kind = "", metadata } = object;

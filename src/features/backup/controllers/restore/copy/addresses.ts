@@ -53,6 +53,8 @@ export function isolateAddresses(object: KubeObject, namespace: string): readonl
   const pod = podSpecOf(object);
   if (pod) return isolatePod(pod);
   if (object.kind === "Service") return isolateService(object);
+  if (object.kind === "Endpoints" || object.kind === "EndpointSlice")
+    return ["leads to the same addresses as the original; edit it before you start the workloads"];
 
   const hosts = new Set<string>();
   const rename = (host: string): string => {

@@ -23,6 +23,8 @@ import { pinnedNodeOf } from "../repin.ts";
 /** A mount of storage that pods in other namespaces can mount too. */
 interface SharedMount {
   readonly mount: VolumeMount;
+  /** All mounts of its container. */
+  readonly siblings: VolumeMount[];
   readonly volume: Volume;
   /** Undefined unless a claim can replace the storage. */
   readonly location: string | undefined;
@@ -71,7 +73,7 @@ export class MountIsolator {
 
     const notes: string[] = [];
     const volumes = new Map(pod.volumes.filter(isPrivate).map((volume) => [volume.name, volume]));
-    for (const { mount, volume, location = "", isWritable } of sharedMountsOf(object)) {
+    for (const { mount, siblings, volume, location = "", isWritable } of sharedMountsOf(object)) {
       const [outermost] = [...this.#written].filter((each) => isInDirectory(location, each)).sort();
       if (outermost === undefined) {
         if (isWritable) notes.push(`shares ${mount.mountPath} with the original, and mounts it read-only`);
@@ -80,15 +82,29 @@ export class MountIsolator {
         continue;
       }
 
-      const saved = this.#savedFor(location, pod);
-      const root = saved ? locationOfSaved(saved) : outermost;
-      const claimName = this.#claimFor(root, saved, object);
-      redirectMount(mount, claimName, saved?.hostPath?.singleFile ? savedFileName : location.slice(root.length));
-      if (!isWritable) mount.readOnly = true;
-      volumes.set(claimName, { name: claimName, persistentVolumeClaim: { claimName } });
+      const redirect = (each: VolumeMount, at: string) => {
+        const saved = this.#savedFor(at, pod);
+        const root = saved ? locationOfSaved(saved) : outermost;
+        const claimName = this.#claimFor(root, saved, object);
+        redirectMount(each, claimName, saved?.hostPath?.singleFile ? savedFileName : at.slice(root.length));
+        if (!isWritable) each.readOnly = true;
+        volumes.set(claimName, { name: claimName, persistentVolumeClaim: { claimName } });
+      };
+      for (const inner of mount.subPathExpr ? [] : this.#savedInside(location)) {
+        const nested = { name: "", mountPath: normalizeHostPath(mount.mountPath + inner.slice(location.length)) };
+        if (siblings.some(({ mountPath }) => normalizeHostPath(mountPath) === nested.mountPath)) continue;
+        redirect(nested, inner);
+        siblings.push(nested);
+      }
+      redirect(mount, location);
     }
     pod.volumes = [...volumes.values()];
     return notes;
+  }
+
+  /** Returns the locations below `location` that the backup has on their own. */
+  #savedInside(location: string): ReadonlySet<string> {
+    return new Set(this.#saved.map(locationOfSaved).filter((each) => each.startsWith(`${location}/`)));
   }
 
   /** Several nodes may have the same path. */
@@ -117,8 +133,10 @@ export class MountIsolator {
         ...(volume && { volumeName: `pvc-${hash}-${unique}` }),
       },
     };
+    const isWider = ![...this.#written].some((each) => isInDirectory(root, each));
+    const more = isWider ? ", including those that the namespace does not mount; the copy's editors can read them" : "";
     const warning = volume
-      ? `the claim ${name} replaces ${volume.name}, and has its files from the backup`
+      ? `the claim ${name} replaces ${volume.name}, and has its files from the backup${more}`
       : `the claim ${name} replaces ${root}, and is empty because the backup has no such files from this namespace`;
     this.#claims.set(name, { saved: { metadata: { uid: name } }, wanted, volume, warning });
     return name;
@@ -137,12 +155,12 @@ const isPrivate = (volume: Volume): boolean => privateTypes.some((type) => volum
 function sharedMountsOf(object: KubeObject): readonly SharedMount[] {
   const pod = podSpecOf(object);
   return containersOf(pod)
-    .flatMap(({ volumeMounts = [] }) => volumeMounts)
-    .flatMap((mount) => {
+    .flatMap(({ volumeMounts = [] }) => volumeMounts.map((mount) => ({ mount, siblings: volumeMounts })))
+    .flatMap(({ mount, siblings }) => {
       const volume = pod?.volumes?.find(({ name }) => name === mount.name);
       if (volume === undefined || isPrivate(volume)) return [];
       const isWritable = !mount.readOnly && !(volume.nfs ?? volume.csi)?.readOnly;
-      return { mount, volume, location: locationOf(volume, mount), isWritable };
+      return { mount, siblings, volume, location: locationOf(volume, mount), isWritable };
     });
 }
 

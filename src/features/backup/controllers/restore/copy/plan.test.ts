@@ -126,6 +126,66 @@ test("annotations that claim a name are dropped, and protections are kept", () =
   expect(copiesOf([object("Ingress", {}, { annotations })])[0]!.metadata.annotations).toEqual(kept);
 });
 
+test.each([
+  ["db.shop", "db.copy"],
+  ["postgres://u:p@db-0.db.shop:5432/x", "postgres://u:p@db-0.db.copy:5432/x"],
+  ["other.shop.svc.cluster.local", "other.copy.svc.cluster.local"],
+  ["db.shop.example.com mydb.shop db.shopping other.shop", "db.shop.example.com mydb.shop db.shopping other.shop"],
+])("%s becomes %s in variables, arguments, ConfigMaps and Secrets", (before, after) => {
+  const objectsWith = (text: string) => [
+    object("ConfigMap", { data: { "db.shop": text } }),
+    object("Secret", { data: { url: btoa(text), binary: btoa(`\xFF ${before}`) } }),
+    deployment({ spec: { containers: [{ args: [text], env: [{ name: "DB", value: text }] }] } }),
+  ];
+  const copies = copiesOf([object("Service", {}, { name: "db" }), ...objectsWith(before)]);
+  for (const { metadata: _, ...expected } of objectsWith(after))
+    expect(copies.find(({ kind }) => kind === expected.kind)).toMatchObject(expected);
+});
+
+test("a copy leaves the Compose networks of its original, and its own policies follow", () => {
+  const labels = { "network.compose.kubun.dev/backend": "true" };
+  const [policy, web] = ["NetworkPolicy", "Deployment"].map((kind) =>
+    copiesOf([
+      object("NetworkPolicy", { spec: { podSelector: { matchLabels: labels } } }),
+      deployment({ metadata: { labels }, spec: {} }),
+    ]).find((each) => each.kind === kind),
+  );
+  const own = { "copy.network.compose.kubun.dev/backend": "true" };
+  expect(policy).toHaveProperty("spec.podSelector.matchLabels", own);
+  expect(web).toHaveProperty("spec.template.metadata.labels", own);
+});
+
+test("endpoints that a user has written are named, because they lead to the original's servers", () => {
+  expect(plan([object("Endpoints", {})]).planned[0]!.warning).toContain("the same addresses as the original");
+});
+
+test("claim templates request local volumes", () => {
+  const claim = (storageClassName: string) => ({ spec: { storageClassName } });
+  const specWith = (name: string) => ({
+    volumeClaimTemplates: [claim(name)],
+    template: { spec: { volumes: [{ name: "v", ephemeral: { volumeClaimTemplate: claim(name) } }] } },
+  });
+  expect(copiesOf([object("StatefulSet", { spec: specWith("nfs") })])).toMatchObject([{ spec: specWith("local") }]);
+});
+
+test("a saved directory inside a mount gets a claim and a mount of its own", () => {
+  const { planned } = plan([object("Pod", podWith(host("/srv")))], { volumes: [saved("/srv/a/db")] });
+  const inner = planned.find(({ volume }) => volume)!.wanted.metadata.name;
+  const { containers, volumes } = podSpecOf(planned.at(-1)!.wanted)!;
+  expect(containers[0]!.volumeMounts).toMatchObject([{ mountPath: "/data" }, { mountPath: "/data/a/db", name: inner }]);
+  expect(volumes).toHaveLength(2);
+});
+
+test("a claim with more files than the namespace mounts says so", () => {
+  const warningFor = (path: string) =>
+    plan([object("Pod", podWith(host(path)))], { volumes: [saved("/srv")] }).planned[0]!.warning;
+  expect(["/srv/shop", "/srv"].map((path) => warningFor(path)!.includes("does not mount"))).toEqual([true, false]);
+});
+
+test("a custom resource in a k8s.io group is omitted too", () => {
+  expect(copiesOf([object("DNSEndpoint", { apiVersion: "externaldns.k8s.io/v1alpha1" })])).toEqual([]);
+});
+
 test("what cannot be isolated is omitted and named", () => {
   const custom = ["Database", "Certificate", "SecurityPolicy"].map((kind) => object(kind, { apiVersion: "a.io/v1" }));
   const { planned, omissions } = plan([

@@ -1,6 +1,7 @@
 /** Plans the restore of a namespace under another name, so that the copy cannot harm its original (decision 0237). Pure. */
 import { releaseOfLabel } from "#api/application/index.ts";
-import { controllerOf, type Draft, type KubeObject, namespaceImagePrefix } from "#api/index.ts";
+import { controllerOf, type Draft, type KubeObject, podSpecOf } from "#api/index.ts";
+import type { StatefulSet } from "#api/types/apps.v1.ts";
 import type { PersistentVolumeClaim, Secret } from "#api/types/core.v1.ts";
 import { parseJson } from "#lib/base/index.ts";
 import { stopWorkload } from "#features/backup/api/index.ts";
@@ -11,8 +12,9 @@ import {
   type PlannedObject,
   planNamespaceRestore,
 } from "../namespace-plan.ts";
-import { isGatewayObject, isolateAddresses, needsOwnPort } from "./addresses.ts";
+import { isolateAddresses, needsOwnPort } from "./addresses.ts";
 import { MountIsolator } from "./mounts.ts";
+import { createReferenceRewriter } from "./references.ts";
 
 export interface NamespaceCopyPlan {
   readonly planned: readonly PlannedObject[];
@@ -24,7 +26,11 @@ export interface NamespaceCopyPlan {
 const originAnnotations = ["kubectl.kubernetes.io/last-applied-configuration", "compose.kubun.dev/host-checkout"];
 
 export function planNamespaceCopy(input: NamespaceRestoreInput): NamespaceCopyPlan {
-  const objects = input.objects.filter((each) => !isGenerated(each)).map((each) => withOwnReferences(each, input));
+  const withOwnReferences = createReferenceRewriter(input);
+  // The manifests in a release are rewritten one by one, and names in them must stay as they are.
+  const objects = input.objects
+    .filter((each) => !isGenerated(each))
+    .map((each) => (isRelease(each) ? each : withOwnReferences(each)));
   const all = planNamespaceRestore({ ...input, objects });
   const mounts = new MountIsolator(input);
   for (const { wanted } of all) if (isBuiltIn(wanted)) mounts.noteWrites(wanted);
@@ -62,24 +68,13 @@ function whyOmitted(object: Draft<Secret>): string | undefined {
   return needsOwnPort(object) ? "what needs a port of the original" : undefined;
 }
 
-/** Points the object at the copy's own images, Services and Gateways. Pods cannot run another namespace's images. */
-function withOwnReferences(object: KubeObject, { source, name }: NamespaceRestoreInput): KubeObject {
-  const hasReferences = isGatewayObject(object);
-  const text = JSON.stringify(object, (key, value: unknown) =>
-    hasReferences && key === "namespace" && value === source ? name : value,
-  );
-  const renamed = text
-    .replaceAll(namespaceImagePrefix(source), namespaceImagePrefix(name))
-    .replaceAll(`.${source}.svc`, `.${name}.svc`);
-  return parseJson(renamed) as KubeObject;
-}
-
 function planCopiedObject(planned: PlannedObject, mounts: MountIsolator, input: NamespaceRestoreInput): PlannedObject {
   const { wanted, volume } = planned;
   if (!isBuiltIn(wanted)) return planned;
 
   const notes = [...isolate(wanted, mounts, input)];
   if (wanted.kind === "PersistentVolumeClaim" && volume === undefined) notes.push(...detachClaim(wanted));
+  for (const template of claimTemplatesOf(wanted)) detachClaim(template);
   stopWorkload(wanted);
   const warning = notes.length > 0 ? `${wanted.kind} ${wanted.metadata.name} ${notes.join("; it ")}` : undefined;
   return { ...planned, warning };
@@ -90,12 +85,20 @@ function isolate(object: KubeObject, mounts: MountIsolator, { name }: NamespaceR
   return [...isolateAddresses(object, name), ...mounts.isolate(object)];
 }
 
+const claimTemplatesOf = (object: Draft<StatefulSet>) => [
+  ...(object.spec?.volumeClaimTemplates ?? []),
+  ...(podSpecOf(object)?.volumes ?? []).flatMap(({ ephemeral }) => ephemeral?.volumeClaimTemplate ?? []),
+];
+
 /** Requests a new local volume, because a static volume or another provisioner may lead to the original's files. */
-function detachClaim({ metadata, spec = {} }: Draft<PersistentVolumeClaim>): readonly string[] {
+function detachClaim({
+  metadata,
+  spec = {},
+}: Partial<Pick<Draft<PersistentVolumeClaim>, "metadata" | "spec">>): readonly string[] {
   const notes = spec.volumeName ? ["is empty, because the backup does not have its files"] : [];
   delete spec.volumeName;
   delete spec.selector;
-  delete metadata.annotations?.["volume.beta.kubernetes.io/storage-class"];
+  delete metadata?.annotations?.["volume.beta.kubernetes.io/storage-class"];
   spec.storageClassName = "local";
   return notes;
 }
@@ -107,7 +110,7 @@ const isRelease = ({ kind, metadata }: KubeObject): boolean =>
 function tryIsolateRelease({ data = {} }: Draft<Secret>, mounts: MountIsolator, input: NamespaceRestoreInput): boolean {
   try {
     const stored = parseJson(new TextDecoder().decode(Uint8Array.fromBase64(data["manifests"] ?? ""))) as KubeObject[];
-    const manifests = stored.map((each) => withOwnReferences(each, input));
+    const manifests = stored.map(createReferenceRewriter(input));
     for (const manifest of manifests) mounts.noteWrites(manifest);
     for (const manifest of manifests) {
       if (manifest.metadata.namespace) manifest.metadata.namespace = input.name;
