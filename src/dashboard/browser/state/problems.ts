@@ -13,7 +13,7 @@ export interface ProblemsState {
   readonly problems: readonly Problem[];
   /** True once all sources have responded. */
   readonly isComplete: boolean;
-  /** Sources that the user may not read. Does not include resources that the cluster does not serve. */
+  /** Sources that the user may not read. Does not include resources that the cluster does not serve, or keeps no history of. */
   readonly refused: readonly string[];
   /** The error from a source that failed for any other reason. */
   readonly error: unknown;
@@ -37,9 +37,7 @@ export function useProblems(namespace: string): ProblemsState {
   return {
     ...found,
     isComplete: sources.every(({ isDone }) => isDone),
-    refused: sources
-      .filter(({ error }) => isNonRetryableError(error) && !isReason(error, "NotFound"))
-      .map(({ name }) => name),
+    refused: sources.filter(({ error }) => isReason(error, "Forbidden")).map(({ name }) => name),
     error: sources.find(({ source, error }) => source.isList && error && !isNonRetryableError(error))?.error,
   };
 }
