@@ -123,10 +123,9 @@ const validators: Partial<Record<FileKindName, TextValidator>> = {
 function unrepairableProblemOf({ path, kind }: SmallFile, paths: DataPaths): ComponentProblem {
   const { root } = paths;
   const remove = `"rm ${shellQuoteIfNeeded(path)}"`;
-  const nodeName = isUnrepairable({ path: paths.node, isValid: isNodeFileValid })
-    ? undefined
-    : readNodeFile(paths.node)?.nodeName;
-  const rejoin = `run "agent member remove ${nodeName ?? "NAME"}" on another server, and then "agent join SERVER --token-file FILE" here`;
+  const isNodeFileLost = isUnrepairable({ path: paths.node, isValid: isNodeFileValid });
+  const name = (isNodeFileLost ? undefined : readNodeFile(paths.node)?.nodeName) ?? "NAME";
+  const rejoin = `run "agent member remove ${name}" and "agent delete node ${name}" on another server, and then "agent join SERVER --token-file FILE" here, which keeps the volumes`;
   const remedies: Partial<Record<FileKindName, string>> = {
     authority:
       basename(path) === "node.key"

@@ -56,6 +56,7 @@ test.skipIf(cannotRun(skipReason))(
     await expect(worker.start()).rejects.toThrow(/kubelet\.key\s+is\s+damaged[^]*"agent\s+member\s+remove\s+m2"/);
 
     await site.must("member", "remove", "m2", "--yes");
+    await site.victim.must(["delete", "node", "m2"]);
     await site.join(worker, "worker");
     await site.victim.must(["wait", "--for=condition=Ready", "--timeout=90s", "node/m2"]);
   },
