@@ -7,6 +7,7 @@ import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { Secret } from "#api/types/core.v1.ts";
 import type { Agent } from "#lab/chaos/index.ts";
+import { withoutMirrorSuffix } from "#lib/base/io.ts";
 import { eventually } from "../../support/eventually.ts";
 import { buildImage, fakeRegistry, serveImage, sha256, tarOf } from "../../support/registry.ts";
 import { cannotRun } from "../../support/skip.ts";
@@ -114,7 +115,9 @@ describe.skipIf(cannotRun(skipReason))("a power cut loses nothing", () => {
       if (!existsSync(path)) return { path, files: "absent" };
       const isDirectory = statSync(path).isDirectory();
       const files = isDirectory ? [...new Bun.Glob("**").scanSync({ cwd: path, absolute: true })] : [path];
-      return { path, files: Object.fromEntries(files.map((file) => [file, sha256(readFileSync(file))])) };
+      // A mirror is not synced. A torn one fails its checksum, and is written again.
+      const durable = files.filter((file) => file === withoutMirrorSuffix(file));
+      return { path, files: Object.fromEntries(durable.map((file) => [file, sha256(readFileSync(file))])) };
     });
 
   async function cutAfter(commands: readonly Command[], id: string, delayMs: number): Promise<void> {
