@@ -116,7 +116,8 @@ describe.skipIf(cannotRun(skipReason, noTool("containerd")))("containerd", () =>
       }
       expect(await identity()).toBe(before);
       expect(await answerOf(`http://${before.split(" ")[0]}:8080/`)).toBe("hello");
-      const countIn = (path: string) => readdirSync(join(cluster.dataDirectory, path)).length;
+      const countIn = (path: string) =>
+        readdirSync(join(cluster.dataDirectory, path)).filter((name) => !name.endsWith(".mirror")).length;
       await eventually("only the first pod is left", async () => {
         const containers = (await containerd.ctr("containers", "ls", "-q")).trim().split("\n").length;
         expect([containers, countIn("network/addresses"), countIn("runtime/mounts")]).toEqual([2, 1, 1]);

@@ -137,7 +137,7 @@ export function traces(cluster: Cluster, podUids: Iterable<string>): HostResourc
     devices: podDevices().length,
     sandboxes: entries(join(data, "runtime/sandboxes")).length,
     containers: entries(join(data, "runtime/containers")).length,
-    addresses: entries(join(data, "network/addresses")).length,
+    addresses: entries(join(data, "network/addresses")).filter((name) => !name.endsWith(".mirror")).length,
     sockets: own === undefined ? 0 : entries(own).filter((name) => name.endsWith(".sock")).length,
     mounts: readFileSync("/proc/self/mounts", "utf8")
       .split("\n")

@@ -24,8 +24,9 @@ describe.skipIf(cannotRun(skipReason))("a host with", () => {
   async function works(host: Host): Promise<void> {
     const outside = `http://${gatewayAddress}:${server.port}/`;
     await eventually("the application", () => host.tryApplication(outside).then(() => true), waitMs);
-    const address = await host.node.must(["get", "nodes", "-o", "jsonpath={..addresses[0].address}"]);
-    expect(address).toBe(host.address);
+    // A node with a new address restarts, while its pods keep serving.
+    const readAddress = () => host.node.must(["get", "nodes", "-o", "jsonpath={..addresses[0].address}"]);
+    await eventually("the node's address", async () => (await readAddress()) === host.address, waitMs);
     await waitForHealthyHost(host);
   }
 
