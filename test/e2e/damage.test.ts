@@ -116,7 +116,8 @@ describe.skipIf(cannotRun(skipReason))("a single server", () => {
       retireOldestKey(cluster);
       for (const missing of ["member", "node.json"]) {
         await cluster.stop();
-        rmSync(join(cluster.dataDirectory, missing), { recursive: true });
+        for (const name of [missing, `${missing}.mirror`])
+          rmSync(join(cluster.dataDirectory, name), { recursive: true, force: true });
         await expect(cluster.start()).rejects.toThrow(/is\s+missing[^]*agent\s+recover/);
         expect(await on(cluster, "recover", "--yes")).toMatchObject({ code: 0 });
         await cluster.start();
