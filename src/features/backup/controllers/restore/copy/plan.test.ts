@@ -144,12 +144,13 @@ test.each([
 
 test("a copy leaves the Compose networks of its original, and its own policies follow", () => {
   const labels = { "network.compose.kubun.dev/backend": "true" };
-  const [policy, web] = ["NetworkPolicy", "Deployment"].map((kind) =>
-    copiesOf([
-      object("NetworkPolicy", { spec: { podSelector: { matchLabels: labels } } }),
-      deployment({ metadata: { labels }, spec: {} }),
-    ]).find((each) => each.kind === kind),
-  );
+  const copies = copiesOf([
+    object("NetworkPolicy", { spec: { podSelector: { matchLabels: labels } } }),
+    deployment({ metadata: { labels }, spec: {} }),
+  ]);
+  const policy = copies.find(({ kind }) => kind === "NetworkPolicy");
+  const web = copies.find(({ kind }) => kind === "Deployment");
+
   const own = { "copy.network.compose.kubun.dev/backend": "true" };
   expect(policy).toHaveProperty("spec.podSelector.matchLabels", own);
   expect(web).toHaveProperty("spec.template.metadata.labels", own);
