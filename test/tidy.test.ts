@@ -261,7 +261,7 @@ interface FeatureDirectory {
 
 /** The directories inside a feature, by where their code runs. */
 const featureDirectories: Record<string, FeatureDirectory> = {
-  restic: { host: "lib/linux", imports: [] },
+  restic: { host: "lib/linux", layers: ["lib/scrub"], imports: [] },
   acme: { host: "lib/base", imports: [] },
   api: { host: "api", layers: ["api/client", "api/cel"], imports: ["restic"] },
   problems: { host: "api", imports: ["api"] },
@@ -339,7 +339,7 @@ const filesWithIo: readonly string[] = [
   "lib/http/sockets/**",
   "lib/linux/**",
   "lib/log-file/**",
-  "lib/scrub/{mirrored-file,quarantine}.ts",
+  "lib/scrub/{file-digest,mirrored-file,quarantine}.ts",
   "lib/netlink/**",
   "lib/pki/**",
   "features/backup/restic/{cache,entry,node-proxy,passwords,rest-server,runner,stall}.ts",

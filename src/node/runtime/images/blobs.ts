@@ -1,9 +1,10 @@
 /** Content-addressed storage for the original form of images that were loaded here or copied from other nodes. */
-import { createReadStream, existsSync, linkSync, readdirSync } from "node:fs";
+import { existsSync, linkSync, readdirSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { makeDirectorySync, renameDurablySync, syncDirectory } from "#lib/base/io.ts";
 import type { RepairLog } from "#lib/scrub/index.ts";
+import { sha256OfFile } from "#lib/scrub/io.ts";
 import { digestMismatch, type Descriptor } from "./manifest.ts";
 import { digestPattern } from "./reference.ts";
 import type { ImageStore } from "./store.ts";
@@ -79,13 +80,11 @@ export class BlobStore {
    */
   async isIntact(digest: string, signal?: AbortSignal, rest?: () => Promise<void>): Promise<boolean> {
     const replacements = this.#replacements;
-    const hasher = new Bun.CryptoHasher("sha256");
-    for await (const chunk of readChunks(this.pathOf(digest))) {
+    const hex = await sha256OfFile(this.pathOf(digest), async () => {
       signal?.throwIfAborted();
-      hasher.update(chunk);
       await rest?.();
-    }
-    if (`sha256:${hasher.digest("hex")}` === digest) {
+    });
+    if (`sha256:${hex}` === digest) {
       this.damaged.delete(digest);
       return true;
     }
@@ -176,14 +175,5 @@ export class BlobStore {
 
   pathOf(digest: string): string {
     return join(this.#directory, digest.slice("sha256:".length));
-  }
-}
-
-/** Ends early if the file is missing or has a bad sector, which then shows in its digest. */
-async function* readChunks(path: string): AsyncIterable<Uint8Array> {
-  try {
-    yield* createReadStream(path, { highWaterMark: 1024 * 1024 });
-  } catch (error) {
-    if (!["ENOENT", "EIO", "EISDIR"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
   }
 }
