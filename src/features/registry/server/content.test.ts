@@ -27,9 +27,11 @@ test.each(Object.entries(damages))(
 );
 
 test.each(Object.entries(damages))(
-  "a scrub names the tag of a %s blob, until it is pushed again",
+  "a scrub names the tag of a %s blob, also after a restart, until it is pushed again",
   async (_, damage) => {
-    const content = new RegistryContentStore(testDirectory(), systemClock, { blobPath: async () => undefined });
+    const directory = testDirectory();
+    const open = () => new RegistryContentStore(directory, systemClock, { blobPath: async () => undefined });
+    const content = open();
     const digests = ["a", "b"].map((text) => `sha256:${Bun.SHA256.hash(text, "hex")}`);
     for (const [index, text] of ["a", "b"].entries()) {
       await content.addManifest(digests[index]!, Buffer.from(text));
@@ -37,7 +39,7 @@ test.each(Object.entries(damages))(
     }
     damage(content.pathOf(digests[1]!));
     await content.scrub(async () => undefined);
-    expect(content.damagedTags()).toEqual([{ tag: "chart:b", path: content.pathOf(digests[1]!) }]);
+    expect(open().damagedTags()).toEqual([{ tag: "chart:b", path: content.pathOf(digests[1]!) }]);
     await content.addManifest(digests[1]!, Buffer.from("b"));
     expect(content.damagedTags()).toEqual([]);
   },

@@ -10,7 +10,6 @@
  * ```
  */
 import { existsSync, readdirSync, rmSync, statSync, utimesSync } from "node:fs";
-import { open } from "node:fs/promises";
 import { join } from "node:path";
 import * as v from "valibot";
 import { QuotaExceededError } from "./quota.ts";
@@ -18,6 +17,7 @@ import type { Clock } from "#lib/base/index.ts";
 import { makeDirectorySync, readMirroredFile, renameDurablySync, replaceFile, replaceFileSync } from "#lib/base/io.ts";
 import { decodeJson, dictionary, type Infer } from "#lib/base/schema/index.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
+import { sha256OfFile } from "#lib/scrub/io.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 
 const imageTagRecordSchema = v.object({
@@ -46,8 +46,6 @@ export class RegistryContentStore {
   readonly uploadDir: string;
   /** Keyed by `repository:tag`. */
   readonly #tags: Map<string, Tag>;
-  /** Digests of tagged blobs that were found damaged or missing. */
-  readonly #lost = new Set<string>();
   readonly #directory: string;
   readonly #clock: Pick<Clock, "now">;
   readonly #images: Pick<ImageCommands, "blobPath">;
@@ -102,19 +100,8 @@ export class RegistryContentStore {
   async #setAsideIfDamaged(digest: string, rest?: () => Promise<void>): Promise<void> {
     const path = this.pathOf(digest);
     if (!this.#tags.values().some(({ blobs }) => blobs.includes(digest))) return;
-    const file = await open(path).catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== "ENOENT") throw error;
-    });
-    if (file !== undefined) {
-      const hash = new Bun.CryptoHasher("sha256");
-      for await (const chunk of file.createReadStream({ highWaterMark: 2 ** 20 })) {
-        hash.update(chunk as Buffer);
-        await rest?.();
-      }
-      if (`sha256:${hash.digest("hex")}` === digest) return;
-      if (existsSync(path)) renameDurablySync(path, join(this.#directory, "damaged"));
-    }
-    this.#lost.add(digest);
+    if (`sha256:${await sha256OfFile(path, rest)}` !== digest && existsSync(path))
+      renameDurablySync(path, join(this.#directory, "damaged"));
   }
 
   /** Verifies all tagged blobs, and awaits `rest` after each megabyte. */
@@ -123,12 +110,11 @@ export class RegistryContentStore {
       await this.#setAsideIfDamaged(digest, rest);
   }
 
-  /** Returns the tags that a scrub or a pull has found incomplete, and that have not been pushed again. */
+  /** Returns the tags that lack a blob, because it was deleted or because a scrub or a pull has set it aside. */
   damagedTags(): readonly DamagedTag[] {
-    for (const digest of this.#lost) if (existsSync(this.pathOf(digest))) this.#lost.delete(digest);
-    if (this.#lost.size === 0) return [];
+    const present = new Set(existsSync(this.blobDir) ? readdirSync(this.blobDir).map((hex) => `sha256:${hex}`) : []);
     return [...this.#tags].flatMap(([tag, { blobs }]) => {
-      const digest = blobs.find((each) => this.#lost.has(each));
+      const digest = blobs.find((each) => !present.has(each));
       return digest === undefined ? [] : { tag, path: this.pathOf(digest) };
     });
   }
