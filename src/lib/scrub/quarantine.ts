@@ -9,9 +9,9 @@
  * ```
  */
 import { copyFileSync, existsSync, linkSync, lstatSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import * as v from "valibot";
-import type { World } from "#lib/base/index.ts";
+import { errorMessage, type World } from "#lib/base/index.ts";
 import { makeDirectorySync, replaceFileSync } from "#lib/base/io.ts";
 import { type Infer, tryDecodeJson } from "#lib/base/schema/index.ts";
 import { type Repair, type RepairLog, repairSources } from "./repair.ts";
@@ -54,7 +54,8 @@ export class Quarantine implements RepairLog {
 
   /**
    * Keeps the files of a store that is being replaced, instead of the previous store's. They are useless one by one, so
-   * the budget does not apply. Call it again with the same `replacementId` after an interruption.
+   * the budget does not apply. Call it again with the same `replacementId` after an interruption. A failure is reported,
+   * but does not stop the replacement, because a quorum has the data.
    */
   keepReplica(replacementId: number, paths: readonly string[]): void {
     const directory = join(this.#directory, `replica-${replacementId}`);
@@ -69,7 +70,8 @@ export class Quarantine implements RepairLog {
         linkOrCopy(path, join(directory, basename(path)));
       }
     } catch (error) {
-      this.#world.log.warn("failed to quarantine the old replica", { directory, error });
+      const damage = `replaced, but the old files could not be kept: ${errorMessage(error)}`;
+      this.report({ path: dirname(paths[0] ?? directory), damage, source: "peer" });
     }
   }
 

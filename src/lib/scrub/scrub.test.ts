@@ -80,6 +80,13 @@ test("the quarantine keeps the last replica whole, whatever its size, and also a
   ]);
 });
 
+test("a replica that cannot be kept is reported", () => {
+  const root = testDirectory();
+  const quarantine = new Quarantine(createFakeWorld(), join(root, "quarantine"));
+  quarantine.keepReplica(1, [join(root, "unreadable.log")]);
+  expect(quarantine.reports()).toMatchObject([{ path: root, damage: expect.stringContaining("could not be kept") }]);
+});
+
 test("the quarantine keeps the newest 100 reports", async () => {
   const world = createFakeWorld();
   const quarantine = new Quarantine(world, testDirectory());
