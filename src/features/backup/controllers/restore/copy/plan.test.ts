@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { releaseOfLabel } from "#api/application/index.ts";
 import { type KubeObject, podSpecOf } from "#api/index.ts";
+import type { Secret } from "#api/types/core.v1.ts";
 import type { BackedUpVolume } from "../../../api/kinds/backup.ts";
 import { startCommandsOf } from "../../../api/stopped-workloads.ts";
 import type { NamespaceRestoreInput } from "../namespace-plan.ts";
@@ -202,6 +203,17 @@ test("what cannot be isolated is omitted and named", () => {
     "TCPRoute x",
     "Secret x",
   ]);
+});
+
+test("a rollback of the copy claims none of the original's volumes", () => {
+  const spec = { volumeName: "production", storageClassName: "nfs" };
+  const manifests = [
+    object("PersistentVolumeClaim", { spec }),
+    object("StatefulSet", { spec: { template: { spec: {} }, volumeClaimTemplates: [{ spec }] } }),
+  ];
+  const data = { manifests: btoa(JSON.stringify(manifests)) };
+  const [release] = copiesOf([object("Secret", { data }, { labels: { [releaseOfLabel]: "a" } })]);
+  expect(atob((release as Secret).data!["manifests"]!)).not.toMatch(/production|nfs/);
 });
 
 test("only the workloads that ran in the original get a start command", () => {

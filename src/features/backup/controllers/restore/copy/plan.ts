@@ -35,6 +35,17 @@ export function planNamespaceCopy(input: NamespaceRestoreInput): NamespaceCopyPl
   const mounts = new MountIsolator(input);
   for (const { wanted } of all) if (isBuiltIn(wanted)) mounts.noteWrites(wanted);
 
+  const isolateManifests = (stored: readonly KubeObject[]): readonly KubeObject[] => {
+    const manifests = stored.map(withOwnReferences);
+    for (const manifest of manifests) mounts.noteWrites(manifest);
+    for (const manifest of manifests) {
+      if (manifest.metadata.namespace) manifest.metadata.namespace = input.name;
+      if (manifest.kind === "PersistentVolumeClaim") detachClaim(manifest);
+      isolate(manifest, mounts, input);
+    }
+    return manifests;
+  };
+
   const planned: PlannedObject[] = [];
   const omitted = new Map<string, string[]>();
   const omit = ({ kind, metadata }: KubeObject, reason: string) =>
@@ -44,7 +55,7 @@ export function planNamespaceCopy(input: NamespaceRestoreInput): NamespaceCopyPl
     const reason = whyOmitted(each.wanted);
     if (reason !== undefined) omit(each.wanted, reason);
     else if (!isRelease(each.wanted)) planned.push(planCopiedObject(each, mounts, input));
-    else if (tryIsolateRelease(each.wanted, mounts, input)) planned.push(each);
+    else if (tryIsolateRelease(each.wanted, isolateManifests)) planned.push(each);
     else omit(each.wanted, "damaged releases");
   }
 
@@ -74,7 +85,6 @@ function planCopiedObject(planned: PlannedObject, mounts: MountIsolator, input: 
 
   const notes = [...isolate(wanted, mounts, input)];
   if (wanted.kind === "PersistentVolumeClaim" && volume === undefined) notes.push(...detachClaim(wanted));
-  for (const template of claimTemplatesOf(wanted)) detachClaim(template);
   stopWorkload(wanted);
   const warning = notes.length > 0 ? `${wanted.kind} ${wanted.metadata.name} ${notes.join("; it ")}` : undefined;
   return { ...planned, warning };
@@ -82,6 +92,7 @@ function planCopiedObject(planned: PlannedObject, mounts: MountIsolator, input: 
 
 function isolate(object: KubeObject, mounts: MountIsolator, { name }: NamespaceRestoreInput): readonly string[] {
   for (const key of originAnnotations) delete object.metadata.annotations?.[key];
+  for (const template of claimTemplatesOf(object)) detachClaim(template);
   return [...isolateAddresses(object, name), ...mounts.isolate(object)];
 }
 
@@ -107,16 +118,13 @@ const isRelease = ({ kind, metadata }: KubeObject): boolean =>
   kind === "Secret" && metadata.labels?.[releaseOfLabel] !== undefined;
 
 /** Isolates the manifests that a rollback would apply. Returns false if they are malformed: no server validates them. */
-function tryIsolateRelease({ data = {} }: Draft<Secret>, mounts: MountIsolator, input: NamespaceRestoreInput): boolean {
+function tryIsolateRelease(
+  { data = {} }: Draft<Secret>,
+  isolateManifests: (stored: readonly KubeObject[]) => readonly KubeObject[],
+): boolean {
   try {
     const stored = parseJson(new TextDecoder().decode(Uint8Array.fromBase64(data["manifests"] ?? ""))) as KubeObject[];
-    const manifests = stored.map(createReferenceRewriter(input));
-    for (const manifest of manifests) mounts.noteWrites(manifest);
-    for (const manifest of manifests) {
-      if (manifest.metadata.namespace) manifest.metadata.namespace = input.name;
-      isolate(manifest, mounts, input);
-    }
-    data["manifests"] = new TextEncoder().encode(JSON.stringify(manifests)).toBase64();
+    data["manifests"] = new TextEncoder().encode(JSON.stringify(isolateManifests(stored))).toBase64();
     return true;
   } catch {
     return false;
