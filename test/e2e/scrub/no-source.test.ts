@@ -45,6 +45,22 @@ test.skipIf(cannotRun(skipReason))(
 );
 
 test.skipIf(cannotRun(skipReason))(
+  "a single server names its own key without a good copy, and its remedy keeps the data",
+  async () => {
+    await using site = new Site(1);
+    await site.start();
+    await site.must("stop");
+    const key = site.pathOf("pki/node.key");
+    for (const path of [key, `${key}.mirror`]) damages.flipped(path);
+    await expect(site.victim.start()).rejects.toThrow(/node\.key\s+is\s+damaged[^]*"rm\s+\S+node\.key"/);
+
+    fs.rmSync(key);
+    await site.victim.start();
+    await site.expectData();
+  },
+);
+
+test.skipIf(cannotRun(skipReason))(
   "a worker names its key without a good copy, and its remedy lets it rejoin",
   async () => {
     await using site = new Site(2);
