@@ -104,7 +104,7 @@ export class RegistryContentStore {
       renameDurablySync(path, join(this.#directory, "damaged"));
   }
 
-  /** Verifies all tagged blobs, and awaits `rest` after each megabyte. */
+  /** Verifies all tagged blobs, and awaits `rest` after each step. */
   async scrub(rest: () => Promise<void>): Promise<void> {
     for (const digest of new Set(this.#tags.values().flatMap(({ blobs }) => blobs)))
       await this.#setAsideIfDamaged(digest, rest);

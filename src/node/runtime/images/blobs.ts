@@ -76,7 +76,7 @@ export class BlobStore {
   /**
    * Reads the whole blob. A damaged blob stays in place until a good copy replaces it.
    *
-   * @param rest awaited after each megabyte
+   * @param rest awaited after each step
    */
   async isIntact(digest: string, signal?: AbortSignal, rest?: () => Promise<void>): Promise<boolean> {
     const replacements = this.#replacements;

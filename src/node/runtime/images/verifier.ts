@@ -15,7 +15,7 @@ export interface ImageVerifierOptions {
 
 interface Pace {
   readonly signal?: AbortSignal | undefined;
-  /** Awaited after each record and layer, and after each megabyte of a blob. */
+  /** Awaited after each record and layer, and after each step of hashing a blob. */
   readonly rest?: (() => Promise<void>) | undefined;
 }
 
