@@ -533,6 +533,11 @@ const examples: Record<Exclude<ProblemCode, ComponentProblemCode>, object> = {
       pod("a", running, { spec: { containers: [{ name: "app", readinessProbe: { exec: { command: ["wget"] } } }] } }),
     ],
   },
+  RollbackStopped: {
+    deployments: [
+      meta("web", { labels: { "compose.kubun.dev/project": "shop" }, annotations: { "kubun.dev/mixed-release": "3" } }),
+    ],
+  },
   RolloutStuck: {
     deployments: [deployment(condition("Progressing", "False", { reason: "ProgressDeadlineExceeded" }))],
   },

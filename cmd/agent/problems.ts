@@ -12,6 +12,7 @@ import {
 import * as alerts from "#features/alerts/problems/index.ts";
 import * as autoscaler from "#features/autoscaler/problems/index.ts";
 import * as backup from "#features/backup/problems/index.ts";
+import * as compose from "#features/compose/problems/index.ts";
 import * as health from "#features/health/problems/index.ts";
 import * as ingress from "#features/ingress/problems/index.ts";
 import * as monitoring from "#features/monitoring/problems/index.ts";
@@ -22,6 +23,7 @@ export const problemDefinitions = {
   ...alerts.alertProblemDefinitions,
   ...autoscaler.autoscalerProblemDefinitions,
   ...backup.backupProblemDefinitions,
+  ...compose.composeProblemDefinitions,
   ...health.healthProblemDefinitions,
   ...ingress.ingressProblemDefinitions,
   ...monitoring.monitoringProblemDefinitions,
@@ -70,6 +72,7 @@ const rules: readonly ProblemRule<ClusterState, ProblemCode>[] = [
   health.releasedVolumeProblems,
   health.podCreationProblems,
   health.podProblems,
+  compose.rollbackProblems,
   health.rolloutProblems,
   health.outdatedPodProblems,
   health.jobProblems,

@@ -9,6 +9,7 @@ import { applicationKorean } from "#features/applications/ui/ko.ts";
 import { autoscalerProblemsKorean } from "#features/autoscaler/problems/ko.ts";
 import { backupProblemsKorean } from "#features/backup/problems/ko.ts";
 import { backupKorean } from "#features/backup/ui/ko.ts";
+import { composeProblemsKorean } from "#features/compose/problems/ko.ts";
 import { composeKorean } from "#features/compose/ui/ko.ts";
 import { healthProblemsKorean } from "#features/health/problems/ko.ts";
 import { ingressProblemsKorean } from "#features/ingress/problems/ko.ts";
@@ -34,6 +35,7 @@ export const korean: Texts = {
     ...alertProblemsKorean,
     ...autoscalerProblemsKorean,
     ...backupProblemsKorean,
+    ...composeProblemsKorean,
     ...healthProblemsKorean,
     ...ingressProblemsKorean,
     ...monitoringProblemsKorean,

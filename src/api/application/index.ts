@@ -1,6 +1,9 @@
 export { type Application, escapeEnvReferences, managedByDeployLabel, applicationManifestsOf } from "./manifests.ts";
 export { evictOneAtATimeAnnotation, withResilientReplicas } from "./replicas.ts";
 export {
+  anonymousVolumeAnnotation,
+  mixedReleaseAnnotation,
+  restartedAtAnnotation,
   changeCauseAnnotation,
   imageIdsAnnotation,
   composeProjectLabel,
@@ -8,4 +11,10 @@ export {
   retainedImagesAnnotation,
 } from "./releases.ts";
 export { ignoreLostPodsAnnotation } from "./lost-jobs.ts";
-export { composeReplicasAnnotation, replicasBeforeStopAnnotation, stoppedNodeLabel } from "./stopped.ts";
+export {
+  composeReplicasAnnotation,
+  replicasBeforeStopAnnotation,
+  skippedJobAnnotation,
+  stoppedNodeLabel,
+} from "./stopped.ts";
+export { decodeSecretText, encodeSecretText } from "./secret-text.ts";

@@ -1,10 +1,12 @@
 /** Builds the Kubernetes objects that run an application, for `agent deploy` and the dashboard. */
+import { mapValues } from "#lib/base/index.ts";
 import { fnv1a32 } from "../meta/hash.ts";
 import type { KubeObject, Manifest } from "../meta/object.ts";
 import type { Deployment } from "../types/apps.v1.ts";
-import type { Container, PersistentVolumeClaim, Service } from "../types/core.v1.ts";
+import type { Container, PersistentVolumeClaim, Secret, Service } from "../types/core.v1.ts";
 import type { Ingress } from "../types/networking.v1.ts";
 import { withResilientReplicas } from "./replicas.ts";
+import { encodeSecretText } from "./secret-text.ts";
 import { imageIdsAnnotation } from "./releases.ts";
 
 export interface Application {
@@ -26,12 +28,23 @@ export interface Application {
 /** `agent deploy` changes only objects with this label. */
 export const managedByDeployLabel = { label: "app.kubernetes.io/managed-by", value: "agent-deploy" } as const;
 
+interface ManifestOptions {
+  readonly imageIds?: string | undefined;
+  /** Makes the Secret with the variables immutable, and names it after its data. */
+  readonly hashOf?: (data: object) => string;
+}
+
 /** Returns the objects in apply order. */
-export function applicationManifestsOf(application: Application, imageIds?: string): readonly KubeObject[] {
-  const { port, hosts, volumes } = application;
+export function applicationManifestsOf(
+  application: Application,
+  { imageIds, hashOf }: ManifestOptions = {},
+): readonly KubeObject[] {
+  const { port, hosts, volumes, env } = application;
+  const secret = env.size > 0 ? secretOf(application, hashOf) : undefined;
   return [
     ...volumes.map((volume) => claimOf(application, volume)),
-    deploymentOf(application, imageIds),
+    ...(secret ? [secret] : []),
+    deploymentOf(application, imageIds, secret?.metadata.name),
     ...(port === undefined ? [] : [serviceOf(application, port)]),
     ...(port === undefined || hosts.length === 0 ? [] : [ingressOf(application, port)]),
   ];
@@ -63,7 +76,25 @@ function claimOf(
   };
 }
 
-function deploymentOf(application: Application, imageIds: string | undefined): Manifest<Deployment> {
+/** A variable's name may not be a valid key, as in `ConnectionStrings:Default`. */
+const secretKeyOf = (name: string): string =>
+  /^[\w-][\w.-]*$/.test(name) ? name : `KUBUN_VALUE_${fnv1a32(name).toString(36).toUpperCase()}`;
+
+/** Variables are often passwords, and viewers can read a Deployment. */
+function secretOf({ name, env }: Application, hashOf: ManifestOptions["hashOf"]): Manifest<Secret> {
+  const entries = Array.from(env, ([key, value]) => [secretKeyOf(key), value] as const);
+  const stringData = Object.fromEntries(entries.sort(([a], [b]) => (a < b ? -1 : 1)));
+  const type = { apiVersion: "v1", kind: "Secret" } as const;
+  if (hashOf === undefined) return { ...type, metadata: metadataOf(name, `${name}-env`), stringData };
+  const data = mapValues(stringData, encodeSecretText);
+  return { ...type, metadata: metadataOf(name, `${name}-env-${hashOf(data)}`), immutable: true, data };
+}
+
+function deploymentOf(
+  application: Application,
+  imageIds: string | undefined,
+  secretName: string | undefined,
+): Manifest<Deployment> {
   const { name, port, replicas } = application;
   const volumes = application.volumes
     .map(({ path }) => volumeName(path))
@@ -91,7 +122,7 @@ function deploymentOf(application: Application, imageIds: string | undefined): M
             enableServiceLinks: false,
             // Same as `docker stop`. Many programs ignore SIGTERM when they run as PID 1.
             terminationGracePeriodSeconds: 10,
-            containers: [containerOf(application)],
+            containers: [containerOf(application, secretName)],
             ...(volumes.length > 0 ? { volumes } : {}),
           },
         },
@@ -104,15 +135,18 @@ function deploymentOf(application: Application, imageIds: string | undefined): M
 /** Escapes `$(NAME)` and `$$`, which the kubelet would expand. Docker passes both through unchanged. */
 export const escapeEnvReferences = (text: string): string => text.replace(/\$(?=[$(])/g, "$$$$");
 
-function containerOf({ name, image, args, port, env, volumes, memory }: Application): Container {
+function containerOf(
+  { name, image, args, port, env, volumes, memory }: Application,
+  secretName: string | undefined,
+): Container {
+  const aliases = [...env.keys()].filter((key) => secretKeyOf(key) !== key).sort();
   const volumeMounts = volumes.map(({ path }) => ({ name: volumeName(path), mountPath: path }));
   return {
     name,
     image,
     ...(args.length > 0 ? { args: args.map(escapeEnvReferences) } : {}),
-    ...(env.size > 0
-      ? { env: Array.from(env, ([key, value]) => ({ name: key, value: escapeEnvReferences(value) })) }
-      : {}),
+    ...(secretName && { envFrom: [{ secretRef: { name: secretName } }] }),
+    ...(aliases.length > 0 && { env: aliases.map((key) => ({ name: key, value: `$(${secretKeyOf(key)})` })) }),
     ...(volumes.length > 0 ? { volumeMounts } : {}),
     ...(memory === undefined ? {} : { resources: { limits: { memory } } }),
     ...(port !== undefined && {

@@ -12,3 +12,12 @@ export const imageIdsAnnotation = "kubun.dev/image-ids";
 
 /** Names the Compose project that an object belongs to. */
 export const composeProjectLabel = "compose.kubun.dev/project";
+
+/** On a pod template: a new time replaces the pods. */
+export const restartedAtAnnotation = "kubectl.kubernetes.io/restartedAt";
+
+/** On the claim of an anonymous volume: the Compose service that it was created for. */
+export const anonymousVolumeAnnotation = "compose.kubun.dev/anonymous-volume-of";
+
+/** On one workload of an application whose automatic rollback was stopped: the number of the release to restore. */
+export const mixedReleaseAnnotation = "kubun.dev/mixed-release";

@@ -8,3 +8,6 @@ export const composeReplicasAnnotation = "compose.kubun.dev/replicas";
 
 /** On any other stopped workload, the number of replicas that it had. */
 export const replicasBeforeStopAnnotation = "kubun.dev/replicas-before-stop";
+
+/** On a suspended Job: a rollback has restored it without running it, and no user has stopped it. */
+export const skippedJobAnnotation = "compose.kubun.dev/skipped";

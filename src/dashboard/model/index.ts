@@ -1,5 +1,5 @@
 export type { Language } from "../languages/index.ts";
-export { type Patch, restartPatch, specPatch } from "./changes.ts";
+export { type Patch, restartPatch } from "./changes.ts";
 export { sortedBy } from "./filter.ts";
 export { approximateDuration, formatCores, quantityToNumber } from "./format.ts";
 export { isNonRetryableError, type ListState } from "./live-list.ts";

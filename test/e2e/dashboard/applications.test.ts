@@ -173,7 +173,14 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
       await press(`${t.scale}: web`);
       await page.getByLabel(t.replicas).fill("2");
       await confirm(t.scale);
+      await sees(t.operationDone.scale("web"));
       await row("web").getByText("2 / 2").waitFor();
+      await press(`${t.scale}: db`);
+      await page.getByLabel(t.replicas).fill("2");
+      await confirm(t.scale);
+      await page.getByLabel(t.risks.writer("the volume data", ["db"])).waitFor();
+      await inspect(page, `${locale}-scale`);
+      await page.keyboard.press("Escape");
       await press(t.stop);
       await confirm(t.stop);
       await sees(t.operationDone.stop(project));
@@ -207,12 +214,25 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
 
       await follow(t.tabs.summary);
       await row("worker").waitFor({ state: "detached" });
-      await press(`${t.rollBack}: web`);
-      await page.getByRole("dialog").getByText("release 1 by").waitFor();
-      await page.locator("dialog .cm-deletedChunk").first().waitFor();
-      await inspect(page, `${locale}-undo`);
+    });
+
+    test("a release shows its changes, and is restored only after its risks are confirmed", async () => {
+      await goTo(page, `applications/${project}/compose/${project}`);
+      await follow(t.releases);
+      await row(t.release(3))
+        .getByText(/web:1.* → web:2/)
+        .waitFor();
+      await row(t.release(3)).getByText(`env.DB_PASSWORD: ${t.changeActions.update}`).waitFor();
+      await press(`${t.rollBack} #1`);
+      await sees(t.rollbackLimits(""));
+      await inspect(page, `${locale}-rollback`);
       await confirm(t.rollBack);
-      await eventually("the earlier image", async () => (await imageOf(project, "web")) === "web:1");
+      await page.getByLabel(t.risks.secret("db", ["DB_PASSWORD"])).check();
+      await confirm(t.rollBack);
+      await sees(t.operationDone.rollback(project));
+      await row(t.release(4)).getByText(t.current, { exact: true }).waitFor();
+      expect(await imageOf(project, "worker")).toStartWith("worker:1");
+      await inspect(page, `${locale}-releases`);
       await follow(t.composeFile);
       await sees(t.composeDrifted);
       await press(t.composePrevious);
@@ -220,26 +240,38 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
       await inspect(page, `${locale}-file`);
     });
 
-    test("a release shows its changes, and is restored only after its risks are confirmed", async () => {
+    test("a stored variable is added and removed, and its value is not shown", async () => {
       await goTo(page, `applications/${project}/compose/${project}`);
-      await follow(t.releases);
-      await row(t.release(2))
-        .getByText(/web:1.* → web:2/)
-        .waitFor();
-      await row(t.release(2)).getByText(`env.DB_PASSWORD: ${t.changeActions.update}`).waitFor();
-      await press(`${t.rollBack} #1`);
-      await sees(t.rollbackLimits(""));
-      await inspect(page, `${locale}-rollback`);
-      await confirm(t.rollBack);
-      await page.getByLabel(t.rollbackRisks.secret("db", "DB_PASSWORD")).check();
-      await confirm(t.rollBack);
-      await sees(t.operationDone.rollback(project));
-      await row(t.release(3)).getByText(t.releaseStatuses.Succeeded).waitFor();
-      expect(await imageOf(project, "worker")).toStartWith("worker:1");
-      await inspect(page, `${locale}-releases`);
+      await press(t.addVariable);
+      await page.getByRole("dialog").getByLabel(t.name).fill("API_KEY");
+      await page.getByRole("dialog").getByLabel(t.variableValue).fill("sesame");
+      await confirm(t.storeVariable);
+      await row("API_KEY").waitFor();
+      await inspect(page, `${locale}-variables`);
+      const read = () => cluster.client.get(resources.secrets, { namespace: project, name: `compose-${project}.env` });
+      expect((await read()).data).toEqual({ API_KEY: btoa("sesame") });
+      expect(await page.content()).not.toContain("sesame");
+      await press(`${t.remove}: API_KEY`);
+      await confirm(t.remove);
+      await row("API_KEY").waitFor({ state: "detached" });
     });
 
-    test("the deploy form records a release, which restores a deleted Ingress", async () => {
+    test("a scheduled service is run on request, and shows its last run", async () => {
+      const name = `cron-${locale}`;
+      const labels = { "compose.kubun.dev/project": name };
+      const template = {
+        spec: { restartPolicy: "Never" as const, containers: [{ name: "report", image: "worker:1" }] },
+      };
+      const spec = { schedule: "@yearly", jobTemplate: { spec: { template } } };
+      await cluster.client.create(resources.cronJobs, { metadata: { namespace: "default", name, labels }, spec });
+      await goTo(page, `applications/default/compose/${name}`);
+      await sees(t.neverRan);
+      await press(`${t.runNow}: ${name}`);
+      await row(name).getByRole("link", { name: t.lastRun }).waitFor();
+      await cluster.client.delete(resources.cronJobs, { namespace: "default", name });
+    });
+
+    test("the deploy form records a release, whose drift is shown and reverted", async () => {
       const name = { namespace: "default", name: `form-${locale}` };
       await goTo(page, "deploy");
       for (const [field, value] of Object.entries({ ...name, image: "web:1", port: "80" }))
@@ -250,7 +282,10 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
       await follow(t.releases);
       await row(t.release(1)).getByText(t.releaseStatuses.Succeeded).waitFor();
       await cluster.client.delete(resources.ingresses, name);
-      await press(`${t.rollBack} #1`);
+      await follow(t.tabs.summary);
+      await sees(t.releaseDrift(1));
+      await inspect(page, `${locale}-drift`);
+      await press(t.revertDrift);
       await confirm(t.rollBack);
       await sees(t.operationDone.rollback(name.name));
       await cluster.client.get(resources.ingresses, name);

@@ -73,10 +73,14 @@ transcript("a rollback asks only if it has risks, and says what an interruption 
   const rollBack = (title: string, more: Partial<api.RollbackPlan>, flags = {}) => {
     const plan = { target: release(1), changes: [], risks: [], notRerun: [], apply: async () => release(3), ...more };
     return runAction(title, (io) =>
-      executePlan(io, flags, (own) => commandPlanOf(own, plan, "web", plan.apply)).catch(() => 1),
+      executePlan(io, flags, (own) => commandPlanOf(own, plan, "web", () => plan.apply([]))).catch(() => 1),
     );
   };
-  const risks = (["secret", "image", "volume"] as const).map((type) => ({ type, name: "db", items: ["a", "b"] }));
+  const risks = (["writer", "detach", "replace", "route", "secret", "image"] as const).map((type) => ({
+    type,
+    name: "db",
+    items: ["a", "b", "c"],
+  }));
   await rollBack("without risks", { changes: [service], notRerun: ["migrate", "seed"] });
   await rollBack("with risks", { risks, damagedRelease: 2, target: release(1, { status: "Failed" }) });
   await rollBack("dry run", { target: release(1, { status: "Applied" }) }, { dryRun: true, output: "json" });
@@ -112,7 +116,8 @@ transcript("a release's source is its Git remote and commit, or else its directo
     return readReleaseSource("/src");
   };
   const failure = new Error("not a repository");
-  expect(await sourceWith("abc", " M a", "https://git.test/shop.git?token=1", "web/")).toEqual({
+  expect(await sourceWith("abc", " M a", "https://git.test/shop.git?token=1", "web/", "Fix the cart")).toEqual({
+    subject: "Fix the cart",
     commit: "abc-dirty",
     source: "git.test/shop/web",
   });

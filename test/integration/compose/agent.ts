@@ -14,7 +14,7 @@ interface Caller {
 /** Runs a command while the cluster's clock advances, and returns all of its output. */
 export async function agent(
   line: string,
-  exitCode = 0,
+  exitCode: number | "any" = 0,
   { namespace, signal = new AbortController().signal, transport = (request) => cluster.fetch(request) }: Caller = {},
 ): Promise<string> {
   const connection = {
@@ -30,7 +30,7 @@ export async function agent(
   const words = line.split(" ");
   const exit = runProgram(io, await createProgram(io, words), words);
   while (Bun.peek.status(exit) === "pending") await Promise.all([cluster.clock.advance("1s"), Bun.sleep(20)]);
-  expect(await exit, text() + errors()).toBe(exitCode);
+  if (exitCode !== "any") expect(await exit, text() + errors()).toBe(exitCode);
   await cluster.clock.advance("1s");
   return text() + errors();
 }

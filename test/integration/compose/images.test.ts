@@ -8,8 +8,8 @@ import {
   loadedAtAnnotation,
   qualifyImageName,
 } from "#api/index.ts";
-import { planRollback, releaseContextOf } from "#features/compose/api/index.ts";
-import { builtImageNameOf, ImagePins, pinImage, updatePulledPins } from "#features/releases/api/index.ts";
+import { releaseContextOf } from "#features/compose/api/index.ts";
+import { builtImageNameOf, ImagePins, pinImage, pinsNameOf, updatePulledPins } from "#features/releases/api/index.ts";
 import { upsertClusterImage } from "#node/images/index.ts";
 import type { ControllerContext } from "#control/controllers/controller.ts";
 import { imageCollector } from "#control/controllers/image-collector/controller.ts";
@@ -45,7 +45,7 @@ async function deployedImageOf({ namespace }: Project): Promise<string | undefin
 }
 
 const resolve = async (project: Project, name: string) =>
-  (await ImagePins.read(releaseContextOf(project.begin()))).resolve(name);
+  (await ImagePins.read(releaseContextOf(project.begin()), [name])).resolve(name);
 
 test("a registry image is pinned on first use, and keeps its digest after down", async () => {
   const project = await deploy({ web: {} });
@@ -73,6 +73,25 @@ test("a build belongs to its project, and the later of a build and a load wins",
   await expect(load(built, "1")).rejects.toThrow("does not exist");
 });
 
+test("a tenant's image or pin does not stand in for a service without build", async () => {
+  const file = { db: { image: "postgres:16" } };
+  const project = await deploy(file);
+  const image = await deployedImageOf(project);
+  const context = releaseContextOf(project.begin());
+  const planted = builtImageNameOf(context, "postgres:16");
+  await load(planted, "9");
+  const pins = { "docker.io/library/postgres:16": { reference: `${planted}@${digestOf("9")}`, isPulled: true } };
+  await project.up(file);
+  await cluster.client.patch(
+    resourceReferences.configMaps,
+    pinsNameOf(context),
+    { data: { pins: JSON.stringify(pins) } },
+    { type: "merge" },
+  );
+  await project.up(file);
+  expect(await deployedImageOf(project)).toBe(image!);
+});
+
 test("a failed image lookup is an error, and an image that cannot be pinned is a warning", async () => {
   const project = await deploy({ web: {} });
   const forbidden = () =>
@@ -82,7 +101,7 @@ test("a failed image lookup is an error, and an image that cannot be pinned is a
   project.intercept = (line) => /^POST .*pods$/.test(line) && forbidden();
   await project.up({ web: { image: "app:2" } });
   expect(project.warnings.join()).toContain("rollback is unavailable for app:2");
-  await expect((await planRollback(project.begin())).apply()).rejects.toThrow("could not be checked");
+  await expect(project.rollBack()).rejects.toThrow("could not be checked");
 });
 
 test("a rollback checks its image again if the first check went to a node that has just died", async () => {
@@ -93,7 +112,7 @@ test("a rollback checks its image again if the first check went to a node that h
     line.startsWith("GET pods/pull-") &&
     line === (first ??= line) &&
     Response.json({ metadata: {}, spec: { nodeName: "dead" } });
-  await (await planRollback(project.begin())).apply();
+  await project.rollBack();
   expect(first).toBeDefined();
   expect(project.steps).toContain("web Restored");
 });
@@ -104,7 +123,7 @@ test("a rollback changes nothing if its image is only on a dead node, or is gone
   const project = await deploy(services);
   await load("kubun.local/old:latest", "5");
   await project.up(services);
-  const rollBack = async () => (await planRollback(project.begin())).apply();
+  const rollBack = async () => project.rollBack();
   await expect(rollBack()).rejects.toThrow("no ready node has the image");
   await cluster.client.delete(clusterImages, { name: clusterImageNameOf(`kubun.local/old@${digestOf("4")}`, "amd64") });
   await expect(rollBack()).rejects.toThrow("no longer in the cluster");
@@ -125,6 +144,8 @@ test("after a rollback, a name resolves to the restored image until another one 
   expect(pins.resolve(name)).toEndWith(digestOf("a"));
   pins.useBuild(name, digestOf("b"));
   expect(pins.resolve(name)).toEndWith(digestOf("b"));
+  await load(`${name}:latest`, "b");
+  expect((await ImagePins.read(context)).resolve(name)).toEndWith(digestOf("b"));
   await load(`${name}:latest`, "c");
   expect((await ImagePins.read(context)).resolve(name)).toEndWith(digestOf("c"));
 });
@@ -175,7 +196,7 @@ test("run uses the image that a rollback has restored", async () => {
   await load(normalizeImageName("restored")!, "b");
   await project.up(file);
   expect(await deployedImageOf(project)).toEndWith(digestOf("b"));
-  await (await planRollback(project.begin())).apply();
+  await project.rollBack();
   using directory = temporaryDirectory("kubun-run-");
   const path = `${directory.path}/compose.yaml`;
   await Bun.write(path, JSON.stringify({ services: file }));

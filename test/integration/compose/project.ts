@@ -3,11 +3,18 @@ import { diagnosePods } from "#features/compose/cli/diagnose.ts";
 import { afterAll, beforeAll } from "bun:test";
 import { createClient, resourceReferences } from "#api/client/index.ts";
 import { type Cluster, startCluster } from "#cmd/library/node.ts";
-import { down, type ProjectHandle, readClusterInventory, up } from "#features/compose/api/index.ts";
+import {
+  composeApplicationOf,
+  down,
+  type ProjectHandle,
+  readClusterInventory,
+  releaseContextOf,
+  up,
+} from "#features/compose/api/index.ts";
 import type { DownOptions } from "#features/compose/api/run/down.ts";
-import { listObjects } from "#features/compose/api/run/objects.ts";
 import type { UpOptions } from "#features/compose/api/run/up.ts";
 import { convertTestProject } from "#features/compose/api/test-project.ts";
+import { listApplicationObjects, planRollback, type RollbackOptions } from "#features/releases/api/index.ts";
 
 const { pods } = resourceReferences;
 export let cluster: Cluster;
@@ -43,6 +50,7 @@ export class Project {
   warnings: string[] = [];
   writes: string[] = [];
   historyLimit: number | undefined;
+  externalVolume: string | undefined;
   intercept: (line: string) => Response | false = () => false;
 
   /** Returns the handle for a new command. Each of its polls advances the clock by a second. */
@@ -87,7 +95,7 @@ export class Project {
     const handle = this.begin();
     const file = {
       services: Object.fromEntries(Object.entries(given).map(([name, each]) => [name, { image: "app", ...each }])),
-      volumes: { data: {}, shared: {}, outside: { external: true } },
+      volumes: { data: {}, shared: {}, outside: { external: true, name: this.externalVolume } },
       "x-kubun": { history_limit: this.historyLimit },
       networks: { back: {} },
       configs: { site: { content: "text" } },
@@ -99,13 +107,23 @@ export class Project {
     return [handle, conversion, { services: [...conversion.services.keys()], ...options }];
   }
 
+  planRollback(options?: RollbackOptions) {
+    return planRollback(composeApplicationOf(this.begin()), options);
+  }
+
+  async rollBack(options?: RollbackOptions) {
+    return (await this.planRollback(options)).apply("all");
+  }
+
   down(options: Partial<DownOptions> = {}): Promise<readonly string[]> {
     return down(this.begin(), { isDeleted: () => false, ...options });
   }
 
   /** Returns `KIND/NAME` for each of the project's objects that is not terminating, sorted. */
   async objects(pattern = /./): Promise<string[]> {
-    const all = (await listObjects(this.begin())).filter(({ metadata }) => !metadata.deletionTimestamp);
+    const all = (await listApplicationObjects(releaseContextOf(this.begin()))).filter(
+      ({ metadata }) => !metadata.deletionTimestamp,
+    );
     return all
       .map(({ kind, metadata }) => `${kind}/${metadata.name}`)
       .filter((key) => pattern.test(key))

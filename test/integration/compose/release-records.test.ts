@@ -11,23 +11,25 @@ import {
   loadedImagesPath,
   qualifyImageName,
 } from "#api/index.ts";
-import type { ReleaseDraft } from "#features/releases/api/history.ts";
+import {
+  readRecordedReleases,
+  recordRelease,
+  type ReleaseDraft,
+  restorableManifestsOf,
+} from "#features/releases/api/history.ts";
 import {
   acquireDeploymentLock,
-  deleteImagePins,
+  deleteHistory,
   findUnusedConfigs,
   ImagePins,
   listLockedApplications,
   listReleases,
   pinImage,
-  readAllReleaseManifests,
   readReleaseHistory,
-  readReleaseManifests,
-  recordRelease,
-  requireImages,
   updatePulledPins,
   withDeploymentLock,
 } from "#features/releases/api/index.ts";
+import { requireImages } from "#features/releases/api/require-images.ts";
 import * as pullPod from "#features/releases/api/pull-pod.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { SharedApiServer, startMs } from "../controllers/stepper.ts";
@@ -109,8 +111,8 @@ describe("the history", () => {
     for (let number = 1; number <= 11; number++) await record({ manifests: [web(`${number}`)] });
     expect(await api.names(secrets)).toHaveLength(10);
     await api.client.delete(secrets, { namespace: "default", name: "shop.release-5" });
-    expect(await readAllReleaseManifests(start().context)).toEqual(
-      [11, 10, 9, 8, 7, 6, 4, 3, 2].map((number) => web(`${number}`)),
+    expect((await readRecordedReleases(start().context)).flatMap(({ manifests = [] }) => manifests)).toEqual(
+      [2, 3, 4, 6, 7, 8, 9, 10, 11].map((number) => web(`${number}`)),
     );
   });
 
@@ -186,9 +188,11 @@ describe("the history", () => {
     ["a claim", [{ kind: "PersistentVolumeClaim", metadata: {} }]],
     ["a foreign kind", [{ kind: "Role", metadata: {} }]],
   ])("reads a release with %s", async (_, more) => {
-    const release = await record({ manifests: [web("a"), ...more] });
+    await record({ manifests: [web("a"), ...more] });
+    const { context } = start();
+    const [recorded] = await readRecordedReleases(context);
     const present = [...["other", "a", "b"].map(config), { ...config("mutable"), immutable: false }];
-    const read = readReleaseManifests(start().context, release!, present, ({ kind }) => kind !== "Role");
+    const read = Promise.try(() => restorableManifestsOf(context, recorded!, present, ({ kind }) => kind !== "Role"));
     expect(await read.then((all) => all.map(({ metadata }) => metadata.name).join(), String)).toMatchSnapshot();
   });
 
@@ -356,13 +360,7 @@ describe("images", () => {
       `${built}@sha256:b`,
       true,
     ],
-    [
-      "a build that a pull has replaced",
-      [image(built, "b")],
-      { ...oldPull, replacedBuildMs: 1000 },
-      old.reference,
-      false,
-    ],
+    ["a build that a pull has replaced", [image(built, "b")], { ...oldPull, loadedMs: 1000 }, old.reference, true],
     ["the same image in another manifest", [oldImage(), image("web:1", "a", { id: "old" })], old, old.reference, true],
     [
       "the same image, if the pin is unavailable",
@@ -371,28 +369,22 @@ describe("images", () => {
       "web:1@sha256:a",
       true,
     ],
-    [
-      "a load that was rolled back",
-      [image("web:1", "a")],
-      { ...old, rolledBackDigest: "sha256:a" },
-      old.reference,
-      true,
-    ],
+    ["a load that was rolled back", [oldImage(), image("web:1", "a")], { ...old, loadedMs: 1000 }, old.reference, true],
     [
       "a load after a rollback",
-      [oldImage(), image("web:1", "b")],
-      { ...old, rolledBackDigest: "sha256:a" },
+      [oldImage(), image("web:1", "b", { second: 2 })],
+      { ...old, loadedMs: 1000 },
       "web:1@sha256:b",
       true,
     ],
   ])("a name resolves with %s", async (_, images, pin, reference, isLoaded) => {
     await addPins({ [key]: pin });
-    const pins = await ImagePins.read(start(images).context);
+    const pins = await ImagePins.read(start(images).context, ["web:1"]);
     expect([pins.resolve("web:1"), pins.isLoaded("web:1")]).toEqual([reference, isLoaded]);
   });
 
   test("the caller's own build wins, even if it was rolled back", async () => {
-    await addPins({ [key]: { ...old, rolledBackDigest: "sha256:b" } });
+    await addPins({ [key]: { ...old, loadedMs: 1000 } });
     const pins = await ImagePins.read(start([oldImage(), ...perArchitecture]).context);
     expect(["web:1", "other", "web@sha256:old"].map((name) => pins.unpinnedIdsOf(name))).toEqual([
       "a,b",
@@ -408,7 +400,7 @@ describe("images", () => {
     ["nothing in a dry run", [], [], { dryRun: true }],
     ["a loaded image", [image("web:1", "a")], [], {}],
     ["a loaded image despite an update", [image("web:1", "a")], [pulled], always],
-    ["an update over a build", [image(built, "b")], [local], always],
+    ["an update", [], [local], always],
     ["a missing image", [], [failed], {}],
     ["an unchecked image", [], [unchecked], {}],
     ["an unchecked update", [], [unchecked], always],
@@ -458,18 +450,13 @@ describe("images", () => {
     const { context } = start();
     await api.add(configMaps, { metadata: { name: "shop.images" } });
     await expect(ImagePins.read(context)).rejects.toThrow("agent delete configmap -n default shop.images");
-    await deleteImagePins(context);
+    await deleteHistory(context);
     await ImagePins.read(context);
   });
 
   test.each<[string, object[], object]>([
     ["a pull", [], oldPull],
-    ["a load", [oldImage(), image("web:1", "a")], { ...old, isPulled: false, rolledBackDigest: "sha256:a" }],
-    [
-      "nothing if a new load awaits its deployment",
-      [image("web:1", "b")],
-      { reference: "web:1@sha256:a", isPulled: true },
-    ],
+    ["a load", [oldImage(), image("web:1", "a")], { ...old, isPulled: false }],
   ])("a rollback pins %s", async (_, images, expected) => {
     const { context } = start(images);
     const unrelated = { "docker.io/library/db:1": oldPull };

@@ -1,20 +1,20 @@
 /** The release history of a Compose project, and rollbacks. */
 import { describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { planRollback, previewUp, releaseContextOf, restart, stop } from "#features/compose/api/index.ts";
-import { listObjects } from "#features/compose/api/run/objects.ts";
-import { projectManifestsOf } from "#features/compose/api/run/releases.ts";
-import { readReleaseHistory } from "#features/releases/api/index.ts";
+import { previewUp, releaseContextOf, restart, stop } from "#features/compose/api/index.ts";
+import { releaseManifestsOf } from "#features/releases/api/manifests.ts";
+import { listApplicationObjects, readReleaseHistory } from "#features/releases/api/index.ts";
 import { apiErrorResponse } from "../controllers/storage-objects.ts";
 import { cluster, deploy, Project, useCluster } from "./project.ts";
 
-const { configMaps, cronJobs, deployments, pods, replicaSets, secrets } = resourceReferences;
+const { configMaps, cronJobs, deployments, replicaSets, secrets } = resourceReferences;
 useCluster();
 
 const historyOf = async (project: Project) =>
   (await readReleaseHistory(releaseContextOf(project.begin()))).map(({ number, status }) => `${number} ${status}`);
-const rollBack = async (project: Project, number?: number) => (await planRollback(project.begin(), { number })).apply();
-const manifestsOf = async (project: Project) => projectManifestsOf(await listObjects(project.begin()));
+const rollBack = (project: Project, number?: number) => project.rollBack({ number });
+const manifestsOf = async (project: Project) =>
+  releaseManifestsOf(await listApplicationObjects(releaseContextOf(project.begin())));
 const version = (value: string) => ({ environment: { PASSWORD: value } });
 const afterMigration = { depends_on: { migrate: { condition: "service_completed_successfully" } } };
 
@@ -163,7 +163,7 @@ describe("rollback", () => {
       "/spec/template/spec/affinity/nodeAffinity/requiredDuringSchedulingIgnoredDuringExecution/nodeSelectorTerms";
     const patch = [{ op: "replace", path: `${terms}/0/matchFields/0/values`, value: ["new"] }];
     await cluster.client.patch(deployments, { namespace: project.namespace, name: "db" }, patch, { type: "json" });
-    expect((await planRollback(project.begin(), { number: 1 })).changes).toEqual([]);
+    expect((await project.planRollback({ number: 1 })).changes).toEqual([]);
   });
 
   test("an up after a rollback keeps the fields that admission has defaulted", async () => {
@@ -183,7 +183,7 @@ describe("rollback", () => {
     const project = await deploy({ web: version("one") });
     await project.up({ web: version("two") });
     await project.down();
-    expect((await planRollback(project.begin())).risks).toEqual([{ type: "secret", name: "web", items: ["PASSWORD"] }]);
+    expect((await project.planRollback()).risks).toEqual([{ type: "secret", name: "web", items: ["PASSWORD"] }]);
   });
 
   test("after down, a damaged last release makes it ask about every secret and volume", async () => {
@@ -191,9 +191,9 @@ describe("rollback", () => {
     await project.up({ db: { ...version("two"), volumes: ["data:/data"] } });
     await project.down();
     await cluster.client.delete(secrets, { namespace: project.namespace, name: "compose-shop.release-2" });
-    const plan = await planRollback(project.begin());
+    const plan = await project.planRollback();
     expect(plan).toMatchObject({ damagedRelease: 2, risks: [{ items: ["PASSWORD"] }, { items: ["/data"] }] });
-    expect(await plan.apply()).toMatchObject({ rollbackTo: 1 });
+    expect(await plan.apply("all")).toMatchObject({ rollbackTo: 1 });
   });
 
   test("reruns no migration, even after down", async () => {
@@ -212,9 +212,9 @@ describe("rollback", () => {
       web: version("two"),
       worker: { image: "app:2" },
     });
-    expect((await planRollback(project.begin())).risks).toEqual([
+    expect((await project.planRollback()).risks).toEqual([
+      { type: "detach", name: "db", items: ["/new", "the volume shared"] },
       { type: "image", name: "db", items: ["/data"] },
-      { type: "volume", name: "db", items: ["/new"] },
       { type: "secret", name: "web", items: ["PASSWORD"] },
     ]);
   });
@@ -239,18 +239,5 @@ describe("rollback", () => {
     await cluster.client.delete(secrets, metadata);
     await cluster.client.create(secrets, { metadata, stringData: { manifests: JSON.stringify([binding]) } });
     await expectRefusal("is missing or damaged");
-  });
-
-  test("failure_action restores only the failed service, and up still fails", async () => {
-    const web = { deploy: { update_config: { failure_action: "rollback" } } };
-    const project = await deploy({ web, worker: {} });
-    const failure = project.up({ web: { ...web, image: "failing" }, worker: { image: "other" } });
-    await expect(failure).rejects.toThrow("Rolled back web to release 1");
-    const { items } = await cluster.client.list(pods, { namespace: project.namespace });
-    const images = items
-      .filter(({ metadata }) => !metadata.deletionTimestamp)
-      .map(({ spec }) => spec.containers[0]!.image);
-    expect(images).toEqual([expect.stringContaining("app"), expect.stringContaining("other")]);
-    expect(await historyOf(project)).toEqual(["1 Succeeded", "2 Failed", "3 Succeeded"]);
   });
 });

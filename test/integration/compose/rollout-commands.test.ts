@@ -16,7 +16,7 @@ describe("agent deploy", () => {
     expect(await agent(first)).toContain("shop (namespace default on https://api)");
     const template = await templateOf("shop");
     expect((await agent(first)).match(/ unchanged\n|Release/g)?.join("")).toBe(" unchanged\n".repeat(3));
-    await agent("deploy shop --image app:2 -e KEY=hunter2 -v /data --no-wait");
+    await agent("deploy shop --image app:2 -e KEY=hunter2 -v /data --internal --no-wait");
     expect(await agent("deploy shop --rollback", 1)).toContain("shop reverts KEY");
     expect(await agent("deploy shop --rollback --yes")).toContain("Release 3 restored release 1");
     expect(await templateOf("shop")).toEqual(template);
@@ -34,23 +34,40 @@ describe("agent deploy", () => {
   });
 
   test("records a failure, and deletes the records with the Deployment", async () => {
-    await agent("deploy broken --image failing", 1);
+    await agent("deploy broken --image failing -e A=b", 1);
     expect(await agent("deploy broken --history")).toMatch(/\n1 .* Failed /);
     await agent("delete deploy broken");
     await cluster.clock.advance("5s");
     const lists = await Promise.all([cluster.client.list(configMaps), cluster.client.list(secrets)]);
-    expect(JSON.stringify(lists)).not.toContain("deploy-broken");
+    expect(JSON.stringify(lists)).not.toContain("broken");
   });
 
-  test("removes a variable that rollout undo has restored, and keeps the fields that have no flag", async () => {
-    await agent("deploy cart --image app -e OLD=1 --no-wait");
-    await agent("deploy cart --image app --no-wait");
-    await agent("rollout undo deploy/cart");
-    expect(await agent("rollout history deploy/cart")).toMatch(/\n2 +release 2 by .*\n3 +release 1 by /);
-    await agent('patch deploy cart -p {"spec":{"template":{"spec":{"hostname":"kept"}}}}');
-    await agent("deploy cart --image app --no-wait");
-    const { hostname, containers } = (await templateOf("cart")).spec;
-    expect([hostname, containers[0]!.env]).toEqual(["kept", undefined]);
+  test("keeps the settings that are not mentioned, but reverts and names manual edits", async () => {
+    await agent("deploy cart --image app --port 80 -e KEY=hunter2 -e A:B=$(c) -v /data:2Gi -m 64m --no-wait -- run $$");
+    const template = await templateOf("cart");
+    expect(JSON.stringify(template)).not.toContain("hunter2");
+    expect((await agent("deploy cart --no-wait")).match(/ unchanged\n|Release/g)?.join("")).toBe(
+      " unchanged\n".repeat(4),
+    );
+    await agent("set env deploy/cart MODE=debug");
+    expect(await agent("deploy cart --no-wait")).toContain("reverting manual edits to Deployment/cart (env.MODE)");
+    expect(await templateOf("cart")).toEqual(template);
+    expect(await agent("rollout history deploy/cart")).toMatch(/\n3 +release 2 by /);
+    expect(await agent("deploy cart --unset volume=/data --no-wait", 1)).toContain("cart no longer mounts the volume");
+    expect(await agent("deploy cart --replicas 2 --dry-run")).toMatch(
+      /Needs confirmation: .* gains a concurrent writer/,
+    );
+  });
+
+  test("does not republish a site without the password that was added to its route", async () => {
+    await agent("deploy admin --image app:1 --port 80 --host admin.test --no-wait");
+    await agent("annotate ingress admin nginx.ingress.kubernetes.io/auth-type=basic");
+    await agent("deploy admin --image app:2 --no-wait");
+    await agent("deploy admin --rollback");
+    expect((await cluster.client.get(ingresses, named("admin"))).metadata.annotations).toContainValue("basic");
+    await agent("deploy admin --internal --no-wait");
+    for (const line of ["deploy admin --rollback 1", "deploy admin --host admin.test --no-wait"])
+      expect(await agent(line, 1)).toContain("admin.test/ is served without its password");
   });
 });
 

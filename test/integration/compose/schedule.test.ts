@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
-import { planRollback, start, stop } from "#features/compose/api/index.ts";
+import { start, stop } from "#features/compose/api/index.ts";
 import { cluster, deploy, Project, useCluster } from "./project.ts";
 
 useCluster();
@@ -36,7 +36,7 @@ test("a rollback restores the schedule and the environment", async () => {
   const project = await deploy(report("0 3 1 6 *", { environment: { A: "1" } }));
   const first = await specOf(project);
   await project.up(report("0 4 1 6 *", { environment: { A: "2" } }));
-  await (await planRollback(project.begin())).apply();
+  await project.rollBack();
   expect(await specOf(project)).toEqual(first);
 });
 

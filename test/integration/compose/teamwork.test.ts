@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { changeStoredVariables, planRollback, readStoredVariables } from "#features/compose/api/index.ts";
+import { changeStoredVariables, readStoredVariables } from "#features/compose/api/index.ts";
 import { deploy, Project, useCluster } from "./project.ts";
 
 useCluster();
@@ -11,7 +11,7 @@ test("stored variables keep concurrent edits, and outlive rollback and down", as
   const edits: Record<string, string | null>[] = [{ A: "한\n$" }, { B: "" }, { OLD: null }];
   await Promise.all(edits.map((edit) => changeStoredVariables(project.begin(), edit)));
   await project.up({ web: { environment: { V: "2" } } });
-  await (await planRollback(project.begin())).apply();
+  await project.rollBack();
   await project.down({ deletesHistory: true });
   expect(await readStoredVariables(project.begin())).toEqual({ A: "한\n$", B: "" });
   project.intercept = () =>
@@ -24,9 +24,10 @@ test("up and run refuse to switch to other data until it is confirmed, also afte
   const renamed = { db: { volumes: ["shared:/d"] } };
   const change = "db: the data at /d would change from the volume data to the volume shared";
   await expect(project.up(renamed, { services: [], prepared: ["db"] })).rejects.toThrow(change);
+  const risk = { type: "replace", name: "db", items: ["/d", "the volume data", "the volume shared"] } as const;
   await project.down();
-  await expect(project.up(renamed, { confirmedDataChanges: ["another change"] })).rejects.toThrow(change);
+  await expect(project.up(renamed, { acceptedRisks: [{ ...risk, name: "other" }] })).rejects.toThrow(change);
   expect(await project.claims()).toEqual(["data"]);
-  await project.up(renamed, { confirmedDataChanges: [change] });
+  await project.up(renamed, { acceptedRisks: [risk] });
   expect(await project.up(renamed)).toBeUndefined();
 });

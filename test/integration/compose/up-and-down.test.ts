@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import { anonymousClaimName } from "#features/compose/api/convert/anonymous-volumes.ts";
 import { composeLabels, stop } from "#features/compose/api/index.ts";
-import { deleteObject } from "#features/compose/api/run/objects.ts";
+import { deleteObject } from "#features/releases/api/index.ts";
 import type { UpOptions } from "#features/compose/api/run/up.ts";
 import { newPod } from "../controllers/cluster.ts";
 import { claimOf, apiErrorResponse } from "../controllers/storage-objects.ts";

@@ -58,7 +58,8 @@ function ConfirmationDialog({ title, text, details, fields = [], verb, isDangero
   const { submit, isBusy, error } = useSubmit(async (values) => {
     const message = await act(values);
     if (message) showToast(message);
-    close();
+    // The action may have asked a further question.
+    if (confirmation.value?.act === act) close();
   });
   return (
     <Modal label={title} look={details ? "wide" : undefined} onClose={close}>

@@ -2,7 +2,7 @@
 import { lazy } from "../components/basics.tsx";
 
 export { UsageCharts } from "../components/usage.tsx";
-export { confirmRolloutUndo } from "./rollback.ts";
+export { runNowAction } from "./workload-actions.ts";
 export { HostLink, loadBalancerAddressesOf } from "./service.tsx";
 export { patchViewedObject, ObjectProblems } from "./shared.tsx";
 export type { ObjectAction, KindView, KindViewProps } from "./view.ts";

@@ -23,13 +23,19 @@ export function workloadActions(props: KindViewProps<Deployment>): readonly Obje
   ];
 }
 
-export function cronJobActions(props: KindViewProps<CronJob>): readonly ObjectAction[] {
-  const { metadata, spec } = props.object;
+export const cronJobActions = (props: KindViewProps<CronJob>): readonly ObjectAction[] => [
+  runNowAction(props),
+  setImage(props),
+  pause(props, "suspend", props.object.spec?.suspend),
+];
+
+export function runNowAction(props: KindViewProps<CronJob>): ObjectAction {
+  const { metadata } = props.object;
   const run = () =>
     create(collectionPath(wellKnownResources.jobs, metadata.namespace), jobFromCronJob(props.object)).then(() =>
       t.jobStarted(nameOf(props)),
     );
-  return [{ icon: "deploy", label: t.runNow, run }, setImage(props), pause(props, "suspend", spec?.suspend)];
+  return { icon: "deploy", label: t.runNow, run };
 }
 
 const nameOf = ({ object }: KindViewProps) => object.metadata.name!;

@@ -1,10 +1,12 @@
 /** The buttons of an application and of its services, and the progress of the operations that they start. */
 import { signal } from "@preact/signals";
 import type { Deployment } from "#api/types/apps.v1.ts";
+import type { CronJob } from "#api/types/batch.v1.ts";
 import { showConfirmation, runWithToast, Button, Notice } from "#dashboard/browser/components/index.ts";
-import { type ObjectAction, confirmRolloutUndo } from "#dashboard/browser/object/index.ts";
+import { type ObjectAction, runNowAction } from "#dashboard/browser/object/index.ts";
 import { hrefOf, isViewingHistory, navigateTo, pageRefForObjectRef, t } from "#dashboard/browser/state/index.ts";
 import type { TabName } from "#dashboard/model/index.ts";
+import type { Risk } from "#features/releases/api/index.ts";
 import { type Application, type ApplicationId, applicationKey, type ApplicationService } from "./model/applications.ts";
 import { type ApplicationOperations, applicationOperationsOf } from "./operations.ts";
 import { loadReleaseOperations } from "./load-engine.ts";
@@ -68,7 +70,8 @@ export function ServiceActions({ application, part }: Shown & { readonly part: A
   const { kind } = part.resource;
   const operations = applicationOperationsOf(application);
   const actions = operations && [
-    ...(kind === "Deployment" ? deploymentActions(application, operations, part) : []),
+    ...(kind === "Deployment" ? [scaleAction(application, operations, part)] : []),
+    ...(kind === "CronJob" ? [runNowAction({ resource: part.resource, object: part.workload as CronJob })] : []),
     ...lifecycleActions(application, operations, part.name, [part]),
   ];
   const pageRef = pageRefForObjectRef({ kind, ...part.workload.metadata })!;
@@ -132,21 +135,37 @@ function lifecycleActions(
   return [...(parts.some(({ state }) => state === "stopped") ? [start] : []), restart, stop];
 }
 
-function deploymentActions(
+function scaleAction(
   application: Application,
   operations: ApplicationOperations,
   part: ApplicationService,
-): readonly ObjectAction[] {
-  const object = part.workload as Deployment;
-  const fields = [{ name: "replicas", label: t.replicas, value: object.spec?.replicas ?? 1 }];
-  const act = async ({ replicas }: Readonly<Record<string, string>>) =>
-    trackOperation(application, "scale", part.name, operations.scale(part, Number(replicas)));
-  return [
-    {
-      icon: "scale",
-      label: t.scale,
-      run: () => showConfirmation({ title: t.scalePrompt(part.name), verb: t.scale, fields, act }),
-    },
-    { icon: "rollback", label: t.rollBack, run: () => confirmRolloutUndo({ resource: part.resource, object }) },
-  ];
+): ObjectAction {
+  const { metadata, spec } = part.workload as Deployment;
+  const title = t.scalePrompt(part.name);
+  const act = async (values: Readonly<Record<string, string>>) => {
+    const replicas = Number(values["replicas"]);
+    if (replicas === 0) return trackOperation(application, "stop", part.name, operations.stop([part]));
+    const releases = await loadReleaseOperations(application);
+    const { risks } = await releases.planScale(metadata.name, replicas);
+    const scale = async () =>
+      trackOperation(application, "scale", part.name, releases.scale(metadata.name, replicas, risks));
+    if (risks.length === 0) return scale();
+    showConfirmation({ title, details: <RiskChecklist risks={risks} />, verb: t.scale, isDangerous: true, act: scale });
+  };
+  const fields = [{ name: "replicas", label: t.replicas, value: spec?.replicas ?? 1 }];
+  return { icon: "scale", label: t.scale, run: () => showConfirmation({ title, verb: t.scale, fields, act }) };
+}
+
+/** The form that contains it cannot be submitted until each risk is checked. */
+export function RiskChecklist({ risks }: { readonly risks: readonly Risk[] }) {
+  return (
+    <>
+      {risks.map((risk) => (
+        <label class="risk" key={JSON.stringify(risk)}>
+          <input type="checkbox" required />
+          {t.risks[risk.type](risk.name, risk.items)}
+        </label>
+      ))}
+    </>
+  );
 }

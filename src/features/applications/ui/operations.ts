@@ -1,9 +1,9 @@
-/** Restarts, stops, starts and scales applications, each in the way of the tool that created it. */
+/** Restarts, stops and starts applications, each in the way of the tool that created it. */
 import { replicasBeforeStopAnnotation } from "#api/application/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import { patchViewedObject } from "#dashboard/browser/object/index.ts";
 import { clock, showToast } from "#dashboard/browser/state/index.ts";
-import { type Patch, restartPatch, specPatch } from "#dashboard/model/index.ts";
+import { type Patch, restartPatch } from "#dashboard/model/index.ts";
 import { loadCompose } from "#features/compose/ui/load-engine.ts";
 import type { Application, ApplicationService } from "./model/applications.ts";
 
@@ -11,7 +11,6 @@ export interface ApplicationOperations {
   restart(parts: readonly ApplicationService[]): Promise<unknown>;
   stop(parts: readonly ApplicationService[]): Promise<unknown>;
   start(parts: readonly ApplicationService[]): Promise<unknown>;
-  scale(part: ApplicationService, replicas: number): Promise<unknown>;
 }
 
 /** Returns undefined for a Helm release, because Helm would not know about the change. */
@@ -35,7 +34,6 @@ function composeOperations({ name: project, namespace }: Application): Applicati
     restart: forServices("restart"),
     stop: forServices("stop"),
     start: forServices("start"),
-    scale: ({ name }, replicas) => connect().then(({ engine, handle }) => engine.scale(handle, name, replicas)),
   };
 }
 
@@ -56,7 +54,5 @@ function deployOperations(): ApplicationOperations {
     restart: (parts) => changeAll(parts, () => restartPatch(clock.now())),
     stop: (parts) => changeAll(parts, (each) => withReplicas(0, String(replicasToRun(each)))),
     start: (parts) => changeAll(parts, (each) => withReplicas(replicasToRun(each), null)),
-    scale: ({ resource, workload }, replicas) =>
-      patchViewedObject({ resource, object: workload }, specPatch({ replicas }), "scale"),
   };
 }

@@ -19,10 +19,10 @@ import {
   isCompletedRelease,
   type Release,
   type ReleaseChange,
-  type RollbackPlan,
+  type RollbackOptions,
   shortCommit,
 } from "#features/releases/api/index.ts";
-import { trackOperation } from "./actions.tsx";
+import { RiskChecklist, trackOperation } from "./actions.tsx";
 import { loadReleaseOperations } from "./load-engine.ts";
 import { type ApplicationId, applicationKey } from "./model/applications.ts";
 
@@ -49,15 +49,19 @@ export function Releases({ id }: { readonly id: ApplicationId }) {
             <li key={release.number} aria-label={t.release(release.number)}>
               <ReleaseHeading {...release} />
               <StatusBadge tone={tones[release.status]}>{t.releaseStatuses[release.status]}</StatusBadge>
-              {mayEdit.value && (
-                <Button
-                  icon="rollback"
-                  isDisabled={isBusy || release.status === "Deploying"}
-                  onClick={() => run(() => runWithToast(reviewRollback(id, release.number)))}
-                >
-                  {t.rollBack}
-                  <span class="hidden"> #{release.number}</span>
-                </Button>
+              {index === 0 && isCompletedRelease(release) ? (
+                <span class="chip">{t.current}</span>
+              ) : (
+                mayEdit.value && (
+                  <Button
+                    icon="rollback"
+                    isDisabled={isBusy || release.status === "Deploying"}
+                    onClick={() => run(() => runWithToast(reviewRollback(id, { number: release.number })))}
+                  >
+                    {t.rollBack}
+                    <span class="hidden"> #{release.number}</span>
+                  </Button>
+                )
               )}
               <details open={index === 0}>
                 <summary>{t.releaseChanges(release.changes.length)}</summary>
@@ -71,15 +75,16 @@ export function Releases({ id }: { readonly id: ApplicationId }) {
   );
 }
 
-function ReleaseHeading({ number, user, time, commit, source, rollbackTo, message }: Release) {
+function ReleaseHeading({ number, user, time, commit, subject, source, rollbackTo, mixed, message }: Release) {
   return (
     <div>
       <strong>{t.release(number)}</strong>{" "}
       {rollbackTo !== undefined && <span class="chip">{t.rollbackOf(rollbackTo)}</span>}{" "}
-      {commit && <code title={source}>{shortCommit(commit)}</code>}
+      {commit && <code title={source}>{shortCommit(commit)}</code>} {subject}
       <p class="muted">
         {user} · <Age time={time} as={t.ago} />
       </p>
+      {mixed?.length ? <p class="busy">{t.releaseMixed(mixed.join(", "))}</p> : null}
       {message && <p lang="en">{abbreviateDigests(message)}</p>}
     </div>
   );
@@ -111,30 +116,71 @@ function describeField({ from, to }: ReleaseChange["fields"][number]): string {
   return abbreviateDigests(from === undefined ? to : `${from} → ${to}`);
 }
 
-async function reviewRollback(id: ApplicationId, number: number): Promise<void> {
-  const plan = await (await loadReleaseOperations(id)).planRollback(number);
+async function reviewRollback(
+  id: ApplicationId,
+  options: RollbackOptions & { readonly number: number },
+): Promise<void> {
+  const operations = await loadReleaseOperations(id);
+  const { target, changes, risks, notRerun } = await operations.planRollback(options);
+  const toggle = () => void runWithToast(reviewRollback(id, { ...options, keepsVariables: !options.keepsVariables }));
   showConfirmation({
-    title: t.releaseRollbackPrompt(id.name, number),
-    details: <RollbackReview {...plan} />,
+    title: t.releaseRollbackPrompt(id.name, options.number),
+    details: (
+      <>
+        <ReleaseHeading {...target} />
+        {(!isCompletedRelease(target) || target.mixed) && <Notice tone="busy">{t.releaseUnproven}</Notice>}
+        <Changes changes={changes} />
+        <Notice tone="idle">{t.rollbackLimits(notRerun.length > 0 ? ` (${notRerun.join(", ")})` : "")}</Notice>
+        {(options.keepsVariables || risks.some(({ type }) => type === "secret")) && (
+          <label class="actions">
+            <input type="checkbox" checked={options.keepsVariables} onChange={toggle} />
+            {t.keepVariables}
+          </label>
+        )}
+        <RiskChecklist risks={risks} />
+      </>
+    ),
     verb: t.rollBack,
-    isDangerous: plan.risks.length > 0,
-    act: async () => trackOperation(id, "rollback", id.name, (await loadReleaseOperations(id)).rollBack(plan)),
+    isDangerous: risks.length > 0,
+    act: async () => trackOperation(id, "rollback", id.name, operations.rollBack(options, risks)),
   });
 }
 
-function RollbackReview({ target, changes, risks, notRerun }: RollbackPlan) {
+/** The last release, and the changes that were made by hand since. A viewer cannot compare the two. */
+export function CurrentRelease({ id }: { readonly id: ApplicationId }) {
+  const read = async () => {
+    const operations = await loadReleaseOperations(id);
+    const release = (await operations.readHistory()).at(-1);
+    return release && { release, drift: isCompletedRelease(release) ? await operations.findDrift() : [] };
+  };
+  const { value, error } = useAsyncResult(applicationKey(id), read, 5000);
+  const { run, isBusy } = useAsyncAction();
+  if (value === undefined) return <ErrorNotice error={error} />;
+  const { release, drift } = value;
   return (
-    <>
-      <ReleaseHeading {...target} />
-      {!isCompletedRelease(target) && <Notice tone="busy">{t.releaseUnproven}</Notice>}
-      <Changes changes={changes} />
-      <Notice tone="idle">{t.rollbackLimits(notRerun.length > 0 ? ` (${notRerun.join(", ")})` : "")}</Notice>
-      {risks.map(({ type, name, items }) => (
-        <label class="risk">
-          <input type="checkbox" required />
-          {t.rollbackRisks[type](name, items.join(", "))}
-        </label>
-      ))}
-    </>
+    <Card title={t.currentRelease}>
+      <ul class="entries spacious releases">
+        <li>
+          <ReleaseHeading {...release} />
+          <StatusBadge tone={tones[release.status]}>{t.releaseStatuses[release.status]}</StatusBadge>
+          {drift?.length ? (
+            <>
+              <Button
+                icon="rollback"
+                isDisabled={isBusy}
+                onClick={() => run(() => runWithToast(reviewRollback(id, { number: release.number })))}
+              >
+                {t.revertDrift}
+              </Button>
+              <details open>
+                <summary>{t.releaseDrift(drift.length)}</summary>
+                <Changes changes={drift} />
+              </details>
+            </>
+          ) : null}
+        </li>
+      </ul>
+      {drift === undefined && <p class="card-foot">{t.driftUnknown}</p>}
+    </Card>
   );
 }

@@ -1,6 +1,6 @@
 /** The Summary tab of an application: problems, addresses, services, usage, volumes and the object tree. */
 import { objectPath } from "#api/client/index.ts";
-import { podTemplateOf } from "#api/index.ts";
+import { controllerOf, type KubeObject, podTemplateOf } from "#api/index.ts";
 import type { Pod, Secret } from "#api/types/core.v1.ts";
 import {
   Age,
@@ -15,6 +15,7 @@ import {
 } from "#dashboard/browser/components/index.ts";
 import { UsageCharts } from "#dashboard/browser/object/index.ts";
 import {
+  isViewingHistory,
   selectedTime,
   requestJson,
   usageScopeOf,
@@ -25,7 +26,14 @@ import {
   useProblems,
   withQuery,
 } from "#dashboard/browser/state/index.ts";
-import { imagesOf, wellKnownResources, requestsOf, sumCpuAndMemory } from "#dashboard/model/index.ts";
+import {
+  imagesOf,
+  wellKnownResources,
+  requestsOf,
+  sortedBy,
+  workloadSummary,
+  sumCpuAndMemory,
+} from "#dashboard/model/index.ts";
 import { lookupTable } from "#lib/base/index.ts";
 import { ServiceActions } from "./actions.tsx";
 import { publishedAddressesOf } from "./model/addresses.ts";
@@ -34,8 +42,10 @@ import { decodeHelmRelease, latestReleaseSecret } from "./model/helm.ts";
 import { nodeFailureOf, outcomeTones } from "./model/node-failure.ts";
 import { type ResourceTreeNode, type ResourceTreeItem, resourceTreeOf } from "./model/tree.ts";
 import { type DataVolume, type ClusterInfrastructure, type LastBackup, applicationVolumesOf } from "./model/volumes.ts";
+import { CurrentRelease } from "./releases.tsx";
 import { AddressLink, StatusSummaryBadge } from "./shared.tsx";
 import { type Applications, useClusterInfrastructure } from "./state.ts";
+import { StoredVariables } from "./variables.tsx";
 
 interface Shown {
   readonly application: Application;
@@ -64,6 +74,7 @@ export function ApplicationSummary({ application, found, pods }: SummaryProps) {
         <DescriptionList isRow items={[[t.addresses, addresses.length > 0 ? addresses : absence]]} />
       </div>
       {application.origin === "helm" && <HelmRelease application={application} releases={found.releases} />}
+      {application.origin !== "helm" && !isViewingHistory.value && <CurrentRelease id={application} />}
       {parts.length > 0 && (
         <Card title={t.services}>
           <ul class="entries spacious parts">
@@ -87,6 +98,7 @@ export function ApplicationSummary({ application, found, pods }: SummaryProps) {
         />
       )}
       {volumes.length > 0 && <Volumes volumes={volumes} namespace={namespace} />}
+      {application.origin === "compose" && !isViewingHistory.value && <StoredVariables id={application} />}
       {trees.length > 0 && (
         <Card title={t.objectTree}>
           <Tree branches={trees} namespace={namespace} />
@@ -160,6 +172,7 @@ function PartRow({
       <div>
         <ObjectLink to={{ kind: resource.kind, ...workload.metadata }}>{name}</ObjectLink>
         <p class="muted">{imagesOf(podTemplateOf(workload)).join(", ")}</p>
+        {resource.kind === "CronJob" && <LastRun cronJob={workload} />}
       </div>
       <StatusSummaryBadge of={part} />
       <div class="outlook">
@@ -180,6 +193,20 @@ function PartRow({
       </div>
       <ServiceActions application={application} part={part} />
     </li>
+  );
+}
+
+function LastRun({ cronJob: { metadata } }: { readonly cronJob: KubeObject }) {
+  const { items, error } = useObjects(wellKnownResources.jobs, { namespace: metadata.namespace });
+  const own = items.filter((job) => controllerOf(job)?.uid === metadata.uid);
+  const job = sortedBy(own, (each) => each.metadata.creationTimestamp).at(-1);
+  if (job === undefined) return <p class="muted">{error ? t.unknown : t.neverRan}</p>;
+  const { state, tone } = workloadSummary("Job", job);
+  return (
+    <p class="muted">
+      <ObjectLink to={{ kind: "Job", ...job.metadata }}>{t.lastRun}</ObjectLink>{" "}
+      <StatusSummaryBadge of={{ state, tone }} /> <Age time={job.metadata.creationTimestamp} as={t.ago} />
+    </p>
   );
 }
 

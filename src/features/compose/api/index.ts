@@ -10,7 +10,6 @@ export {
   readVariables,
 } from "./load/load-project.ts";
 export { serviceTemplateOf } from "./convert/pod-template.ts";
-export { isProtectedRoute } from "./convert/routes.ts";
 export { readEnvFile } from "./load/dotenv.ts";
 export { isWithinDirectory } from "./load/local-paths.ts";
 export { selectsProject } from "./load/variable-origins.ts";
@@ -29,15 +28,19 @@ export {
 } from "./model.ts";
 export { claimNamesOf } from "./convert/storage.ts";
 export { isProjectDirectoryClaim } from "./convert/bind-mounts.ts";
-export { dataChangesOf } from "./convert/data-changes.ts";
 export type { ContainerState } from "./run/container-state.ts";
 export { down, stop } from "./run/down.ts";
-export { restart, scale, start } from "./run/restart.ts";
+export { restart, start } from "./run/restart.ts";
 export { isServiceDown, isStopped, replicasToRun, workloadsOf } from "./run/workloads.ts";
 export { imageInfoOf } from "./convert/anonymous-volumes.ts";
 export { hasHealthcheck, type Workload } from "./convert/workload.ts";
-export { displayImageOf, pinProjectImages, pullProjectImages, readClusterInventory } from "./run/images.ts";
-export { deleteObject } from "./run/objects.ts";
+export {
+  displayImageOf,
+  pinProjectImages,
+  pullProjectImages,
+  readClusterInventory,
+  readProjectPins,
+} from "./run/images.ts";
 export {
   isOneOff,
   ProjectObserver,
@@ -47,8 +50,16 @@ export {
   podContainerState,
   takeProjectSnapshot,
 } from "./run/observer.ts";
-export { findDrift, releaseContextOf } from "./run/releases.ts";
-export { planRollback } from "./run/rollback.ts";
-export { ensureNamespace, orphansOf, previewUp, up, type UpPreview, warnOfOrphans } from "./run/up.ts";
+export { composeApplicationOf, releaseContextOf } from "./run/application.ts";
+export {
+  ensureNamespace,
+  findUpRisks,
+  orphansOf,
+  previewUp,
+  up,
+  type UpOptions,
+  type UpPreview,
+  warnOfOrphans,
+} from "./run/up.ts";
 export { changeStoredVariables, readStoredVariables } from "./run/stored-variables.ts";
 export { ComposeError, UnknownServiceError } from "./diagnostics.ts";

@@ -1,6 +1,13 @@
 /** The names and labels that identify a project's objects. */
 import { fnv1a32, type KubeObject } from "#api/index.ts";
-import { composeProjectLabel, composeReplicasAnnotation, stoppedNodeLabel } from "#api/application/index.ts";
+import {
+  anonymousVolumeAnnotation,
+  restartedAtAnnotation,
+  skippedJobAnnotation,
+  composeProjectLabel,
+  composeReplicasAnnotation,
+  stoppedNodeLabel,
+} from "#api/application/index.ts";
 
 export const composeLabels = {
   project: composeProjectLabel,
@@ -18,7 +25,7 @@ export const composeLabels = {
 export const composeAnnotations = {
   /** A pod is up to date if its hash and restart time match its workload's template. */
   templateHash: "compose.kubun.dev/template-hash",
-  restartedAt: "kubectl.kubernetes.io/restartedAt",
+  restartedAt: restartedAtAnnotation,
   /** Comma-separated services that must be stopped after this workload. */
   dependsOn: "compose.kubun.dev/depends-on",
   /** Comma-separated `SERVICE=CONDITION` pairs that `start` waits for. */
@@ -26,12 +33,10 @@ export const composeAnnotations = {
   replicas: composeReplicasAnnotation,
   /** On a workload, its `ImageInfo` as JSON. */
   image: "compose.kubun.dev/image",
-  /** On the claim of an anonymous volume, the service that it was created for. */
-  anonymousVolumeOf: "compose.kubun.dev/anonymous-volume-of",
-  /** On a workload that mounts paths from a checkout on its node, a description of that checkout, as JSON. */
+  anonymousVolumeOf: anonymousVolumeAnnotation,
+  /** On the project's settings: the `HostCheckout` that its relative paths lead to, as JSON. */
   hostCheckout: "compose.kubun.dev/host-checkout",
-  /** On a suspended Job: a rollback has restored it without running it, and no user has stopped it. */
-  skipped: "compose.kubun.dev/skipped",
+  skipped: skippedJobAnnotation,
   /** Comma-separated services whose replacement also restarts this workload. */
   restartsWith: "compose.kubun.dev/restarts-with",
 } as const;
@@ -49,6 +54,7 @@ export function toDnsLabel(name: string): string {
   return label.length <= lengthMax ? label : `${label.slice(0, lengthMax - 8)}-${shortHash(name)}`;
 }
 
+/** Not for anything secret, because it is easy to reverse. */
 export const shortHash = (value: unknown): string => fnv1a32(JSON.stringify(value)).toString(36);
 
 /** Returns the Compose service name that a pod or another object belongs to. */

@@ -30,7 +30,11 @@ export function convertTestProject(
   others: Readonly<Record<string, string>> = {},
 ) {
   const loaded = loadTestProject(text, others);
-  const conversion = convertProject(loaded, loaded.files, { namespace: "shop", ...target });
+  const conversion = convertProject(loaded, loaded.files, {
+    namespace: "shop",
+    settings: { key: "key", annotations: {} },
+    ...target,
+  });
   const objects = new Map(objectsInApplyOrder(conversion).map((object) => [kindNameKey(object), object]));
   return {
     ...conversion,

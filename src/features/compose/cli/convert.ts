@@ -1,7 +1,8 @@
 import { dumpYaml } from "#api/index.ts";
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { formatList } from "#cli/output/index.ts";
-import { convertProject, isProtectedRoute, objectsInApplyOrder, withDependencies } from "../api/index.ts";
+import { isProtectedRoute } from "#features/releases/api/index.ts";
+import { convertProject, objectsInApplyOrder, withDependencies } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { localFiles } from "./local-files.ts";
 import { projectNamespaceOf, readProjectToPrint, progressReporters } from "./project.ts";

@@ -27,7 +27,10 @@ export const timeoutFlag = defineFlags().option(
 export const timeoutSecondsOf = ({ timeout }: OptionsOf<typeof timeoutFlag>): number | undefined =>
   timeout === undefined ? undefined : parseIntegerFlag("--timeout", timeout);
 
-export const dataChangeFlag = defineFlags().option("-y, --yes", "do not ask before pointing a service at other data");
+export const riskFlag = defineFlags().option(
+  "-y, --yes",
+  "do not ask before sharing, detaching or replacing data, or opening a route",
+);
 
 export const indexFlag = defineFlags().option(
   "--index <number>",

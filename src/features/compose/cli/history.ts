@@ -5,11 +5,10 @@ import {
   readReleaseHistory,
   type Release,
   type ReleaseChange,
-  ReleaseError,
+  findDrift,
 } from "#features/releases/api/index.ts";
 import { formatReleaseChanges, formatReleaseHistory } from "#features/releases/cli/index.ts";
-import { isReason } from "#api/index.ts";
-import { findDrift, type ProjectHandle, releaseContextOf } from "../api/index.ts";
+import { type ProjectHandle, releaseContextOf } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { connectToProject, projectNameOf } from "./project.ts";
 
@@ -41,20 +40,18 @@ async function composeHistory(io: Io, text: string | undefined, options: Options
 
 interface ComparedRelease extends Release {
   /** On the last release, if it completed: the changes that were made to the project since. */
-  readonly drift?: readonly ReleaseChange[];
+  readonly drift?: readonly ReleaseChange[] | undefined;
 }
 
 async function withDrift(handle: ProjectHandle, history: readonly Release[]): Promise<readonly ComparedRelease[]> {
   const last = history.at(-1);
   if (last === undefined || !isCompletedRelease(last)) return history;
-  try {
-    return [...history.slice(0, -1), { ...last, drift: await findDrift(handle, last) }];
-  } catch (error) {
-    if (!(error instanceof ReleaseError) && !isReason(error, "Forbidden")) throw error;
-    const cause = error instanceof ReleaseError ? "that release is damaged" : "you may not read all of its objects";
-    handle.warn(`cannot compare the project with release ${last.number}, because ${cause}`);
-    return history;
-  }
+  const drift = await findDrift(releaseContextOf(handle));
+  if (drift === undefined)
+    handle.warn(
+      `cannot compare the project with release ${last.number}, because it is damaged or you may not read Secrets`,
+    );
+  return [...history.slice(0, -1), { ...last, drift }];
 }
 
 function formatDrift({ number, drift = [] }: ComparedRelease): string {

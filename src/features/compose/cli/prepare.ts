@@ -1,19 +1,21 @@
 /** Turns a loaded project into objects: inspects the cluster, and builds and pulls images as needed. */
 import { findLocalNodeName } from "#cli/connection/index.ts";
-import { type Io, isConfirmed } from "#cli/index.ts";
-import { ImagePins } from "#features/releases/api/index.ts";
+import type { Io } from "#cli/index.ts";
+import type { AcceptedRisks } from "#features/releases/api/index.ts";
+import { confirmRisks } from "#features/releases/cli/index.ts";
 import {
   ComposeError,
   type ConvertedProject,
   convertProject,
-  dataChangesOf,
+  findUpRisks,
+  type UpOptions,
   ensureNamespace,
   isWithinDirectory,
   type LoadedProject,
   type ProjectHandle,
   pullProjectImages,
   readClusterInventory,
-  releaseContextOf,
+  readProjectPins,
   serviceImageOf,
   type TargetCluster,
 } from "../api/index.ts";
@@ -29,28 +31,19 @@ export interface PrepareOptions {
   readonly quietPull?: boolean | undefined;
 }
 
-/**
- * Asks before services are pointed at other data. Call it without the lock, so that the question blocks nobody.
- *
- * @returns the accepted changes, or undefined if the user declined
- */
-export async function confirmDataChanges(
+/** Converts the project, and asks about its risks before the deployment lock is taken. Returns undefined if the user declines. */
+export async function reviewProject(
   io: Io,
   { handle }: ProjectConnection,
   loaded: LoadedProject,
-  { services, oneOff, yes }: { services: readonly string[]; oneOff?: string; yes: boolean | undefined },
-): Promise<readonly string[] | "all" | undefined> {
-  const { conversion } = await convertFor(handle, loaded, oneOff);
-  const changes = dataChangesOf(conversion, services);
-  for (const change of changes) handle.warn(change);
-  if (yes) return "all";
-  const question = "The old data is kept, but it is not copied. Switch to the other data?";
-  return changes.length === 0 || (await isConfirmed(io, question)) ? changes : undefined;
+  options: UpOptions & { readonly yes: boolean | undefined },
+): Promise<AcceptedRisks | undefined> {
+  const { conversion } = await convertFor(handle, loaded, options.prepared?.[0]);
+  return confirmRisks(io, await findUpRisks(handle, conversion, options), options.yes);
 }
 
-/** Takes the deployment lock. Converts first, so that an invalid project neither waits nor gets a namespace. */
-export async function lockProject(connection: ProjectConnection, loaded: LoadedProject, oneOff?: string) {
-  await convertFor(connection.handle, loaded, oneOff);
+/** Call `reviewProject` first, so that an invalid project neither waits nor gets a namespace. */
+export async function lockProject(connection: ProjectConnection) {
   await ensureNamespace(connection.handle);
   return connection.lock();
 }
@@ -95,13 +88,13 @@ export async function prepareProject(
     await connection.perform("pulling", (own) => pullProjectImages(quietIf(options.quietPull, own), pulled));
   }
   if (built.length + pulled.length === 0) return conversion;
-  const images = await ImagePins.read(releaseContextOf(handle));
+  const images = await readProjectPins(handle, project);
   for (const [image, digest] of digests) images.useBuild(image, digest);
   return conversion.retarget({ images });
 }
 
 async function convertFor(handle: ProjectHandle, loaded: LoadedProject, oneOff?: string) {
-  const survey = await readClusterInventory(handle);
+  const survey = await readClusterInventory(handle, loaded.project);
   return {
     survey,
     conversion: convertProject(loaded, localFiles, { ...survey, oneOff, nodeWithPath: nodeFinder(survey) }),

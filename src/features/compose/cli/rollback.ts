@@ -1,7 +1,7 @@
 import { type Consent, defineCommand, type Io, type OptionsOf, parseIntegerFlag, type Plan } from "#cli/index.ts";
 import { commandPlanOf } from "#features/releases/cli/index.ts";
-import { applyConfirmedRollback } from "#features/releases/api/index.ts";
-import { planRollback } from "../api/index.ts";
+import { planRollback } from "#features/releases/api/index.ts";
+import { composeApplicationOf } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { connectToProject, describeTarget, projectNameOf } from "./project.ts";
 import { waitTimeoutFlag, withinWaitTimeout } from "./wait.ts";
@@ -11,10 +11,11 @@ const syntax = defineCommand(
   "restore an earlier release",
   "Restore the images, environment, files and routes of a release, by default the previous one that succeeded, and wait " +
     "until the services are healthy. Volumes and stored variables are not changed, and migrations are not rerun. " +
-    "The command asks before it reverts a secret, or the image of a service with a volume.",
+    "The command asks before it reverts a secret or the image of a service with a volume, and about the same risks as up.",
 )
   .inherits(projectFlags)
   .connected()
+  .option("--keep-env", "keep the current environment variables, as after a password change")
   .with(waitTimeoutFlag)
   .examples("agent compose rollback", "agent compose -p shop rollback 3 --dry-run");
 
@@ -28,13 +29,17 @@ async function composeRollback(
   const number = text === undefined ? undefined : parseIntegerFlag("RELEASE", text);
   const connection = await connectToProject(io, options, projectNameOf(options));
   const { handle } = connection;
-  const plan = await planRollback(handle, { number });
+  const keepsVariables = options.keepEnv;
+  const plan = await planRollback(composeApplicationOf(handle), { number, keepsVariables });
   return commandPlanOf(io, plan, describeTarget(connection), async () => {
     await using locked = await connection.lock();
     return await locked.perform(`rolling back ${handle.project}`, (own) =>
       withinWaitTimeout(own, options, async (limited) => {
-        const current = await planRollback(limited, { number: plan.target.number });
-        return applyConfirmedRollback(current, options.yes ? current : plan);
+        const current = await planRollback(composeApplicationOf(limited), {
+          number: plan.target.number,
+          keepsVariables,
+        });
+        return current.apply(options.yes ? "all" : plan.risks);
       }),
     );
   });

@@ -5,13 +5,12 @@ import type { Pod } from "#api/types/core.v1.ts";
 import { podStreamPath, runRemoteCommand } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf, parseEnvVariable, UsageError, withProgress } from "#cli/index.ts";
 import { raceTimeout } from "#lib/base/index.ts";
-import { listReleases } from "#features/releases/api/index.ts";
+import { deleteObject, listReleases } from "#features/releases/api/index.ts";
 import { readReleaseSource } from "#features/releases/cli/index.ts";
 import {
   composeLabels,
   type ComposeService,
   type ConvertedProject,
-  deleteObject,
   parseCommand,
   pinProjectImages,
   podContainerState,
@@ -21,8 +20,8 @@ import {
   up,
   withDependencies,
 } from "../api/index.ts";
-import { dataChangeFlag, processFlags, projectFlags } from "./flags.ts";
-import { confirmDataChanges, lockProject, type PrepareOptions, prepareProject } from "./prepare.ts";
+import { riskFlag, processFlags, projectFlags } from "./flags.ts";
+import { lockProject, type PrepareOptions, prepareProject, reviewProject } from "./prepare.ts";
 import { connectToProject, type ProjectConnection, orphanPolicyOf, readProject } from "./project.ts";
 import { usesTerminal } from "./terminal.ts";
 import { unsupportedFlags } from "./unsupported.ts";
@@ -40,7 +39,7 @@ const syntax = defineCommand("run <service> [command...]", "run a one-off comman
   .option("--quiet-build", "do not print the builder's progress")
   .option("--quiet-pull", "do not print the progress of pulls")
   .choice("--pull <policy>", "always: pull newer images first", ["always", "missing", "never"])
-  .with(dataChangeFlag)
+  .with(riskFlag)
   .option("--remove-orphans", "remove the services that the files do not define")
   .with(
     unsupportedFlags({
@@ -69,30 +68,25 @@ async function composeRun(io: Io, name: string, args: readonly string[], options
     project.name,
   );
   const changed = { ...loaded, project: { ...project, services } };
-  const confirmedDataChanges = await confirmDataChanges(io, connection, changed, {
-    services: needed,
-    oneOff: name,
+  const dependencies = needed.filter((each) => each !== name);
+  // Docker would update the dependencies, but a one-off command must not undo a rollback.
+  const intentOf = async ({ handle }: ProjectConnection) => {
+    const isRolledBack = (await listReleases(releaseContextOf(handle))).at(-1)?.rollbackTo !== undefined;
+    const unchanged = isRolledBack ? dependencies : [];
+    return { services: dependencies, unchanged, prepared: [name], orphans: orphanPolicyOf(loaded, options) } as const;
+  };
+  const acceptedRisks = await reviewProject(io, connection, changed, {
+    ...(await intentOf(connection)),
     yes: options.yes,
   });
-  if (confirmedDataChanges === undefined) return 1;
-  await using locked = await lockProject(connection, changed, name);
+  if (acceptedRisks === undefined) return 1;
+  await using locked = await lockProject(connection);
   const source = await readReleaseSource(loaded.directory);
   const prepared = await prepareProject(io, locked, changed, needed, { ...options, oneOff: name });
   const { images } = await locked.perform(`pulling ${name}`, (own) => pinProjectImages(own, prepared, [name]));
   const conversion = prepared.retarget({ images });
-  const dependencies = needed.filter((each) => each !== name);
-  // Docker would update the dependencies, but a one-off command must not undo a rollback.
-  const isRolledBack = (await listReleases(releaseContextOf(locked.handle))).at(-1)?.rollbackTo !== undefined;
-  await locked.perform(`preparing ${name}`, (own) =>
-    up(own, conversion, {
-      services: dependencies,
-      unchanged: isRolledBack ? dependencies : [],
-      prepared: [name],
-      source,
-      confirmedDataChanges,
-      orphans: orphanPolicyOf(loaded, options),
-    }),
-  );
+  const settings = { ...(await intentOf(locked)), source, acceptedRisks };
+  await locked.perform(`preparing ${name}`, (own) => up(own, conversion, settings));
   const pod = await locked.handle.client.create(resourceReferences.pods, oneOffPod(conversion, name, options));
   await locked[Symbol.asyncDispose]();
   if (options.detach) {

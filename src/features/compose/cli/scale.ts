@@ -1,8 +1,8 @@
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { readReleaseSource } from "#features/releases/cli/index.ts";
 import { up, withDependencies } from "../api/index.ts";
-import { projectFlags } from "./flags.ts";
-import { lockProject, prepareProject } from "./prepare.ts";
+import { projectFlags, riskFlag } from "./flags.ts";
+import { lockProject, prepareProject, reviewProject } from "./prepare.ts";
 import { connectToProject, readProject } from "./project.ts";
 import { parseScales, withScales } from "./scales.ts";
 
@@ -10,22 +10,27 @@ const syntax = defineCommand("scale <assignment...>", "set the number of contain
   .inherits(projectFlags)
   .connected()
   .option("--no-deps", "do not start dependencies")
+  .with(riskFlag)
   .examples("agent compose scale web=3 worker=2");
 
 type Options = OptionsOf<typeof syntax>;
 
 export const composeScaleCommand = syntax.runs("destructive", composeScale);
 
-async function composeScale(io: Io, args: readonly string[], options: Options): Promise<void> {
+async function composeScale(io: Io, args: readonly string[], options: Options): Promise<number> {
   const scales = parseScales(args);
   const named = [...scales.keys()];
   const loaded = withScales(await readProject(io, options, named), scales);
   const services = options.deps ? withDependencies(loaded.project, named) : named;
-  await using connection = await lockProject(await connectToProject(io, options, loaded.project.name), loaded);
-  const conversion = await prepareProject(io, connection, loaded, services, {});
+  const intent = { services, unchanged: services.filter((name) => !scales.has(name)) };
+  const connection = await connectToProject(io, options, loaded.project.name);
+  const acceptedRisks = await reviewProject(io, connection, loaded, { ...intent, yes: options.yes });
+  if (acceptedRisks === undefined) return 1;
+  await using locked = await lockProject(connection);
+  const conversion = await prepareProject(io, locked, loaded, services, {});
   const source = await readReleaseSource(loaded.directory);
-  const unchanged = services.filter((name) => !scales.has(name));
-  await connection.perform(`scaling ${named.join(", ")}`, (handle) =>
-    up(handle, conversion, { services, unchanged, source }),
+  await locked.perform(`scaling ${named.join(", ")}`, (handle) =>
+    up(handle, conversion, { ...intent, source, acceptedRisks }),
   );
+  return 0;
 }

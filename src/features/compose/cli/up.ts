@@ -1,6 +1,11 @@
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { formatData, formatUserCommand, isDataFormat } from "#cli/output/index.ts";
-import { explainInterruption, formatReleaseChanges, readReleaseSource } from "#features/releases/cli/index.ts";
+import {
+  explainInterruption,
+  formatReleaseChanges,
+  formatRisks,
+  readReleaseSource,
+} from "#features/releases/cli/index.ts";
 import {
   type ConvertedProject,
   podContainerState,
@@ -13,9 +18,9 @@ import {
   withDependencies,
   workloadsOf,
 } from "../api/index.ts";
-import { dataChangeFlag, projectFlags, timeoutFlag, timeoutSecondsOf } from "./flags.ts";
+import { riskFlag, projectFlags, timeoutFlag, timeoutSecondsOf } from "./flags.ts";
 import { ProjectLogs } from "./follow-logs.ts";
-import { confirmDataChanges, lockProject, type PrepareOptions, prepareProject } from "./prepare.ts";
+import { lockProject, type PrepareOptions, prepareProject, reviewProject } from "./prepare.ts";
 import { connectToProject, describeTarget, type ProjectConnection, orphanPolicyOf, readProject } from "./project.ts";
 import { parseScales, withScales } from "./scales.ts";
 import { unsupportedFlags } from "./unsupported.ts";
@@ -40,7 +45,7 @@ const syntax = defineCommand("up [service...]", "start or update the services, a
   .repeatable("--scale <service=number>", "number of pods for a service; repeatable")
   .option("--abort-on-container-exit", "stop all services when any container exits")
   .option("--exit-code-from <service>", "stop all services when this one exits, and return its exit code")
-  .with(dataChangeFlag)
+  .with(riskFlag)
   .option("--remove-orphans", "remove the services that the files do not define")
   .option("--quiet-build", "do not print the builder's progress")
   .option("--quiet-pull", "do not print the progress of pulls")
@@ -87,12 +92,7 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
   notify(`${options.dryRun ? "Comparing with" : "Deploying"} ${describeTarget(connection)}`);
   const recreated = services.filter((name) => (named.includes(name) ? recreates : options.alwaysRecreateDeps));
   const updated = services.filter((name) => options.recreate || scales.has(name));
-  const confirmedDataChanges = options.dryRun
-    ? []
-    : await confirmDataChanges(io, connection, loaded, { services: updated, yes: options.yes });
-  if (confirmedDataChanges === undefined) return 1;
-  const settings = {
-    confirmedDataChanges,
+  const intent = {
     services,
     recreated,
     timeoutSeconds,
@@ -102,8 +102,13 @@ async function composeUp(io: Io, args: readonly string[], options: Options): Pro
     unchanged: services.filter((name) => !updated.includes(name)),
     source: await readReleaseSource(loaded.directory),
   } as const;
+  const acceptedRisks = options.dryRun
+    ? []
+    : await reviewProject(io, connection, loaded, { ...intent, yes: options.yes });
+  if (acceptedRisks === undefined) return 1;
+  const settings = { ...intent, acceptedRisks };
   const explainUnchanged = explainInterruption(io, "No service was changed.");
-  await using locked = options.dryRun ? undefined : await lockProject(connection, loaded).catch(explainUnchanged);
+  await using locked = options.dryRun ? undefined : await lockProject(connection).catch(explainUnchanged);
   const conversion = await prepareProject(io, locked ?? connection, loaded, services, options).catch(explainUnchanged);
   if (locked === undefined) {
     const preview = await previewUp(connection.handle, conversion, settings);
@@ -136,9 +141,12 @@ const partlyApplied =
   "The release may be partly applied, and rollouts that have begun continue.\n" +
   'To complete it, run this command again. To revert it, find the last good release with "agent compose history", and roll back to it.';
 
-const formatPreview = ({ changes, restarts, starts, dataChanges }: UpPreview): string =>
+const formatPreview = ({ changes, restarts, starts, risks, edits }: UpPreview): string =>
   formatReleaseChanges(changes) +
-  dataChanges.map((change) => `Needs confirmation: ${change}\n`).join("") +
+  (edits.length > 0
+    ? `Would revert manual edits to: ${edits.map(({ kind, name }) => `${kind}/${name}`).join(", ")}\n`
+    : "") +
+  formatRisks(risks) +
   (starts.length > 0 ? `Would start: ${starts.join(", ")}\n` : "") +
   `Would restart: ${restarts.join(", ") || "nothing"}\n`;
 

@@ -10,6 +10,7 @@ import {
   useAsyncAction,
 } from "#dashboard/browser/components/index.ts";
 import { navigationGuard, t, useAsyncResult } from "#dashboard/browser/state/index.ts";
+import type { Risk } from "#features/releases/api/index.ts";
 import { loadCompose } from "./load-engine.ts";
 import type { OpenedProject, ProjectRef, ComposeDeployPlan } from "./pasted-project.ts";
 import type { ComposeSource } from "./stored-file.ts";
@@ -80,8 +81,8 @@ function Editor({ projectRef, hrefOf, ...props }: EditorProps) {
       namespace: projectRef?.namespace,
     };
     const planned = await planDeployment(pasted, (each) => handleOf({ ...each, report, warn }));
-    [...planned.dataChanges, ...planned.warnings].forEach(warn);
-    if (planned.isNew && planned.dataChanges.length === 0) await deploy(planned, false);
+    planned.warnings.forEach(warn);
+    if (planned.isNew && planned.risks.warn.length === 0) await deploy(planned, false);
     else setPlan(planned);
   };
   const submit = (event: Event) => {
@@ -178,9 +179,13 @@ interface ReviewProps {
   readonly onCancel: () => void;
 }
 
-function Review({ plan: { stored, orphans, dataChanges }, source, onApply, onCancel }: ReviewProps) {
+function Review({ plan: { stored, orphans, risks }, source, onApply, onCancel }: ReviewProps) {
   const [removesOrphans, setRemovesOrphans] = useState(false);
-  const [isConfirmed, setConfirmed] = useState(dataChanges.length === 0);
+  const [confirmed, setConfirmed] = useState<readonly Risk[]>([]);
+  const shown = risks[removesOrphans ? "remove" : "warn"];
+  const isConfirmed = shown.every((risk) => confirmed.includes(risk));
+  const toggle = (risk: Risk) =>
+    setConfirmed(confirmed.includes(risk) ? confirmed.filter((each) => each !== risk) : [...confirmed, risk]);
   const bar = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => bar.current!.querySelector<HTMLElement>(isConfirmed ? ".primary" : "input")!.focus(), []);
   return (
@@ -190,12 +195,12 @@ function Review({ plan: { stored, orphans, dataChanges }, source, onApply, onCan
           {t.apply}
         </Button>
         <Button onClick={onCancel}>{t.keepEditing}</Button>
-        {dataChanges.length > 0 && (
+        {shown.map((risk) => (
           <label class="actions">
-            <input type="checkbox" checked={isConfirmed} onChange={() => setConfirmed(!isConfirmed)} />
-            {t.composeSwitchData}
+            <input type="checkbox" checked={confirmed.includes(risk)} onChange={() => toggle(risk)} />
+            {t.risks[risk.type](risk.name, risk.items)}
           </label>
-        )}
+        ))}
         {orphans.length > 0 && (
           <label class="actions">
             <input type="checkbox" checked={removesOrphans} onChange={() => setRemovesOrphans(!removesOrphans)} />
@@ -226,7 +231,7 @@ function Outcome({ lines, error, isBusy, isReviewing }: OutcomeProps) {
   const { idle: steps = [], busy: warnings = [], good = [] } = Object.groupBy(lines, ({ tone }) => tone);
   return (
     <div class="outcome" ref={holder}>
-      {error instanceof Error && error.name === "ComposeError" ? (
+      {error instanceof Error && ["ComposeError", "ReleaseError"].includes(error.name) ? (
         error.message.split("\n").map((text) => <Notice tone="bad">{text}</Notice>)
       ) : (
         <ErrorNotice error={error} />

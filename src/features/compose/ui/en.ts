@@ -1,4 +1,6 @@
 /** English texts for the Compose editor. */
+import type { Risk } from "#features/releases/api/index.ts";
+
 export const composeEnglish = {
   composeFile: "Compose file",
   composeFileHint:
@@ -14,7 +16,16 @@ export const composeEnglish = {
   composeNotStored:
     "This project has no stored file, because “agent compose up” does not upload it. A file that you apply here updates the project.",
   composeDrifted: "The services were changed after this file was applied. Applying it again undoes those changes.",
-  composeSwitchData: "Switch to the other data. The old data is kept, but not copied.",
+  risks: {
+    writer: (name, items) =>
+      `Let several pods write to ${name} at once (${items.join(", ")}). This corrupts a database.`,
+    detach: (name, [path, volume]) => `Unmount ${volume} at ${path} from ${name}. That data is kept.`,
+    replace: (name, [path, from, to]) =>
+      `Switch ${path} in ${name} from ${from} to ${to}. The old data is kept, but not copied.`,
+    route: (name, items) => `Serve ${name} without its ${items.join(", ")}.`,
+    secret: (name, items) => `Revert ${items.join(", ")} in ${name}. An old password or key may no longer be valid.`,
+    image: (name, items) => `Change the image of ${name}. It may not be able to read the data in ${items.join(", ")}.`,
+  } satisfies Record<Risk["type"], (name: string, items: readonly string[]) => string>,
   composeRemoveOrphans: (services: string) => `Remove the services that are not in the file: ${services}`,
 };
 

@@ -3,5 +3,5 @@
  * of the dashboard's initial download.
  */
 export { createClient } from "#api/client/index.ts";
-export { restart, scale, start, stop } from "../api/index.ts";
+export { restart, start, stop } from "../api/index.ts";
 export { openProject, planDeployment } from "./pasted-project.ts";

@@ -15,6 +15,17 @@ export const composeKorean: typeof composeEnglish = {
   composeNotStored:
     "“agent compose up”은 파일을 업로드하지 않으므로 저장된 파일이 없습니다. 여기에서 파일을 적용하면 프로젝트가 갱신됩니다.",
   composeDrifted: "이 파일을 적용한 뒤에 서비스가 변경되었습니다. 다시 적용하면 그 변경은 되돌려집니다.",
-  composeSwitchData: "다른 데이터로 전환합니다. 기존 데이터는 보존되지만 복사되지 않습니다.",
+  risks: {
+    writer: (name, items) =>
+      `여러 파드(${items.join(", ")})가 ${name}에 동시에 쓰게 합니다. 데이터베이스는 손상될 수 있습니다.`,
+    detach: (name, [path, volume]) => `${name}의 ${path}에서 ${volume} 마운트를 해제합니다. 데이터는 유지됩니다.`,
+    replace: (name, [path, from, to]) =>
+      `${name}의 ${path} 데이터를 전환합니다(${from} → ${to}). 기존 데이터는 보존되지만 복사되지 않습니다.`,
+    route: (name, items) => `${name} 경로를 보호(${items.join(", ")}) 없이 공개합니다.`,
+    secret: (name, items) =>
+      `${name}의 ${items.join(", ")} 값을 되돌립니다. 이전 비밀번호나 키는 더 이상 유효하지 않을 수 있습니다.`,
+    image: (name, items) =>
+      `${name}의 이미지를 바꿉니다. 바뀐 이미지가 ${items.join(", ")}의 데이터를 읽지 못할 수 있습니다.`,
+  },
   composeRemoveOrphans: (services) => `파일에 없는 서비스 제거: ${services}`,
 };

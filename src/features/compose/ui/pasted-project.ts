@@ -1,9 +1,9 @@
 /** Deploys a pasted Compose file in two steps, so that the user can review an update before anything changes. */
-import { withDeploymentLock } from "#features/releases/api/index.ts";
+import { type Risk, withDeploymentLock } from "#features/releases/api/index.ts";
 import {
   ComposeError,
   convertProject,
-  dataChangesOf,
+  findUpRisks,
   ensureNamespace,
   loadPastedProject,
   orphansOf,
@@ -44,8 +44,8 @@ export interface ComposeDeployPlan extends OpenedProject {
   readonly isNew: boolean;
   /** The deployed services that the file does not define. */
   readonly orphans: readonly string[];
-  /** The mounts that would lead to other data. Call `deploy` only after the user has confirmed them. */
-  readonly dataChanges: readonly string[];
+  /** By what happens to the orphans. Call `deploy` only after the user has confirmed these risks. */
+  readonly risks: Readonly<Record<"warn" | "remove", readonly Risk[]>>;
   readonly warnings: readonly string[];
   /** Resolves when all services are healthy. The file is stored unless it was rejected before any service changed. */
   deploy(options: { readonly removesOrphans: boolean }): Promise<void>;
@@ -75,27 +75,29 @@ export async function planDeployment(
   const reading = handleOf(projectRef);
   const { loaded, files } = loadPastedProject(pasted, await readStoredVariables(reading));
   const { project } = loaded;
-  const [survey, opened] = await Promise.all([readClusterInventory(reading), openProject(reading)]);
+  const [survey, opened] = await Promise.all([readClusterInventory(reading, project), openProject(reading)]);
   const conversion = convertProject(loaded, files, survey);
   for (const [name, service] of Object.entries(project.services)) {
     if (service.build && !survey.images.isLoaded(serviceImageOf({ project, name, service })))
       throw new ComposeError(`the image for ${name} must be built first; run "agent compose build"`);
   }
 
-  const dataChanges = dataChangesOf(conversion, Object.keys(project.services));
+  const services = Object.keys(project.services);
+  const risksOf = (orphans: "warn" | "remove") => findUpRisks(reading, conversion, { services, orphans });
+  const risks = { warn: await risksOf("warn"), remove: await risksOf("remove") };
   const deploy = async (handle: ProjectHandle, removesOrphans: boolean) => {
     const before = await openProject(handle);
     if (before.stored?.resourceVersion !== opened.stored?.resourceVersion)
       throw new ComposeError("the stored file has changed since the review; review your changes again");
-    const services = Object.keys(project.services);
+    const orphans = removesOrphans ? "remove" : "warn";
     // Another deployment may have run since the review.
-    const current = conversion.retarget(await readClusterInventory(handle));
+    const current = conversion.retarget(await readClusterInventory(handle, project));
     const [outcome] = await Promise.allSettled([
       up(handle, current, {
         services,
         waits: true,
-        confirmedDataChanges: dataChanges,
-        orphans: removesOrphans ? "remove" : "warn",
+        acceptedRisks: risks[orphans],
+        orphans,
       }),
     ]);
     const { fingerprint } = await openProject(handle);
@@ -108,7 +110,7 @@ export async function planDeployment(
     projectRef: { ...projectRef, project: projectLabel(project.name) },
     isNew: opened.workloads.length === 0,
     orphans: orphansOf(conversion, opened.workloads),
-    dataChanges,
+    risks,
     warnings: conversion.warnings,
     async deploy({ removesOrphans }) {
       const handle = handleOf(projectRef);

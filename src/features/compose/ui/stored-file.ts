@@ -5,7 +5,7 @@
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import type { Draft } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
-import { decodeSecretText } from "#features/releases/api/index.ts";
+import { decodeSecretText, encodeSecretText } from "#api/application/index.ts";
 import { getKey } from "#lib/base/index.ts";
 import type { Workload } from "../api/convert/workload.ts";
 import { composeLabels, toDnsLabel, projectLabel, composeServiceOf } from "../api/names.ts";
@@ -13,7 +13,6 @@ import { ComposeError } from "../api/diagnostics.ts";
 import { revisionOf } from "../api/run/conditions.ts";
 import type { ProjectHandle } from "../api/run/observer.ts";
 import { serviceTemplateOf } from "../api/convert/pod-template.ts";
-import { toBase64 } from "../api/convert/uploads.ts";
 
 export interface ComposeSource {
   readonly file: string;
@@ -79,9 +78,7 @@ export async function storeComposeFile(
   const labels = { [composeLabels.project]: projectLabel(project) };
   const secret: Draft<Secret> = {
     metadata: { name: secretNameOf(handle), namespace, labels, resourceVersion: replaced?.resourceVersion },
-    data: Object.fromEntries(
-      Object.entries(texts).map(([key, text]) => [key, toBase64(new TextEncoder().encode(text))]),
-    ),
+    data: Object.fromEntries(Object.entries(texts).map(([key, text]) => [key, encodeSecretText(text)])),
   };
   await (replaced
     ? client.update(resourceReferences.secrets, secret)

@@ -1,88 +1,130 @@
-/** Deploys and removes an application. The caller of a function that writes holds the deployment lock. */
-import { type Application, applicationManifestsOf, releaseOfLabel } from "#api/application/index.ts";
-import { resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
-import { fnv1a32, isDigestReference, podTemplateOf } from "#api/index.ts";
+/** Declares an application to the release engine. The caller of a function that writes holds the deployment lock. */
 import {
-  deleteImagePins,
-  deleteReleases,
+  type Application,
+  applicationManifestsOf,
+  managedByDeployLabel,
+  releaseOfLabel,
+} from "#api/application/index.ts";
+import { resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
+import { fnv1a32, isDigestReference, type KubeObject, podTemplateOf } from "#api/index.ts";
+import {
+  type AcceptedRisks,
+  type ApplicationState,
+  contentHashOf,
+  type Declaration,
+  deleteHistory,
+  deleteObject,
+  findObject,
   ImagePins,
-  listReleases,
+  isClaim,
+  isConfig,
+  isWorkload,
+  listApplicationObjects,
+  type ManagedApplication,
+  mergePatch,
   pinImage,
   pinsNameOf,
-  recordRelease,
-  type Release,
-  type ReleaseContext,
+  planRelease,
+  readApplicationState,
   ReleaseError,
   type ReleaseSource,
+  resourceOf,
+  settingsNameOf,
 } from "#features/releases/api/index.ts";
-import { mergeFlags } from "./merge.ts";
-import { deleteApplicationObject, type DeployHandle, listApplicationObjects, planObjects } from "./objects.ts";
-import { waitForDeployment } from "./wait.ts";
+import { type DeployHandle, waitForDeployment } from "./wait.ts";
 
-const { configMaps, deployments } = resourceReferences;
+const { configMaps, deployments, secrets } = resourceReferences;
 
-export function deployReleaseContextOf(handle: DeployHandle): ReleaseContext {
+/** @param timeoutMs how long a rollback waits for its pods */
+export function deployApplicationOf(handle: DeployHandle, timeoutMs?: number): ManagedApplication {
   const { name } = handle;
-  return {
+  const application: ManagedApplication = {
     ...handle,
     application: `deploy-${name.length <= 56 ? name : `${name.slice(0, 48)}-${fnv1a32(name).toString(36)}`}`,
+    labels: { app: name, [managedByDeployLabel.label]: managedByDeployLabel.value },
+    title: name,
+    commands: { history: `agent deploy ${name} --history`, rollback: `agent deploy ${name} --rollback` },
+    describeConflict: (foreign) =>
+      `${subjectOf(foreign)} exists, and was not created by "agent deploy"; choose another name`,
+    removeWorkload: (workload) => deleteObject(handle, workload),
+    isTask: () => false,
+    async restore(rollout) {
+      for (const workload of rollout.workloads) await rollout.write(workload);
+      await adoptRecords(application, name);
+      await waitForDeployment(handle, timeoutMs);
+    },
   };
+  return application;
+}
+
+/** Names an object as kubectl does. */
+export const subjectOf = (object: KubeObject): string =>
+  `${[object.kind!.toLowerCase(), resourceOf(object).group].filter(Boolean).join(".")}/${object.metadata.name}`;
+
+/** Pure. Claims are never stale, because they hold data. */
+export function declareApplication(
+  { present, settings }: ApplicationState,
+  application: Application,
+  imageIds?: string,
+): Declaration {
+  const applied = applicationManifestsOf(application, {
+    imageIds,
+    hashOf: (data) => contentHashOf(settings.key, data),
+  });
+  return { applied, stale: present.filter((each) => !isClaim(each) && !findObject(applied, each)) };
 }
 
 /** Pins the image, and checks the objects. With `dryRun`, it writes nothing, and needs no lock. */
 export async function planDeploy(
   handle: DeployHandle,
-  application: Application,
-  { dryRun = false, pull = false, waits = true } = {},
+  settingsOf: (state: ApplicationState) => Application,
+  {
+    dryRun = false,
+    pull = false,
+    waits = true,
+    source,
+  }: { dryRun?: boolean; pull?: boolean; waits?: boolean; source?: ReleaseSource } = {},
 ) {
-  const context = deployReleaseContextOf(handle);
-  const unpinned = await planObjects(handle, applicationManifestsOf(application), mergeFlags);
+  const managed = deployApplicationOf(handle);
   // The garbage collector may not have caught up with an earlier application of this name.
-  if (!dryRun && !unpinned.live.some(podTemplateOf)) await deleteRecords(context);
-  const podSpec = unpinned.manifests.map(podTemplateOf).find(Boolean)!.spec;
-  const image = await pinImage(context, application.image, { podSpec, dryRun, policy: pull ? "Always" : undefined });
-  const imageIds = isDigestReference(image) ? undefined : (await ImagePins.read(context)).unpinnedIdsOf(image);
-  const plan = await planObjects(handle, applicationManifestsOf({ ...application, image }, imageIds), mergeFlags);
+  if (!dryRun && !(await listApplicationObjects(managed)).some(isWorkload)) await deleteHistory(managed);
+  const state = await readApplicationState(managed);
+  const application = settingsOf(state);
+  const podSpec = applicationManifestsOf(application).map(podTemplateOf).find(Boolean)!.spec;
+  const image = await pinImage(managed, application.image, { podSpec, dryRun, policy: pull ? "Always" : undefined });
+  const imageIds = isDigestReference(image) ? undefined : (await ImagePins.read(managed)).unpinnedIdsOf(image);
+  const declaration = { ...declareApplication(state, { ...application, image }, imageIds), ...source, waits };
+  const plan = await planRelease(managed, state, declaration);
   return {
     ...plan,
-    apply: (wait: () => Promise<void>, source?: ReleaseSource) =>
-      applyRelease(handle, { ...plan, ...source, waits }, wait),
+    application,
+    objects: [...declaration.applied, ...declaration.stale].filter((each) => !isConfig(each)),
+    /** The release has succeeded if `wait` resolves. */
+    apply: (accepted: AcceptedRisks, wait: () => Promise<void>) =>
+      plan.apply(accepted, async (rollout) => {
+        for (const workload of rollout.workloads) await rollout.write(workload);
+        await adoptRecords(managed, handle.name);
+        await wait();
+      }),
   };
 }
 
-/** Writes the objects, and records them as a release, which has succeeded if `wait` resolves. */
-export function applyRelease(
-  handle: DeployHandle,
-  plan: Awaited<ReturnType<typeof planObjects>> &
-    ReleaseSource &
-    Pick<Release, "rollbackTo"> & { readonly waits?: boolean },
-  wait: () => Promise<void>,
-): Promise<Release | undefined> {
-  return recordRelease(deployReleaseContextOf(handle), plan, async (changeCause) => {
-    await plan.write(changeCause);
-    await adoptRecords(handle);
-    await wait();
-  });
-}
-
-/** Makes the Deployment the owner of the records, so that they go away however the application is deleted. */
-async function adoptRecords(handle: DeployHandle): Promise<void> {
-  const { client, namespace, name } = handle;
-  const context = deployReleaseContextOf(handle);
-  const { uid } = (await client.get(deployments, { namespace, name })).metadata;
-  const { items } = await client.list(configMaps, {
-    namespace,
-    labelSelector: `${releaseOfLabel}=${context.application}`,
-  });
-  const orphans = items.flatMap(({ metadata }) => (metadata.ownerReferences ? [] : { namespace, name: metadata.name }));
-  const patch = { metadata: { ownerReferences: [{ apiVersion: "apps/v1", kind: "Deployment", name, uid }] } };
-  for (const record of [...orphans, pinsNameOf(context)])
-    await undefinedIfNotFound(client.patch(configMaps, record, patch, { type: "merge" }));
-}
-
-async function deleteRecords(context: ReleaseContext): Promise<void> {
-  await deleteReleases(context, await listReleases(context));
-  await deleteImagePins(context);
+/** Makes the Deployment the owner of the records and variables, so that they go away however it is deleted. */
+async function adoptRecords(application: ManagedApplication, name: string): Promise<void> {
+  const { client, namespace } = application;
+  const [deployment, records, objects] = await Promise.all([
+    client.get(deployments, { namespace, name }),
+    client.list(configMaps, { namespace, labelSelector: `${releaseOfLabel}=${application.application}` }),
+    listApplicationObjects(application),
+  ]);
+  const orphans = [...records.items, ...objects.filter(isConfig)].filter(({ metadata }) => !metadata.ownerReferences);
+  const others = [
+    { kind: configMaps.kind, metadata: pinsNameOf(application) },
+    { kind: secrets.kind, metadata: settingsNameOf(application) },
+  ];
+  const ownerReferences = [{ apiVersion: "apps/v1", kind: "Deployment", name, uid: deployment.metadata.uid }];
+  for (const each of [...orphans, ...others])
+    await undefinedIfNotFound(mergePatch(application, each, { metadata: { ownerReferences } }));
 }
 
 /** Deploys an application unless it exists, and waits until it is ready. */
@@ -91,17 +133,24 @@ export async function createApplication(
   application: Application,
   onApplied: () => void,
 ): Promise<void> {
-  if ((await listApplicationObjects(handle)).some(podTemplateOf))
-    throw new ReleaseError(`the application "${handle.name}" already exists; choose another name`);
-  const plan = await planDeploy(handle, application);
-  await plan.apply(() => {
+  const plan = await planDeploy(handle, ({ present }) => {
+    if (present.some(isWorkload))
+      throw new ReleaseError(`the application "${handle.name}" already exists; choose another name`);
+    return application;
+  });
+  await plan.apply([], () => {
     onApplied();
     return waitForDeployment(handle);
   });
 }
 
-/** Keeps the volumes. */
+/** Keeps the volumes. The Deployment is deleted last, so that the application keeps its page if a step fails. */
 export async function removeApplication(handle: DeployHandle): Promise<void> {
-  for (const object of await listApplicationObjects(handle)) await deleteApplicationObject(handle, object);
-  await deleteRecords(deployReleaseContextOf(handle));
+  const application = deployApplicationOf(handle);
+  const objects = (await listApplicationObjects(application)).filter((each) => !isClaim(each) && !isConfig(each));
+  const { workloads = [], others = [] } = Object.groupBy(objects, (each) =>
+    isWorkload(each) ? "workloads" : "others",
+  );
+  for (const object of [...others, ...workloads]) await deleteObject(handle, object);
+  await deleteHistory(application);
 }

@@ -1,4 +1,10 @@
-export { createApplication, deployReleaseContextOf, planDeploy, removeApplication } from "./deploy.ts";
-export type { DeployHandle } from "./objects.ts";
-export { planDeployRollback } from "./rollback.ts";
-export { listNewestPods } from "./wait.ts";
+export {
+  createApplication,
+  declareApplication,
+  deployApplicationOf,
+  planDeploy,
+  removeApplication,
+  subjectOf,
+} from "./deploy.ts";
+export { deployedApplicationOf } from "./settings.ts";
+export { type DeployHandle, listNewestPods } from "./wait.ts";

@@ -2,9 +2,12 @@ import { resourceReferences } from "#api/client/index.ts";
 import { isControlledBy, podSummary } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { ReleaseError } from "#features/releases/api/index.ts";
+import { type ReleaseContext, ReleaseError } from "#features/releases/api/index.ts";
 import { sleep } from "#lib/base/index.ts";
-import type { DeployHandle } from "./objects.ts";
+
+export interface DeployHandle extends Omit<ReleaseContext, "application"> {
+  readonly name: string;
+}
 
 const revisionAnnotation = "deployment.kubernetes.io/revision";
 /** An application may crash a few times while its database is starting. */

@@ -1,10 +1,14 @@
 import { expect, test } from "bun:test";
 import type { Deployment } from "#api/types/apps.v1.ts";
-import { applicationManifestsOf } from "#api/application/index.ts";
+import { type Application, applicationManifestsOf } from "#api/application/index.ts";
 import { type ApplicationFlags, parseApplication } from "./application.ts";
 
-const parse = (flags: Partial<ApplicationFlags>, words = ["shop"]) =>
-  parseApplication(words, { image: "shop:1", host: [], env: [], envFile: [], volume: [], ...flags });
+const parse = (flags: Partial<ApplicationFlags>, words = ["shop"], deployed?: Application) =>
+  parseApplication(
+    words,
+    { image: "shop:1", host: [], env: [], envFile: [], volume: [], unset: [], ...flags },
+    deployed,
+  );
 const kindsOf = (flags: Partial<ApplicationFlags>) => applicationManifestsOf(parse(flags)).map(({ kind }) => kind);
 
 test("a port adds a Service and an Ingress, and a volume adds a PVC", () => {
@@ -19,10 +23,10 @@ test("a port adds a Service and an Ingress, and a volume adds a PVC", () => {
 
 test("sizes, environment variables and arguments follow Docker semantics", () => {
   const application = parse({ memory: "512m", env: ["A=1", "A=$(B)=$$ $C"] }, ["shop", "echo", "$(date)"]);
-  const [deployment] = applicationManifestsOf(application) as readonly Deployment[];
+  const [secret, deployment] = applicationManifestsOf(application) as readonly Deployment[];
+  expect(secret).toMatchObject({ stringData: { A: "$(B)=$$ $C" } });
   expect(deployment?.spec?.template.spec?.containers[0]).toMatchObject({
     args: ["echo", "$$(date)"],
-    env: [{ name: "A", value: "$$(B)=$$$ $C" }],
     resources: { limits: { memory: "512Mi" } },
   });
 });
@@ -32,6 +36,23 @@ test("a PVC's name depends only on its mount path, and similar paths do not coll
     applicationManifestsOf(parse({ volume })).map(({ metadata }) => metadata.name);
   expect(claims("/a-b", "/a/b/")[1]).toBe(claims("/a/b:2Gi")[0]);
   expect(claims("/a-b")[0]).not.toBe(claims("/a/b")[0]);
+});
+
+test("an update keeps what it does not mention, and --unset removes each setting", () => {
+  const first = { port: "80", host: ["a.test"], env: ["A=1"], volume: ["/d:5Gi"], memory: "1g", replicas: "2" };
+  const deployed = parse(first, ["shop", "serve"]);
+  const update = (flags: Partial<ApplicationFlags>) => parse(flags, ["shop"], deployed);
+  expect(update({ volume: ["/d"] })).toEqual(deployed);
+  expect(update({ host: ["b.test"], env: ["B=2"] })).toMatchObject({
+    hosts: ["a.test", "b.test"],
+    env: new Map([
+      ["A", "1"],
+      ["B", "2"],
+    ]),
+  });
+  expect([update({ unset: ["host=a.test"] }).hosts, update({ internal: true }).hosts]).toEqual([[], []]);
+  const unset = ["args", "port", "memory", "replicas", "env=A", "volume=/d/"];
+  expect(update({ unset })).toEqual(parse({ replicas: "1" }));
 });
 
 test.each<[Partial<ApplicationFlags>, string]>([
@@ -45,5 +66,6 @@ test.each<[Partial<ApplicationFlags>, string]>([
   [{ volume: ["/d", "/d/"] }, "the same path twice"],
   [{ memory: "512" }, "a size such as 512Mi"],
   [{ env: ["NO_SUCH_VARIABLE"] }, "has no value"],
+  [{ unset: ["A"] }, "--unset takes env=NAME"],
   [{ image: "Shop 1" }, "not an image name"],
 ])("%j is rejected", (flags, words) => expect(() => parse(flags)).toThrow(words));

@@ -17,34 +17,70 @@ export interface ApplicationFlags {
   readonly volume: readonly string[];
   readonly replicas?: string;
   readonly memory?: string;
+  readonly unset: readonly string[];
 }
 
 const example = "agent deploy shop --image shop:1 --port 8080";
 
-export function parseApplication([name, ...args]: readonly string[], flags: ApplicationFlags): Application {
-  const { image } = flags;
+/** Returns the settings of `deployed` with the changes that the command line mentions. */
+export function parseApplication(
+  [name, ...args]: readonly string[],
+  flags: ApplicationFlags,
+  deployed?: Application,
+): Application {
+  const { image = deployed?.image } = flags;
   if (name === undefined || image === undefined) throw new UsageError(`name the application and its image: ${example}`);
-  if (checkDns1035Label(name).length > 0) {
-    throw new UsageError(
-      `${JSON.stringify(name)} is not a valid application name; use a-z, 0-9 and -, as in: ${example}`,
-    );
-  }
+  requireValidName(name);
   if (normalizeImageName(image) === undefined)
     throw new UsageError(`${JSON.stringify(image)} is not an image name such as shop:1`);
-  const port = flags.port === undefined ? undefined : parsePort(flags.port);
-  const volumes = flags.volume.map(parseVolume);
-  if (new Set(volumes.map(({ path }) => path)).size < volumes.length)
+  const kept = withoutUnset(deployed, flags.unset);
+  const port = flags.port === undefined ? kept.port : parsePort(flags.port);
+  const added = flags.volume.map(parseVolume);
+  if (new Set(added.map(({ path }) => path)).size < added.length)
     throw new UsageError("--volume specifies the same path twice");
+  const sizes = new Map(kept.volumes.map(({ path, size }) => [path, size]));
+  for (const { path, size = sizes.get(path) ?? "1Gi" } of added) sizes.set(path, size);
   return {
     name,
     image,
-    args,
+    args: args.length > 0 ? args : kept.args,
     port,
-    volumes,
-    hosts: hostsOf(name, flags),
-    env: new Map([...flags.envFile.flatMap(readEnvFile), ...flags.env].map(parseEnvVariable)),
-    replicas: flags.replicas === undefined ? undefined : parseIntegerFlag("--replicas", flags.replicas),
-    memory: flags.memory === undefined ? undefined : parseSize("--memory", flags.memory),
+    volumes: Array.from(sizes, ([path, size]) => ({ path, size })),
+    hosts: hostsOf(name, flags, { ...kept, port }, deployed?.port === undefined),
+    env: new Map([...kept.env, ...[...flags.envFile.flatMap(readEnvFile), ...flags.env].map(parseEnvVariable)]),
+    replicas: flags.replicas === undefined ? kept.replicas : parseIntegerFlag("--replicas", flags.replicas),
+    memory: flags.memory === undefined ? kept.memory : parseSize("--memory", flags.memory),
+  };
+}
+
+export function requireValidName(name: string | undefined): asserts name is string {
+  if (name === undefined) throw new UsageError(`name the application and its image: ${example}`);
+  if (checkDns1035Label(name).length > 0)
+    throw new UsageError(
+      `${JSON.stringify(name)} is not a valid application name; use a-z, 0-9 and -, as in: ${example}`,
+    );
+}
+
+/** A setting that is already absent is not an error, so that a script can run again. */
+function withoutUnset(
+  deployed: Partial<Application> = {},
+  unset: readonly string[],
+): Omit<Application, "name" | "image"> {
+  const wrong = unset.find((each) => !/^(args|port|memory|replicas|(env|host|volume)=.+)$/.test(each));
+  if (wrong !== undefined)
+    throw new UsageError(
+      `--unset takes env=NAME, host=NAME, volume=PATH, args, port, memory or replicas, not ${JSON.stringify(wrong)}`,
+    );
+  const isKept = (setting: string) => !unset.some((each) => each.replace(/\/+$/, "") === setting);
+  const { args = [], hosts = [], env = [], volumes = [], port, memory, replicas } = deployed;
+  return {
+    args: isKept("args") ? args : [],
+    port: isKept("port") ? port : undefined,
+    memory: isKept("memory") ? memory : undefined,
+    replicas: isKept("replicas") ? replicas : 1,
+    hosts: hosts.filter((host) => isKept(`host=${host}`)),
+    env: new Map([...env].filter(([key]) => isKept(`env=${key}`))),
+    volumes: volumes.filter(({ path }) => isKept(`volume=${path}`)),
   };
 }
 
@@ -54,11 +90,17 @@ function parsePort(text: string): number {
   throw new UsageError(`specify only the container port: --port ${inner}. Clients reach it on port 443 of --host`);
 }
 
-function hostsOf(name: string, { host, internal, port }: ApplicationFlags): readonly string[] {
-  if (host.length === 0) return port === undefined || internal ? [] : [`${name}.localhost`];
+function hostsOf(
+  name: string,
+  { host, internal }: ApplicationFlags,
+  { port, hosts: kept }: Pick<Application, "port" | "hosts">,
+  isNewPort: boolean,
+): readonly string[] {
+  const local = `${name}.localhost`;
+  if (host.length === 0) return port === undefined || internal ? [] : isNewPort ? [local] : kept;
   if (port === undefined) throw new UsageError("--host needs --port, the port that the application listens on");
   if (internal) throw new UsageError("use --host or --internal, not both");
-  const hosts = [...new Set(host.map((each) => each.toLowerCase()))];
+  const hosts = [...new Set([...kept.filter((each) => each !== local), ...host.map((each) => each.toLowerCase())])];
   const wrong = hosts.find((each) => checkDns1123Subdomain(each).length > 0 || /^[\d.]+$/.test(each));
   if (wrong === undefined) return hosts;
   throw new UsageError(`--host takes a DNS name such as shop.example.com, not ${JSON.stringify(wrong)}`);
@@ -73,15 +115,15 @@ function readEnvFile(path: string): readonly string[] {
   }
 }
 
-function parseVolume(text: string): Application["volumes"][number] {
-  const [path = "", size = "1Gi", ...more] = text.split(":");
+function parseVolume(text: string): { readonly path: string; readonly size: string | undefined } {
+  const [path = "", size, ...more] = text.split(":");
   const normal = posix.resolve("/", path);
-  if (!path.startsWith("/") || normal === "/" || size.startsWith("/") || more.length > 0) {
+  if (!path.startsWith("/") || normal === "/" || size?.startsWith("/") || more.length > 0) {
     throw new UsageError(
       `--volume takes a directory in the container and a size, such as /data:1Gi, not ${JSON.stringify(text)}`,
     );
   }
-  return { path: normal, size: parseSize("--volume", size) };
+  return { path: normal, size: size === undefined ? undefined : parseSize("--volume", size) };
 }
 
 /** Docker's `512m` means mebibytes. Kubernetes would read it as 0.512 bytes. */

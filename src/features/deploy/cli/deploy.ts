@@ -21,23 +21,31 @@ import { formatProblem } from "#features/health/cli/format-problem.ts";
 import { probeHttpsHost, type HttpsTarget, readIngressCa } from "#features/ingress/cli/https.ts";
 import { errorMessage, isLoopbackIp, joinHostPort, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import {
+  type AcceptedRisks,
+  type ApplicationState,
+  findRisks,
+  readApplicationState,
+} from "#features/releases/api/index.ts";
+import {
+  confirmRisks,
   describeReleaseTarget,
+  formatRisks,
   formatReleaseChanges,
   lockSession,
   readReleaseSource,
 } from "#features/releases/cli/index.ts";
-import { type ApplicationFlags, parseApplication } from "./application.ts";
+import { type ApplicationFlags, parseApplication, requireValidName } from "./application.ts";
 import { awaitRollout, type RolloutOutcome } from "./await-rollout.ts";
-import { deployReleaseContextOf, planDeploy } from "../api/index.ts";
+import { declareApplication, deployApplicationOf, deployedApplicationOf, planDeploy, subjectOf } from "../api/index.ts";
 import { deployHandleOf, planApplicationRollback, showDeployHistory } from "./releases.ts";
 
 const syntax = defineCommand(
   "deploy [name] [argument...]",
   "run an image and expose it over HTTPS",
   "Run or update an image: apply a Deployment, a Service and an Ingress, wait until they work, and print the URL. " +
-    "The flags describe the whole application, so repeat them all when you update it.",
+    "An update keeps the settings that you do not mention.",
 )
-  .usage("NAME --image IMAGE [flags] [-- ARGUMENT...]")
+  .usage("NAME [--image IMAGE] [flags] [-- ARGUMENT...]")
   .option("--image <name>", "image from a registry, or from `agent image load`")
   .option("--pull", "pull the image again, instead of keeping the digest that was deployed")
   .option("-p, --port <number>", "port that the application listens on (default: none)")
@@ -49,11 +57,16 @@ const syntax = defineCommand(
   .repeatable("-v, --volume <path[:size]>", "directory to keep on a persistent volume; repeatable (default size: 1Gi)")
   .option("--replicas <number>", "number of pods (default: 1)")
   .option("-m, --memory <size>", "memory for each pod, such as 512Mi")
+  .repeatable(
+    "--unset <setting>",
+    "remove env=NAME, host=NAME, volume=PATH, args, port, memory or replicas; repeatable",
+  )
   .option("--timeout <duration>", "how long to wait before giving up (default: 5m)")
   .option("--no-wait", "do not wait for the pods to run; the release shows as Applied")
   .option("--history", "list the application's releases")
   .option("--rollback [release]", "restore a release (default: the previous one that succeeded)")
-  .option("-y, --yes", "with --rollback, do not ask before reverting a variable, or an image with a volume")
+  .option("--keep-env", "with --rollback, keep the current environment variables")
+  .option("-y, --yes", "do not ask before sharing or detaching data, opening a route, or reverting a variable")
   .choice(
     "--dry-run [mode]",
     "none, client or server: change nothing; with -o, print the objects",
@@ -67,6 +80,7 @@ const syntax = defineCommand(
     "agent deploy shop --image shop:2 --port 8080 --host shop.example.com --acme-email me@example.com",
     "agent deploy db --image postgres:18 --port 5432 --internal -v /var/lib/postgresql:5Gi --env-file db.env",
     "agent deploy shop --image shop:1 --port 8080 --dry-run -o yaml > shop.yaml",
+    "agent deploy shop -e LOG_LEVEL=debug --unset memory",
     "agent deploy shop --rollback",
   );
 
@@ -80,6 +94,7 @@ interface Run {
   readonly session: Session;
   readonly catalog: ProblemCatalog;
   readonly application: Application;
+  readonly settingsOf: (state: ApplicationState) => Application;
   readonly options: Options;
   readonly name: ObjectName;
 }
@@ -94,7 +109,8 @@ async function deploy(
   const timeoutMs = parseDuration(options.timeout ?? "5m");
   const { dryRun = "none", output, history, rollback } = options;
   if (history || rollback !== undefined) {
-    const { image, port, host, env, envFile, volume, replicas, memory, internal, acmeEmail, pull, wait } = options;
+    const { image, port, host, env, envFile, volume, replicas, memory, internal, acmeEmail, pull, wait, unset } =
+      options;
     const others = [
       args,
       image,
@@ -108,6 +124,7 @@ async function deploy(
       internal,
       acmeEmail,
       pull,
+      unset,
       wait === false,
     ];
     if (name === undefined || (history && rollback) || others.flat().some(Boolean))
@@ -117,33 +134,37 @@ async function deploy(
       planApplicationRollback(own, name, { ...options, timeoutMs }),
     );
   }
-  const application = parseApplication(name === undefined ? [] : [name, ...args], options);
+  requireValidName(name);
+  if (options.keepEnv) throw new UsageError("--keep-env needs --rollback; an update always keeps the variables");
   if (options.acmeEmail !== undefined && options.host.length === 0) {
     throw new UsageError("--acme-email needs --host with a public DNS name that points to this cluster");
   }
   if (output !== undefined) {
     if (dryRun !== "client") throw new UsageError(`-o prints the objects and changes nothing; add --dry-run`);
-    const manifests = applicationManifestsOf(application);
+    const manifests = applicationManifestsOf(parseApplication([name, ...args], options));
     io.out(output === "json" ? formatList(manifests, "json") : manifests.map((each) => dumpYaml(each)).join("---\n"));
     return 0;
   }
   const session = await openSession(io, options);
-  const run = {
-    io,
-    catalog,
-    session,
-    application,
-    options,
-    name: { namespace: session.namespace, name: application.name },
+  const settingsOf = (state: ApplicationState) => {
+    const deployed = deployedApplicationOf(state);
+    // Without --image, the digest is kept unless it is to be pulled again.
+    const image = options.pull ? deployed?.image.replace(/(:[\w.-]+|^[^:]*)@.*/, "$1") : deployed?.image;
+    return parseApplication([name, ...args], options, deployed && { ...deployed, image: image! });
   };
-  io.error(`Deploying ${describeReleaseTarget(application.name, session)}\n`);
+  const state = await readApplicationState(deployApplicationOf(deployHandleOf(io, session, name)));
+  const application = settingsOf(state);
+  const run = { io, catalog, session, application, settingsOf, options, name: { namespace: session.namespace, name } };
+  io.error(`Deploying ${describeReleaseTarget(name, session)}\n`);
   if (dryRun !== "none") {
     const plan = await planRun(run);
-    plan.reportDryRun();
-    io.out(`\n${formatReleaseChanges(plan.changes)}`);
+    reportObjects(run, plan);
+    io.out(`\n${formatReleaseChanges(plan.changes)}${formatRisks(plan.risks)}`);
     return 0;
   }
-  const outcome = await deployRelease(run, timeoutMs);
+  const accepted = await confirmRisks(io, findRisks(state, declareApplication(state, application)), options.yes);
+  if (accepted === undefined) return 1;
+  const outcome = await deployRelease(run, accepted, timeoutMs);
   if (outcome && hasFailed(outcome)) {
     io.error(await explainFailure(run, outcome));
     return 1;
@@ -158,33 +179,47 @@ async function deploy(
 
 const hasFailed = ({ isDone, problems }: RolloutOutcome): boolean => !isDone || problems.length > 0;
 
-function planRun({ io, session, application, options: { dryRun = "none", pull, wait } }: Run) {
-  const report = (subject: string, text: string) => io.out(`${subject} ${text}${dryRunNote(dryRun)}\n`);
+async function planRun({ io, session, application, settingsOf, options: { dryRun = "none", pull, wait } }: Run) {
+  const options = {
+    dryRun: dryRun !== "none",
+    pull,
+    waits: wait !== false,
+    source: await readReleaseSource(process.cwd()),
+  };
   return withProgress(io, `pulling ${application.image}`, ({ error }) =>
-    planDeploy({ ...deployHandleOf({ ...io, error }, session, application.name), report }, application, {
-      dryRun: dryRun !== "none",
-      pull,
-      waits: wait !== false,
-    }),
+    planDeploy(deployHandleOf({ ...io, error }, session, application.name), settingsOf, options),
   );
 }
 
+function reportObjects({ io, options }: Run, { objects, changes }: Awaited<ReturnType<typeof planDeploy>>): void {
+  const outcomes = { create: "created", update: "configured", delete: "deleted", none: "unchanged" };
+  for (const object of objects) {
+    const change = changes.find(({ kind, name }) => kind === object.kind && name === object.metadata.name);
+    io.out(`${subjectOf(object)} ${outcomes[change?.action ?? "none"]}${dryRunNote(options.dryRun ?? "none")}\n`);
+  }
+}
+
 /** Holds the deployment lock until the rollout has an outcome. Returns undefined with `--no-wait`. */
-async function deployRelease(unlocked: Run, timeoutMs: number): Promise<RolloutOutcome | undefined> {
+async function deployRelease(
+  unlocked: Run,
+  accepted: AcceptedRisks,
+  timeoutMs: number,
+): Promise<RolloutOutcome | undefined> {
   const { io, application, options } = unlocked;
-  const context = deployReleaseContextOf(deployHandleOf(io, unlocked.session, application.name));
+  const context = deployApplicationOf(deployHandleOf(io, unlocked.session, application.name));
   await using session = await lockSession(io, options, unlocked.session, context);
   const run = { ...unlocked, session };
-  const [plan, source] = await Promise.all([planRun(run), readReleaseSource(process.cwd())]);
+  const plan = await planRun(run);
   let outcome: RolloutOutcome | undefined;
   const wait = async () => {
+    reportObjects(run, plan);
     await registerAcmeEmail(run);
     if (options.wait === false) return;
     outcome = await awaitRollout(run, timeoutMs);
     if (outcome.isDone) outcome = { ...outcome, problems: await ingressProblems(run) };
     if (hasFailed(outcome)) throw new UsageError(outcome.problems[0]?.code ?? "it did not become ready in time");
   };
-  const release = await plan.apply(wait, source).catch((error: unknown) => {
+  const release = await plan.apply(accepted, wait).catch((error: unknown) => {
     if (!outcome || !hasFailed(outcome)) throw error;
   });
   if (release) io.error(`Release ${release.number} is ${outcome ? "deployed" : "applied"}.\n`);
@@ -247,7 +282,7 @@ async function describeSuccess(run: Run, { readyPods }: RolloutOutcome): Promise
   return (
     `\n${name} runs in ${readyPods === 1 ? "1 pod" : `${readyPods} pods`}.${inside}\n` +
     `  Its log:    ${commandOf(run, `logs -f deploy/${name}`)}\n` +
-    `  To update:  run this command again with a new image\n` +
+    `  To update:  ${commandOf(run, `deploy ${name} --image IMAGE`)}\n` +
     `  To remove:  ${commandOf(run, `delete ${kinds.join(",")} ${name}`)}\n` +
     (host === undefined ? "" : await describeAddress(run, host))
   );

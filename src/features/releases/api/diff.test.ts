@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { type KubeObject, virtualIpAnnotation } from "#api/index.ts";
 import { diffManifests } from "./diff.ts";
-import { rollbackRisksOf, worstCaseBaselineOf } from "./rollback-risks.ts";
+import { rollbackRisksOf } from "./risks.ts";
 
 const object = (kind: string, name: string, fields: object = {}) => ({ kind, metadata: { name }, ...fields });
 const templateOf = (container: object, pod: object = {}, metadata = {}) => ({
@@ -30,9 +30,7 @@ function review(live: readonly KubeObject[], target: readonly KubeObject[]): str
       `${action} ${kind}/${name}${restarts ? " and restart" : ""}`,
       ...fields.map(({ path, from, to }) => `  ${path}: ${from} → ${to}`),
     ]),
-    ...rollbackRisksOf(changes, live, target).map(
-      ({ type, name, items }) => `${type} risk in ${name}: ${items.join()}`,
-    ),
+    ...rollbackRisksOf(live, target).map(({ type, name, items }) => `${type} risk in ${name}: ${items.join()}`),
   ].join("\n");
 }
 
@@ -116,5 +114,5 @@ test.each<[string, (version: number) => KubeObject[]]>([
 
 test("assumes that the image changes if it is unknown what runs", () => {
   const target = [object("Service", "web"), mounting(claim("a"))];
-  expect(review(worstCaseBaselineOf(target), target)).toEndWith("image risk in web: /data");
+  expect(rollbackRisksOf(undefined, target)).toEqual([{ type: "image", name: "web", items: ["/data"] }]);
 });

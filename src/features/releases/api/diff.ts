@@ -41,6 +41,12 @@ export function diffManifests(before: readonly KubeObject[], after: readonly Kub
   });
 }
 
+/** Returns a text such as `Deployment/web (env.MODE, replicas)`. */
+export const summarizeChanges = (changes: readonly ReleaseChange[]): string =>
+  changes
+    .map(({ kind, name, action, fields }) => `${kind}/${name} (${fields.map(({ path }) => path).join(", ") || action})`)
+    .join(", ");
+
 function diffFields(from: Fields, to: Fields): ReleaseChange["fields"] {
   const paths = [...new Set([...to.keys(), ...from.keys()])].filter((path) => from.get(path) !== to.get(path));
   return paths.map((path) => {

@@ -2,17 +2,17 @@
  * Stores an application's releases. The record is a ConfigMap, which viewers may read. The manifests are in a Secret
  * of the same name, because commands and annotations can contain secret values. Writers hold the deployment lock.
  */
-import * as v from "valibot";
 import { releaseOfLabel, retainedImagesAnnotation } from "#api/application/index.ts";
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { formatTime, type KubeObject } from "#api/index.ts";
 import type { ConfigMap } from "#api/types/core.v1.ts";
 import { errorMessage } from "#lib/base/index.ts";
-import { opaqueObject, tryDecodeJson } from "#lib/base/schema/index.ts";
+import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import { readUserName, type ReleaseContext, ReleaseError } from "./context.ts";
 import { diffManifests } from "./diff.ts";
+import { pinsNameOf } from "./image-pins.ts";
 import { isLockAbandoned } from "./lock.ts";
-import { decodeSecretText, isImmutableConfig, workloadImagesOf } from "./manifests.ts";
+import { decodeManifests, isClaim, isImmutableConfig, workloadImagesOf } from "./manifests.ts";
 import {
   changeCauseOf,
   contentIdOf,
@@ -23,10 +23,12 @@ import {
   releaseSchema,
   type ReleaseSource,
 } from "./release.ts";
+import { settingsNameOf } from "./settings.ts";
 
 const { configMaps, secrets } = resourceReferences;
 
-export interface ReleaseDraft extends ReleaseSource, Pick<Release, "changes" | "rollbackTo"> {
+export interface ReleaseDraft
+  extends ReleaseSource, Pick<Release, "changes" | "rollbackTo" | "keptVariables" | "mixed"> {
   /** The whole application after the deployment, from `releaseManifestsOf`. */
   readonly manifests: readonly KubeObject[];
   /** Whether the deployment leaves some of the application's workloads alone, and so proves nothing about them. */
@@ -52,7 +54,7 @@ export async function recordRelease(
   const stored = await listReleases(context);
   const history = await Promise.all(
     stored.map(async (each) =>
-      each.status === "Deploying" ? update(context, { ...each, status: "Interrupted" }) : each,
+      each.status === "Deploying" ? updateRelease(context, { ...each, status: "Interrupted" }) : each,
     ),
   );
   const twin = await findTwin(context, history, draft);
@@ -60,24 +62,38 @@ export async function recordRelease(
   const status = draft.waits === false ? "Applied" : "Succeeded";
   if (draft.changes.length === 0 && (isRecorded || draft.isPartial)) {
     await deploy();
-    if (isRecorded && twin.status === "Applied" && status === "Succeeded") await update(context, { ...twin, status });
+    if (isRecorded && twin.status === "Applied" && status === "Succeeded")
+      await updateRelease(context, { ...twin, status });
     return undefined;
   }
-  const { commit, source, changes, rollbackTo, manifests, historyLimit = defaultHistoryLimit } = draft;
+  const {
+    commit,
+    subject,
+    source,
+    changes,
+    rollbackTo,
+    keptVariables,
+    mixed,
+    manifests,
+    historyLimit = defaultHistoryLimit,
+  } = draft;
   const release: Release = {
     number: (history.at(-1)?.number ?? 0) + 1,
     time: formatTime(context.clock.now()),
     user: await readUserName(context.client),
     commit,
+    subject,
     source,
     status: "Deploying",
     rollbackTo,
+    keptVariables,
+    mixed,
     sameAs: twin && contentIdOf(twin),
     changes,
     configNames: manifests.filter(isImmutableConfig).map(({ metadata }) => metadata.name!),
   };
   const finish = async (outcome: Pick<Release, "status" | "message">) => {
-    const finished = await update(context, { ...release, ...outcome });
+    const finished = await updateRelease(context, { ...release, ...outcome });
     await deleteReleases(context, expiredReleases([...history, finished], historyLimit));
     return finished;
   };
@@ -130,18 +146,25 @@ async function create(context: ReleaseContext, release: Release, manifests: read
     });
 }
 
-async function update(context: ReleaseContext, release: Release): Promise<Release> {
+export async function updateRelease(context: ReleaseContext, release: Release): Promise<Release> {
   const patch = { data: { release: JSON.stringify(release) } };
   await context.client.patch(configMaps, objectNameOf(context, release), patch, { type: "merge" });
   return release;
 }
 
-export async function deleteReleases(context: ReleaseContext, releases: readonly Release[]): Promise<void> {
+async function deleteReleases(context: ReleaseContext, releases: readonly Release[]): Promise<void> {
   const remove = async (release: Release) => {
     await undefinedIfNotFound(context.client.delete(secrets, objectNameOf(context, release)));
     await undefinedIfNotFound(context.client.delete(configMaps, objectNameOf(context, release)));
   };
   await Promise.all(releases.map(remove));
+}
+
+/** Deletes the releases, the image pins and the settings. */
+export async function deleteHistory(context: ReleaseContext): Promise<void> {
+  await deleteReleases(context, await listReleases(context));
+  await undefinedIfNotFound(context.client.delete(configMaps, pinsNameOf(context)));
+  await undefinedIfNotFound(context.client.delete(secrets, settingsNameOf(context)));
 }
 
 /**
@@ -173,39 +196,48 @@ export async function readReleaseHistory(context: ReleaseContext): Promise<reado
   );
 }
 
-const manifestsSchema = v.array(v.object({ kind: v.string(), metadata: opaqueObject<KubeObject["metadata"]>() }));
-
 async function readManifests(context: ReleaseContext, release: Release): Promise<readonly KubeObject[] | undefined> {
   const secret = await undefinedIfNotFound(context.client.get(secrets, objectNameOf(context, release)));
-  return tryDecodeJson(manifestsSchema, decodeSecretText(secret?.data?.["manifests"])) as
-    readonly KubeObject[] | undefined;
+  return decodeManifests(secret?.data?.["manifests"]);
 }
 
-/** Returns the manifests of all retained releases, newest first. Skips releases whose Secret is missing or damaged. */
-export async function readAllReleaseManifests(context: ReleaseContext): Promise<readonly KubeObject[]> {
-  const history = (await listReleases(context)).toReversed();
-  return (await Promise.all(history.map((release) => readManifests(context, release)))).flatMap((each) => each ?? []);
+export interface RecordedRelease {
+  readonly release: Release;
+  /** Without the immutable configuration. Undefined if the release's Secret is missing or damaged. */
+  readonly manifests: readonly KubeObject[] | undefined;
+}
+
+/** Like `listReleases`, but needs permission to read Secrets. */
+export async function readRecordedReleases(context: ReleaseContext): Promise<readonly RecordedRelease[]> {
+  const { client, namespace, application } = context;
+  const [releases, { items }] = await Promise.all([
+    listReleases(context),
+    client.list(secrets, { namespace, labelSelector: `${releaseOfLabel}=${application}` }),
+  ]);
+  return releases.map((release) => {
+    const secret = items.find(({ metadata }) => metadata.name === objectNameOf(context, release).name);
+    return { release, manifests: decodeManifests(secret?.data?.["manifests"]) };
+  });
 }
 
 /**
- * Returns the manifests that restore a release, including its immutable configuration.
+ * Returns the manifests that restore a release, including its immutable configuration. Pure.
  *
  * @param present the application's objects in the cluster
  * @param isAllowed whether the application may consist of such an object
  * @throws ReleaseError if the release cannot be restored
  */
-export async function readReleaseManifests(
+export function restorableManifestsOf(
   context: ReleaseContext,
-  release: Release,
+  { release, manifests }: RecordedRelease,
   present: readonly KubeObject[],
   isAllowed: (manifest: KubeObject) => boolean,
-): Promise<readonly KubeObject[]> {
+): readonly KubeObject[] {
   const failure = (cause: string) =>
     new ReleaseError(
       `cannot roll back to release ${release.number}: ${cause}; choose another release, or deploy its source again`,
     );
-  const manifests = await readManifests(context, release);
-  if (!manifests?.every((each) => each.kind !== "PersistentVolumeClaim" && isAllowed(each)))
+  if (!manifests?.every((each) => !isClaim(each) && isAllowed(each)))
     throw failure(`its Secret ${objectNameOf(context, release).name} is missing or damaged`);
   const configs = present.filter(
     (each) => isImmutableConfig(each) && release.configNames.includes(each.metadata.name!),

@@ -1,6 +1,6 @@
 /**
- * Resolves an application's image names to digests (decision 0213). A name refers to the newer of the application's own
- * build and the cluster's loaded image, or else to its recorded digest.
+ * Resolves an application's image names to digests (decision 0213). A name keeps the digest of the last release, unless
+ * it has been built, loaded or pulled since.
  */
 import * as v from "valibot";
 import { listLoadedImages, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
@@ -29,10 +29,8 @@ const pinSchema = v.object({
   reference: v.string(),
   /** Whether the digest came from a registry. */
   isPulled: v.optional(v.boolean()),
-  /** The time of the application's build that this pull has replaced. */
-  replacedBuildMs: v.optional(v.number()),
-  /** The digest that a rollback has replaced. The name's tag still points to it, but it is no longer new. */
-  rolledBackDigest: v.optional(v.string()),
+  /** When the name had last been built or loaded. Any other time means that the cluster has a new image for it. */
+  loadedMs: v.optional(v.number()),
 });
 type Pin = Infer<typeof pinSchema>;
 
@@ -65,17 +63,25 @@ export class ImagePins {
   readonly #images: readonly LoadedImage[];
   /** Both are keyed by fully qualified name. */
   readonly #pins: Map<string, Pin>;
+  /** The fully qualified names that the application builds. No other name is looked up among its builds. */
+  readonly #builtNames: readonly string[];
   readonly #builds = new Map<string, string>();
   #isChanged = false;
 
-  constructor(application: Application, images: readonly LoadedImage[], pins: Readonly<Record<string, Pin>>) {
+  constructor(
+    application: Application,
+    images: readonly LoadedImage[],
+    pins: Readonly<Record<string, Pin>>,
+    builtNames: readonly string[] = [],
+  ) {
+    this.#builtNames = builtNames.map(qualifyImageName);
     this.#application = application;
     this.#images = images;
     this.#pins = new Map(Object.entries(pins));
   }
 
   /** Needs only permissions in the namespace, and gives every user the same result. */
-  static async read(context: ReleaseContext): Promise<ImagePins> {
+  static async read(context: ReleaseContext, builtNames?: readonly string[]): Promise<ImagePins> {
     const { client, namespace } = context;
     const target = pinsNameOf(context);
     const [images, stored] = await Promise.all([
@@ -83,7 +89,7 @@ export class ImagePins {
       undefinedIfNotFound(client.get(configMaps, target)),
     ]);
     const pins = stored ? tryDecodeJson(dictionary(pinSchema), stored.data?.["pins"]) : {};
-    if (pins) return new ImagePins(context, images, pins);
+    if (pins) return new ImagePins(context, images, pins, builtNames);
     throw new ReleaseError(
       `the recorded image digests are damaged; to discard them, run "agent delete configmap -n ${namespace} ${target.name}"`,
     );
@@ -97,12 +103,14 @@ export class ImagePins {
   /** Returns `NAME[:TAG]@DIGEST`, or `name` itself if its digest is not known. */
   resolve(name: string): string {
     if (isDigestReference(name)) return name;
-    const pin = this.#pins.get(qualifyImageName(name));
+    const pin = this.#pinOf(name);
     const pinned = pin ? entriesByDigest(this.#images, pin.reference) : [];
-    const newest = this.#newestOf(name);
-    if (newest === undefined) return pin && (pin.isPulled || pinned.length > 0) ? pin.reference : name;
-    const isRolledBack = pin?.rolledBackDigest !== undefined && newest.endsWith(pin.rolledBackDigest);
-    if (isRolledBack && !this.#builds.has(qualifyImageName(name))) return pin.reference;
+    const built = this.#builds.get(qualifyImageName(name));
+    const loaded = built ? undefined : this.#newestOf(name);
+    const newest = built ?? loaded?.reference;
+    const isUsable = pin && (pin.isPulled || pinned.length > 0);
+    if (isUsable && (newest === undefined || (loaded && loaded.loadedMs === pin.loadedMs))) return pin.reference;
+    if (newest === undefined) return name;
     // Different tools give the same image different manifests.
     const isSame =
       pinned.length > 0 &&
@@ -118,7 +126,11 @@ export class ImagePins {
 
   /** Reports whether the cluster itself stores the image, as a build or a loaded image. */
   isLoaded(name: string): boolean {
-    return this.#newestOf(name) !== undefined || entriesByDigest(this.#images, this.resolve(name)).length > 0;
+    return (
+      this.#builds.has(qualifyImageName(name)) ||
+      this.#newestOf(name) !== undefined ||
+      entriesByDigest(this.#images, this.resolve(name)).length > 0
+    );
   }
 
   /** Returns false if an image was loaded under exactly this name, which nodes then never pull. */
@@ -131,19 +143,25 @@ export class ImagePins {
     return this.#images.filter(({ spec }) => spec.reference === reference);
   }
 
-  /** The result has no digest if each architecture has its own. */
-  #newestOf(name: string): string | undefined {
+  /** Anyone who may edit the namespace can write a pin, so it must not lead to an image of another name. */
+  #pinOf(name: string): Pin | undefined {
     const key = qualifyImageName(name);
-    if (this.#builds.has(key)) return this.#builds.get(key);
+    const pin = this.#pins.get(key);
+    const tags = [key, ...(this.#builtNames.includes(key) ? [builtImageNameOf(this.#application, name)] : [])];
+    return pin && tags.includes(qualifyImageName(pin.reference.split("@")[0])) ? pin : undefined;
+  }
+
+  /** Returns the later of the name's build and load. The reference has no digest if each architecture has its own. */
+  #newestOf(name: string): { readonly reference: string; readonly loadedMs: number } | undefined {
     const builtName = builtImageNameOf(this.#application, name);
-    const built = this.#entriesOf(builtName);
+    const built = this.#builtNames.includes(qualifyImageName(name)) ? this.#entriesOf(builtName) : [];
     const loaded = this.#entriesOf(name);
     // A compromised worker must not be able to replace a build.
-    const rivalMs = loadedMsOf(loaded.filter(({ spec }) => spec.nodeRole === "server"));
-    const isBuilt = loadedMsOf(built) > Math.max(rivalMs, this.#pins.get(key)?.replacedBuildMs ?? 0);
+    const isBuilt = loadedMsOf(built) > loadedMsOf(loaded.filter(({ spec }) => spec.nodeRole === "server"));
     const [tag, entries] = isBuilt ? [builtName, built] : [name, loaded];
     const [digest, ...others] = new Set(entries.map(({ spec }) => pinnedDigestOf(spec)));
-    return digest && (others.length === 0 ? `${tag}@${digest}` : tag);
+    if (digest === undefined) return undefined;
+    return { reference: others.length === 0 ? `${tag}@${digest}` : tag, loadedMs: loadedMsOf(entries) };
   }
 
   /**
@@ -167,8 +185,11 @@ export class ImagePins {
         ? "it was loaded separately for each architecture; push one multi-platform image instead"
         : await findDigestProblem(context, name, outcome, options);
     if (problem === undefined && outcome.type === "pulled") {
-      const replacedBuildMs = loadedMsOf(this.#entriesOf(builtImageNameOf(this.#application, name))) || undefined;
-      this.#set(name, { reference: `${name}@${outcome.digest}`, isPulled: true, replacedBuildMs });
+      this.#set(name, {
+        reference: `${name}@${outcome.digest}`,
+        isPulled: true,
+        loadedMs: this.#newestOf(name)?.loadedMs,
+      });
     } else
       context.warn(
         `rollback is unavailable for ${name}, and a restart can change its code, because it cannot be pinned to a digest: ${problem}`,
@@ -194,9 +215,8 @@ export class ImagePins {
       const reference = references.find(
         (each) => isDigestReference(each) && tags.includes(qualifyImageName(each.split("@")[0])),
       );
-      if (reference === undefined || digestIn(this.resolve(name)) !== digestIn(pin.reference)) continue;
-      const isPulled = entriesByDigest(this.#images, reference).length === 0;
-      this.#set(name, { ...pin, reference, isPulled, rolledBackDigest: digestIn(this.#newestOf(name)) });
+      if (reference)
+        this.#set(name, { ...pin, reference, isPulled: entriesByDigest(this.#images, reference).length === 0 });
     }
     await this.save(context);
   }
@@ -205,8 +225,14 @@ export class ImagePins {
   async save(context: ReleaseContext, names: readonly string[] = []): Promise<void> {
     for (const name of names) {
       const reference = this.resolve(name);
-      const isRecorded = reference === this.#pins.get(qualifyImageName(name))?.reference;
-      if (!isRecorded && reference !== name && this.isLoaded(name)) this.#set(name, { reference });
+      const pin = this.#pinOf(name);
+      const newest = this.#newestOf(name);
+      // A colleague's build may have moved the tag since the caller's, and is then still new.
+      const isOvertaken =
+        this.#builds.has(qualifyImageName(name)) && newest?.reference !== this.#builds.get(qualifyImageName(name));
+      const loadedMs = isOvertaken ? undefined : newest?.loadedMs;
+      if (reference !== name && this.isLoaded(name))
+        this.#set(name, { ...(reference === pin?.reference && pin), reference, loadedMs });
     }
     if (!this.#isChanged) return;
     const metadata = pinsNameOf(context);
@@ -295,8 +321,4 @@ export async function updatePulledPins(
   for (const application of updated.filter((each) => locked.includes(each)))
     warn(`${application} is being deployed, and may keep its recorded digest`);
   return updated.filter((each) => !locked.includes(each));
-}
-
-export async function deleteImagePins(context: ReleaseContext): Promise<void> {
-  await undefinedIfNotFound(context.client.delete(configMaps, pinsNameOf(context)));
 }

@@ -1,35 +1,38 @@
+export {
+  type ApplicationRef,
+  type ApplicationState,
+  applyObject,
+  declaredObjectsOf,
+  deleteObject,
+  findDrift,
+  listApplicationObjects,
+  mergePatch,
+  readApplicationState,
+  removedManifestsOf,
+  resourceOf,
+} from "./application.ts";
 export { type ReleaseContext, ReleaseError } from "./context.ts";
-export { diffManifests, hiddenValue } from "./diff.ts";
 export {
-  deleteReleases,
-  listReleases,
-  readAllReleaseManifests,
-  readReleaseHistory,
-  readReleaseManifests,
-  recordRelease,
-} from "./history.ts";
+  type Declaration,
+  findRisks,
+  type ManagedApplication,
+  planRelease,
+  rememberRemovedRoutes,
+  requireAccepted,
+  type Rollout,
+} from "./deployment.ts";
+export { hiddenValue } from "./diff.ts";
+export { deleteHistory, listReleases, readReleaseHistory } from "./history.ts";
 export { acquireDeploymentLock, listLockedApplications, withDeploymentLock } from "./lock.ts";
-export {
-  decodeSecretText,
-  isConfig,
-  isImmutableConfig,
-  kindNameKey,
-  releaseManifestsOf,
-  workloadImagesOf,
-} from "./manifests.ts";
+export { findObject, isClaim, isConfig, isWorkload, kindNameKey } from "./manifests.ts";
 export { findUnusedConfigs } from "./references.ts";
-export {
-  defaultHistoryLimit,
-  defaultRollbackTarget,
-  isCompletedRelease,
-  type Release,
-  type ReleaseChange,
-  type ReleaseSource,
-  shortCommit,
-} from "./release.ts";
-export { type RollbackRisk, rollbackRisksOf, worstCaseBaselineOf } from "./rollback-risks.ts";
-export { builtImageNameOf, deleteImagePins, ImagePins, pinImage, pinsNameOf, updatePulledPins } from "./image-pins.ts";
+export { isCompletedRelease, type Release, type ReleaseChange, type ReleaseSource, shortCommit } from "./release.ts";
+export { type AcceptedRisks, describeRisk, type Risk } from "./risks.ts";
+export { isProtectedRoute } from "./route-risks.ts";
+export { volumeRisksOf } from "./volume-risks.ts";
+export { builtImageNameOf, ImagePins, pinImage, pinsNameOf, updatePulledPins } from "./image-pins.ts";
 export { deletePullPods } from "./pull-pod.ts";
-export { requireImages } from "./require-images.ts";
-export { applyConfirmedRollback, type RollbackPlan } from "./rollback-plan.ts";
-export { assignedNodeOf, persistentMountsOf } from "./persistent-mounts.ts";
+export { planRollback, rollBackFailedRelease, type RollbackOptions, type RollbackPlan } from "./rollback.ts";
+export { planScale } from "./scale.ts";
+export { type ApplicationSettings, contentHashOf, readSettings, settingsNameOf } from "./settings.ts";
+export { assignedNodeOf } from "./persistent-mounts.ts";

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { decodeSecretText, kindNameKey, releaseManifestsOf, workloadImagesOf } from "./manifests.ts";
+import { decodeSecretText } from "#api/application/index.ts";
+import { kindNameKey, releaseManifestsOf, workloadImagesOf } from "./manifests.ts";
 import { persistentMountsOf } from "./persistent-mounts.ts";
 
 const workload = (spec: object) => ({ kind: "Deployment", metadata: { name: "web" }, spec: { template: { spec } } });

@@ -1,17 +1,38 @@
 /** Reduces objects from the API server to the manifests that a release restores. Pure. */
+import * as v from "valibot";
+import {
+  decodeSecretText,
+  composeReplicasAnnotation,
+  mixedReleaseAnnotation,
+  replicasBeforeStopAnnotation,
+  skippedJobAnnotation,
+  stoppedNodeLabel,
+} from "#api/application/index.ts";
 import { type Draft, type KubeObject, podTemplateOf } from "#api/index.ts";
+import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { Secret, Service } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import { cloneJson } from "#lib/base/index.ts";
+import { opaqueObject, tryDecodeJson } from "#lib/base/schema/index.ts";
 
 export const kindNameKey = ({ kind, metadata }: KubeObject): string => `${kind}/${metadata.name}`;
 
+export const findObject = <T extends KubeObject>(
+  objects: readonly T[],
+  { kind, metadata }: KubeObject,
+): T | undefined => objects.find((each) => each.kind === kind && each.metadata.name === metadata.name);
+
+export const isWorkload = ({ kind }: KubeObject): boolean =>
+  kind === "Deployment" || kind === "Job" || kind === "CronJob" || kind === "DaemonSet";
+export const isClaim = ({ kind }: KubeObject): boolean => kind === "PersistentVolumeClaim";
 export const isConfig = ({ kind }: KubeObject): boolean => kind === "Secret" || kind === "ConfigMap";
 
-/** Decodes a Secret's value as UTF-8, also in browsers without `Uint8Array.fromBase64`. */
-export const decodeSecretText = (base64 = ""): string =>
-  new TextDecoder().decode(Uint8Array.from(atob(base64), (character) => character.charCodeAt(0)));
+const manifestsSchema = v.array(v.object({ kind: v.string(), metadata: opaqueObject<KubeObject["metadata"]>() }));
+
+/** Decodes a Secret's value. Returns undefined if it is missing or damaged. */
+export const decodeManifests = (base64: string | undefined) =>
+  tryDecodeJson(manifestsSchema, decodeSecretText(base64)) as readonly KubeObject[] | undefined;
 
 /** Such an object is named after its content, so releases share it instead of copying it. */
 export const isImmutableConfig = (object: KubeObject): boolean => (object as Draft<Secret>).immutable === true;
@@ -28,14 +49,20 @@ export function workloadImagesOf(object: KubeObject): readonly string[] {
 const generatedKey =
   /^(deployment|batch|kubectl)\.kubernetes\.io\/|^deprecated\.|^(controller-uid|job-name|kubernetes\.io\/change-cause)$/;
 const restoreKey = /^kubun\.dev\/(restored-by|suspended-by-restore)$/;
+const stateKeys = [mixedReleaseAnnotation, replicasBeforeStopAnnotation, skippedJobAnnotation];
 
 function withoutGeneratedKeys(map: Readonly<Record<string, string>> = {}): Record<string, string> | undefined {
-  const entries = Object.entries(map).filter(([key]) => !generatedKey.test(key) && !restoreKey.test(key));
+  const entries = Object.entries(map).filter(
+    ([key]) => !generatedKey.test(key) && !restoreKey.test(key) && !stateKeys.includes(key),
+  );
   return entries.length > 0 ? Object.fromEntries(entries) : undefined;
 }
 
-/** Omits the status, and what was generated or allocated. Keeps the defaults, so that manifests can be compared. */
-function releaseManifestOf(object: KubeObject): KubeObject {
+/**
+ * Omits the status, and what was generated or allocated. Keeps the defaults, so that manifests can be compared.
+ * Stopping a workload is not a release, so it appears as started.
+ */
+export function releaseManifestOf(object: KubeObject): KubeObject {
   const { status: _, ...manifest } = cloneJson(object) as KubeObject & { status?: unknown };
   const { name, labels, annotations } = manifest.metadata;
   manifest.metadata = { name, labels, annotations };
@@ -43,16 +70,25 @@ function releaseManifestOf(object: KubeObject): KubeObject {
     metadata.labels = withoutGeneratedKeys(metadata.labels);
     metadata.annotations = withoutGeneratedKeys(metadata.annotations);
   }
+  const { spec } = manifest as Draft<Deployment & Job>;
+  if (spec?.replicas === 0)
+    spec.replicas = Number(
+      annotations?.[composeReplicasAnnotation] ?? annotations?.[replicasBeforeStopAnnotation] ?? 0,
+    );
+  delete spec?.suspend;
+  const pod = podTemplateOf(manifest)?.spec;
+  delete pod?.nodeSelector?.[stoppedNodeLabel];
+  if (pod?.nodeSelector && Object.keys(pod.nodeSelector).length === 0) delete pod.nodeSelector;
   if (manifest.kind === "Job") delete (manifest as Draft<Job>).spec!.selector;
   // Admission sets the class only on creation. If a rollback applied it, the next deployment would remove it.
   if (manifest.kind === "Ingress") delete (manifest as Draft<Ingress>).spec!.ingressClassName;
   if (manifest.kind === "Service") {
-    const spec = (manifest as Draft<Service>).spec!;
-    if (spec.clusterIP !== "None") delete spec.clusterIP;
-    delete spec.clusterIPs;
-    delete spec.ipFamilies;
-    delete spec.healthCheckNodePort;
-    for (const port of spec.ports ?? []) delete port.nodePort;
+    const service = (manifest as Draft<Service>).spec!;
+    if (service.clusterIP !== "None") delete service.clusterIP;
+    delete service.clusterIPs;
+    delete service.ipFamilies;
+    delete service.healthCheckNodePort;
+    for (const port of service.ports ?? []) delete port.nodePort;
   }
   return manifest;
 }
@@ -66,9 +102,11 @@ export function referencedBy(users: readonly unknown[]): (object: KubeObject) =>
   return ({ metadata }) => text.includes(JSON.stringify(metadata.name));
 }
 
-/** Returns the manifests of a release, sorted. Omits claims, and the configuration that no object refers to. */
+/** Returns the manifests of a release, sorted. Omits claims, generated objects, and unreferenced configuration. */
 export function releaseManifestsOf(objects: readonly KubeObject[]): readonly KubeObject[] {
-  const manifests = objects.filter(({ kind }) => kind !== "PersistentVolumeClaim").map(releaseManifestOf);
+  const manifests = objects
+    .filter((each) => !isClaim(each) && (isConfig(each) || !each.metadata.ownerReferences?.length))
+    .map(releaseManifestOf);
   const isReferenced = referencedBy(manifests.filter((each) => !isConfig(each)));
   return manifests
     .filter((each) => !isConfig(each) || isReferenced(each))

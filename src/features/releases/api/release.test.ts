@@ -1,6 +1,5 @@
-import { expect, mock, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { defaultRollbackTarget, expiredReleases, type Release } from "./release.ts";
-import { applyConfirmedRollback } from "./rollback-plan.ts";
 
 type Entry = Release["status"] | Partial<Release>;
 const releaseOf = (entry: Entry, index: number): Release => ({
@@ -24,6 +23,8 @@ test.each<[Entry[], number | undefined, number[]]>([
   [["Succeeded", "Succeeded", "Succeeded", { rollbackTo: 2, sameAs: 2 }], 1, [2, 3]],
   [["Succeeded", "Succeeded", { rollbackTo: 1, status: "Interrupted" }, "Succeeded"], 1, [2, 3]],
   [["Succeeded", "Succeeded", { rollbackTo: 1, sameAs: 1 }, { rollbackTo: 2, sameAs: 2 }, "Succeeded"], 4, [1, 2, 3]],
+  [["Succeeded", "Failed", { mixed: ["worker"] }, "Succeeded"], 1, [2, 3]],
+  [["Succeeded", "Succeeded", "Succeeded", { rollbackTo: 2, keptVariables: true }], 1, [2, 3]],
   [["Succeeded", "Failed", { rollbackTo: 2, status: "Failed" }], 1, [2]],
 ])("after %j, a rollback restores %p, and a limit of one deletes %j", (entries, target, expired) => {
   const history = entries.map(releaseOf);
@@ -31,18 +32,4 @@ test.each<[Entry[], number | undefined, number[]]>([
     target,
     expired,
   ]);
-});
-
-test("a rollback is applied only if the user has confirmed all of its risks", async () => {
-  const apply = mock(async () => undefined);
-  const planOf = (...names: string[]) => ({
-    target: releaseOf({}, 0),
-    changes: [],
-    notRerun: [],
-    apply,
-    risks: names.map((name) => ({ type: "image" as const, name, items: [] })),
-  });
-  await expect(applyConfirmedRollback(planOf("a", "b"), planOf("a"))).rejects.toThrow("start the rollback again");
-  await applyConfirmedRollback(planOf("b"), planOf("a", "b"));
-  expect(apply).toHaveBeenCalledTimes(1);
 });

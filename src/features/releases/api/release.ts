@@ -22,6 +22,8 @@ export const releaseSchema = v.object({
   user: v.string(),
   /** Ends in `-dirty` if the checkout had uncommitted changes. */
   commit: v.optional(v.string()),
+  /** The first line of the commit message. */
+  subject: v.optional(v.string()),
   /** The Git remote and the path in it, or else the machine and the directory. */
   source: v.optional(v.string()),
   /** `Applied` means that the objects were written, but that the client did not wait for the pods. */
@@ -30,6 +32,10 @@ export const releaseSchema = v.object({
   message: v.optional(v.string()),
   /** For a rollback, the release that it restored. */
   rollbackTo: v.optional(v.number()),
+  /** Whether that rollback has kept the variables that it found. */
+  keptVariables: v.optional(v.boolean()),
+  /** The workloads that were left with the version of a failed release. */
+  mixed: v.optional(v.array(v.string())),
   /** The first release that had the same objects. */
   sameAs: v.optional(v.number()),
   /** The differences from what was running. */
@@ -40,17 +46,28 @@ export const releaseSchema = v.object({
 
 export type Release = Infer<typeof releaseSchema>;
 
-export type ReleaseSource = Pick<Release, "commit" | "source">;
+export type ReleaseSource = Pick<Release, "commit" | "subject" | "source">;
 
 export const defaultHistoryLimit = 10;
 
+/** Describes a deployment without source files. These hold the history's limit, so it keeps as many releases as it finds. */
+export const redeploymentOf = ({ commit, subject, source }: ReleaseSource, releaseCount: number) => ({
+  commit,
+  subject,
+  source,
+  historyLimit: Math.max(defaultHistoryLimit, releaseCount),
+});
+
 export const isCompletedRelease = ({ status }: Release): boolean => status === "Succeeded" || status === "Applied";
+
+/** A mixed release has completed, but it includes code that was rejected. */
+export const isSoundRelease = (release: Release): boolean => isCompletedRelease(release) && !release.mixed;
 
 /** Releases with the same objects have the same result. */
 export const contentIdOf = ({ sameAs, number }: Release): number => sameAs ?? number;
 
 /**
- * Returns the release that a rollback without a number restores: the last one that completed, is not what runs now, and
+ * Returns the release that a rollback without a number restores: the last one that is sound, is not what runs now, and
  * has not been abandoned by a rollback to an earlier one. An unfinished rollback is repeated.
  *
  * @param history oldest first
@@ -58,10 +75,11 @@ export const contentIdOf = ({ sameAs, number }: Release): number => sameAs ?? nu
 export function defaultRollbackTarget(history: readonly Release[]): Release | undefined {
   const latest = history.at(-1);
   const running = latest && isCompletedRelease(latest) ? contentIdOf(latest) : undefined;
-  const completed = history.filter(isCompletedRelease);
+  const completed = history.filter(isSoundRelease);
   const retried = running === undefined ? completed.find(({ number }) => number === latest?.rollbackTo) : undefined;
   const isAbandoned = ({ number }: Release) =>
-    history.some((later) => later.number > number && (later.rollbackTo ?? Infinity) < number);
+    history.some((later) => later.number > number && (later.rollbackTo ?? Infinity) < number) ||
+    (running !== undefined && latest?.rollbackTo === number);
   return retried ?? completed.findLast((each) => contentIdOf(each) !== running && !isAbandoned(each));
 }
 
@@ -70,6 +88,7 @@ export function expiredReleases(history: readonly Release[], limit: number): rea
   const needed = [
     history.findLast(({ status }) => status === "Succeeded"),
     history.findLast(isCompletedRelease),
+    history.findLast(isSoundRelease),
     defaultRollbackTarget(history),
   ];
   return history.slice(0, -limit).filter((each) => !needed.includes(each));

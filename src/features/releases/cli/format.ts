@@ -1,19 +1,27 @@
 /** Formats releases and their changes for a terminal. Their texts are untrusted. */
 import { formatTable, oneLine } from "#cli/output/index.ts";
 import type { Session } from "#cli/connection/index.ts";
-import { hiddenValue, type Release, type ReleaseChange, type RollbackRisk, shortCommit } from "../api/index.ts";
+import { hiddenValue, type Release, type ReleaseChange, shortCommit } from "../api/index.ts";
 
 export function formatReleaseHistory(history: readonly Release[]): string {
   const rows = history.map((release) => {
-    const { number, time, user, commit = "-", status } = release;
-    return [String(number), time, user, shortCommit(commit), status, summaryOf(release)].map(oneLine);
+    const { number, time, user, commit = "-", status, mixed } = release;
+    return [
+      String(number),
+      time,
+      user,
+      shortCommit(commit),
+      mixed ? `${status} (mixed)` : status,
+      summaryOf(release),
+    ].map(oneLine);
   });
   return formatTable(["RELEASE", "TIME", "USER", "COMMIT", "STATUS", "DESCRIPTION"], rows);
 }
 
-function summaryOf({ message, rollbackTo, changes }: Release): string {
+function summaryOf({ message, rollbackTo, keptVariables, subject, changes }: Release): string {
   if (message !== undefined) return message;
-  if (rollbackTo !== undefined) return `rollback to ${rollbackTo}`;
+  if (rollbackTo !== undefined) return `rollback to ${rollbackTo}${keptVariables ? ", with newer variables" : ""}`;
+  if (subject) return subject;
   const ofWorkloads = changes.filter(({ kind }) => /Deployment|DaemonSet|Job/.test(kind));
   const byAction = Map.groupBy(ofWorkloads.length > 0 ? ofWorkloads : changes, ({ action }) => action);
   return (
@@ -36,13 +44,6 @@ function formatField({ path, from, to }: ReleaseChange["fields"][number]): strin
   if (to === undefined) return `${path}: removed`;
   if (to === hiddenValue) return `${path}: ${from === undefined ? "added" : "changed"}`;
   return `${path}: ${from === undefined ? "" : `${from} -> `}${to}`.replaceAll(/(sha256:\w{12})\w+/g, "$1");
-}
-
-export function describeRollbackRisk({ type, name, items }: RollbackRisk): string {
-  const list = items.join(", ");
-  if (type === "secret") return `${name} reverts ${list}; an old password or key may no longer be valid`;
-  if (type === "image") return `${name} opens its data in ${list} with another image, which may not be able to read it`;
-  return `${name} no longer mounts its current data at ${list}; that data is kept`;
 }
 
 /** Names the application and its cluster, so that the user notices a wrong kubeconfig. */

@@ -3,3 +3,4 @@ export { lockSession } from "./lock.ts";
 export { readReleaseSource } from "./source.ts";
 export { commandPlanOf } from "./rollback.ts";
 export { explainInterruption } from "./interruption.ts";
+export { confirmRisks, formatRisks } from "./confirm.ts";

@@ -1,8 +1,8 @@
 /** The plan of `agent compose rollback` and `agent deploy --rollback`. */
 import type { Io, Plan } from "#cli/index.ts";
 import { oneLine } from "#cli/output/index.ts";
-import type { Release, RollbackPlan } from "../api/index.ts";
-import { describeRollbackRisk, formatReleaseChanges } from "./format.ts";
+import { describeRisk, type Release, type RollbackPlan } from "../api/index.ts";
+import { formatReleaseChanges } from "./format.ts";
 import { explainInterruption } from "./interruption.ts";
 
 /**
@@ -41,15 +41,21 @@ export function commandPlanOf(
   };
 }
 
-function warningsOf({ target, damagedRelease, risks }: RollbackPlan): readonly string[] {
+function warningsOf({ target, damagedRelease, risks, keepsVariables }: RollbackPlan): readonly string[] {
   const warnings: string[] = [];
   if (target.status === "Applied")
     warnings.push(`release ${target.number} was deployed with --no-wait, so it may never have worked`);
   else if (target.status !== "Succeeded")
     warnings.push(`release ${target.number} did not succeed when it was deployed`);
+  if (target.mixed)
+    warnings.push(`in release ${target.number}, ${target.mixed.join(", ")} ran a version that had failed`);
   if (damagedRelease !== undefined)
     warnings.push(
       `release ${damagedRelease} ran last but is damaged, so it may have used other images, secrets and volumes`,
     );
-  return [...warnings, ...risks.map(describeRollbackRisk)];
+  const hint =
+    !keepsVariables && risks.some(({ type }) => type === "secret")
+      ? ["to keep the current variables, add --keep-env"]
+      : [];
+  return [...warnings, ...risks.map(describeRisk), ...hint];
 }

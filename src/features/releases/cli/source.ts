@@ -9,15 +9,17 @@ export async function readReleaseSource(directory: string): Promise<ReleaseSourc
       ({ stdout }) => stdout.trim(),
       () => undefined,
     );
-  const [commit, changed, remote, prefix = ""] = await Promise.all([
+  const [commit, changed, remote, prefix = "", subject] = await Promise.all([
     git("rev-parse", "HEAD"),
     // Under sudo, refreshing the index would make root its owner.
     git("--no-optional-locks", "status", "--porcelain", "--untracked-files=no"),
     git("remote", "get-url", "origin"),
     git("rev-parse", "--show-prefix"),
+    git("log", "-1", "--no-show-signature", "--format=%s"),
   ]);
   return {
     commit: commit && changed ? `${commit}-dirty` : commit,
+    subject: subject?.slice(0, 200),
     source: remote ? `${repositoryNameOf(remote)}/${prefix}`.replace(/\/$/, "") : `${hostname()}:${directory}`,
   };
 }

@@ -1,11 +1,12 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
+import { describeRisk, volumeRisksOf } from "#features/releases/api/index.ts";
+import { composeAnnotations } from "../names.ts";
 import { loadProject, readVariables } from "../load/load-project.ts";
 import { inMemoryFiles } from "../load/pasted.ts";
 import type { ProjectFileSystem, StringMapping } from "../model.ts";
 import type { TargetCluster } from "./context.ts";
 import { type ConvertedProject, convertProject, objectsInApplyOrder } from "./convert.ts";
-import { dataChangesOf } from "./data-changes.ts";
 import { serviceTemplateOf } from "./pod-template.ts";
 
 const nodes = ["m1", "m2"].map((name, index) => ({
@@ -48,10 +49,16 @@ function convert(web: object, caller: Caller = {}, others: object = {}): Convert
   };
   const variables = readVariables(files, { shell: { PWD: directory, ...shell }, stored }, { paths: [], directory });
   const loaded = loadProject({ ...variables, files, directory, paths: [`${directory}/compose.yaml`] });
-  return convertProject(loaded, files, { namespace: "shop", nodes, ...target });
+  return convertProject(loaded, files, {
+    namespace: "shop",
+    nodes,
+    settings: { key: "key", annotations: {} },
+    ...target,
+  });
 }
 
-const after = ({ services }: ConvertedProject) => ({
+const after = ({ services, checkout }: ConvertedProject) => ({
+  settings: { key: "key", annotations: { [composeAnnotations.hostCheckout]: JSON.stringify(checkout ?? null) } },
   deployed: { claims: [], workloads: Array.from(services.values(), ({ workload }) => workload) },
 });
 const podOf = ({ services }: ConvertedProject, name = "web") => serviceTemplateOf(services.get(name)!.workload).spec!;
@@ -92,7 +99,6 @@ test("the same commit gives the same objects for every caller", () => {
       const first = convert(web, { ...one, stored, ...(isOnNode && { ...onNode, nodes }) });
       const second = convert(web, { ...other, stored, ...(isOnNode && after(first)) });
       expect(objectsInApplyOrder(second)).toEqual(objectsInApplyOrder(first));
-      expect(dataChangesOf(second, ["web"])).toEqual([]);
     }),
     { seed: 1, numRuns: 60 },
   );
@@ -129,7 +135,7 @@ test("a colleague's edit replaces a directory from the node's checkout, and crea
   const web = { volumes: ["./init:/i:ro", "./data:/d"] };
   const edited = convert(web, { ...after(convert(web, onNode)), texts: { "init/1.sql": "new" } });
   expect(podOf(edited).volumes).toMatchObject([{ secret: {} }, { hostPath: { path: "/srv/shop/data" } }]);
-  expect(edited.services.get("web")).toMatchObject({ projectPaths: [], dataChanges: [] });
+  expect(edited.services.get("web")).toMatchObject({ projectPaths: [] });
 });
 
 test.each<[string, string, Caller]>([
@@ -145,15 +151,17 @@ test.each<[string, string, Caller, string?]>([
   ["./data:/d", "./data:/d", { nodeWithPath: () => "m2" }, "to m2:/srv/shop/data"],
   ["~/media:/d:ro", "~/media:/d:ro", { uid: 0 }, "to m1:/root/media"],
   ["a:/d", "b:/d", {}, "from the volume a to the volume b"],
-  ["a:/d", "b:/e", {}, "not persistent"],
+  ["a:/d", "b:/e", {}, "no longer mounts the volume a"],
   ["/d", "a:/d", {}, "to the volume a"],
   ["a:/d", "a:/e", {}, undefined],
-  ["/d", "/e", {}, undefined],
+  ["/d", "/e", {}, "no longer mounts"],
   ["/mnt:/d", "/mnt:/d", { nodeWithPath: () => "m2" }, undefined],
   ["./init:/d:ro", "./init:/d:ro", { directory: "/tmp/shop" }, undefined],
 ])("data changes from %s to %s with %j: %s", (from, to, caller, message) => {
-  const next = convert({ volumes: [to] }, { ...onNode, ...caller, ...after(convert({ volumes: [from] }, onNode)) });
-  expect(dataChangesOf(next, ["web"])).toEqual(message ? [expect.stringContaining(message)] : []);
+  const first = convert({ volumes: [from] }, onNode);
+  const next = convert({ volumes: [to] }, { ...onNode, ...caller, ...after(first) });
+  const comparison = { ...next, before: objectsInApplyOrder(first), after: objectsInApplyOrder(next), removed: [] };
+  expect(volumeRisksOf(comparison).map(describeRisk)).toEqual(message ? [expect.stringContaining(message)] : []);
 });
 
 test.each(["~/media", "${HOME}/media", "${MEDIA}"])("%s depends on the caller, and causes a warning", (path) => {
@@ -166,7 +174,29 @@ test("the shell overrides stored variables, which override .env, and warnings ha
     { command: "$A $B $C" },
     { shell: { A: "value1" }, stored: { A: "value2", B: "value3" }, texts: { ".env": "B=value4\nC=value5" } },
   );
-  expect(podOf(conversion).containers[0]!.args).toEqual(["value1", "value3", "value5"]);
+  expect(conversion.project.services["web"]!.command).toEqual(["value1", "value3", "value5"]);
   expect(conversion.warnings.join()).toMatch(/shell's value of A .*file's value of B .*sets C/);
   expect(conversion.warnings.join()).not.toMatch(/value\d/);
+});
+
+test("nothing that a viewer can read contains a variable's value, or depends on it without the project's key", () => {
+  const web = {
+    command: "serve --key ${PASSWORD} --verbose",
+    entrypoint: ["run", "--url=db://me:${PASSWORD}@db"],
+    environment: { PASSWORD: "${PASSWORD}", "Connection:Default": "${PASSWORD}" },
+    healthcheck: { test: "check -p ${PASSWORD}" },
+  };
+  const visible = (key: string) => {
+    const conversion = convert(web, { stored: { PASSWORD: "hunter2" }, settings: { key, annotations: {} } });
+    return JSON.stringify(objectsInApplyOrder(conversion).filter(({ kind }) => kind !== "Secret"));
+  };
+  expect(visible("a")).not.toContain("hunter2");
+  expect(visible("a")).toMatch(/"serve","--key","\$\(\w+\)","--verbose"/);
+  expect(visible("a")).not.toBe(visible("b"));
+  const printed = (PASSWORD: string) =>
+    convert(web, { stored: { PASSWORD }, settings: undefined as never }).services.get("web")!.workload;
+  expect(printed("one")).toEqual(printed("two"));
+
+  const exec = convert({ healthcheck: { test: ["CMD", "check", "${PASSWORD}"] } }, { stored: { PASSWORD: "x" } });
+  expect(exec.warnings.join()).toContain("can read PASSWORD here");
 });

@@ -144,14 +144,18 @@ function checkoutMountOf(
   };
 }
 
-/** `contentHashes` has the read-only mounts, by relative path. */
-const hostCheckoutSchema = v.object({ directory: v.string(), contentHashes: v.record(v.string(), v.string()) });
+/** `contentHashes` has every mounted path. The hash is empty unless the mount could be replaced by an upload. */
+const hostCheckoutSchema = v.object({
+  node: v.string(),
+  directory: v.string(),
+  contentHashes: v.record(v.string(), v.string()),
+});
+export type HostCheckout = v.InferOutput<typeof hostCheckoutSchema>;
 
-/** Returns the value of the `hostCheckout` annotation, which is empty if the service mounts nothing from a checkout. */
-export function hostCheckoutAnnotationOf(mounts: readonly ConvertedMount[]): string {
-  const all = mounts.flatMap(({ checkout }) => checkout ?? []);
-  const contentHashes = Object.fromEntries(all.map(({ path, contentHash }) => [path, contentHash]));
-  return all.length === 0 ? "" : JSON.stringify({ directory: all[0]!.directory, contentHashes });
+export function hostCheckoutOf(mounts: readonly ConvertedMount[]): HostCheckout | undefined {
+  const all = mounts.flatMap(({ checkout, node }) => (checkout ? { ...checkout, node: node! } : []));
+  const contentHashes = Object.fromEntries(all.map(({ path, contentHash = "" }) => [path, contentHash]));
+  return all[0] && { node: all[0].node, directory: all[0].directory, contentHashes };
 }
 
 /** The directory comes from the cluster, so the mount is never `isOfProject`: it must not create a backup rule. */
@@ -160,27 +164,31 @@ function keptCheckoutMountOf(
   bind: Bind,
   { path, isData, contentHash }: { path: string; isData: boolean; contentHash: string | undefined },
 ): ConvertedMount | undefined {
+  const { settings, nodes = [] } = context.target;
+  const checkout = tryDecodeJson(hostCheckoutSchema, settings?.annotations[composeAnnotations.hostCheckout]);
+  if (checkout === undefined) return undefined;
+  const { directory, contentHashes } = checkout;
+  const hostPath = posix.join(directory, path);
   const earlier = earlierPlacementsOf(context);
+  // A restore may have taken the files to another node.
+  const node =
+    earlier.find(({ volumes }) => volumes.some((each) => each.hostPath?.path === hostPath))?.node ?? checkout.node;
+  const isGone = nodes.length > 0 && !nodes.some(({ name }) => name === node);
+  if (isGone || (context.extension.node ?? node) !== node) return undefined;
+
   const usesClaim = earlier.some(({ volumes }) =>
     volumes.some((each) => isProjectDirectoryClaim(each.persistentVolumeClaim?.claimName ?? "")),
   );
-  for (const { annotations, node, volumes } of earlier) {
-    const checkout = tryDecodeJson(hostCheckoutSchema, annotations?.[composeAnnotations.hostCheckout]);
-    if (checkout === undefined || node === undefined || (context.extension.node ?? node) !== node) continue;
-    const { directory, contentHashes } = checkout;
-    const hostPath = posix.join(directory, path);
-    const recordedHash = getKey(contentHashes, path);
-    const isMounted = volumes.some((each) => each.hostPath?.path === hostPath);
-    const isNewData = isData && !usesClaim && !context.files.stat(bind.source)?.isFile;
-    if (!(isMounted || isNewData) || (contentHash !== undefined && contentHash !== recordedHash)) continue;
-    if (contentHash === undefined)
-      context.notes.warn(
-        bind.at,
-        `./${path} is ${node}:${hostPath}, because the project was deployed from there; your own files are not used`,
-      );
-    return checkoutMountOf(bind, node, { directory, path, contentHash: recordedHash });
-  }
-  return undefined;
+  const recordedHash = getKey(contentHashes, path);
+  const isNewData = isData && !usesClaim && !context.files.stat(bind.source)?.isFile;
+  if (!(recordedHash !== undefined || isNewData) || (contentHash !== undefined && contentHash !== recordedHash))
+    return undefined;
+  if (contentHash === undefined)
+    context.notes.warn(
+      bind.at,
+      `./${path} is ${node}:${hostPath}, because the project was deployed from there; your own files are not used`,
+    );
+  return checkoutMountOf(bind, node, { directory, path, contentHash: recordedHash });
 }
 
 /** Describes the project's workloads, the service's own first. Omits the nodes that are known to have been removed. */
@@ -189,7 +197,6 @@ function earlierPlacementsOf({ target: { deployed, nodes = [] }, name }: Service
     const node = assignedNodeOf(workload);
     return {
       isOwn: composeServiceOf(workload) === name,
-      annotations: workload.metadata.annotations,
       volumes: serviceTemplateOf(workload).spec!.volumes ?? [],
       node: nodes.length === 0 || nodes.some((each) => each.name === node) ? node : undefined,
     };

@@ -1,11 +1,10 @@
 /** Converts a service's process settings into a container and its options (decision 0113). */
-import { escapeEnvReferences } from "#api/application/index.ts";
 import { type ContainerOptions, isNamespacedSysctl, type Manifest, ulimitNames } from "#api/index.ts";
 import type { Container, Probe, ResourceRequirements, Secret, SecurityContext, Signal } from "#api/types/core.v1.ts";
 import { parseComposeDuration } from "../load/short-forms.ts";
-import { toDnsLabel, shortHash } from "../names.ts";
-import { omitEmptyFields, type ServiceContext, serviceMetadata } from "./context.ts";
-import { toBase64 } from "./uploads.ts";
+import { toDnsLabel } from "../names.ts";
+import { omitEmptyFields, type ServiceContext } from "./context.ts";
+import { SecretValues } from "./secret-values.ts";
 
 export interface ConvertedContainer {
   readonly container: Container;
@@ -35,40 +34,30 @@ export function convertContainer(
 ): ConvertedContainer {
   const { service, name } = context;
   const { entrypoint, command } = service;
-  const variables = Object.entries(service.environment ?? {}).filter(
+  const entries = Object.entries(service.environment ?? {}).filter(
     (entry): entry is [string, string] => entry[1] !== null,
   );
-  // The order of a user's env file must not change the name of the Secret.
-  variables.sort(([a], [b]) => (a < b ? -1 : 1));
   const isKey = ([key]: readonly [string, string]) => /^[\w-][\w.-]*$/.test(key);
-  const data = Object.fromEntries(
-    variables.filter(isKey).map(([key, value]) => [key, toBase64(new TextEncoder().encode(value))]),
-  );
-  const secret: Manifest<Secret> | undefined = variables.some(isKey)
-    ? {
-        apiVersion: "v1",
-        kind: "Secret",
-        metadata: serviceMetadata(context, `-env-${shortHash(data)}`),
-        immutable: true,
-        data,
-      }
-    : undefined;
-  const { readinessProbe, healthcheck } = healthOf(context, routedPort);
+  const values = new SecretValues(context, entries.filter(isKey));
+  const env = entries
+    .filter((each) => !isKey(each))
+    .map(([key, value]) => ({ name: key, value: `$(${values.add(key, value)})` }));
+  const process = { command: values.expanded("entrypoint", entrypoint), args: values.expanded("command", command) };
+  const { readinessProbe, healthcheck } = healthOf(context, routedPort, values);
+  const lifecycle = lifecycleOf(context, isBalanced, values);
+  const secret = values.toSecret();
   const { securityContext, user } = securityOf(context);
   const container: Container = omitEmptyFields({
     name: toDnsLabel(name),
     image: serviceImageOf(context),
     imagePullPolicy: service.pull_policy === "never" ? "Never" : "IfNotPresent",
-    command: entrypoint?.map(escapeEnvReferences),
-    args: command?.map(escapeEnvReferences),
+    ...process,
     workingDir: service.working_dir,
     envFrom: secret && [{ secretRef: { name: secret.metadata.name } }],
-    env: variables
-      .filter((each) => !isKey(each))
-      .map(([key, value]) => ({ name: key, value: escapeEnvReferences(value) })),
+    env: env.sort((a, b) => (a.name < b.name ? -1 : 1)),
     resources: resourcesOf(context),
     readinessProbe,
-    lifecycle: lifecycleOf(context, isBalanced),
+    lifecycle,
     securityContext,
     stdin: service.stdin_open || undefined,
     tty: service.tty || undefined,
@@ -102,6 +91,7 @@ export const hasHealthcheck = (context: ServiceContext): boolean =>
 function healthOf(
   { service }: ServiceContext,
   routedPort: number | undefined,
+  values?: SecretValues,
 ): { readinessProbe?: Probe | undefined; healthcheck?: ContainerOptions["healthcheck"] } {
   const {
     test: [kind, ...words] = [],
@@ -115,7 +105,7 @@ function healthOf(
   const startPeriodSeconds = durationSecondsOf(startPeriod);
   if (!isOff && words.length > 0) {
     const readinessProbe = {
-      exec: { command: kind === "CMD" ? words : ["/bin/sh", "-c", ...words] },
+      exec: { command: values?.executed("healthcheck", words, { isScript: kind !== "CMD" }) ?? words },
       periodSeconds: durationSecondsOf(interval) || 30,
       timeoutSeconds: durationSecondsOf(timeout) || 30,
       failureThreshold: retries || 3,
@@ -155,11 +145,15 @@ function resourcesOf({ service }: ServiceContext): ResourceRequirements {
   return omitEmptyFields({ limits: most, requests: least }) as ResourceRequirements;
 }
 
-function lifecycleOf({ service, notes, at }: ServiceContext, isBalanced: boolean): Container["lifecycle"] {
+function lifecycleOf(
+  { service, notes, at }: ServiceContext,
+  isBalanced: boolean,
+  values: SecretValues,
+): Container["lifecycle"] {
   const hookOf = (key: "post_start" | "pre_stop") => {
     const [first, ...more] = service[key] ?? [];
     if (more.length > 0) notes.reject(at(key), "only one such hook is supported; combine the commands with sh -c");
-    return first && { exec: { command: [...first.command] } };
+    return first && { exec: { command: values.executed(key, first.command, { isScript: false }) } };
   };
   const signal = service.stop_signal?.toUpperCase();
   if (signal !== undefined && isNumericId(signal))

@@ -1,12 +1,12 @@
 /** Types and helpers shared by all steps of the conversion. */
 import type { NamedObject } from "#api/index.ts";
 import type { ObjectMeta } from "#api/types/meta.v1.ts";
-import type { ImagePins } from "#features/releases/api/index.ts";
+import { type ApplicationSettings, contentHashOf, type ImagePins } from "#features/releases/api/index.ts";
 import type { ComposeService, Environment, ProjectFileSystem, YamlPath, Project } from "../model.ts";
-import { composeLabels, toDnsLabel, projectLabel, composeServiceOf } from "../names.ts";
+import { composeLabels, shortHash, toDnsLabel, projectLabel, composeServiceOf } from "../names.ts";
 import type { Diagnostics } from "../diagnostics.ts";
 import { type DeployedObjects, type ImageInfo, imageInfoOf } from "./anonymous-volumes.ts";
-import type { ProjectPaths } from "../load/load-project.ts";
+import type { LoadedProject, ProjectPaths } from "../load/load-project.ts";
 
 /** The cluster that a project will run on. */
 export interface TargetCluster {
@@ -17,6 +17,8 @@ export interface TargetCluster {
   readonly nodeWithPath?: (path: string) => string | undefined;
   /** Resolves image names to digests. Without it, pods have the names from the file. */
   readonly images?: ImagePins;
+  /** Undefined if the objects are only printed. */
+  readonly settings?: Pick<ApplicationSettings, "key" | "annotations">;
   /** Defaults to an empty namespace. */
   readonly deployed?: DeployedObjects;
   /** By service. Defaults to the facts that are recorded on the deployed workloads. */
@@ -53,6 +55,7 @@ export interface ConversionContext {
   readonly directory: string;
   readonly paths: ProjectPaths;
   readonly environment: Environment;
+  readonly templates: LoadedProject["templates"];
   readonly files: ProjectFileSystem;
   readonly target: TargetCluster;
   readonly notes: Diagnostics;
@@ -96,6 +99,18 @@ export function serviceMetadata(
     labels: serviceSelectorOf(context),
     annotations: { [composeLabels.service]: context.name, ...annotations },
   };
+}
+
+/**
+ * Names a Secret or ConfigMap after its content, so that a change replaces the pods, while the old pods keep the old
+ * content. Without the project's key, the name must not depend on the content, and the object stays mutable.
+ *
+ * @param use distinguishes the service's objects of this type, and is not secret
+ */
+export function configMetadata(context: ServiceContext, type: string, content: unknown, use: string) {
+  const { settings } = context.target;
+  const hash = settings ? contentHashOf(settings.key, content) : shortHash(use);
+  return { metadata: serviceMetadata(context, `-${type}-${hash}`), ...(settings && { immutable: true }) };
 }
 
 /** Returns undefined if no node has inspected an image of the service. */

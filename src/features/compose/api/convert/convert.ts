@@ -20,7 +20,7 @@ import { routingByService } from "./routes.ts";
 import { convertMounts } from "./storage.ts";
 import { needsRecreateStrategy, type Workload, workloadOf } from "./workload.ts";
 import type { ConvertedMount } from "./mounts.ts";
-import { findDataChanges } from "./data-changes.ts";
+import { type HostCheckout, hostCheckoutOf } from "./bind-mounts.ts";
 import { warnOfHostAccess } from "./host-access.ts";
 
 export interface ConvertedProject {
@@ -37,6 +37,12 @@ export interface ConvertedProject {
   /** Converts the project again, once more is known about the target. */
   readonly retarget: (changes: Partial<TargetCluster>) => ConvertedProject;
   readonly images?: TargetCluster["images"];
+  /** The key that the names of Secrets depend on. */
+  readonly key: string | undefined;
+  /** Where the relative paths lead, if that is a checkout on a node. */
+  readonly checkout: HostCheckout | undefined;
+  /** The read-only mounts from that checkout, as `NODE:/PATH`. */
+  readonly sourcePaths: readonly string[];
 }
 
 export interface ConvertedService {
@@ -47,8 +53,6 @@ export interface ConvertedService {
   readonly urls: readonly string[];
   /** The bind mounts inside the project's directory, as `NODE:/PATH`. */
   readonly projectPaths: readonly string[];
-  /** Describes each mount that would lead to other data than before. */
-  readonly dataChanges: readonly string[];
 }
 
 /** Throws a ComposeError that lists everything that is unsupported or invalid. */
@@ -57,9 +61,9 @@ export function convertProject(
   files: ProjectFileSystem,
   target: TargetCluster,
 ): ConvertedProject {
-  const { project, directory, paths, environment, disabled } = loaded;
+  const { project, directory, paths, environment, templates, disabled } = loaded;
   const notes = new Diagnostics(loaded.locate, new Set(loaded.warnings));
-  const context: ConversionContext = { project, directory, paths, environment, files, target, notes };
+  const context: ConversionContext = { project, directory, paths, environment, templates, files, target, notes };
   checkKeySupport(project, notes);
   const contexts = Object.keys(project.services).map((name) => serviceContextOf(context, name));
   if (contexts.length === 0)
@@ -90,10 +94,15 @@ export function convertProject(
       ...routes,
     ];
     const externals = own.flatMap(({ external }) => external ?? []);
-    const dataChanges = findDataChanges(each, workload, own);
-    return [each.name, { workload, objects, urls, dataChanges, externals, projectPaths: own.flatMap(projectPathOf) }];
+    return [each.name, { workload, objects, urls, externals, projectPaths: own.flatMap(projectPathOf) }];
   });
+  const mounts = [...attachments.values()].flat();
   const conversion = {
+    key: target.settings?.key,
+    checkout: hostCheckoutOf(mounts),
+    sourcePaths: mounts.flatMap(({ node, checkout, source }) =>
+      checkout?.contentHash ? hostPathId(node!, normalizeHostPath(source.hostPath!.path)) : [],
+    ),
     project,
     disabled,
     namespace: target.namespace,

@@ -23,7 +23,6 @@ export interface ConvertedMount {
   readonly isOfProject?: boolean;
   /** Set if the host path is relative to a checkout on the node. */
   readonly checkout?: { readonly directory: string; readonly path: string; readonly contentHash?: string | undefined };
-  readonly isAnonymous?: boolean;
   readonly isFilled?: boolean;
   readonly isDevice?: boolean;
 }

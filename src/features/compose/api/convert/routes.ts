@@ -2,6 +2,7 @@
 import { checkDns1123Subdomain, type KubeObject, type Manifest } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
+import { encodeSecretText } from "#api/application/index.ts";
 import { shortHash, toDnsLabel } from "../names.ts";
 import { caddyRoutes } from "./caddy-labels.ts";
 import { omitEmptyFields, type ServiceContext, serviceMetadata } from "./context.ts";
@@ -17,7 +18,6 @@ import {
 } from "./proxy-labels.ts";
 import { type IngressPath, routeTableOf } from "./route-table.ts";
 import { traefikRoutes } from "./traefik-labels.ts";
-import { toBase64 } from "./uploads.ts";
 import type { StringMapping } from "../model.ts";
 
 export interface ServiceRouting {
@@ -133,11 +133,6 @@ function routingOf(
 
 const nginxPrefix = "nginx.ingress.kubernetes.io/";
 
-/** Returns true for an Ingress with an allow list or authentication. */
-export const isProtectedRoute = ({ kind, metadata }: KubeObject): boolean =>
-  kind === "Ingress" &&
-  ["allowlist-source-range", "auth-type", "auth-url"].some((key) => metadata.annotations?.[nginxPrefix + key]);
-
 /** `Prefix` matches whole segments. With an annotation of ingress-nginx, `ImplementationSpecific` matches the text. */
 const pathTypeOf = ({ path, isExact }: IngressPath) =>
   isExact ? "Exact" : path === "/" ? "Prefix" : "ImplementationSpecific";
@@ -157,7 +152,7 @@ function ingressOf(
           apiVersion: "v1",
           kind: "Secret",
           metadata: serviceMetadata(context, `-users${suffix}`),
-          data: { auth: toBase64(new TextEncoder().encode(users)) },
+          data: { auth: encodeSecretText(users) },
         };
   const settings = omitEmptyFields({
     "allowlist-source-range": allowedRanges,

@@ -89,11 +89,10 @@ function volumeOf(context: ServiceContext, volume: ServiceVolume, path: YamlPath
 
 function anonymousVolumeOf(
   context: ServiceContext,
-  given: Pick<ConvertedMount, "mount" | "isFilled">,
+  use: Pick<ConvertedMount, "mount" | "isFilled">,
   at: YamlPath,
 ): ConvertedMount {
   const { name: service, target, notes } = context;
-  const use = { ...given, isAnonymous: true };
   const path = use.mount.mountPath;
   const temporary = { ...use, source: { emptyDir: {} } };
   if (target.oneOff === service || hasSchedule(context.service)) return temporary;
@@ -251,7 +250,9 @@ function fileOf(
   if (file === undefined) {
     const text = content ?? getKey(environment, variable!);
     if (text === undefined) return notes.reject([section, key], `the variable ${variable} is not set`);
-    return copyOf(context, section, new TextEncoder().encode(text), { mountPath, mode });
+    // Viewers can read a ConfigMap, and a variable may be a password.
+    const isSecret = content === undefined || context.templates.has(JSON.stringify([content]));
+    return copyOf(context, isSecret ? "secrets" : section, new TextEncoder().encode(text), { mountPath, mode });
   }
   const stat = files.stat(file);
   if (stat === undefined) return notes.reject([section, key], `${file} does not exist`);

@@ -5,8 +5,7 @@ import type { ConfigMap, Secret } from "#api/types/core.v1.ts";
 import { errorMessage, isWithin } from "#lib/base/index.ts";
 import { isWithinDirectory, portablePath } from "../load/local-paths.ts";
 import type { FileStat } from "../model.ts";
-import { shortHash } from "../names.ts";
-import { type ServiceContext, serviceMetadata } from "./context.ts";
+import { configMetadata, type ServiceContext } from "./context.ts";
 import { copiedFileVolumeName } from "./copied-files.ts";
 import type { ConvertedMount } from "./mounts.ts";
 
@@ -40,10 +39,10 @@ export function uploadOf(context: ServiceContext, source: string, mountPath: str
   const data = Object.fromEntries(all.map(({ content }, index) => [index, toBase64(content)]));
   // The top level of a Secret volume consists of symlinks, so the files go into a subdirectory.
   const items = all.map(({ path, mode }, index) => ({ key: String(index), path: `content/${path}`, mode }));
-  const metadata = serviceMetadata(context, `-files-${shortHash([data, items])}`);
-  const object: Manifest<Secret> = { apiVersion: "v1", kind: "Secret", metadata, immutable: true, data };
+  const named = configMetadata(context, "files", [data, items], mountPath);
+  const object: Manifest<Secret> = { apiVersion: "v1", kind: "Secret", ...named, data };
   const mount = { mountPath, subPath: "content", readOnly: true };
-  return { mount, source: { secret: { secretName: metadata.name, items } }, object, copyName };
+  return { mount, source: { secret: { secretName: named.metadata.name, items } }, object, copyName };
 }
 
 /** Reads nothing until it knows that the tree is small enough. */
@@ -116,10 +115,6 @@ export function copyOfFile(
   return { ...copyOf(context, section, context.files.read(file)!, location), copyName };
 }
 
-/**
- * The name includes a content hash, so that changing the content replaces the pods, while the old pods keep the old
- * content.
- */
 export function copyOf(
   context: ServiceContext,
   section: "secrets" | "configs",
@@ -127,12 +122,12 @@ export function copyOf(
   location: FileMount,
 ): ConvertedMount {
   const data = { content: toBase64(content) };
-  const metadata = serviceMetadata(context, `-file-${shortHash([data, location.mode])}`);
+  const named = configMetadata(context, "file", [data, location.mode], location.mountPath);
   const object: Manifest<Secret> | Manifest<ConfigMap> =
     section === "secrets"
-      ? { apiVersion: "v1", kind: "Secret", metadata, immutable: true, data }
-      : { apiVersion: "v1", kind: "ConfigMap", metadata, immutable: true, binaryData: data };
-  return { ...mountedKey(section, metadata.name, "content", location), object };
+      ? { apiVersion: "v1", kind: "Secret", ...named, data }
+      : { apiVersion: "v1", kind: "ConfigMap", ...named, binaryData: data };
+  return { ...mountedKey(section, named.metadata.name, "content", location), object };
 }
 
 export function mountedKey(

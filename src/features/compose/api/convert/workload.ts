@@ -31,7 +31,6 @@ import { isProxyLabel } from "./proxy-labels.ts";
 import { replicasOf } from "./storage.ts";
 import { cronJobSpecOf, hasSchedule } from "./schedule.ts";
 import type { ConvertedMount } from "./mounts.ts";
-import { hostCheckoutAnnotationOf } from "./bind-mounts.ts";
 
 export type Workload = Manifest<Deployment | Job | DaemonSet | CronJob>;
 
@@ -71,7 +70,6 @@ export function workloadOf(context: ServiceContext, parts: WorkloadParts): Workl
     [composeAnnotations.awaits]: awaited.map(([other, { condition }]) => `${other}=${condition}`).join(),
     [composeAnnotations.replicas]: String(replicas),
     [composeAnnotations.image]: imageInfo ? JSON.stringify(imageInfo) : "",
-    [composeAnnotations.hostCheckout]: hostCheckoutAnnotationOf(parts.attachments),
     [pinnedByAnnotation]: parts.placement.reason ?? "",
     [composeAnnotations.dependsOn]: dependencies.map(([other]) => other).join(),
     [composeAnnotations.restartsWith]: dependencies.flatMap(([other, each]) => (each.restart ? other : [])).join(),

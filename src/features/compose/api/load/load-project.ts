@@ -16,6 +16,7 @@ import { interpolate, type Variables } from "./interpolate.ts";
 import { toLongForms } from "./long-forms.ts";
 import { mergeComposeFiles } from "./merge.ts";
 import { selectServices, withoutUnusedResources } from "./selection.ts";
+import { parseCommand } from "./short-forms.ts";
 import { validateComposeFile } from "./validate.ts";
 import { parseYamlFile, type YamlDocument } from "./yaml-file.ts";
 import { checkLocalPath, type LocalPath, portablePath, writablePathsOf } from "./local-paths.ts";
@@ -55,6 +56,8 @@ export interface LoadedProject {
   /** Omits the stored variables, so it is safe to start a process with it. */
   readonly localEnvironment: Environment;
   readonly paths: ProjectPaths;
+  /** The commands and inline files that use variables. Maps their words, as JSON, to the words before interpolation. */
+  readonly templates: ReadonlyMap<string, readonly string[]>;
   /** Services that are defined but not enabled by any profile. */
   readonly disabled: readonly string[];
   readonly warnings: readonly string[];
@@ -107,6 +110,7 @@ export function loadProject(request: LoadRequest): LoadedProject {
     environment,
     localEnvironment,
     paths: { composeFile: paths[0]!, relative: loader.relativePaths, writable: writablePathsOf(whole) },
+    templates: loader.templates,
     disabled,
     warnings: notes.warnings,
     locate: loader.locate,
@@ -178,6 +182,7 @@ const sections = ["services", "networks", "volumes", "secrets", "configs"] as co
 class Loader {
   readonly warnings = new Set<string>();
   readonly relativePaths = new Set<string>();
+  readonly templates = new Map<string, readonly string[]>();
   readonly origins: VariableOrigins;
   readonly #request: LoadRequest;
   readonly #budget = new LoadBudget();
@@ -285,6 +290,10 @@ class Loader {
     const value = withVariables(document.value, [], variablesAt, notes) as JsonObject;
     notes.check();
     validateComposeFile(value, notes);
+    for (const key of usedAt.keys()) {
+      const [from, to] = [document.value, value].map((file) => wordsAt(file, key.split("\n")));
+      if (from && to) this.templates.set(JSON.stringify(to), from);
+    }
     const pathScope = { ...this.#request, home, origins, notes };
     const onPath = (local: LocalPath) => {
       // A short form has its variables at a parent of the long form's key, and `NAME=PATH` entries at a list index.
@@ -359,6 +368,21 @@ class Loader {
       own,
       replaced.map((each) => each.slice(2)),
     );
+  }
+}
+
+/** Returns the words of the command or inline file that contains `at`, or undefined if it is another key. */
+function wordsAt(file: JsonObject, at: readonly string[]): readonly string[] | undefined {
+  const depth = at.findIndex((key, index) => index >= 2 && /^(command|entrypoint|test|content)$/.test(key));
+  if (depth < 0) return undefined;
+  const value = at.slice(0, depth + 1).reduce<unknown>((parent, key) => (parent as JsonObject)[key], file);
+  if (Array.isArray(value)) return value.slice(at[depth] === "test" ? 1 : 0) as string[];
+  if (typeof value !== "string") return undefined;
+  try {
+    return /^(test|content)$/.test(at[depth]!) ? [value] : parseCommand(value);
+  } catch {
+    // The quotes are balanced only with the variables' values, so no word is known to be literal.
+    return [];
   }
 }
 

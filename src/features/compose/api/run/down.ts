@@ -1,17 +1,22 @@
 /** Stops and removes a project's services. It does not need the Compose files. */
 import type { KubeObject } from "#api/index.ts";
 import {
-  deleteImagePins,
+  deleteHistory,
+  deleteObject,
+  isClaim,
+  isProtectedRoute,
+  isWorkload,
+  listApplicationObjects,
+  readSettings,
+  rememberRemovedRoutes,
   deletePullPods,
-  deleteReleases,
   findUnusedConfigs,
   isConfig,
-  listReleases,
 } from "#features/releases/api/index.ts";
 import { anonymousClaimsOf } from "../convert/anonymous-volumes.ts";
 import type { Workload } from "../convert/workload.ts";
 import { composeAnnotations, composeLabels, composeServiceOf, projectLabel } from "../names.ts";
-import { deleteObject, isClaim, isInUse, isWorkload, listObjects } from "./objects.ts";
+import { isInUse } from "./objects.ts";
 import { isOneOff, ProjectObserver, type ProjectHandle, takeProjectSnapshot } from "./observer.ts";
 import {
   dependsOn,
@@ -21,7 +26,7 @@ import {
   stopWorkload,
   workloadsOf,
 } from "./workloads.ts";
-import { releaseContextOf } from "./releases.ts";
+import { releaseContextOf } from "./application.ts";
 
 export type StopOptions = Pick<ComposeOperation, "timeoutSeconds">;
 
@@ -41,7 +46,8 @@ const isNeededBy = (workload: Workload, other: Workload): boolean => dependsOn(o
 /** Returns the names of the claims that were kept. The namespace is kept too, because it may contain other objects. */
 export async function down(handle: ProjectHandle, options: DownOptions): Promise<readonly string[]> {
   const { services, isDeleted, deletesAnonymous = false, timeoutSeconds } = options;
-  const [objects, before] = await Promise.all([listObjects(handle), takeProjectSnapshot(handle)]);
+  const context = releaseContextOf(handle);
+  const [objects, before] = await Promise.all([listApplicationObjects(context), takeProjectSnapshot(handle)]);
   const operation = { handle, observer: new ProjectObserver(handle), before, timeoutSeconds };
   const isChosen = (service: string | undefined) => service === undefined || (services?.includes(service) ?? true);
   const remaining = {
@@ -62,12 +68,10 @@ export async function down(handle: ProjectHandle, options: DownOptions): Promise
       ? remainingServices.size > 0
       : remainingServices.has(composeServiceOf(object));
   const rest = objects.filter((object) => !isWorkload(object) && !isClaim(object) && !isNeeded(object));
+  if (rest.some(isProtectedRoute))
+    await rememberRemovedRoutes(context, { settings: await readSettings(context) }, { applied: [], stale: rest });
   await Promise.all(rest.filter((each) => !isConfig(each)).map((each) => deleteObject(handle, each)));
-  const context = releaseContextOf(handle);
-  if (options.deletesHistory && remainingServices.size === 0) {
-    await deleteReleases(context, await listReleases(context));
-    await deleteImagePins(context);
-  }
+  if (options.deletesHistory && remainingServices.size === 0) await deleteHistory(context);
   await deletePullPods(context);
   const isRemoved = (consumer: KubeObject) =>
     consumer.metadata.labels?.[composeLabels.project] === projectLabel(handle.project) &&

@@ -1,33 +1,37 @@
 /** Reads what a project's conversion needs to know about the cluster, and pins its images to digests. */
 import { resourceReferences } from "#api/client/index.ts";
-import { internalAddressOf, isConditionTrue, isDigestReference } from "#api/index.ts";
-import { ImagePins, deletePullPods } from "#features/releases/api/index.ts";
+import { internalAddressOf, isConditionTrue, isDigestReference, type Manifest } from "#api/index.ts";
+import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
+import {
+  ImagePins,
+  deletePullPods,
+  isClaim,
+  isWorkload,
+  readApplicationState,
+  removedManifestsOf,
+} from "#features/releases/api/index.ts";
 import { type ImageInfo, imageInfoOf, parseImageInfo } from "../convert/anonymous-volumes.ts";
 import { localPortsAnnotation, sharedDirectoriesAnnotation, type TargetCluster } from "../convert/context.ts";
 import type { Workload } from "../convert/workload.ts";
-import { projectSelector } from "../names.ts";
+import type { Project } from "../model.ts";
 import { ComposeError } from "../diagnostics.ts";
 import { emptyIfDenied, type ProjectHandle, type ProjectSnapshot, servicePodsOf } from "./observer.ts";
 import { serviceTemplateOf } from "../convert/pod-template.ts";
-import { releaseContextOf, withRemovedWorkloads } from "./releases.ts";
+import { releaseContextOf } from "./application.ts";
 import { serviceImageOf } from "../convert/container.ts";
 import type { ConvertedProject } from "../convert/convert.ts";
 
-export type ClusterInventory = Required<Pick<TargetCluster, "namespace" | "nodes" | "images" | "deployed">>;
+export type ClusterInventory = Required<
+  Pick<TargetCluster, "namespace" | "nodes" | "images" | "deployed" | "settings">
+>;
 
 /** If the user may not list nodes, `nodes` is empty, which the conversion takes as unknown. */
-export async function readClusterInventory(handle: ProjectHandle): Promise<ClusterInventory> {
+export async function readClusterInventory(handle: ProjectHandle, project?: Project): Promise<ClusterInventory> {
   const { client, namespace } = handle;
-  const { deployments, jobs, cronJobs, daemonSets, persistentVolumeClaims } = resourceReferences;
-  const selection = { namespace, labelSelector: projectSelector(handle.project) };
-  const [nodes, images, claims, ...workloads] = await Promise.all([
+  const [nodes, images, state] = await Promise.all([
     client.list(resourceReferences.nodes).catch(emptyIfDenied),
-    ImagePins.read(releaseContextOf(handle)),
-    client.list(persistentVolumeClaims, selection),
-    client.list(deployments, selection),
-    client.list(jobs, selection),
-    client.list(cronJobs, selection),
-    client.list(daemonSets, selection),
+    readProjectPins(handle, project),
+    readApplicationState(releaseContextOf(handle)),
   ]);
   return {
     namespace,
@@ -38,12 +42,22 @@ export async function readClusterInventory(handle: ProjectHandle): Promise<Clust
       sharedDirectories: node.metadata.annotations?.[sharedDirectoriesAnnotation]?.split("\n") ?? [],
       localPorts: node.metadata.annotations?.[localPortsAnnotation]?.split(",").map(Number),
     })),
-    deployed: await withRemovedWorkloads(handle, {
-      claims: claims.items,
-      workloads: workloads.flatMap(({ items }): readonly Workload[] => items),
-    }),
+    deployed: {
+      claims: state.present.filter(isClaim) as Manifest<PersistentVolumeClaim>[],
+      workloads: state.present.filter(isWorkload) as Workload[],
+      removed: removedManifestsOf(state).filter(isWorkload) as Workload[],
+    },
+    settings: state.settings,
     images,
   };
+}
+
+/** A build stands in only for the image of a service that has `build`. */
+export function readProjectPins(handle: ProjectHandle, project: Project | undefined): Promise<ImagePins> {
+  const built = Object.entries(project?.services ?? {}).flatMap(([name, service]) =>
+    service.build ? serviceImageOf({ project: project!, name, service }) : [],
+  );
+  return ImagePins.read(releaseContextOf(handle), built);
 }
 
 /**
@@ -78,7 +92,7 @@ export async function pinProjectImages(
 ): Promise<{ readonly images: ImagePins; readonly imageInfo: ReadonlyMap<string, ImageInfo> }> {
   const { project } = conversion;
   const context = releaseContextOf(handle);
-  const images = conversion.images ?? (await ImagePins.read(context));
+  const images = conversion.images ?? (await readProjectPins(handle, project));
   const uses = services.flatMap((name) => {
     const service = project.services[name]!;
     const { workload } = conversion.services.get(name)!;

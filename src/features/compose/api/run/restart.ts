@@ -1,13 +1,12 @@
-/** Starts, restarts and scales the services that a project already has. It does not need the Compose files. */
+/** Starts and restarts the services that a project already has. It does not need the Compose files. */
 import type { KubeObject } from "#api/index.ts";
-import { anonymousClaimsOf } from "../convert/anonymous-volumes.ts";
+import { applyObject, deleteObject } from "#features/releases/api/index.ts";
 import type { ConvertedProject } from "../convert/convert.ts";
 import { editedFilesOf } from "../convert/copied-files.ts";
 import type { Workload } from "../convert/workload.ts";
 import { composeAnnotations, composeServiceOf } from "../names.ts";
 import { ComposeError } from "../diagnostics.ts";
 import { type WaitCondition, evaluateWaitCondition } from "./conditions.ts";
-import { applyObject, deleteObject } from "./objects.ts";
 import {
   ProjectObserver,
   servicePodsOf,
@@ -23,8 +22,6 @@ import {
   isBatchWorkload,
   isServiceDown,
   isStopped,
-  mergePatch,
-  replicasToRun,
   rerunWorkload,
   workloadsOf,
 } from "./workloads.ts";
@@ -115,28 +112,6 @@ export const restartsWithDependency = (workload: Workload, services: readonly st
   !isBatchWorkload(workload) &&
   !isStopped(workload) &&
   restartDependenciesOf(workload).some((name) => services.includes(name));
-
-/**
- * Sets the number of a service's containers until the next `up`.
- *
- * @throws ComposeError if the service cannot be scaled without converting its files again, or fails to start
- */
-export async function scale(handle: ProjectHandle, service: string, replicas: number): Promise<void> {
-  const before = await takeProjectSnapshot(handle);
-  const [workload] = workloadsOf(before, [service]);
-  if (workload === undefined) throw new ComposeError(`the project ${handle.project} has no service ${service}`);
-  const remedy = `run "agent compose scale ${service}=${replicas}" in the project's directory`;
-  if (workload.kind === "DaemonSet")
-    throw new ComposeError(`${service} runs once on every node, so it cannot be scaled`);
-  if (workload.kind === "CronJob") throw new ComposeError(`${service} runs on a schedule, so it cannot be scaled`);
-  if (workload.kind === "Job") throw new ComposeError(`${service} runs to completion; to scale it, ${remedy}`);
-  if (replicas > 1 && anonymousClaimsOf(workload).length > 0)
-    throw new ComposeError(`the containers of ${service} would share an anonymous volume; to scale it, ${remedy}`);
-  const annotations = { [composeAnnotations.replicas]: String(replicas || replicasToRun(workload)) };
-  await mergePatch(handle, workload, { metadata: { annotations }, spec: { replicas } });
-  await reach({ handle, observer: new ProjectObserver(handle), before }, service, "service_started");
-  handle.report(service, "Scaled");
-}
 
 /** Gives the workload new pods, with the current contents of its mounted files. */
 async function rerun(

@@ -1,15 +1,14 @@
 /** Keeps a project's variables in a Secret, so that its users need no `.env` (decision 0216). */
 import { ignoreAlreadyExists, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
-import { decodeSecretText } from "#features/releases/api/index.ts";
+import { decodeSecretText, encodeSecretText } from "#api/application/index.ts";
 import { mapValues } from "#lib/base/index.ts";
-import { toBase64 } from "../convert/uploads.ts";
 import { ComposeError } from "../diagnostics.ts";
 import { selectsProject } from "../load/variable-origins.ts";
 import type { StringMapping } from "../model.ts";
 import { composeLabels, projectLabel } from "../names.ts";
 import type { ProjectHandle } from "./observer.ts";
-import { releaseContextOf } from "./releases.ts";
+import { releaseContextOf } from "./application.ts";
 import { ensureNamespace } from "./up.ts";
 
 const { secrets } = resourceReferences;
@@ -45,7 +44,7 @@ export async function changeStoredVariables(
     const labels = { [composeLabels.variablesOf]: projectLabel(project) };
     await ignoreAlreadyExists(client.create(secrets, { metadata: { ...secretNameOf(handle), labels } }));
   }
-  const data = mapValues(changes, (value) => (value === null ? null : toBase64(new TextEncoder().encode(value))));
+  const data = mapValues(changes, (value) => (value === null ? null : encodeSecretText(value)));
   await client.patch(secrets, secretNameOf(handle), { data }, { type: "merge" });
 }
 

@@ -1,36 +1,47 @@
 /**
  * Makes the cluster match a project. As with Docker Compose, `depends_on` orders only this startup, not later restarts.
  *
- *     inspect new images ─► check all ─► record the release ─► remove stale objects ─► apply networks, volumes and names
- *                        ─► for each service: wait for its dependencies ─► apply its workload ─► wait until it has started
+ *     inspect new images ─► declare the objects ─► the release engine checks, records and applies them
+ *                        ─► for each service: wait for its dependencies ─► write its workload ─► wait until it has started
  */
 import { ignoreAlreadyExists, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { isReason, type KubeObject, type Manifest } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import {
-  diffManifests,
-  isCompletedRelease,
+  type AcceptedRisks,
+  type ApplicationState,
+  type Declaration,
+  deleteObject,
+  findObject,
+  findRisks,
+  isClaim,
   isConfig,
+  isWorkload,
   kindNameKey,
-  listReleases,
-  recordRelease,
+  planRelease,
+  readApplicationState,
   type Release,
   type ReleaseChange,
   type ReleaseSource,
+  removedManifestsOf,
+  requireAccepted,
+  resourceOf,
+  type Risk,
+  rollBackFailedRelease,
+  volumeRisksOf,
 } from "#features/releases/api/index.ts";
-import { errorMessage } from "#lib/base/index.ts";
 import { anonymousClaimsOf } from "../convert/anonymous-volumes.ts";
 import { type ConvertedProject, objectsInApplyOrder } from "../convert/convert.ts";
 import { isAwaitedToComplete, type Workload } from "../convert/workload.ts";
-import { composeAnnotations, composeServiceOf } from "../names.ts";
+import { composeAnnotations, composeServiceOf, toDnsLabel } from "../names.ts";
 import { ComposeError } from "../diagnostics.ts";
-import { applyResources, applyWorkload, type ChangeSet, outlastsPods, previewChanges, removeUnused } from "./apply.ts";
+import { applyWorkload, composeApplicationOf, releaseContextOf, type RolloutOperation } from "./application.ts";
 import { includeInBackups } from "./backup-rules.ts";
 import { type WaitCondition, evaluateWaitCondition } from "./conditions.ts";
 import { closedPortOf } from "./container-state.ts";
 import { pinProjectImages } from "./images.ts";
-import { isClaim, isInUse, isPublic, listObjects, resourceOf } from "./objects.ts";
+import { isInUse, isPublic } from "./objects.ts";
 import {
   ProjectObserver,
   servicePodsOf,
@@ -38,9 +49,7 @@ import {
   type ProjectSnapshot,
   takeProjectSnapshot,
 } from "./observer.ts";
-import { projectManifestsOf, releaseContextOf } from "./releases.ts";
 import { restartsWithDependency, restartDependenciesOf, restart, startWorkload } from "./restart.ts";
-import { planRollback } from "./rollback.ts";
 import { waitForService } from "./wait.ts";
 import {
   type ComposeOperation,
@@ -52,8 +61,6 @@ import {
 } from "./workloads.ts";
 import { serviceTemplateOf } from "../convert/pod-template.ts";
 import { defaultClaimSize } from "../convert/mounts.ts";
-import { dataChangesOf } from "../convert/data-changes.ts";
-import { adoptImportedClaims } from "./imported-claims.ts";
 
 export interface UpOptions extends Pick<ComposeOperation, "timeoutSeconds"> {
   /** The services to start. Dependencies that are not listed are not waited for. */
@@ -71,8 +78,8 @@ export interface UpOptions extends Pick<ComposeOperation, "timeoutSeconds"> {
   /** What to do with the project's services that the files do not define. Defaults to `warn`. */
   readonly orphans?: "warn" | "remove" | "ignore";
   readonly source?: ReleaseSource;
-  /** The results of `dataChangesOf` that the user has accepted. `up` refuses any other. */
-  readonly confirmedDataChanges?: readonly string[] | "all";
+  /** From `findUpRisks`. `up` refuses any other risk. */
+  readonly acceptedRisks?: AcceptedRisks;
 }
 
 /**
@@ -91,38 +98,56 @@ export async function up(
   const operation = { handle, observer: new ProjectObserver(handle), before, timeoutSeconds: options.timeoutSeconds };
   const conversion = await complete(operation, given, options);
   for (const warning of conversion.warnings) if (!given.warnings.includes(warning)) handle.warn(warning);
-  const { changeSet, names, draft, lastSuccess } = await planUp(operation, conversion, options);
-  requireConfirmation(dataChangesOf(conversion, names), options);
-  const starter = new Starter({ ...operation, conversion, options });
-  const outcome = await recordRelease(releaseContextOf(handle), draft, async (changeCause) => {
-    await applyResources(operation, changeSet);
-    await includeInBackups(handle, [...new Set(names.flatMap((name) => conversion.services.get(name)!.projectPaths))]);
-    await starter.startAll(changeCause);
-  }).catch((error: unknown) => {
-    if (error instanceof ComposeError) return error;
-    throw error;
-  });
-  await cleanUp(operation, changeSet);
+  const { state, declaration, names, plan } = await planUp(operation, conversion, options);
+  const { acceptedRisks = [] } = options;
+  requireAccepted(oneOffRisksOf(state, conversion, options), acceptedRisks);
+  const failed: string[] = [];
+  const outcome = await plan
+    .apply(acceptedRisks, async (rollout) => {
+      await includeInBackups(handle, [
+        ...new Set(names.flatMap((name) => conversion.services.get(name)!.projectPaths)),
+      ]);
+      await new Starter({ ...operation, rollout, conversion, options, failed }).startAll();
+    })
+    .catch((error: unknown) => {
+      if (error instanceof ComposeError) return error;
+      throw error;
+    });
+  await cleanUp(operation, state, declaration);
   if (!(outcome instanceof ComposeError)) return outcome;
-  const services = starter.failed.filter(
-    (name) => rollsBackOnFailure(conversion, name) && workloadsOf(before, [name]).length > 0,
-  );
-  if (services.length === 0 || lastSuccess === undefined) throw outcome;
-  const result = await planRollback(handle, { number: lastSuccess.number, services })
-    .then((plan) => plan.apply())
-    .then(
-      () => `Rolled back ${services.join(", ")} to release ${lastSuccess.number}, because of failure_action.`,
-      (error: unknown) => `The rollback to release ${lastSuccess.number} failed too: ${errorMessage(error)}`,
-    );
-  throw new ComposeError(`${outcome.message}\n${result}`);
+  const rollsBack = failed.some((name) => rollsBackOnFailure(conversion, name));
+  const result = rollsBack ? await rollBackFailedRelease(composeApplicationOf(handle)) : undefined;
+  throw result === undefined ? outcome : new ComposeError(`${outcome.message}\n${result}`);
 }
 
-function requireConfirmation(changes: readonly string[], { confirmedDataChanges: confirmed = [] }: UpOptions): void {
-  const others = confirmed === "all" ? [] : changes.filter((each) => !confirmed.includes(each));
-  if (others.length === 0) return;
-  throw new ComposeError(
-    [...others, 'No service was changed. To switch to the other data, run "agent compose up --yes".'].join("\n"),
-  );
+/** Returns what the user must confirm before `up`. It does not know the volumes of images that are still to be pulled. */
+export async function findUpRisks(
+  handle: ProjectHandle,
+  conversion: ConvertedProject,
+  options: UpOptions,
+): Promise<readonly Risk[]> {
+  const state = await readApplicationState(releaseContextOf(handle));
+  return [
+    ...findRisks(state, declare(state, conversion, options).declaration),
+    ...oneOffRisksOf(state, conversion, options),
+  ];
+}
+
+/** A one-off container is not part of a release, and may share data as in Docker. But it must find its service's data. */
+function oneOffRisksOf(
+  state: ApplicationState,
+  conversion: ConvertedProject,
+  { prepared = [] }: UpOptions,
+): readonly Risk[] {
+  const isPrepared = (object: KubeObject) => isWorkload(object) && prepared.includes(composeServiceOf(object)!);
+  const isNamedVolume = (object: KubeObject) =>
+    isClaim(object) && object.metadata.annotations?.[composeAnnotations.anonymousVolumeOf] === undefined;
+  return volumeRisksOf({
+    before: [...state.present, ...state.neighbors].filter((each) => isPrepared(each) || isNamedVolume(each)),
+    after: prepared.map((name) => conversion.services.get(name)!.workload),
+    removed: removedManifestsOf(state).filter(isPrepared),
+    sourcePaths: conversion.sourcePaths,
+  }).filter(({ type }) => type !== "writer");
 }
 
 const rollsBackOnFailure = ({ project }: ConvertedProject, name: string): boolean =>
@@ -135,7 +160,9 @@ export interface UpPreview {
   /** The services that are new, stopped or exited. */
   readonly starts: readonly string[];
   /** What the user would have to confirm. */
-  readonly dataChanges: readonly string[];
+  readonly risks: readonly Risk[];
+  /** The manual edits that would be reverted. */
+  readonly edits: readonly ReleaseChange[];
 }
 
 /** Returns what `up` would do. It writes nothing, so it does not know the digests and volumes of images to be pulled. */
@@ -145,11 +172,7 @@ export async function previewUp(
   options: UpOptions,
 ): Promise<UpPreview> {
   const before = await takeProjectSnapshot(handle);
-  const { changeSet, draft, names } = await planUp({ handle, before }, conversion, options);
-  // Claims are not part of a release, so its changes omit them.
-  const present = new Set(changeSet.present.map(kindNameKey));
-  const newClaims = changeSet.applied.filter((each) => isClaim(each) && !present.has(kindNameKey(each)));
-  const changes = [...draft.changes, ...diffManifests([], newClaims)];
+  const { changes, risks, edits } = (await planUp({ handle, before }, conversion, options)).plan;
   const running = before.workloads.filter((each) => !isServiceDown(before, each));
   const starts = options.services.filter((name) => !running.some((each) => composeServiceOf(each) === name));
   const restarts: string[] = [];
@@ -159,7 +182,7 @@ export async function previewUp(
     if (isChanged || options.recreated?.includes(service) || restartsWithDependency(workload, [...starts, ...restarts]))
       restarts.push(service);
   });
-  return { changes, restarts, starts, dataChanges: dataChangesOf(conversion, names) };
+  return { changes, restarts, starts, risks, edits };
 }
 
 /** Checks the project against the cluster, and describes the release. Changes nothing. */
@@ -168,25 +191,42 @@ async function planUp(
   conversion: ConvertedProject,
   options: UpOptions,
 ) {
-  const [present, history] = await Promise.all([listObjects(handle), listReleases(releaseContextOf(handle))]);
-  const updated = options.services.filter((name) => !keptWorkloadOf(before, options, name));
+  const application = composeApplicationOf(handle, options.timeoutSeconds);
+  const state = await readApplicationState(application);
+  const { declaration, names } = declare(state, conversion, options);
+  const problems = await findMissingExternals(handle, conversion, names);
+  const plan = await planRelease(application, state, { ...declaration, problems });
+  if ((options.orphans ?? "warn") === "warn") warnOfOrphans(handle, conversion, before);
+  if (plan.changes.length > 0) warnOfReplacedRelease(handle, state.history.at(-1)?.release, options.source);
+  return { state, declaration, names, plan };
+}
+
+/** `names` are the services whose objects are applied. Pure. */
+function declare({ present, settings }: ApplicationState, conversion: ConvertedProject, options: UpOptions) {
+  const exists = (name: string) => present.some((each) => isWorkload(each) && composeServiceOf(each) === name);
+  const updated = options.services.filter((name) => !(options.unchanged?.includes(name) && exists(name)));
   const names = [...updated, ...(options.prepared ?? [])];
   const isApplied = (object: KubeObject) =>
-    isClaim(object) || outlastsPods(object) || updated.includes(composeServiceOf(object)!);
-  const orphans = options.orphans === "remove" ? orphansOf(conversion, present) : [];
-  const changeSet = await adoptImportedClaims(handle, {
-    present,
-    applied: objectsInApplyOrder(conversion, names).filter((each) => isApplied(each) && !isKeptClaim(each, present)),
-    stale: staleObjects(conversion, present, [...updated, ...orphans]),
-  });
-  const problems = await findMissingExternals(handle, conversion, names);
-  const manifests = projectManifestsOf(await previewChanges(handle, changeSet, problems));
-  const changes = diffManifests(projectManifestsOf(present), manifests);
-  if ((options.orphans ?? "warn") === "warn") warnOfOrphans(handle, conversion, before);
-  if (changes.length > 0) warnOfReplacedRelease(handle, history.at(-1), options.source);
+    isClaim(object) || isConfig(object) || [undefined, ...updated].includes(composeServiceOf(object));
+  const orphans = orphansOf(conversion, present);
   const isPartial = updated.length < conversion.services.size;
-  const draft = { ...options.source, manifests, changes, isPartial, historyLimit: conversion.historyLimit };
-  return { changeSet, names, draft, lastSuccess: history.findLast(isCompletedRelease) };
+  // The other services still use the recorded checkout.
+  const { hostCheckout } = composeAnnotations;
+  const keepsCheckout = conversion.checkout === undefined || (isPartial && hostCheckout in settings.annotations);
+  const declaration: Declaration = {
+    ...options.source,
+    applied: objectsInApplyOrder(conversion, names).filter((each) => isApplied(each) && !isKeptClaim(each, present)),
+    stale: staleObjects(conversion, present, options.orphans === "remove" ? [...updated, ...orphans] : updated),
+    orphans: orphans.map(toDnsLabel),
+    sourcePaths: conversion.sourcePaths,
+    isPartial,
+    historyLimit: conversion.historyLimit,
+    settings: {
+      key: conversion.key ?? settings.key,
+      annotations: keepsCheckout ? {} : { [hostCheckout]: JSON.stringify(conversion.checkout) },
+    },
+  };
+  return { declaration, names };
 }
 
 function warnOfReplacedRelease(
@@ -205,19 +245,18 @@ function warnOfReplacedRelease(
     );
 }
 
-/** Reports the volumes that were detached and the warnings of nodes, and deletes what the old pods needed. */
-async function cleanUp({ handle, before }: ComposeOperation, changeSet: ChangeSet): Promise<void> {
+/** Reports detached anonymous volumes and the warnings of nodes, and deletes the networks that no pod uses any more. */
+async function cleanUp(
+  { handle, before }: ComposeOperation,
+  { present }: ApplicationState,
+  { stale }: Declaration,
+): Promise<void> {
   const after = await takeProjectSnapshot(handle, before.silentNodes);
   const anonymous = before.workloads.flatMap(anonymousClaimsOf);
-  const detached = changeSet.present.filter((each) => isClaim(each) && isInUse(each, before) && !isInUse(each, after));
-  for (const { metadata } of detached) {
-    if (anonymous.includes(metadata.name!)) handle.report(`anonymous volume ${metadata.name}`, "Detached");
-    else
-      handle.warn(
-        `no service uses the volume ${metadata.name} any more; it keeps its data, but a renamed volume starts empty`,
-      );
-  }
-  await removeUnused(handle, changeSet, after);
+  for (const claim of present.filter((each) => isClaim(each) && anonymous.includes(each.metadata.name!)))
+    if (!isInUse(claim, after)) handle.report(`anonymous volume ${claim.metadata.name}`, "Detached");
+  const policies = stale.filter((each) => each.kind === "NetworkPolicy" && !isInUse(each, after));
+  await Promise.all(policies.map((each) => deleteObject(handle, each)));
   for (const warning of newWarnings(before, after)) handle.warn(warning);
 }
 
@@ -279,10 +318,8 @@ function isKeptClaim(object: KubeObject, present: readonly KubeObject[]): boolea
   const hasDefaultSize =
     isClaim(object) &&
     (object as Manifest<PersistentVolumeClaim>).spec?.resources?.requests?.["storage"] === defaultClaimSize;
-  return (
-    hasDefaultSize &&
-    present.some((each) => kindNameKey(each) === kindNameKey(object) && !each.metadata.deletionTimestamp)
-  );
+  const live = findObject(present, object);
+  return hasDefaultSize && live !== undefined && !live.metadata.deletionTimestamp;
 }
 
 async function findMissingExternals(
@@ -327,20 +364,20 @@ function newWarnings(before: ProjectSnapshot, after: ProjectSnapshot): ReadonlyS
   return new Set(lines);
 }
 
-interface StarterOptions extends ComposeOperation {
+interface StarterOptions extends RolloutOperation {
+  /** Receives the services that failed themselves, and not only through a dependency. */
+  readonly failed: string[];
   readonly conversion: ConvertedProject;
   readonly options: UpOptions;
 }
 
 /** Starts each service once and waits for each condition once, however many services depend on it. */
 class Starter {
-  /** Services that failed themselves, and not only through a dependency. */
-  readonly failed: string[] = [];
   /** Services whose pods were created or replaced. */
   readonly #renewed: string[] = [];
   /** Services that existed, and now have another configuration. */
   readonly #updated: string[] = [];
-  #of: StarterOptions;
+  readonly #of: StarterOptions;
   /** Resolves to true if the service got new pods. */
   readonly #starts = new Map<string, Promise<boolean>>();
   readonly #conditions = new Map<string, Promise<void>>();
@@ -353,8 +390,7 @@ class Starter {
   }
 
   /** Rejects with a ComposeError that names each failed service. */
-  async startAll(changeCause: string | undefined): Promise<void> {
-    this.#of = { ...this.#of, changeCause };
+  async startAll(): Promise<void> {
     const { handle, before, conversion, timeoutSeconds } = this.#of;
     const { services, prepared = [] } = this.#of.options;
     // Nothing proves that a scheduled service works, so it gets the new code only once the others have accepted it.
@@ -373,8 +409,8 @@ class Starter {
       await Promise.all(scheduled.map((name) => this.#start(name)));
       return;
     }
-    const updated = this.#updated.filter((name) => !this.failed.includes(name));
-    if (updated.length > 0)
+    const updated = this.#updated.filter((name) => !this.#of.failed.includes(name));
+    if (updated.length > 0 && !this.#of.failed.some((name) => rollsBackOnFailure(conversion, name)))
       handle.warn(`the release was partly applied, to ${updated.join(", ")}; to undo it, run "agent compose rollback"`);
     throw new ComposeError([...new Set(Array.from(errors, ({ message }) => message))].join("\n"));
   }
@@ -458,7 +494,7 @@ class Starter {
       return ofHealth === "met" ? undefined : ofHealth;
     };
     return waitForService(this.#of, name, evaluate, applied).catch((error: unknown) => {
-      if (!this.failed.includes(name)) this.failed.push(name);
+      if (!this.#of.failed.includes(name)) this.#of.failed.push(name);
       throw error;
     });
   }

@@ -3,13 +3,13 @@
  * a Deployment has no replicas, a Job or CronJob is suspended, and a DaemonSet selects no node.
  */
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
-import { controllerOf, type Draft, gracePeriodAnnotation, isConditionTrue, type KubeObject } from "#api/index.ts";
+import { controllerOf, type Draft, gracePeriodAnnotation, isConditionTrue } from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { Pod, Volume } from "#api/types/core.v1.ts";
 import type { Workload } from "../convert/workload.ts";
 import { composeAnnotations, composeLabels, composeServiceOf } from "../names.ts";
 import { desiredPodCount } from "./conditions.ts";
-import { deleteObject, resourceOf } from "./objects.ts";
+import { deleteObject, mergePatch } from "#features/releases/api/index.ts";
 import {
   type ProjectObserver,
   servicePodsOf,
@@ -27,8 +27,6 @@ export interface ComposeOperation {
   readonly before: ProjectSnapshot;
   /** Overrides `stop_grace_period`. 0 kills the containers. */
   readonly timeoutSeconds?: number | undefined;
-  /** What `rollout history` shows for the revisions that this operation creates. */
-  readonly changeCause?: string | undefined;
 }
 
 export const isBatchWorkload = ({ kind }: Workload): boolean => kind === "Job" || kind === "CronJob";
@@ -126,10 +124,10 @@ export async function rerunWorkload(
 }
 
 /** The patch for a pod spec that starts a stopped DaemonSet. */
-export const resumeDaemonSetPatch = { nodeSelector: { [composeLabels.stopped]: null } };
+const resumeDaemonSetPatch = { nodeSelector: { [composeLabels.stopped]: null } };
 
 /** Returns the patch for a pod template that replaces its pods. Two restarts may happen in the same second. */
-export const rolloutRestartPatch = ({ clock }: ProjectHandle) => ({
+const rolloutRestartPatch = ({ clock }: ProjectHandle) => ({
   metadata: { annotations: { [composeAnnotations.restartedAt]: new Date(clock.now()).toISOString() } },
 });
 
@@ -182,9 +180,6 @@ async function untilGone(
   for (const node of new Set(left.map(({ spec }) => spec.nodeName)))
     handle.warn(`${name} may still be running on ${node}, which is not responding; it stops when the node returns`);
 }
-
-export const mergePatch = ({ client, namespace }: ProjectHandle, object: KubeObject, patch: object) =>
-  client.patch(resourceOf(object), { namespace, name: object.metadata.name! }, patch, { type: "merge" });
 
 /** An empty list means all services. */
 export const workloadsOf = ({ workloads }: ProjectSnapshot, services: readonly string[]): readonly Workload[] =>

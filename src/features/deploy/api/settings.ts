@@ -1,0 +1,42 @@
+/** Reads an application's settings back from its releases. The inverse of `applicationManifestsOf`. Pure. */
+import { type Application, decodeSecretText } from "#api/application/index.ts";
+import type { Draft } from "#api/index.ts";
+import type { Deployment } from "#api/types/apps.v1.ts";
+import type { PersistentVolumeClaim, Secret } from "#api/types/core.v1.ts";
+import type { Ingress } from "#api/types/networking.v1.ts";
+import { type ApplicationState, declaredObjectsOf, findObject, ReleaseError } from "#features/releases/api/index.ts";
+
+/** Returns undefined if the application is not deployed. Manual edits are not settings, but a deleted route stays deleted. */
+export function deployedApplicationOf(state: ApplicationState): Application | undefined {
+  const declared = declaredObjectsOf(state).map(({ manifest }) => manifest);
+  const deployment = declared.find(({ kind }) => kind === "Deployment") as Draft<Deployment> | undefined;
+  if (deployment === undefined) return undefined;
+
+  const ingress = declared.find(({ kind }) => kind === "Ingress") as Draft<Ingress> | undefined;
+  const { containers, volumes = [] } = deployment.spec!.template.spec!;
+  const { image, args = [], ports, env = [], envFrom, volumeMounts = [], resources } = containers[0]!;
+  const find = (kind: string, name: string | undefined) => findObject(state.present, { kind, metadata: { name } });
+  const secretName = envFrom?.[0]?.secretRef?.name;
+  const secret = find("Secret", secretName) as Draft<Secret> | undefined;
+  if (secretName !== undefined && secret === undefined)
+    throw new ReleaseError(
+      `the Secret ${secretName}, which held the variables, was deleted; roll back, or delete the Deployment and deploy it again`,
+    );
+  const nameOf = (key: string) => env.find(({ value }) => value === `$(${key})`)?.name ?? key;
+  const sizeOf = (volume: string) => {
+    const claimName = volumes.find(({ name }) => name === volume)?.persistentVolumeClaim?.claimName;
+    return (find("PersistentVolumeClaim", claimName) as Draft<PersistentVolumeClaim> | undefined)?.spec?.resources
+      ?.requests?.["storage"];
+  };
+  return {
+    name: deployment.metadata.name!,
+    image: image!,
+    args: args.map((each) => each.replaceAll("$$", "$")),
+    port: ports?.[0]?.containerPort,
+    hosts: ingress?.spec?.rules?.flatMap(({ host }) => host ?? []) ?? [],
+    env: new Map(Object.entries(secret?.data ?? {}).map(([key, value]) => [nameOf(key), decodeSecretText(value)])),
+    volumes: volumeMounts.map(({ name, mountPath }) => ({ path: mountPath, size: String(sizeOf(name) ?? "1Gi") })),
+    replicas: deployment.spec!.replicas,
+    memory: resources?.limits?.["memory"] as string | undefined,
+  };
+}

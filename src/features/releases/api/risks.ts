@@ -1,0 +1,67 @@
+/** Finds the effects of a deployment that the user must confirm. Pure. */
+import { type KubeObject, podTemplateOf } from "#api/index.ts";
+import { cloneJson, equalJson } from "#lib/base/index.ts";
+import { diffManifests } from "./diff.ts";
+import { findObject } from "./manifests.ts";
+import { persistentMountsOf } from "./persistent-mounts.ts";
+
+export interface Risk {
+  /**
+   * | type | `name` | `items` | meaning |
+   * | --- | --- | --- | --- |
+   * | `writer` | volume | workloads | existing data gains a concurrent writer |
+   * | `detach` | workload | path, volume | the workload stops using its data |
+   * | `replace` | workload | path, old and new volume | the path leads to other data |
+   * | `route` | host and path | protections | the route loses these protections |
+   * | `secret` | workload or Secret | variables | a rollback reverts a value that may have been revoked |
+   * | `image` | workload | paths | a rollback opens data that newer code may have migrated |
+   */
+  readonly type: "writer" | "detach" | "replace" | "route" | "secret" | "image";
+  readonly name: string;
+  readonly items: readonly string[];
+}
+
+/** The risks that the user has confirmed. */
+export type AcceptedRisks = readonly Risk[] | "all";
+
+export const unacceptedRisksOf = (risks: readonly Risk[], accepted: AcceptedRisks): readonly Risk[] =>
+  accepted === "all" ? [] : risks.filter((risk) => !accepted.some((each) => equalJson(each, risk)));
+
+export function describeRisk({ type, name, items }: Risk): string {
+  const [path, from, to] = items;
+  const list = items.join(", ");
+  return {
+    writer: `${name} gains a concurrent writer (${list}); a database corrupts files that it has to share`,
+    detach: `${name} no longer mounts ${from} at ${path}; that data is kept, but nothing copies it`,
+    replace: `${name}: the data at ${path} would change from ${from} to ${to}; the old data is kept, but not copied`,
+    route: `${name} is served without its ${list}`,
+    secret: `${name} reverts ${list}; an old password or key may no longer be valid`,
+    image: `${name} opens its data in ${list} with another image, which may not be able to read it`,
+  }[type];
+}
+
+/** Returns the risks that only a rollback has. `live` is undefined if it is unknown what ran last. */
+export function rollbackRisksOf(
+  live: readonly KubeObject[] | undefined,
+  target: readonly KubeObject[],
+): readonly Risk[] {
+  return diffManifests(live ?? worstCaseBaselineOf(target), target).flatMap(({ kind, name, action, fields }) => {
+    if (action === "delete") return [];
+    const mounts = persistentMountsOf(findObject(target, { kind, metadata: { name } })!);
+    const written = mounts.flatMap(({ readOnly, mountPath }) => (readOnly ? [] : mountPath));
+    const secrets = fields.flatMap(({ path }) => /^(?:env|secretFiles|data)\.(.*)/s.exec(path)?.[1] ?? []);
+    const risks: Risk[] = [
+      { type: "secret", name, items: secrets },
+      { type: "image", name, items: fields.some(({ path }) => path === "image") ? written : [] },
+    ];
+    return risks.filter(({ items }) => items.length > 0);
+  });
+}
+
+/** Every image, variable and file of `target` differs from the result. */
+function worstCaseBaselineOf(target: readonly KubeObject[]): readonly KubeObject[] {
+  const baseline = cloneJson(target);
+  for (const template of baseline.flatMap((each) => podTemplateOf(each) ?? []))
+    template.spec = { containers: [{ name: "" }] };
+  return baseline;
+}

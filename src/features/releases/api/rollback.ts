@@ -1,0 +1,213 @@
+/** A rollback deploys an older release. It needs no source files, changes no volume, and reruns no migration. */
+import {
+  findDeletedPodDependencies,
+  type Draft,
+  type KubeObject,
+  type PodDependency,
+  podTemplateOf,
+} from "#api/index.ts";
+import type { Secret } from "#api/types/core.v1.ts";
+import { cloneJson, errorMessage } from "#lib/base/index.ts";
+import {
+  type ApplicationState,
+  declaredObjectsOf,
+  isOwnObject,
+  readApplicationState,
+  resourceOf,
+} from "./application.ts";
+import { ReleaseError } from "./context.ts";
+import { type ManagedApplication, markMixedRelease, planRelease, requireAccepted } from "./deployment.ts";
+import { restorableManifestsOf, updateRelease } from "./history.ts";
+import { ImagePins } from "./image-pins.ts";
+import {
+  findObject,
+  isClaim,
+  isConfig,
+  isImmutableConfig,
+  isWorkload,
+  releaseManifestsOf,
+  workloadImagesOf,
+} from "./manifests.ts";
+import {
+  redeploymentOf,
+  defaultRollbackTarget,
+  isCompletedRelease,
+  isSoundRelease,
+  type Release,
+  type ReleaseChange,
+} from "./release.ts";
+import { requireImages } from "./require-images.ts";
+import { type AcceptedRisks, describeRisk, type Risk, rollbackRisksOf } from "./risks.ts";
+import { contentHashOf } from "./settings.ts";
+
+export interface RollbackOptions {
+  /** Defaults to the result of `defaultRollbackTarget`. */
+  readonly number?: number | undefined;
+  /** Runs the old code with the current variables, as is needed after a password change. */
+  readonly keepsVariables?: boolean | undefined;
+  /** Leaves the image pins alone, so that the next deployment retries the new image instead of succeeding with the old. */
+  readonly isAutomatic?: boolean;
+}
+
+export interface RollbackPlan extends Pick<RollbackOptions, "keepsVariables"> {
+  readonly target: Release;
+  readonly changes: readonly ReleaseChange[];
+  readonly risks: readonly Risk[];
+  /** The release that ran last, if it cannot be read. `risks` then assumes that every image and secret changes. */
+  readonly damagedRelease?: number | undefined;
+  /** The workloads that run to completion, such as migrations. Their definitions are restored, but they do not run. */
+  readonly notRerun: readonly string[];
+  /**
+   * Checks the images, restores the release, and waits until it is healthy. The user reviews a plan without the
+   * deployment lock, so plan again with the lock, and pass the risks of the first plan.
+   *
+   * @returns the new release, or undefined if there was nothing to restore
+   */
+  apply(accepted: AcceptedRisks): Promise<Release | undefined>;
+}
+
+/** Changes nothing. Rejects with a ReleaseError if the release cannot be restored. */
+export async function planRollback(
+  application: ManagedApplication,
+  { number, keepsVariables, isAutomatic }: RollbackOptions = {},
+): Promise<RollbackPlan> {
+  const state = await readApplicationState(application);
+  const { present, history } = state;
+  const read = (release: Release) =>
+    restorableManifestsOf(
+      application,
+      history.find((each) => each.release === release)!,
+      present,
+      (each) => isOwnObject(application, each),
+    );
+  const releases = history.map(({ release }) => release);
+  const target = findTarget(application, releases, number);
+  // After `down`, the last release still determines which secrets are valid.
+  const last = present.some(isWorkload) ? undefined : releases.findLast(isCompletedRelease);
+  const lastRun = last ? await Promise.try(read, last).catch(() => undefined) : releaseManifestsOf(present);
+  const manifests = keepsVariables ? withVariablesOf(read(target), lastRun ?? [], state) : read(target);
+
+  const released = releaseManifestsOf(present);
+  // Volumes, and configuration that no release refers to, belong to the application and not to a release.
+  const isStale = (object: KubeObject) =>
+    !findObject(manifests, object) &&
+    !isClaim(object) &&
+    (isImmutableConfig(object) || findObject(released, object) !== undefined);
+  const plan = await planRelease(application, state, {
+    applied: manifests.filter((each) => !isImmutableConfig(each) || !findObject(present, each)),
+    stale: present.filter(isStale),
+    problems: await describeDeletedDependencies(application, manifests),
+    ...redeploymentOf(target, history.length),
+    rollbackTo: target.number,
+    keptVariables: keepsVariables || undefined,
+  });
+
+  const workloads = manifests.filter(isWorkload);
+  const tasks = workloads.filter((each) => application.isTask(each, manifests, present));
+  const notRerun = tasks.map(({ metadata }) => metadata.name!);
+  const reverted = rollbackRisksOf(lastRun, plan.manifests).filter(({ name }) => !notRerun.includes(name));
+  const risks = [...plan.risks, ...(isAutomatic ? [] : reverted)];
+  return {
+    target,
+    keepsVariables,
+    changes: plan.changes.map((each) => (notRerun.includes(each.name) ? { ...each, restarts: false } : each)),
+    risks,
+    damagedRelease: lastRun ? undefined : last?.number,
+    notRerun,
+    async apply(accepted) {
+      requireAccepted(risks, accepted);
+      await requireImages(
+        application,
+        workloads.filter((each) => !tasks.includes(each)),
+      );
+      return plan.apply(accepted, async (rollout) => {
+        if (!isAutomatic)
+          await (await ImagePins.read(application)).rollBack(application, workloads.flatMap(workloadImagesOf));
+        await application.restore(rollout, tasks);
+      });
+    },
+  };
+}
+
+/**
+ * Rolls the whole application back after its last release has failed. If that has a risk or fails, the application is
+ * left with parts of both releases, which the history and `agent status` then show. Returns a sentence for the user.
+ */
+export async function rollBackFailedRelease(application: ManagedApplication): Promise<string | undefined> {
+  const { history } = await readApplicationState(application);
+  const number = history.findLast(({ release }) => isSoundRelease(release))?.release.number;
+  if (number === undefined) return undefined;
+  let cause: string;
+  try {
+    const plan = await planRollback(application, { number, isAutomatic: true });
+    if (plan.risks.length === 0) {
+      await plan.apply([]);
+      return `Rolled back ${application.title} to release ${number}.`;
+    }
+    cause = `needs your confirmation: ${plan.risks.map(describeRisk).join("; ")}`;
+  } catch (error) {
+    cause = `failed too: ${errorMessage(error)}`;
+  }
+
+  const state = await readApplicationState(application);
+  const { release } = state.history.at(-1)!;
+  const workloads = declaredObjectsOf(state).filter(({ manifest }) => isWorkload(manifest));
+  const rejected = workloads.filter((each) => each.release && !isCompletedRelease(each.release));
+  const mixed = rejected.map(({ manifest }) => manifest.metadata.name!);
+  if (!isCompletedRelease(release)) await updateRelease(application, { ...release, mixed });
+  const marked = [...rejected, ...workloads].slice(0, 1).map(({ manifest }) => manifest);
+  await markMixedRelease(application, marked, String(number));
+  return `The rollback to release ${number} ${cause}\nTo review it, run "${application.commands.rollback} ${number}".`;
+}
+
+function findTarget(
+  { title, namespace, commands }: ManagedApplication,
+  history: readonly Release[],
+  number?: number,
+): Release {
+  const target = number === undefined ? defaultRollbackTarget(history) : history.find((each) => each.number === number);
+  if (target) return target;
+  const wanted = number === undefined ? "earlier release that succeeded" : `release ${number}`;
+  throw new ReleaseError(
+    `${title} has no ${wanted} in the namespace ${namespace}; "${commands.history}" lists its releases`,
+  );
+}
+
+/** A variable that only the old release has is kept too, because the old code may need it. Pure. */
+function withVariablesOf(
+  release: readonly KubeObject[],
+  current: readonly KubeObject[],
+  { settings }: ApplicationState,
+): readonly KubeObject[] {
+  const containerOf = (workload: KubeObject | undefined) => workload && podTemplateOf(workload)?.spec?.containers[0];
+  const secretIn = (objects: readonly KubeObject[], workload: KubeObject | undefined) => {
+    const name = containerOf(workload)?.envFrom?.[0]?.secretRef?.name;
+    return findObject(objects, { kind: "Secret", metadata: { name } }) as Draft<Secret> | undefined;
+  };
+  const objects = cloneJson(release).flatMap((manifest) => {
+    const secret = secretIn(current, findObject(current, manifest));
+    if (secret === undefined) return [manifest];
+    const entries = Object.entries({ ...secretIn(release, manifest)?.data, ...secret.data });
+    const data = Object.fromEntries(entries.sort(([a], [b]) => (a < b ? -1 : 1)));
+    const name = `${manifest.metadata.name}-env-${contentHashOf(settings.key, data)}`;
+    containerOf(manifest)!.envFrom = [{ secretRef: { name } }];
+    return [manifest, { ...secret, metadata: { ...secret.metadata, name }, data }];
+  });
+  return releaseManifestsOf(objects.filter((each) => !isConfig(each) || findObject(objects, each) === each));
+}
+
+/** Describes the volumes and the external Secrets and ConfigMaps that the workloads need, but that were deleted. */
+async function describeDeletedDependencies(
+  { client, namespace }: ManagedApplication,
+  manifests: readonly KubeObject[],
+): Promise<readonly string[]> {
+  const get = async ({ kind, name }: PodDependency) =>
+    findObject(manifests, { kind, metadata: { name } }) ?? client.get(resourceOf({ kind }), { namespace, name });
+  const checks = manifests.filter(isWorkload).map(async (workload) => {
+    const deleted = await findDeletedPodDependencies(podTemplateOf(workload)!.spec!, get);
+    return deleted.map(
+      (each) => `${workload.metadata.name} needs the ${each}, which was deleted; restore it, or choose another release`,
+    );
+  });
+  return (await Promise.all(checks)).flat();
+}

@@ -1,0 +1,206 @@
+/** A release is what was declared: manual edits, fields that controllers own, failures and risks. */
+import { describe, expect, test } from "bun:test";
+import { resourceReferences } from "#api/client/index.ts";
+import { composeApplicationOf, previewUp, releaseContextOf, up } from "#features/compose/api/index.ts";
+import { findDrift, listReleases, planScale } from "#features/releases/api/index.ts";
+import { agent } from "./agent.ts";
+import { cluster, deploy, type Project, useCluster } from "./project.ts";
+
+const { deployments, horizontalPodAutoscalers, ingresses, pods, secrets } = resourceReferences;
+useCluster();
+
+const version = (value: string) => ({ command: value });
+const rollsBack = { deploy: { update_config: { failure_action: "rollback" } } };
+const historyOf = async (project: Project) =>
+  (await listReleases(releaseContextOf(project.begin()))).map(({ status, mixed = [] }) => [status, ...mixed].join(" "));
+const driftOf = async (project: Project) =>
+  (await findDrift(releaseContextOf(project.begin())))!.flatMap(({ name, fields }) =>
+    fields.map(({ path }) => `${name} ${path}`),
+  );
+const edit = ({ namespace }: Project, line: string) => agent(`${line} -n ${namespace}`);
+const deploymentOf = ({ namespace }: Project, name: string) => cluster.client.get(deployments, { namespace, name });
+
+/** Returns the containers that run, as opposed to those in a template. */
+async function containersOf({ namespace }: Project) {
+  const { items } = await cluster.client.list(pods, { namespace });
+  return items.filter(({ metadata }) => !metadata.deletionTimestamp).map(({ spec }) => spec.containers[0]!);
+}
+const versionsOf = async (project: Project) =>
+  (await containersOf(project)).map(({ name, args }) => `${name} ${args?.[0]}`);
+
+describe("a manual edit", () => {
+  test.each<[string, (project: Project) => Promise<unknown>]>([
+    ["up", (project) => project.up({ web: {} })],
+    ["rollback", (project) => project.rollBack({ number: 1 })],
+  ])("is shown and reverted by %s", async (_, revert) => {
+    const project = await deploy({ web: {} });
+    await edit(project, "set env deploy/web MODE=debug");
+    await edit(project, "set resources deploy/web --limits memory=64Mi");
+    await edit(project, "scale deploy/web --replicas 2");
+    await cluster.clock.advance("20s");
+    expect(await driftOf(project)).toEqual(["web resources.limits.memory", "web env.MODE", "web replicas"]);
+    await revert(project);
+    expect(project.warnings.join()).toContain("reverting manual edits to Deployment/web");
+    expect((await containersOf(project)).map(({ env, resources }) => [env, resources?.limits])).toEqual([
+      [undefined, undefined],
+    ]);
+    expect(await driftOf(project)).toEqual([]);
+    expect(await project.up({ web: {} })).toBeUndefined();
+    expect(project.steps).toEqual(["web Running"]);
+  });
+
+  test("does not enter the release of another service", async () => {
+    const project = await deploy({ web: {}, worker: {} });
+    await edit(project, "set env deploy/worker MODE=debug");
+    await project.up({ web: version("two"), worker: {} }, { services: ["web"] });
+    expect(await driftOf(project)).toEqual(["worker env.MODE"]);
+  });
+
+  test("during a deployment makes it fail", async () => {
+    const project = await deploy({ web: {}, worker: { depends_on: ["web"] } });
+    const [handle, ...rest] = await project.prepare({ web: version("two"), worker: { depends_on: ["web"] } });
+    const patch: typeof handle.client.patch = async (resource, name, body, options) => {
+      if (name.name === "worker" && resource.kind === "Deployment" && !options.dryRun)
+        await edit(project, "set env deploy/web MODE=debug");
+      return handle.client.patch(resource, name, body, options);
+    };
+    await expect(up({ ...handle, client: { ...handle.client, patch } }, ...rest)).rejects.toThrow(
+      "Deployment/web (env.MODE) changed",
+    );
+    expect(await historyOf(project)).toEqual(["Succeeded", "Failed"]);
+  });
+
+  test("of a route is kept, and is not forgotten by down", async () => {
+    const file = { web: { expose: [80], "x-kubun": { host: "edited.localhost" } } };
+    const project = await deploy(file);
+    await edit(project, "annotate ingress web nginx.ingress.kubernetes.io/auth-type=basic");
+    expect([await project.up(file), await driftOf(project)]).toEqual([undefined, []]);
+    const { metadata } = await cluster.client.get(ingresses, { namespace: project.namespace, name: "web" });
+    expect(metadata.annotations).toContainValue("basic");
+    await project.down();
+    await expect(project.up(file)).rejects.toThrow("edited.localhost/ is served without its password");
+    await project.up(file, { acceptedRisks: "all" });
+    await project.down();
+    await project.up(file);
+  });
+});
+
+test("an autoscaler keeps its replicas through an update and a rollback", async () => {
+  const project = await deploy({ web: version("one") });
+  await cluster.client.create(horizontalPodAutoscalers, {
+    metadata: { namespace: project.namespace, name: "web" },
+    spec: {
+      scaleTargetRef: { apiVersion: "apps/v1", kind: "Deployment", name: "web" },
+      minReplicas: 3,
+      maxReplicas: 3,
+    },
+  });
+  await cluster.clock.advance("30s");
+  expect([await driftOf(project), await project.up({ web: version("one") })]).toEqual([[], undefined]);
+  await project.up({ web: version("two") });
+  await project.rollBack();
+  expect(project.warnings).toEqual([]);
+  expect(await versionsOf(project)).toEqual(Array(3).fill("web one"));
+});
+
+test("up leaves a service on the node to which its data was moved", async () => {
+  const [node] = (await cluster.client.list(resourceReferences.nodes)).items;
+  const file = { db: { volumes: ["data:/data"], "x-kubun": { node: node!.metadata.name } } };
+  const project = await deploy(file);
+  const terms =
+    "/spec/template/spec/affinity/nodeAffinity/requiredDuringSchedulingIgnoredDuringExecution/nodeSelectorTerms";
+  const patch = [{ op: "replace", path: `${terms}/0/matchFields/0/values`, value: ["new"] }];
+  await cluster.client.patch(deployments, { namespace: project.namespace, name: "db" }, patch, { type: "json" });
+  expect(await previewUp(...(await project.prepare(file)))).toMatchObject({ changes: [], edits: [] });
+});
+
+describe("failure_action: rollback", () => {
+  const broken = { ...rollsBack, image: "failing" };
+
+  test("restores the whole project, and no later rollback returns to the rejected code", async () => {
+    const project = await deploy({ web: { ...rollsBack, ...version("one") }, worker: version("one") });
+    await expect(project.up({ web: broken, worker: version("rejected") })).rejects.toThrow(
+      "Rolled back the project shop to release 1",
+    );
+    expect(await versionsOf(project)).toEqual(["web one", "worker one"]);
+    await project.up({ web: { ...rollsBack, ...version("three") }, worker: version("three") });
+    await project.rollBack();
+    expect(await versionsOf(project)).toEqual(["web one", "worker one"]);
+    expect(await historyOf(project)).toEqual(["Succeeded", "Failed", "Succeeded", "Succeeded", "Succeeded"]);
+  });
+
+  test("stops at a risk, records a mixed release, and reports it until the remedy has run", async () => {
+    const project = await deploy({ web: rollsBack, worker: version("one") });
+    const failure = project.up({ web: broken, worker: { ...version("two"), volumes: ["data:/data"] } });
+    await expect(failure).rejects.toThrow("needs your confirmation: worker no longer mounts the volume data");
+    expect(await historyOf(project)).toEqual(["Succeeded", "Failed web worker"]);
+    const problems = async () =>
+      JSON.parse(await agent(`status -o json -n ${project.namespace}`, "any")).problems as {
+        code: string;
+        command: string;
+      }[];
+    const { command } = (await problems()).find(({ code }) => code === "RollbackStopped")!;
+    await agent(`${command.replace("agent ", "")} --yes`);
+    expect(await versionsOf(project)).toContain("worker one");
+    expect((await problems()).map(({ code }) => code)).not.toContain("RollbackStopped");
+  });
+});
+
+test("a release that keeps a rejected service is mixed, and never the default target", async () => {
+  const project = await deploy({ web: version("one"), worker: version("one") });
+  await expect(project.up({ web: { image: "failing" }, worker: version("rejected") })).rejects.toThrow("web");
+  await project.up({ web: version("three"), worker: version("three") }, { services: ["web"] });
+  await project.up({ web: version("four"), worker: version("four") });
+  expect(await historyOf(project)).toEqual(["Succeeded", "Failed", "Succeeded worker", "Succeeded"]);
+  expect(await project.rollBack()).toMatchObject({ rollbackTo: 1 });
+});
+
+test("a rollback can run the old code with the current variables", async () => {
+  const project = await deploy({ web: { ...version("one"), environment: { PASSWORD: "old", GONE: "needed" } } });
+  await project.up({ web: { ...version("two"), environment: { PASSWORD: "new" } } });
+  const plan = await project.planRollback({ keepsVariables: true });
+  expect(plan.risks).toEqual([{ type: "secret", name: "web", items: ["GONE"] }]);
+  await plan.apply(plan.risks);
+  const [{ args, envFrom } = {}] = await containersOf(project);
+  const { data } = await cluster.client.get(secrets, {
+    namespace: project.namespace,
+    name: envFrom![0]!.secretRef!.name!,
+  });
+  expect([args, data, await driftOf(project)]).toEqual([["one"], { GONE: btoa("needed"), PASSWORD: btoa("new") }, []]);
+});
+
+describe("a second writer", () => {
+  const db = { volumes: ["data:/data"] };
+  const question = "the volume data gains a concurrent writer";
+
+  test("is refused after a rename, unless the orphan is removed", async () => {
+    const project = await deploy({ db });
+    await expect(project.up({ postgres: db })).rejects.toThrow(`${question} (db, postgres)`);
+    expect(await project.pods()).toHaveLength(1);
+    await project.up({ postgres: db }, { orphans: "remove" });
+    expect((await project.planRollback()).risks.map(({ type }) => type)).not.toContain("writer");
+  });
+
+  test("is refused when a rollback would revive it", async () => {
+    const project = await deploy({ db, postgres: db });
+    await project.up({ postgres: db }, { orphans: "remove" });
+    await expect((await project.planRollback()).apply([])).rejects.toThrow(question);
+  });
+
+  test("is refused by the dashboard's scale, which is a release", async () => {
+    const project = await deploy({ db });
+    const plan = await planScale(composeApplicationOf(project.begin()), "db", 2);
+    await expect(plan.apply([])).rejects.toThrow(question);
+    await plan.apply(plan.risks);
+    expect([(await deploymentOf(project, "db")).spec.replicas, await driftOf(project)]).toEqual([2, []]);
+    expect((await planScale(composeApplicationOf(project.begin()), "db", 3)).risks).toEqual([]);
+  });
+
+  test("is refused if the first belongs to another application", async () => {
+    const project = await deploy({ web: {} });
+    await edit(project, "deploy db --image app -v /data --no-wait");
+    const [claim] = (await deploymentOf(project, "db")).spec.template.spec.volumes!;
+    project.externalVolume = claim!.persistentVolumeClaim!.claimName;
+    await expect(project.up({ web: { volumes: ["outside:/data"] } })).rejects.toThrow("concurrent writer (db, web)");
+  });
+});
