@@ -29,9 +29,13 @@ export function markdownTable(table: readonly (readonly string[])[]): string {
   const [head = [], ...rows] = table.map((cells) =>
     cells.map((cell) => cell.replaceAll("|", "\\|").replaceAll("\n", " ")),
   );
-  const widths = head.map((name, column) => Math.max(3, name.length, ...rows.map((cells) => cells[column]!.length)));
+  const widths = head.map((name, column) =>
+    Math.max(3, ...[name, ...rows.map((cells) => cells[column]!)].map((cell) => Bun.stringWidth(cell))),
+  );
+  // Like the formatter, count a Korean syllable as two columns.
+  const padding = (cell: string, column: number) => " ".repeat(widths[column]! - Bun.stringWidth(cell));
   const line = (cells: readonly string[]) =>
-    `| ${cells.map((cell, column) => (column === 0 ? cell.padEnd(widths[0]!) : cell.padStart(widths[column]!))).join(" | ")} |`;
+    `| ${cells.map((cell, column) => (column === 0 ? cell + padding(cell, 0) : padding(cell, column) + cell)).join(" | ")} |`;
   const rule = widths.map((width, column) => (column === 0 ? "" : ":").padStart(width, "-"));
   return [head, rule, ...rows].map(line).join("\n");
 }
