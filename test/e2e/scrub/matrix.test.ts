@@ -12,6 +12,7 @@ import { damages } from "../../support/damage.ts";
 import { eventually } from "../../support/eventually.ts";
 import { isLongRun } from "../../support/long-run.ts";
 import { cannotRun } from "../../support/skip.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { skipReason } from "../harness.ts";
 import { busyboxImage, importBusybox } from "../images.ts";
 import { Site } from "./site.ts";
@@ -186,7 +187,7 @@ async function runRemedy(site: Site, { code, remedy = "" }: Problem): Promise<vo
   for (const [, command = ""] of remedy.matchAll(
     /"((?:rm|agent (?:snapshot save|backup create|rotate-credentials --dismiss))\b[^"]*)"/g,
   )) {
-    const [program, ...words] = command.split(" ");
+    const [program, ...words] = command.replace(/ FILE$/, () => ` ${testDirectory()}/saved`).split(" ");
     await (program === "agent" ? site.must(...words) : mustRun(["sh", "-c", command]));
   }
 }
