@@ -1,6 +1,7 @@
 /**
- * Runs generated sequences of builds, deployments, rollbacks and failures on three servers. Two users with their own
- * checkouts deploy two projects that share an image name. After each step, the containers must match the model.
+ * Runs generated sequences of builds, deployments, manual edits, rollbacks and failures on three servers. Two users with their own
+ * checkouts deploy two projects that share an image name. After each step, the containers must match the model
+ * and the history.
  *
  *     KUBUN_SEED=7 npm run test:long -- test/releases/sequences.test.ts
  */
@@ -9,7 +10,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { KubeList } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import type { Release } from "#features/releases/api/index.ts";
+import type { Release, ReleaseChange } from "#features/releases/api/index.ts";
 import { mustRun } from "#scripts/run.ts";
 import { writeBusyboxImages } from "../compose/images.ts";
 import { agentPath, run, skipReason } from "../e2e/harness.ts";
@@ -19,54 +20,51 @@ import { isLongRun } from "../support/long-run.ts";
 import { firstSeed } from "../support/seed.ts";
 import { cannotRun } from "../support/skip.ts";
 import { testDirectory } from "../support/test-directory.ts";
-import {
-  findThoroughSeed,
-  generateSteps,
-  isBroken,
-  type ProjectModel,
-  projects,
-  type Step,
-  type User,
-  type Version,
-} from "./model.ts";
+import { generateSteps, isRejected, type ProjectModel, projects, type Step, type User, type Version } from "./model.ts";
 import { Servers } from "../support/servers.ts";
 
-const stepsPerSequence = 10;
-/** A sequence takes up to four minutes, and a test file may take an hour. */
-const longRunSequences = 12;
-const seeds = isLongRun
-  ? Array.from({ length: longRunSequences }, (_, index) => firstSeed + index)
-  : [findThoroughSeed(firstSeed, stepsPerSequence)];
+/** A sequence takes about six minutes, and a test file may take an hour. */
+const seeds = Array.from({ length: isLongRun ? 8 : 1 }, (_, index) => firstSeed + index);
 /** Longer than a failover, and than the kubelet's backoff after several crashes. */
 const settleMsMax = 120_000;
 
 /** The migration takes a second, so that `up` sees it running. */
-const checkoutOf = ({ code, config }: Version) => ({
+const checkoutOf = ({ code, config, database, isProtected }: Version) => ({
   code,
   "web.conf": config,
   Dockerfile: "FROM server:1\nCOPY code /code\n",
   "compose.yaml": `
+x-app: &app
+  image: myapp
+  build: .
+  restart: always
+  environment: { VERSION: ${config} }
+  volumes: ["./web.conf:/etc/web.conf:ro"]
+  depends_on: { migrate: { condition: service_completed_successfully } }
 services:
-  db: { image: "server:1", restart: always, volumes: ["data:/data"], x-kubun: { node: m3 } }
+  ${database}: { image: "server:1", restart: always, volumes: ["data:/data"], x-kubun: { node: m3 } }
   migrate:
     image: myapp
     build: .
     command: sh -c 'sleep 1; ! grep broken /code && echo run >> /data/migrations && sync /data/migrations'
     volumes: ["data:/data"]
+  worker: *app
   web:
-    image: myapp
-    build: .
-    restart: always
-    deploy: { replicas: 2 }
-    environment: { VERSION: ${config} }
-    volumes: ["./web.conf:/etc/web.conf:ro"]
-    healthcheck: { test: wget -q -O /dev/null 127.0.0.1 }
-    depends_on: { migrate: { condition: service_completed_successfully } }
+    <<: *app
+    deploy: { replicas: 2, update_config: { failure_action: rollback } }
+    healthcheck: { test: "! grep unhealthy /code && wget -q -O /dev/null 127.0.0.1", interval: 5s }
+    expose: [80]
+    labels:
+      traefik.http.routers.web.rule: Host(\`\${COMPOSE_PROJECT_NAME}.test\`)
+      traefik.http.middlewares.login.basicauth.users: "ada:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g="
+      ${isProtected ? "traefik.http.routers.web.middlewares: login" : ""}
 volumes: { data: {} }
 `,
 });
 
-const missingTools = ["dockerd", "restic"].map((name) => !Bun.which(name) && `${name} is not installed`);
+const subjectOf = ({ code, config }: Version) => `${code} ${config}`;
+
+const missingTools = ["dockerd", "restic", "git"].map((name) => !Bun.which(name) && `${name} is not installed`);
 
 describe.skipIf(cannotRun(skipReason, ...missingTools))("releases", () => {
   const checkouts = { ada: testDirectory(), bob: testDirectory() };
@@ -102,7 +100,7 @@ describe.skipIf(cannotRun(skipReason, ...missingTools))("releases", () => {
       "-n",
       namespace,
       "-l",
-      `compose.kubun.dev/service=${service}`,
+      service === "tool" ? "app=tool" : `compose.kubun.dev/service=${service}`,
       "-o",
       "json",
     );
@@ -114,23 +112,39 @@ describe.skipIf(cannotRun(skipReason, ...missingTools))("releases", () => {
     );
   }
 
-  async function perform({ user, action, exitCode }: Step, project: string): Promise<void> {
-    const compose = async (...words: string[]) =>
-      expect(await agent(user, "compose", "-p", project, ...words)).toEqual({
-        code: exitCode,
-        stdout: expect.any(String),
-        stderr: expect.any(String),
-      });
-    if ("source" in action)
-      for (const [name, text] of Object.entries(checkoutOf(action.source)))
-        writeFileSync(join(checkouts[user], name), text);
+  async function commit(user: User, version: Version): Promise<void> {
+    for (const [name, text] of Object.entries(checkoutOf(version))) writeFileSync(join(checkouts[user], name), text);
+    const git = ["git", "-C", checkouts[user], "-c", `user.name=${user}`, "-c", "user.email=user@example.com"];
+    for (const words of [["init"], ["add", "."], ["commit", "--allow-empty", "--message", subjectOf(version)]])
+      await mustRun([...git, ...words]);
+  }
+
+  async function perform({ user, action, exitCode, expected, project: name }: Step, project: string): Promise<void> {
+    const expectExit = async (code: number, ...words: string[]) =>
+      expect(await agent(user, ...words)).toEqual({ code, stdout: expect.any(String), stderr: expect.any(String) });
+    const compose = (...words: string[]) => expectExit(exitCode, "compose", "-p", project, ...words);
+    const deploy = (...words: string[]) => expectExit(exitCode, "deploy", "tool", "-n", project, ...words);
+    if ("source" in action) await commit(user, action.source);
     switch (action.type) {
       case "build":
         return compose("build");
-      case "up":
-        return compose("up", "--wait", ...(action.builds ? ["--build"] : []));
+      case "up": {
+        const words = ["up", "--wait", ...(action.builds ? ["--build"] : [])];
+        if (action.consent === undefined) return compose(...words);
+        await expectExit(1, "compose", "-p", project, ...words);
+        return compose(...words, action.consent);
+      }
       case "rollback":
         return compose("rollback", "--yes", ...(action.release ? [String(action.release)] : []));
+      case "edit":
+        await expectExit(0, "set", "env", "deploy/web", "-n", project, "VERSION=edited");
+        return expectExit(0, "rollout", "status", "deploy/web", "-n", project);
+      case "deploy": {
+        const isFirst = expected.get(name)!.tool.releases.length === 1;
+        return deploy("-e", `VERSION=${action.value}`, ...(isFirst ? ["--image", "server:1", "-e", "KEPT=yes"] : []));
+      }
+      case "deploy rollback":
+        return deploy("--rollback", "--yes");
       case "crash": {
         const before = await inContainers(project, "web", "cat /tmp/instance");
         // The container's exit can end the command before it reports success.
@@ -150,7 +164,8 @@ describe.skipIf(cannotRun(skipReason, ...missingTools))("releases", () => {
   }
 
   /** Waits only for the containers to run, so a wrong version is an error at once. Returns their instance IDs. */
-  async function verify(project: string, { running, releases, migrationRuns }: ProjectModel, rowCount: number) {
+  async function verify(project: string, model: ProjectModel, rowCount: number) {
+    const { running, releases, migrationRuns, isEdited, tool } = model;
     const read = async (service: string, replicas: number, script: string) => {
       const attempt = async () => {
         const outputs = await inContainers(
@@ -163,16 +178,36 @@ describe.skipIf(cannotRun(skipReason, ...missingTools))("releases", () => {
       const lines = await eventually(`${service} of ${project} runs`, attempt, settleMsMax, 500);
       return { instances: lines.map(([instance]) => instance).join(), reports: lines.map(([, report]) => report) };
     };
-    const web = await read("web", 2, "$(cat /code) $VERSION $(cat /etc/web.conf)");
-    expect(web.reports).toEqual(Array(2).fill(`${running.code} ${running.config} ${running.config}`));
+    const report = "$(cat /code) $VERSION $(cat /etc/web.conf)";
+    const web = await read("web", 2, report);
+    const webVersion = `${running.code} ${isEdited ? "edited" : running.config} ${running.config}`;
+    expect(web.reports, "web").toEqual([webVersion, webVersion]);
+    expect((await read("worker", 1, report)).reports, "worker").toEqual([`${subjectOf(running)} ${running.config}`]);
+    if (tool.releases.length > 0)
+      expect((await read("tool", 1, "$VERSION $KEPT")).reports).toEqual([`${tool.running} yes`]);
+    expect(await inContainers(project, running.database === "db" ? "postgres" : "db", "true")).toEqual([]);
     const script = `$(ls /data | grep -vx row${rowCount} | grep -c row) rows, $(wc -l < /data/migrations) migrations && touch /data/row${rowCount}`;
-    const db = await read("db", 1, script);
+    const db = await read(running.database, 1, script);
     expect(db.reports).toEqual([`${rowCount} rows, ${migrationRuns} migrations`]);
-    const history = JSON.parse(await servers.admin("compose", "-p", project, "history", "-o", "json")) as Release[];
+
+    const listed = await servers.admin("compose", "-p", project, "history", "-o", "json");
+    const history = JSON.parse(listed) as (Release & { readonly drift?: readonly ReleaseChange[] })[];
     expect(history.slice(-10).map(({ status }) => status)).toEqual(
-      releases.slice(-10).map((each) => (isBroken(each) ? "Failed" : "Succeeded")),
+      releases.slice(-10).map((each) => (isRejected(each) ? "Failed" : "Succeeded")),
     );
-    return { running, rowCount: rowCount + 1, web: web.instances, db: db.instances };
+    expect(history.findLast(({ status }) => status === "Succeeded")!.subject).toBe(subjectOf(running));
+    const { status, drift } = history.at(-1)!;
+    if (status === "Succeeded") expect(drift!.map(({ name }) => name)).toEqual(isEdited ? ["web"] : []);
+
+    const answersAsDeclared = async () => {
+      const response = await fetch(`http://${servers.address}/`, {
+        headers: { host: `${project}.test` },
+        redirect: "manual",
+      });
+      return response.status === (running.isProtected ? 401 : 200);
+    };
+    await eventually(`the route of ${project} answers`, answersAsDeclared, settleMsMax, 500);
+    return { running, webVersion, rowCount: rowCount + 1, web: web.instances, db: db.instances };
   }
 
   test.each(seeds)(
@@ -185,7 +220,7 @@ describe.skipIf(cannotRun(skipReason, ...missingTools))("releases", () => {
       }
       const seen = new Map<string, Awaited<ReturnType<typeof verify>>>();
       try {
-        for (const step of generateSteps(seed, stepsPerSequence)) {
+        for (const step of generateSteps(seed)) {
           const { user, project, action, expected } = step;
           console.log(`seed ${seed}: ${user}, ${project}: ${JSON.stringify(action)}`);
           await perform(step, `${project}${seed}`);
@@ -194,8 +229,9 @@ describe.skipIf(cannotRun(skipReason, ...missingTools))("releases", () => {
             const now = await verify(`${name}${seed}`, model, before?.rowCount ?? 0);
             seen.set(name, now);
             if (before === undefined || action.type === "backup and restore") continue;
-            expect(now.db, "the database is not restarted").toBe(before.db);
-            if (action.type !== "crash" && action.type !== "node loss" && Bun.deepEquals(now.running, before.running))
+            if (now.running.database === before.running.database)
+              expect(now.db, "the database is not restarted").toBe(before.db);
+            if (action.type !== "crash" && action.type !== "node loss" && now.webVersion === before.webVersion)
               expect(now.web, "an unchanged service is not restarted").toBe(before.web);
           }
         }
@@ -204,6 +240,6 @@ describe.skipIf(cannotRun(skipReason, ...missingTools))("releases", () => {
         await servers.admin("delete", "namespace", ...namespaces);
       }
     },
-    900_000,
+    1_200_000,
   );
 });
