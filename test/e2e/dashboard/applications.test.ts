@@ -40,10 +40,7 @@ const deployed = (name: string) =>
     args: [],
     port: 80,
     hosts: [`${name}.localhost`],
-    env: new Map([
-      ["API_TOKEN", "hunter2"],
-      ["LOG_LEVEL", "debug"],
-    ]),
+    env: new Map(),
     volumes: [],
     replicas: 2,
     memory: undefined,
@@ -254,6 +251,7 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
       await press(`${t.remove}: API_KEY`);
       await confirm(t.remove);
       await row("API_KEY").waitFor({ state: "detached" });
+      await cluster.client.delete(resources.secrets, (await read()).metadata);
     });
 
     test("a scheduled service is run on request, and shows its last run", async () => {
@@ -294,6 +292,12 @@ describe.skipIf(cannotRun(noTool("chromium")))("the application pages", () => {
     test("an application from agent deploy is listed, restarts with its replicas, and hides credentials", async () => {
       const name = `shop-${locale}`;
       await cluster.apply(deployed(name));
+      const env = Object.entries({ API_TOKEN: "hunter2", LOG_LEVEL: "debug" }).map(([key, value]) => ({
+        name: key,
+        value,
+      }));
+      const patch = [{ op: "add", path: "/spec/template/spec/containers/0/env", value: env }];
+      await cluster.client.patch(resources.deployments, { namespace: "default", name }, patch, { type: "json" });
       await goTo(page, "applications");
       await page.getByRole("link", { name: `${name}.localhost` }).waitFor();
       await inspect(page, `${locale}-list`);

@@ -1,12 +1,13 @@
 /** A release is what was declared: manual edits, fields that controllers own, failures and risks. */
 import { describe, expect, test } from "bun:test";
+import { releaseOfLabel } from "#api/application/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
-import { composeApplicationOf, previewUp, releaseContextOf, up } from "#features/compose/api/index.ts";
+import { composeApplicationOf, previewUp, releaseContextOf, stop, up } from "#features/compose/api/index.ts";
 import { findDrift, listReleases, planScale } from "#features/releases/api/index.ts";
 import { agent } from "./agent.ts";
-import { cluster, deploy, type Project, useCluster } from "./project.ts";
+import { cluster, deploy, Project, useCluster } from "./project.ts";
 
-const { deployments, horizontalPodAutoscalers, ingresses, pods, secrets } = resourceReferences;
+const { deployments, horizontalPodAutoscalers, ingresses, pods, secrets, services } = resourceReferences;
 useCluster();
 
 const version = (value: string) => ({ command: value });
@@ -150,8 +151,15 @@ test("a release that keeps a rejected service is mixed, and never the default ta
   const project = await deploy({ web: version("one"), worker: version("one") });
   await expect(project.up({ web: { image: "failing" }, worker: version("rejected") })).rejects.toThrow("web");
   await project.up({ web: version("three"), worker: version("three") }, { services: ["web"] });
+  await (await planScale(composeApplicationOf(project.begin()), "worker", 2)).apply([]);
   await project.up({ web: version("four"), worker: version("four") });
-  expect(await historyOf(project)).toEqual(["Succeeded", "Failed", "Succeeded worker", "Succeeded"]);
+  expect(await historyOf(project)).toEqual([
+    "Succeeded",
+    "Failed",
+    "Succeeded worker",
+    "Succeeded worker",
+    "Succeeded",
+  ]);
   expect(await project.rollBack()).toMatchObject({ rollbackTo: 1 });
 });
 
@@ -167,6 +175,60 @@ test("a rollback can run the old code with the current variables", async () => {
     name: envFrom![0]!.secretRef!.name!,
   });
   expect([args, data, await driftOf(project)]).toEqual([["one"], { GONE: btoa("needed"), PASSWORD: btoa("new") }, []]);
+});
+
+test("current variables do not bring the rejected command along", async () => {
+  const project = new Project();
+  project.envFile = "KEY=old";
+  await project.up({ web: { command: ["serve ${KEY}", "--key=${KEY}"] } });
+  project.envFile = "KEY=new";
+  await project.up({ web: { command: ["rejected ${KEY}", "--key=${KEY}"] } });
+  await project.rollBack({ keepsVariables: true });
+  const [{ args, envFrom } = {}] = await containersOf(project);
+  const { data } = await cluster.client.get(secrets, {
+    namespace: project.namespace,
+    name: envFrom![0]!.secretRef!.name!,
+  });
+  expect(args!.map((each) => atob(data![each.slice(2, -1)]!))).toEqual(["serve old", "--key=new"]);
+});
+
+test("a failed orphan does not make later releases mixed, and an orphan's route causes no release", async () => {
+  const labels = {
+    "traefik.http.routers.a.rule": "Host(`orphan.localhost`)",
+    "traefik.http.routers.a.middlewares": "login",
+    "traefik.http.middlewares.login.basicauth.users": "ada:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=",
+  };
+  const project = await deploy({ web: {}, admin: { expose: [80], labels } });
+  await expect(project.up({ web: {}, seed: { image: "failing" } }, { waits: true })).rejects.toThrow("seed");
+  await project.up({ web: version("two") });
+  await project.up({ web: version("two") });
+  expect(await historyOf(project)).toEqual(["Succeeded", "Failed", "Succeeded"]);
+});
+
+test("a port is closed even if a restore manages the Service's fields", async () => {
+  const project = await deploy({ web: { ports: ["18080:80", "18081:81"] } });
+  const name = { namespace: project.namespace, name: "web-ports" };
+  await cluster.client.patch(services, name, { metadata: { managedFields: [{}] } }, { type: "merge" });
+  await project.up({ web: { ports: ["18080:80"] } });
+  expect((await cluster.client.get(services, name)).spec.ports).toMatchObject([{ port: 18_080 }]);
+});
+
+test("a rollback deletes a network, and a malformed release blocks nothing", async () => {
+  const project = await deploy({ web: {} });
+  const policies = await project.objects(/^NetworkPolicy/);
+  await project.up({ web: { networks: ["default", "back"] } });
+  const metadata = {
+    namespace: project.namespace,
+    name: "compose-shop.release-2",
+    labels: { [releaseOfLabel]: "compose-shop" },
+  };
+  await cluster.client.delete(secrets, metadata);
+  await cluster.client.create(secrets, {
+    metadata,
+    stringData: { manifests: '[{"kind":"Deployment","metadata":{"name":"web"}}]' },
+  });
+  await project.rollBack();
+  expect(await project.objects(/^NetworkPolicy/)).toEqual(policies);
 });
 
 describe("a second writer", () => {
@@ -185,6 +247,13 @@ describe("a second writer", () => {
     const project = await deploy({ db, postgres: db });
     await project.up({ postgres: db }, { orphans: "remove" });
     await expect((await project.planRollback()).apply([])).rejects.toThrow(question);
+  });
+
+  test("is refused when a rollback would start a stopped orphan", async () => {
+    const project = await deploy({ db });
+    await stop(project.begin(), ["db"]);
+    await project.up({ postgres: db }, { acceptedRisks: "all" });
+    await expect((await project.planRollback({ number: 2 })).apply([])).rejects.toThrow(question);
   });
 
   test("is refused by the dashboard's scale, which is a release", async () => {

@@ -51,6 +51,7 @@ export class Project {
   writes: string[] = [];
   historyLimit: number | undefined;
   externalVolume: string | undefined;
+  envFile = "";
   intercept: (line: string) => Response | false = () => false;
 
   /** Returns the handle for a new command. Each of its polls advances the clock by a second. */
@@ -103,6 +104,7 @@ export class Project {
     };
     const conversion = convertTestProject(JSON.stringify(file), await readClusterInventory(handle), {
       key: "sesame",
+      ".env": this.envFile,
     });
     return [handle, conversion, { services: [...conversion.services.keys()], ...options }];
   }

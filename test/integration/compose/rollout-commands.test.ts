@@ -59,6 +59,13 @@ describe("agent deploy", () => {
     );
   });
 
+  test("a rollback undoes --replicas", async () => {
+    await agent("deploy many --image app --no-wait");
+    await agent("deploy many --replicas 3 --no-wait");
+    await agent("deploy many --rollback");
+    expect((await cluster.client.get(deployments, named("many"))).spec.replicas).toBe(1);
+  });
+
   test("does not republish a site without the password that was added to its route", async () => {
     await agent("deploy admin --image app:1 --port 80 --host admin.test --no-wait");
     await agent("annotate ingress admin nginx.ingress.kubernetes.io/auth-type=basic");

@@ -108,11 +108,9 @@ describe("up", () => {
     expect(project.warnings).toEqual([]);
     expect(await project.objects()).toEqual(before);
 
-    await project.up(file, { orphans: "remove" });
+    await expect(project.up(file, { orphans: "remove" })).rejects.toThrow("db no longer mounts the volume data");
+    await project.up(file, { orphans: "remove", acceptedRisks: "all" });
     expect(project.steps).toEqual(["db Removed", "app Running"]);
-    expect(project.warnings).toEqual([
-      "no service uses the volume data any more; it keeps its data, but a renamed volume starts empty",
-    ]);
     expect(await project.objects()).toEqual(before.filter((key) => !key.includes("/db")));
   });
 
@@ -159,7 +157,7 @@ describe("up", () => {
         .filter((line) => /ingresses|app-http/.test(line))
         .map((line) => line.replace(/ingresses\/app-.*/, "protected"));
     expect(routeWrites()).toEqual(["PATCH services/app-http", "PATCH protected", "PATCH ingresses/app"]);
-    await project.up({ app: { ...open, command: "other" } });
+    await project.up({ app: { ...open, command: "other" } }, { acceptedRisks: "all" });
     expect(routeWrites()).toEqual(["PATCH services/app-http", "PATCH ingresses/app", "DELETE protected"]);
     expect(project.warnings).toContain(
       "app has no healthcheck, so its new container got requests without proof that it works; add one",

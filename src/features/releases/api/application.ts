@@ -2,9 +2,9 @@
 import { type ResourceReference, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
 import { isReason, type KubeObject } from "#api/index.ts";
 import type { ReleaseContext } from "./context.ts";
-import { findEdits, type LiveState } from "./drift.ts";
+import { fieldManager, findEdits, type LiveState } from "./drift.ts";
 import { type RecordedRelease, readRecordedReleases } from "./history.ts";
-import { isImmutableConfig, kindNameKey, releaseManifestsOf } from "./manifests.ts";
+import { isImmutableConfig, isWorkload, kindNameKey, releaseManifestsOf } from "./manifests.ts";
 import { isCompletedRelease, type Release, type ReleaseChange } from "./release.ts";
 import { type ApplicationSettings, readSettings } from "./settings.ts";
 
@@ -73,6 +73,8 @@ export interface DeclaredObject {
   readonly release: Release | undefined;
   /** What was changed by hand since then. */
   readonly edits: readonly ReleaseChange[];
+  /** Every manifest that may have been written since the last completed release. */
+  readonly recent: readonly KubeObject[];
 }
 
 /**
@@ -92,10 +94,17 @@ export function declaredObjectsOf(state: ApplicationState): readonly DeclaredObj
     const matching = recent.filter((each) => editsOf(each).length === 0);
     const declared =
       matching.find(({ release }) => isCompletedRelease(release)) ?? matching[0] ?? recent.at(completed < 0 ? 0 : -1);
-    if (declared === undefined || isImmutableConfig(found)) return { manifest: found, release: undefined, edits: [] };
-    return { ...declared, edits: editsOf(declared) };
+    if (declared === undefined || isImmutableConfig(found))
+      return { manifest: found, release: undefined, edits: [], recent: [] };
+    return { ...declared, edits: editsOf(declared), recent: recent.map(({ manifest }) => manifest) };
   });
 }
+
+/** Reports whether a workload runs the version of a release that did not succeed. */
+export const isRejectedWorkload = ({ manifest, release }: DeclaredObject): boolean =>
+  isWorkload(manifest) &&
+  release !== undefined &&
+  (!isCompletedRelease(release) || (release.mixed ?? []).includes(manifest.metadata.name!));
 
 /** Returns the last recorded manifest of each object that is gone, as after `down`. Pure. */
 export function removedManifestsOf({ present, history }: ApplicationState): readonly KubeObject[] {
@@ -116,8 +125,6 @@ export async function findDrift(application: ApplicationRef): Promise<readonly R
   }
 }
 
-export const fieldManager = "agent-release";
-
 export function applyObject(
   { client, namespace }: Pick<ReleaseContext, "client" | "namespace">,
   object: KubeObject,
@@ -131,7 +138,13 @@ export const mergePatch = (
   { client, namespace }: Pick<ReleaseContext, "client" | "namespace">,
   object: KubeObject,
   patch: object,
-) => client.patch(resourceOf(object), { namespace, name: object.metadata.name! }, patch, { type: "merge" });
+  dryRun = false,
+) =>
+  client.patch(resourceOf(object), { namespace, name: object.metadata.name! }, patch, {
+    type: "merge",
+    fieldManager,
+    dryRun,
+  });
 
 /** Does not delete a newer object with the same name. */
 export async function deleteObject(

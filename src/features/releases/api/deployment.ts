@@ -12,9 +12,10 @@ import {
   type ApplicationRef,
   type ApplicationState,
   applyObject,
+  type DeclaredObject,
   declaredObjectsOf,
   deleteObject,
-  fieldManager,
+  isRejectedWorkload,
   listApplicationObjects,
   mergePatch,
   removedManifestsOf,
@@ -22,7 +23,7 @@ import {
 } from "./application.ts";
 import { ReleaseError } from "./context.ts";
 import { diffManifests, summarizeChanges } from "./diff.ts";
-import { declaredPartOf, findEdits, withControlledFields } from "./drift.ts";
+import { declaredPartOf, fieldManager, findEdits, threeWayPatchOf, withControlledFields } from "./drift.ts";
 import { recordRelease, type ReleaseDraft } from "./history.ts";
 import { adoptImportedClaims } from "./imported-claims.ts";
 import {
@@ -36,7 +37,7 @@ import {
   releaseManifestsOf,
 } from "./manifests.ts";
 import { assignedNodeOf } from "./persistent-mounts.ts";
-import { findUnusedConfigs } from "./references.ts";
+import { findUnusedConfigs, findUnusedPolicies } from "./references.ts";
 import { isCompletedRelease, type Release, type ReleaseChange } from "./release.ts";
 import { type AcceptedRisks, describeRisk, type Risk, unacceptedRisksOf } from "./risks.ts";
 import { isProtectedRoute, routeRisksOf } from "./route-risks.ts";
@@ -61,12 +62,14 @@ export interface ManagedApplication extends ApplicationRef {
 
 /** The objects that stay out of both lists remain as their last release declared them. */
 export interface Declaration
-  extends Omit<ReleaseDraft, "manifests" | "changes" | "mixed">, Pick<VolumeComparison, "orphans" | "sourcePaths"> {
+  extends Omit<ReleaseDraft, "manifests" | "changes">, Pick<VolumeComparison, "orphans" | "sourcePaths"> {
   readonly applied: readonly KubeObject[];
   /** The objects to delete. Never claims. */
   readonly stale: readonly KubeObject[];
   /** Reasons for refusing the deployment that the caller has found. */
   readonly problems?: readonly string[];
+  /** Workloads that the source does not enable, and whose failure therefore does not make this release mixed. */
+  readonly disabled?: readonly string[];
   readonly settings?: Partial<ApplicationSettings>;
 }
 
@@ -99,11 +102,12 @@ export interface DeploymentPlan {
 /** Sends no request, so the user can be asked before the deployment takes the lock. */
 export function findRisks(state: ApplicationState, declaration: Declaration): readonly Risk[] {
   const { present, neighbors, settings } = state;
-  const written = objectsToWrite(state, declaration).map((object) => withForeignAnnotations(object, state));
+  const current = declaredObjectsOf(state);
+  const written = objectsToWrite(state, declaration).map((object) => withForeignAnnotations(object, present, current));
   const kept = present.filter((each) => !declaration.stale.includes(each) && !findObject(written, each));
-  const normalize = (objects: readonly KubeObject[]) => [...neighbors, ...objects].map(releaseManifestOf);
-  const before = normalize(present);
-  const after = normalize([...kept, ...written]);
+  // `up` is expected to start what was stopped. A rollback might start an orphan that was stopped on purpose.
+  const before = [...neighbors, ...(declaration.rollbackTo ? present : present.map(releaseManifestOf))];
+  const after = [...neighbors, ...[...kept, ...written].map(releaseManifestOf)];
   const removed = removedManifestsOf(state);
   return [
     ...volumeRisksOf({ ...declaration, before, after, removed }),
@@ -111,27 +115,50 @@ export function findRisks(state: ApplicationState, declaration: Declaration): re
   ];
 }
 
-/** Predicts the annotations after a server-side apply, which removes only those that the engine has applied before. */
-function withForeignAnnotations(object: KubeObject, { present }: Pick<ApplicationState, "present">): KubeObject {
-  const { annotations = {}, managedFields = [] } = findObject(present, object)?.metadata ?? {};
-  const others = JSON.stringify(managedFields.filter(({ manager }) => manager !== fieldManager));
-  const foreign = Object.entries(annotations).filter(([key]) => others.includes(`"f:${key}"`));
-  return {
-    ...object,
-    metadata: { ...object.metadata, annotations: { ...Object.fromEntries(foreign), ...object.metadata.annotations } },
-  };
+const recentManifestsOf = (current: readonly DeclaredObject[], object: KubeObject): readonly KubeObject[] =>
+  current.find(({ manifest }) => kindNameKey(manifest) === kindNameKey(object))?.recent ?? [];
+
+/** Predicts the annotations after a write, which keeps those that no recent release has declared. */
+function withForeignAnnotations(
+  object: KubeObject,
+  present: readonly KubeObject[],
+  current: readonly DeclaredObject[],
+): KubeObject {
+  const recent = recentManifestsOf(current, object);
+  const live = recent.length > 0 ? findObject(present, object)?.metadata.annotations : undefined;
+  const foreign = Object.entries(live ?? {}).filter(
+    ([key]) => !recent.some(({ metadata }) => metadata.annotations?.[key] !== undefined),
+  );
+  const annotations = { ...Object.fromEntries(foreign), ...object.metadata.annotations };
+  return { ...object, metadata: { ...object.metadata, annotations } };
 }
 
 function objectsToWrite(state: ApplicationState, { applied, rollbackTo }: Declaration): readonly KubeObject[] {
-  const recorded = state.history.flatMap(({ manifests = [] }) => manifests).toReversed();
+  const completed = state.history.flatMap(({ release, manifests = [] }) =>
+    isCompletedRelease(release) ? manifests : [],
+  );
   return applied.map((manifest) => {
     const live = findObject(state.present, manifest);
     if (live === undefined || !isWorkload(live)) return manifest;
-    const keepsNode =
-      rollbackTo !== undefined || assignedNodeOf(findObject(recorded, live) ?? live) === assignedNodeOf(manifest);
-    return withControlledFields(manifest, live, { ...state, keepsNode });
+    const isEarlierNode = completed.some(
+      (each) => kindNameKey(each) === kindNameKey(live) && assignedNodeOf(each) === assignedNodeOf(manifest),
+    );
+    return withControlledFields(manifest, live, { ...state, keepsNode: rollbackTo !== undefined || isEarlierNode });
   });
 }
+
+/** Writes everything except an existing workload's spec. */
+type ObjectWriter = (object: KubeObject, dryRun?: boolean) => Promise<KubeObject>;
+
+const objectWriterOf =
+  (application: ApplicationRef, current: readonly DeclaredObject[]): ObjectWriter =>
+  (object, dryRun) => {
+    const recent = recentManifestsOf(current, object);
+    if (recent.length === 0 || object.kind === "Job") return applyObject(application, object, dryRun);
+    const partOf = (each: KubeObject) => (isWorkload(each) ? { metadata: each.metadata } : each);
+    const patch = threeWayPatchOf(cloneJson(recent.map(partOf)), cloneJson(partOf(object)));
+    return mergePatch(application, object, patch as object, dryRun);
+  };
 
 /**
  * Checks a declaration with a server-side dry run. Changes nothing.
@@ -147,21 +174,18 @@ export async function planRelease(
   const declaration = { ...given, applied };
   const { stale } = declaration;
   const written = objectsToWrite(state, declaration);
-  const previews = await preview(application, state, { ...declaration, applied: written });
+  const current = declaredObjectsOf(state);
+  const writeObject = objectWriterOf(application, current);
+  const previews = await preview(application, state.present, current, { ...declaration, applied: written });
   const declared = previews.map((object, index) => declaredPartOf(object, applied[index]!, state));
 
   const isUntouched = (object: KubeObject) => !findObject(applied, object) && !findObject(stale, object);
-  const current = declaredObjectsOf(state);
   const kept = current.filter(({ manifest }) => isUntouched(manifest) && !isImmutableConfig(manifest));
   const configs = state.present.filter((each) => isImmutableConfig(each) && !findObject(applied, each));
   const manifests = releaseManifestsOf([...declared, ...kept.map(({ manifest }) => manifest), ...configs]);
-  const mixed = kept.flatMap(({ manifest, release }) =>
-    isWorkload(manifest) &&
-    release &&
-    (!isCompletedRelease(release) || release.mixed?.includes(manifest.metadata.name!))
-      ? manifest.metadata.name!
-      : [],
-  );
+  const { orphans = [], disabled = [] } = declaration;
+  const rejected = kept.filter(isRejectedWorkload).map(({ manifest }) => manifest.metadata.name!);
+  const mixed = [...(declaration.mixed ?? []), ...rejected.filter((name) => ![...orphans, ...disabled].includes(name))];
 
   const remaining = state.present.filter((each) => isUntouched(each) && !isImmutableConfig(each));
   const changes = diffManifests(
@@ -179,12 +203,19 @@ export async function planRelease(
     async apply(accepted, rollOut) {
       requireAccepted(risks, accepted);
       if (edits.length > 0) application.warn(`reverting manual edits to ${summarizeChanges(edits)}`);
+      for (const [index, object] of written.entries()) {
+        const node = assignedNodeOf(object);
+        if (node !== assignedNodeOf(applied[index]!))
+          application.warn(
+            `${object.metadata.name} stays on ${node}, to which its data was moved; update its node in your files`,
+          );
+      }
       if (mixed.length > 0) application.warn(`${mixed.join(", ")} keeps the version of a release that did not succeed`);
       const draft = { ...declaration, manifests, changes, mixed: mixed.length > 0 ? mixed : undefined };
       const release = await recordRelease(application, draft, async (changeCause) => {
         await rememberRemovedRoutes(application, state, declaration);
-        await applyResources(application, declaration);
-        await rollOut(rolloutOf(application, state, { written, previews, changeCause }));
+        await applyResources(application, declaration, writeObject);
+        await rollOut(rolloutOf(application, state, { written, previews, changeCause, writeObject }));
         const present = await listApplicationObjects(application);
         const differences = findEdits(
           declared.filter((each) => !isClaim(each)),
@@ -194,8 +225,11 @@ export async function planRelease(
           throw new ReleaseError(`${summarizeChanges(differences)} changed during the deployment; deploy again`);
         if (mixed.length === 0) await markMixedRelease(application, present, null);
       });
-      const unused = await findUnusedConfigs(application, stale.filter(isConfig));
-      await Promise.all(unused.map((each) => deleteObject(application, each)));
+      const unused = await Promise.all([
+        findUnusedConfigs(application, stale.filter(isConfig)),
+        findUnusedPolicies(application, stale),
+      ]);
+      await Promise.all(unused.flat().map((each) => deleteObject(application, each)));
       return release;
     },
   };
@@ -235,7 +269,8 @@ export function rememberRemovedRoutes(
 /** Returns the objects as they would be afterwards, in the same order. */
 async function preview(
   application: ManagedApplication,
-  { present }: ApplicationState,
+  present: readonly KubeObject[],
+  current: readonly DeclaredObject[],
   { applied, problems = [] }: Declaration,
 ): Promise<readonly KubeObject[]> {
   const { client, namespace } = application;
@@ -254,11 +289,11 @@ async function preview(
       const request =
         live && isWorkload(live) && live.kind !== "Job"
           ? replaceSpec(application, object, { dryRun: true })
-          : applyObject(application, { ...object, metadata: { ...metadata, name } }, true);
+          : objectWriterOf(application, current)({ ...object, metadata: { ...metadata, name } }, true);
       // In a dry run, the namespace may not exist yet.
       const result = (await undefinedIfNotFound(request)) ?? object;
       return isWorkload(result)
-        ? { ...result, metadata: withForeignAnnotations(object, { present }).metadata }
+        ? { ...result, metadata: withForeignAnnotations(object, present, current).metadata }
         : result;
     } catch (error) {
       if (!isReason(error, "Invalid", "BadRequest", "Forbidden")) throw error;
@@ -288,7 +323,11 @@ function replaceSpec(
 }
 
 /** Applies everything except workloads. Removes first, because other services may take over ports, hosts and volumes. */
-async function applyResources(application: ManagedApplication, { applied, stale }: Declaration): Promise<void> {
+async function applyResources(
+  application: ManagedApplication,
+  { applied, stale }: Declaration,
+  writeObject: ObjectWriter,
+): Promise<void> {
   const remove = (object: KubeObject) =>
     isWorkload(object) ? application.removeWorkload(object) : deleteObject(application, object);
   // Old pods need their configuration and NetworkPolicies.
@@ -304,15 +343,19 @@ async function applyResources(application: ManagedApplication, { applied, stale 
     applied.filter((object) => !isWorkload(object)),
     (object) => (isProtectedRoute(object) ? "guards" : object.kind === "Ingress" ? "routes" : "others"),
   );
-  for (const objects of [others, guards, routes])
-    await Promise.all(objects.map((object) => applyObject(application, object)));
+  for (const objects of [others, guards, routes]) await Promise.all(objects.map((object) => writeObject(object)));
   await Promise.all(stale.filter(isProtectedRoute).map(remove));
 }
 
 function rolloutOf(
   application: ApplicationRef,
   { present }: ApplicationState,
-  plan: { written: readonly KubeObject[]; previews: readonly KubeObject[]; changeCause: string | undefined },
+  plan: {
+    written: readonly KubeObject[];
+    previews: readonly KubeObject[];
+    changeCause: string | undefined;
+    writeObject: ObjectWriter;
+  },
 ): Rollout {
   const differs = (workload: KubeObject, partOf: (object: Draft<Deployment>) => unknown) => {
     const live = findObject(present, workload);
@@ -333,7 +376,7 @@ function rolloutOf(
       const cause = plan.changeCause && { [changeCauseAnnotation]: plan.changeCause };
       if (!isNew && object.kind !== "Job" && (restarts || differs(object, ({ spec }) => spec)))
         await replaceSpec(application, object, { changeCause: isChanged(object) ? plan.changeCause : undefined });
-      await applyObject(application, object);
+      await plan.writeObject(object);
       // As a part of the applied object, the annotation would be removed by the next deployment without changes.
       if (isNew && cause && object.kind !== "Job")
         await mergePatch(application, object, { metadata: { annotations: cause } });

@@ -1,7 +1,6 @@
 /** Separates what a release declares from what controllers own, and from what others have added. Pure. */
 import { type Draft, type KubeObject, podTemplateOf } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
-import type { Service } from "#api/types/core.v1.ts";
 import { cloneJson, getKey, isJsonObject } from "#lib/base/index.ts";
 import { diffManifests } from "./diff.ts";
 import { findObject, isImmutableConfig, isWorkload, releaseManifestOf } from "./manifests.ts";
@@ -31,16 +30,11 @@ export function findEdits(declared: readonly KubeObject[], state: LiveState): re
  */
 export function declaredPartOf(object: KubeObject, manifest: KubeObject, { autoscaled }: LiveState): KubeObject {
   const found = releaseManifestOf(object) as Draft<Deployment>;
-  if (found.kind === "Service") {
-    const { spec } = found as Draft<Service>;
-    const declared = (manifest as Draft<Service>).spec?.ports;
-    spec!.ports = spec!.ports?.filter(({ port }) => declared?.some((each) => each.port === port));
-  }
   if (!isWorkload(found)) return withKeysOf(found, manifest) as KubeObject;
 
   const { replicas } = (manifest as Draft<Deployment>).spec!;
   if (replicas === undefined || autoscaled.includes(found.metadata.name!)) found.spec!.replicas = replicas;
-  copyAssignedNode(manifest, found);
+  if (isMoved(object)) copyAssignedNode(manifest, found);
   return { ...found, metadata: withKeysOf(found.metadata, manifest.metadata) as KubeObject["metadata"] };
 }
 
@@ -65,7 +59,7 @@ export function withControlledFields(
   const { replicas } = (live as Draft<Deployment>).spec!;
   const isAutoscaled = autoscaled.includes(live.metadata.name!) && replicas && result.spec!.replicas;
   if (result.spec!.replicas === undefined || isAutoscaled) result.spec!.replicas = replicas;
-  if (keepsNode) copyAssignedNode(live, result);
+  if (keepsNode && isMoved(live)) copyAssignedNode(live, result);
   if (live.kind === "Job") return result;
 
   // Dropping a generated annotation, such as the time of the last restart, would replace the pods.
@@ -79,7 +73,30 @@ export function withControlledFields(
   return result;
 }
 
-/** A restore or a volume move takes a pinned workload to the node that has its data. */
+export const fieldManager = "agent-release";
+
+/** A restore takes a pinned workload to the node that has its data. */
+const isMoved = ({ metadata: { managedFields = [] } }: KubeObject): boolean =>
+  managedFields.some(
+    ({ manager, fieldsV1 }) => manager !== fieldManager && JSON.stringify(fieldsV1 ?? {}).includes("f:nodeAffinity"),
+  );
+
+/**
+ * Returns the merge patch that writes `next`, and removes the keys that only `previous` manifests declared. Server-side
+ * apply would not remove them after a restore, which becomes the manager of every field.
+ */
+export function threeWayPatchOf(previous: readonly unknown[], next: unknown): unknown {
+  const earlier = previous.filter(isJsonObject);
+  if (earlier.length === 0 || !(next === undefined || isJsonObject(next))) return next ?? null;
+  const keys = new Set([...earlier, next ?? {}].flatMap(Object.keys));
+  const patchAt = (key: string) =>
+    threeWayPatchOf(
+      earlier.map((each) => getKey(each, key)),
+      getKey(next ?? {}, key),
+    );
+  return Object.fromEntries(Array.from(keys, (key) => [key, patchAt(key)]));
+}
+
 function copyAssignedNode(from: KubeObject, to: KubeObject): void {
   if (assignedNodeOf(from) && assignedNodeOf(to) && [from, to].every((each) => persistentMountsOf(each).length > 0))
     podTemplateOf(to)!.spec!.affinity!.nodeAffinity = podTemplateOf(from)!.spec!.affinity!.nodeAffinity;

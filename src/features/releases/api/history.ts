@@ -5,14 +5,21 @@
 import { releaseOfLabel, retainedImagesAnnotation } from "#api/application/index.ts";
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { formatTime, type KubeObject } from "#api/index.ts";
-import type { ConfigMap } from "#api/types/core.v1.ts";
+import type { ConfigMap, Secret } from "#api/types/core.v1.ts";
 import { errorMessage } from "#lib/base/index.ts";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import { readUserName, type ReleaseContext, ReleaseError } from "./context.ts";
 import { diffManifests } from "./diff.ts";
 import { pinsNameOf } from "./image-pins.ts";
 import { isLockAbandoned } from "./lock.ts";
-import { decodeManifests, isClaim, isImmutableConfig, workloadImagesOf } from "./manifests.ts";
+import {
+  decodeManifests,
+  isClaim,
+  isImmutableConfig,
+  isWorkload,
+  releaseManifestOf,
+  workloadImagesOf,
+} from "./manifests.ts";
 import {
   changeCauseOf,
   contentIdOf,
@@ -196,9 +203,21 @@ export async function readReleaseHistory(context: ReleaseContext): Promise<reado
   );
 }
 
+/** Anyone who may edit the namespace can write a release. One that cannot be compared is damaged. */
+function manifestsIn(secret: Secret | undefined): readonly KubeObject[] | undefined {
+  try {
+    const manifests = decodeManifests(secret?.data?.["manifests"]);
+    const workloads = manifests?.filter(isWorkload) ?? [];
+    diffManifests([], workloads.map(releaseManifestOf));
+    return workloads.every((each) => typeof workloadImagesOf(each)[0] === "string") ? manifests : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
 async function readManifests(context: ReleaseContext, release: Release): Promise<readonly KubeObject[] | undefined> {
   const secret = await undefinedIfNotFound(context.client.get(secrets, objectNameOf(context, release)));
-  return decodeManifests(secret?.data?.["manifests"]);
+  return manifestsIn(secret);
 }
 
 export interface RecordedRelease {
@@ -216,7 +235,7 @@ export async function readRecordedReleases(context: ReleaseContext): Promise<rea
   ]);
   return releases.map((release) => {
     const secret = items.find(({ metadata }) => metadata.name === objectNameOf(context, release).name);
-    return { release, manifests: decodeManifests(secret?.data?.["manifests"]) };
+    return { release, manifests: manifestsIn(secret) };
   });
 }
 

@@ -61,7 +61,7 @@ export const redeploymentOf = ({ commit, subject, source }: ReleaseSource, relea
 export const isCompletedRelease = ({ status }: Release): boolean => status === "Succeeded" || status === "Applied";
 
 /** A mixed release has completed, but it includes code that was rejected. */
-export const isSoundRelease = (release: Release): boolean => isCompletedRelease(release) && !release.mixed;
+const isSoundRelease = (release: Release): boolean => isCompletedRelease(release) && !release.mixed;
 
 /** Releases with the same objects have the same result. */
 export const contentIdOf = ({ sameAs, number }: Release): number => sameAs ?? number;

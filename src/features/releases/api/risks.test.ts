@@ -58,6 +58,9 @@ describe("volumes", () => {
     ["start-first", [db], [startFirst], writer],
     ["a replica after start-first", [startFirst], [scaled(2)], ""],
     ["sharing a new volume", [db], [db, workload("web", ["new:/u"], { replicas: 2 })], ""],
+    ["starting a writer that had no replicas", [scaled(0), postgres], [db, postgres], writer],
+    ["starting all writers", [scaled(0)], [db], ""],
+    ["a predecessor's volume after down", [], [db], "", { removed: [workload("old", ["b:/d"]), db] }],
     ["a reader", [db], [db, workload("backup", ["a:/d:ro"])], ""],
     [
       "a writer of the parent directory",
@@ -122,6 +125,7 @@ describe("routes", () => {
     ["an open host for an open service", [open, admin], [open, admin, route("b.test/")], ""],
     ["an open host for another service", [locked], [locked, route("b.test/", {}, "blog")], ""],
     ["a deleted route that returns open", [], [open], "route a.test/", [open, locked]],
+    ["a deleted route that returns open on another host", [], [route("b.test/")], "route b.test/", [open, locked]],
     ["a route that was opened earlier", [open], [open], "", [admin]],
     ["a wider allow list", [allow("10.0.0.0/16")], [allow("10.0.0.0/8")], "route a.test/"],
     ["a narrower allow list", [allow("10.0.0.0/8, ::1")], [allow("10.1.2.3")], ""],

@@ -6,12 +6,14 @@ import {
   type PodDependency,
   podTemplateOf,
 } from "#api/index.ts";
+import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { cloneJson, errorMessage } from "#lib/base/index.ts";
 import {
   type ApplicationState,
   declaredObjectsOf,
   isOwnObject,
+  isRejectedWorkload,
   readApplicationState,
   resourceOf,
 } from "./application.ts";
@@ -32,7 +34,6 @@ import {
   redeploymentOf,
   defaultRollbackTarget,
   isCompletedRelease,
-  isSoundRelease,
   type Release,
   type ReleaseChange,
 } from "./release.ts";
@@ -85,7 +86,8 @@ export async function planRollback(
   // After `down`, the last release still determines which secrets are valid.
   const last = present.some(isWorkload) ? undefined : releases.findLast(isCompletedRelease);
   const lastRun = last ? await Promise.try(read, last).catch(() => undefined) : releaseManifestsOf(present);
-  const manifests = keepsVariables ? withVariablesOf(read(target), lastRun ?? [], state) : read(target);
+  const recorded = withDefaultReplicas(read(target), history.at(-1)?.manifests ?? []);
+  const manifests = keepsVariables ? withVariablesOf(recorded, lastRun ?? [], state) : recorded;
 
   const released = releaseManifestsOf(present);
   // Volumes, and configuration that no release refers to, belong to the application and not to a release.
@@ -99,6 +101,7 @@ export async function planRollback(
     problems: await describeDeletedDependencies(application, manifests),
     ...redeploymentOf(target, history.length),
     rollbackTo: target.number,
+    mixed: target.mixed,
     keptVariables: keepsVariables || undefined,
   });
 
@@ -135,7 +138,7 @@ export async function planRollback(
  */
 export async function rollBackFailedRelease(application: ManagedApplication): Promise<string | undefined> {
   const { history } = await readApplicationState(application);
-  const number = history.findLast(({ release }) => isSoundRelease(release))?.release.number;
+  const number = history.findLast(({ release }) => isCompletedRelease(release))?.release.number;
   if (number === undefined) return undefined;
   let cause: string;
   try {
@@ -152,7 +155,7 @@ export async function rollBackFailedRelease(application: ManagedApplication): Pr
   const state = await readApplicationState(application);
   const { release } = state.history.at(-1)!;
   const workloads = declaredObjectsOf(state).filter(({ manifest }) => isWorkload(manifest));
-  const rejected = workloads.filter((each) => each.release && !isCompletedRelease(each.release));
+  const rejected = workloads.filter(isRejectedWorkload);
   const mixed = rejected.map(({ manifest }) => manifest.metadata.name!);
   if (!isCompletedRelease(release)) await updateRelease(application, { ...release, mixed });
   const marked = [...rejected, ...workloads].slice(0, 1).map(({ manifest }) => manifest);
@@ -170,6 +173,16 @@ function findTarget(
   const wanted = number === undefined ? "earlier release that succeeded" : `release ${number}`;
   throw new ReleaseError(
     `${title} has no ${wanted} in the namespace ${namespace}; "${commands.history}" lists its releases`,
+  );
+}
+
+/** Replicas that are not declared are left alone, but a count that a later release has declared must be undone. Pure. */
+function withDefaultReplicas(
+  release: readonly Draft<Deployment>[],
+  latest: readonly Draft<Deployment>[],
+): readonly KubeObject[] {
+  return release.map((each) =>
+    findObject(latest, each)?.spec?.replicas === undefined ? each : { ...each, spec: { replicas: 1, ...each.spec } },
   );
 }
 

@@ -41,7 +41,8 @@ export function routeRisksOf(
     if (route === undefined) return [];
     // A service that moves to another host name takes its protection along.
     const old = findRoute(live, request) ?? findRoute(former, request);
-    const moved = live.filter((each) => each.service === route.service);
+    const isOfService = (each: Route) => each.service === route.service;
+    const moved = live.some(isOfService) ? live.filter(isOfService) : former.filter(isOfService).slice(0, 1);
     const losses = (old ? [old] : moved).map((each) => lostProtectionsOf(each.ingress, route.ingress));
     return losses.length > 0 && losses.every(({ length }) => length > 0)
       ? [{ type: "route", name, items: losses[0]! }]

@@ -2,7 +2,7 @@ import { composeReplicasAnnotation } from "#api/application/index.ts";
 import type { Draft } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import { cloneJson } from "#lib/base/index.ts";
-import { declaredObjectsOf, readApplicationState } from "./application.ts";
+import { declaredObjectsOf, isRejectedWorkload, readApplicationState } from "./application.ts";
 import { ReleaseError } from "./context.ts";
 import { type ManagedApplication, planRelease } from "./deployment.ts";
 import { redeploymentOf } from "./release.ts";
@@ -24,6 +24,7 @@ export async function planScale(application: ManagedApplication, name: string, r
   const origin = redeploymentOf(declared.release ?? {}, state.history.length);
   const { risks, apply } = await planRelease(application, state, {
     ...origin,
+    mixed: isRejectedWorkload(declared) ? [name] : [],
     applied: [manifest],
     stale: [],
     isPartial: true,

@@ -41,8 +41,8 @@ function newWritersOf(live: readonly Use[], former: readonly Use[], next: readon
     const writersIn = (uses: readonly Use[]) => [
       ...new Set(uses.filter((use) => !use.readOnly && overlap(use.location, location)).map((use) => use.workload)),
     ];
-    const old = writersIn(live).length > 0 ? writersIn(live) : writersIn(former);
-    const writers = writersIn(next);
+    const old = [writersIn(live).filter(hasPods), writersIn(live), writersIn(former)].find(({ length }) => length > 0)!;
+    const writers = writersIn(next).filter(hasPods);
     const gainsWorkload = writers.length > old.length;
     const gainsPod = writers.some(hasConcurrentPods) && !old.some(hasConcurrentPods);
     const items = writers.map(({ metadata }) => metadata.name!).sort();
@@ -51,6 +51,8 @@ function newWritersOf(live: readonly Use[], former: readonly Use[], next: readon
 }
 
 const overlap = (a: string, b: string): boolean => `${a}/`.startsWith(`${b}/`) || `${b}/`.startsWith(`${a}/`);
+
+const hasPods = (workload: Draft<Deployment>): boolean => workload.spec!.replicas !== 0;
 
 /** A rolling update starts the new pod before it stops the old one. */
 function hasConcurrentPods(workload: KubeObject): boolean {
@@ -74,8 +76,9 @@ function lossOf(use: Use, next: readonly Use[], comparison: VolumeComparison): r
 
   // A new workload with the same image takes the place of one that is no longer declared.
   const stays = namesakeIn(after, name) && !orphans.includes(name);
+  const isNew = (other: Use) => !namesakeIn(wasRemoved ? [...before, ...removed] : before, other.name);
   const isHeir = (other: Use) =>
-    stays ? other.name === name : !namesakeIn(before, other.name) && repositoryOf(other) === repositoryOf(use);
+    stays ? other.name === name : isNew(other) && repositoryOf(other) === repositoryOf(use);
   const heirs = next.filter(isHeir);
   const successor = heirs.find((each) => each.mountPath === mountPath);
   if (successor === undefined) {

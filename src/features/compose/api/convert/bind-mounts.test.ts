@@ -198,5 +198,7 @@ test("nothing that a viewer can read contains a variable's value, or depends on 
   expect(printed("one")).toEqual(printed("two"));
 
   const exec = convert({ healthcheck: { test: ["CMD", "check", "${PASSWORD}"] } }, { stored: { PASSWORD: "x" } });
-  expect(exec.warnings.join()).toContain("can read PASSWORD here");
+  expect(podOf(exec).containers[0]!.readinessProbe!.exec!.command!.join(" ")).toMatch(
+    /^\/bin\/sh -c exec check "\$\w+"$/,
+  );
 });

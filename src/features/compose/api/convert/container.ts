@@ -42,7 +42,7 @@ export function convertContainer(
   const env = entries
     .filter((each) => !isKey(each))
     .map(([key, value]) => ({ name: key, value: `$(${values.add(key, value)})` }));
-  const process = { command: values.expanded("entrypoint", entrypoint), args: values.expanded("command", command) };
+  const process = { command: values.expanded(entrypoint), args: values.expanded(command) };
   const { readinessProbe, healthcheck } = healthOf(context, routedPort, values);
   const lifecycle = lifecycleOf(context, isBalanced, values);
   const secret = values.toSecret();
@@ -105,7 +105,7 @@ function healthOf(
   const startPeriodSeconds = durationSecondsOf(startPeriod);
   if (!isOff && words.length > 0) {
     const readinessProbe = {
-      exec: { command: values?.executed("healthcheck", words, { isScript: kind !== "CMD" }) ?? words },
+      exec: { command: values?.[kind === "CMD" ? "executed" : "script"](words) ?? words },
       periodSeconds: durationSecondsOf(interval) || 30,
       timeoutSeconds: durationSecondsOf(timeout) || 30,
       failureThreshold: retries || 3,
@@ -153,7 +153,7 @@ function lifecycleOf(
   const hookOf = (key: "post_start" | "pre_stop") => {
     const [first, ...more] = service[key] ?? [];
     if (more.length > 0) notes.reject(at(key), "only one such hook is supported; combine the commands with sh -c");
-    return first && { exec: { command: values.executed(key, first.command, { isScript: false }) } };
+    return first && { exec: { command: values.executed(first.command) } };
   };
   const signal = service.stop_signal?.toUpperCase();
   if (signal !== undefined && isNumericId(signal))

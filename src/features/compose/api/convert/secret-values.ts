@@ -5,7 +5,8 @@
 import { encodeSecretText, escapeEnvReferences } from "#api/application/index.ts";
 import type { Manifest } from "#api/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
-import { shortHash } from "../names.ts";
+import { contentHashOf } from "#features/releases/api/index.ts";
+import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 import { configMetadata, type ServiceContext } from "./context.ts";
 
 export class SecretValues {
@@ -17,43 +18,38 @@ export class SecretValues {
     this.#entries = [...environment];
   }
 
-  /** Returns the name of a new variable for the value. `use` must not be secret. */
+  /** Returns the name of a new variable for the value. A rollback with the current variables matches them by `use`. */
   add(use: unknown, value: string): string {
-    const name = `KUBUN_VALUE_${shortHash(use).toUpperCase()}`;
+    const { settings } = this.#context.target;
+    const name = `KUBUN_VALUE_${settings ? contentHashOf(settings.key, use).toUpperCase() : this.#entries.length}`;
     this.#entries.push([name, value]);
     return name;
   }
 
   /** For a container's command or arguments, in which the kubelet expands `$(NAME)`. */
-  expanded(key: string, words: readonly string[] | null | undefined): string[] | undefined {
-    const literals = words ? this.#literalsOf(words) : undefined;
-    return literals?.map((literal, index) =>
-      literal === undefined ? `$(${this.add([key, literals, index], words![index]!)})` : escapeEnvReferences(literal),
-    );
+  expanded(words: readonly string[] | null | undefined): string[] | undefined {
+    return words ? this.#hide(words, (name) => `$(${name})`, escapeEnvReferences) : undefined;
   }
 
-  /** For a probe or hook, in which only a shell can expand a variable. */
-  executed(key: string, words: readonly string[], { isScript }: { readonly isScript: boolean }): string[] {
-    const { templates, notes, at } = this.#context;
-    const template = templates.get(JSON.stringify(words));
-    if (isScript) {
-      const [script = "", ...rest] = words;
-      const isLiteral = this.#literalsOf([script])[0] !== undefined;
-      return ["/bin/sh", "-c", isLiteral ? script : `eval "$${this.add(key, script)}"`, ...rest];
-    }
-    const name = /\$\{?(\w*(PASS|SECRET|TOKEN|KEY)\w*)/i.exec(template?.join() ?? "")?.[1];
-    if (name)
-      notes.warn(
-        at(key),
-        `users who may view pods can read ${name} here; put it into environment, and use $$${name} in a shell command`,
-      );
-    return [...words];
+  /** For a health check's script. */
+  script([script = "", ...rest]: readonly string[]): string[] {
+    return ["/bin/sh", "-c", ...this.#hide([script], (name) => `eval "$${name}"`, String), ...rest];
   }
 
-  /** Replaces the words that contain a variable with undefined. */
-  #literalsOf(words: readonly string[]): readonly (string | undefined)[] {
+  /** For a probe or hook. Only a shell can expand a variable there, which an image may lack, so ports and names stay. */
+  executed(words: readonly string[]): string[] {
+    const template = this.#context.templates.get(JSON.stringify(words)) ?? [];
+    const names = template.flatMap((word) => [...word.replaceAll("$$", "").matchAll(/\$\{?(\w+)/g)]);
+    if (names.every(([, name]) => /(^|_)(PORT|HOST|USER|NAME|DB|DATABASE|PATH)$/i.test(name!))) return [...words];
+    return ["/bin/sh", "-c", `exec ${this.#hide(words, (name) => `"$${name}"`, shellQuoteIfNeeded).join(" ")}`];
+  }
+
+  #hide(words: readonly string[], reference: (name: string) => string, literal: (word: string) => string): string[] {
     const template = this.#context.templates.get(JSON.stringify(words)) ?? words;
-    return words.map((word) => (template.includes(word) ? word : undefined));
+    const useAt = (index: number) => (template.length === words.length ? [template[index]] : [template, index]);
+    return words.map((word, index) =>
+      template.includes(word) ? literal(word) : reference(this.add(useAt(index), word)),
+    );
   }
 
   /** Returns undefined if there are no values. */

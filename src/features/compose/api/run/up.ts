@@ -12,11 +12,10 @@ import {
   type AcceptedRisks,
   type ApplicationState,
   type Declaration,
-  deleteObject,
   findObject,
   findRisks,
   isClaim,
-  isConfig,
+  isImmutableConfig,
   isWorkload,
   kindNameKey,
   planRelease,
@@ -98,7 +97,7 @@ export async function up(
   const operation = { handle, observer: new ProjectObserver(handle), before, timeoutSeconds: options.timeoutSeconds };
   const conversion = await complete(operation, given, options);
   for (const warning of conversion.warnings) if (!given.warnings.includes(warning)) handle.warn(warning);
-  const { state, declaration, names, plan } = await planUp(operation, conversion, options);
+  const { state, names, plan } = await planUp(operation, conversion, options);
   const { acceptedRisks = [] } = options;
   requireAccepted(oneOffRisksOf(state, conversion, options), acceptedRisks);
   const failed: string[] = [];
@@ -113,7 +112,7 @@ export async function up(
       if (error instanceof ComposeError) return error;
       throw error;
     });
-  await cleanUp(operation, state, declaration);
+  await reportEffects(operation, state);
   if (!(outcome instanceof ComposeError)) return outcome;
   const rollsBack = failed.some((name) => rollsBackOnFailure(conversion, name));
   const result = rollsBack ? await rollBackFailedRelease(composeApplicationOf(handle)) : undefined;
@@ -198,7 +197,7 @@ async function planUp(
   const plan = await planRelease(application, state, { ...declaration, problems });
   if ((options.orphans ?? "warn") === "warn") warnOfOrphans(handle, conversion, before);
   if (plan.changes.length > 0) warnOfReplacedRelease(handle, state.history.at(-1)?.release, options.source);
-  return { state, declaration, names, plan };
+  return { state, names, plan };
 }
 
 /** `names` are the services whose objects are applied. Pure. */
@@ -207,7 +206,7 @@ function declare({ present, settings }: ApplicationState, conversion: ConvertedP
   const updated = options.services.filter((name) => !(options.unchanged?.includes(name) && exists(name)));
   const names = [...updated, ...(options.prepared ?? [])];
   const isApplied = (object: KubeObject) =>
-    isClaim(object) || isConfig(object) || [undefined, ...updated].includes(composeServiceOf(object));
+    isClaim(object) || isImmutableConfig(object) || [undefined, ...updated].includes(composeServiceOf(object));
   const orphans = orphansOf(conversion, present);
   const isPartial = updated.length < conversion.services.size;
   // The other services still use the recorded checkout.
@@ -218,6 +217,7 @@ function declare({ present, settings }: ApplicationState, conversion: ConvertedP
     applied: objectsInApplyOrder(conversion, names).filter((each) => isApplied(each) && !isKeptClaim(each, present)),
     stale: staleObjects(conversion, present, options.orphans === "remove" ? [...updated, ...orphans] : updated),
     orphans: orphans.map(toDnsLabel),
+    disabled: conversion.disabled.map(toDnsLabel),
     sourcePaths: conversion.sourcePaths,
     isPartial,
     historyLimit: conversion.historyLimit,
@@ -245,18 +245,12 @@ function warnOfReplacedRelease(
     );
 }
 
-/** Reports detached anonymous volumes and the warnings of nodes, and deletes the networks that no pod uses any more. */
-async function cleanUp(
-  { handle, before }: ComposeOperation,
-  { present }: ApplicationState,
-  { stale }: Declaration,
-): Promise<void> {
+/** Reports the anonymous volumes that were detached, and the warnings of nodes. */
+async function reportEffects({ handle, before }: ComposeOperation, { present }: ApplicationState): Promise<void> {
   const after = await takeProjectSnapshot(handle, before.silentNodes);
   const anonymous = before.workloads.flatMap(anonymousClaimsOf);
   for (const claim of present.filter((each) => isClaim(each) && anonymous.includes(each.metadata.name!)))
     if (!isInUse(claim, after)) handle.report(`anonymous volume ${claim.metadata.name}`, "Detached");
-  const policies = stale.filter((each) => each.kind === "NetworkPolicy" && !isInUse(each, after));
-  await Promise.all(policies.map((each) => deleteObject(handle, each)));
   for (const warning of newWarnings(before, after)) handle.warn(warning);
 }
 
@@ -347,7 +341,9 @@ function staleObjects(
   return present.filter((object) => {
     const service = composeServiceOf(object);
     if (isClaim(object) || wanted.has(kindNameKey(object))) return false;
-    return service === undefined ? object.kind === "NetworkPolicy" : isConfig(object) || services.includes(service);
+    return service === undefined
+      ? object.kind === "NetworkPolicy"
+      : isImmutableConfig(object) || services.includes(service);
   });
 }
 
