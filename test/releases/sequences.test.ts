@@ -23,8 +23,8 @@ import { testDirectory } from "../support/test-directory.ts";
 import { generateSteps, isRejected, type ProjectModel, projects, type Step, type User, type Version } from "./model.ts";
 import { Servers } from "../support/servers.ts";
 
-/** A sequence takes about six minutes, and a test file may take an hour. */
-const seeds = Array.from({ length: isLongRun ? 8 : 1 }, (_, index) => firstSeed + index);
+/** A sequence takes about four minutes, and a test file may take an hour. */
+const seeds = Array.from({ length: isLongRun ? 12 : 1 }, (_, index) => firstSeed + index);
 /** Longer than a failover, and than the kubelet's backoff after several crashes. */
 const settleMsMax = 120_000;
 
