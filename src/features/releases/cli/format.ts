@@ -21,13 +21,10 @@ export function formatReleaseHistory(history: readonly Release[]): string {
 function summaryOf({ message, rollbackTo, keptVariables, subject, changes }: Release): string {
   if (message !== undefined) return message;
   if (rollbackTo !== undefined) return `rollback to ${rollbackTo}${keptVariables ? ", with newer variables" : ""}`;
-  if (subject) return subject;
   const ofWorkloads = changes.filter(({ kind }) => /Deployment|DaemonSet|Job/.test(kind));
   const byAction = Map.groupBy(ofWorkloads.length > 0 ? ofWorkloads : changes, ({ action }) => action);
-  return (
-    Array.from(byAction, ([action, all]) => `${action} ${all.map(({ name }) => name).join(", ")}`).join("; ") ||
-    "no changes"
-  );
+  const actions = Array.from(byAction, ([action, all]) => `${action} ${all.map(({ name }) => name).join(", ")}`);
+  return (actions.join("; ") || "no changes") + (subject ? ` (${subject})` : "");
 }
 
 const signs = { create: "+", update: "~", delete: "-" };
