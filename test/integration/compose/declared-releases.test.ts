@@ -177,6 +177,15 @@ test("a rollback can run the old code with the current variables", async () => {
   expect([args, data, await driftOf(project)]).toEqual([["one"], { GONE: btoa("needed"), PASSWORD: btoa("new") }, []]);
 });
 
+test("keeping the variables restarts no service whose code is the same", async () => {
+  const fileOf = (PASSWORD: string, code: string) => ({ db: { environment: { PASSWORD } }, web: version(code) });
+  const project = await deploy(fileOf("old", "one"));
+  await project.up(fileOf("new", "two"));
+  await project.rollBack({ keepsVariables: true });
+  expect(project.steps.toSorted()).toEqual(["db Running", "web Restored"]);
+  expect(await project.up(fileOf("new", "one"))).toBeUndefined();
+});
+
 test("current variables do not bring the rejected command along", async () => {
   const project = new Project();
   project.envFile = "KEY=old";

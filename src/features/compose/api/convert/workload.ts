@@ -60,8 +60,9 @@ export function workloadOf(context: ServiceContext, parts: WorkloadParts): Workl
   const template = canSpread ? withResilientReplicas(plain, serviceSelectorOf(context)) : plain;
   const copies = copiedFilesOf(template.spec);
   const volumes = template.spec!.volumes?.filter(({ name }) => !copies.has(name));
-  // A restore changes the node without changing the hash.
-  const hashed = { ...template, spec: { ...template.spec, volumes, affinity: undefined } };
+  // A restore changes the node without changing the hash, and a rollback may change the Secret with the variables.
+  const containers = template.spec!.containers.map((container) => ({ ...container, envFrom: undefined }));
+  const hashed = { ...template, spec: { ...template.spec, containers, volumes, affinity: undefined } };
   template.metadata!.annotations![composeAnnotations.templateHash] = shortHash([hashed, restart]);
   const dependencies = Object.entries(service.depends_on ?? {});
   const awaited = dependencies.filter(([, { condition, required }]) => required && condition !== "service_started");

@@ -52,9 +52,11 @@ export function isUpToDate(pod: PodTemplateSpec, workload: Workload): boolean {
   return revisionOf(pod) === revisionOf(template) && restartOf(pod) === restartOf(template);
 }
 
-/** Identifies a pod's configuration. The hash omits the copied files, because `restart` replaces them on their own. */
-export const revisionOf = ({ metadata, spec }: PodTemplateSpec): string =>
-  [metadata?.annotations?.[composeAnnotations.templateHash], ...copiedFilesOf(spec).values()].join();
+/** Identifies a pod's configuration. The hash omits the variables and copied files, which can be replaced on their own. */
+export function revisionOf({ metadata, spec }: PodTemplateSpec): string {
+  const variables = spec?.containers[0]?.envFrom?.[0]?.secretRef?.name;
+  return [metadata?.annotations?.[composeAnnotations.templateHash], variables, ...copiedFilesOf(spec).values()].join();
+}
 
 /** A service that stops before its replacement starts cannot be replaced while its node may still be running it. */
 function blockageOf(snapshot: ProjectSnapshot, workload: Workload): ConditionResult {

@@ -37,7 +37,7 @@ import { composeAnnotations, composeServiceOf, toDnsLabel } from "../names.ts";
 import { ComposeError } from "../diagnostics.ts";
 import { applyWorkload, composeApplicationOf, releaseContextOf, type RolloutOperation } from "./application.ts";
 import { includeInBackups } from "./backup-rules.ts";
-import { type WaitCondition, evaluateWaitCondition } from "./conditions.ts";
+import { type WaitCondition, evaluateWaitCondition, revisionOf } from "./conditions.ts";
 import { closedPortOf } from "./container-state.ts";
 import { pinProjectImages } from "./images.ts";
 import { isInUse, isPublic } from "./objects.ts";
@@ -263,8 +263,7 @@ async function complete(
   const { services, recreated = [], renewsVolumes } = options;
   const inspected = given.retarget(await pinProjectImages(operation.handle, given, services, operation.before));
   if (!renewsVolumes) return inspected;
-  const hashOf = (workload?: Workload) =>
-    workload && serviceTemplateOf(workload).metadata?.annotations?.[composeAnnotations.templateHash];
+  const hashOf = (workload?: Workload) => workload && revisionOf(serviceTemplateOf(workload));
   const isChanged = (name: string) =>
     hashOf(workloadsOf(operation.before, [name])[0]) !== hashOf(inspected.services.get(name)!.workload);
   return inspected.retarget({ renewed: services.filter((name) => recreated.includes(name) || isChanged(name)) });
