@@ -89,7 +89,10 @@ describe.skipIf(cannotRun(skipReason))("encryption at rest", () => {
     await using worker = new Cluster([...flags, "--node-name", "w1"], { bind: "127.0.0.4" });
     await worker.join("127.0.0.1", token.trim());
     const [key] = readFileSync(join(first.dataDirectory, "encryption.keys"), "utf8").trim().split("\n").slice(-1);
-    expect(directoriesContaining(first.dataDirectory, key!)).toEqual(["encryption.keys"]);
+    expect(directoriesContaining(first.dataDirectory, key!).toSorted()).toEqual([
+      "encryption.keys",
+      "encryption.keys.mirror",
+    ]);
     expect(directoriesContaining(worker.dataDirectory, key!)).toEqual([]);
   });
 });

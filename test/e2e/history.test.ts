@@ -78,18 +78,25 @@ describe.skipIf(cannotRun(skipReason))("history", () => {
   }
 
   test("agent status reports a history that cannot be written, until the cause is fixed", async () => {
-    // The first three pages hold the schema and the cluster ID, so the file still opens.
-    await corruptHistory(3 * 4096);
+    const { history } = dataPaths(cluster.dataDirectory);
+    await cluster.stop();
+    rmSync(history, { recursive: true });
+    writeFileSync(history, "not a directory");
+    await cluster.start();
     await eventually("the problem is reported", () => hasProblem("HistoryNotRecorded"), 40_000, 1_000);
-    expect((await cluster.cli(["status"])).stdout).toContain("malformed");
-    rmSync(dataPaths(cluster.dataDirectory).history, { recursive: true });
+    rmSync(history);
     await eventually("the problem clears", async () => !(await hasProblem("HistoryNotRecorded")), 90_000, 1_000);
     await agent("history", "list", "namespace/default");
   }, 180_000);
 
-  test("agent status reports that an unreadable history was replaced", async () => {
-    await corruptHistory(0);
-    await eventually("the problem is reported", () => hasProblem("HistoryLost"), 30_000, 1_000);
-    await agent("history", "list", "namespace/default");
-  }, 90_000);
+  // The first three pages hold the schema and the cluster ID, so a file that keeps them still opens.
+  test.each([3 * 4096, 0])(
+    "agent status reports that a history with damage from byte %d was replaced",
+    async (offset) => {
+      await corruptHistory(offset);
+      await eventually("the problem is reported", () => hasProblem("HistoryLost"), 30_000, 1_000);
+      await agent("history", "list", "namespace/default");
+    },
+    90_000,
+  );
 });

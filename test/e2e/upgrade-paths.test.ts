@@ -132,7 +132,9 @@ describe.skipIf(cannotRun(skipReason, gitSkipReason()))("one cluster is upgraded
   step("back to the release that only reads it", () => upgradeTo(futureReleaseBinaryPath(next), next.kubernetesMinor));
 
   /** Safe here, because these nodes use no CNI plugin. */
-  const forgetStoredFormats = ({ dataDirectory }: Cluster) => rmSync(join(dataDirectory, "upgrade/formats.json"));
+  const forgetStoredFormats = ({ dataDirectory }: Cluster) => {
+    for (const suffix of [".mirror", ""]) rmSync(join(dataDirectory, `upgrade/formats.json${suffix}`), { force: true });
+  };
 
   step("not further back to a release that cannot read the stored data, as a dry run predicts", async () => {
     const refusal = { code: 1, stderr: expect.stringContaining("the new binary cannot read cniAttachment version") };
