@@ -181,6 +181,7 @@ describe.skipIf(cannotRun(skipReason))("address pools", () => {
         return stdout.includes("LoadBalancerOutsideSubnet") === isExpected;
       });
     await route("192.168.5.0/24", "via", "192.168.78.254");
+    await first.must(["patch", "service/web", "-p", JSON.stringify({ spec: { loadBalancerIP: null } })]);
     await apply(first, pool("home", "192.168.5.200-192.168.5.201"));
     await untilReported(true);
     await route("192.168.5.0/24", "dev", "eth0");
