@@ -118,7 +118,7 @@ describe.skipIf(cannotRun(skipReason, noTool("containerd"), noTool("etcd"), noUp
 
     test("creates the user's objects, and nothing that belongs to kubun or to a controller", async () => {
       const names = await converted(String.raw`"\(.kind) \(.metadata.namespace // "")/\(.metadata.name)"`);
-      expect(names.map((name) => name.replace(/pvc-.*/, "pvc-UID"))).toMatchSnapshot();
+      expect(names.map((name) => name.replace(/pvc-.*/, "pvc-UID").replace(/-env-.*/, "-env-HASH"))).toMatchSnapshot();
     });
 
     test("keeps custom resources, without their owners' old UIDs", async () => {
