@@ -77,7 +77,7 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
     write({ services: { same: { ...idle, volumes: ["kept:/k"] } }, volumes: { kept: null } });
     expect((await must("up", "-d")).stderr).toMatch(/orphan services.*: gone/);
     expect(await names("deployments")).toHaveLength(2);
-    expect((await must("up", "-d", "--remove-orphans")).stderr).toMatch(/gone +Removed[^]*same +Running/);
+    expect((await must("up", "-d", "--remove-orphans", "--yes")).stderr).toMatch(/gone +Removed[^]*same +Running/);
     expect(await names("pods")).toEqual(same);
     await must("down");
     expect(await names("pods,deployments,services,networkpolicies,pvc")).toEqual([
@@ -167,7 +167,7 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
     }
   });
 
-  test("a mistyped image tag stops no pod, and an orphaned volume is reported", async () => {
+  test("a mistyped image tag stops no pod, and a renamed volume needs confirmation", async () => {
     const { write, must, attempt, names } = project("careful");
     const database = (image: string, volume: string) =>
       write({ services: { db: { ...idle, image, volumes: [`${volume}:/data`] } }, volumes: { [volume]: null } });
@@ -182,9 +182,9 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
     expect((await names("pods")).filter((name) => name.includes("/db-"))).toEqual(pods);
     database(busyboxImage, "renamed");
     expect(await attempt("up", "-d")).toMatchObject({ code: 1, stderr: expect.stringContaining("would change from") });
-    expect((await must("up", "-d", "--yes")).stderr).toContain("no service uses the volume db any more");
+    expect((await must("up", "-d", "--yes")).stderr).toContain("the old data is kept");
     write({ services: { other: idle } });
-    expect((await must("up", "-d", "--remove-orphans")).stderr).toMatch(/db +Removed/);
+    expect((await must("up", "-d", "--remove-orphans", "--yes")).stderr).toMatch(/db +Removed/);
   });
 
   test("up without -d streams logs, and can exit with a service's exit code", async () => {

@@ -228,6 +228,7 @@ export const coreEnglish = {
   changed: (name: string) => `${name} was changed.`,
   scale: "Scale",
   replicas: "Replicas",
+  replicasShare: (claims: string) => `All replicas write to ${claims}. A second replica corrupts a database.`,
   scalePrompt: (name: string) => `Scale ${name}`,
   scaled: (name: string, count: number) => `${name} was scaled to ${counted(count, "pod")}.`,
   restart: "Restart",

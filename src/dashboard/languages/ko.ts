@@ -548,6 +548,7 @@ export const coreKorean: typeof coreEnglish = {
   changed: (name) => `${name} 변경을 완료했습니다.`,
   scale: "스케일",
   replicas: "레플리카",
+  replicasShare: (claims) => `모든 레플리카가 ${claims}에 씁니다. 레플리카가 둘 이상이면 데이터베이스가 손상됩니다.`,
   scalePrompt: (name) => `${name} 스케일`,
   scaled: (name, count) => `${name}의 파드를 ${number(count)}개로 조정했습니다.`,
   restart: "재시작",

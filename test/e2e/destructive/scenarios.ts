@@ -134,9 +134,10 @@ const releases: readonly Scenario[] = [
     observe: files("other"),
   },
   { line: "compose up -d web", asks: true, observe: project },
+  { line: "compose scale web=2", asks: true, observe: project },
   { line: "compose env set A=1 B=2", observe: variables, plan: /stores A, B/, result: { variables: ["A", "B"] } },
   { line: "compose env unset A B C", observe: variables, plan: /removes A, B from/, result: { variables: ["A", "B"] } },
-  { line: deploy("-m 64Mi"), prepare: run(deploy("-e A=1")), observe: application },
+  { line: deploy("-e A=2"), prepare: run(deploy("-e A=1")), observe: application },
   { line: "deploy app --rollback", asks: true, observe: application },
 ];
 

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { releaseOfLabel } from "#api/application/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { composeApplicationOf, previewUp, releaseContextOf, stop, up } from "#features/compose/api/index.ts";
-import { findDrift, listReleases, planScale } from "#features/releases/api/index.ts";
+import { findDrift, listReleases, planScale, rollBackFailedRelease } from "#features/releases/api/index.ts";
 import { agent } from "./agent.ts";
 import { cluster, deploy, Project, useCluster } from "./project.ts";
 
@@ -130,6 +130,11 @@ describe("failure_action: rollback", () => {
     expect(await historyOf(project)).toEqual(["Succeeded", "Failed", "Succeeded", "Succeeded", "Succeeded"]);
   });
 
+  test("does nothing if a deployment without changes fails", async () => {
+    const project = await deploy({ web: rollsBack });
+    expect(await rollBackFailedRelease(composeApplicationOf(project.begin()))).toBeUndefined();
+  });
+
   test("stops at a risk, records a mixed release, and reports it until the remedy has run", async () => {
     const project = await deploy({ web: rollsBack, worker: version("one") });
     const failure = project.up({ web: broken, worker: { ...version("two"), volumes: ["data:/data"] } });
@@ -238,6 +243,43 @@ test("a rollback deletes a network, and a malformed release blocks nothing", asy
   });
   await project.rollBack();
   expect(await project.objects(/^NetworkPolicy/)).toEqual(policies);
+});
+
+test("declaring a manual edit records it", async () => {
+  const project = await deploy({ web: {}, worker: {} });
+  await edit(project, "scale deploy/web --replicas 3");
+  await project.up({ web: { scale: 3 }, worker: {} }, { services: ["web"] });
+  expect([await historyOf(project), await driftOf(project)]).toEqual([["Succeeded", "Succeeded"], []]);
+  await edit(project, "set env deploy/web MODE=debug");
+  await expect(planScale(composeApplicationOf(project.begin()), "web", 2)).rejects.toThrow("scaling would revert that");
+});
+
+test("a route that was opened on purpose causes no further question", async () => {
+  const labels = {
+    "traefik.http.routers.admin.rule": "Host(`opened.localhost`) && PathPrefix(`/admin`)",
+    "traefik.http.routers.admin.middlewares": "office",
+    "traefik.http.middlewares.office.ipallowlist.sourcerange": "10.0.0.0/8",
+  };
+  const web = { expose: [80], "x-kubun": { host: "opened.localhost" } };
+  const project = await deploy({ web: { ...web, labels } });
+  await expect(project.up({ web })).rejects.toThrow("opened.localhost/admin is served without its allow list");
+  await project.up({ web }, { acceptedRisks: "all" });
+  await project.down();
+  await project.up({ web });
+});
+
+test("a rollback leaves a service on the node of its claim", async () => {
+  const fileOf = (node: string) => ({ db: { volumes: ["data:/data"], "x-kubun": { node } } });
+  const [node] = (await cluster.client.list(resourceReferences.nodes)).items;
+  const project = await deploy(fileOf(node!.metadata.name));
+  const terms =
+    "/spec/template/spec/affinity/nodeAffinity/requiredDuringSchedulingIgnoredDuringExecution/nodeSelectorTerms";
+  const patch = [{ op: "replace", path: `${terms}/0/matchFields/0/values`, value: ["new"] }];
+  await cluster.client.patch(deployments, { namespace: project.namespace, name: "db" }, patch, {
+    type: "json",
+    fieldManager: "agent-release",
+  });
+  expect((await project.planRollback({ number: 1 })).changes).toEqual([]);
 });
 
 describe("a second writer", () => {

@@ -1,4 +1,5 @@
 /** Scale and rollout actions. */
+import { composeProjectLabel, managedByDeployLabel } from "#api/application/index.ts";
 import { collectionPath } from "#api/client/index.ts";
 import { podTemplateOf } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
@@ -18,10 +19,15 @@ export function workloadActions(props: KindViewProps<Deployment>): readonly Obje
   const { kind } = props.resource;
   return [
     ...(["Deployment", "StatefulSet", "ReplicaSet"].includes(kind) ? [scale(props)] : []),
-    ...(revisionResources[kind] ? [setImage(props), restart(props), rollBack(props)] : []),
+    ...(revisionResources[kind] ? [setImage(props), restart(props)] : []),
+    // An application is rolled back as a whole, on its own page.
+    ...(revisionResources[kind] && !hasReleases(props.object) ? [rollBack(props)] : []),
     ...(kind === "Deployment" ? [pause(props, "paused", props.object.spec?.paused)] : []),
   ];
 }
+
+const hasReleases = ({ metadata: { labels = {} } }: Workload): boolean =>
+  composeProjectLabel in labels || labels[managedByDeployLabel.label] === managedByDeployLabel.value;
 
 export const cronJobActions = (props: KindViewProps<CronJob>): readonly ObjectAction[] => [
   runNowAction(props),
@@ -46,10 +52,15 @@ function scale(props: KindViewProps<Deployment>): ObjectAction {
     await patchViewedObject(props, specPatch({ replicas: Number(replicas) }), "scale");
     return t.scaled(nameOf(props), Number(replicas));
   };
+  const { volumes = [] } = props.object.spec?.template?.spec ?? {};
+  const claims = volumes.flatMap(({ persistentVolumeClaim: claim }) =>
+    claim && !claim.readOnly ? claim.claimName : [],
+  );
+  const text = claims.length > 0 ? t.replicasShare(claims.join(", ")) : undefined;
   return {
     icon: "scale",
     label: t.scale,
-    run: () => showConfirmation({ title: t.scalePrompt(nameOf(props)), verb: t.scale, fields, act }),
+    run: () => showConfirmation({ title: t.scalePrompt(nameOf(props)), text, verb: t.scale, fields, act }),
   };
 }
 

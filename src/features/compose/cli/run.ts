@@ -1,4 +1,3 @@
-import { escapeEnvReferences } from "#api/application/index.ts";
 import { resourceReferences } from "#api/client/index.ts";
 import { aliasesAnnotation, type Draft } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
@@ -106,7 +105,7 @@ async function composeRun(io: Io, name: string, args: readonly string[], options
 function withFlags(
   service: ComposeService,
   args: readonly string[],
-  { user, workdir, entrypoint }: Options,
+  { user, workdir, entrypoint, env }: Options,
 ): ComposeService {
   return {
     ...service,
@@ -114,6 +113,7 @@ function withFlags(
     ...(workdir !== undefined && { working_dir: workdir }),
     ...(entrypoint !== undefined && { entrypoint: parseCommand(entrypoint), command: null }),
     ...(args.length > 0 && { command: args }),
+    environment: { ...service.environment, ...Object.fromEntries(env.map(parseEnvVariable)) },
     healthcheck: { disable: true },
   };
 }
@@ -124,15 +124,11 @@ function oneOffPod({ services, namespace }: ConvertedProject, name: string, opti
   const { [composeLabels.service]: label, ...labels } = metadata!.labels!;
   // The service's names must lead to the service, as in `run db psql -h db`.
   const { [aliasesAnnotation]: _aliases, ...annotations } = metadata!.annotations!;
-  const { ports: _, readinessProbe: __, lifecycle, env = [], ...container } = spec!.containers[0]!;
-  const variables = options.env
-    .map(parseEnvVariable)
-    .map(([key, value]) => ({ name: key, value: escapeEnvReferences(value) }));
+  const { ports: _, readinessProbe: __, lifecycle, ...container } = spec!.containers[0]!;
   const streams = options.detach ? {} : { stdin: true, stdinOnce: true, tty: usesTerminal(options) };
   const own = {
     ...container,
     ...streams,
-    env: [...env, ...variables],
     lifecycle: { stopSignal: lifecycle?.stopSignal },
   };
   return {

@@ -23,7 +23,7 @@ import {
 } from "./application.ts";
 import { ReleaseError } from "./context.ts";
 import { diffManifests, summarizeChanges } from "./diff.ts";
-import { declaredPartOf, fieldManager, findEdits, threeWayPatchOf, withControlledFields } from "./drift.ts";
+import { declaredPartOf, fieldManager, findEdits, isMoved, threeWayPatchOf, withControlledFields } from "./drift.ts";
 import { recordRelease, type ReleaseDraft } from "./history.ts";
 import { adoptImportedClaims } from "./imported-claims.ts";
 import {
@@ -36,7 +36,7 @@ import {
   releaseManifestOf,
   releaseManifestsOf,
 } from "./manifests.ts";
-import { assignedNodeOf } from "./persistent-mounts.ts";
+import { assignedNodeOf, persistentMountsOf } from "./persistent-mounts.ts";
 import { findUnusedConfigs, findUnusedPolicies } from "./references.ts";
 import { isCompletedRelease, type Release, type ReleaseChange } from "./release.ts";
 import { type AcceptedRisks, describeRisk, type Risk, unacceptedRisksOf } from "./risks.ts";
@@ -62,7 +62,7 @@ export interface ManagedApplication extends ApplicationRef {
 
 /** The objects that stay out of both lists remain as their last release declared them. */
 export interface Declaration
-  extends Omit<ReleaseDraft, "manifests" | "changes">, Pick<VolumeComparison, "orphans" | "sourcePaths"> {
+  extends Omit<ReleaseDraft, "manifests" | "changes">, Pick<VolumeComparison, "sourcePaths"> {
   readonly applied: readonly KubeObject[];
   /** The objects to delete. Never claims. */
   readonly stale: readonly KubeObject[];
@@ -105,13 +105,22 @@ export function findRisks(state: ApplicationState, declaration: Declaration): re
   const current = declaredObjectsOf(state);
   const written = objectsToWrite(state, declaration).map((object) => withForeignAnnotations(object, present, current));
   const kept = present.filter((each) => !declaration.stale.includes(each) && !findObject(written, each));
-  // `up` is expected to start what was stopped. A rollback might start an orphan that was stopped on purpose.
-  const before = [...neighbors, ...(declaration.rollbackTo ? present : present.map(releaseManifestOf))];
+  const completed = state.history.filter(({ release }) => isCompletedRelease(release)).toReversed();
+  // A stopped workload is expected to start again, unless it is an orphan that only a rollback would start.
+  const { orphans = [] } = state.history.at(-1)?.release ?? {};
+  const isRollback = declaration.rollbackTo !== undefined;
+  const before = [
+    ...neighbors,
+    ...present.map((each) => (isRollback && orphans.includes(each.metadata.name!) ? each : releaseManifestOf(each))),
+  ];
   const after = [...neighbors, ...[...kept, ...written].map(releaseManifestOf)];
-  const removed = removedManifestsOf(state);
+  // A rollback's own release proves nothing, because its sharing may have been a mistake that was corrected since.
+  const accepted = isRollback ? completed.slice(0, present.some(isWorkload) ? 0 : 1) : completed;
+  const releases = accepted.map(({ manifests = [] }) => manifests);
+  const missing = (state.history.at(-1)?.manifests ?? []).filter((each) => !findObject(present, each));
   return [
-    ...volumeRisksOf({ ...declaration, before, after, removed }),
-    ...routeRisksOf(before, after, [...removed, ...settings.removedRoutes]),
+    ...volumeRisksOf({ ...declaration, before, after, releases, removed: removedManifestsOf(state) }),
+    ...routeRisksOf(before, after, [...missing, ...settings.removedRoutes]),
   ];
 }
 
@@ -143,7 +152,10 @@ function objectsToWrite(state: ApplicationState, { applied, rollbackTo }: Declar
     const isEarlierNode = completed.some(
       (each) => kindNameKey(each) === kindNameKey(live) && assignedNodeOf(each) === assignedNodeOf(manifest),
     );
-    return withControlledFields(manifest, live, { ...state, keepsNode: rollbackTo !== undefined || isEarlierNode });
+    // A rollback does not move a claim, and `agent volume move` does not change the workload.
+    const hasClaim = persistentMountsOf(live).some(({ claimName }) => claimName !== undefined);
+    const keepsNode = rollbackTo === undefined ? isEarlierNode && isMoved(live) : hasClaim || isMoved(live);
+    return withControlledFields(manifest, live, { ...state, keepsNode });
   });
 }
 
@@ -211,7 +223,8 @@ export async function planRelease(
           );
       }
       if (mixed.length > 0) application.warn(`${mixed.join(", ")} keeps the version of a release that did not succeed`);
-      const draft = { ...declaration, manifests, changes, mixed: mixed.length > 0 ? mixed : undefined };
+      const isPartial = declaration.isPartial && edits.length === 0;
+      const draft = { ...declaration, isPartial, manifests, changes, mixed: mixed.length > 0 ? mixed : undefined };
       const release = await recordRelease(application, draft, async (changeCause) => {
         await rememberRemovedRoutes(application, state, declaration);
         await applyResources(application, declaration, writeObject);
@@ -262,7 +275,9 @@ export function rememberRemovedRoutes(
   { applied, stale, settings: changes }: Pick<Declaration, "applied" | "stale" | "settings">,
 ): Promise<void> {
   const earlier = settings.removedRoutes.filter((each) => !findObject([...applied, ...stale], each));
-  const removedRoutes = [...earlier, ...stale.filter(isProtectedRoute).map(releaseManifestOf)];
+  const removed = [...earlier, ...stale.filter(isProtectedRoute).map(releaseManifestOf)];
+  // The user has just confirmed the loss of any protection that the new routes lack.
+  const removedRoutes = removed.filter((route) => routeRisksOf([], applied, [route]).length === 0);
   return writeSettings(application, settings, { ...changes, removedRoutes });
 }
 
@@ -377,7 +392,6 @@ function rolloutOf(
       if (!isNew && object.kind !== "Job" && (restarts || differs(object, ({ spec }) => spec)))
         await replaceSpec(application, object, { changeCause: isChanged(object) ? plan.changeCause : undefined });
       await plan.writeObject(object);
-      // As a part of the applied object, the annotation would be removed by the next deployment without changes.
       if (isNew && cause && object.kind !== "Job")
         await mergePatch(application, object, { metadata: { annotations: cause } });
     },

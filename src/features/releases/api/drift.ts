@@ -48,7 +48,7 @@ function withKeysOf(value: unknown, model: unknown): unknown {
 /**
  * Returns the workload to write: `manifest`, with the fields that others own taken from `live`.
  *
- * @param keepsNode false if the user has chosen another node
+ * @param keepsNode whether the data is on the node of `live`
  */
 export function withControlledFields(
   manifest: KubeObject,
@@ -59,7 +59,7 @@ export function withControlledFields(
   const { replicas } = (live as Draft<Deployment>).spec!;
   const isAutoscaled = autoscaled.includes(live.metadata.name!) && replicas && result.spec!.replicas;
   if (result.spec!.replicas === undefined || isAutoscaled) result.spec!.replicas = replicas;
-  if (keepsNode && isMoved(live)) copyAssignedNode(live, result);
+  if (keepsNode) copyAssignedNode(live, result);
   if (live.kind === "Job") return result;
 
   // Dropping a generated annotation, such as the time of the last restart, would replace the pods.
@@ -76,7 +76,7 @@ export function withControlledFields(
 export const fieldManager = "agent-release";
 
 /** A restore takes a pinned workload to the node that has its data. */
-const isMoved = ({ metadata: { managedFields = [] } }: KubeObject): boolean =>
+export const isMoved = ({ metadata: { managedFields = [] } }: KubeObject): boolean =>
   managedFields.some(
     ({ manager, fieldsV1 }) => manager !== fieldManager && JSON.stringify(fieldsV1 ?? {}).includes("f:nodeAffinity"),
   );

@@ -35,7 +35,7 @@ import { settingsNameOf } from "./settings.ts";
 const { configMaps, secrets } = resourceReferences;
 
 export interface ReleaseDraft
-  extends ReleaseSource, Pick<Release, "changes" | "rollbackTo" | "keptVariables" | "mixed"> {
+  extends ReleaseSource, Pick<Release, "changes" | "rollbackTo" | "keptVariables" | "mixed" | "orphans"> {
   /** The whole application after the deployment, from `releaseManifestsOf`. */
   readonly manifests: readonly KubeObject[];
   /** Whether the deployment leaves some of the application's workloads alone, and so proves nothing about them. */
@@ -95,6 +95,7 @@ export async function recordRelease(
     rollbackTo,
     keptVariables,
     mixed,
+    orphans: draft.orphans?.length ? draft.orphans : undefined,
     sameAs: twin && contentIdOf(twin),
     changes,
     configNames: manifests.filter(isImmutableConfig).map(({ metadata }) => metadata.name!),

@@ -34,6 +34,8 @@ export const releaseSchema = v.object({
   rollbackTo: v.optional(v.number()),
   /** Whether that rollback has kept the variables that it found. */
   keptVariables: v.optional(v.boolean()),
+  /** The workloads that kept running, although the source no longer declared them. */
+  orphans: v.optional(v.array(v.string())),
   /** The workloads that were left with the version of a failed release. */
   mixed: v.optional(v.array(v.string())),
   /** The first release that had the same objects. */

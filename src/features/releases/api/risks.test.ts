@@ -53,7 +53,7 @@ describe("volumes", () => {
     ["the same after down", [], [workload("postgres", ["new:/d"])], "replace postgres", { removed: [db] }],
     ["a second database with its own volume", [db], [db, workload("postgres", ["new:/d"])], ""],
     ["a second replica", [db], [scaled(2)], writer],
-    ["a second replica after down", [], [scaled(2)], writer, { removed: [db] }],
+    ["a second replica after down", [], [scaled(2)], writer, { removed: [db], releases: [[db]] }],
     ["a third replica", [scaled(2)], [scaled(3)], ""],
     ["start-first", [db], [startFirst], writer],
     ["a replica after start-first", [startFirst], [scaled(2)], ""],
@@ -61,6 +61,20 @@ describe("volumes", () => {
     ["starting a writer that had no replicas", [scaled(0), postgres], [db, postgres], writer],
     ["starting all writers", [scaled(0)], [db], ""],
     ["a predecessor's volume after down", [], [db], "", { removed: [workload("old", ["b:/d"]), db] }],
+    [
+      "a second writer after a rename and down",
+      [],
+      [db, postgres],
+      writer,
+      { removed: [db, postgres], releases: [[postgres], [db]] },
+    ],
+    ["sharing that a release has declared", [db], [db, postgres], "", { releases: [[db], [db, postgres]] }],
+    [
+      "a second replica below a shared directory",
+      [workload("web", ["a:/d"], { replicas: 2 }), workload("db", ["a/db:/d"])],
+      [workload("web", ["a:/d"], { replicas: 2 }), workload("db", ["a/db:/d"], { replicas: 2 })],
+      `${writer}; ${writer}/db`,
+    ],
     ["a reader", [db], [db, workload("backup", ["a:/d:ro"])], ""],
     [
       "a writer of the parent directory",
@@ -100,12 +114,12 @@ describe("volumes", () => {
 });
 
 describe("routes", () => {
-  function route(url: string, settings: Record<string, string> = {}, service = "web") {
+  function route(url: string, settings: Record<string, string> = {}, service = "web", pathType = "Prefix") {
     const [, host, path] = /^([^/]*)(.*)$/.exec(url)!;
     const annotations = Object.fromEntries(
       Object.entries(settings).map(([key, value]) => [`nginx.ingress.kubernetes.io/${key}`, value]),
     );
-    const rules = [{ host, http: { paths: [{ path, backend: { service: { name: service } } }] } }];
+    const rules = [{ host, http: { paths: [{ path, pathType, backend: { service: { name: service } } }] } }];
     return { kind: "Ingress", metadata: { annotations }, spec: { rules } };
   }
   const password = { "auth-type": "basic" };
@@ -122,7 +136,14 @@ describe("routes", () => {
     ["a host that falls through to a wildcard", [locked, route("*.test/")], [route("*.test/")], "route a.test/"],
     ["an open path inside a protected one", [locked], [locked, route("a.test/api", {}, "api")], "route a.test/api"],
     ["an open host for a protected service", [locked], [route("b.test/")], "route b.test/"],
-    ["an open host for an open service", [open, admin], [open, admin, route("b.test/")], ""],
+    ["an open host for an open service", [open], [open, route("b.test/")], ""],
+    ["a new host without the protected path", [open, admin], [route("b.test/")], "route b.test/admin"],
+    [
+      "a protected prefix that becomes exact",
+      [open, admin],
+      [open, route("a.test/admin", password, "web", "Exact")],
+      "route a.test/admin",
+    ],
     ["an open host for another service", [locked], [locked, route("b.test/", {}, "blog")], ""],
     ["a deleted route that returns open", [], [open], "route a.test/", [open, locked]],
     ["a deleted route that returns open on another host", [], [route("b.test/")], "route b.test/", [open, locked]],

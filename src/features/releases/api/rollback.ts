@@ -37,6 +37,7 @@ import {
   type Release,
   type ReleaseChange,
 } from "./release.ts";
+import { persistentMountsOf } from "./persistent-mounts.ts";
 import { requireImages } from "./require-images.ts";
 import { type AcceptedRisks, describeRisk, type Risk, rollbackRisksOf } from "./risks.ts";
 import { contentHashOf } from "./settings.ts";
@@ -102,6 +103,10 @@ export async function planRollback(
     ...redeploymentOf(target, history.length),
     rollbackTo: target.number,
     mixed: target.mixed,
+    orphans: target.orphans,
+    sourcePaths: manifests
+      .flatMap(persistentMountsOf)
+      .flatMap(({ location, claimName }) => (claimName ? [] : location)),
     keptVariables: keepsVariables || undefined,
   });
 
@@ -119,6 +124,8 @@ export async function planRollback(
     notRerun,
     async apply(accepted) {
       requireAccepted(risks, accepted);
+      for (const risk of isAutomatic ? reverted.filter(({ type }) => type === "image") : [])
+        application.warn(describeRisk(risk));
       await requireImages(
         application,
         workloads.filter((each) => !tasks.includes(each)),
@@ -139,7 +146,8 @@ export async function planRollback(
 export async function rollBackFailedRelease(application: ManagedApplication): Promise<string | undefined> {
   const { history } = await readApplicationState(application);
   const number = history.findLast(({ release }) => isCompletedRelease(release))?.release.number;
-  if (number === undefined) return undefined;
+  // A deployment without changes has failed for another reason, which no rollback would remove.
+  if (number === undefined || number === history.at(-1)!.release.number) return undefined;
   let cause: string;
   try {
     const plan = await planRollback(application, { number, isAutomatic: true });

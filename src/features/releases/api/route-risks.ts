@@ -35,19 +35,27 @@ export function routeRisksOf(
   const live = routesOf(before);
   const former = routesOf(removed.toReversed());
   const next = routesOf(after);
-  const requests = new Map([...live, ...former, ...next].map((route) => [route.host + route.path, route]));
-  return [...requests].flatMap(([name, request]): Risk[] => {
+  const known = [...live, ...former, ...next];
+  const paths = new Set(known.flatMap(({ path }) => [path, `${path.replace(/\/$/, "")}/*`]));
+  const requests = [...new Set(known.map(({ host }) => host))].flatMap((host) =>
+    Array.from(paths, (path) => ({ host, path })),
+  );
+  const risks = requests.flatMap((request): Risk[] => {
     const route = findRoute(next, request);
     if (route === undefined) return [];
-    // A service that moves to another host name takes its protection along.
     const old = findRoute(live, request) ?? findRoute(former, request);
-    const isOfService = (each: Route) => each.service === route.service;
-    const moved = live.some(isOfService) ? live.filter(isOfService) : former.filter(isOfService).slice(0, 1);
-    const losses = (old ? [old] : moved).map((each) => lostProtectionsOf(each.ingress, route.ingress));
-    return losses.length > 0 && losses.every(({ length }) => length > 0)
-      ? [{ type: "route", name, items: losses[0]! }]
-      : [];
+    // A service that gets another host name takes its protection along.
+    const own =
+      [live, former]
+        .map((all) => all.filter(({ service }) => service === route.service))
+        .find(({ length }) => length > 0) ?? [];
+    const models = old ? [old] : own.flatMap(({ host }) => findRoute(own, { ...request, host }) ?? []);
+    const losses = models.map(({ ingress }) => lostProtectionsOf(ingress, route.ingress));
+    if (losses.length === 0 || losses.some(({ length }) => length === 0)) return [];
+    const [path] = [models[0]!.path, route.path].sort((a, b) => b.length - a.length);
+    return [{ type: "route", name: request.host + path, items: losses[0]! }];
   });
+  return [...new Map(risks.map((risk) => [risk.name, risk])).values()];
 }
 
 const routesOf = (objects: readonly KubeObject[]): readonly Route[] =>
@@ -64,7 +72,7 @@ const routesOf = (objects: readonly KubeObject[]): readonly Route[] =>
   );
 
 /** As in the proxy, the most specific host wins, and then the longest path. */
-function findRoute(routes: readonly Route[], { host, path }: Route): Route | undefined {
+function findRoute(routes: readonly Route[], { host, path }: Pick<Route, "host" | "path">): Route | undefined {
   const hosts = [host, host.replace(/^[^.]+/, "*"), ""];
   const best = hosts.find((each) => routes.some((route) => route.host === each));
   return routes

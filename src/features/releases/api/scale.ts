@@ -5,6 +5,7 @@ import { cloneJson } from "#lib/base/index.ts";
 import { declaredObjectsOf, isRejectedWorkload, readApplicationState } from "./application.ts";
 import { ReleaseError } from "./context.ts";
 import { type ManagedApplication, planRelease } from "./deployment.ts";
+import { summarizeChanges } from "./diff.ts";
 import { redeploymentOf } from "./release.ts";
 import type { AcceptedRisks } from "./risks.ts";
 
@@ -17,6 +18,11 @@ export async function planScale(application: ManagedApplication, name: string, r
   if (declared === undefined) throw new ReleaseError(`${application.title} has no Deployment ${name}`);
   if (state.autoscaled.includes(name))
     throw new ReleaseError(`a HorizontalPodAutoscaler sets the replicas of ${name}; change its limits instead`);
+  const edits = declared.edits.filter(({ fields }) => fields.some(({ path }) => path !== "replicas"));
+  if (edits.length > 0)
+    throw new ReleaseError(
+      `${summarizeChanges(edits)} has changed since its release, and scaling would revert that; deploy or revert it first`,
+    );
   const manifest = cloneJson(declared.manifest) as Draft<Deployment>;
   manifest.spec!.replicas = replicas;
   const { annotations = {} } = manifest.metadata;

@@ -13,6 +13,8 @@ export interface VolumeComparison {
   readonly after: readonly KubeObject[];
   /** The last manifests of the workloads that are gone. Their data is still there. */
   readonly removed: readonly KubeObject[];
+  /** The manifests of the completed releases, newest first. What one of them has shared needs no further question. */
+  readonly releases?: readonly (readonly KubeObject[])[];
   /** The workloads that keep running, although they are no longer declared. */
   readonly orphans?: readonly string[] | undefined;
   /** Read-only host paths that hold source code, and so may come from any checkout. */
@@ -32,30 +34,51 @@ export function volumeRisksOf(comparison: VolumeComparison): readonly Risk[] {
   const live = usesOf(comparison.before).filter(hasData);
   const former = usesOf(comparison.removed).filter(hasData);
   const next = usesOf(comparison.after);
-  return [...newWritersOf(live, former, next), ...[...live, ...former].flatMap((use) => lossOf(use, next, comparison))];
+  return [
+    ...newWritersOf(live, former, next, (comparison.releases ?? []).map(usesOf)),
+    ...[...live, ...former].flatMap((use) => lossOf(use, next, comparison)),
+  ];
 }
 
-function newWritersOf(live: readonly Use[], former: readonly Use[], next: readonly Use[]): readonly Risk[] {
+function newWritersOf(
+  live: readonly Use[],
+  former: readonly Use[],
+  next: readonly Use[],
+  releases: readonly (readonly Use[])[],
+): readonly Risk[] {
   const written = [...live, ...former].filter(({ readOnly }) => !readOnly);
   return [...new Set(written.map(({ location }) => location))].flatMap((location): Risk[] => {
-    const writersIn = (uses: readonly Use[]) => [
-      ...new Set(uses.filter((use) => !use.readOnly && overlap(use.location, location)).map((use) => use.workload)),
-    ];
-    const old = [writersIn(live).filter(hasPods), writersIn(live), writersIn(former)].find(({ length }) => length > 0)!;
+    const writersIn = (uses: readonly Use[]) => uses.filter((use) => !use.readOnly && overlap(use.location, location));
     const writers = writersIn(next).filter(hasPods);
-    const gainsWorkload = writers.length > old.length;
-    const gainsPod = writers.some(hasConcurrentPods) && !old.some(hasConcurrentPods);
-    const items = writers.map(({ metadata }) => metadata.name!).sort();
-    return gainsWorkload || gainsPod ? [{ type: "writer", name: location, items }] : [];
+    const names = namesOf(writers);
+    const gainsOver = (old: readonly Use[]) =>
+      names.length > Math.max(namesOf(old).length, 1) ||
+      writers.some(
+        (use) =>
+          hasConcurrentPods(use) && !old.some((each) => each.location === use.location && hasConcurrentPods(each)),
+      );
+    const declared = releases.map((uses) =>
+      writersIn(uses)
+        .filter(({ name }) => names.includes(name))
+        .filter(hasPods),
+    );
+    const last =
+      [live, ...releases]
+        .map(writersIn)
+        .find(({ length }) => length > 0)
+        ?.filter(hasPods) ?? [];
+    return [last, ...declared].every(gainsOver) ? [{ type: "writer", name: location, items: names }] : [];
   });
 }
 
+const namesOf = (uses: readonly Use[]): readonly string[] => [...new Set(uses.map(({ name }) => name))].sort();
+
 const overlap = (a: string, b: string): boolean => `${a}/`.startsWith(`${b}/`) || `${b}/`.startsWith(`${a}/`);
 
-const hasPods = (workload: Draft<Deployment>): boolean => workload.spec!.replicas !== 0;
+const hasPods = ({ workload }: Use): boolean => (workload as Draft<Deployment>).spec!.replicas !== 0;
 
 /** A rolling update starts the new pod before it stops the old one. */
-function hasConcurrentPods(workload: KubeObject): boolean {
+function hasConcurrentPods({ workload }: Use): boolean {
   const { replicas = 1, strategy } = (workload as Draft<Deployment>).spec!;
   const { parallelism = 1 } = (workload as Draft<Job>).spec!;
   return Math.max(replicas, parallelism) > 1 || strategy?.type === "RollingUpdate";

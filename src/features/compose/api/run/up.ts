@@ -216,7 +216,7 @@ function declare({ present, settings }: ApplicationState, conversion: ConvertedP
     ...options.source,
     applied: objectsInApplyOrder(conversion, names).filter((each) => isApplied(each) && !isKeptClaim(each, present)),
     stale: staleObjects(conversion, present, options.orphans === "remove" ? [...updated, ...orphans] : updated),
-    orphans: orphans.map(toDnsLabel),
+    orphans: options.orphans === "remove" ? [] : orphans.map(toDnsLabel),
     disabled: conversion.disabled.map(toDnsLabel),
     sourcePaths: conversion.sourcePaths,
     isPartial,
