@@ -8,7 +8,7 @@ export async function removeDamagedCacheFiles(directory: string): Promise<void> 
   for await (const name of glob("*/{data,index,snapshots}/*/*", { cwd: directory })) {
     const path = join(directory, name);
     const isComplete = /^[0-9a-f]{64}$/.test(basename(name));
-    if (isComplete && !(await matchesItsName(path))) await rm(path, { force: true });
+    if (isComplete && !(await matchesItsName(path).catch(() => false))) await rm(path, { force: true });
   }
 }
 
