@@ -86,11 +86,11 @@ export async function planRollback(
   const target = findTarget(application, releases, number);
   // After `down`, the last release still determines which secrets are valid.
   const last = present.some(isWorkload) ? undefined : releases.findLast(isCompletedRelease);
-  const lastRun = last ? await Promise.try(read, last).catch(() => undefined) : releaseManifestsOf(present);
+  const released = releaseManifestsOf(present);
+  const lastRun = last ? await Promise.try(read, last).catch(undefinedIfDamaged) : released;
   const recorded = withDefaultReplicas(read(target), history.at(-1)?.manifests ?? []);
   const manifests = keepsVariables ? withVariablesOf(recorded, lastRun ?? [], state) : recorded;
 
-  const released = releaseManifestsOf(present);
   // Volumes, and configuration that no release refers to, belong to the application and not to a release.
   const isStale = (object: KubeObject) =>
     !findObject(manifests, object) &&
@@ -169,6 +169,11 @@ export async function rollBackFailedRelease(application: ManagedApplication): Pr
   const marked = [...rejected, ...workloads].slice(0, 1).map(({ manifest }) => manifest);
   await markMixedRelease(application, marked, String(number));
   return `The rollback to release ${number} ${cause}\nTo review it, run "${application.commands.rollback} ${number}".`;
+}
+
+function undefinedIfDamaged(error: unknown): undefined {
+  if (error instanceof ReleaseError) return undefined;
+  throw error;
 }
 
 function findTarget(
