@@ -29,6 +29,7 @@ import {
   ReleaseError,
   type ReleaseSource,
   resourceOf,
+  type Rollout,
   settingsNameOf,
 } from "#features/releases/api/index.ts";
 import { type DeployHandle, waitForDeployment } from "./wait.ts";
@@ -49,8 +50,7 @@ export function deployApplicationOf(handle: DeployHandle, timeoutMs?: number): M
     removeWorkload: (workload) => deleteObject(handle, workload),
     isTask: () => false,
     async restore(rollout) {
-      for (const workload of rollout.workloads) await rollout.write(workload);
-      await adoptRecords(application, name);
+      await writeDeployment(application, rollout, name);
       await waitForDeployment(handle, timeoutMs);
     },
   };
@@ -102,11 +102,15 @@ export async function planDeploy(
     /** The release has succeeded if `wait` resolves. */
     apply: (accepted: AcceptedRisks, wait: () => Promise<void>) =>
       plan.apply(accepted, async (rollout) => {
-        for (const workload of rollout.workloads) await rollout.write(workload);
-        await adoptRecords(managed, handle.name);
+        await writeDeployment(managed, rollout, handle.name);
         await wait();
       }),
   };
+}
+
+async function writeDeployment(application: ManagedApplication, rollout: Rollout, name: string): Promise<void> {
+  for (const workload of rollout.workloads) await rollout.write(workload);
+  await adoptRecords(application, name);
 }
 
 /** Makes the Deployment the owner of the records and variables, so that they go away however it is deleted. */

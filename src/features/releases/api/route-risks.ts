@@ -52,7 +52,8 @@ export function routeRisksOf(
     const models = old ? [old] : own.flatMap(({ host }) => findRoute(own, { ...request, host }) ?? []);
     const losses = models.map(({ ingress }) => lostProtectionsOf(ingress, route.ingress));
     if (losses.length === 0 || losses.some(({ length }) => length === 0)) return [];
-    const [path] = [models[0]!.path, route.path].sort((a, b) => b.length - a.length);
+    const oldPath = models[0]!.path;
+    const path = route.path.length > oldPath.length ? route.path : oldPath;
     return [{ type: "route", name: request.host + path, items: losses[0]! }];
   });
   return [...new Map(risks.map((risk) => [risk.name, risk])).values()];

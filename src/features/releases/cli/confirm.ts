@@ -2,7 +2,7 @@ import { type Io, isConfirmed } from "#cli/index.ts";
 import { oneLine } from "#cli/output/index.ts";
 import { type AcceptedRisks, describeRisk, type Risk } from "../api/index.ts";
 
-/** Call it without the deployment lock, so that the question blocks nobody. Returns undefined if the user declines. */
+/** Call it before taking the lock, so that the prompt blocks no other deployment. Returns undefined if the user declines. */
 export async function confirmRisks(
   io: Io,
   risks: readonly Risk[],

@@ -291,8 +291,10 @@ class Loader {
     notes.check();
     validateComposeFile(value, notes);
     for (const key of usedAt.keys()) {
-      const [from, to] = [document.value, value].map((file) => wordsAt(file, key.split("\n")));
-      if (from && to) this.templates.set(JSON.stringify(to), from);
+      const at = key.split("\n");
+      const template = wordsAt(document.value, at);
+      const words = wordsAt(value, at);
+      if (template && words) this.templates.set(JSON.stringify(words), template);
     }
     const pathScope = { ...this.#request, home, origins, notes };
     const onPath = (local: LocalPath) => {
