@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { resourceReferences } from "#api/client/index.ts";
 import { cluster, deploy, useCluster } from "./project.ts";
+import { testDirectory } from "../../support/test-directory.ts";
 import { agent } from "./agent.ts";
 
 const { configMaps, daemonSets, deployments, ingresses, secrets } = resourceReferences;
@@ -57,6 +58,17 @@ describe("agent deploy", () => {
     expect(await agent("deploy cart --replicas 2 --dry-run")).toMatch(
       /Needs confirmation: .* gains a concurrent writer/,
     );
+  });
+
+  test("reads an env file once, because it may be a pipe", async () => {
+    const path = `${testDirectory()}/env`;
+    await Bun.write(path, "KEY=first");
+    const transport = async (request: Request) => {
+      if (request.url.includes("/leases")) await Bun.write(path, "");
+      return cluster.fetch(request);
+    };
+    await agent(`deploy piped --image app --env-file ${path} --no-wait`, 0, { transport });
+    expect((await templateOf("piped")).spec.containers[0]!.envFrom).toHaveLength(1);
   });
 
   test("a rollback undoes --replicas", async () => {

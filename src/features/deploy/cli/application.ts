@@ -47,7 +47,7 @@ export function parseApplication(
     port,
     volumes: Array.from(sizes, ([path, size]) => ({ path, size })),
     hosts: hostsOf(name, flags, { ...kept, port }, deployed?.port === undefined),
-    env: new Map([...kept.env, ...[...flags.envFile.flatMap(readEnvFile), ...flags.env].map(parseEnvVariable)]),
+    env: new Map([...kept.env, ...withEnvFilesRead(flags).env.map(parseEnvVariable)]),
     replicas: flags.replicas === undefined ? kept.replicas : parseIntegerFlag("--replicas", flags.replicas),
     memory: flags.memory === undefined ? kept.memory : parseSize("--memory", flags.memory),
   };
@@ -105,6 +105,13 @@ function hostsOf(
   if (wrong === undefined) return hosts;
   throw new UsageError(`--host takes a DNS name such as shop.example.com, not ${JSON.stringify(wrong)}`);
 }
+
+/** Moves the lines of the env files into `env`. A pipe, such as /dev/stdin, can be read only once. */
+export const withEnvFilesRead = (flags: ApplicationFlags): ApplicationFlags => ({
+  ...flags,
+  env: [...flags.envFile.flatMap(readEnvFile), ...flags.env],
+  envFile: [],
+});
 
 function readEnvFile(path: string): readonly string[] {
   try {

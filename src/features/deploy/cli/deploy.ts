@@ -34,7 +34,7 @@ import {
   lockSession,
   readReleaseSource,
 } from "#features/releases/cli/index.ts";
-import { type ApplicationFlags, parseApplication, requireValidName } from "./application.ts";
+import { type ApplicationFlags, parseApplication, requireValidName, withEnvFilesRead } from "./application.ts";
 import { awaitRollout, type RolloutOutcome } from "./await-rollout.ts";
 import { declareApplication, deployApplicationOf, deployedApplicationOf, planDeploy, subjectOf } from "../api/index.ts";
 import { deployHandleOf, planApplicationRollback, showDeployHistory } from "./releases.ts";
@@ -146,11 +146,12 @@ async function deploy(
     return 0;
   }
   const session = await openSession(io, options);
+  const flags = withEnvFilesRead(options);
   const settingsOf = (state: ApplicationState) => {
     const deployed = deployedApplicationOf(state);
     // Without --image, the digest is kept unless it is to be pulled again.
     const image = options.pull ? deployed?.image.replace(/(:[\w.-]+|^[^:]*)@.*/, "$1") : deployed?.image;
-    return parseApplication([name, ...args], options, deployed && { ...deployed, image: image! });
+    return parseApplication([name, ...args], flags, deployed && { ...deployed, image: image! });
   };
   const state = await readApplicationState(deployApplicationOf(deployHandleOf(io, session, name)));
   const application = settingsOf(state);
