@@ -91,6 +91,7 @@ export const downloads = {
   curl: installed("curl", "curl"),
   iproute2: installed("tc", "iproute2"),
   skopeo: installed("skopeo", "skopeo"),
+  btrfs: installed("mkfs.btrfs", "btrfs-progs"),
   bindfs: installed("bindfs", "bindfs"),
   restic: installed("restic", "restic"),
   "fast restic": {

@@ -60,6 +60,8 @@ for (const each of noRoot ? [] : fileSystems) {
   if (await newFileSystem(each.make, each.options)) supported.add(each);
   await unmountTree(directories.pop()!);
 }
+const skipReasonOf = (fileSystem: (typeof fileSystems)[number]) =>
+  !supported.has(fileSystem) && `this machine cannot mount a file system of ${fileSystem.make[0]} with quotas`;
 
 /** As a container, which has no CAP_SYS_RESOURCE. */
 const fits = async (volume: string, mebibytes: number): Promise<boolean> => {
@@ -72,9 +74,7 @@ const fits = async (volume: string, mebibytes: number): Promise<boolean> => {
 describe.skipIf(cannotRun(noRoot))("local volumes", () => {
   for (const fileSystem of fileSystems) {
     const { make, options } = fileSystem;
-    const skipReason =
-      !supported.has(fileSystem) && `this machine cannot mount a file system of ${make[0]} with quotas`;
-    test.skipIf(cannotRun(noRoot, skipReason))(
+    test.skipIf(cannotRun(noRoot, skipReasonOf(fileSystem)))(
       `enforce their size, expand, and are restored from snapshots with ${make[0]}`,
       async () => {
         const root = (await newFileSystem(make, options))!;
@@ -100,22 +100,23 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
   }
 
   const [btrfs] = fileSystems;
-  test
-    .skipIf(cannotRun(noRoot, !supported.has(btrfs) && "this machine cannot mount btrfs"))
-    .each(["subvolume", "mount"])("are copied with the files in a nested %s on btrfs", async (nested) => {
-    const root = (await newFileSystem(btrfs!.make, btrfs!.options))!;
-    const from = join(root, "volumes/one");
-    const to = join(root, "snapshots/s");
-    await here.prepareLocal(from, sized(0));
-    fs.mkdirSync(join(from, nested === "mount" ? "lib/db" : "lib"), { recursive: true });
-    if (nested === "mount") mount({ source: "tmpfs", target: join(from, "lib/db"), type: "tmpfs" });
-    else await mustRun(["btrfs", "subvolume", "create", join(from, "lib/db")]);
-    fs.writeFileSync(join(from, "lib/db/rows"), "precious");
-    await here.copyLocal(idleCopy({ from, to, sizeBytes: 0, isResolved: true }), watch);
-    expect(fs.readFileSync(join(to, "lib/db/rows"), "utf8")).toBe("precious");
-  });
+  test.skipIf(cannotRun(noRoot, skipReasonOf(btrfs!))).each(["subvolume", "mount"])(
+    "are copied with the files in a nested %s on btrfs",
+    async (nested) => {
+      const root = (await newFileSystem(btrfs!.make, btrfs!.options))!;
+      const from = join(root, "volumes/one");
+      const to = join(root, "snapshots/s");
+      await here.prepareLocal(from, sized(0));
+      fs.mkdirSync(join(from, nested === "mount" ? "lib/db" : "lib"), { recursive: true });
+      if (nested === "mount") mount({ source: "tmpfs", target: join(from, "lib/db"), type: "tmpfs" });
+      else await mustRun(["btrfs", "subvolume", "create", join(from, "lib/db")]);
+      fs.writeFileSync(join(from, "lib/db/rows"), "precious");
+      await here.copyLocal(idleCopy({ from, to, sizeBytes: 0, isResolved: true }), watch);
+      expect(fs.readFileSync(join(to, "lib/db/rows"), "utf8")).toBe("precious");
+    },
+  );
 
-  test.skipIf(cannotRun(noRoot, !supported.has(btrfs) && "this machine cannot mount btrfs")).each(["btrfs", "other"])(
+  test.skipIf(cannotRun(noRoot, skipReasonOf(btrfs!))).each(["btrfs", "other"])(
     "are copied from a btrfs subvolume to a second disk of type %s",
     async (type) => {
       const from = (await newFileSystem(btrfs!.make, btrfs!.options))!;
@@ -128,7 +129,7 @@ describe.skipIf(cannotRun(noRoot))("local volumes", () => {
   );
 
   test
-    .skipIf(cannotRun(noRoot, !supported.has(btrfs) && "this machine cannot mount btrfs"))
+    .skipIf(cannotRun(noRoot, skipReasonOf(btrfs!)))
     .each([
       "btrfs subvolume snapshot data copy",
       "mkdir copy; tar -C data --one-file-system --xattrs -c . | tar -C copy --xattrs -x",
