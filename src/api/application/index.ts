@@ -1,4 +1,10 @@
-export { type Application, escapeEnvReferences, managedByDeployLabel, applicationManifestsOf } from "./manifests.ts";
+export {
+  type Application,
+  escapeEnvReferences,
+  hasLiteralPassword,
+  managedByDeployLabel,
+  applicationManifestsOf,
+} from "./manifests.ts";
 export { evictOneAtATimeAnnotation, withResilientReplicas } from "./replicas.ts";
 export {
   anonymousVolumeAnnotation,

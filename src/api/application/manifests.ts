@@ -135,6 +135,10 @@ function deploymentOf(
 /** Escapes `$(NAME)` and `$$`, which the kubelet would expand. Docker passes both through unchanged. */
 export const escapeEnvReferences = (text: string): string => text.replace(/\$(?=[$(])/g, "$$$$");
 
+/** Recognizes `--password VALUE` and `scheme://user:password@`. It is a heuristic, and suits only a warning. */
+export const hasLiteralPassword = (words: readonly string[]): boolean =>
+  /(^|\s)--(?!no-)[\w.-]*(pass|password|secret|token)[= ]["']?\w|:\/\/[^\s/:]*:[^\s/$]+@/i.test(words.join(" "));
+
 function containerOf(
   { name, image, args, port, env, volumes, memory }: Application,
   secretName: string | undefined,

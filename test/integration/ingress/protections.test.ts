@@ -83,6 +83,7 @@ test.each<Readonly<Record<string, string>>>([
   { "custom-headers": "missing" },
   { "kubun.dev/auth-style": "traefik" },
   { "kubun.dev/request-headers": "Content-Length: 0" },
+  { "kubun.dev/request-headers-secret": "missing" },
   { "rewrite-target": "/$unknown" },
   { "kubun.dev/allow-source-range": "10.0.0.0/8" },
   { "ingress.kubernetes.io/auth-type": "basic" },
@@ -93,6 +94,17 @@ test.each<Readonly<Record<string, string>>>([
 ])("%j returns 503 instead of falling back to an unprotected route", async (annotations) => {
   await using front = await start(annotations);
   expect([await front.status(), await front.status({ tls: {} }), front.backend.seen]).toEqual([503, 503, []]);
+});
+
+test("request headers come only from a Secret's entry for that purpose", async () => {
+  await using front = await start({ "kubun.dev/request-headers-secret": "headers" });
+  front.data("Secret", "headers", { password: "hunter2" });
+  expect(await front.status()).toBe(503);
+  front.data("Secret", "headers", { "request-headers": "X-Role:\nX-Key: hunter2\n" });
+  await front.ask({ headers: { "x-role": "root", "x-key": "guess" } });
+  expect(front.backend.seen.map(({ headers }) => [headers["x-role"], headers["x-key"]])).toEqual([
+    [undefined, "hunter2"],
+  ]);
 });
 
 test("an invalid regular expression keeps at least its own paths blocked", async () => {

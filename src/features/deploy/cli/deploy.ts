@@ -1,5 +1,5 @@
 /** `agent deploy`: takes an image to an HTTPS URL in one command. It writes ordinary objects, as `apply` does. */
-import { type Application, applicationManifestsOf } from "#api/application/index.ts";
+import { type Application, applicationManifestsOf, hasLiteralPassword } from "#api/application/index.ts";
 import { type ObjectName, resourceReferences } from "#api/client/index.ts";
 import { dumpYaml, isReason } from "#api/index.ts";
 import type { Problem, ProblemCatalog } from "#api/problems/index.ts";
@@ -157,6 +157,8 @@ async function deploy(
   const application = settingsOf(state);
   const run = { io, catalog, session, application, settingsOf, options, name: { namespace: session.namespace, name } };
   io.error(`Deploying ${describeReleaseTarget(name, session)}\n`);
+  if (hasLiteralPassword(args))
+    io.error("Warning: the namespace's viewers can read the password in the arguments; pass it with --env instead\n");
   if (dryRun !== "none") {
     const plan = await planRun(run);
     reportObjects(run, plan);

@@ -277,7 +277,7 @@ describe("routes", () => {
       "nginx.ingress.kubernetes.io/auth-response-headers": "remote-user,remote-groups",
       "kubun.dev/auth-style": "traefik",
       "kubun.dev/hsts": "max-age=600; preload",
-      "kubun.dev/request-headers": "x-site: a",
+      "kubun.dev/request-headers-secret": expect.stringMatching(/^web-headers-/),
       "kubun.dev/response-headers": "x-frame-options: DENY\nserver: ",
     });
   });
@@ -324,4 +324,34 @@ test("a secret file that a container can replace with a symlink is mounted, and 
     );
   };
   expect([isCopied("./data:/data"), isCopied("./data:/data:ro")]).toEqual([false, true]);
+});
+
+test.each(["mapping", "list"])("viewers cannot read a variable in a %s of labels", (form) => {
+  const entries = Object.entries({
+    "homepage.name": "Shop",
+    "homepage.widget.key": "${KEY}",
+    "prometheus.io/port": "${PORT}",
+    "traefik.http.routers.a.rule": "Host(`a.example`)",
+    "traefik.http.routers.a.middlewares": "h",
+    "traefik.http.middlewares.h.headers.customrequestheaders.X-Proxy-Auth": "${KEY}",
+  });
+  const labels = form === "list" ? entries.map((entry) => entry.join("=")) : Object.fromEntries(entries);
+  const visible = (key: string) => {
+    const file = JSON.stringify({ services: { web: { image: "web", expose: [80], labels } } });
+    const { keys, get } = convertTestProject(file, {}, { ".env": `KEY=${key}\nPORT=9100` });
+    return JSON.stringify(keys.filter((each) => !each.startsWith("Secret/")).map(get));
+  };
+  expect(visible("hunter2")).not.toContain("hunter2");
+  expect(visible("hunter2")).toMatch(/"homepage.name":"Shop".*"prometheus.io\/port":"9100"/);
+  expect(visible("hunter2")).not.toBe(visible("other"));
+});
+
+test.each([
+  [{ command: "redis-server --requirepass hunter2" }, true],
+  [{ healthcheck: { test: ["CMD", "check", "db://me:hunter2@db"] } }, true],
+  [{ command: "redis-server --requirepass ${KEY}" }, false],
+  [{ command: "serve --password-file /run/secrets/key --no-password --verbose" }, false],
+])("%j warns of a visible password: %p", (service, warns) => {
+  const file = JSON.stringify({ services: { web: { image: "web", ...service } } });
+  expect(convertTestProject(file, {}, { ".env": "KEY=hunter2" }).warnings.join().includes("viewers")).toBe(warns);
 });

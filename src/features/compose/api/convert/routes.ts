@@ -145,19 +145,18 @@ function ingressOf(
   name: string,
 ): readonly KubeObject[] {
   const { allowedRanges, users, forwardAuth, headers, backend } = entries[0]!;
-  const secret: Manifest<Secret> | undefined =
-    users === undefined
-      ? undefined
-      : {
-          apiVersion: "v1",
-          kind: "Secret",
-          metadata: serviceMetadata(context, `-users${suffix}`),
-          data: { auth: encodeSecretText(users) },
-        };
+  const secretOf = (type: string, key: string, text: string | undefined): Manifest<Secret> | undefined => {
+    if (text === undefined) return undefined;
+    const metadata = serviceMetadata(context, `-${type}${suffix}`);
+    return { apiVersion: "v1", kind: "Secret", metadata, data: { [key]: encodeSecretText(text) } };
+  };
+  const usersSecret = secretOf("users", "auth", users);
+  // A request header often authenticates the proxy to the application.
+  const headersSecret = secretOf("headers", "request-headers", headerLinesOf(headers?.request));
   const settings = omitEmptyFields({
     "allowlist-source-range": allowedRanges,
-    "auth-type": secret && "basic",
-    "auth-secret": secret?.metadata.name,
+    "auth-type": usersSecret && "basic",
+    "auth-secret": usersSecret?.metadata.name,
     "auth-url": forwardAuth && authUrlOf(context, forwardAuth),
     "auth-response-headers": forwardAuth?.responseHeaders.join() || undefined,
     "backend-protocol": backend.isTls ? "HTTPS" : undefined,
@@ -167,7 +166,7 @@ function ingressOf(
     ...Object.fromEntries(Object.entries(settings).map(([key, value]) => [nginxPrefix + key, value])),
     "kubun.dev/auth-style": forwardAuth && "traefik",
     "kubun.dev/hsts": headers?.hsts,
-    "kubun.dev/request-headers": headerLinesOf(headers?.request),
+    "kubun.dev/request-headers-secret": headersSecret?.metadata.name,
     "kubun.dev/response-headers": headerLinesOf(headers?.response),
   }) as StringMapping;
   const rules = Array.from(
@@ -190,7 +189,7 @@ function ingressOf(
     metadata: serviceMetadata(context, suffix, annotations),
     spec: { ...(hosts.length > 0 && { tls: [{ hosts }] }), rules },
   };
-  return secret ? [secret, ingress] : [ingress];
+  return [usersSecret, headersSecret, ingress].filter((each) => each !== undefined);
 }
 
 function authUrlOf({ target }: ServiceContext, { url, backend }: LabelForwardAuth): string {

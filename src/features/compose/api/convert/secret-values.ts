@@ -61,3 +61,16 @@ export class SecretValues {
     return { apiVersion: "v1", kind: "Secret", ...configMetadata(this.#context, "env", data, ""), data };
   }
 }
+
+/**
+ * Returns the service's labels, with a keyed hash for each value that contains a variable, as in
+ * `homepage.widget.key=${API_KEY}`. A name with a prefix is meant for a Kubernetes tool, which needs the value.
+ */
+export function visibleLabelsOf({ service, templates, target: { settings } }: ServiceContext): Record<string, string> {
+  const entries = Object.entries({ ...service.deploy?.labels, ...service.labels }).map(([name, value]) => {
+    const hasVariable = [value, `${name}=${value}`].some((text) => templates.has(JSON.stringify([text])));
+    if (!hasVariable || name.includes("/")) return [name, value];
+    return [name, settings ? `hidden-${contentHashOf(settings.key, value)}` : "hidden"];
+  });
+  return Object.fromEntries(entries) as Record<string, string>;
+}

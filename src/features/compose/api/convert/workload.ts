@@ -28,6 +28,7 @@ import {
 } from "./context.ts";
 import { dnsAnnotationsOf, type PortExposure, networkLabelsOf } from "./network.ts";
 import { isProxyLabel } from "./proxy-labels.ts";
+import { visibleLabelsOf } from "./secret-values.ts";
 import { replicasOf } from "./storage.ts";
 import { cronJobSpecOf, hasSchedule } from "./schedule.ts";
 import type { ConvertedMount } from "./mounts.ts";
@@ -235,8 +236,9 @@ function architectureOf(platform: string): string {
 }
 
 /** Docker labels become annotations, because both may have any value. */
-function annotationsOf({ service, notes, at }: ServiceContext): Readonly<Record<string, string>> {
-  const entries = Object.entries({ ...service.deploy?.labels, ...service.labels, ...service.annotations });
+function annotationsOf(context: ServiceContext): Readonly<Record<string, string>> {
+  const { service, notes, at } = context;
+  const entries = Object.entries({ ...visibleLabelsOf(context), ...service.annotations });
   const isKept = ([key]: readonly [string, string]): boolean => {
     if (isProxyLabel(key)) return false;
     if (checkQualifiedName(key).length === 0) return true;

@@ -56,7 +56,7 @@ export interface LoadedProject {
   /** Omits the stored variables, so it is safe to start a process with it. */
   readonly localEnvironment: Environment;
   readonly paths: ProjectPaths;
-  /** The commands and inline files that use variables. Maps their words, as JSON, to the words before interpolation. */
+  /** The commands, labels and inline files that use variables. Maps their words, as JSON, to the words before interpolation. */
   readonly templates: ReadonlyMap<string, readonly string[]>;
   /** Services that are defined but not enabled by any profile. */
   readonly disabled: readonly string[];
@@ -373,15 +373,18 @@ class Loader {
   }
 }
 
-/** Returns the words of the command or inline file that contains `at`, or undefined if it is another key. */
+/** Returns the words of the command, label or inline file that contains `at`, or undefined if it is another key. */
 function wordsAt(file: JsonObject, at: readonly string[]): readonly string[] | undefined {
-  const depth = at.findIndex((key, index) => index >= 2 && /^(command|entrypoint|test|content)$/.test(key));
+  const isLabel = at.at(-2) === "labels";
+  const depth = isLabel
+    ? at.length - 1
+    : at.findIndex((key, index) => index >= 2 && /^(command|entrypoint|test|content)$/.test(key));
   if (depth < 0) return undefined;
   const value = at.slice(0, depth + 1).reduce<unknown>((parent, key) => (parent as JsonObject)[key], file);
   if (Array.isArray(value)) return value.slice(at[depth] === "test" ? 1 : 0) as string[];
   if (typeof value !== "string") return undefined;
   try {
-    return /^(test|content)$/.test(at[depth]!) ? [value] : parseCommand(value);
+    return isLabel || /^(test|content)$/.test(at[depth]!) ? [value] : parseCommand(value);
   } catch {
     // The quotes are balanced only with the variables' values, so no word is known to be literal.
     return [];

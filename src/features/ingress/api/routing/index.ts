@@ -46,6 +46,7 @@ export {
   routeDataReferencesOf,
   passwordHashSchemeOf,
   basicAuthUsersOf,
+  requestHeadersOf,
 } from "./references.ts";
 export type * from "./route.ts";
 export {

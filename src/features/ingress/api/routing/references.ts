@@ -1,6 +1,7 @@
 /** Lists and validates the Secrets and ConfigMaps that routes reference. Pure. */
 import type { ConfigMap, Secret } from "#api/types/core.v1.ts";
-import type { BackendTls, DataReference, Route } from "./route.ts";
+import { headerLines } from "./annotations/values.ts";
+import type { BackendTls, DataReference, HeaderChange, Route } from "./route.ts";
 
 /** The decoded entries of a Secret or a ConfigMap. */
 export type DecodedData = Readonly<Record<string, string>>;
@@ -21,12 +22,13 @@ export function routeDataReferencesOf({
   backends,
   canary,
 }: Pick<Route, "filters" | "backends" | "canary">) {
-  const { clientCertificates, access, responseHeadersFrom, mirrors = [] } = filters;
+  const { clientCertificates, access, requestHeadersFrom, responseHeadersFrom, mirrors = [] } = filters;
   const all = [...backends, ...mirrors, ...(canary ? [canary.backend] : [])];
   return [
     ...(clientCertificates?.authorities ?? []),
     access?.basicAuth?.users,
     access?.forwardAuth?.requestHeadersFrom,
+    requestHeadersFrom,
     responseHeadersFrom,
     ...all.flatMap(({ tls }) => tlsDataReferencesOf(tls)),
   ].filter((each) => each !== undefined);
@@ -50,6 +52,8 @@ export function validateReferencedData(use: DataReference["use"], data: DecodedD
       const [name] = Object.entries(data).find(([key, value]) => !isHeader(key, value.trim())) ?? [];
       return name && `${name} is not a valid header`;
     }
+    case "requestHeaders":
+      return requestHeadersOf(data) ? undefined : `it has no entry "request-headers" with ${headerLines.expected}`;
     case "userFile":
     case "userMap": {
       const users = basicAuthUsersOf(use, data);
@@ -65,6 +69,10 @@ export function validateReferencedData(use: DataReference["use"], data: DecodedD
 }
 
 const isHeader = (name: string, value: string): boolean => /^[\w-]+$/.test(name) && /^[\t -~]*$/.test(value);
+
+/** Only this entry is read, so that the author of an Ingress cannot send arbitrary Secrets to a backend. */
+export const requestHeadersOf = (data: DecodedData): HeaderChange | undefined =>
+  headerLines.parse((data["request-headers"] ?? "").trim());
 
 /** Returns each user's password hash. A `userFile` is in Apache's htpasswd format. */
 export function basicAuthUsersOf(use: DataReference["use"], data: DecodedData): ReadonlyMap<string, string> {

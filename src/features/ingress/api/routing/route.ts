@@ -121,6 +121,8 @@ export interface RouteFilters {
   readonly hashKey?: NginxTemplate | undefined;
   readonly timeouts?: RouteTimeouts | undefined;
   readonly responseHeaders?: HeaderChange | undefined;
+  /** Secret with more changes to the request's headers. */
+  readonly requestHeadersFrom?: DataReference | undefined;
   /** ConfigMap whose entries are added as response headers. */
   readonly responseHeadersFrom?: DataReference | undefined;
   readonly replacements?: ResponseRewrites | undefined;
@@ -134,7 +136,7 @@ export interface DataReference {
   readonly kind: "Secret" | "ConfigMap";
   readonly namespace: string;
   readonly name: string;
-  readonly use: "certificate" | "authority" | "userFile" | "userMap" | "headers";
+  readonly use: "certificate" | "authority" | "userFile" | "userMap" | "headers" | "requestHeaders";
 }
 
 export interface ClientCertificates {

@@ -14,6 +14,8 @@ import {
   formatDataReference,
   validateReferencedData,
   basicAuthUsersOf,
+  type HeaderChange,
+  requestHeadersOf,
   type ValueMatch,
 } from "../../api/routing/index.ts";
 
@@ -51,6 +53,7 @@ interface Version {
   readonly data: DecodedData;
   readonly problems: Map<DataReference["use"], string | undefined>;
   readonly users: Map<DataReference["use"], ReadonlyMap<string, string>>;
+  requestHeaders?: HeaderChange | undefined;
 }
 
 interface Followed {
@@ -126,6 +129,11 @@ export class ReferencedData {
   headers(reference: DataReference): readonly ValueMatch[] {
     const entries = Object.entries(this.#versionOf(reference)?.data ?? {});
     return entries.map(([name, value]) => ({ name: name.toLowerCase(), value: value.trim() }));
+  }
+
+  requestHeaders(reference: DataReference): HeaderChange | undefined {
+    const version = this.#versionOf(reference);
+    return version && (version.requestHeaders ??= requestHeadersOf(version.data));
   }
 
   /** Returns a fingerprint that changes whenever one of these objects changes. */

@@ -3,7 +3,7 @@ import { keyOf } from "#api/index.ts";
 import type { Cancel, World } from "#lib/base/index.ts";
 import type { BodyEvents, BodyWriter, RequestHead, UpstreamServer, ServerStream } from "#lib/http/index.ts";
 import type { Backend } from "#node/proxy/index.ts";
-import type { Mirror, RouteBackend, WeightedBackend } from "../../api/routing/index.ts";
+import type { Mirror, RouteBackend, HeaderChange, WeightedBackend } from "../../api/routing/index.ts";
 import { ProxyExchange, RetryBudget, type Upstream } from "../exchange.ts";
 import { applyHeaderChanges, chooseBackend, rewriteRequest } from "../filters/filters.ts";
 import type { ReferencedData } from "../filters/referenced-data.ts";
@@ -141,12 +141,12 @@ export class Forwarder {
     const server = this.#serverOf(backend, request);
     if (server === undefined)
       return sendLocalReply(stream, errorReply(request.head, 503, "The route's TLS settings are invalid."));
-    const common = filters.requestHeaders
-      ? { ...rewritten, headers: applyHeaderChanges(rewritten.headers, filters.requestHeaders) }
-      : rewritten;
-    const head = backend.requestHeaders
-      ? { ...common, headers: applyHeaderChanges(common.headers, backend.requestHeaders) }
-      : common;
+    const secretHeaders = filters.requestHeadersFrom && this.#options.data.requestHeaders(filters.requestHeadersFrom);
+    // The Secret may have changed during an auth subrequest.
+    if (filters.requestHeadersFrom && !secretHeaders)
+      return sendLocalReply(stream, errorReply(request.head, 503, "The route's header settings are invalid."));
+    const common = withHeaderChange(withHeaderChange(rewritten, filters.requestHeaders), secretHeaders);
+    const head = withHeaderChange(common, backend.requestHeaders);
     const subject = (): string => `The Service ${backend.namespace}/${backend.service} of the ${owner}`;
     const exchange = new ProxyExchange(head, stream, {
       world,
@@ -260,3 +260,6 @@ export class Forwarder {
     });
   }
 }
+
+const withHeaderChange = (head: RequestHead, change: HeaderChange | undefined): RequestHead =>
+  change ? { ...head, headers: applyHeaderChanges(head.headers, change) } : head;

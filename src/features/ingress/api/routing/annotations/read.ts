@@ -6,7 +6,7 @@ import type { Canary, RouteFilters } from "../route.ts";
 import { ingressClassNameOf } from "../settings.ts";
 import { readAccessPolicy, readBodyLimit, readClientCertificates, readCors, readRateLimits } from "./protections.ts";
 import { AnnotationReader } from "./reader.ts";
-import { nginxPrefix, routeAnnotations } from "./tables.ts";
+import { kubunAnnotationPrefix, nginxPrefix, routeAnnotations } from "./tables.ts";
 import * as traffic from "./traffic.ts";
 import * as values from "./values.ts";
 
@@ -59,6 +59,7 @@ export const annotationsOfIngress = (ingress: Ingress): IngressAnnotations =>
       requestHeaders: prefix
         ? { ...requestHeaders, set: [...(requestHeaders?.set ?? []), { name: "x-forwarded-prefix", value: prefix }] }
         : requestHeaders,
+      requestHeadersFrom: given.reference("request-headers-secret", "Secret", "requestHeaders", kubunAnnotationPrefix),
       responseHeaders: given.own("response-headers", values.headerLines),
       affinity: traffic.readAffinity(given),
       hashKey: traffic.readHashKey(given),
@@ -105,7 +106,9 @@ export const needsHttpInspection = ({ access, clientCertificates, bodyBytesMax, 
 
 function readPassthrough(given: AnnotationReader, filters: RouteFilters): boolean {
   const isOn = given.nginx("ssl-passthrough", values.flag) ?? false;
-  if (isOn && (needsHttpInspection(filters) || given.has("kubun.dev/request-headers") || filters.responseHeaders)) {
+  const changesHeaders =
+    given.has("kubun.dev/request-headers") || filters.requestHeadersFrom || filters.responseHeaders;
+  if (isOn && (needsHttpInspection(filters) || changesHeaders)) {
     const why =
       "the proxy does not see the requests, so it cannot redirect them or check passwords, certificates or sizes";
     given.reject(`${nginxPrefix}ssl-passthrough`, why);

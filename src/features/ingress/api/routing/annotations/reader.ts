@@ -51,9 +51,14 @@ export class AnnotationReader {
    * Parses `NAME` or `NAMESPACE/NAME`. Other namespaces are rejected, because a tenant could use someone else's
    * Secrets.
    */
-  reference(name: string, kind: DataReference["kind"], use: DataReference["use"]): DataReference | undefined {
+  reference(
+    name: string,
+    kind: DataReference["kind"],
+    use: DataReference["use"],
+    prefix = nginxPrefix,
+  ): DataReference | undefined {
     const namespace = this.#namespace;
-    return this.nginx(name, {
+    return this.read(prefix + name, {
       expected: `the name of a ${kind} in the namespace ${namespace}`,
       parse(text) {
         const own = text.startsWith(`${namespace}/`) ? text.slice(namespace.length + 1) : text;

@@ -159,7 +159,8 @@ const forAllRoutes = [honored("hsts compression")];
 export const routeAnnotations: AnnotationTables = {
   [nginxPrefix]: nginx,
   [kubunAnnotationPrefix]: [
-    protecting("max-body-size ssl-redirect rewrite-prefix auth-style request-headers response-headers"),
+    protecting("max-body-size ssl-redirect rewrite-prefix auth-style"),
+    protecting("request-headers request-headers-secret response-headers"),
     honored("timeout"),
     ...forAllRoutes,
   ],
