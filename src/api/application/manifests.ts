@@ -82,8 +82,7 @@ const secretKeyOf = (name: string): string =>
 
 /** Variables are often passwords, and viewers can read a Deployment. */
 function secretOf({ name, env }: Application, hashOf: ManifestOptions["hashOf"]): Manifest<Secret> {
-  const entries = Array.from(env, ([key, value]) => [secretKeyOf(key), value] as const);
-  const stringData = Object.fromEntries(entries.sort(([a], [b]) => (a < b ? -1 : 1)));
+  const stringData = Object.fromEntries(Array.from(env, ([key, value]) => [secretKeyOf(key), value]));
   const type = { apiVersion: "v1", kind: "Secret" } as const;
   if (hashOf === undefined) return { ...type, metadata: metadataOf(name, `${name}-env`), stringData };
   const data = mapValues(stringData, encodeSecretText);

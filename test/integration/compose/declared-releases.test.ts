@@ -191,6 +191,21 @@ test("keeping the variables restarts no service whose code is the same", async (
   expect(await project.up(fileOf("new", "one"))).toBeUndefined();
 });
 
+test("keeping the variables keeps the secret files that come from them", async () => {
+  const fileOf = (code: string) => ({
+    db: { secrets: ["password"] },
+    web: { ...version(code), secrets: ["password"] },
+  });
+  const project = new Project();
+  project.envFile = "PASSWORD=old";
+  await project.up(fileOf("one"));
+  project.envFile = "PASSWORD=new";
+  await project.up(fileOf("two"));
+  await (await project.planRollback({ keepsVariables: true })).apply([]);
+  expect(project.steps.toSorted()).toEqual(["db Running", "web Restored"]);
+  expect(await project.up(fileOf("one"))).toBeUndefined();
+});
+
 test("current variables do not bring the rejected command along", async () => {
   const project = new Project();
   project.envFile = "KEY=old";

@@ -100,7 +100,7 @@ export class Project {
       "x-kubun": { history_limit: this.historyLimit },
       networks: { back: {} },
       configs: { site: { content: "text" } },
-      secrets: { key: { file: "key" } },
+      secrets: { key: { file: "key" }, password: { environment: "PASSWORD" } },
     };
     const conversion = convertTestProject(JSON.stringify(file), await readClusterInventory(handle), {
       key: "sesame",

@@ -24,7 +24,15 @@ export {
 export { hiddenValue } from "./diff.ts";
 export { deleteHistory, listReleases, readReleaseHistory } from "./history.ts";
 export { acquireDeploymentLock, listLockedApplications, withDeploymentLock } from "./lock.ts";
-export { findObject, isClaim, isConfig, isImmutableConfig, isWorkload, kindNameKey } from "./manifests.ts";
+export {
+  findObject,
+  isClaim,
+  isConfig,
+  isImmutableConfig,
+  isWorkload,
+  kindNameKey,
+  variableVolumePrefix,
+} from "./manifests.ts";
 export { findUnusedConfigs } from "./references.ts";
 export { isCompletedRelease, type Release, type ReleaseChange, type ReleaseSource, shortCommit } from "./release.ts";
 export { type AcceptedRisks, describeRisk, type Risk } from "./risks.ts";

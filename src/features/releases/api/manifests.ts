@@ -37,6 +37,9 @@ export const decodeManifests = (base64: string | undefined) =>
 /** Such an object is named after its content, so releases share it instead of copying it. */
 export const isImmutableConfig = (object: KubeObject): boolean => (object as Draft<Secret>).immutable === true;
 
+/** Starts the name of a pod volume whose Secret is made from variables. The name stays the same if only they change. */
+export const variableVolumePrefix = "variable-";
+
 export function workloadImagesOf(object: KubeObject): readonly string[] {
   const { containers = [], initContainers = [], volumes = [] } = podTemplateOf(object)?.spec ?? {};
   return [

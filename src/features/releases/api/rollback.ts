@@ -28,6 +28,7 @@ import {
   isImmutableConfig,
   isWorkload,
   releaseManifestsOf,
+  variableVolumePrefix,
   workloadImagesOf,
 } from "./manifests.ts";
 import {
@@ -205,18 +206,23 @@ function withVariablesOf(
   current: readonly KubeObject[],
   { settings }: ApplicationState,
 ): readonly KubeObject[] {
-  const containerOf = (workload: KubeObject | undefined) => workload && podTemplateOf(workload)?.spec?.containers[0];
+  const podOf = (workload: KubeObject | undefined) => workload && podTemplateOf(workload)?.spec;
   const secretIn = (objects: readonly KubeObject[], workload: KubeObject | undefined) => {
-    const name = containerOf(workload)?.envFrom?.[0]?.secretRef?.name;
+    const name = podOf(workload)?.containers[0]?.envFrom?.[0]?.secretRef?.name;
     return findObject(objects, { kind: "Secret", metadata: { name } }) as Draft<Secret> | undefined;
   };
-  const objects = cloneJson(release).flatMap((manifest) => {
-    const secret = secretIn(current, findObject(current, manifest));
+  const objects = cloneJson([...release, ...current.filter(isImmutableConfig)]).flatMap((manifest) => {
+    const live = findObject(current, manifest);
+    for (const volume of podOf(manifest)?.volumes ?? []) {
+      const liveVolume = podOf(live)?.volumes?.find(({ name }) => name === volume.name);
+      if (liveVolume?.secret && volume.name.startsWith(variableVolumePrefix)) volume.secret = liveVolume.secret;
+    }
+
+    const secret = secretIn(current, live);
     if (secret === undefined) return [manifest];
-    const entries = Object.entries({ ...secretIn(release, manifest)?.data, ...secret.data });
-    const data = Object.fromEntries(entries.sort(([a], [b]) => (a < b ? -1 : 1)));
+    const data = { ...secretIn(release, manifest)?.data, ...secret.data };
     const name = `${manifest.metadata.name}-env-${contentHashOf(settings.key, data)}`;
-    containerOf(manifest)!.envFrom = [{ secretRef: { name } }];
+    podOf(manifest)!.containers[0]!.envFrom = [{ secretRef: { name } }];
     return [manifest, { ...secret, metadata: { ...secret.metadata, name }, data }];
   });
   return releaseManifestsOf(objects.filter((each) => !isConfig(each) || findObject(objects, each) === each));

@@ -4,7 +4,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, randomBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { decodeSecretText, encodeSecretText } from "#api/application/index.ts";
 import { resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
-import type { KubeObject } from "#api/index.ts";
+import { canonicalJson, type KubeObject } from "#api/index.ts";
 import { equalJson } from "#lib/base/index.ts";
 import type { ReleaseContext } from "./context.ts";
 import { decodeManifests } from "./manifests.ts";
@@ -23,9 +23,12 @@ export interface ApplicationSettings {
 const { secrets } = resourceReferences;
 const removedRoutesMax = 20;
 
-/** Names a Secret after its content. Viewers can read the name, so an unkeyed hash would let them guess a password. */
+/**
+ * Names a Secret after its content, whatever the order of its keys. Viewers can read the name, so an unkeyed hash would
+ * let them guess a password.
+ */
 export const contentHashOf = (key: string, content: unknown): string =>
-  bytesToHex(hmac(sha256, utf8ToBytes(key), utf8ToBytes(JSON.stringify(content)))).slice(0, 10);
+  bytesToHex(hmac(sha256, utf8ToBytes(key), utf8ToBytes(canonicalJson(content)))).slice(0, 10);
 
 export const settingsNameOf = ({ namespace, application }: ReleaseContext) => ({
   namespace,

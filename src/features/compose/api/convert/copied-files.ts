@@ -4,6 +4,7 @@
  */
 import type { KubeObject } from "#api/index.ts";
 import type { PodSpec, Volume } from "#api/types/core.v1.ts";
+import { variableVolumePrefix } from "#features/releases/api/index.ts";
 import { shortHash } from "../names.ts";
 
 const prefix = "file-";
@@ -11,12 +12,12 @@ const prefix = "file-";
 /** The name depends on where the file comes from and where it is mounted, but not on its content. */
 export const copiedFileVolumeName = (identity: readonly string[]): string => prefix + shortHash(identity);
 
-/** Maps the volume name of each mounted copy to the name of the object that holds its content. */
+/** Maps the volume name of each mounted copy of a file or variable to the name of the object that holds its content. */
 export function copiedFilesOf(spec: PodSpec | undefined): ReadonlyMap<string, string | undefined> {
   const mounted = (spec?.containers[0]?.volumeMounts ?? []).map(({ name }) => name);
   return new Map(
     mounted
-      .filter((name) => name.startsWith(prefix))
+      .filter((name) => name.startsWith(prefix) || name.startsWith(variableVolumePrefix))
       .map((name) => {
         const { secret, configMap } = spec!.volumes?.find((each) => each.name === name) ?? {};
         return [name, secret?.secretName ?? configMap?.name];
@@ -31,7 +32,9 @@ export function editedFilesOf(
 ): { readonly volumes: readonly Volume[]; readonly objects: readonly KubeObject[] } | undefined {
   const old = copiedFilesOf(deployed);
   const edited = new Map(
-    [...copiedFilesOf(current.pod)].filter(([name, object]) => old.has(name) && old.get(name) !== object),
+    [...copiedFilesOf(current.pod)].filter(
+      ([name, object]) => name.startsWith(prefix) && old.has(name) && old.get(name) !== object,
+    ),
   );
   if (edited.size === 0) return undefined;
   const currentOf = ({ name }: Volume) => current.pod.volumes!.find((each) => each.name === name)!;

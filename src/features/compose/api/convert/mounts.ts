@@ -17,7 +17,7 @@ export interface ConvertedMount {
   readonly node?: string | undefined;
   /** The key of the Compose file that pins the pod to `node`. */
   readonly pinnedAt?: YamlPath;
-  /** For a copy of a file or directory, the name of its pod volume. */
+  /** For a copy of a file, directory or variable, the name of its pod volume. */
   readonly copyName?: string;
   /** True if the host path is inside the project directory. Such paths are included in backups. */
   readonly isOfProject?: boolean;

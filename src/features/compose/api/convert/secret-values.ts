@@ -55,9 +55,7 @@ export class SecretValues {
   /** Returns undefined if there are no values. */
   toSecret(): Manifest<Secret> | undefined {
     if (this.#entries.length === 0) return undefined;
-    // The order of a user's env file must not change the name of the Secret.
-    const sorted = this.#entries.toSorted(([a], [b]) => (a < b ? -1 : 1));
-    const data = Object.fromEntries(sorted.map(([name, value]) => [name, encodeSecretText(value)]));
+    const data = Object.fromEntries(this.#entries.map(([name, value]) => [name, encodeSecretText(value)]));
     return { apiVersion: "v1", kind: "Secret", ...configMetadata(this.#context, "env", data, ""), data };
   }
 }

@@ -1,8 +1,9 @@
 /** Converts a service's volumes, bind mounts, devices, secrets and configs into pod volumes. */
+import { contentHashOf, variableVolumePrefix } from "#features/releases/api/index.ts";
 import { getKey, isWithin } from "#lib/base/index.ts";
 import { parseBytes } from "../load/short-forms.ts";
 import type { FileReference, Project, ServiceVolume, YamlPath } from "../model.ts";
-import { composeAnnotations, toDnsLabel } from "../names.ts";
+import { composeAnnotations, shortHash, toDnsLabel } from "../names.ts";
 import { anonymousClaimName, anonymousClaimNameAt, isAnonymousClaim } from "./anonymous-volumes.ts";
 import { omitEmptyFields, readExtension, type ServiceContext, serviceImageInfo } from "./context.ts";
 import { hasSchedule } from "./schedule.ts";
@@ -250,9 +251,13 @@ function fileOf(
   if (file === undefined) {
     const text = content ?? getKey(environment, variable!);
     if (text === undefined) return notes.reject([section, key], `the variable ${variable} is not set`);
+    const bytes = new TextEncoder().encode(text);
+    const template = content === undefined ? variable : context.templates.get(JSON.stringify([content]));
+    if (template === undefined) return copyOf(context, section, bytes, { mountPath, mode });
+    const { settings } = context.target;
+    const hash = settings ? contentHashOf(settings.key, [template, mountPath]) : shortHash(mountPath);
     // Viewers can read a ConfigMap, and a variable may be a password.
-    const isSecret = content === undefined || context.templates.has(JSON.stringify([content]));
-    return copyOf(context, isSecret ? "secrets" : section, new TextEncoder().encode(text), { mountPath, mode });
+    return { ...copyOf(context, "secrets", bytes, { mountPath, mode }), copyName: variableVolumePrefix + hash };
   }
   const stat = files.stat(file);
   if (stat === undefined) return notes.reject([section, key], `${file} does not exist`);
