@@ -139,6 +139,13 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
     expect(Number(row?.split("|")[2])).toBe(person.clicks);
   });
 
+  test("Look back does not tell an administrator that a list without history is forbidden", async () => {
+    await goTo(page, `?namespace=kube-public&at=${new Date().toISOString().slice(0, 19)}Z`);
+    await page.getByText("No problems found.").waitFor();
+    expect(await page.getByText("do not have permission").count()).toBe(0);
+    await goTo(page, "");
+  });
+
   test("a pasted Compose file runs, is shown as one application, and keeps its volume when it is removed", async () => {
     const paste = async (keys: string) => {
       const service = `{ image: $IMAGE, init: true, command: sleep 3600, ports: ["8099:80"], ${keys} }`;
@@ -153,6 +160,10 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
     await person.sees(/compose.yaml:3: .*no cluster node can access/);
     await paste("volumes: [data:/data]");
     await person.sees("blog is running.");
+    // Only the application's page asks before a volume gains a second writer.
+    await goTo(page, "objects/deployments.apps/blog/my-db");
+    await page.getByRole("button", { name: "Set image" }).waitFor();
+    expect(await page.getByRole("button", { name: "Scale" }).count()).toBe(0);
     await person.open("Applications", "blog");
     await page.getByRole("listitem", { name: "my_db" }).getByText("no other node can run it").waitFor();
     await person.sees(/8099\/tcp/);

@@ -17,11 +17,12 @@ import type { ObjectAction, KindViewProps } from "./view.ts";
 
 export function workloadActions(props: KindViewProps<Deployment>): readonly ObjectAction[] {
   const { kind } = props.resource;
+  // An application is scaled and rolled back on its own page, which checks the risks and records a release.
+  const isStandalone = !hasReleases(props.object);
   return [
-    ...(["Deployment", "StatefulSet", "ReplicaSet"].includes(kind) ? [scale(props)] : []),
+    ...(["Deployment", "StatefulSet", "ReplicaSet"].includes(kind) && isStandalone ? [scale(props)] : []),
     ...(revisionResources[kind] ? [setImage(props), restart(props)] : []),
-    // An application is rolled back as a whole, on its own page.
-    ...(revisionResources[kind] && !hasReleases(props.object) ? [rollBack(props)] : []),
+    ...(revisionResources[kind] && isStandalone ? [rollBack(props)] : []),
     ...(kind === "Deployment" ? [pause(props, "paused", props.object.spec?.paused)] : []),
   ];
 }
