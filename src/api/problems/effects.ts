@@ -1,7 +1,8 @@
 /** The sentence with which `agent status`, alerts, the timeline and the dashboard introduce a problem. */
+import { fairOrder } from "#lib/base/index.ts";
 import { fillTemplate } from "./catalog.ts";
 import type { RootCauseProblem } from "./causes.ts";
-import type { ProblemEffect } from "./problem.ts";
+import { type ProblemEffect, problemOwnerOf } from "./problem.ts";
 
 export const effectTexts = {
   down: "{application} is down: {cause}.",
@@ -28,8 +29,10 @@ export function describeEffect(
   formatTime: (time: string) => string,
   texts = effectTexts,
 ): string | undefined {
-  const effects = [problem, ...(problem.consequences ?? [])].flatMap(({ effect }) => effect ?? []);
-  const [worst] = effects.sort((a, b) => effectRankOf(b) - effectRankOf(a));
+  const effects = worstFirst([problem, ...(problem.consequences ?? [])].filter(({ effect }) => effect)).flatMap(
+    ({ effect }) => effect ?? [],
+  );
+  const [worst] = effects;
   if (worst === undefined) return undefined;
   const { application, state, service, isDatabase, node } = worst;
   const subject = fillTemplate(texts[!service ? "onlyService" : isDatabase ? "database" : "service"], { service });
@@ -42,6 +45,21 @@ export function describeEffect(
   const applications = others.slice(0, othersShownMax).join(", ") + (more > 0 ? ` (+${more})` : "");
   return `${sentence} ${fillTemplate(texts.others, { applications })}`;
 }
+
+/** Returns the problems to show if only `countMax` fit, in their original order: the worst ones of each namespace. */
+export function selectProblems<T extends RootCauseProblem>(problems: readonly T[], countMax: number): readonly T[] {
+  // However many namespaces have problems, half of the list is available to the cluster itself.
+  const ordered = fairOrder(worstFirst(problems), ({ object }) => object.namespace === undefined);
+  const selected = new Set(ordered.slice(0, countMax));
+  return problems.filter((each) => selected.has(each));
+}
+
+/** The namespaces take turns. */
+const worstFirst = <T extends RootCauseProblem>(problems: readonly T[]): readonly T[] =>
+  fairOrder(
+    problems.toSorted((a, b) => effectRankOf(b.effect) - effectRankOf(a.effect)),
+    ({ object }) => problemOwnerOf(object),
+  );
 
 /** Higher is worse. A database outranks the services that fail with it. */
 export const effectRankOf = (effect: ProblemEffect | undefined): number =>

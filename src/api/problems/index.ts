@@ -7,13 +7,21 @@ export {
   componentProblemDefinitions,
 } from "./component-definitions.ts";
 export { nodeDownCodes, type ProblemDefinition, type ProblemText } from "./definition.ts";
-export { describeEffect, effectRankOf, effectTexts, formatClockTime, localTimestampOf } from "./effects.ts";
+export {
+  describeEffect,
+  effectRankOf,
+  effectTexts,
+  formatClockTime,
+  localTimestampOf,
+  selectProblems,
+} from "./effects.ts";
 export {
   agentCommandFor,
   withDescribeCommand,
   namespacedUidOf,
   eventLastSeen,
   problemObjectOf,
+  problemOwnerOf,
   type Problem,
   type ProblemEffect,
   type ProblemObject,

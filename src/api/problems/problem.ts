@@ -78,6 +78,9 @@ export interface RuleContext {
 export const bySeverity = (a: Problem, b: Problem): number =>
   Number(b.severity === "critical") - Number(a.severity === "critical");
 
+/** Returns whose share of a bounded list a problem uses. Tenants can also cause problems of some cluster-scoped kinds. */
+export const problemOwnerOf = ({ kind, namespace }: ProblemObject): string => namespace ?? kind;
+
 export function problemObjectOf(kind: string, { name = "", namespace }: ObjectMeta): ProblemObject {
   return { kind, name, ...(namespace ? { namespace } : {}) };
 }

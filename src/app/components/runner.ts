@@ -1,7 +1,7 @@
 /** Starts, stops, restarts and reports on the components of one process. */
 import { problemsPerComponentMax } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
-import { assert, type RunSupervised } from "#lib/base/index.ts";
+import { assert, fairShare, type RunSupervised } from "#lib/base/index.ts";
 import { validateComponentList, stableDependenciesOf } from "./validate-list.ts";
 import {
   type Component,
@@ -128,7 +128,7 @@ export class ComponentRunner {
   status(): Promise<readonly ComponentStatus[]> {
     const statuses = [...this.#all.values()].map(async (supervisor): Promise<ComponentStatus> => {
       const { name, runsIn } = supervisor.descriptor;
-      const problems = (await supervisor.problems()).slice(0, problemsPerComponentMax);
+      const problems = fairShare(await supervisor.problems(), problemsPerComponentMax, ({ code }) => code);
       const status = { name, runsIn, state: supervisor.state, restarts: this.#restarts.get(name) ?? 0 };
       return problems.length === 0 ? status : { ...status, problems };
     });

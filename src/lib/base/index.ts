@@ -56,6 +56,7 @@ export { unverifiedClaims } from "./encoding/unverified-claims.ts";
 export { ConnectionLimiter, ConnectionsByAddress, type ConnectionUsage } from "./limits/connections.ts";
 export { compare } from "./compare.ts";
 export { PerClientCounter } from "./limits/counts.ts";
+export { fairOrder, fairShare } from "./limits/fair-share.ts";
 export { heaviestClient, clientSubnetOf } from "./limits/largest-client.ts";
 export { type CredentialState, OpenStreams, type StreamCredential } from "./limits/open-streams.ts";
 export { TokenBucket, type Rate } from "./limits/token-bucket.ts";

@@ -4,7 +4,7 @@
  */
 import { type Draft, isReason, type KubeObject } from "#api/index.ts";
 import type { Event, ObjectReference } from "#api/types/core.v1.ts";
-import type { World } from "#lib/base/index.ts";
+import { fairShare, type World } from "#lib/base/index.ts";
 import { EventCorrelator, type EventDecision } from "./event-plan.ts";
 import { resourceReferences } from "../resources.ts";
 import type { Client } from "../types.ts";
@@ -34,7 +34,7 @@ export interface EventRecorderOptions {
   readonly host?: string;
 }
 
-/** Events beyond this queue length are dropped. */
+/** A longer queue drops a tenth of its events, from the namespaces that have the most. */
 const queueSizeMax = 1000;
 const attemptsMax = 3;
 const retryDelayMs = 200;
@@ -44,7 +44,7 @@ export function createEventRecorder(options: EventRecorderOptions): EventRecorde
   const { client, world, component, host } = options;
   const log = world.log.with({ recorder: component });
   const memory = new EventCorrelator();
-  const waiting: { readonly reference: ObjectReference; readonly report: EventReport; readonly nowMs: number }[] = [];
+  let waiting: { readonly reference: ObjectReference; readonly report: EventReport; readonly nowMs: number }[] = [];
   // Start at a random value to avoid name collisions when two recorders report on one object in the same millisecond.
   let sequence = Math.floor(options.world.random.float() * 1_000_000);
   let dropped = 0;
@@ -136,6 +136,12 @@ export function createEventRecorder(options: EventRecorderOptions): EventRecorde
     memory.remember(decision.identity, { eventName, count: 1, firstTimestamp: at });
   }
 
+  function shed(): void {
+    const kept = fairShare(waiting, queueSizeMax * 0.9, ({ reference }) => reference.namespace);
+    for (let count = kept.length; count < waiting.length; count++) countDropped();
+    waiting = kept;
+  }
+
   function countDropped(): void {
     dropped += 1;
     if (dropped === 1 || dropped % 100 === 0) log.info("dropped events over the rate limit", { dropped });
@@ -144,8 +150,8 @@ export function createEventRecorder(options: EventRecorderOptions): EventRecorde
   return {
     event(about, report) {
       if (stopped) return;
-      if (waiting.length >= queueSizeMax) return countDropped();
       waiting.push({ reference: objectReferenceTo(about), report, nowMs: world.clock.now() });
+      if (waiting.length > queueSizeMax) shed();
       running ??= drain();
     },
     async flush() {

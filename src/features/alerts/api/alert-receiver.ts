@@ -48,7 +48,7 @@ export interface SentAlert {
   readonly startTime: string;
   /** The sentence that names the affected application. */
   readonly effect?: string;
-  /** Identifies the critical consequences and the outages. One that has not been sent yet causes an update. */
+  /** Identifies the critical consequences and the outages, each after its namespace. A new one causes an update. */
   readonly consequences?: readonly string[];
 }
 

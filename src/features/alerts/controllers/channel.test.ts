@@ -164,3 +164,45 @@ test("heartbeats carry no alerts, leave the status unchanged, and resume right a
   server.isDown = false;
   expect(await during(10, [])).toHaveLength(1);
 });
+
+const outage = (namespace: string, name = "web") =>
+  alert(name, { id: `${namespace}/${name}`, kind: "Deployment", namespace, effect: `${namespace}/${name} is down.` });
+const outages = (namespace: string, length: number) => Array.from({ length }, (_, at) => outage(namespace, `w${at}`));
+
+test.each([0, 60])("an outage is sent at once, %d s after other namespaces began to flood", async (seconds) => {
+  const { during } = await setUp();
+  const flood = ["a", "b", "c"].flatMap((namespace) => outages(namespace, 200));
+  await during(seconds, flood);
+  expect(bodies(await during(30, [...flood, outage("shop")])).join()).toContain(
+    "shop/web is down.\nCRITICAL Deployment shop/web: It is silent.",
+  );
+});
+
+test("a namespace's other problems do not crowd out its outage", async () => {
+  const { during } = await setUp();
+  const flood = outages("shop", 60).map(({ effect: _, ...each }) => each);
+  expect(bodies(await during(60, flood)).join()).toContain("Namespace shop/shop: There are too many problems");
+  expect(bodies(await during(30, [...flood, outage("shop")])).join()).toContain("shop/web is down.");
+});
+
+test("outages that do not fit into a message are sent in the next ones, and the status stays small", async () => {
+  const { during, status } = await setUp();
+  const all = Array.from({ length: 300 }, (_, at) => ({ ...outage(`n${at}`), consequences: ["x".repeat(5_000)] }));
+  const sent = bodies(await during(200, all));
+  expect(sent.join().match(/ is down/g)).toHaveLength(300);
+  expect(Math.max(...sent.map((each) => Buffer.byteLength(each)))).toBeLessThan(4_096);
+  expect(JSON.stringify(status()).length).toBeLessThan(300_000);
+});
+
+test("a namespace cannot use up the rate limit of another", async () => {
+  const { during } = await setUp();
+  for (let at = 0; at < 15; at++) await during(30, [outage("preview", `w${at}`)]);
+  expect(bodies(await during(30, [outage("shop")])).join()).toContain("shop/web is down.");
+});
+
+test("a namespace cannot use up the updates of a node's alert", async () => {
+  const { during } = await setUp();
+  const consequences = Array.from({ length: 100 }, (_, at) => `preview down w${at}`);
+  await during(30, [alert("m1", { consequences })]);
+  expect(await during(60, [alert("m1", { consequences: [...consequences, "shop down shop"] })])).toHaveLength(1);
+});

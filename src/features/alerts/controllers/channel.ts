@@ -5,8 +5,8 @@ import type { TimelineEntry } from "#features/monitoring/api/timeline.ts";
 import { problemObjectOf } from "#api/problems/index.ts";
 import type { AlertReceiver, AlertReceiverStatus } from "../api/alert-receiver.ts";
 import type { AlertDestination } from "./destination.ts";
-import { type AlertMessage, type AlertPayload, alertPayloadOf, alertTitleOf } from "./formats.ts";
-import { type Alert, type AlertChanges, AlertTracker } from "./tracker.ts";
+import { type AlertMessage, type AlertPayload, alertPayloadOf, alertTitleOf, omittedOutagesOf } from "./formats.ts";
+import { type Alert, type AlertChanges, alertScopeOf, AlertTracker } from "./tracker.ts";
 
 /** Rejects unless the receiver accepts the request in time. The error message never contains any part of the URL. */
 export type PostAlert = (destination: AlertDestination, payload: AlertPayload) => Promise<void>;
@@ -25,7 +25,7 @@ export interface AlertObservation {
   readonly isComplete: boolean;
 }
 
-/** Rate limit for messages that people read. Excess changes are delayed and merged into one message. */
+/** Rate limit of each scope, for messages that people read. Excess changes are delayed and merged into one message. */
 const chatRate = { burst: 10, perSecond: 1 / 300 } as const;
 const repeatMs = 60_000;
 /** Rounds are ten seconds apart, so a monitor that expects a heartbeat every minute gets it in time. */
@@ -35,7 +35,8 @@ const backoff = { initialMs: 10_000, maxMs: 5 * 60_000 };
 export class AlertChannel {
   readonly #options: AlertChannelOptions;
   readonly #tracker: AlertTracker;
-  readonly #rate: TokenBucket;
+  /** By scope. An absent bucket is full. */
+  readonly #rates = new Map<string, TokenBucket>();
   #status: AlertReceiverStatus;
   #repeatedMs = -Infinity;
   #retry: { readonly atMs: number; readonly retries: number; readonly target: string } | undefined;
@@ -46,7 +47,6 @@ export class AlertChannel {
     this.#options = options;
     this.#status = status;
     this.#tracker = new AlertTracker(status.alerts ?? [], nowMs);
-    this.#rate = new TokenBucket(chatRate, nowMs);
   }
 
   get status(): AlertReceiverStatus {
@@ -94,11 +94,16 @@ export class AlertChannel {
       this.#repeatedMs = nowMs;
       // A periodic resend to Alertmanager is not worth a status write.
       if (message.begun.length + message.ended.length === 0) return;
-      this.#rate.take(nowMs);
+      this.#charge(message, nowMs);
       this.#tracker.commit(message, nowMs);
       this.#record(name, message);
     }
-    this.#status = { ...this.#status, alerts: this.#tracker.sent, lastSentTime: formatTime(world.clock.now()) };
+    this.#status = { ...this.#status, alerts: this.#tracker.saved, lastSentTime: formatTime(world.clock.now()) };
+  }
+
+  #charge(changes: AlertChanges, nowMs: number): void {
+    for (const [scope, rate] of this.#rates) if (rate.isFull(nowMs)) this.#rates.delete(scope);
+    for (const scope of scopesOf(changes)) this.#rates.getOrInsert(scope, new TokenBucket(chatRate, nowMs)).take(nowMs);
   }
 
   #record(receiver: string, { begun, ended }: AlertChanges): void {
@@ -122,12 +127,13 @@ export class AlertChannel {
     // A failed heartbeat is retried in the next round, because a backoff would look like an outage.
     if (format === "heartbeat") return nowMs - this.#repeatedMs >= heartbeatMs ? { type: "greeting" } : undefined;
     if (this.#retry !== undefined && nowMs < this.#retry.atMs) return undefined;
-    const changes = this.#tracker.changes(nowMs);
+    const all = this.#tracker.changes(nowMs);
+    const changes = format === "alertmanager" ? all : this.#tracker.changes(nowMs, omittedOutagesOf(all));
     const hasNews = changes.begun.length + changes.ended.length > 0;
     const isDue =
       format === "alertmanager"
         ? hasNews || (changes.firing.length > 0 && nowMs - this.#repeatedMs >= repeatMs)
-        : hasNews && this.#rate.waitMs(nowMs) === 0;
+        : scopesOf(all).some((scope) => !this.#rates.get(scope)?.waitMs(nowMs));
     if (isDue) return { type: "changes", ...changes };
     return isConditionTrue(this.#status.conditions, "Ready") ? undefined : { type: "greeting" };
   }
@@ -146,3 +152,7 @@ export class AlertChannel {
     this.#status = { ...this.#status, conditions: setCondition(conditions, ready, now) };
   }
 }
+
+const scopesOf = ({ begun, ended }: AlertChanges): readonly string[] => [
+  ...new Set([...begun, ...ended].map(alertScopeOf)),
+];

@@ -8,10 +8,13 @@ import {
   effectRankOf,
   type ProblemCatalog,
   type ProblemObject,
+  problemOwnerOf,
   type RootCauseProblem,
+  selectProblems,
 } from "#api/problems/index.ts";
+import { fairOrder } from "#lib/base/index.ts";
 import type { AlertFormat } from "../api/alert-receiver.ts";
-import type { Alert, AlertChanges } from "./tracker.ts";
+import { type Alert, type AlertChanges, overflowCode } from "./tracker.ts";
 
 /** A `test` is sent on request. A `greeting` confirms that a receiver works, initially or after a failure. */
 export type AlertMessage = ({ readonly type: "changes" } & AlertChanges) | { readonly type: "test" | "greeting" };
@@ -36,6 +39,7 @@ const lifetimeMs = 10 * 60_000;
 /** ntfy turns messages over 4096 bytes into attachments. */
 const textBytesMax = 3_500;
 const consequencesShownMax = 4;
+const describedAlertsMax = 3;
 const json = { "Content-Type": "application/json" };
 
 export function alertFromProblem(catalog: ProblemCatalog, problem: RootCauseProblem, nowMs: number): Alert {
@@ -51,17 +55,18 @@ export function alertFromProblem(catalog: ProblemCatalog, problem: RootCauseProb
   } = problem;
   const { what, remedy } = catalog.explain(problem);
   const effect = describeEffect(problem, (time) => `${formatTime(Date.parse(time)).slice(11, 16)} UTC`);
-  const outages = [problem, ...consequences].flatMap(({ effect: each }) =>
+  const outages = [problem, ...consequences].flatMap(({ effect: each, object: { namespace } }) =>
     // Going from down to partly down is no news.
-    each ? [`partlyDown ${each.application}`, `${each.state} ${each.application}`] : [],
+    each ? ["partlyDown", each.state].map((state) => `${namespace} ${state} ${each.application}`) : [],
   );
-  const critical = consequences.filter((each) => each.severity === "critical").map((each) => nameOf(each.object));
+  const critical = consequences
+    .filter((each) => each.severity === "critical")
+    .map((each) => `${problemOwnerOf(each.object)} ${nameOf(each.object)}`);
   const more = consequences.length - consequencesShownMax;
   const lines = [
     detail && `Why: ${short(detail)}`,
-    ...consequences
+    ...selectProblems(consequences, consequencesShownMax)
       .toSorted((a, b) => effectRankOf(b.effect) - effectRankOf(a.effect))
-      .slice(0, consequencesShownMax)
       .map((each) => short(`Effect on ${nameOf(each.object)}: ${catalog.explain(each).what}`)),
     more > 0 && `Further effects: ${more}`,
     `To do: ${short(remedy)}`,
@@ -121,24 +126,45 @@ function textOf(
     worse: replaced.length,
     resolved: ended.length,
   }).map(([label, count]) => count > 0 && `${count} ${label}`);
-  const line = (label: string, alert: Alert) => `${label} ${nameOf(alert)}: ${alert.summary}`;
-  const entries = [
-    ...begun
-      .toSorted((a, b) => a.severity.localeCompare(b.severity) || Number(!a.effect) - Number(!b.effect))
-      .map((each) =>
-        [each.effect, line(each.severity.toUpperCase(), each), begun.length <= 3 && each.description]
-          .filter(Boolean)
-          .join("\n"),
-      ),
-    ...ended.map((each) => line("RESOLVED", each)),
-  ];
-  let bytes = 0;
-  const shown = entries.filter((entry) => (bytes += new TextEncoder().encode(entry).length + 2) <= textBytesMax);
-  const more = entries.length - shown.length;
+  const shown = [...entriesOf(message).values()];
+  const more = begun.length + ended.length - shown.length;
   return {
     title: `${sender}: ${counts.filter(Boolean).join(", ")}`,
     text: [...shown, ...(more > 0 ? [`${more} more. "agent status" shows the current problems.`] : [])].join("\n\n"),
   };
+}
+
+/** Returns the IDs of the new outages that a chat message has no room for. */
+export function omittedOutagesOf(changes: AlertChanges): ReadonlySet<string> {
+  const entries = entriesOf(changes);
+  return new Set(changes.begun.filter((each) => each.effect && !entries.has(each)).map(({ id }) => id));
+}
+
+/** Returns the text of each alert that fits into a chat message. The namespaces take turns, each with its worst first. */
+function entriesOf({ begun, ended }: AlertChanges): ReadonlyMap<Alert, string> {
+  let freeBytes = textBytesMax;
+  const entries = new Map<Alert, string>();
+  const append = (alert: Alert, text: string): void => {
+    const bytes = new TextEncoder().encode(text).length + 2;
+    if (bytes > freeBytes) return;
+    freeBytes -= bytes;
+    entries.set(alert, (entries.get(alert) ?? "") + text);
+  };
+
+  const rankOf = ({ effect, code }: Alert) => (effect ? 0 : code === overflowCode ? 1 : 2);
+  const worstFirst = begun.toSorted((a, b) => a.severity.localeCompare(b.severity) || rankOf(a) - rankOf(b));
+  const resolved = new Set(ended);
+  const titleOf = (alert: Alert): string => {
+    const line = `${nameOf(alert)}: ${alert.summary}`;
+    if (resolved.has(alert)) return `RESOLVED ${line}`;
+    return `${alert.effect ? `${alert.effect}\n` : ""}${alert.severity.toUpperCase()} ${line}`;
+  };
+  const all = fairOrder([...worstFirst, ...ended], problemOwnerOf);
+  for (const alert of all) append(alert, titleOf(alert));
+  if (begun.length <= describedAlertsMax)
+    for (const alert of worstFirst)
+      if (alert.description && entries.has(alert)) append(alert, `\n${alert.description}`);
+  return entries;
 }
 
 /** Escapes text so that it cannot become a link or a channel-wide mention. */

@@ -8,7 +8,9 @@
  * A problem that returns soon after being resolved must stay absent much longer the next time, so flapping produces one
  * alert.
  */
+import { problemOwnerOf } from "#api/problems/index.ts";
 import { isFlapping } from "#features/monitoring/api/flapping.ts";
+import { fairOrder } from "#lib/base/index.ts";
 import type { SentAlert } from "../api/alert-receiver.ts";
 
 export interface Alert extends SentAlert {
@@ -30,11 +32,11 @@ const endMs = 30_000;
 /** After a restart, nodes need time to report their problems again. */
 const firstEndMs = 60_000;
 const flappingEndMs = 15 * 60_000;
-/** Namespaced problems have a separate limit, so that a tenant cannot crowd out cluster problems. */
 const alertsPerScopeMax = 50;
-/** An alert with this many consequences gets no further updates. */
-const consequencesMax = 40;
-const overflowCode = "TooManyProblems";
+/** Further consequences in a namespace cause no update. */
+const consequencesPerNamespaceMax = 40;
+const savedLengthMax = 256 * 1024;
+export const overflowCode = "TooManyProblems";
 
 export class AlertTracker {
   readonly #startMs: number;
@@ -51,13 +53,23 @@ export class AlertTracker {
     this.#sent = byId(sent);
   }
 
-  get sent(): readonly SentAlert[] {
-    return [...this.#sent.values()];
+  /** The sent alerts that fit into a receiver's status. The next leader sends the others again. */
+  get saved(): readonly SentAlert[] {
+    const lengthOf = (alert: SentAlert) => JSON.stringify(alert).length;
+    let length = 0;
+    return fairOrder([...this.#sent.values()], alertScopeOf, lengthOf).filter(
+      (each) => (length += lengthOf(each)) <= savedLengthMax,
+    );
   }
 
   /** `alerts` must be sorted with the most severe first. */
   observe(alerts: readonly Alert[], { isComplete, nowMs }: { isComplete: boolean; nowMs: number }): void {
-    this.#present = byId([...Map.groupBy(alerts, scopeOf).values()].flatMap((each) => this.#bounded(each)));
+    const sent = Map.groupBy(
+      [...this.#sent.values()].filter(({ code }) => code !== overflowCode),
+      alertScopeOf,
+    );
+    const scopes = [...Map.groupBy(alerts, alertScopeOf)];
+    this.#present = byId(scopes.flatMap(([scope, each]) => this.#bounded(each, sent.get(scope)?.length ?? 0)));
     if (!isComplete) this.#unknownMs = nowMs;
     for (const id of this.#present.keys())
       this.#seen.set(id, { firstMs: this.#seen.get(id)?.firstMs ?? nowMs, lastMs: nowMs });
@@ -67,21 +79,23 @@ export class AlertTracker {
       if (!this.#sent.has(id) && !isFlapping([{ endMs: atMs }], nowMs, 1)) this.#endedMs.delete(id);
   }
 
-  changes(nowMs: number): AlertChanges {
+  /** @param postponed IDs of the alerts to leave for a later message */
+  changes(nowMs: number, postponed?: ReadonlySet<string>): AlertChanges {
     const begun = [...this.#present.values()].flatMap((alert): Alert[] => {
       const sent = this.#sent.get(alert.id);
       // Sent consequences accumulate, so one that comes and goes causes a single update.
       const known = sent?.consequences ?? [];
-      const consequences = [...new Set([...known, ...(alert.consequences ?? [])])].slice(0, consequencesMax);
+      const consequences = boundedConsequences(new Set([...known, ...(alert.consequences ?? [])]));
       const severity = sent?.severity === "critical" ? sent.severity : alert.severity;
       const isDue = sent
         ? severity !== sent.severity || consequences.length > known.length
         : nowMs - this.#seen.get(alert.id)!.firstMs >= beginMs;
-      return isDue ? [{ ...alert, severity, consequences }] : [];
+      return isDue && !postponed?.has(alert.id) ? [{ ...alert, severity, consequences }] : [];
     });
     const replaced = begun.flatMap(({ id }) => this.#sent.get(id) ?? []);
-    const ended = this.sent.filter(({ id }) => this.#hasEnded(id, nowMs));
-    const staying = this.sent
+    const open = [...this.#sent.values()];
+    const ended = open.filter(({ id }) => this.#hasEnded(id, nowMs));
+    const staying = open
       .filter((each) => !ended.includes(each) && !replaced.includes(each))
       .map((each) => ({ ...this.#present.get(each.id), ...each }));
     return { begun, replaced, ended, firing: [...begun, ...staying] };
@@ -105,19 +119,19 @@ export class AlertTracker {
    * Limits the alerts of one scope. Alerts already sent keep their slots, and one overflow alert stands in for the
    * rest.
    */
-  #bounded(alerts: readonly Alert[]): readonly Alert[] {
-    const scope = scopeOf(alerts[0]!);
-    const taken = this.sent.filter((each) => each.code !== overflowCode && scopeOf(each) === scope).length;
+  #bounded(alerts: readonly Alert[], taken: number): readonly Alert[] {
     const freeSlots = Math.max(0, alertsPerScopeMax - taken);
     const { known = [], fresh = [] } = Object.groupBy(alerts, ({ id }) => (this.#sent.has(id) ? "known" : "fresh"));
     const first = fresh[freeSlots];
     if (first === undefined) return alerts;
+    const { namespace, kind } = first;
     const overflow: Alert = {
-      id: `${overflowCode}/${scope}`,
+      id: `${overflowCode}/${alertScopeOf(first)}`,
       code: overflowCode,
       severity: first.severity,
-      kind: "Cluster",
-      name: scope,
+      ...(namespace === undefined
+        ? { kind: "Cluster", name: kind }
+        : { kind: "Namespace", name: namespace, namespace }),
       summary: "There are too many problems to send individually.",
       description: '"agent status -o yaml" lists all of them.',
       startTime: first.startTime,
@@ -131,5 +145,12 @@ function withoutDescription(alert: Alert): SentAlert {
   return sent;
 }
 
-const scopeOf = ({ namespace }: SentAlert): string => (namespace === undefined ? "cluster" : "namespaces");
+const boundedConsequences = (all: Iterable<string>): readonly string[] =>
+  [...Map.groupBy(all, (each) => each.split(" ")[0]).values()].flatMap((each) =>
+    each.slice(0, consequencesPerNamespaceMax),
+  );
+
+/** Each scope has its own slots and rate limit, so that only a namespace's own outages compete with its next one. */
+export const alertScopeOf = (alert: SentAlert): string => `${problemOwnerOf(alert)}${alert.effect ? "/outages" : ""}`;
+
 const byId = <T extends SentAlert>(alerts: readonly T[]) => new Map(alerts.map((each) => [each.id, each]));

@@ -6,6 +6,7 @@ import {
   type Problem,
   type ProblemCatalog,
   type RootCauseProblem,
+  selectProblems,
 } from "#api/problems/index.ts";
 import { formatUserCommand, oneLine, wrapParagraph, paragraphWithCommand } from "#cli/output/index.ts";
 
@@ -26,8 +27,7 @@ export function formatProblem(catalog: ProblemCatalog, problem: RootCauseProblem
     (detail ? wrapParagraph("  Why     ", shortened(detail)) : "") +
     paragraphWithCommand("  To do   ", remedy) +
     (command ? `  Next    ${oneLine(formatUserCommand(command))}\n` : "") +
-    consequences
-      .slice(0, consequencesShownMax)
+    selectProblems(consequences, consequencesShownMax)
       .map((each) => formatConsequence(catalog, each, nowMs))
       .join("") +
     (more > 0 ? `  Effect  ${more} more problems: ${formatUserCommand("agent status -o yaml")}\n` : "")

@@ -12,7 +12,7 @@ import {
   type ServerPath,
   serverNetworkPathsOf,
 } from "#api/kubun/index.ts";
-import type { CoreClusterState, Problem, ProblemCatalog } from "#api/problems/index.ts";
+import { type CoreClusterState, type Problem, type ProblemCatalog, selectProblems } from "#api/problems/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
 import {
   type AgentStatus,
@@ -431,7 +431,7 @@ export function formatStatus(
     ...(worker ? [formatWorker(worker, node?.agent?.components)] : []),
     formatPodNetworkPaths(cluster?.nodes ?? [{ name: node?.nodeName ?? "", ...worker }]),
     ...(problem === undefined ? [] : [line("API server", node?.agent?.isStarting ? "has not started yet" : problem)]),
-    ...problems.slice(0, problemsShownMax).map((each) => `\n${formatProblem(catalog, each, nowMs)}`),
+    ...selectProblems(problems, problemsShownMax).map((each) => `\n${formatProblem(catalog, each, nowMs)}`),
     ...(more > 0 ? [`\n${more} more problems: ${formatUserCommand("agent status -o yaml")}\n`] : []),
     ...(cluster?.ready && problems.length === 0 ? [formatAllClear(cluster)] : []),
     ...(worker && healthy

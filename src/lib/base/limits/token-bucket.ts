@@ -30,6 +30,11 @@ export class TokenBucket {
     return Math.max(0, Math.ceil(((1 - this.#tokens) * 1000) / this.#rate.perSecond));
   }
 
+  isFull(nowMs: number): boolean {
+    this.#refill(nowMs);
+    return this.#tokens === this.#rate.burst;
+  }
+
   #refill(nowMs: number): void {
     const { perSecond, burst } = this.#rate;
     this.#tokens = Math.min(burst, this.#tokens + (Math.max(0, nowMs - this.#atMs) * perSecond) / 1000);

@@ -10,7 +10,7 @@
  */
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { clusterImages, formatTime, hostPathId, isReason, storageBytes, withoutTaggedDigests } from "#api/index.ts";
-import { errorMessage, repeat, Semaphore, raceTimeout } from "#lib/base/index.ts";
+import { errorMessage, fairOrder, fairShare, raceTimeout, repeat, Semaphore } from "#lib/base/index.ts";
 import { type BackupSource, claimOfVolume } from "../../api/backup-sources.ts";
 import {
   clusterRepository,
@@ -81,6 +81,9 @@ const progressMs = 3_000;
 const errorsMax = 20;
 const skippedMax = 500;
 const errorLengthMax = 1_000;
+
+/** Returns the namespace of the first claim, pod or image that a source ID or an error names. */
+const namespaceIn = (text: string): string | undefined => /(?:^| |\/ns\/)([a-z0-9-]+)\//.exec(text)?.[1];
 
 export class BackupRun {
   readonly #context: BackupContext;
@@ -308,12 +311,16 @@ export class BackupRun {
       errors:
         all.length <= errorsMax
           ? all
-          : [...all.slice(0, errorsMax), `There are ${all.length - errorsMax} more errors.`],
+          : [...fairShare(all, errorsMax, namespaceIn), `There are ${all.length - errorsMax} more errors.`],
       repositories: [...this.#touched.values()],
       ...(this.#substitution && { keyMismatchError: this.#substitution }),
       ...(this.#repairs.length > 0 && { repairs: this.#repairs.slice(0, errorsMax) }),
       volumes: this.#volumes.toSorted((a, b) => a.claim.localeCompare(b.claim) || a.name.localeCompare(b.name)),
-      skipped: this.#skipped.toSorted((a, b) => a.source.localeCompare(b.source)).slice(0, skippedMax),
+      skipped: fairShare(
+        this.#skipped.toSorted((a, b) => a.source.localeCompare(b.source)),
+        skippedMax,
+        ({ source }) => namespaceIn(source),
+      ),
       sizeBytes: this.#sizeBytes,
       addedBytes: this.#addedBytes,
       completionTime: formatTime(this.#context.world.clock.now()),
@@ -508,7 +515,8 @@ export class BackupRun {
     using context = withDeadline(this.#context, backupTimeoutOf(target, `the node ${nodeName}`));
     const budgetMs = (target.hookBudgetSeconds ?? backupLimitDefaults.hookBudgetSeconds) * 1000;
     const hookMsByNamespace = new Map<string, number>();
-    for (const group of groups) {
+    // The node has one deadline, so the namespaces take turns.
+    for (const group of fairOrder(groups, ({ sources }) => namespaceIn(sources[0]!.id))) {
       const namespace = group.pods[0]?.metadata.namespace ?? "";
       const usedMs = hookMsByNamespace.get(namespace) ?? 0;
       const hookBudgetMs = Math.max(0, budgetMs - usedMs);

@@ -89,6 +89,7 @@ class Certificates {
   readonly #failures = { cluster: new Map<string, Failure>(), acme: new Map<string, Failure>() };
   /** Resource versions of the user-provided Secrets that have been validated. */
   readonly #checked = new Map<string, string | undefined>();
+  #orderingNamespace = "";
 
   constructor(context: ControllerContext<RoutingOptions>) {
     this.#context = context;
@@ -119,10 +120,17 @@ class Certificates {
     if (issuer === "cluster") {
       for (const each of due) await this.#sign(by, each);
       for (const each of certificates) await this.#check(by, each);
-    } else if (due.length > 0) await this.#order(by, acme!, due[0]!);
+    } else if (due.length > 0) await this.#order(by, acme!, this.#nextOrder(due));
     const isWaiting = certificates.some((each) => !each.isImplicit && !this.#secrets.get(secretKey(each)));
     const waitsMs = needed.map(({ certificate }) => Math.max(staleCacheRequeueMs, this.#waitMs(issuer, certificate)));
     return { requeueAfterMs: Math.min(isWaiting ? soonMs : periodMs, ...waitsMs) };
+  }
+
+  /** Orders run one at a time and can take minutes, so the namespaces take turns. */
+  #nextOrder(due: readonly RequiredCertificate[]): RequiredCertificate {
+    const namespaces = due.map(({ certificate }) => certificate.namespace).sort();
+    this.#orderingNamespace = namespaces.find((each) => each > this.#orderingNamespace) ?? namespaces[0]!;
+    return due.find(({ certificate }) => certificate.namespace === this.#orderingNamespace)!;
   }
 
   /** `needed` in the result lists the certificates that `issuer` must sign. */

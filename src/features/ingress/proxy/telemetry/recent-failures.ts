@@ -1,6 +1,6 @@
 /** Tracks route failures that no API object shows, such as an unreachable auth service, for `agent status`. */
 import type { ComponentProblem } from "#api/problems/index.ts";
-import type { Clock } from "#lib/base/index.ts";
+import { type Clock, fairShare } from "#lib/base/index.ts";
 
 /** Services are contacted only when a request arrives, so an older failure may be out of date. */
 const ageMsMax = 5 * 60_000;
@@ -24,7 +24,7 @@ interface Entry extends Failure {
 export class RecentFailures {
   readonly #clock: Pick<Clock, "monotonicMs">;
   /** Keyed by the sentence's subject, oldest first. */
-  readonly #failures = new Map<string, Entry>();
+  #failures = new Map<string, Entry>();
 
   constructor(clock: Pick<Clock, "monotonicMs">) {
     this.#clock = clock;
@@ -37,7 +37,9 @@ export class RecentFailures {
     const sinceMs = previous !== undefined && atMs - previous.atMs < ageMsMax ? previous.sinceMs : atMs;
     this.#failures.delete(subject);
     this.#failures.set(subject, { ...failure, owner, sinceMs, atMs });
-    if (this.#failures.size > failuresMax) this.#failures.delete(this.#failures.keys().next().value!);
+    if (this.#failures.size <= failuresMax) return;
+    const newestFirst = [...this.#failures].reverse();
+    this.#failures = new Map(fairShare(newestFirst, failuresMax, ([, each]) => namespaceOf(each)).reverse());
   }
 
   get isEmpty(): boolean {
@@ -65,3 +67,6 @@ export class RecentFailures {
       }));
   }
 }
+
+/** An owner has the form `Kind namespace/name`. */
+const namespaceOf = ({ owner }: Entry) => owner.split(/[ /]/)[1];

@@ -1,7 +1,7 @@
 /** The timeline's entries, and the rules that merge and bound them. Pure. */
 import { formatTime, parseTime } from "#api/index.ts";
 import { effectRankOf, type Problem } from "#api/problems/index.ts";
-import { equalJson } from "#lib/base/index.ts";
+import { equalJson, fairOrder } from "#lib/base/index.ts";
 import { isFlapping } from "../../api/flapping.ts";
 import { entryEndMs, type TimelineRecord } from "../../api/timeline-record.ts";
 import type { TimelineEntry } from "../../api/timeline.ts";
@@ -104,9 +104,9 @@ export class Journal {
       else this.#replace(record, { ...entry, endTime: now > entry.time ? now : entry.time });
     }
     for (const [subject, problem] of unseen) {
-      const isFull =
-        (ongoing.get(ownerOf(problem)) ?? 0) >= ongoingMax.perOwner ||
-        (ongoing.get(scopeOf(problem)) ?? 0) >= ongoingMax.perScope;
+      const free = ongoingMax.perScope - (ongoing.get(scopeOf(problem)) ?? 0);
+      // An owner gets no more than a third of what remains, which leaves room for the owners that come later.
+      const isFull = (ongoing.get(ownerOf(problem)) ?? 0) >= Math.min(ongoingMax.perOwner, free / 3);
       if (isFull) this.#markDiscarded(problem.object.namespace, nowMs, nowMs);
       else {
         count(problem);
@@ -183,9 +183,10 @@ export class Journal {
       entryEndMs(entry) === Infinity || subject === "discarded" ? "pinned" : "others",
     );
     const newestFirst = others.sort((a, b) => entryEndMs(b.entry) - entryEndMs(a.entry));
-    const byObject = interleave(newestFirst, (entry) => `${ownerOf(entry)}/${entry.object.name}`);
+    const byObject = fairOrder(newestFirst, ({ entry }) => `${ownerOf(entry)}/${entry.object.name}`, bytesOf);
+    const byOwner = fairOrder(byObject, ({ entry }) => ownerOf(entry), bytesOf);
     let bytes = pinned.reduce((sum, record) => sum + bytesOf(record), 0);
-    const { kept = [], evicted = [] } = Object.groupBy(interleave(byObject, ownerOf), (record) =>
+    const { kept = [], evicted = [] } = Object.groupBy(byOwner, (record) =>
       (bytes += bytesOf(record)) <= journalBytesMax * 0.8 ? "kept" : "evicted",
     );
     this.#keep([...pinned, ...kept]);
@@ -235,18 +236,6 @@ function withLatest(entry: ProblemEntry, latest: Problem, now: string): ProblemE
 function isRepetition(earlier: readonly TimelineRecord[], timeMs: number, pauseMs: number): boolean {
   const episodes = earlier.map(({ entry }) => ({ endMs: entryEndMs(entry), count: entry.count }));
   return timeMs - (episodes.at(-1)?.endMs ?? -Infinity) < pauseMs || isFlapping(episodes, timeMs, flappingEntriesMax);
-}
-
-/** Orders records so that every prefix of the result is shared equally between the groups, by bytes. */
-function interleave(records: readonly TimelineRecord[], groupOf: (entry: TimelineEntry) => string) {
-  const totals = new Map<string, number>();
-  const ranked = records.map((record) => {
-    const group = groupOf(record.entry);
-    const total = (totals.get(group) ?? 0) + bytesOf(record);
-    totals.set(group, total);
-    return { record, total };
-  });
-  return ranked.sort((a, b) => a.total - b.total).map(({ record }) => record);
 }
 
 /** Returns the tenant or node that can cause entries about the object. */

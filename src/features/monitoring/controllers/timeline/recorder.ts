@@ -19,7 +19,7 @@ import type { Deployment } from "#api/types/apps.v1.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { ConfigMap, Namespace, Pod } from "#api/types/core.v1.ts";
 import { listLockedApplications } from "#features/releases/api/lock.ts";
-import { Retention, type World } from "#lib/base/index.ts";
+import { fairShare, Retention, type World } from "#lib/base/index.ts";
 import { entryEndMs, type NodeRecord, type TimelineRecord } from "../../api/timeline-record.ts";
 import type { TimelineEntry } from "../../api/timeline.ts";
 import type { ProblemScan, ProblemScanner } from "../problem-scanner.ts";
@@ -142,8 +142,8 @@ export class TimelineRecorder {
     await this.#watch(deployments, (deployment, old) => this.#recordRollout(deployment, old)).synced;
     await this.#watch(pods, (pod, old) => this.#recordCrashes(pod, old)).synced;
     await this.#watch(jobs, (job, old) => {
-      if (old && !hasFailed(old) && hasFailed(job) && this.#failedJobs.length < failedJobsMax)
-        this.#failedJobs.push(job);
+      if (old && !hasFailed(old) && hasFailed(job))
+        this.#failedJobs = fairShare([...this.#failedJobs, job], failedJobsMax, ({ metadata }) => metadata.namespace);
     }).synced;
   }
 

@@ -1,4 +1,5 @@
 import type { RouteTraffic } from "#features/ingress/api/route-traffic.ts";
+import { fairShare } from "#lib/base/index.ts";
 import { type RouteErrors, routeErrorsMax } from "../../api/index.ts";
 import { minuteMs } from "../../api/measurement.ts";
 
@@ -38,7 +39,8 @@ export class RouteErrorDetector {
       percent === undefined ? [] : [{ ...route, percent }],
     );
     const byNamespace = Map.groupBy(all, ({ namespace }) => namespace);
-    return [...byNamespace.values()].flatMap((routes) => routes.slice(0, perNamespaceMax)).slice(0, routeErrorsMax);
+    const reported = [...byNamespace.values()].flatMap((routes) => routes.slice(0, perNamespaceMax));
+    return fairShare(reported, routeErrorsMax, ({ namespace }) => namespace);
   }
 
   /** `traffic` covers the period that ended at `nowMs`. */
