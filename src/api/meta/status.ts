@@ -50,6 +50,10 @@ export function isReason(error: unknown, ...reasons: readonly StatusReason[]): e
   return error instanceof ApiError && (reasons as readonly string[]).includes(error.reason);
 }
 
+/** Reports whether the server refuses this particular write, so that an operation on many objects should skip it. */
+export const isWriteRejected = (error: unknown): error is ApiError =>
+  isReason(error, "Invalid", "Forbidden", "BadRequest", "RequestEntityTooLarge");
+
 /** Reports whether a create failed because the namespace is being deleted, in which case retrying is pointless. */
 export function isNamespaceTerminating(error: unknown): boolean {
   return (

@@ -159,3 +159,15 @@ transcript("all backup targets get one new password, and the report lists what o
   expired = inTurn(new Error("no leader"));
   await run("rotate-credentials");
 });
+
+transcript("a Secret that cannot be renewed is skipped and reported, and the rotation finishes", async () => {
+  const annotations = { "kubun.dev/issuer": "cluster" };
+  const tls = { type: "kubernetes.io/tls", data: { "tls.crt": "", "tls.key": "" }, metadata: { annotations } };
+  const padding = "x".repeat(256 * 1024 - 40);
+  await add(secrets, "default/full", { ...tls, metadata: { annotations: { ...annotations, padding } } });
+  await add(secrets, "default/immutable", { ...tls, immutable: true });
+  await add(secrets, "default/password", { metadata: { annotations } });
+  await add(secrets, "kube-public/site", tls);
+  await run("rotate-credentials", { ...healthy, rotationProgress: almostDone });
+  expect(await ingress.findExpiredCertificates(client)).toMatchObject([{ metadata: { name: "site" } }]);
+});

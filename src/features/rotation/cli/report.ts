@@ -5,7 +5,7 @@ import { type UserCredential, usersPath } from "#api/kubun/index.ts";
 import type { Report } from "#cli/index.ts";
 import { formatTable, oneLine } from "#cli/output/index.ts";
 import { hasStorageCredentials, listTargetSecrets } from "#features/backup/cli/replace-password.ts";
-import { isIngressSecret } from "#features/ingress/app/certificates/replace-keys.ts";
+import { listIngressSecrets } from "#features/ingress/app/certificates/replace-keys.ts";
 import { readJson } from "#lib/base/index.ts";
 import type { IngressKeysOutcome } from "./stored-secrets.ts";
 
@@ -71,10 +71,10 @@ export async function collectRotationReport(
 ): Promise<Report> {
   const { backupPassword, hasIngressCa, snapshotLocation, encryptionConfigFile } = input;
   const targets = await listTargetSecrets(client);
-  const targetKeys = new Set(targets.map(keyOf));
+  const ownKeys = new Set([...targets.map(keyOf), ...(await listIngressSecrets(client))]);
   const fieldSelector = "type!=kubernetes.io/service-account-token";
   const { items } = await client.list(resourceReferences.secrets, { metadataOnly: true, fieldSelector });
-  const secrets = items.filter((secret) => !isIngressSecret(secret) && !targetKeys.has(keyOf(secret)));
+  const secrets = items.filter((secret) => !ownKeys.has(keyOf(secret)));
   const task = (type: string, action: string, all: readonly (string | false | undefined)[]): Task => ({
     type,
     action,
@@ -96,6 +96,11 @@ export async function collectRotationReport(
       "HostCertificates",
       'These certificates still have their old keys. Delete unused ones, and see "agent status" for others',
       input.unrenewedCertificates,
+    ),
+    task(
+      "SkippedCertificates",
+      "These Secrets were skipped, and keep their old keys. Delete them, and kubun reissues those that a route uses",
+      input.skippedCertificates,
     ),
     task("Acme", "Ask your ACME provider to do what kubun could not", input.acmeRefusals),
     task("Files", "If a whole disk was stolen, change the credentials that you keep in", [

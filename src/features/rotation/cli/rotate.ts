@@ -13,7 +13,7 @@ import { replaceEncryptionKey, replaceIngressKeys, replaceRepositoryPassword } f
  * Replaces every credential, and prints what is left for the user to do.
  *
  * @param approvedId the rotation to continue, if the administrator has already approved its node keys
- * @returns the exit code, which is 1 if the administrator rejects the node keys
+ * @returns the exit code, which is 1 if the administrator rejects the node keys, or if a certificate was skipped
  */
 export async function rotate(
   context: RotationContext,
@@ -40,7 +40,7 @@ export async function rotate(
   // Printed before the rotation ends, because only a run that continues it can show the new password again.
   if (!isExposed) print(report);
   await callAdminSocket(context.agent, "finishRotation", { id });
-  if (!isExposed) return 0;
+  if (!isExposed) return ingress.skippedCertificates.length > 0 ? 1 : 0;
 
   context.io.error("A removed server or a restored snapshot has the new keys too, so they are replaced once more.\n");
   return rotate(context, settings, print);

@@ -40,6 +40,8 @@ export interface IngressKeysOutcome {
   readonly hasIngressCa: boolean;
   /** The Secrets of host certificates that still have their old key, as `namespace/name`. */
   readonly unrenewedCertificates: readonly string[];
+  /** The Secrets that could not be marked for renewal, each with the cause. */
+  readonly skippedCertificates: readonly string[];
   readonly acmeRefusals: readonly string[];
 }
 
@@ -49,12 +51,12 @@ export async function replaceIngressKeys(
 ): Promise<IngressKeysOutcome> {
   const client = await connect();
   const hasIngressCa = await replaceIngressCa(client, io.clock, id);
-  await expireHostCertificates(client, id);
+  const skippedCertificates = await expireHostCertificates(client, id);
   const unrenewedCertificates = await awaitHostCertificates(io, client);
   const acmeRefusals = await withProgress(io, "revoking ACME certificates", () =>
     deactivateAcmeAccount(client, io.clock),
   );
-  return { hasIngressCa, unrenewedCertificates, acmeRefusals };
+  return { hasIngressCa, unrenewedCertificates, skippedCertificates, acmeRefusals };
 }
 
 /** How long to wait for the next certificate. One that no route uses is never renewed. */

@@ -4,6 +4,7 @@
  */
 import { X509Certificate } from "node:crypto";
 import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
+import { isReason, isWriteRejected, keyOf } from "#api/index.ts";
 import { builtInIngressClassName } from "#api/kubun/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { type Clock, errorMessage } from "#lib/base/index.ts";
@@ -24,10 +25,11 @@ import { createAcmeClient, createIngressCa } from "./host-certificates.ts";
 const { secrets, ingressClasses } = resourceReferences;
 const merge = { type: "merge" } as const;
 
-/** Reports whether these functions replace the Secret's keys. */
-export const isIngressSecret = ({ metadata }: Secret): boolean =>
-  metadata.annotations?.[certificateAnnotations.issuer] !== undefined ||
-  (metadata.namespace === namespace && [caSecretName, accountSecretName].includes(metadata.name));
+/** Returns the Secrets whose keys these functions replace, as `namespace/name`. */
+export const listIngressSecrets = async (client: Client): Promise<readonly string[]> => [
+  ...(await listHostCertificates(client)).map(keyOf),
+  ...[caSecretName, accountSecretName].map((name) => `${namespace}/${name}`),
+];
 
 /** The old CA signs the new one, so that its clients keep working. Returns false if there is no Ingress CA. */
 export async function replaceIngressCa(client: Client, clock: Clock, rotationId: string): Promise<boolean> {
@@ -48,9 +50,15 @@ export async function replaceIngressCa(client: Client, clock: Clock, rotationId:
   return true;
 }
 
-/** Makes every certificate that kubun has issued due for renewal, which replaces its key. */
-export async function expireHostCertificates(client: Client, rotationId: string): Promise<void> {
-  for (const { metadata, data } of await listHostCertificates(client)) {
+/**
+ * Makes every certificate that kubun has issued due for renewal, which replaces its key. A tenant can make any Secret
+ * look like one, so a Secret that cannot be changed is skipped.
+ *
+ * @returns the skipped Secrets, as `namespace/name: cause`
+ */
+export async function expireHostCertificates(client: Client, rotationId: string): Promise<readonly string[]> {
+  const skipped: string[] = [];
+  for (const { metadata, data, immutable } of await listHostCertificates(client)) {
     if (metadata.annotations![certificateAnnotations.rotation] === rotationId) continue;
     const marks = {
       [certificateAnnotations.rotation]: rotationId,
@@ -59,8 +67,21 @@ export async function expireHostCertificates(client: Client, rotationId: string)
         [certificateAnnotations.replacedCertificate]: data?.["tls.crt"]?.slice(0, chainBytesMax),
       }),
     };
-    const name = { namespace: metadata.namespace, name: metadata.name };
-    await undefinedIfNotFound(client.patch(secrets, name, { metadata: { annotations: marks } }, merge));
+    const refusal = immutable ? "it is immutable" : await tryAnnotate(client, { metadata }, marks);
+    if (refusal !== undefined) skipped.push(`${keyOf({ metadata })}: ${refusal}`);
+  }
+  return skipped;
+}
+
+/** Returns why the API server has rejected the change, if it has. */
+async function tryAnnotate(client: Client, { metadata }: Secret, annotations: object): Promise<string | undefined> {
+  const name = { namespace: metadata.namespace, name: metadata.name };
+  try {
+    await undefinedIfNotFound(client.patch(secrets, name, { metadata: { annotations } }, merge));
+    return undefined;
+  } catch (error) {
+    if (isWriteRejected(error) || isReason(error, "Conflict")) return errorMessage(error);
+    throw error;
   }
 }
 
@@ -102,20 +123,18 @@ export async function deactivateAcmeAccount(client: Client, clock: Clock): Promi
     const server = createAcmeClient(clock, { ...acme, externalAccount }, atob(account.data!["key"]!));
     const all = await listHostCertificates(client);
     // A tenant can put any certificate into the annotation, so never revoke one that is being served.
-    const inUse = new Set(all.map(({ data }) => leafOf(data?.["tls.crt"])?.serialNumber));
+    const holders = new Map(all.map((secret) => [leafOf(secret.data?.["tls.crt"])?.serialNumber, secret]));
     for (const secret of all) {
-      const name = { namespace: secret.metadata.namespace, name: secret.metadata.name };
       const replaced = leafOf(secret.metadata.annotations![certificateAnnotations.replacedCertificate]);
-      if (replaced === undefined || inUse.has(replaced.serialNumber)) continue;
-      await attempt(`revoke the old certificate of ${name.namespace}/${name.name}`, server.revoke(replaced.raw));
-      await undefinedIfNotFound(
-        client.patch(
-          secrets,
-          name,
-          { metadata: { annotations: { [certificateAnnotations.replacedCertificate]: null } } },
-          merge,
-        ),
-      );
+      if (replaced === undefined) continue;
+      const task = `revoke the old certificate of ${keyOf(secret)}`;
+      const holder = holders.get(replaced.serialNumber);
+      // A tenant can also copy a stolen certificate into a Secret, which must not silently keep it valid.
+      if (holder && holder !== secret) refusals.push(`${task}: the Secret ${keyOf(holder)} still contains it`);
+      if (holder) continue;
+      await attempt(task, server.revoke(replaced.raw));
+      // An annotation that remains only causes another request in the next rotation.
+      await tryAnnotate(client, secret, { [certificateAnnotations.replacedCertificate]: null });
     }
     await attempt("deactivate the ACME account", server.deactivate());
   }
