@@ -176,7 +176,8 @@ describe("removing images", () => {
       return run("image prune --all -n shop", { ...tagged, "GET leases": [...listOf(lock), ...listOf()] });
     };
     expect(await prune(-600_000)).toEqual(outcome(0, "running deployment of shop/compose-shop"));
-    expect(await prune(600_000)).toEqual(outcome(0, "removed 1 image", "DELETE tag", "DELETE digest"));
+    for (const ageMs of [600_000, -86_400_000])
+      expect(await prune(ageMs)).toEqual(outcome(0, "removed 1 image", "DELETE tag", "DELETE digest"));
   });
 
   test.each([pinned, id])("rm %s needs --force while a release refers to the image", async (image) => {

@@ -21,6 +21,8 @@ const leaseDurationMs = 20_000;
 const renewIntervalMs = 4_000;
 const retryIntervalMs = 500;
 const waitMsMax = 15 * 60_000;
+/** A renewal further in the future is forged, and would otherwise never expire. */
+const clockSkewMsMax = 15 * 60_000;
 
 const lockNameOf = ({ application, namespace }: Pick<ReleaseContext, "application" | "namespace">) => ({
   namespace,
@@ -156,5 +158,7 @@ export async function listLockedApplications(
     }));
 }
 
-const isAbandoned = (lease: Lease | undefined, nowMs: number): boolean =>
-  nowMs - (parseTime(lease?.spec?.renewTime) ?? 0) > 3 * leaseDurationMs;
+function isAbandoned(lease: Lease | undefined, nowMs: number): boolean {
+  const ageMs = nowMs - (parseTime(lease?.spec?.renewTime) ?? 0);
+  return ageMs > 3 * leaseDurationMs || ageMs < -clockSkewMsMax;
+}
