@@ -25,7 +25,8 @@ export async function findNodePinnedPods(client: Client, pods: readonly Pod[]): 
 async function ownerOf(client: Client, object: KubeObject): Promise<KubeObject | undefined> {
   const { kind, name = "" } = controllerOf(object) ?? {};
   const resource = workloads.find((each) => each.kind === kind);
-  if (resource === undefined) return undefined;
+  // A tenant can write any text into an owner reference.
+  if (resource === undefined || !/^[a-z0-9][a-z0-9.-]{0,252}$/.test(name)) return undefined;
   return client.get(resource, { namespace: object.metadata.namespace, name }).catch((error: unknown) => {
     if (isReason(error, "NotFound", "Forbidden")) return undefined;
     throw error;

@@ -1,6 +1,6 @@
 /** Cordons a leaving node and evicts its pods, respecting disruption budgets. */
 import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
-import { isReason, keyOf } from "#api/index.ts";
+import { isReason, isWriteRejected, keyOf } from "#api/index.ts";
 import { selfCordonedAnnotation } from "#api/kubun/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 
@@ -48,7 +48,9 @@ async function evict(client: Client, { metadata }: Pod): Promise<void> {
     await client.createSubresource(resourceReferences.pods, { name, namespace }, "eviction", eviction);
   } catch (error) {
     // TooManyRequests means that the disruption budget does not allow the eviction yet, so the next round retries. A
-    // node gets Forbidden for a pod that was just deleted or replaced on another node.
-    if (!isReason(error, "NotFound", "TooManyRequests", "Conflict", "Forbidden")) throw error;
+    // node gets Forbidden for a pod that was just deleted or replaced on another node. A pod with two budgets causes an
+    // InternalError. The caller reports each pod that remains.
+    if (!isWriteRejected(error) && !isReason(error, "NotFound", "TooManyRequests", "Conflict", "InternalError"))
+      throw error;
   }
 }

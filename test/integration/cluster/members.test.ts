@@ -298,6 +298,7 @@ describe("leaving the cluster", () => {
     [429, "TooManyRequests"],
     [409, "Conflict"],
     [403, "Forbidden"],
+    [500, "InternalError"],
   ])("reports a pod whose eviction fails with %d %s", async (code, reason) => {
     const { clientOf, addPod } = await newCluster();
     await addPod("web", "w1");
@@ -311,11 +312,11 @@ describe("leaving the cluster", () => {
     const { clientOf, addPod } = await newCluster();
     await addPod("web", "w1");
     const client = clientOf(admin, async ({ url }) =>
-      url.includes("/web") ? statusResponse(500, "InternalError") : undefined,
+      url.includes("/web") ? statusResponse(401, "Unauthorized") : undefined,
     );
-    await expect(evictPods(client, "w1")).rejects.toThrow("InternalError");
-    await expect(deleteNodeAndPods(client, "w1")).rejects.toThrow("InternalError");
-    await expect(findNode(client, "web")).rejects.toThrow("InternalError");
+    await expect(evictPods(client, "w1")).rejects.toThrow("Unauthorized");
+    await expect(deleteNodeAndPods(client, "w1")).rejects.toThrow("Unauthorized");
+    await expect(findNode(client, "web")).rejects.toThrow("Unauthorized");
   });
 
   test("does not evict a pod that was recreated on another node", async () => {

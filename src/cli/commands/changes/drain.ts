@@ -1,6 +1,6 @@
 /** `agent drain`: cordons a node and moves its pods to other nodes. */
 import { undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
-import { isNodeReady, isReason, keyOf, parseTime, volumeMoves } from "#api/index.ts";
+import { isNodeReady, isReason, isWriteRejected, keyOf, parseTime, usesVolume, volumeMoves } from "#api/index.ts";
 import type { Node, PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import {
   canReceiveVolumes,
@@ -72,23 +72,42 @@ async function drain(io: Io, words: readonly string[], options: Options): Promis
   };
   for (const node of names) refuse(node, "nothing was changed", (await plan(node)).refusals);
   await setUnschedulable(io, session, nodes, options, true);
-  for (const node of names) {
+  const drainNode = async (node: string): Promise<void> => {
     // More pods may have arrived before the cordon.
     const { listPods, evicted, volumes, warnings, refusals } = await plan(node);
     refuse(node, "it stays cordoned", refusals);
     if (warnings.length > 0) io.error(`Warning: ${warnings.join("; ")}\n`);
     const endMs = performance.now() + timeoutMs;
-    if (dryRun === "none") await moveVolumes(io, session, { node, volumes, endMs, force: options.force ?? false });
-    for (const pod of evicted) io.out(`evicting pod ${keyOf(pod)}${dryRunNote(dryRun)}\n`);
+    const failures: string[] = [];
+    if (dryRun === "none")
+      await moveVolumes(io, session, { node, volumes, endMs, force: options.force ?? false }).catch(
+        collectInto(failures),
+      );
+    // Each move evicts its own pods. Without its volume, a pod could not start anywhere.
+    const pods = evicted.filter((pod) => failures.length === 0 || !volumes.some((each) => usesVolume(pod, each)));
+    for (const pod of pods) io.out(`evicting pod ${keyOf(pod)}${dryRunNote(dryRun)}\n`);
     const evict = (pod: Pod) => evictPod(session, pod, { ...options, gracePeriodSeconds });
     if (dryRun === "server") for (const pod of evicted) await evict(pod);
     const verb = options.disableEviction ? "deleted" : "evicted";
-    if (dryRun === "none") await evictAll(io, { node, pods: evicted, listPods, evict, endMs, verb });
+    if (dryRun === "none")
+      await evictAll(io, { node, pods, listPods, evict, endMs, verb }).catch(collectInto(failures));
+    if (failures.length > 0) throw new UsageError(failures.join("\n"));
     io.out(`node/${node} drained${dryRunNote(dryRun)}\n`);
     if (io.interactive && dryRun === "none")
       io.error(`To schedule pods on it again: ${formatUserCommand(`agent uncordon ${node}`)}\n`);
-  }
+  };
+  const undrained: string[] = [];
+  for (const node of names) await drainNode(node).catch(collectInto(undrained));
+  if (undrained.length > 0) throw new UsageError(undrained.join("\n"));
 }
+
+/** Lets the drain continue after a step has failed because of some pods or volumes. */
+const collectInto =
+  (failures: string[]) =>
+  (error: unknown): void => {
+    if (!(error instanceof UsageError)) throw error;
+    failures.push(error.message);
+  };
 
 /** `drained` names all nodes that this command drains. */
 async function planNodeDrain(
@@ -122,7 +141,6 @@ interface Moves {
   readonly force: boolean;
 }
 
-/** Each move evicts its own pods. The remaining pods keep running if a move fails. */
 async function moveVolumes(io: Io, { client }: Session, { node, volumes, endMs, force }: Moves): Promise<void> {
   const claims = new Map(volumes.map((volume) => [volume.metadata.name, volumeDisplayName(volume)]));
   for (const volumeName of claims.keys()) await startVolumeMove(client, { volumeName, sourceNodeName: node, force });
@@ -148,20 +166,38 @@ interface Evictions {
 }
 
 const roundMs = 500;
+/** Without --timeout, how long to wait for the finalizers of a pod that has stopped. */
+const finalizerMsMax = 60_000;
 
 /** Repeatedly evicts the pods that disruption budgets allow, and reports those that are gone. */
 async function evictAll(io: Io, { node, pods, listPods, evict, endMs, verb }: Evictions): Promise<void> {
   const left = new Map(pods.map((pod) => [pod.metadata.uid, pod]));
   const blocked = new Set<string | undefined>();
+  const skipped: Pod[] = [];
+  const heldSinceMs = new Map<string, number>();
+  const isHeld = ({ metadata: { uid, finalizers = [], deletionGracePeriodSeconds } }: Pod): boolean => {
+    if (endMs < Infinity || finalizers.length === 0 || deletionGracePeriodSeconds !== 0) return false;
+    const nowMs = io.clock.monotonicMs();
+    return nowMs - heldSinceMs.getOrInsert(uid, nowMs) >= finalizerMsMax;
+  };
   await withProgress(io, `draining ${node}`, async ({ out, error: warn, update }) => {
+    const skip = (pod: Pod, cause: string): void => {
+      left.delete(pod.metadata.uid);
+      skipped.push(pod);
+      warn(`pod ${keyOf(pod)} was skipped: ${oneLine(cause)}\n`);
+    };
     for (; ; await sleep(io.clock, roundMs)) {
       const present = new Map((await listPods()).map((pod) => [pod.metadata.uid, pod]));
       for (const [uid, pod] of left) {
         if (!present.has(uid)) {
           left.delete(uid);
           out(`pod/${pod.metadata.name} ${verb}\n`);
+        } else if (isHeld(present.get(uid)!)) {
+          skip(pod, "it has stopped, but nothing removes its finalizers");
         } else if (!present.get(uid)!.metadata.deletionTimestamp) {
           await evict(pod).catch((error: unknown) => {
+            // A pod with two disruption budgets causes an InternalError.
+            if (isWriteRejected(error) || isReason(error, "InternalError")) return skip(pod, error.message);
             if (!isReason(error, "TooManyRequests")) throw error;
             const why = oneLine(
               [error.message, ...(error.status.details?.causes ?? []).map((each) => each.message)].join(" "),
@@ -173,7 +209,7 @@ async function evictAll(io: Io, { node, pods, listPods, evict, endMs, verb }: Ev
       }
       if (left.size === 0) return;
       if (performance.now() >= endMs) {
-        const names = Array.from(left.values(), keyOf).join(", ");
+        const names = [...skipped, ...left.values()].map(keyOf).join(", ");
         throw new UsageError(
           `drain did not complete within --timeout; ${node} stays cordoned, and still has: ${names}`,
         );
@@ -181,6 +217,10 @@ async function evictAll(io: Io, { node, pods, listPods, evict, endMs, verb }: Ev
       update(`draining ${node}: ${pods.length - left.size} of ${pods.length} pods are gone`);
     }
   });
+  if (skipped.length > 0)
+    throw new UsageError(
+      `unable to drain node "${node}"; it stays cordoned, and still has: ${skipped.map(keyOf).join(", ")}`,
+    );
 }
 
 /** The UID precondition avoids evicting a replacement with the same name, such as a StatefulSet pod on another node. */
