@@ -972,7 +972,7 @@ test("the browser bundle is small", async () => {
     minify: true,
     plugins: [treeShakingPlugin],
   });
-  expect(outputs[0]!.size).toBeLessThan(148_000);
+  expect(outputs[0]!.size).toBeLessThan(152_000);
 });
 
 test.each(["jobs", "daemonSets"])("a Service for %s is not reported when no pod is running", (kind) => {
@@ -1090,4 +1090,13 @@ test.each([
       .map((each) => each.code)
       .sort(),
   ).toEqual(["BackupPeerMissing", code]);
+});
+
+test("an object that makes a rule throw hides no problem of another namespace", () => {
+  const malformed = { ...meta("x", { namespace: "preview" }), status: { conditions: [null] } };
+  const problems = find({ pods: [malformed, pod("a", crashing)], deployments: [], statefulSets: [] });
+  expect(problems).toMatchObject([
+    { code: "PodCrashing", object: { namespace: "shop" } },
+    { code: "CheckIncomplete", object: { kind: "Namespace", name: "preview" } },
+  ]);
 });

@@ -92,5 +92,6 @@ export const problemCatalog = createProblemCatalog({
   definitions: problemDefinitions,
   sources: problemSources,
   rules,
+  failureCode: "CheckIncomplete",
   withEffects: health.withEffects,
 });

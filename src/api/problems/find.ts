@@ -12,6 +12,7 @@ import {
   involvedObjectIdOf,
 } from "./problem.ts";
 import type { CoreClusterState, LocalNodeState } from "./state.ts";
+import { NamespaceIsolation } from "./isolation.ts";
 
 export interface ProblemScanOptions {
   readonly nowMs: number;
@@ -25,17 +26,20 @@ export interface RuleSet<State, Code extends string> {
   readonly definitions: Readonly<Record<Code, ProblemDefinition>>;
   /** Rules for causes come before rules for their effects. The result keeps this order within each severity. */
   readonly rules: readonly ProblemRule<State, Code>[];
+  /** Reports that a rule has thrown. Its parameter `sources` names what was not checked. */
+  readonly failureCode: NoInfer<Code>;
   /** Returns the problems with their `effect`. */
   readonly withEffects: (problems: readonly Problem<Code>[], state: State) => readonly Problem<Code>[];
 }
 
 /** Runs all rules and returns a flat list, critical problems first. Use `groupByRootCause` to group it. */
 export function runProblemRules<State extends CoreClusterState, Code extends string>(
-  { definitions, rules, withEffects }: RuleSet<State, Code>,
+  { definitions, rules, failureCode, withEffects }: RuleSet<State, Code>,
   state: State & LocalNodeState,
   observation: ProblemScanOptions,
 ): readonly Problem<Code>[] {
   const context = contextOf(state, observation);
+  const isolation = new NamespaceIsolation(state);
   const problemOf = ({ part, parameters = {}, ...finding }: ProblemReport<Code>): Problem<Code> => {
     const { kind, namespace = "", name } = finding.object;
     const id = [finding.code, kind, namespace, name, ...(part ? [part] : [])].join("/");
@@ -43,9 +47,26 @@ export function runProblemRules<State extends CoreClusterState, Code extends str
   };
   const problems = new Map<string, Problem<Code>>();
   for (const rule of rules) {
-    for (const problem of Array.from(rule(state, context), problemOf).sort(byAge)) problems.set(problem.id, problem);
+    const found = isolation.run((visible, isVisible) => {
+      const hasNamespace = (name: string) => isVisible(name) && context.hasNamespace(name);
+      return Array.from(rule(visible, { ...context, hasNamespace }), problemOf).filter(({ object }) =>
+        isVisible(object.namespace),
+      );
+    });
+    for (const problem of found?.sort(byAge) ?? []) problems.set(problem.id, problem);
   }
-  return withEffects([...problems.values()].sort(bySeverity), state);
+  const sorted = [...problems.values()].sort(bySeverity);
+  const explained = isolation.run((visible) => withEffects(sorted, visible)) ?? sorted;
+
+  const failures = Array.from(isolation.failures, ([namespace, detail]) =>
+    problemOf({
+      code: failureCode,
+      object: namespace ? { kind: "Namespace", name: namespace, namespace } : { kind: "Cluster", name: "objects" },
+      parameters: { sources: namespace ?? "cluster" },
+      detail: `a check failed on a malformed object: ${detail}`,
+    }),
+  );
+  return [...explained, ...failures];
 }
 
 function byAge(a: Problem, b: Problem): number {
