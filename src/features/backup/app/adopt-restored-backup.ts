@@ -5,7 +5,7 @@
  */
 import * as v from "valibot";
 import { type Client, ignoreAlreadyExists, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
-import { type Draft, hostMountsOf, pinnedByAnnotation } from "#api/index.ts";
+import { type Draft, hostMountsOf, isWriteRejected, pinnedByAnnotation } from "#api/index.ts";
 import { dictionary, opaqueObject } from "#lib/base/schema/index.ts";
 import {
   backupSecretNamespace,
@@ -123,7 +123,11 @@ async function moveReaders(client: Client, to: string): Promise<void> {
     const from = deployment.metadata.annotations?.[pinnedByAnnotation] && pinnedNodeOf(template.spec);
     if (!from || present.has(from) || hostMountsOf(template.spec).some(({ isWritable }) => isWritable)) continue;
     const spec = repinPodSpec(template.spec, { from, to })!;
-    await client.update(deployments, { ...deployment, spec: { ...deployment.spec, template: { ...template, spec } } });
+    const moved = { ...deployment, spec: { ...deployment.spec, template: { ...template, spec } } };
+    await client.update(deployments, moved).catch((error: unknown) => {
+      // One Deployment must not hold up the restore. `agent status` reports that its node is missing.
+      if (!isWriteRejected(error)) throw error;
+    });
   }
 }
 

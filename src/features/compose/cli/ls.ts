@@ -2,6 +2,8 @@ import { type ResourceReference, resourceReferences } from "#api/client/index.ts
 import { isReason, type KubeObject } from "#api/index.ts";
 import { openSession } from "#cli/connection/index.ts";
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
+import { oneLine } from "#cli/output/index.ts";
+import { errorMessage } from "#lib/base/index.ts";
 import {
   composeLabels,
   isServiceDown,
@@ -30,7 +32,7 @@ type Options = OptionsOf<typeof syntax>;
 
 export const composeLsCommand = syntax.runs("non-destructive", composeLs);
 
-async function composeLs(io: Io, options: Options): Promise<void> {
+async function composeLs(io: Io, options: Options): Promise<number> {
   const { client, namespace: own } = await openSession(io, options);
   const { deployments, jobs, cronJobs, daemonSets } = resourceReferences;
   const listIn = (namespace: string | undefined) =>
@@ -49,15 +51,22 @@ async function composeLs(io: Io, options: Options): Promise<void> {
   );
   const { handle } = await connectToProject(io, options, "");
   const rows = [];
+  let exitCode = 0;
   for (const key of new Set(keys.sort())) {
     const [project = "", namespace = ""] = key.split(" ");
-    const states = await statesOf({ ...handle, project, namespace });
+    const states = await statesOf({ ...handle, project, namespace }).catch((error: unknown) => {
+      io.signal.throwIfAborted();
+      io.error(`error: cannot read the project ${namespace}/${project}: ${oneLine(errorMessage(error))}\n`);
+      exitCode = 1;
+      return ["unknown"];
+    });
     const counts = Array.from(Map.groupBy(states.sort(), String), ([state, all]) => `${state}(${all.length})`);
     if (options.all || states.some((state) => state !== "exited"))
       rows.push({ Name: project, Status: counts.join(", "), Namespace: namespace });
   }
-  if (options.quiet) return io.out(formatLines(rows.map(({ Name }) => Name)));
-  io.out(formatListing(rows, { NAME: "Name", STATUS: "Status", NAMESPACE: "Namespace" }, options));
+  if (options.quiet) io.out(formatLines(rows.map(({ Name }) => Name)));
+  else io.out(formatListing(rows, { NAME: "Name", STATUS: "Status", NAMESPACE: "Namespace" }, options));
+  return exitCode;
 }
 
 /** Returns the state of each container. A stopped service counts as one exited container. */

@@ -7,7 +7,15 @@ import {
   resourceReferences,
   undefinedIfNotFound,
 } from "#api/client/index.ts";
-import { type Draft, imageNamespaceOf, isDigestReference, isNodeReady, isReason, type KubeObject } from "#api/index.ts";
+import {
+  type Draft,
+  imageNamespaceOf,
+  isDigestReference,
+  isNodeReady,
+  isReason,
+  isWriteRejected,
+  type KubeObject,
+} from "#api/index.ts";
 import { restoredByAnnotation } from "#api/kubun/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { createIfAbsent, PermanentError } from "#control/controllers/public.ts";
@@ -99,7 +107,12 @@ export async function restoreNamespace(
     const objectName = { name: wanted.metadata.name!, namespace: name };
     await undefinedIfNotFound(
       administrator.patch(resourceOf(wanted), objectName, { metadata: { ownerReferences } }, { type: "merge" }),
-    );
+    ).catch((error: unknown) => {
+      if (!isWriteRejected(error)) throw error;
+      warnings.unshift(
+        notRestoredWarning(`${wanted.kind} ${objectName.name}`, `it lacks its owners: ${error.message}`),
+      );
+    });
   }
   await restoreClaims(context, restore, claims, uids);
   const images = objects.flatMap(imageReferencesOf).filter((each) => isDigestReference(each) || imageNamespaceOf(each));
