@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect } from "node:http2";
+import { requestSizeMaxBytes } from "#store/mvcc/index.ts";
 import { listenLocally, testPki } from "../integration/apiserver/certificates.ts";
 import { configMap, defaultConfigMapsPath } from "../integration/apiserver/fixtures.ts";
 import { startServer, type TestServer } from "../integration/apiserver/harness.ts";
@@ -153,4 +154,18 @@ test("a full store rejects creates and growing updates until a deletion frees sp
   await api.call("GET", defaultConfigMapsPath);
   expect(api.server.storeProblem()).toBeUndefined();
   expect((await create("f")).code).toBe(201);
+});
+
+test("an object that is being deleted leaves room for its re-encryption", async () => {
+  await using api = await startServer();
+  const path = `${defaultConfigMapsPath}/held`;
+  await api.call("POST", defaultConfigMapsPath, configMap("held", { finalizers: ["example.com/hold"] }));
+  await api.call("DELETE", path);
+  const name = "x".repeat(requestSizeMaxBytes / 2 - 1_000);
+  const grow = async (uid: string) => {
+    const metadata = { ownerReferences: [{ apiVersion: "v1", kind: "A", uid, name }] };
+    const headers = { "content-type": "application/strategic-merge-patch+json" };
+    return (await api.call("PATCH", path, { metadata }, { headers })).code;
+  };
+  expect([await grow("1"), await grow("2")]).toEqual([200, 413]);
 });

@@ -127,6 +127,8 @@ export type ObjectUpdater = (current: DeepReadonly<KubeObject>, bytes: number) =
 const ownedBytesMax = storeValueBytesMax - 64 * 1024;
 /** Leaves room for the fields that a deletion adds. Otherwise an object with a finalizer could never be deleted. */
 const liveBytesMax = requestSizeMaxBytes - 16 * 1024;
+/** Leaves room for the larger transaction that re-encrypts an object. Otherwise one object could stop a key rotation. */
+const deletedBytesMax = requestSizeMaxBytes - 8 * 1024;
 const conflictTriesMax = 20;
 const claimTriesMax = 64;
 /** Deferred writes are outside flow control, so they have their own limits. Beyond these, a write is not deferred. */
@@ -480,7 +482,8 @@ export class ObjectStore {
     if (value.length > ownedBytesMax && object.metadata.managedFields && write.manager !== undefined) {
       return this.#encode(definition, stripManagedFields(object), write);
     }
-    if (value.length > liveBytesMax && !object.metadata.deletionTimestamp) throw requestEntityTooLarge(liveBytesMax);
+    const bytesMax = object.metadata.deletionTimestamp ? deletedBytesMax : liveBytesMax;
+    if (value.length > bytesMax) throw requestEntityTooLarge(bytesMax);
     return { value, returned: definition.custom && stored !== object ? encodeStoredObject(object) : value };
   }
 
