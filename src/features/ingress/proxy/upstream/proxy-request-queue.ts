@@ -1,5 +1,5 @@
 /** Holds requests while an autoscaler scales their Service up from zero. */
-import type { Clock } from "#lib/base/index.ts";
+import { type Clock, PerClientCounter } from "#lib/base/index.ts";
 import type { BodyEvents } from "#lib/http/index.ts";
 import { WaitingRequest } from "./waiting-request.ts";
 
@@ -21,6 +21,7 @@ export class ProxyRequestQueue {
   readonly #clock: Clock;
   /** The waiting requests of each Service, each with the function that releases it. */
   readonly #waiting = new Map<string, Map<QueuedProxyRequest, () => void>>();
+  readonly #byNamespace = new PerClientCounter();
   #count = 0;
 
   constructor(clock: Clock) {
@@ -31,11 +32,15 @@ export class ProxyRequestQueue {
   hold(request: QueuedProxyRequest): BodyEvents | undefined {
     const waiting = this.#waiting.get(request.service) ?? new Map<QueuedProxyRequest, () => void>();
     if (this.#count >= requestsMax || waiting.size >= requestsOfServiceMax) return undefined;
+    // A namespace gets no more than remains free for the others.
+    const [namespace = ""] = request.service.split("/");
+    if (!this.#byNamespace.take(namespace, requestsMax - this.#count)) return undefined;
     const events = new WaitingRequest();
     const end = (): void => {
       if (!waiting.delete(request)) return;
       if (waiting.size === 0) this.#waiting.delete(request.service);
       this.#count--;
+      this.#byNamespace.giveBack(namespace);
       cancel();
     };
     const release = (): void => {
