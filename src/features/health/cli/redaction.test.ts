@@ -21,6 +21,20 @@ test.each(
     "the output of a probe": { reason: "Unhealthy", message: "Readiness probe failed: PLANTED" },
     "the output of a hook": { reason: "FailedPostStartHook", message: "PLANTED" },
     "the address of a webhook": { clientConfig: { url: "https://me:PLANTED@hook.test/?key=PLANTED" } },
+    "kubun's own annotations": {
+      annotations: { "kubun.dev/request-headers": "PLANTED", "volume.kubernetes.io/a": "PLANTED" },
+    },
+    labels: {
+      labels: { name: "PLANTED" },
+      selector: { a: "PLANTED" },
+      matchExpressions: [{ key: "a", values: ["PLANTED"] }],
+    },
+    "a field that is not declared": { gmsaCredentialSpec: "PLANTED", future: ["PLANTED"], expression: "PLANTED" },
+    "paths in URLs": { httpGet: { path: "/PLANTED" }, paths: [{ path: "/PLANTED" }], url: "https://a.test/PLANTED" },
+    "an unknown Event": { involvedObject: {}, reason: "Synced", message: "PLANTED" },
+    "an operator's condition": { conditions: [{ type: "example.com/ready", message: "PLANTED" }] },
+    "a problem that quotes a value": { args: ["PLANTED"], detail: "PLANTED" },
+    "a truncated value": { args: ["PLANTED" + "x".repeat(99)], message: "PLANTED" + "x".repeat(40) },
     "a message that quotes a value": { args: ["--key=PLANTED"], status: { message: "no such key PLANTED" } },
   }),
 )("redacts %s", (_, object) => expect(JSON.stringify(clean(object))).not.toContain("PLANTED"));
@@ -62,4 +76,12 @@ test.each([
   '{"password":"PLANTED"}',
   "AWS_SECRET_ACCESS_KEY=PLANTED",
   "postgres://me:PLANTED@db/shop",
+  "postgres://me:a@b/PLANTED@db/shop",
 ])("recognizes the credential in %j", (text) => expect(withoutCredentials(text)).not.toContain("PLANTED"));
+
+test("selectors still match the labels whose values are hidden", () => {
+  expect(clean({ labels: { app: "web", tier: "a" }, selector: { app: "web" } })).toEqual({
+    labels: { app: "hidden-1", tier: "hidden-2" },
+    selector: { app: "hidden-1" },
+  });
+});

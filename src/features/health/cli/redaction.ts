@@ -1,37 +1,34 @@
 /**
  * Redacts secrets from the `agent support` archive, in three steps (docs/decisions/0073):
  *
- * 1. Remove the values of fields that can hold a secret.
+ * 1. Remove every text from objects that `harmless.ts` does not declare harmless.
  * 2. Remove every occurrence of those values from messages and logs.
  * 3. Remove anything that looks like a credential from all text.
  */
 import { formatKillMessage, killCauseOf } from "#api/kubun/index.ts";
 import { isJsonObject } from "#lib/base/index.ts";
+import { harmlessAnnotations, harmlessEventReasons, harmlessFields, harmlessLabels } from "./harmless.ts";
 
 const removed = "[removed]";
 
-/** Free-form fields. Their values are removed and their keys are kept. */
+/** Users choose the keys of these maps, so a key says nothing about its value. */
 const freeFields = new Set([
   "data",
   "stringData",
   "binaryData",
-  "command",
-  "args",
   "annotations",
+  "userAnnotations",
   "volumeAttributes",
   "options",
   "parameters",
-  "mountOptions",
-  "repository",
-  "caBundle",
 ]);
-/** These fields are lists of `{ name, value }`. */
-const namedValues = new Set(["env", "httpHeaders"]);
-const harmlessAnnotations =
-  /^(deployment\.kubernetes\.io\/|(pv|volume|volumes|storageclass|ingressclass)\.kubernetes\.io\/|kubun\.dev\/(?!acme-)|kubernetes\.io\/(config\.(mirror|source)|service-account\.name)$)/;
+const labelFields = new Set(["labels", "matchLabels", "selector", "nodeSelector"]);
+const messageFields = new Set(["message", "note", "problem", "detail", "remedy"]);
 
 /** Shorter values are words such as `true` and `8080`, and would erase too much. */
 const valueLengthMin = 6;
+/** Longer values are remembered in pieces. That finds truncated copies, and bounds the time of a search. */
+const pieceLength = 32;
 
 /** The first capture group of a match is kept. */
 const credentials: readonly RegExp[] = [
@@ -41,32 +38,39 @@ const credentials: readonly RegExp[] = [
   /\b(Bearer |Basic )[\w.~+/=-]{8,}/g,
   // The user info and query of a URL.
   /(:\/\/)[^\s/@"]+(?=@)/g,
+  /(:\/\/)[^\s/:"]{0,200}:[^\s"]{1,500}(?=@(?!sha256:))/g,
   /(:\/\/[^\s?"]{1,500}\?)[^\s"]+/g,
   /((?:token|password|passwd|secret|api[-_]?key|access[-_]?key|key-data)\\?"?(?:=|: ?)\\?"?|--(?:token|password) )[^\s"\\]+/gi,
 ];
 
 type Span = readonly [start: number, end: number];
 
+/** Locates a value, which is `parent[key]` or an element of it. `field` is the key under which `parent` was found. */
+interface Position {
+  readonly key: string;
+  readonly field: string;
+  readonly parent: Readonly<Record<string, unknown>>;
+}
+
 export class Redactor {
-  /** Removed values, indexed by prefix. */
-  readonly #values = new Map<string, Set<string>>();
+  readonly #pieces = new Set<string>();
+  /** The lengths of the pieces, by prefix. */
+  readonly #lengths = new Map<string, Set<number>>();
+  /** Equal label values get the same alias, so that selectors still match. */
+  readonly #aliases = new Map<string, string>();
 
   /**
-   * Returns a copy without the values of free-form fields, and remembers those values. Call it on all objects before
+   * Returns a copy with only the harmless texts, and remembers the others. Call it on all objects before
    * calling `text`.
    */
   withoutValues<T>(object: T): T {
-    return this.#walk(object, "", false) as T;
+    return this.#walk(object, { key: "", field: "", parent: {} }) as T;
   }
 
   /** Returns a copy with `text` applied to messages and `withoutCredentials` to all other strings. */
   withoutTraces<T>(value: T): T {
     const replace = (key: string, each: unknown) =>
-      typeof each !== "string"
-        ? each
-        : ["message", "note", "problem"].includes(key)
-          ? this.text(each)
-          : withoutCredentials(each);
+      typeof each !== "string" ? each : messageFields.has(key) ? this.text(each) : withoutCredentials(each);
     return JSON.parse(JSON.stringify(value, replace)) as T;
   }
 
@@ -77,42 +81,40 @@ export class Redactor {
   text(text: string): string {
     const spans = credentialsIn(text);
     for (let at = 0; at <= text.length - valueLengthMin; at += 1) {
-      for (const value of this.#values.get(text.slice(at, at + valueLengthMin)) ?? []) {
-        if (text.startsWith(value, at)) spans.push([at, at + value.length]);
+      for (const length of this.#lengths.get(text.slice(at, at + valueLengthMin)) ?? []) {
+        if (this.#pieces.has(text.slice(at, at + length))) spans.push([at, at + length]);
       }
     }
     return withoutSpans(text, spans);
   }
 
-  #walk(value: unknown, field: string, isFree: boolean): unknown {
-    if (Array.isArray(value)) return value.map((each) => this.#walk(each, field, isFree));
-    if (!isJsonObject(value)) return isFree ? this.#remove(String(value)) : value;
-    const entries = Object.entries(value).flatMap(([key, each]) => {
-      if (key === "managedFields" && field === "metadata") return [];
-      if (field === "annotations" && harmlessAnnotations.test(key)) return [[key, each]];
-      // This annotation is a copy of the object, so its names and images would be remembered as secrets.
-      if (field === "annotations" && key.endsWith("/last-applied-configuration")) return [[key, removed]];
-      if (field === "data" && typeof each === "string") this.#rememberDecoded(each);
-      if (typeof each === "string" && !isFree) return [[key, this.#keptPartOf(each, key, field, value)]];
-      return [[key, this.#walk(each, key, isFree || freeFields.has(key))]];
-    });
+  #walk(value: unknown, position: Position): unknown {
+    if (typeof value === "string") return value && this.#keptPartOf(value, position);
+    if (Array.isArray(value)) return value.map((each) => this.#walk(each, position));
+    if (!isJsonObject(value)) return value;
+    const entries = Object.entries(value)
+      .filter(([key]) => key !== "managedFields" || position.key !== "metadata")
+      .map(([key, each]) => [key, this.#walk(each, { key, field: position.key, parent: value })]);
     return Object.fromEntries(entries);
   }
 
-  /** Redacts the string `text`, which is `parent[key]`. `field` is the key under which `parent` was found. */
-  #keptPartOf(text: string, key: string, field: string, parent: Readonly<Record<string, unknown>>): string {
-    if (freeFields.has(key) || (key === "value" && namedValues.has(field))) return this.#remove(text);
-    if (key === "path" && field === "httpGet") return text.replace(/(?<=\?).*/s, (query) => this.#remove(query));
-    if (key !== "message") return text;
-    // Termination messages and the output of probes and hooks are written by containers.
-    const { reason } = parent;
-    const killCause = killCauseOf({ message: text });
-    if (killCause) return formatKillMessage(killCause);
-    if ((field === "terminated" && reason !== "StartError") || /Hook|ProbeWarning/.test(String(reason))) return removed;
-    if (reason !== "Unhealthy") return text;
-    return (
-      /^\w+ probe \w+(: (dial tcp [\w.:[\] ]+|HTTP probe failed with statuscode: \d+))?/.exec(text)?.[0] ?? removed
-    );
+  #keptPartOf(text: string, { key, field, parent }: Position): string {
+    if (field === "annotations" && harmlessAnnotations.has(key)) return text;
+    // This annotation is a copy of the object, so its names and images would be remembered as secrets.
+    if (field === "annotations" && key.endsWith("/last-applied-configuration")) return removed;
+    if (field === "data" || field === "binaryData") this.#rememberDecoded(text);
+    if (freeFields.has(field)) return this.#remove(text);
+
+    if (labelFields.has(field)) return this.#labelValue(key, text);
+    // Selector expressions, taints and tolerations.
+    if (["value", "values"].includes(key) && typeof parent["key"] === "string")
+      return this.#labelValue(parent["key"], text);
+    if (key === "message") return keptMessageOf(text, field, parent);
+    return [key, `${field}.${key}`, `${field}.*`].some((each) => harmlessFields.has(each)) ? text : this.#remove(text);
+  }
+
+  #labelValue(key: string, text: string): string {
+    return harmlessLabels.has(key) ? text : this.#aliases.getOrInsert(text, `hidden-${this.#aliases.size + 1}`);
   }
 
   #remove(text: string): string {
@@ -129,9 +131,25 @@ export class Redactor {
 
   #remember(text: string): void {
     if (text.length < valueLengthMin) return;
-    const start = text.slice(0, valueLengthMin);
-    this.#values.set(start, (this.#values.get(start) ?? new Set()).add(text));
+    // The pieces overlap, so that their matches merge.
+    for (let at = 0; at < text.length; at += pieceLength - 1) {
+      const piece = text.slice(0, at + pieceLength).slice(-pieceLength);
+      this.#pieces.add(piece);
+      this.#lengths.getOrInsert(piece.slice(0, valueLengthMin), new Set()).add(piece.length);
+    }
   }
+}
+
+function keptMessageOf(text: string, field: string, { reason, type, involvedObject }: Position["parent"]): string {
+  const killCause = killCauseOf({ message: text });
+  if (killCause) return formatKillMessage(killCause);
+  if (involvedObject && !harmlessEventReasons.has(String(reason))) return removed;
+  // The conditions that operators add have their own domain.
+  if (field === "conditions" && /(?<!kubun\.dev)\//.test(String(type))) return removed;
+  // Termination messages and the output of probes and hooks are written by containers.
+  if ((field === "terminated" && reason !== "StartError") || /Hook/.test(String(reason))) return removed;
+  if (reason !== "Unhealthy") return text;
+  return /^\w+ probe \w+(: (dial tcp [\w.:[\] ]+|HTTP probe failed with statuscode: \d+))?/.exec(text)?.[0] ?? removed;
 }
 
 export const withoutCredentials = (text: string): string => withoutSpans(text, credentialsIn(text));

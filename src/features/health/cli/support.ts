@@ -63,7 +63,7 @@ async function support(
   io.out(
     `Wrote ${path} (${formatBytes(archive.length)}) with ${entries.length} files.${missing}\n` +
       "It has no keys, tokens, data of Secrets and ConfigMaps, variables, command lines, or logs of containers.\n" +
-      `It has names, labels, images and addresses.\n\nNext, read it before you pass it on:\n  tar -xzf ${shellQuoteIfNeeded(path)}\n`,
+      `It has names, well-known labels, images and addresses.\n\nNext, read it before you pass it on:\n  tar -xzf ${shellQuoteIfNeeded(path)}\n`,
   );
 }
 
