@@ -46,8 +46,9 @@ export function allContainersOf(spec: PodSpec | undefined): readonly Container[]
  */
 export function workloadOfPod(pod: KubeObject): { readonly kind: string; readonly name: string } {
   const { kind, name = "" } = controllerOf(pod) ?? {};
-  // The owner of a static pod is its node.
-  if (kind === undefined || kind === "Node") return { kind: "Pod", name: pod.metadata.name! };
+  // The owner of a static pod is its node. A tenant can write any text into an owner reference.
+  if (kind === undefined || kind === "Node" || !/^\w[\w-]{0,62}\/[\w.-]{1,253}$/.test(`${kind}/${name}`))
+    return { kind: "Pod", name: pod.metadata.name! };
   const suffix = `-${pod.metadata.labels?.["pod-template-hash"]}`;
   return kind === "ReplicaSet" && name.endsWith(suffix)
     ? { kind: "Deployment", name: name.slice(0, -suffix.length) }

@@ -1,4 +1,6 @@
 /** Derives a cluster's problems from its objects, in time linear in the number of objects. */
+import { displayName, mapValues, shortLine } from "#lib/base/index.ts";
+import { fnv1a32 } from "../meta/hash.ts";
 import { parseTime } from "../meta/time.ts";
 import type { ProblemDefinition } from "./definition.ts";
 import {
@@ -32,6 +34,11 @@ export interface RuleSet<State, Code extends string> {
   readonly withEffects: (problems: readonly Problem<Code>[], state: State) => readonly Problem<Code>[];
 }
 
+const partLengthMax = 300;
+const parameterLengthMax = 1_000;
+/** More than a termination message. */
+const detailLengthMax = 5_000;
+
 /** Runs all rules and returns a flat list, critical problems first. Use `groupByRootCause` to group it. */
 export function runProblemRules<State extends CoreClusterState, Code extends string>(
   { definitions, rules, failureCode, withEffects }: RuleSet<State, Code>,
@@ -40,7 +47,8 @@ export function runProblemRules<State extends CoreClusterState, Code extends str
 ): readonly Problem<Code>[] {
   const context = contextOf(state, observation);
   const isolation = new NamespaceIsolation(state);
-  const problemOf = ({ part, parameters = {}, ...finding }: ProblemReport<Code>): Problem<Code> => {
+  const problemOf = (report: ProblemReport<Code>): Problem<Code> => {
+    const { part, parameters = {}, ...finding } = withSafeTexts(report);
     const { kind, namespace = "", name } = finding.object;
     const id = [finding.code, kind, namespace, name, ...(part ? [part] : [])].join("/");
     return { id, ...finding, severity: finding.severity ?? definitions[finding.code].severity, parameters };
@@ -67,6 +75,21 @@ export function runProblemRules<State extends CoreClusterState, Code extends str
     }),
   );
   return [...explained, ...failures];
+}
+
+/** Rules copy texts from tenants' objects. Whatever shows `detail` must quote or indent it, because it keeps its lines. */
+function withSafeTexts<Code extends string>(report: ProblemReport<Code>): ProblemReport<Code> {
+  const { object, part, detail, parameters } = report;
+  return {
+    ...report,
+    object: object.namespace === undefined ? object : { ...object, name: displayName(object.name) },
+    part: part && part.length > partLengthMax ? fnv1a32(part).toString(16) : part,
+    ...(detail && { detail: detail.slice(0, detailLengthMax) }),
+    // In a remedy, ", run: " introduces a command to copy.
+    parameters: mapValues(parameters, (value) =>
+      typeof value === "string" ? shortLine(value, parameterLengthMax).replaceAll(", run:", ", run") : value,
+    ),
+  };
 }
 
 function byAge(a: Problem, b: Problem): number {

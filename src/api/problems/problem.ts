@@ -1,5 +1,5 @@
 /** The `Problem` type, and the context and helpers available to rules. */
-import type { Diagnosis } from "#lib/base/index.ts";
+import { type Diagnosis, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import type { Event } from "../types/core.v1.ts";
 import type { ObjectMeta } from "../types/meta.v1.ts";
 import type { Severity } from "./definition.ts";
@@ -101,7 +101,10 @@ export function withDescribeCommand(
 ): Pick<ProblemReport, "object" | "command"> {
   const object = problemObjectOf(kind, metadata);
   const type = group === undefined ? kind : `${kind}.${group}`;
-  return { object, command: agentCommandFor(object, `describe ${type.toLowerCase()}/${object.name}`) };
+  return {
+    object,
+    command: agentCommandFor(object, `describe ${shellQuoteIfNeeded(`${type.toLowerCase()}/${object.name}`)}`),
+  };
 }
 
 export const eventLastSeen = (event: Event): string | undefined =>

@@ -1,15 +1,9 @@
 /** Wraps and sanitizes prose for a terminal. */
-import { shellQuoteIfNeeded } from "#lib/base/index.ts";
+import { oneLine, shellQuoteIfNeeded } from "#lib/base/index.ts";
+
+export { oneLine };
 
 const columns = 100;
-
-/**
- * Returns a single line without control characters. Text from other users could otherwise move the cursor or imitate
- * kubun's output.
- */
-export function oneLine(text: string): string {
-  return text.replaceAll(/\s*\n\s*/g, " ").replaceAll(/\p{Cc}/gu, "");
-}
 
 /** Word-wraps `text`. `head` precedes the first line, and later lines are indented to match. */
 export function wrapParagraph(head: string, text: string): string {

@@ -31,6 +31,7 @@ export { formatBinaryBytes, formatBytes } from "./encoding/byte-size.ts";
 export { concatBytes } from "./encoding/bytes.ts";
 export { crc32 } from "./encoding/crc32.ts";
 export { digestOf } from "./encoding/digest.ts";
+export { displayName, oneLine, quotedLine, shortLine } from "./encoding/one-line.ts";
 export { escapeControls } from "./encoding/escape-controls.ts";
 export {
   compareNumbers,

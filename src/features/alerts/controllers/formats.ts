@@ -12,7 +12,7 @@ import {
   type RootCauseProblem,
   selectProblems,
 } from "#api/problems/index.ts";
-import { fairOrder } from "#lib/base/index.ts";
+import { fairOrder, quotedLine, shortLine } from "#lib/base/index.ts";
 import type { AlertFormat } from "../api/alert-receiver.ts";
 import { type Alert, type AlertChanges, overflowCode } from "./tracker.ts";
 
@@ -64,38 +64,32 @@ export function alertFromProblem(catalog: ProblemCatalog, problem: RootCauseProb
     .map((each) => `${problemOwnerOf(each.object)} ${nameOf(each.object)}`);
   const more = consequences.length - consequencesShownMax;
   const lines = [
-    detail && `Why: ${short(detail)}`,
+    detail && `Why: ${quotedLine(detail)}`,
     ...selectProblems(consequences, consequencesShownMax)
       .toSorted((a, b) => effectRankOf(b.effect) - effectRankOf(a.effect))
-      .map((each) => short(`Effect on ${nameOf(each.object)}: ${catalog.explain(each).what}`)),
+      .map((each) => shortLine(`Effect on ${nameOf(each.object)}: ${catalog.explain(each).what}`)),
     more > 0 && `Further effects: ${more}`,
-    `To do: ${short(remedy)}`,
-    command && `Next: ${short(command)}`,
+    `To do: ${shortLine(remedy)}`,
+    command && `Next: ${shortLine(command)}`,
   ];
   return {
     id,
     code,
     severity,
     ...object,
-    summary: short(what),
+    summary: shortLine(what),
     startTime,
-    ...(effect && { effect: short(effect) }),
+    ...(effect && { effect: shortLine(effect) }),
     consequences: [...new Set([...outages, ...critical])],
     description: lines.filter(Boolean).join("\n"),
   };
 }
 
 const nameOf = ({ kind, namespace, name }: ProblemObject): string =>
-  `${kind} ${namespace ? `${namespace}/` : ""}${name}`;
+  shortLine(`${kind} ${namespace ? `${namespace}/` : ""}${name}`);
 
 /** Returns the effect, if there is one, followed by the problem. */
 export const alertTitleOf = ({ effect, summary }: Alert): string => (effect ? `${effect} ${summary}` : summary);
-
-/** Sanitizes and truncates text, which may come from containers and users. */
-function short(text: string): string {
-  const line = text.replaceAll(/[\s\p{Cc}]+/gu, " ");
-  return line.length > 300 ? `${line.slice(0, 300).toWellFormed()}…` : line;
-}
 
 export function alertPayloadOf(format: AlertFormat, message: AlertMessage, context: AlertMessageContext): AlertPayload {
   if (format === "heartbeat") return { headers: {}, body: "" };
@@ -167,13 +161,16 @@ function entriesOf({ begun, ended }: AlertChanges): ReadonlyMap<Alert, string> {
   return entries;
 }
 
-/** Escapes text so that it cannot become a link or a channel-wide mention. */
+/** Escapes text so that it cannot become markup, a disguised link or a mention, also in Mattermost and Discord. */
 const slackText = (text: string): string =>
   text
+    .replaceAll(/(?<!\w)[*_~|]+(\p{L}.*?)(?:[*~|]+|_+\b)/gu, "$1")
     .replaceAll("&", "&amp;")
     .replaceAll("<", "&lt;")
     .replaceAll(">", "&gt;")
-    .replaceAll(/@(?=all|channel|everyone|here)/gi, "@ ");
+    .replaceAll(/@(?!sha256:)/g, "@ ")
+    .replaceAll("](", "] (")
+    .replaceAll("`", "'");
 
 function alertmanagerAlerts(
   message: AlertMessage,

@@ -9,9 +9,10 @@ import {
   selectProblems,
 } from "#api/problems/index.ts";
 import { formatUserCommand, oneLine, wrapParagraph, paragraphWithCommand } from "#cli/output/index.ts";
+import { shortLine } from "#lib/base/index.ts";
 
 /** Truncates user-controlled text, such as image names and termination messages of up to 4 KiB. */
-const shortened = (text: string): string => (text.length > 600 ? `${text.slice(0, 600)}…` : text);
+const shortened = (text: string): string => shortLine(text, 600);
 
 const consequencesShownMax = 10;
 
@@ -53,5 +54,5 @@ function titleOf({ object, pods, since }: Problem, nowMs: number): string {
     ...(pods && object.kind !== "Pod" ? [pods.count === 1 ? "1 pod" : `${pods.count} pods`] : []),
     ...(since ? [`for ${formatAge(since, nowMs)}`] : []),
   ];
-  return oneLine(shortened(parts.join(", ")));
+  return shortened(parts.join(", "));
 }

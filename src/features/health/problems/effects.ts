@@ -81,7 +81,7 @@ function effectsByObject(state: CoreClusterState, nodes: ReadonlyMap<string | un
 }
 
 const applicationNameOf = ({ metadata: { name, labels, annotations } }: Workload): string =>
-  annotations?.["meta.helm.sh/release-name"]?.slice(0, 63) ||
+  annotations?.["meta.helm.sh/release-name"]?.match(/^[\w.-]{1,63}$/)?.[0] ||
   labels?.[composeProjectLabel] ||
   labels?.["app.kubernetes.io/part-of"] ||
   name;

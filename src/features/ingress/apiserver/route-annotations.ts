@@ -6,6 +6,7 @@ import { invalid, invalidValue, keyOf } from "#api/index.ts";
 import { builtInIngressClassName } from "#api/kubun/index.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import { type AdmissionPlugin, type AdmissionRequest, forResource, type PluginContext } from "#apiserver/index.ts";
+import { shellQuoteIfNeeded } from "#lib/base/index.ts";
 import type { AnnotationSupport } from "../api/kinds/route-report.ts";
 import {
   annotationsOfIngress,
@@ -50,7 +51,7 @@ export function routeAnnotations({ get, list }: PluginContext): AdmissionPlugin 
       const name = ingressClassNameOf(ingress);
       if (name === undefined || classes.get(name) !== undefined || classes.get(builtInIngressClassName) === undefined)
         return;
-      const remedy = `kubectl annotate ingressclass ${builtInIngressClassName} kubun.dev/class-aliases=${name}`;
+      const remedy = `kubectl annotate ingressclass ${builtInIngressClassName} kubun.dev/class-aliases=${shellQuoteIfNeeded(name)}`;
       warn(
         `there is no IngressClass ${name}, so no controller serves this Ingress; to let kubun serve it, run "${remedy}"`,
       );

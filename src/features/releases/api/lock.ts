@@ -5,7 +5,7 @@
 import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { formatMicroTime, isReason, parseTime } from "#api/index.ts";
 import type { Lease } from "#api/types/coordination.v1.ts";
-import { raceTimeout, repeat, sleep, untilAborted } from "#lib/base/index.ts";
+import { raceTimeout, repeat, shortLine, sleep, untilAborted } from "#lib/base/index.ts";
 import { readUserName, type ReleaseContext, ReleaseError } from "./context.ts";
 
 export interface DeploymentLock {
@@ -48,7 +48,7 @@ export async function acquireDeploymentLock(context: ReleaseContext, machine: st
     try {
       if (lease === undefined) return hold(context, await client.create(leases, { metadata: name, spec }));
       const { uid, resourceVersion } = lease.metadata;
-      const holder = `the deployment that ${lease.spec?.holderIdentity} started at ${lease.spec?.acquireTime?.replace(/\.\d+/, "")}`;
+      const holder = `the deployment that ${shortLine(String(lease.spec?.holderIdentity), 150)} started at ${lease.spec?.acquireTime?.replace(/\.\d+/, "")}`;
       if (uid !== seen?.lease.metadata.uid) warn(`waiting for ${holder}`);
       if (!seen || resourceVersion !== seen.lease.metadata.resourceVersion) seen = { lease, atMs: clock.now() };
       if (clock.now() - seen.atMs >= leaseDurationMs) {
