@@ -6,10 +6,11 @@ import { autoscalerKinds } from "#features/autoscaler/api/index.ts";
 import { backupKinds } from "#features/backup/api/index.ts";
 import { ingressKinds } from "#features/ingress/api/index.ts";
 import { ingressAdmissionPlugins, routeReferences } from "#features/ingress/apiserver/index.ts";
+import { releaseAdmissionPlugins } from "#features/releases/apiserver/index.ts";
 
 export const apiServerAdditions: ApiServerExtensions = {
   kinds: [...alertKinds, ...autoscalerKinds, ...backupKinds, ...ingressKinds],
-  admissionPlugins: [...ingressAdmissionPlugins],
+  admissionPlugins: [...ingressAdmissionPlugins, ...releaseAdmissionPlugins],
   nodeReferences: [routeReferences],
 };
 

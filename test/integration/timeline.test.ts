@@ -198,11 +198,11 @@ test("a tenant cannot rewrite a recorded release", async () => {
     },
   });
   await send("POST", path, record("ed", "Deploying"));
-  await shows("Release 3 (rollback to 1) by ed: Interrupted");
+  await shows(`Release 3 (rollback to 1) by ${admin.username}: Interrupted`);
   await send("PATCH", `${path}/r`, record("olga", "Failed"));
   await send("PATCH", `${path}/r`, record("olga", "Succeeded"));
   await send("DELETE", `${path}/r`);
-  await shows("by ed: Failed");
+  await shows(`by ${admin.username}: Failed`);
 });
 
 test("a Deployment that a release creates is not also recorded as a rollout", async () => {

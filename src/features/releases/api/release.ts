@@ -18,7 +18,7 @@ export const releaseSchema = v.object({
   number: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
   /** RFC 3339. */
   time: v.string(),
-  /** As reported by the client. The audit log is the proof. */
+  /** Set by the API server. */
   user: v.string(),
   /** Ends in `-dirty` if the checkout had uncommitted changes. */
   commit: v.optional(v.string()),
