@@ -240,7 +240,8 @@ describe("a restore", () => {
     const { step, store } = await start({ images: true }, { images });
     store(`${bucket} _cluster`, { id: "images" });
     await api.patch(backups, "b", { status: { images: [{ location: bucket, snapshotId: "images" }] } });
-    const warnings = Array.from({ length: 50 }, () => "the image c was not loaded: ".padEnd(1_000, "x"));
+    const warnings = Array.from({ length: 50 }, () => "the image c was not loaded: ".padEnd(1_000, "x") + "…");
+    warnings.push("further warnings were omitted: 1");
     expect(await step(2)).toEqual({ phase: "Succeeded", message, warnings });
   });
 });
@@ -725,6 +726,29 @@ describe("a namespace restore", () => {
       phase: "Succeeded",
       message: "1 objects were created, and 0 already existed",
       warnings: [],
+    });
+  });
+
+  test("names the access that it brings back", async () => {
+    const subjects = [
+      { kind: "User", name: "jane\u202e" },
+      { kind: "ServiceAccount", namespace: "ci", name: "bot" },
+    ];
+    const annotations = { "kubernetes.io/service-account.name": "default" };
+    const { step } = await startWith("default", [
+      saved("RoleBinding", {
+        apiVersion: "rbac.authorization.k8s.io/v1",
+        metadata: { name: "team" },
+        roleRef: { kind: "ClusterRole", name: "edit" },
+        subjects,
+      }),
+      saved("Secret", { metadata: { name: "token", annotations }, type: "kubernetes.io/service-account-token" }),
+    ]);
+    expect(await step(2)).toMatchObject({
+      warnings: [
+        'RoleBinding "team" grants the ClusterRole "edit" again, to User "jane", ServiceAccount "ci/bot"',
+        'Secret token gets a new token of the ServiceAccount "default"',
+      ],
     });
   });
 

@@ -1,6 +1,7 @@
 /** Runs Restores, retries them after errors, and decides when to give up. */
 import { undefinedIfNotFound } from "#api/client/index.ts";
 import { defineController, PermanentError, type PhaseFailure, runPhases } from "#control/controllers/public.ts";
+import { shortLine } from "#lib/base/index.ts";
 import { hasUnacknowledgedWarnings, isBackupFinished } from "../../api/backups.ts";
 import { backups } from "../../api/kinds/backup.ts";
 import { type Restore, restores, type RestoreStatus } from "../../api/kinds/restore.ts";
@@ -46,7 +47,10 @@ export const restoreController = defineController<Restore, BackupOptions>({
       return {
         phase: "Succeeded",
         message,
-        warnings: warnings.slice(0, warningsMax).map((text) => text.slice(0, warningLengthMax)),
+        warnings: [
+          ...warnings.slice(0, warningsMax).map((text) => shortLine(text, warningLengthMax)),
+          ...(warnings.length > warningsMax ? [`further warnings were omitted: ${warnings.length - warningsMax}`] : []),
+        ],
       };
     }
 

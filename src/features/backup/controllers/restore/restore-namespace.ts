@@ -26,6 +26,7 @@ import type { Backup } from "../../api/kinds/backup.ts";
 import { type Restore, restores } from "../../api/kinds/restore.ts";
 import type { BackupContext } from "../engine.ts";
 import { BackupRepositories } from "../repositories.ts";
+import { describeRestoredAccess } from "./access.ts";
 import { planNamespaceCopy } from "./copy/plan.ts";
 import { type PlannedObject, planNamespaceRestore } from "./namespace-plan.ts";
 import { readFromAnyCopy } from "./restore-copies.ts";
@@ -65,6 +66,7 @@ export async function restoreNamespace(
     return found;
   };
 
+  const failures: string[] = [];
   const warnings = [...omissions];
   /** New UID by the object's UID in the backup. */
   const uids = new Map<string, string>();
@@ -93,8 +95,7 @@ export async function restoreNamespace(
         );
     } catch (error) {
       if (wanted.kind === "Namespace" || isReason(error, "ServiceUnavailable", "Timeout")) throw error;
-      // These come first, because the list may be truncated.
-      warnings.unshift(notRestoredWarning(`${wanted.kind} ${wanted.metadata.name}`, errorMessage(error)));
+      failures.unshift(notRestoredWarning(`${wanted.kind} ${wanted.metadata.name}`, errorMessage(error)));
     }
   }
 
@@ -109,7 +110,7 @@ export async function restoreNamespace(
       administrator.patch(resourceOf(wanted), objectName, { metadata: { ownerReferences } }, { type: "merge" }),
     ).catch((error: unknown) => {
       if (!isWriteRejected(error)) throw error;
-      warnings.unshift(
+      failures.unshift(
         notRestoredWarning(`${wanted.kind} ${objectName.name}`, `it lacks its owners: ${error.message}`),
       );
     });
@@ -118,11 +119,12 @@ export async function restoreNamespace(
   const images = objects.flatMap(imageReferencesOf).filter((each) => isDigestReference(each) || imageNamespaceOf(each));
   if (images.length > 0 && backup.status!.images?.length) {
     const digests = [...new Set(images.flatMap((each) => each.split("@")[1] ?? []))];
-    warnings.unshift(...(await restoreImages(context, backup, { source, target: name, digests })).warnings);
+    failures.unshift(...(await restoreImages(context, backup, { source, target: name, digests })).warnings);
   }
   return {
     message: `${created.length} objects were created, and ${uids.size - created.length} already existed`,
-    warnings,
+    // The most important come first, because the list may be truncated.
+    warnings: [...failures, ...created.flatMap(({ wanted }) => describeRestoredAccess(wanted) ?? []), ...warnings],
   };
 }
 
