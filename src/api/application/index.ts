@@ -13,6 +13,7 @@ export {
   changeCauseAnnotation,
   imageIdsAnnotation,
   composeProjectLabel,
+  composeVariablesLabel,
   releaseOfLabel,
   retainedImagesAnnotation,
 } from "./releases.ts";

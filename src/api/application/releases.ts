@@ -13,6 +13,9 @@ export const imageIdsAnnotation = "kubun.dev/image-ids";
 /** Names the Compose project that an object belongs to. */
 export const composeProjectLabel = "compose.kubun.dev/project";
 
+/** On the Secret with a Compose project's stored variables: the project. */
+export const composeVariablesLabel = "compose.kubun.dev/variables-of";
+
 /** On a pod template: a new time replaces the pods. */
 export const restartedAtAnnotation = "kubectl.kubernetes.io/restartedAt";
 

@@ -1,4 +1,5 @@
 /** The API behind `agent user` and the dashboard's user page. Times are in RFC 3339 format. */
+import { displayName } from "#lib/base/index.ts";
 import type { ClusterExtension } from "./cluster-identity.ts";
 
 /**
@@ -46,7 +47,7 @@ export interface BoundRole {
 }
 
 export const formatRole = ({ role, namespace }: Pick<BoundRole, "role" | "namespace">): string =>
-  namespace === "" ? role : `${role} in ${namespace}`;
+  displayName(role) + (namespace && ` in ${namespace}`);
 
 /** Abbreviates a credential ID for display. Revocation accepts the result. */
 export const shortCredentialId = (id: string): string => id.slice(id.indexOf("=") + 1).slice(0, 12);
@@ -91,6 +92,8 @@ export interface RevocationResult {
   readonly publicBindings: readonly BoundRole[];
   /** Active credentials that the user requested, directly or through another such credential. */
   readonly remainingCredentials: readonly UserCredential[];
+  /** Where the user had a role other than `view`. An empty name stands for all namespaces. */
+  readonly writableNamespaces: readonly string[];
   /** Nodes that did not confirm the revocation in time. */
   readonly unconfirmedNodes: readonly string[];
   /** Errors of the cleanup, which the servers retry. The credentials are revoked regardless. */

@@ -120,7 +120,8 @@ export async function revokeUser(call: ClusterApiRequest): Promise<Response> {
   const name = request.url.searchParams.get("name") ?? "";
   if (name === "" || name.length > 256) throw badRequest("name must have 1 to 256 characters");
   const id = request.url.searchParams.get("id");
-  const grants = id === null ? (await listBindings(client)).filter((each) => isBindingForUser(name, each)) : [];
+  const formerBindings = id === null ? await listBindings(client) : [];
+  const grants = formerBindings.filter((each) => isBindingForUser(name, each));
   const revoked = id === null ? await revokeAll(call, name, grants) : await revokeOne(call, name, id);
   const deletedJoinTokens = id === null ? await deleteTokensOf(call, name) : [];
   const [unconfirmedNodes, [reconciled], removals] = await Promise.all([
@@ -140,12 +141,26 @@ export async function revokeUser(call: ClusterApiRequest): Promise<Response> {
     remainingCredentials: derivedCredentialsOf(name, records)
       .map((each) => describe(each, validity, bindings))
       .filter(({ status }) => status === "active"),
+    writableNamespaces: writableNamespacesOf(name, revoked, formerBindings),
     unconfirmedNodes,
     failures: [reconciled, ...removals].flatMap((each) =>
       each.status === "rejected" ? errorMessage(each.reason) : [],
     ),
   };
   return Response.json(result);
+}
+
+function writableNamespacesOf(
+  name: string,
+  credentials: readonly CredentialRecord[],
+  bindings: readonly RbacBinding[],
+): readonly string[] {
+  const user = { name, groups: credentials.flatMap(({ groups }) => groups) };
+  const namespaces = bindings
+    .filter((each) => isBindingForUser(name, each) || bindingAppliesTo(user, each))
+    .filter(({ roleRef }) => roleRef.kind !== "ClusterRole" || roleRef.name !== "view")
+    .map(({ metadata }) => metadata.namespace ?? "");
+  return namespaces.includes("") ? [""] : [...new Set(namespaces)];
 }
 
 async function revokeOne({ users }: ClusterApiRequest, name: string, id: string): Promise<readonly CredentialRecord[]> {

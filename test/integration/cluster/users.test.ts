@@ -24,7 +24,7 @@ import { createMemoryStorage } from "#store/mvcc/index.ts";
 import { until } from "../../support/eventually.ts";
 import { deleteRecord, putRecord, workerRecord } from "../../support/node-records.ts";
 import { testDirectory } from "../../support/test-directory.ts";
-import { admin } from "../apiserver/harness.ts";
+import { admin, startServer } from "../apiserver/harness.ts";
 import { SharedApiServer, startMs } from "../controllers/stepper.ts";
 import { pki } from "./harness.ts";
 
@@ -425,4 +425,23 @@ test("a server records its own certificates, replaces a revoked one, and reviews
     { name: "laptop", source: "kubeconfig", createdMs: 5_000 },
     { name: "new-admin", source: "server", issuedBy: "m1" },
   ]);
+});
+
+test("a user is revoked in a full store, even if their binding has a finalizer", async () => {
+  await using roomy = await startServer();
+  const binding = bindingOf(
+    { name: "kubun:user:jane:edit", finalizers: ["example.com/hold"] },
+    { roleRef: { ...roleRef, name: "edit" } },
+  );
+  await roomy.client.create(roleBindings, binding);
+  await roomy.client.create(roleBindings, bindingOf({ namespace: "kube-public" }));
+  await using full = await startServer({ storage: roomy.storage, limits: { storeBytesMax: 1 } });
+  await expect(full.client.create(roleBindings, bindingOf())).rejects.toThrow("the store is full");
+
+  const { client, add, revoke } = await start();
+  const { id } = await add();
+  Object.assign(client, full.client);
+  const result = await revoke("name=jane");
+  expect(result).toMatchObject({ revoked: [id], failures: [], remainingBindings: [] });
+  expect(result.writableNamespaces).toEqual(["default"]);
 });

@@ -1,3 +1,4 @@
+import { loadedImagesPath } from "#api/index.ts";
 import { dataPaths } from "#app/index.ts";
 import {
   dryRuns,
@@ -11,7 +12,7 @@ import {
   runEach,
   transcript,
 } from "./harness.ts";
-import { add, addPod, namespaces, pods } from "./objects.ts";
+import { add, addPod, namespaces, pods, secrets } from "./objects.ts";
 import { refusal } from "./surroundings.ts";
 
 helpTranscript("token", "member", "user", "kubeconfig");
@@ -133,6 +134,7 @@ transcript("user revoke reports what it has revoked, and what remains", async ()
     remainingBindings: [role("admin")],
     publicBindings: [role("view")],
     remainingCredentials: [ci],
+    writableNamespaces: ["default"],
     failures: ["cannot delete a binding"],
   };
   const result = {
@@ -141,7 +143,17 @@ transcript("user revoke reports what it has revoked, and what remains", async ()
     ...Object.fromEntries(Object.keys(lists).map((key) => [key, []])),
   };
   await runEach("user revoke jane --id bbbbbbbbbbbb", formats, { "DELETE /kubun/v1/users": result });
-  await run("user revoke jane", { "DELETE /kubun/v1/users": { ...result, ...lists } });
+  const variables = {
+    metadata: { labels: { "compose.kubun.dev/variables-of": "shop" } },
+    data: { A: btoa("x"), B: "" },
+  };
+  for (const namespace of ["default", "kube-public"]) await add(secrets, `${namespace}/compose-shop.env`, variables);
+  const items = ["kubun.local/ns/default/postgres:16", "docker.io/library/web:1"].map((reference) => ({
+    spec: { reference },
+  }));
+  reply({ "DELETE /kubun/v1/users": { ...result, ...lists } });
+  await run("user revoke jane", { [`GET ${loadedImagesPath}/default`]: { items } });
+  await run("user revoke jane", { [`GET ${loadedImagesPath}/default`]: new Error("offline") });
 });
 
 transcript("kubeconfig grants system:masters only without --user", async () => {

@@ -2,10 +2,11 @@
 import { fnv1a32, type KubeObject } from "#api/index.ts";
 import {
   anonymousVolumeAnnotation,
-  restartedAtAnnotation,
-  skippedJobAnnotation,
   composeProjectLabel,
   composeReplicasAnnotation,
+  composeVariablesLabel,
+  restartedAtAnnotation,
+  skippedJobAnnotation,
   stoppedNodeLabel,
 } from "#api/application/index.ts";
 
@@ -18,7 +19,7 @@ export const composeLabels = {
   /** The Jobs of a scheduled service have this label instead of `project` and `service`. */
   scheduledRun: "compose.kubun.dev/scheduled-run",
   /** The Secret of `agent compose env` has this label instead of `project`, so `down` and releases leave it alone. */
-  variablesOf: "compose.kubun.dev/variables-of",
+  variablesOf: composeVariablesLabel,
   stopped: stoppedNodeLabel,
 } as const;
 

@@ -7,6 +7,7 @@ import { formatData, isDataFormat } from "#cli/output/format.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import { askYesOrNo } from "#cli/terminal/confirm.ts";
 import type { Io } from "#cli/terminal/io.ts";
+import { displayName } from "#lib/base/index.ts";
 import { parseDays } from "../certs/certificates.ts";
 import { requestKubeconfig } from "./request-kubeconfig.ts";
 
@@ -39,7 +40,9 @@ async function addUser(io: Io, name: string, options: Options): Promise<void> {
     `User ${name} has the role ${role} in ${namespace ?? "all namespaces"}. The kubeconfig expires ${issued.expires}.\n`,
   );
   for (const other of issued.roles.filter((each) => each.role !== role || each.namespace !== (namespace ?? ""))) {
-    io.error(`Warning: ${name} also has the role ${formatRole(other)}, from the existing binding ${other.binding}.\n`);
+    io.error(
+      `Warning: ${name} also has the role ${formatRole(other)}, from the existing binding ${displayName(other.binding)}.\n`,
+    );
   }
   // `warnAboutRoot` words Pod Security's warnings itself.
   const { client } = await openSession({ ...io, error: () => undefined }, options);

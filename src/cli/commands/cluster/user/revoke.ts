@@ -5,11 +5,13 @@ import {
   type UserCredential,
   usersPath,
 } from "#api/kubun/index.ts";
-import { requestJson } from "#cli/connection/session.ts";
+import { openSession, requestJson } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
 import type { Plan, Report } from "#cli/program/plan.ts";
 import { defineCommand, type OptionsOf } from "#cli/program/syntax.ts";
 import type { Io } from "#cli/terminal/io.ts";
+import { displayName } from "#lib/base/index.ts";
+import { describeLeftovers } from "./leftovers.ts";
 
 const syntax = defineCommand(
   "revoke <name>",
@@ -38,10 +40,21 @@ function planRevocation(io: Io, name: string, options: OptionsOf<typeof syntax>)
       const result = await requestJson<RevocationResult>(io, options, "DELETE", `${usersPath}?${query.toString()}`);
       print({ text: `${changesOf(result).join("\n")}\n`, data: result });
       io.error(`${remaindersOf(result).join("\n")}\n`);
+      await warnOfLeftovers(io, options, result);
       for (const failure of result.failures) io.error(`error: ${failure}; fix the cause, and revoke the user again\n`);
       return result.failures.length > 0 ? 1 : 0;
     },
   };
+}
+
+async function warnOfLeftovers(io: Io, options: OptionsOf<typeof syntax>, result: RevocationResult): Promise<void> {
+  const { client } = await openSession(io, options);
+  const lines: string[] = [];
+  for (const namespace of result.writableNamespaces)
+    lines.push(...(await describeLeftovers(client, namespace || undefined)));
+  if (lines.length === 0) return;
+  io.error(`Review what ${result.name} could have changed, because later deployments may use it:\n`);
+  for (const line of lines) io.error(`  ${line}\n`);
 }
 
 function describeRevocation(name: string, id: string | undefined, all: readonly UserCredential[]): Report {
@@ -75,15 +88,16 @@ const remaindersOf = ({
   ),
   ...remainingCredentials.map(
     (each) =>
-      `Warning: credential ${shortCredentialId(each.id)} of ${each.name} was requested by ${each.issuedBy}, and is still ` +
+      `Warning: credential ${shortCredentialId(each.id)} of ${displayName(each.name)} was requested by ${each.issuedBy}, and is still ` +
       `valid. Revoke it too if ${name} may have a copy.`,
   ),
   ...remainingBindings.map(
-    (each) => `The binding ${each.binding} still grants ${formatRole(each)} to any other credential named ${name}.`,
+    (each) =>
+      `The binding ${displayName(each.binding)} still grants ${formatRole(each)} to any other credential named ${name}.`,
   ),
   ...publicBindings.map(
     (each) =>
-      `Warning: the binding ${each.binding} grants ${formatRole(each)} to anonymous or all authenticated users. ` +
+      `Warning: the binding ${displayName(each.binding)} grants ${formatRole(each)} to anonymous or all authenticated users. ` +
       "Delete it unless that is intended.",
   ),
   `ServiceAccount tokens and Secrets that ${name} could obtain stay valid. Bindings and workloads that the user created remain.`,
