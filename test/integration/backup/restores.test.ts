@@ -736,13 +736,12 @@ describe("a namespace restore", () => {
     ];
     const annotations = { "kubernetes.io/service-account.name": "default" };
     const { step } = await startWith("default", [
-      saved("RoleBinding", {
-        apiVersion: "rbac.authorization.k8s.io/v1",
-        metadata: { name: "team" },
+      {
+        ...saved("RoleBinding", { apiVersion: "rbac.authorization.k8s.io/v1", metadata: { name: "team" } }),
         roleRef: { kind: "ClusterRole", name: "edit" },
         subjects,
-      }),
-      saved("Secret", { metadata: { name: "token", annotations }, type: "kubernetes.io/service-account-token" }),
+      },
+      { ...saved("Secret", { metadata: { name: "token", annotations } }), type: "kubernetes.io/service-account-token" },
     ]);
     expect(await step(2)).toMatchObject({
       warnings: [

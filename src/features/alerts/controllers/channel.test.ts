@@ -180,7 +180,7 @@ test.each([0, 60])("an outage is sent at once, %d s after other namespaces began
 
 test("a namespace's other problems do not crowd out its outage", async () => {
   const { during } = await setUp();
-  const flood = outages("shop", 60).map(({ effect: _, ...each }) => each);
+  const flood = outages("shop", 60).map(({ name }) => alert(name, { namespace: "shop" }));
   expect(bodies(await during(60, flood)).join()).toContain("Namespace shop/shop: There are too many problems");
   expect(bodies(await during(30, [...flood, outage("shop")])).join()).toContain("shop/web is down.");
 });

@@ -27,6 +27,7 @@ const catalog = createProblemCatalog<CoreClusterState, string>({
   definitions,
   sources: coreProblemSources,
   rules: [podProblems],
+  failureCode: "CheckIncomplete",
   withEffects: (problems) => problems,
 });
 
