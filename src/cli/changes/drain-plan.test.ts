@@ -38,3 +38,17 @@ test("neither volumes nor pinned pods block the drain of the only node", () => {
     refusals: [],
   });
 });
+
+test("with --force, a pinned pod stays with the pods that share its volume, and the others leave", () => {
+  const sibling = { ...pod, metadata: namespacedMeta({ namespace: "shop", name: "db-1" }) };
+  const other = { ...pod, metadata: namespacedMeta({ namespace: "blog", name: "web" }) };
+  const pins = new Map([[pod, "it mounts ./certs"]]);
+  const ties = { pins, volumes: [volumeOf("data")], isOnlyNode: false, isReady: true, hasTarget: true };
+  expect(planDrain([pod, sibling, other], {}, ties).refusals).toContain("in shop, it mounts ./certs");
+  expect(planDrain([pod, sibling, other], { force: true }, ties)).toMatchObject({
+    evicted: [other],
+    skipped: [pod, sibling],
+    volumes: [],
+    refusals: [],
+  });
+});

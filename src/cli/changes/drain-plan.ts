@@ -1,5 +1,5 @@
 /** Decides which pods `drain` evicts, skips or is blocked by. The messages match kubectl's. */
-import { controllerOf, isEmptyDirOnDisk, isMirrorPod, keyOf, usesVolume } from "#api/index.ts";
+import { controllerOf, isEmptyDirOnDisk, isMirrorPod, keyOf, usesVolume, volumeGroupOf } from "#api/index.ts";
 import type { PersistentVolume, Pod } from "#api/types/core.v1.ts";
 import { volumeDisplayName } from "#cluster/membership/index.ts";
 
@@ -24,6 +24,8 @@ export interface DrainConstraints {
 
 export interface DrainPlan {
   readonly evicted: readonly Pod[];
+  /** The pods that stay, so that the node will not be drained. */
+  readonly skipped: readonly Pod[];
   /** The volumes that move with the evicted pods. */
   readonly volumes: readonly PersistentVolume[];
   readonly warnings: readonly string[];
@@ -70,17 +72,23 @@ export function planDrain(
   const refusals = blockers.filter((each) => !each.isAllowed).map((each) => `${each.refusal}: ${names(each.pods)}`);
   if (permissions.keepVolumes || isOnlyNode) {
     warnings.push(...pinned.map((text) => `down until the node is uncordoned: ${text}`));
-    return { evicted, volumes: [], warnings, refusals };
+    return { evicted, skipped: [], volumes: [], warnings, refusals };
   }
-  const volumes = local.filter((volume) => evicted.some((pod) => usesVolume(pod, volume)));
+
+  const volumesOf = (users: readonly Pod[]) => local.filter((volume) => users.some((pod) => usesVolume(pod, volume)));
+  const pinnedPods = running.filter((pod) => pins.has(pod));
+  // A move evicts all pods of its volumes.
+  const companions = volumesOf(pinnedPods).flatMap((volume) => volumeGroupOf(volume, local, running).pods);
+  const skipped = [...new Set([...pinnedPods, ...companions])];
+  const leaving = evicted.filter((pod) => !skipped.includes(pod));
+  const staying = volumesOf(skipped);
+  const volumes = volumesOf(leaving).filter((volume) => !staying.includes(volume));
   const reason = isReady ? "no other node is ready and schedulable" : "the node is not ready";
   const stuck =
     isReady && hasTarget ? [] : volumes.map((volume) => `cannot move ${volumeDisplayName(volume)}: ${reason}`);
-  if (pinned.length + stuck.length > 0)
-    refusals.push(
-      ...pinned,
-      ...stuck,
-      "To evict these pods anyway and have them wait for this node, pass --keep-volumes.",
-    );
-  return { evicted, volumes, warnings, refusals };
+  if (permissions.force) warnings.push(...pinned.map((text) => `skipping pinned Pods: ${text}`));
+  else if (pinned.length > 0) stuck.unshift(...pinned, "To skip the pinned pods and evict the others, pass --force.");
+  if (stuck.length > 0)
+    refusals.push(...stuck, "To evict these pods anyway and have them wait for this node, pass --keep-volumes.");
+  return { evicted: leaving, skipped, volumes, warnings, refusals };
 }

@@ -52,7 +52,9 @@ export function waitForVolumeMoves(
         haveSucceeded &&= move?.status?.phase === "Succeeded";
       }
       const waiting = Array.from(left, (name) => moves.get(name)!);
-      const active = waiting.find(({ status }) => activities[status?.phase ?? "Pending"]) ?? waiting[0];
+      const started = waiting.filter(({ status }) => activities[status?.phase ?? "Pending"]);
+      // Other namespaces' moves overtake a blocked one.
+      const active = started.find(({ status }) => !status?.message) ?? started[0] ?? waiting[0];
       if (active === undefined) break;
       const { phase = "Pending", message } = active.status ?? {};
       const nowMs = io.clock.monotonicMs();

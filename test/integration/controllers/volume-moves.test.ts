@@ -217,6 +217,21 @@ describe("a volume move", () => {
     expect((await api.get(volumeMoves, "first")).status!.message).toBe("this cluster cannot move volumes");
   });
 
+  test.each([
+    ["preview", "Copying"],
+    ["default", "Pending"],
+  ] as const)("behind a blocked move of the namespace %s is soon %s", async (namespace, phase) => {
+    await api.add(volumes, volumeOf("other"));
+    await api.patch(volumes, "other", { spec: { claimRef: { namespace } } });
+    const status = { phase: "Copying", targetNodeName: "m2", message: "a disruption budget" } as const;
+    await api.add(volumeMoves, { metadata: { name: "blocked" }, spec: { ...spec, volumeName: "other" }, status });
+    await api.add(volumeMoves, { metadata: { name: "behind" }, spec: { ...spec, volumeName: "other" } });
+    const { controller, step } = await start();
+    expect((await step()).phase).toBe("Pending");
+    await controller.world.advance(40_000);
+    expect((await step()).phase).toBe(phase);
+  });
+
   const budget = "a disruption budget does not allow the eviction of default/db";
   test.each([
     ["Copying", "TooManyRequests", budget],

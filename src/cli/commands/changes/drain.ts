@@ -74,7 +74,7 @@ async function drain(io: Io, words: readonly string[], options: Options): Promis
   await setUnschedulable(io, session, nodes, options, true);
   const drainNode = async (node: string): Promise<void> => {
     // More pods may have arrived before the cordon.
-    const { listPods, evicted, volumes, warnings, refusals } = await plan(node);
+    const { listPods, evicted, skipped, volumes, warnings, refusals } = await plan(node);
     refuse(node, "it stays cordoned", refusals);
     if (warnings.length > 0) io.error(`Warning: ${warnings.join("; ")}\n`);
     const endMs = performance.now() + timeoutMs;
@@ -91,6 +91,8 @@ async function drain(io: Io, words: readonly string[], options: Options): Promis
     const verb = options.disableEviction ? "deleted" : "evicted";
     if (dryRun === "none")
       await evictAll(io, { node, pods, listPods, evict, endMs, verb }).catch(collectInto(failures));
+    if (skipped.length > 0)
+      failures.push(`unable to drain node "${node}"; it still has pinned pods: ${skipped.map(keyOf).join(", ")}`);
     if (failures.length > 0) throw new UsageError(failures.join("\n"));
     io.out(`node/${node} drained${dryRunNote(dryRun)}\n`);
     if (io.interactive && dryRun === "none")

@@ -1,5 +1,6 @@
 /** The VolumeMove controller. `mover.ts` implements the phases, and this file decides when to give up. */
-import { type VolumeMove, volumeMoves, type VolumeMoveStatus } from "#api/index.ts";
+import { resourceReferences } from "#api/client/index.ts";
+import { isVolumeMoveFinished, type VolumeMove, volumeMoves, type VolumeMoveStatus } from "#api/index.ts";
 import { unreachable } from "#lib/base/index.ts";
 import { defineController, eventPermission } from "../controller.ts";
 import { localVolumePermissions } from "../local-volumes/node-disks.ts";
@@ -14,6 +15,8 @@ import { precedingVolumeMoveOf } from "./plan.ts";
 const pollMs = { Switching: 50, other: 500 };
 /** How long a phase is retried after its first error. An agent restart takes far less. */
 const failingMsMax = 30_000;
+/** How long a move that waits for a budget or a pod holds up other namespaces. Longer than the default grace period. */
+const blockingMsMax = 35_000;
 
 export const volumeMoveController = defineController({
   name: "volume-move-controller",
@@ -30,6 +33,25 @@ export const volumeMoveController = defineController({
     eventPermission,
   ],
   setUp({ client, options, recorder, world }, informer) {
+    /** When each move was first seen waiting, by UID. */
+    let waitingSinceMs = new Map<string, number>();
+
+    /** Omits the other namespaces that have a blocked move. That is safe, because no pod uses volumes of two namespaces. */
+    async function listRivalsOf(move: VolumeMove): Promise<readonly VolumeMove[]> {
+      const { items } = await client.list(volumeMoves, {});
+      const nowMs = world.clock.monotonicMs();
+      const waiting = items.filter(isWaiting);
+      waitingSinceMs = new Map(waiting.map(({ metadata: { uid } }) => [uid, waitingSinceMs.get(uid) ?? nowMs]));
+      const blocked = waiting.filter(({ metadata }) => nowMs - waitingSinceMs.get(metadata.uid)! > blockingMsMax);
+      if (blocked.length === 0) return items;
+
+      const volumes = await client.list(resourceReferences.persistentVolumes, {});
+      const namespaces = new Map(volumes.items.map(({ metadata, spec }) => [metadata.name, spec.claimRef?.namespace]));
+      const namespaceOf = ({ spec }: VolumeMove) => namespaces.get(spec.volumeName);
+      const omitted = blocked.map(namespaceOf).filter((each) => each !== undefined && each !== namespaceOf(move));
+      return items.filter((each) => !omitted.includes(namespaceOf(each)));
+    }
+
     async function advance(move: VolumeMove): Promise<VolumeMoveStatus> {
       const mover = new VolumeMover({ world, client }, move);
       const { phase = "Pending" } = move.status ?? {};
@@ -38,7 +60,7 @@ export const volumeMoveController = defineController({
       if (move.metadata.deletionTimestamp) throw new PermanentError("the move was cancelled");
       switch (phase) {
         case "Pending": {
-          const before = precedingVolumeMoveOf(move, (await client.list(volumeMoves, {})).items);
+          const before = precedingVolumeMoveOf(move, await listRivalsOf(move));
           if (before !== undefined) return { phase, message: `waiting for move ${before.metadata.name}` };
           if (options.chooseNodeForVolumes === undefined) throw new PermanentError("this cluster cannot move volumes");
           return mover.plan(options.chooseNodeForVolumes);
@@ -68,6 +90,9 @@ export const volumeMoveController = defineController({
     });
   },
 });
+
+const isWaiting = (move: VolumeMove): boolean =>
+  move.status?.message !== undefined && move.status.phase !== "Pending" && !isVolumeMoveFinished(move);
 
 /** Finishing and RollingBack are retried forever, because they make the volumes usable again and clean up the disks. */
 function afterError(move: VolumeMove, { message, isPermanent, failingMs }: PhaseFailure): VolumeMoveStatus {
