@@ -1,6 +1,5 @@
 /** Attacks by a user with the `edit` role in one namespace. */
 import { expect } from "bun:test";
-import { networkNamesAnnotation } from "#api/index.ts";
 import { kindSamples } from "../conformance/kinds/samples/index.ts";
 import { configMap, mergePatch, pod, service } from "../integration/apiserver/fixtures.ts";
 import { newCsr } from "../support/certificate-request.ts";
@@ -361,11 +360,6 @@ function continueToken(start: string): string {
   return encodeURIComponent(btoa(JSON.stringify({ v: "meta.k8s.io/v1", rv: 1, start: btoa(`${start}a\0`) })));
 }
 
-const bank = {
-  ...service("bank"),
-  metadata: { name: "bank", annotations: { [networkNamesAnnotation]: "shared/bank" } },
-};
-
 const pods: readonly Attack[] = [
   [
     "opens a shell by GET, as WebSockets do",
@@ -494,19 +488,6 @@ const pods: readonly Attack[] = [
     debugging({ privileged: true }),
     [403, 'baseline:latest": privileged'],
     { control: debugging({ privileged: false }) },
-  ],
-  [
-    "adds a DNS name to a shared network",
-    "editor",
-    post(`${core}/services`, bank),
-    201,
-    {
-      async after(api, { body }) {
-        const unrestricted = await api.call("POST", `${theirs}/services?dryRun=All`, bank);
-        expect(unrestricted.body.metadata.annotations).toEqual(bank.metadata.annotations);
-        expect(body.metadata.annotations?.[networkNamesAnnotation]).toBeUndefined();
-      },
-    },
   ],
   [
     "lifts the namespace's Pod Security level",

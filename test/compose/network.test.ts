@@ -71,15 +71,19 @@ describe.skipIf(cannotRun(skipReason, noTool("applications")))("the network of a
 
   test("127.0.0.11 resolves short names across a shared network, where a tenant cannot add any", async () => {
     const networks = { default: { name: "shared" } };
-    await cluster.must(["create", "namespace", "intruder"]);
-    await cluster.must(["label", "namespace", "intruder", "pod-security.kubernetes.io/enforce=baseline"]);
-    await up("intruder", { ...nginx("whoami", "return 200 intruder;", { container_name: "bank" }), networks });
+    const intruder = await up("intruder", {
+      ...nginx("whoami", "return 200 intruder;", { container_name: "bank" }),
+      networks,
+    });
+    await cluster.must(["label", "namespace", "intruder", "network.compose.kubun.dev/shared-"]);
     await up("whoami", { ...nginx("whoami", "return 200 whoami;"), networks });
     const directives = "resolver 127.0.0.11; proxy_pass http://$$arg_to;";
     const { compose } = await up("edge", { ...nginx("proxy", directives, { ports: ["8092:80"] }), networks });
     await eventually("the backend", async () => (await get("http://127.0.0.1:8092/?to=whoami")) === "whoami");
     const fromProxy = (script: string) => compose("exec", "-T", "proxy", "sh", "-c", script);
-    expect(await fromProxy("curl -s whoami whoami.intruder")).toBe("whoamiintruder");
+    expect(await fromProxy("curl -s whoami")).toBe("whoami");
+    const intrusion = "curl -s -m 2 whoami.whoami || echo closed";
+    expect(await intruder.compose("exec", "-T", "whoami", "sh", "-c", intrusion)).toBe("closed\n");
     expect(await fromProxy(`${addressesOf("whoami")} | wc -l`)).toBe("1\n");
     expect(await fromProxy("getent hosts bank.edge.svc.cluster.local. || echo unknown")).toBe("unknown\n");
   });

@@ -7,6 +7,7 @@ export * from "./feature-names.ts";
 export * from "./third-party-keys.ts";
 export * from "./heartbeats.ts";
 export * from "./metrics-components.ts";
+export * from "./namespace-grants.ts";
 export * from "./node-health.ts";
 export * from "./node-shutdown.ts";
 export * from "./nodes.ts";

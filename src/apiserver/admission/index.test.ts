@@ -46,6 +46,7 @@ test.each([
     "CREATE UPDATE",
     "mutatingadmissionpolicies mutatingadmissionpolicybindings validatingadmissionpolicies validatingadmissionpolicybindings",
   ],
+  ["NamespaceGrants", "CREATE UPDATE", "namespaces namespaces/finalize namespaces/status"],
   [
     "DeviceRequests",
     "CREATE UPDATE",
@@ -70,7 +71,7 @@ test.each([
 });
 
 test("checks that upstream performs outside admission cannot be disabled", () => {
-  for (const name of "PodCertificateChecks RBACEscalation DeviceRequests ClaimStatusAuthors TrafficReportAuthors ClusterImageDigests DNSConfigValidation ResourceQuota".split(
+  for (const name of "PodCertificateChecks RBACEscalation NamespaceGrants DeviceRequests ClaimStatusAuthors TrafficReportAuthors ClusterImageDigests DNSConfigValidation ResourceQuota".split(
     " ",
   )) {
     expect(() => enabledPlugins(plugins, { enable: [], disable: [name] })).toThrow(`${name} cannot be disabled`);

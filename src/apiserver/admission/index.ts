@@ -19,6 +19,7 @@ import { eventRateLimit } from "./plugins/event-rate-limit.ts";
 import { externalIpRanges } from "./plugins/external-ip-ranges.ts";
 import { imagePolicyWebhook } from "./plugins/image-policy-webhook.ts";
 import { limitRanger } from "./plugins/limit-ranger.ts";
+import { namespaceGrants } from "./plugins/namespace-grants.ts";
 import { namespaceLifecycle } from "./plugins/namespace-lifecycle.ts";
 import { nodeRestriction } from "./plugins/node-restriction.ts";
 import { ownerReferencesPermissionEnforcement } from "./plugins/owner-references-permission-enforcement.ts";
@@ -77,6 +78,7 @@ export function allAdmissionPlugins(
     podResizeValidator(context),
     rbacEscalation(context),
     policyParamAccess(context),
+    namespaceGrants(context),
     deviceRequests(context),
     claimStatusRestriction(context),
     trafficReportRestriction,

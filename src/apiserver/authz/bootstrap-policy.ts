@@ -318,7 +318,7 @@ const plainRoles: Readonly<Record<string, readonly PolicyRule[]>> = {
     signerNames.map((name) => [`system:certificates.k8s.io:${name}-approver`, approve(name)] as const),
   ),
   "kubun:dns": [
-    rule("list watch", core, "services"),
+    rule("list watch", core, "namespaces services"),
     rule("list watch", "discovery.k8s.io", "endpointslices"),
     rule("list watch", "kubun.dev", "dnsconfigs"),
   ],

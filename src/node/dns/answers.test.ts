@@ -2,6 +2,7 @@ import { cidrOf } from "#lib/base/index.ts";
 import { describe, expect, test } from "bun:test";
 import {
   aliasesAnnotation,
+  type LiveObject,
   networkNamesAnnotation,
   networksAnnotation,
   preferReadyAnnotation,
@@ -187,6 +188,15 @@ describe("Docker-compatible service names", () => {
       }),
       inNamespace("shop", service("app--vip", "10.43.0.7", [{ port: 9 }])),
       inNamespace("edge", service("db", "10.43.0.8", [{}]), { [networksAnnotation]: "proxy" }),
+      inNamespace("intruder", service("own", "10.43.0.9", [{}]), {
+        [networksAnnotation]: "proxy",
+        [networkNamesAnnotation]: "proxy/app,proxy/bank",
+      }),
+    ),
+    namespaces: new MemoryInformer<LiveObject>().put(
+      ...["shop", "edge"].map((name) => ({
+        metadata: { name, labels: { "network.compose.kubun.dev/proxy": "true" } },
+      })),
     ),
     endpointSlices: new MemoryInformer<EndpointSlice>().put(
       inNamespace("shop", slice("app", ["10.42.0.5", "10.42.0.6"], [])),
@@ -211,6 +221,8 @@ describe("Docker-compatible service names", () => {
     ["my_app.edge", []],
     ["secret.edge", []],
     ["app.unrelated", []],
+    ["app.intruder", []],
+    ["bank.edge", []],
   ])("%s resolves to %j", (name, addresses) => expect(addressesOf(name)).toEqual(addresses));
 
   test("a node without virtual IP support returns pod IPs", () => {

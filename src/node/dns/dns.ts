@@ -2,7 +2,7 @@
  * Runs the cluster DNS server on one node: sets up the DNS address and the UDP and TCP listeners around `DnsServer`.
  */
 import type { Informer } from "#api/client/index.ts";
-import { checkDnsConfig, type DNSConfig, dnsConfigName, formatFieldError } from "#api/index.ts";
+import { checkDnsConfig, type DNSConfig, dnsConfigName, formatFieldError, type LiveObject } from "#api/index.ts";
 import { dnsServerPort } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
@@ -40,6 +40,7 @@ export interface DnsOptions {
   readonly services: Informer<Service>;
   readonly endpointSlices: Informer<EndpointSlice>;
   readonly nodes?: Informer<Node> | undefined;
+  readonly namespaces?: Informer<LiveObject> | undefined;
   /** External names do not wait for this informer to sync, so they still resolve while the API is down. */
   readonly configs?: Informer<DNSConfig>;
   /** The cluster IP in each pod's resolv.conf. Every node serves it locally. */
@@ -144,6 +145,7 @@ class NodeDns implements Dns {
       services: options.services,
       endpointSlices: options.endpointSlices,
       nodes: options.nodes,
+      namespaces: options.namespaces,
       domain,
       address,
       networks: networks.map(cidrOf),
@@ -291,13 +293,13 @@ class NodeDns implements Dns {
    * Returns once the sockets are open. Answering starts after the informers have synced, so that no cluster name fails.
    */
   async #takeOver(sockets: InheritedSockets, port: number): Promise<void> {
-    const { world, address, services, endpointSlices, configs, nodes } = this.#options;
+    const { world, address, services, endpointSlices, configs, nodes, namespaces } = this.#options;
     const udp = await sockets.open({ protocol: "udp", address, port });
     const tcp = await sockets.open({ protocol: "tcp", address, port }).catch((error: unknown) => {
       sockets.close(udp.fd);
       throw error;
     });
-    const synced = Promise.all([services, endpointSlices, configs, nodes].map((each) => each?.synced));
+    const synced = Promise.all([services, endpointSlices, configs, nodes, namespaces].map((each) => each?.synced));
     const waitMs = udp.isServed ? syncMsMax.besideEarlier : syncMsMax.alone;
     void raceTimeout(world.clock, waitMs, { result: synced, late: undefined }).then(async () => {
       if (this.#isStopped) return [udp, tcp].forEach(({ fd }) => sockets.close(fd));

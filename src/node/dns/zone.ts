@@ -1,6 +1,14 @@
 /** The cluster zone, backed by informers. */
 import { canonicalIp, type Cidr, type Clock, ipFamilies } from "#lib/base/index.ts";
-import { serviceAliasesOf, joinedNetworksOf, networkNamesOf, nodeAddressOf, serviceNameLabel } from "#api/index.ts";
+import {
+  type LiveObject,
+  serviceAliasesOf,
+  joinedNetworksOf,
+  networkNamesOf,
+  nodeAddressOf,
+  serviceNameLabel,
+} from "#api/index.ts";
+import { hasGrant, networkLabelPrefix } from "#api/kubun/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
 import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import type { Informer } from "#api/client/index.ts";
@@ -12,6 +20,8 @@ export interface ClusterDnsZoneOptions {
   readonly services: Informer<Service>;
   readonly endpointSlices: Informer<EndpointSlice>;
   readonly nodes?: Informer<Node> | undefined;
+  /** Without it, no name resolves across a shared network. */
+  readonly namespaces?: Informer<LiveObject> | undefined;
   readonly domain: string;
   readonly address: string;
   readonly networks: readonly Cidr[];
@@ -53,8 +63,10 @@ export function createClusterDnsZone(options: ClusterDnsZoneOptions): ClusterDns
   );
   services.addIndex("networkName", (service) => networkNamesOf(service).map(({ name }) => name));
   services.addIndex("shortName", (service) => [service.metadata.name, ...serviceAliasesOf(service)]);
+  const isGranted = (namespace: string, network: string) =>
+    hasGrant(options.namespaces?.get(namespace), networkLabelPrefix + network);
   const isOnNetwork = (namespace: string, network: string) =>
-    services.byIndex("network", `${namespace}/${network}`).length > 0;
+    isGranted(namespace, network) && services.byIndex("network", `${namespace}/${network}`).length > 0;
   const perNamespace = new Map<string, number>();
   function count(service: Service, step: 1 | -1): void {
     const namespace = service.metadata.namespace ?? "";
@@ -73,6 +85,7 @@ export function createClusterDnsZone(options: ClusterDnsZoneOptions): ClusterDns
       else nodeAddresses.set(name, addresses);
       bump();
     }),
+    options.namespaces?.subscribe(bump),
     endpointSlices.subscribe(bump),
     services.subscribe((change) => {
       bump();
@@ -98,7 +111,12 @@ export function createClusterDnsZone(options: ClusterDnsZoneOptions): ClusterDns
       services
         .byIndex("networkName", name)
         .filter((service) =>
-          networkNamesOf(service).some((each) => each.name === name && isOnNetwork(namespace, each.network)),
+          networkNamesOf(service).some(
+            (each) =>
+              each.name === name &&
+              isOnNetwork(namespace, each.network) &&
+              isGranted(service.metadata.namespace, each.network),
+          ),
         ),
     mayBeShortName: (name) =>
       name.startsWith(tasksPrefix) || ["shortName", "networkName"].some((by) => services.byIndex(by, name).length > 0),

@@ -17,6 +17,7 @@ const additional: Readonly<Record<string, string>> = {
   AdmissionPolicyParamAccess: "upstream checks it in the storage of policies and bindings",
   ReplaceBeforeEviction: "it acts only on Deployments with the annotation kubun.dev/replace-before-eviction",
   ClaimStatusAuthors: "upstream checks it in the strategy of ResourceClaims",
+  NamespaceGrants: "protects Namespace labels that only kubun has",
   DeviceRequests: "upstream checks it in the validation of ResourceClaims and DeviceClasses",
   NodeRestriction: "upstream has it off by default, and its installers switch it on",
   PodCertificateChecks: "upstream checks it in the strategy of PodCertificateRequests",

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { kinds, networkNamesAnnotation, onLoopbackAnnotation } from "#api/index.ts";
+import { kinds, onLoopbackAnnotation } from "#api/index.ts";
 import {
   admitted,
   type PartialObject,
@@ -168,8 +168,7 @@ test.each<
   ["services", { type: "LoadBalancer" }, undefined, offLoopback, ""],
   ["services", { type: "ClusterIP" }, undefined, undefined, ""],
   ["services", {}, { [onLoopbackAnnotation]: "true" }, offLoopback, "allows no port at 127.0.0.1"],
-  ["services", {}, { [networkNamesAnnotation]: "db" }, {}, "allows no names in other namespaces"],
-  ["deployments", { type: "NodePort" }, { [networkNamesAnnotation]: "db" }, { [networkNamesAnnotation]: "db" }, ""],
+  ["deployments", { type: "NodePort" }, undefined, undefined, ""],
 ])("a tenant's %s with %j and the annotations %j result in %j", async (kind, spec, annotations, expected, warning) => {
   const write = { definition: kinds[kind], object: { metadata: { annotations }, spec } };
   const { object, warnings } = await check(write);

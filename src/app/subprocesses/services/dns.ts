@@ -1,7 +1,7 @@
 /** The cluster's DNS server on this node. */
 import { closeSync } from "node:fs";
 import { createInformerSet, resourceReferences } from "#api/client/index.ts";
-import { dnsConfigs } from "#api/index.ts";
+import { dnsConfigs, type LiveObject } from "#api/index.ts";
 import { createDns } from "#node/dns/index.ts";
 import { readDnsNamespace } from "#node/network/io.ts";
 import { withCache } from "#node/offline-mode/index.ts";
@@ -30,6 +30,7 @@ export const clusterDns = defineComponent({
       services: informers.informer(resourceReferences.services),
       endpointSlices: informers.informer(resourceReferences.endpointSlices),
       nodes,
+      namespaces: informers.informer<LiveObject>(resourceReferences.namespaces, { metadataOnly: true }),
       configs: informers.informer(dnsConfigs),
       address,
       domain,

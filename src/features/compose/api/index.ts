@@ -61,5 +61,7 @@ export {
   type UpPreview,
   warnOfOrphans,
 } from "./run/up.ts";
+export { networkGrantsOf } from "./convert/network.ts";
+export { prepareNamespace } from "./run/namespace.ts";
 export { changeStoredVariables, readStoredVariables } from "./run/stored-variables.ts";
 export { ComposeError, UnknownServiceError } from "./diagnostics.ts";

@@ -12,6 +12,7 @@ import {
   ensureNamespace,
   isWithinDirectory,
   type LoadedProject,
+  prepareNamespace,
   type ProjectHandle,
   pullProjectImages,
   readClusterInventory,
@@ -83,14 +84,15 @@ export async function prepareProject(
     for (const image of pulled) handle.warn(`${image} would be pulled, and a new image restarts its services`);
     return conversion;
   }
+  const granted = await prepareNamespace(handle, conversion, { isLocal: true });
   const digests = await buildServices(io, connection, loaded, built, { quiet: options.quietBuild });
   if (pulled.length > 0) {
     await connection.perform("pulling", (own) => pullProjectImages(quietIf(options.quietPull, own), pulled));
   }
-  if (built.length + pulled.length === 0) return conversion;
+  if (built.length + pulled.length === 0) return granted;
   const images = await readProjectPins(handle, project);
   for (const [image, digest] of digests) images.useBuild(image, digest);
-  return conversion.retarget({ images });
+  return granted.retarget({ images });
 }
 
 async function convertFor(handle: ProjectHandle, loaded: LoadedProject, oneOff?: string) {

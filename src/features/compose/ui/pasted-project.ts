@@ -8,6 +8,7 @@ import {
   loadPastedProject,
   orphansOf,
   pastedProjectNameOf,
+  prepareNamespace,
   type ProjectHandle,
   readClusterInventory,
   readStoredVariables,
@@ -58,7 +59,8 @@ export async function openProject(handle: ProjectHandle) {
 }
 
 /**
- * Changes nothing. `namespace` defaults to the project name.
+ * Changes nothing. `namespace` is given if the text began as that namespace's stored file, and defaults to the project
+ * name.
  *
  * @throws ComposeError with one line for each error in the file
  */
@@ -90,6 +92,7 @@ export async function planDeployment(
     if (before.stored?.resourceVersion !== opened.stored?.resourceVersion)
       throw new ComposeError("the stored file has changed since the review; review your changes again");
     const orphans = removesOrphans ? "remove" : "warn";
+    await prepareNamespace(handle, conversion, { isLocal: namespace === undefined });
     // Another deployment may have run since the review.
     const current = conversion.retarget(await readClusterInventory(handle, project));
     const [outcome] = await Promise.allSettled([

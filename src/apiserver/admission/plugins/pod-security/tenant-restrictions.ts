@@ -1,11 +1,5 @@
 /** The annotations that the `baseline` and `restricted` levels override, because they reach outside the namespace. */
-import {
-  type Draft,
-  hasLoopbackHost,
-  networkNamesAnnotation,
-  onLoopbackAnnotation,
-  imagesAndNfsServersOf,
-} from "#api/index.ts";
+import { type Draft, hasLoopbackHost, onLoopbackAnnotation, imagesAndNfsServersOf } from "#api/index.ts";
 import type { Pod, Service } from "#api/types/core.v1.ts";
 import type { AdmissionRequest } from "../../plugin.ts";
 
@@ -32,14 +26,4 @@ const loopback: TenantRestriction = {
   },
 };
 
-/** Anyone can join a network by its name, so a tenant could otherwise take any name in the pods of its other members. */
-const networkNames: TenantRestriction = {
-  applies: ({ definition, object }) =>
-    definition.plural === "services" && object!.metadata.annotations?.[networkNamesAnnotation] !== undefined,
-  restrict(annotations) {
-    delete annotations[networkNamesAnnotation];
-    return `allows no names in other namespaces, so ${networkNamesAnnotation} is removed; they can use SERVICE.NAMESPACE`;
-  },
-};
-
-export const tenantRestrictions: readonly TenantRestriction[] = [loopback, networkNames];
+export const tenantRestrictions: readonly TenantRestriction[] = [loopback];

@@ -11,6 +11,8 @@ import type { LoadedProject, ProjectPaths } from "../load/load-project.ts";
 /** The cluster that a project will run on. */
 export interface TargetCluster {
   readonly namespace: string;
+  /** The namespace's labels, which say what an administrator has granted it. Defaults to none. */
+  readonly namespaceLabels?: Readonly<Record<string, string>>;
   /** Undefined if the objects are only printed. Empty if the user may not list nodes. */
   readonly nodes?: readonly TargetNode[] | undefined;
   /** Returns the node that can see this path from the user's machine at the same location. */

@@ -12,6 +12,7 @@ import {
   preferReadyAnnotation,
   virtualIpAnnotation,
 } from "#api/index.ts";
+import { networkLabelPrefix } from "#api/kubun/index.ts";
 import type { ContainerPort, Protocol, Service, ServiceSpec } from "#api/types/core.v1.ts";
 import type { NetworkPolicy, NetworkPolicySpec } from "#api/types/networking.v1.ts";
 import { expandPortRange } from "../load/short-forms.ts";
@@ -219,7 +220,7 @@ export function serviceHostNamesOf(context: ServiceContext): readonly string[] {
   return [...namesOf(context, Object.keys(service.networks ?? {})), ...linked];
 }
 
-/** Other projects join a network by its name. */
+/** Other projects join a network by its name, if an administrator has granted it to both namespaces. */
 const isShared = (project: Project, [key, { name }]: readonly [string, ComposeNetwork]): boolean =>
   name !== `${project.name}_${key}`;
 
@@ -234,15 +235,23 @@ function networksOf(
   return Object.keys(networks).map((key) => [key, project.networks![key]!]);
 }
 
-const labelOf = ({ name }: ComposeNetwork) => ({ [`network.compose.kubun.dev/${toDnsLabel(name)}`]: "true" });
+const labelKeyOf = ({ name }: ComposeNetwork): string => networkLabelPrefix + toDnsLabel(name);
+const labelOf = (network: ComposeNetwork) => ({ [labelKeyOf(network)]: "true" });
+
+const usedNetworksOf = (project: Project): ReadonlyMap<string, ComposeNetwork> =>
+  new Map(Object.values(project.services).flatMap((service) => networksOf(project, service)));
+
+/** Returns the Namespace labels that open the project's named networks to other namespaces. */
+export const networkGrantsOf = (project: Project): readonly string[] =>
+  [...usedNetworksOf(project)].filter((each) => isShared(project, each)).map(([, network]) => labelKeyOf(network));
 
 export const networkLabelsOf = ({ project, service }: ServiceContext): Readonly<Record<string, string>> =>
   Object.assign({}, ...networksOf(project, service).map(([, network]) => labelOf(network))) as Record<string, string>;
 
 /** NetworkPolicies are additive, like Compose networks: a pod is reachable from every network that it is in. */
 export function networkPoliciesOf(context: ConversionContext): readonly Manifest<NetworkPolicy>[] {
-  const { project, notes } = context;
-  const networks = new Map(Object.values(project.services).flatMap((service) => networksOf(project, service)));
+  const { project, notes, target } = context;
+  const networks = usedNetworksOf(project);
   const limitsEgress = [...networks.values()].some(({ internal }) => internal);
   return Array.from(networks, ([key, network]) => {
     if (!["bridge", "overlay", undefined].includes(network.driver)) {
@@ -252,14 +261,16 @@ export function networkPoliciesOf(context: ConversionContext): readonly Manifest
       );
     }
     const podSelector = { matchLabels: labelOf(network) };
-    const isOpen = isShared(project, [key, network]);
-    if (isOpen && network.name.endsWith("_default")) {
+    const isNamed = isShared(project, [key, network]);
+    if (isNamed && network.name.endsWith("_default")) {
       notes.warn(
         ["networks", key],
         "another project's default network is closed to this project; give the network the same name in both files",
       );
     }
-    const peers = key === "mode-none" ? undefined : [{ podSelector, ...(isOpen && { namespaceSelector: {} }) }];
+    const isOpen = isNamed && target.namespaceLabels?.[labelKeyOf(network)] === "true";
+    const others = isOpen ? [{ podSelector, namespaceSelector: { matchLabels: labelOf(network) } }] : [];
+    const peers = key === "mode-none" ? undefined : [{ podSelector }, ...others];
     const egress = network.internal ? (peers ? [{ to: peers }] : []) : [{}];
     return policyOf(projectMetadata(context, `network-${toDnsLabel(key)}`), {
       podSelector,

@@ -15,6 +15,7 @@ import { localPortsAnnotation, sharedDirectoriesAnnotation, type TargetCluster }
 import type { Workload } from "../convert/workload.ts";
 import type { Project } from "../model.ts";
 import { ComposeError } from "../diagnostics.ts";
+import { readNamespaceLabels } from "./namespace.ts";
 import { emptyIfDenied, type ProjectHandle, type ProjectSnapshot, servicePodsOf } from "./observer.ts";
 import { serviceTemplateOf } from "../convert/pod-template.ts";
 import { releaseContextOf } from "./application.ts";
@@ -22,19 +23,21 @@ import { serviceImageOf } from "../convert/container.ts";
 import type { ConvertedProject } from "../convert/convert.ts";
 
 export type ClusterInventory = Required<
-  Pick<TargetCluster, "namespace" | "nodes" | "images" | "deployed" | "settings">
+  Pick<TargetCluster, "namespace" | "namespaceLabels" | "nodes" | "images" | "deployed" | "settings">
 >;
 
 /** If the user may not list nodes, `nodes` is empty, which the conversion takes as unknown. */
 export async function readClusterInventory(handle: ProjectHandle, project?: Project): Promise<ClusterInventory> {
   const { client, namespace } = handle;
-  const [nodes, images, state] = await Promise.all([
+  const [nodes, images, state, namespaceLabels] = await Promise.all([
     client.list(resourceReferences.nodes).catch(emptyIfDenied),
     readProjectPins(handle, project),
     readApplicationState(releaseContextOf(handle)),
+    readNamespaceLabels(handle),
   ]);
   return {
     namespace,
+    namespaceLabels,
     nodes: nodes.items.map((node) => ({
       name: node.metadata.name,
       address: internalAddressOf(node),

@@ -30,8 +30,8 @@ export const virtualIpAnnotation = "kubun.dev/virtual-ip";
 export const networksAnnotation = "kubun.dev/networks";
 
 /**
- * Comma-separated `NETWORK/NAME` pairs, under which the Service resolves in every namespace on that network. Pod
- * security removes it from the Services of tenants.
+ * Comma-separated `NETWORK/NAME` pairs, under which the Service resolves in every namespace on that network. Both
+ * namespaces need the network's grant.
  */
 export const networkNamesAnnotation = "kubun.dev/network-names";
 

@@ -157,6 +157,11 @@ test("a copy leaves the Compose networks of its original, and its own policies f
   expect(web).toHaveProperty("spec.template.metadata.labels", own);
 });
 
+test("a copy does not inherit the grants of its original", () => {
+  const labels = { team: "a", "network.compose.kubun.dev/backend": "true" };
+  expect(copiesOf([object("Namespace", {}, { labels })])[0]!.metadata.labels).toEqual({ team: "a" });
+});
+
 test("endpoints that a user has written are named, because they lead to the original's servers", () => {
   expect(plan([object("Endpoints", {})]).planned[0]!.warning).toContain("the same addresses as the original");
 });

@@ -1,6 +1,7 @@
 /** Plans the restore of a namespace under another name, so that the copy cannot harm its original (decision 0237). Pure. */
 import { releaseOfLabel } from "#api/application/index.ts";
 import { controllerOf, type Draft, type KubeObject, podSpecOf } from "#api/index.ts";
+import { isGrantLabel } from "#api/kubun/index.ts";
 import type { StatefulSet } from "#api/types/apps.v1.ts";
 import type { PersistentVolumeClaim, Secret } from "#api/types/core.v1.ts";
 import { parseJson } from "#lib/base/index.ts";
@@ -85,9 +86,14 @@ function planCopiedObject(planned: PlannedObject, mounts: MountIsolator, input: 
 
   const notes = [...isolate(wanted, mounts, input)];
   if (wanted.kind === "PersistentVolumeClaim" && volume === undefined) notes.push(...detachClaim(wanted));
+  if (wanted.kind === "Namespace") removeGrants(wanted);
   stopWorkload(wanted);
   const warning = notes.length > 0 ? `${wanted.kind} ${wanted.metadata.name} ${notes.join("; it ")}` : undefined;
   return { ...planned, warning };
+}
+
+function removeGrants({ metadata: { labels = {} } }: KubeObject): void {
+  for (const key of Object.keys(labels).filter(isGrantLabel)) delete labels[key];
 }
 
 function isolate(object: KubeObject, mounts: MountIsolator, { name }: NamespaceRestoreInput): readonly string[] {

@@ -1,12 +1,10 @@
 /** Points an object in a copy of a namespace at the copy's own images, Services, Gateways and networks. Pure. */
 import { type Draft, type KubeObject, namespaceImagePrefix } from "#api/index.ts";
+import { networkLabelPrefix } from "#api/kubun/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { parseJson } from "#lib/base/index.ts";
 import type { NamespaceRestoreInput } from "../namespace-plan.ts";
 import { isGatewayObject } from "./addresses.ts";
-
-/** A pod with such a label may reach the network's members in every namespace. */
-const networkLabelPrefix = "network.compose.kubun.dev/";
 
 /** The fields in which a short host name can be told from an object's name or a label. */
 const settingKeys = new Set(["args", "command", "externalName", "value"]);
