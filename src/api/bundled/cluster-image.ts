@@ -35,7 +35,7 @@ const properties = {
   architecture: text("CPU architecture of the nodes that use this image, such as amd64."),
   id: digest("Digest of the image's configuration."),
   digest: digest("Digest of the image manifest. Nodes verify their copies against it."),
-  sizeBytes: { ...countProperty, description: "Transfer size of the layers." },
+  sizeBytes: { ...countProperty, description: "Disk space of the unpacked layers." },
   nodeName: text("The node on which the image was loaded."),
   nodeRole: {
     type: "string",

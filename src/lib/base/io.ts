@@ -7,7 +7,14 @@ import { escapeControls } from "./encoding/escape-controls.ts";
 import { createTextLogger, type LogLevel } from "./text-logger.ts";
 import { type Clock, type Random, timerMsMax, type World } from "./world.ts";
 
-export { findDiskShortage, statFileSystem } from "./os/disk-reserve.ts";
+export {
+  createDiskGuard,
+  diskBlockBytes,
+  findDiskShortage,
+  guardChunks,
+  reservesOn,
+  statFileSystem,
+} from "./os/disk-reserve.ts";
 export * from "./os/files.ts";
 export * from "./os/mirror.ts";
 export { directoryOwnerDigest, persistOwnerDigest } from "./os/owner.ts";

@@ -1,7 +1,7 @@
 /** Converts between a directory and tar entries, with owners, modes, links and modification times. */
 import * as fs from "node:fs";
 import { dirname, join, posix, sep } from "node:path";
-import { syncDirectorySync } from "#lib/base/io.ts";
+import { diskBlockBytes, syncDirectorySync } from "#lib/base/io.ts";
 import { readTar } from "./reader.ts";
 import { type SparseMap, withFileOffsets } from "./sparse.ts";
 import type { NewTarEntry } from "./writer.ts";
@@ -109,7 +109,6 @@ export interface ExtractDirectoryOptions {
 }
 
 const entryBytes = 256;
-const diskBlockBytes = 4096;
 
 /**
  * Extracts into `root`, which no other process may write to. Never follows a symlink and never replaces a directory,

@@ -77,7 +77,7 @@ export interface ListedImage extends ImageStatus {
   readonly nodes: readonly string[];
 }
 
-type CopyOptions = Pick<Parameters<LocalImageService["copy"]>[1], "mustKeepFreeSpace" | "mustVerify">;
+type CopyOptions = Pick<Parameters<LocalImageService["copy"]>[1], "mustVerify">;
 
 const manifestBytesMax = 1024 * 1024;
 
@@ -641,7 +641,7 @@ export class ClusterImages {
     const entry = this.#entryOf(reference);
     if (entry === undefined || (await images.holds(entry.spec))) return;
     if (this.#stateOf(reference) === "other") throw new Error("it has another image of this name");
-    await this.#copy(entry, { mustKeepFreeSpace: true });
+    await this.#copy(entry);
   }
 
   async #copy(entry: ClusterImage, options: CopyOptions = {}): Promise<void> {

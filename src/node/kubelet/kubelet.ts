@@ -106,7 +106,10 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       },
     }),
   );
-  const containers = parts.use(createContainerSubsystem(base, { hostInfo, node, volumes, settings: options }));
+  const removeUnusedImages = (): Promise<void> => eviction.removeUnusedImages();
+  const containers = parts.use(
+    createContainerSubsystem(base, { hostInfo, node, volumes, settings: options, removeUnusedImages }),
+  );
   const pods = parts.use(
     createPodSubsystem(base, { hostInfo, node, volumes, containers, boundPods, settings: options }),
   );

@@ -153,7 +153,7 @@ describe.skipIf(cannotRun(noRoot))("replicas of a loaded image", () => {
     const manifest = JSON.stringify({ config: { digest: sha256("c") }, layers: [{ digest: sha256("l"), size: 1e15 }] });
     const sources = [{ name: "peer", open: async () => new Blob([manifest]).stream() }];
     const image = { reference: "kubun.local/huge:1", id: sha256("c"), digest: sha256(manifest) };
-    const copy = cluster.node("s1").images.copy(image, { sources, isOwn: false, mustKeepFreeSpace: true });
+    const copy = cluster.node("s1").images.copy(image, { sources, isOwn: false });
     await expect(copy).rejects.toThrow("too little free space");
   });
 });

@@ -170,10 +170,12 @@ describe.skipIf(cannotRun(noRoot))("namespace images", () => {
     ]);
   });
 
-  test("one layer does not cover the extreme compression of another", async () => {
-    await expect(push("small2", "web", "head -c 60000 /dev/urandom", "head -c 400000 /dev/zero")).rejects.toThrow(
-      "image quota",
-    );
+  test("the quota and the listed size count unpacked bytes", async () => {
+    const layer = "{ head -c 20000 /dev/urandom; head -c 100000 /dev/zero; }";
+    await expect(push("small2", "web", layer)).rejects.toThrow("image quota");
+    await push("blue", "large", layer);
+    const listed = await listLoadedImages(clientOf("blue"), "blue");
+    expect(listed.find(({ spec }) => spec.reference.endsWith("/large:1"))!.spec.sizeBytes).toBeGreaterThan(120_000);
   });
 
   test("unpacking stops at the quota, which all layers share", async () => {
@@ -194,7 +196,7 @@ describe.skipIf(cannotRun(noRoot))("namespace images", () => {
       await upsertClusterImage(cluster.administrator, { annotations: {}, spec });
       return stage(image);
     });
-    await expect(push("small3", "web", "head -c 60000 /dev/urandom")).rejects.toThrow("image quota");
+    await expect(push("small3", "web", "head -c 30000 /dev/urandom")).rejects.toThrow("image quota");
     expect(await listLoadedImages(clientOf("small3"), "small3")).toMatchObject([{ spec }]);
     await until(
       () =>
@@ -241,7 +243,7 @@ describe.skipIf(cannotRun(noRoot))("namespace images", () => {
     expect(await upload("small", "a".repeat(60_000))).toBe("201");
     expect(await upload("small", "b".repeat(60_000))).toContain("agent image prune");
     await expect(push("small", "web", "head -c 2000000 /dev/zero")).rejects.toThrow("image quota");
-    const pushNext = () => push("small", "web", "head -c 40000 /dev/urandom");
+    const pushNext = () => push("small", "web", "head -c 18000 /dev/urandom");
     await pushNext();
     await pushNext();
     await expect(pushNext()).rejects.toThrow("image quota");

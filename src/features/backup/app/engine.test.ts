@@ -81,12 +81,7 @@ test.each([
 
 test.each<[string, number, string[], unknown]>([
   ["loads images", 12, [], { names: ["abab"], skipped: [] }],
-  [
-    "needs three times the archive's size",
-    11,
-    [],
-    expect.stringContaining("not enough disk space on m1 for the images: "),
-  ],
+  ["needs space for the archive", 1, [], expect.stringContaining("not enough disk space on m1 for the images: ")],
   ["fails a load that has warnings", 12, ["a", "b"], "Error: a; b"],
 ])("%s, and removes the archive", async (_title, freeBytes, warnings, expected) => {
   const { engine, staged } = start({

@@ -6,7 +6,7 @@ import { agentCommand, architecture } from "#app/config/index.ts";
 import { diskReservesOf, readKeyFileText } from "#app/config/io.ts";
 import { ClusterSnapshots, type ClusterSnapshotsOptions } from "#app/server/index.ts";
 import type { NodeDialer } from "#cluster/reverse-tunnel/index.ts";
-import { findDiskShortage } from "#lib/base/io.ts";
+import { createDiskGuard, guardChunks } from "#lib/base/io.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import { receiveFromSocket } from "#node/images/io.ts";
@@ -40,29 +40,8 @@ export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
   };
 
   const diskReserves = diskReservesOf(config, paths);
-  /**
-   * Loading images needs disk space for the archive, the same amount again for its blobs, and about twice that amount
-   * for the unpacked layers.
-   */
-  async function* whileImagesFit(archive: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-    let sizeBytes = 0;
-    for await (const chunk of archive) {
-      sizeBytes += chunk.length;
-      const shortage = findDiskShortage(staging, diskReserves(), { bytes: 3 * sizeBytes });
-      if (shortage !== undefined)
-        throw new Error(`not enough disk space on ${config.nodeName} for the images: ${shortage}`);
-      yield chunk;
-    }
-  }
-
-  async function* whileDiskHasSpace(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-    for await (const chunk of chunks) {
-      const shortage = findDiskShortage(staging, diskReserves(), { bytes: chunk.length });
-      if (shortage !== undefined)
-        throw new Error(`not enough disk space on ${config.nodeName} for the saved store: ${shortage}`);
-      yield chunk;
-    }
-  }
+  const guardFor = (what: string) =>
+    createDiskGuard(staging, diskReserves(), `not enough disk space on ${config.nodeName} for ${what}`);
 
   return {
     nodeName: config.nodeName,
@@ -103,7 +82,7 @@ export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
     async verifyState(repository, snapshotIds) {
       const { findOmittedImages, openSavedState } = await import("./saved-state.ts");
       using temporary = newDirectory();
-      const read = (path: string) => whileDiskHasSpace(repository.dump(snapshotIds.state, path));
+      const read = (path: string) => guardChunks(repository.dump(snapshotIds.state, path), guardFor("the saved store"));
       const { store, omissions } = await openSavedState({ read, directory: temporary.path, purpose: "verification" });
       const archive =
         snapshotIds.images === undefined ? undefined : repository.dump(snapshotIds.images, snapshotContents.images);
@@ -117,7 +96,7 @@ export function createBackupEngine(options: BackupEngineOptions): BackupEngine {
         async load(archive, selection) {
           using temporary = newDirectory();
           const path = join(temporary.path, snapshotContents.images);
-          await writeFileDurably(path, whileImagesFit(archive));
+          await writeFileDurably(path, guardChunks(archive, guardFor("the images")));
           const { result, warnings, skipped } = await images.loadUsable(path, selection);
           if (warnings.length > 0) throw new Error(warnings.join("; "));
           return { names: result, skipped };

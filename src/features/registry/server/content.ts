@@ -13,8 +13,16 @@ import { existsSync, readdirSync, rmSync, statSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import * as v from "valibot";
 import { QuotaExceededError } from "./quota.ts";
-import type { Clock } from "#lib/base/index.ts";
-import { makeDirectorySync, readMirroredFile, renameDurablySync, replaceFile, replaceFileSync } from "#lib/base/io.ts";
+import type { Clock, DiskGuard, DiskReserve } from "#lib/base/index.ts";
+import {
+  createDiskGuard,
+  guardChunks,
+  makeDirectorySync,
+  readMirroredFile,
+  renameDurablySync,
+  replaceFile,
+  replaceFileSync,
+} from "#lib/base/io.ts";
 import { decodeJson, dictionary, type Infer } from "#lib/base/schema/index.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
 import { sha256OfFile } from "#lib/scrub/io.ts";
@@ -49,8 +57,15 @@ export class RegistryContentStore {
   readonly #directory: string;
   readonly #clock: Pick<Clock, "now">;
   readonly #images: Pick<ImageCommands, "blobPath">;
+  readonly newGuard: () => DiskGuard;
 
-  constructor(directory: string, clock: Pick<Clock, "now">, images: Pick<ImageCommands, "blobPath">) {
+  constructor(
+    directory: string,
+    clock: Pick<Clock, "now">,
+    images: Pick<ImageCommands, "blobPath">,
+    diskReserves: () => readonly DiskReserve[] = () => [],
+  ) {
+    this.newGuard = () => createDiskGuard(directory, diskReserves());
     this.#directory = directory;
     this.#clock = clock;
     this.#images = images;
@@ -120,6 +135,7 @@ export class RegistryContentStore {
   }
 
   async addManifest(digest: string, bytes: Uint8Array): Promise<void> {
+    this.newGuard()(bytes.length);
     await replaceFile(this.pathOf(digest), bytes, { temporary: this.#temporaryPath });
   }
 
@@ -129,7 +145,9 @@ export class RegistryContentStore {
       // Copy the blob, because the loaded image that holds it may be removed.
       const path = await this.find(digest);
       if (path === undefined || path === this.pathOf(digest)) continue;
-      await replaceFile(this.pathOf(digest), Bun.file(path).stream(), { temporary: this.#temporaryPath });
+      await replaceFile(this.pathOf(digest), guardChunks(Bun.file(path).stream(), this.newGuard()), {
+        temporary: this.#temporaryPath,
+      });
     }
     if (tag) this.#tags.set(key, tag);
     else this.#tags.delete(key);

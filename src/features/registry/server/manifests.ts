@@ -11,7 +11,7 @@ import {
   loadedAtAnnotation,
   pushedIndexesAnnotation,
 } from "#api/index.ts";
-import { type Clock, errorMessage, type Semaphore } from "#lib/base/index.ts";
+import { type Clock, errorMessage, isDiskGuardRefusal, type Semaphore } from "#lib/base/index.ts";
 import { type ImageCommands, upsertClusterImage } from "#node/images/index.ts";
 import {
   choosePlatform,
@@ -31,8 +31,6 @@ export const manifestBytesMax = 4 * 1024 * 1024;
 const tagsMax = 10_000;
 /** Maximum number of manifests in an index, including nested indexes. */
 const childrenMax = 256;
-/** What a layer unpacks to beyond this multiple of its size counts toward the quota too. */
-const compressionRatioMax = 10;
 
 export interface ManifestServiceOptions {
   readonly clock: Pick<Clock, "now">;
@@ -129,7 +127,7 @@ export class ManifestService {
       id: manifest.config.digest,
       digest,
       pushedDigest: digestOf(bytes),
-      sizeBytes: manifest.layers.reduce((sum, { size }) => sum + size, 0),
+      sizeBytes: 0 as number,
       architecture,
       nodeName,
       nodeRole: "server",
@@ -141,20 +139,24 @@ export class ManifestService {
     const sizes = { [digest]: (await this.#text(digest)).length, [spec.id]: manifest.config.size };
     const checkQuota = (unpackedBytes: readonly number[] = []) => {
       if (quota === undefined) return;
-      // Per layer, because a shared layer is counted once, and must not lend its allowance to each image.
+      // Per layer, because a shared layer is counted once. A node stores both of its forms.
       for (const [index, layer] of manifest.layers.entries())
-        sizes[layer.digest] = layer.size + Math.max(0, (unpackedBytes[index] ?? 0) - compressionRatioMax * layer.size);
+        sizes[layer.digest] = layer.size + (unpackedBytes[index] ?? 0);
       annotations[blobSizesAnnotation] = JSON.stringify(sizes);
       quota.checkAdded(added);
     };
     checkQuota();
     // Dry-run first, so that if one name is rejected, no other name changes and nothing is unpacked.
     for (const entry of entries) await upsertClusterImage(caller, entry, { dryRun: true });
-    const unpackLimit = quota && { ratio: compressionRatioMax, extraBytes: quota.freeBytesAfter(added) };
-    const unpacked = await images.stage({ directory: content.blobDir, digest, unpackLimit }).catch((error: unknown) => {
-      if (quota && errorMessage(error).includes(unpackLimitMessage)) throw quota.sizeError();
-      throw new RegistryError("MANIFEST_INVALID", errorMessage(error));
-    });
+    const unpackedBytesMax = quota?.freeBytesAfter(added);
+    const unpacked = await images
+      .stage({ directory: content.blobDir, digest, unpackedBytesMax })
+      .catch((error: unknown) => {
+        if (isDiskGuardRefusal(error)) throw error;
+        if (quota && errorMessage(error).includes(unpackLimitMessage)) throw quota.sizeError();
+        throw new RegistryError("MANIFEST_INVALID", errorMessage(error));
+      });
+    for (const entry of entries) entry.spec.sizeBytes = unpacked.reduce((sum, size) => sum + size, 0);
     const written: ClusterImage[] = [];
     try {
       checkQuota(unpacked);

@@ -6,7 +6,14 @@
 import { readdirSync } from "node:fs";
 import type { Client } from "#api/client/index.ts";
 import { namespaceImagePrefix } from "#api/index.ts";
-import { concatBytes, type DiskReserve, type Semaphore, type World } from "#lib/base/index.ts";
+import {
+  concatBytes,
+  type DiskReserve,
+  errorMessage,
+  isDiskGuardRefusal,
+  type Semaphore,
+  type World,
+} from "#lib/base/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import {
   digestOf,
@@ -70,8 +77,8 @@ export class Repositories {
     const { world, directory, diskReserves, nodeName, architecture } = options;
     this.#prefix = namespace && namespaceImagePrefix(namespace);
     const images = { ...options.images, blobPath: (digest: string) => options.images.blobPath(digest, this.#prefix) };
-    this.#content = new RegistryContentStore(directory, world.clock, images);
-    this.#uploads = new BlobUploads(world, this.#content.uploadDir, diskReserves);
+    this.#content = new RegistryContentStore(directory, world.clock, images, diskReserves);
+    this.#uploads = new BlobUploads(world, this.#content.uploadDir, this.#content.newGuard);
     this.#manifests = new ManifestService({
       clock: world.clock,
       content: this.#content,
@@ -105,12 +112,13 @@ export class Repositories {
     try {
       return await this.#route(request, caller, readQuota);
     } catch (error) {
-      if (error instanceof QuotaExceededError) {
+      const isDiskFull = isDiskGuardRefusal(error);
+      if (isDiskFull || error instanceof QuotaExceededError) {
         // Neither the rejected push nor the leftovers of pruned images may block the next push.
         await this.collect();
         this.#content.removeAllLoose();
       }
-      throw error;
+      throw isDiskFull ? new RegistryError("DENIED", errorMessage(error), 507) : error;
     }
   }
 

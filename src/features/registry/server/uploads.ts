@@ -2,16 +2,14 @@
 import { rmSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
-import { type Cancel, type DiskReserve, errorMessage, raceTimeout, type World } from "#lib/base/index.ts";
-import { findDiskShortage, renameDurablySync } from "#lib/base/io.ts";
+import { type Cancel, type DiskGuard, errorMessage, raceTimeout, type World } from "#lib/base/index.ts";
+import { renameDurablySync } from "#lib/base/io.ts";
 import { RegistryError } from "./errors.ts";
 
 export const uploadLimits = {
   countMax: 64,
   /** An upload expires after this long without a request, or without data during a request. */
   idleMs: 5 * 60_000,
-  /** Free disk space is rechecked after this many bytes. */
-  stepBytes: 32 * 1024 * 1024,
 } as const;
 
 interface Upload {
@@ -25,15 +23,15 @@ interface Upload {
 export class BlobUploads {
   readonly #world: World;
   readonly #directory: string;
-  readonly #diskReserves: () => readonly DiskReserve[];
+  readonly #newGuard: () => DiskGuard;
   readonly #uploads = new Map<string, Upload>();
   #finishedBytes = 0;
 
   /** `directory` must exist and be empty. */
-  constructor(world: World, directory: string, diskReserves: () => readonly DiskReserve[] = () => []) {
+  constructor(world: World, directory: string, newGuard: () => DiskGuard) {
     this.#world = world;
     this.#directory = directory;
-    this.#diskReserves = diskReserves;
+    this.#newGuard = newGuard;
   }
 
   /** Starts an upload and returns its ID. */
@@ -97,31 +95,24 @@ export class BlobUploads {
   }
 
   async #write(upload: Upload, body: ReadableStream<Uint8Array> | null, checkQuota?: () => void): Promise<void> {
+    const guard = this.#newGuard();
+    guard();
     await using file = await open(upload.path, "a", 0o600);
     const reader = body?.getReader();
-    for (let checkAt = 0; reader !== undefined;) {
+    while (reader !== undefined) {
       const next = await raceTimeout(this.#world.clock, uploadLimits.idleMs, {
         result: reader.read(),
         late: undefined,
       });
       if (next === undefined) throw new Error("the client stopped sending data");
       if (next.done) break;
-      if (upload.sizeBytes >= checkAt) {
-        this.#requireSpace(upload.sizeBytes);
-        checkAt = upload.sizeBytes + uploadLimits.stepBytes;
-      }
+      guard(next.value.length);
       upload.hasher.update(next.value);
       upload.sizeBytes += next.value.length;
       checkQuota?.();
       await file.writeFile(next.value);
     }
     await file.datasync();
-  }
-
-  /** The cluster's store may be on the same disk, and a layer needs the same space again when it is unpacked. */
-  #requireSpace(sizeBytes: number): void {
-    const shortage = findDiskShortage(this.#directory, this.#diskReserves(), { bytes: sizeBytes });
-    if (shortage !== undefined) throw new RegistryError("DENIED", `this server's disk is too full: ${shortage}`, 507);
   }
 
   /** Moves the upload to `path` if it matches the digest. Call it right after `append`. The upload ends either way. */

@@ -1,6 +1,7 @@
 /** Keeps kubun's own copies, such as backups, snapshots and images, from filling a disk until pods are evicted. */
 import { existsSync, statfsSync, type StatsFs } from "node:fs";
 import { dirname } from "node:path";
+import { diskFullMessage } from "./disk-full.ts";
 
 /**
  * The kubelet's eviction thresholds: it evicts pods when the file system of `directory` has fewer free bytes or inodes.
@@ -13,6 +14,43 @@ export interface DiskReserve {
 
 /** The margin above the reserve absorbs what pods and the copy itself write between two checks. */
 const margin = { share: 0.05, bytesMax: 256 * 2 ** 20, inodeShare: 0.01, inodesMax: 10_000 };
+
+/** Call it before each write, with its size if that is known. Throws if the write would bring the node close to eviction. */
+export type DiskGuard = (bytes?: number) => void;
+
+/** A writer calls its guard for every file and chunk, so the disk is checked only after this much data or time. */
+const guardStep = { bytes: 256 * 1024, ms: 5 };
+/** The least that a file or a directory takes. */
+export const diskBlockBytes = 4096;
+
+/**
+ * Returns a guard for writes below `path`. It reads the free space from the file system, so it also accounts for whole
+ * blocks, inodes and other writers.
+ */
+export function createDiskGuard(
+  path: string,
+  reserves: readonly DiskReserve[],
+  complaint = diskFullMessage,
+): DiskGuard {
+  let checkedMs = -Infinity;
+  let uncheckedBytes = 0;
+  return (bytes = 0) => {
+    uncheckedBytes += Math.max(bytes, diskBlockBytes);
+    if (uncheckedBytes < guardStep.bytes && performance.now() - checkedMs < guardStep.ms) return;
+    const shortage = findDiskShortage(path, reserves, { bytes });
+    if (shortage !== undefined) throw new Error(`${complaint}: ${shortage}`);
+    checkedMs = performance.now();
+    uncheckedBytes = 0;
+  };
+}
+
+/** Calls the guard before it yields each chunk. */
+export async function* guardChunks(chunks: AsyncIterable<Uint8Array>, guard: DiskGuard): AsyncGenerator<Uint8Array> {
+  for await (const chunk of chunks) {
+    guard(chunk.length);
+    yield chunk;
+  }
+}
 
 export interface DiskSpaceRequest {
   /** The bytes that are about to be written. */
@@ -31,7 +69,7 @@ export function findDiskShortage(
   { bytes = 0, marginShare = 1 }: DiskSpaceRequest = {},
 ): string | undefined {
   const disk = statFileSystem(path);
-  const own = reserves.filter(({ directory }) => isSameFileSystem(statFileSystem(directory), disk));
+  const own = reservesOn(disk, reserves);
   const reserveOf = (unit: "bytes" | "inodes", extra: number) => {
     const reserved = Math.max(0, ...own.map((each) => each[unit]));
     return reserved === 0 ? 0 : reserved + marginShare * extra;
@@ -47,6 +85,9 @@ export function findDiskShortage(
   }
   return disk.ffree < keptInodes ? `${Math.ceil(keptInodes)} inodes must stay free ${advice}` : undefined;
 }
+
+export const reservesOn = (disk: StatsFs, reserves: readonly DiskReserve[]): readonly DiskReserve[] =>
+  reserves.filter(({ directory }) => isSameFileSystem(statFileSystem(directory), disk));
 
 /** Returns statistics for the file system that holds, or would hold, `path`. */
 export function statFileSystem(path: string): StatsFs {

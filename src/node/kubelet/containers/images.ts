@@ -5,7 +5,7 @@
  */
 import { imageNamespaceOf, mayUseLoopback, namespaceImagePrefix, parseTime } from "#api/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
-import { errorMessage, formatDuration, untilAborted, type World } from "#lib/base/index.ts";
+import { errorMessage, formatDuration, isDiskGuardRefusal, untilAborted, type World } from "#lib/base/index.ts";
 import { type ImageService, type ImageStatus, type Runtime, RuntimeError } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
@@ -71,6 +71,8 @@ export function createImageManager(options: {
   readonly shared: SharedImages | undefined;
   readonly privateImages: ImagePullRecords;
   readonly onPulled: () => void;
+  /** Makes room for the next attempt. The disk guard refuses a pull before disk pressure would remove any image. */
+  readonly removeUnused?: () => Promise<void>;
   /** In offline mode, the node uses the images that it has, regardless of their pull policy. */
   readonly isOffline?: () => boolean;
 }): ImageManager {
@@ -92,6 +94,7 @@ export function createImageManager(options: {
         return await pullWith(credential, image, request);
       } catch (error) {
         request.signal.throwIfAborted();
+        if (isDiskGuardRefusal(error)) await options.removeUnused?.();
         errors.push(error);
       }
     }

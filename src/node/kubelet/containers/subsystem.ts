@@ -46,11 +46,12 @@ export interface ContainerSubsystemOptions {
   readonly node: Pick<NodeSubsystem, "refresh">;
   readonly volumes: Pick<VolumeSubsystem, "volumes" | "devices" | "references">;
   readonly settings: ContainerSettings;
+  readonly removeUnusedImages: () => Promise<void>;
 }
 
 export function createContainerSubsystem(
   base: KubeletDependencies,
-  { hostInfo, node, volumes, settings }: ContainerSubsystemOptions,
+  { hostInfo, node, volumes, settings, removeUnusedImages }: ContainerSubsystemOptions,
 ): ContainerSubsystem {
   const { world, client, runtime, host, events, directory, podDirectory, driverDirectory } = base;
   const names = {
@@ -67,6 +68,7 @@ export function createContainerSubsystem(
     shared: settings.sharedImages,
     privateImages: new ImagePullRecords({ host, images: runtime.images, file: `${directory}/private-images.json` }),
     onPulled: node.refresh,
+    removeUnused: removeUnusedImages,
     isOffline: () => isOffline(client),
   });
   const logRoot = settings.logDirectory ?? `${directory}/logs`;

@@ -20,6 +20,7 @@ export interface EvictionSubsystem extends Disposable {
   watchImages(): Promise<void>;
   /** Starts enforcing ephemeral storage limits. Idempotent. */
   watchStorage(): void;
+  removeUnusedImages(): Promise<void>;
   problems(): readonly ComponentProblem[];
 }
 
@@ -76,6 +77,7 @@ export function createEvictionSubsystem(
   return {
     watchPressure: () => eviction.start(),
     problems: () => [eviction.problem, imageCollector.problem].filter((each) => each !== undefined),
+    removeUnusedImages: () => imageCollector.removeUnused(),
     watchImages: () => imageCollector.start(),
     watchStorage() {
       if (!isStorageWatched) storageWatch.start();

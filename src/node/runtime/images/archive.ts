@@ -3,6 +3,8 @@ import { closeSync, createReadStream, createWriteStream, openSync, readSync, rmS
 import { join, posix } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
+import type { DiskGuard } from "#lib/base/index.ts";
+import { createDiskGuard, guardChunks } from "#lib/base/io.ts";
 import { RuntimeError } from "../types.ts";
 import { digestOf } from "./digest.ts";
 import { digestMismatch, layoutPathOf, type ParsedManifest, parseManifest } from "./manifest.ts";
@@ -45,9 +47,9 @@ export class ImageArchive implements Disposable {
   }
 
   /** `temporary` is an empty directory for the inflated copy of a compressed archive. */
-  static async open(path: string, temporary: string): Promise<ImageArchive> {
+  static async open(path: string, temporary: string, guard = createDiskGuard(temporary, [])): Promise<ImageArchive> {
     try {
-      const plain = isGzip(path) ? await inflate(path, join(temporary, "archive.tar")) : path;
+      const plain = isGzip(path) ? await inflate(path, join(temporary, "archive.tar"), guard) : path;
       return new ImageArchive(plain, temporary);
     } catch (error) {
       rmSync(temporary, { recursive: true, force: true });
@@ -270,8 +272,13 @@ function isGzip(path: string): boolean {
   }
 }
 
-async function inflate(from: string, to: string): Promise<string> {
-  await pipeline(createReadStream(from), createGunzip(), createWriteStream(to));
+async function inflate(from: string, to: string, guard: DiskGuard): Promise<string> {
+  await pipeline(
+    createReadStream(from),
+    createGunzip(),
+    (chunks: AsyncIterable<Uint8Array>) => guardChunks(chunks, guard),
+    createWriteStream(to),
+  );
   return to;
 }
 

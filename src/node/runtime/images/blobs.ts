@@ -2,6 +2,7 @@
 import { existsSync, linkSync, readdirSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
+import type { DiskGuard } from "#lib/base/index.ts";
 import { makeDirectorySync, renameDurablySync, syncDirectory } from "#lib/base/io.ts";
 import type { RepairLog } from "#lib/scrub/index.ts";
 import { sha256OfFile } from "#lib/scrub/io.ts";
@@ -25,6 +26,7 @@ export class BlobStore {
   /** The digests of the blobs that are missing, or have failed their last verification. */
   readonly damaged = new Set<string>();
   readonly #repairs: RepairLog | undefined;
+  readonly #newGuard: () => DiskGuard;
   #replacements = 0;
   readonly #directory: string;
   readonly #store: Pick<ImageStore, "temporary" | "discard" | "list">;
@@ -39,7 +41,9 @@ export class BlobStore {
     directory: string,
     store: Pick<ImageStore, "temporary" | "discard" | "list">,
     repairs: RepairLog | undefined,
+    newGuard: () => DiskGuard,
   ) {
+    this.#newGuard = newGuard;
     this.#repairs = repairs;
     this.#directory = directory;
     this.#store = store;
@@ -144,8 +148,10 @@ export class BlobStore {
       const path = join(directory, "blob");
       await using file = await open(path, "w", 0o600);
       const hasher = new Bun.CryptoHasher("sha256");
+      const guard = this.#newGuard();
       let size = 0;
       for await (const chunk of content) {
+        guard(chunk.byteLength);
         hasher.update(chunk);
         size += chunk.byteLength;
         await file.writeFile(chunk);

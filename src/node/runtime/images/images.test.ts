@@ -44,7 +44,7 @@ describe.skipIf(cannotRun(noRoot))("images", () => {
       id,
       repoTags: [`${name}:1`],
       repoDigests: [`${name}@${sha256(manifest)}`],
-      sizeBytes: 3,
+      sizeBytes: 8 * 4096,
       pinned: false,
       user: "app",
       tcpPorts: [80, 9000],

@@ -1,10 +1,9 @@
 /** Unpacks the layers of an image into the store, and writes its record. */
-import { Semaphore } from "#lib/base/index.ts";
+import { isDiskGuardRefusal, Semaphore } from "#lib/base/index.ts";
 import { RuntimeError } from "../types.ts";
 import { type Descriptor, digestMismatch, type ImageManifest, parseImageConfig } from "./manifest.ts";
 import type { ImageRecord, ImageStore, StoredLayer } from "./store.ts";
 import type { TarSource, Unpacker } from "./unpacker.ts";
-import type { UnpackLimit } from "./local-images.ts";
 
 export interface ImageInstallRequest {
   readonly manifest: ImageManifest;
@@ -24,7 +23,7 @@ export interface ImageInstallRequest {
   readonly isPrivate?: (diffId: string) => boolean;
   /** Verified diff IDs, by blob digest. */
   readonly proven?: ReadonlyMap<string, string>;
-  readonly unpackLimit?: UnpackLimit | undefined;
+  readonly unpackedBytesMax?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -53,7 +52,7 @@ export class LayerInstaller {
 
   /** Installs an image and returns its ID. */
   async install(image: ImageInstallRequest): Promise<string> {
-    const { manifest, origin, signal } = image;
+    const { manifest, origin, signal, unpackedBytesMax } = image;
     const { diffIds, ...config } = parseImageConfig(image.config);
     if (diffIds.length !== manifest.layers.length) {
       throw new RuntimeError("ImagePullFailed", "malformed image: layers and diff ids do not match");
@@ -70,12 +69,20 @@ export class LayerInstaller {
       const isSuspect = mustVerify && !(await this.isIntact(existing, signal));
       return isUnproven || isSuspect ? this.extract(source, signal) : this.#findOrExtract(source, signal);
     };
-    const install = image.unpackLimit ? withUnpackLimit(installLayer, image.unpackLimit) : installLayer;
+    const install = unpackedBytesMax === undefined ? installLayer : withUnpackLimit(installLayer, unpackedBytesMax);
     const settled = await Promise.allSettled(manifest.layers.map((layer, index) => install(layer, index)));
     using pins = new DisposableStack();
     const layers = settled.flatMap((outcome) => (outcome.status === "fulfilled" ? [pins.use(outcome.value)] : []));
-    const failed = settled.find((outcome) => outcome.status === "rejected");
-    if (failed) throw failed.reason;
+    const errors = settled.flatMap((outcome) => (outcome.status === "rejected" ? [outcome.reason as unknown] : []));
+    if (errors.length > 0) {
+      pins.dispose();
+      // Only an interrupted pull keeps its finished layers, so that the next attempt need not download them again.
+      if (image.record.blobs || errors.some(isDiskGuardRefusal)) {
+        for (const layer of layers) this.#store.collect(layer);
+        await this.#store.deleted();
+      }
+      throw errors[0];
+    }
     const sizeBytes = layers.reduce((sum, { bytes }) => sum + bytes, 0);
     const id = manifest.config.digest;
     // Another installation may have replaced a layer meanwhile.
@@ -138,17 +145,17 @@ export class LayerInstaller {
 
 type InstallLayer = (layer: Descriptor, index: number, bytesMax?: number) => Promise<PinnedLayer>;
 
-/** Installs one layer at a time, because each gets the extra bytes that the earlier ones have left. */
-function withUnpackLimit(install: InstallLayer, { ratio, extraBytes }: UnpackLimit): InstallLayer {
+/** Installs one layer at a time, because each gets the bytes that the earlier ones have left. */
+function withUnpackLimit(install: InstallLayer, bytesMax: number): InstallLayer {
   const turn = new Semaphore(1);
-  let leftBytes = extraBytes;
+  let leftBytes = bytesMax;
   return (layer, index) =>
     turn.run(async () => {
       const grantedBytes = leftBytes;
       // A layer that fails returns nothing, because its files are deleted in the background.
       leftBytes = 0;
-      const installed = await install(layer, index, ratio * layer.size + grantedBytes);
-      leftBytes = grantedBytes - Math.max(0, installed.bytes - ratio * layer.size);
+      const installed = await install(layer, index, grantedBytes);
+      leftBytes = grantedBytes - installed.bytes;
       return installed;
     });
 }

@@ -23,16 +23,14 @@ export interface LocalImageService {
   /**
    * Fetches each missing blob from the first source that has the right content, and tags the image. Reorders `sources`.
    *
-   * With `isOwn`, the image counts as loaded on this node and is never removed to free space. With `mustKeepFreeSpace`,
-   * an image that would nearly fill the disk is rejected before its layers are fetched. With `mustVerify`, damaged
-   * blobs and layers are replaced.
+   * With `isOwn`, the image counts as loaded on this node and is never removed to free space. With `mustVerify`,
+   * damaged blobs and layers are replaced.
    */
   copy(
     image: Omit<LocalImage, "sizeBytes">,
     options: {
       readonly sources: BlobSource[];
       readonly isOwn: boolean;
-      readonly mustKeepFreeSpace?: boolean;
       readonly mustVerify?: boolean;
     },
   ): Promise<void>;
@@ -99,20 +97,15 @@ export interface LocalImage {
   readonly id: string;
   /** The digest of the manifest, which lists the digests of all other blobs. */
   readonly digest: string;
-  /** The transfer size of the layers. */
+  /** The disk space of the unpacked layers. */
   readonly sizeBytes: number;
 }
 
 export interface PushedImage extends Pick<LocalImage, "digest"> {
   /** A directory of the verified blobs that this node lacks, each named by its hex digest. */
   readonly directory: string;
-  readonly unpackLimit?: UnpackLimit | undefined;
-}
-
-/** Each layer may unpack to `ratio` times its size, and all layers together to `extraBytes` more. */
-export interface UnpackLimit {
-  readonly ratio: number;
-  readonly extraBytes: number;
+  /** The most disk space that all unpacked layers may take together. */
+  readonly unpackedBytesMax?: number | undefined;
 }
 
 /** Identifies the failure across process boundaries, where only an error's message survives. */

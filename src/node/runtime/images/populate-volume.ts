@@ -2,9 +2,9 @@
 import { readlinkSync } from "node:fs";
 import { chmod, chown, opendir, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { streamFromChunks } from "#lib/base/index.ts";
+import { type DiskGuard, streamFromChunks } from "#lib/base/index.ts";
 import { type NewTarEntry, writeTar } from "#lib/tar/index.ts";
-import { syncDirectory } from "#lib/base/io.ts";
+import { diskBlockBytes, syncDirectory } from "#lib/base/io.ts";
 import type { DirectoryAttributes } from "../embedded/records.ts";
 import type { LayeredFile, LayeredRootfs } from "./layered-rootfs.ts";
 import type { Unpacker } from "./unpacker.ts";
@@ -27,6 +27,7 @@ export async function populateVolume(
   volume: string,
   source: VolumePopulationSource,
   unpacker: Unpacker,
+  guard: DiskGuard,
 ): Promise<void> {
   const path = source.root.resolve(source.path);
   const top = source.root.find(path);
@@ -37,7 +38,14 @@ export async function populateVolume(
   await chown(volume, uid, gid);
   await chmod(volume, mode);
   if (source.root.list(path).size === 0) return;
-  if (!isInterrupted) await writeFile(join(volume, marker), "", { flag: "wx" });
+  if (!isInterrupted) {
+    // Checked in advance, because files cannot be removed from a volume that other containers may be using.
+    let bytes = 0;
+    for (const entry of entriesBelow(source, path, ""))
+      bytes += diskBlockBytes + (entry.type === "file" ? entry.size : 0);
+    guard(bytes);
+    await writeFile(join(volume, marker), "", { flag: "wx" });
+  }
   await syncDirectory(volume);
   const open = async () => streamFromChunks(writeTar(entriesBelow(source, path, "")));
   await unpacker.unpack({ open, origin: "volumes" }, volume, undefined);

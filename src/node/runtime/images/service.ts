@@ -1,7 +1,8 @@
 /** Pulls, loads, builds and copies images into the store. */
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import {
   checkNotNodeLocal,
+  type DiskGuard,
   type DiskReserve,
   errorMessage,
   KeyedLock,
@@ -9,7 +10,7 @@ import {
   untilAborted,
   type World,
 } from "#lib/base/index.ts";
-import { findDiskShortage, lookupAddresses } from "#lib/base/io.ts";
+import { createDiskGuard, lookupAddresses } from "#lib/base/io.ts";
 import type { RepairLog } from "#lib/scrub/index.ts";
 import type { ImageProcessConfig } from "../embedded/process-spec.ts";
 import type { DirectoryAttributes } from "../embedded/records.ts";
@@ -85,7 +86,7 @@ export interface EmbeddedImagesOptions {
   readonly repairs?: RepairLog | undefined;
   /** Called for each pull. Defaults to no mirrors and no settings. */
   readonly registries?: (() => Registries | Promise<Registries>) | undefined;
-  /** Returns the free space that a copy with `mustKeepFreeSpace` must leave. */
+  /** Returns the free space that every write must leave. */
   readonly diskReserves?: (() => readonly DiskReserve[]) | undefined;
   /** The minimum transfer rate of a registry. */
   readonly pace?: MinTransferRate;
@@ -110,7 +111,7 @@ const selfReference = `${localRegistry}/agent:latest`;
 const administratorsGuard: PullGuard = { check: checkNotNodeLocal, trustsRegistry: true };
 const documentBytesMax = 8 * 1024 * 1024;
 
-interface Naming extends Pick<PushedImage, "unpackLimit"> {
+interface Naming extends Pick<PushedImage, "unpackedBytesMax"> {
   readonly repoTags: readonly string[];
   readonly isCopy: boolean;
   /** Whether the layer blobs have yet to be verified by unpacking them. */
@@ -141,8 +142,8 @@ export class EmbeddedImageService implements EmbeddedImages {
     this.#options = options;
     const { world, directory, layersInUse, repairs } = options;
     this.#store = new ImageStore({ world, directory, inUse: layersInUse, repairs });
-    this.#blobs = new BlobStore(join(directory, "blobs"), this.#store, repairs);
-    this.#unpacker = new Unpacker(options.agentCommand);
+    this.#blobs = new BlobStore(join(directory, "blobs"), this.#store, repairs, () => this.#newGuard());
+    this.#unpacker = new Unpacker(options.agentCommand, options.diskReserves ?? (() => []));
     this.#layers = new LayerInstaller(this.#store, this.#unpacker);
     this.#verifier = new ImageVerifier({
       random: world.random,
@@ -151,6 +152,10 @@ export class EmbeddedImageService implements EmbeddedImages {
       layers: this.#layers,
       layersInUse,
     });
+  }
+
+  #newGuard(path = this.#options.directory): DiskGuard {
+    return createDiskGuard(path, this.#options.diskReserves?.() ?? []);
   }
 
   start(): void {
@@ -174,7 +179,9 @@ export class EmbeddedImageService implements EmbeddedImages {
     const root = new LayeredRootfs(layers.toReversed().map((number) => this.#store.layerPath(number)));
     const unpin = this.#store.pin(layers);
     try {
-      await this.#volumes.run(hostPath, () => populateVolume(hostPath, { root, directories, path }, this.#unpacker));
+      await this.#volumes.run(hostPath, () =>
+        populateVolume(hostPath, { root, directories, path }, this.#unpacker, this.#newGuard(dirname(hostPath))),
+      );
     } catch (error) {
       const message = `failed to copy the image's files to the volume at ${path}: ${errorMessage(error)}`;
       throw new RuntimeError("CreateFailed", message, error);
@@ -363,7 +370,7 @@ export class EmbeddedImageService implements EmbeddedImages {
   }
 
   async load(path: string, options: LoadOptions = {}): Promise<readonly string[]> {
-    using archive = await ImageArchive.open(path, this.#store.temporary());
+    using archive = await ImageArchive.open(path, this.#store.temporary(), this.#newGuard());
     const names: string[] = [];
     const isBackup = options.onSkipped !== undefined;
     const images = await archive.images({ isLayout: isBackup });
@@ -403,7 +410,7 @@ export class EmbeddedImageService implements EmbeddedImages {
     return repoTags.length > 0 ? repoTags : [id];
   }
 
-  async stage({ directory, digest, unpackLimit }: PushedImage): Promise<StagedImage> {
+  async stage({ directory, digest, unpackedBytesMax }: PushedImage): Promise<StagedImage> {
     using stack = new DisposableStack();
     const lease = stack.use(this.#blobs.lease());
     const link = (blob: string) => lease.link(blob, join(directory, blob.slice("sha256:".length)));
@@ -421,7 +428,7 @@ export class EmbeddedImageService implements EmbeddedImages {
       isCopy: false,
       mustProveLayers: true,
       mustVerify: true,
-      unpackLimit,
+      unpackedBytesMax,
     });
     stack.defer(() => {
       const { repoTags = [], repoDigests = [] } = this.#store.get(id) ?? {};
@@ -480,32 +487,18 @@ export class EmbeddedImageService implements EmbeddedImages {
     const manifest = formatManifest({ ...image, layers: await Promise.all(image.layers.map(withType)) }, original);
     const { digest } = await lease.add([Buffer.from(manifest)]);
     const id = await this.#installBlobs(digest, { ...image, isCopy: false });
-    const sizeBytes = image.layers.reduce((sum, { size }) => sum + size, 0);
+    const { sizeBytes } = this.#store.get(id)!;
     await Promise.all(image.repoTags.map(async (reference) => onLoaded?.({ reference, id, sizeBytes, digest })));
     return id;
   }
 
   async copy(
-    ...[{ reference, id, digest }, { sources, isOwn, mustKeepFreeSpace, mustVerify }]: Parameters<
-      LocalImageService["copy"]
-    >
+    ...[{ reference, id, digest }, { sources, isOwn, mustVerify }]: Parameters<LocalImageService["copy"]>
   ): Promise<void> {
     using lease = this.#blobs.lease();
-    if (mustKeepFreeSpace) {
-      await fetchBlob(lease, { digest, size: documentBytesMax }, sources);
-      this.#requireFreeSpace((await this.#manifestOf(digest)).layers.filter((layer) => !lease.holds(layer.digest)));
-    }
     const { config } = await this.#fetchBlobs(lease, digest, sources, mustVerify ? new Set() : undefined);
     if (config.digest !== id) throw digestMismatch(id, config.digest);
     await this.#installBlobs(digest, { repoTags: [reference], isCopy: !isOwn, mustProveLayers: true, mustVerify });
-  }
-
-  /** A layer needs its transfer size, plus about twice that once unpacked. */
-  #requireFreeSpace(layers: readonly BlobDescriptor[]): void {
-    const { directory, diskReserves } = this.#options;
-    const bytes = 3 * layers.reduce((sum, { size }) => sum + Math.max(0, size), 0);
-    const shortage = layers.length > 0 && findDiskShortage(directory, diskReserves?.() ?? [], { bytes });
-    if (shortage) throw new Error(`the node's disk has too little free space: ${shortage}`);
   }
 
   /**
@@ -528,6 +521,8 @@ export class EmbeddedImageService implements EmbeddedImages {
     };
     await fetch({ digest, size: documentBytesMax });
     const manifest = await this.#manifestOf(digest);
+    const missing = manifest.layers.filter((layer) => !lease.holds(layer.digest));
+    if (missing.length > 0) this.#newGuard()(missing.reduce((sum, { size }) => sum + Math.max(0, size), 0));
     await fetch({ digest: manifest.config.digest, size: documentBytesMax });
     for (const layer of manifest.layers) await fetch(layer, verified !== undefined || this.isLeftover(layer.digest));
     return manifest;
@@ -597,7 +592,7 @@ export class EmbeddedImageService implements EmbeddedImages {
 
   async #installBlobs(
     digest: string,
-    { repoTags, isCopy, mustProveLayers, mustVerify, unpackLimit }: Naming,
+    { repoTags, isCopy, mustProveLayers, mustVerify, unpackedBytesMax }: Naming,
   ): Promise<string> {
     const manifest = await this.#manifestOf(digest);
     const blobs = [digest, manifest.config.digest, ...manifest.layers.map((layer) => layer.digest)];
@@ -609,7 +604,7 @@ export class EmbeddedImageService implements EmbeddedImages {
       origin: localRegistry,
       mustProveLayers,
       mustVerify,
-      unpackLimit,
+      unpackedBytesMax,
       proven: await this.#provenLayers(manifest),
     });
   }

@@ -1,7 +1,7 @@
 /**
  * `agent init unpack <directory>` extracts the layer on stdin, compressed or not, below the directory, and reports the
  * layer's digests as one line of JSON on stdout. With `--checksum`, it also reports the checksum of the directory.
- * With `--max-bytes=N`, it fails before it writes more than that.
+ * With `--max-bytes=N`, it fails before it writes more than that. `--reserves=JSON` configures its disk guard.
  * `agent init checksum <directory>` prints only that checksum.
  *
  * Unpacking runs in its own process for two reasons. Hashing, inflating and writing thousands of small files must not
@@ -10,16 +10,20 @@
 import { openSync } from "node:fs";
 import { Readable } from "node:stream";
 import { createGunzip, createZstdDecompress } from "node:zlib";
+import type { DiskReserve } from "#lib/base/index.ts";
+import { createDiskGuard } from "#lib/base/io.ts";
 import { changeRoot, processControl, syncFileSystem } from "#lib/linux/io.ts";
 import type { UnpackResult } from "./unpack-result.ts";
-import { untar } from "./untar.ts";
+import { untar, type UntarLimits } from "./untar.ts";
 import { checksumTree } from "./tree-checksum.ts";
 
 export async function runUnpack(argv: readonly string[]): Promise<void> {
   let result: UnpackResult;
   try {
-    const bytesMax = Number(argv.find((word) => word.startsWith("--max-bytes="))?.split("=")[1] ?? Infinity);
-    result = await unpack(argv[0] ?? "", { hasChecksum: argv.includes("--checksum"), bytesMax });
+    const valueOf = (flag: string) => argv.find((word) => word.startsWith(`${flag}=`))?.slice(flag.length + 1);
+    const bytesMax = Number(valueOf("--max-bytes") ?? Infinity);
+    const guard = createDiskGuard("/", JSON.parse(valueOf("--reserves") ?? "[]") as DiskReserve[]);
+    result = await unpack(argv[0] ?? "", { hasChecksum: argv.includes("--checksum"), bytesMax, guard });
   } catch (error) {
     result = { type: "error", message: error instanceof Error ? error.message : String(error) };
   }
@@ -42,14 +46,14 @@ function enter(directory: string): void {
 
 async function unpack(
   directory: string,
-  { hasChecksum, bytesMax }: { readonly hasChecksum: boolean; readonly bytesMax: number },
+  { hasChecksum, ...limits }: UntarLimits & { readonly hasChecksum: boolean },
 ): Promise<UnpackResult> {
   process.umask(0);
   const fd = openSync(directory, "r");
   enter(directory);
   const outer = new HashingSource(Bun.stdin.stream());
   const inner = new HashingSource(decompress(outer));
-  const content = await untar(inner, "", bytesMax);
+  const content = await untar(inner, "", limits);
   // Both digests cover bytes that follow the end of the archive, too.
   for await (const _ of inner);
   for await (const _ of outer);

@@ -1,7 +1,7 @@
 /** Runs `agent init unpack` and `agent init checksum`, a few at a time. */
 import { resolve } from "node:path";
-import { errorMessage, Semaphore } from "#lib/base/index.ts";
-import { runProgram } from "#lib/base/io.ts";
+import { type DiskReserve, errorMessage, Semaphore } from "#lib/base/index.ts";
+import { reservesOn, runProgram, statFileSystem } from "#lib/base/io.ts";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import { RuntimeError } from "../types.ts";
 import { type UnpackResult, unpackResultSchema } from "./unpack-result.ts";
@@ -24,11 +24,13 @@ const checksumStallMs = 5 * 60_000;
 
 export class Unpacker {
   readonly #command: readonly string[];
+  readonly #diskReserves: () => readonly DiskReserve[];
   readonly #all = new Semaphore(parallelMax.ofAll);
   readonly #origins = new Map<string, { readonly turns: Semaphore; users: number }>();
 
-  constructor(agentCommand: readonly string[]) {
+  constructor(agentCommand: readonly string[], diskReserves: () => readonly DiskReserve[]) {
     this.#command = agentCommand;
+    this.#diskReserves = diskReserves;
   }
 
   /** Throws `ImagePullFailed`, or the source's error. */
@@ -44,6 +46,9 @@ export class Unpacker {
       signal?.throwIfAborted();
       const flags = hasChecksum ? ["--checksum"] : [];
       if (bytesMax !== undefined) flags.push(`--max-bytes=${bytesMax}`);
+      // After its chroot, the process sees no other directory.
+      const reserves = reservesOn(statFileSystem(directory), this.#diskReserves());
+      flags.push(`--reserves=${JSON.stringify(reserves.map((each) => ({ ...each, directory: "/" })))}`);
       return this.#run(await open(), [resolve(directory), ...flags], signal);
     };
     try {

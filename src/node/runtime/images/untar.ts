@@ -9,6 +9,7 @@ import {
   chmodSync,
   chownSync,
   closeSync,
+  existsSync,
   fchmodSync,
   fchownSync,
   ftruncateSync,
@@ -27,6 +28,8 @@ import {
   writeSync,
 } from "node:fs";
 import { posix } from "node:path";
+import type { DiskGuard } from "#lib/base/index.ts";
+import { diskBlockBytes } from "#lib/base/io.ts";
 import { deviceNumber, makeDeviceNode, setExtendedAttribute } from "#lib/linux/io.ts";
 import { S_IFBLK, S_IFCHR, S_IFIFO } from "#lib/linux/index.ts";
 import { withFileOffsets, type TarEntryWithContent, readTar, type TarEntry } from "#lib/tar/index.ts";
@@ -34,6 +37,7 @@ import { unpackLimitMessage } from "./local-images.ts";
 
 export interface UntarResult {
   readonly entries: number;
+  /** The disk space, in whole blocks. */
   readonly bytes: number;
   /**
    * Parent directories that have no entry of their own, as absolute paths in the layer. If there are many, only the
@@ -43,44 +47,58 @@ export interface UntarResult {
 }
 
 const impliedDirectoriesMax = 200;
-/** Empty files and directories take disk space too. */
-const entryOverheadBytes = 4096;
 const whiteoutPrefix = ".wh.";
 const opaqueMarker = ".wh..wh..opq";
+
+export interface UntarLimits {
+  readonly bytesMax: number;
+  readonly guard: DiskGuard;
+}
 
 /** `root` is an absolute path without a trailing slash. It is empty for `/`. */
 export async function untar(
   source: AsyncIterable<Uint8Array>,
   root: string,
-  bytesMax = Infinity,
+  limits: UntarLimits,
 ): Promise<UntarResult> {
-  const layer = new LayerWriter(root);
+  const layer = new LayerWriter(root, limits);
   let entries = 0;
-  let bytes = 0;
   for await (const read of readTar(source)) {
     entries++;
-    if (read.entry.type === "file") bytes += read.entry.size;
-    if (bytes + entries * entryOverheadBytes > bytesMax) throw new RangeError(unpackLimitMessage);
     await layer.add(read);
   }
   layer.finish();
-  return { entries, bytes, impliedDirectories: layer.impliedDirectories() };
+  return { entries, bytes: layer.bytes, impliedDirectories: layer.impliedDirectories() };
 }
 
 class LayerWriter {
+  bytes = 0;
   readonly #root: string;
+  readonly #limits: UntarLimits;
   readonly #made = new Set<string>();
   /** Applied last, because a whiteout hides only lower layers, wherever it appears in the archive. */
   readonly #whiteouts: string[] = [];
   /** Applied last, because creating an entry changes the times of its directory. */
   readonly #directoryTimes = new Map<string, number>();
 
-  constructor(root: string) {
+  constructor(root: string, limits: UntarLimits) {
     this.#root = root;
+    this.#limits = limits;
+  }
+
+  /** Empty files and directories take disk space too. */
+  #reserve(size = 0): void {
+    const bytes = Math.max(1, Math.ceil(size / diskBlockBytes)) * diskBlockBytes;
+    this.bytes += bytes;
+    if (this.bytes > this.#limits.bytesMax) throw new RangeError(unpackLimitMessage);
+    this.#limits.guard(bytes);
   }
 
   async add(read: TarEntryWithContent): Promise<void> {
-    const { entry } = read;
+    const { entry, sparse } = read;
+    // Each region of a sparse file may begin and end in the middle of a block.
+    this.#reserve(entry.type === "file" ? entry.size + 2 * diskBlockBytes * (sparse?.regions.length ?? 0) : 0);
+    for (const [, value] of entry.extendedAttributes) this.#reserve(value.length);
     const path = this.#resolve(entry.name);
     const name = posix.basename(path);
     if (path === this.#root && entry.type !== "directory") throw new RangeError("tar: the root is not a directory");
@@ -137,7 +155,10 @@ class LayerWriter {
   }
 
   finish(): void {
-    for (const path of this.#whiteouts) whiteOut(path);
+    for (const path of this.#whiteouts) {
+      this.#limits.guard();
+      whiteOut(path);
+    }
     for (const [path, mtime] of this.#directoryTimes) utimesSync(path, mtime, mtime);
   }
 
@@ -151,7 +172,12 @@ class LayerWriter {
   #makeParents(path: string): void {
     const parent = posix.dirname(path);
     if (this.#made.has(parent)) return;
-    mkdirSync(parent, { recursive: true, mode: 0o755 });
+    const missing: string[] = [];
+    for (let each = parent; !existsSync(each); each = posix.dirname(each)) missing.push(each);
+    for (const each of missing.toReversed()) {
+      this.#reserve();
+      mkdirSync(each, { mode: 0o755 });
+    }
     for (let each = parent; !this.#made.has(each); each = posix.dirname(each)) this.#made.add(each);
   }
 
@@ -169,6 +195,8 @@ class LayerWriter {
     const fd = createFile(path);
     try {
       for await (const [position, chunk] of withFileOffsets(content, sparse)) {
+        // Other writers may have taken the space since the file began.
+        this.#limits.guard(chunk.byteLength);
         for (let done = 0; done < chunk.byteLength;)
           done += writeSync(fd, chunk, done, chunk.byteLength - done, position + done);
       }

@@ -1,14 +1,15 @@
 /** The process behind `StorageHost.startArchiver`. Both the volume and the archive are untrusted. */
 import { writeSync } from "node:fs";
-import { basename } from "node:path/posix";
+import { basename, dirname } from "node:path/posix";
 import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { type DiskReserve, errorMessage, formatBytes } from "#lib/base/index.ts";
+import { createDiskGuard } from "#lib/base/io.ts";
 import { changeRoot } from "#lib/linux/io.ts";
 import { writeTar } from "#lib/tar/index.ts";
 import { extractDirectory, readDirectoryEntries, readUntrustedEntries } from "#lib/tar/io.ts";
 import type { VolumeArchiveRequest } from "../../storage/storage-host.ts";
-import { createDiskSpaceCheck, replaceLocalVolume } from "./local-disk.ts";
+import { replaceLocalVolume } from "./local-disk.ts";
 
 export async function runArchiver(parameters: string): Promise<void> {
   const [request, reserves] = JSON.parse(parameters) as [VolumeArchiveRequest, readonly DiskReserve[]];
@@ -41,9 +42,10 @@ function importVolume(
   onSkip: () => void,
 ): Promise<void> {
   const { path, capacityBytes } = request;
-  const checkDisk = createDiskSpaceCheck(path, reserves, "the node's disk has too little free space");
+  // A volume with a project quota reports that quota, and not its disk.
+  const checkDisk = createDiskGuard(dirname(path), reserves);
   const limitTo = (leftBytes: number) => (bytes: number) => {
-    checkDisk();
+    checkDisk(bytes);
     leftBytes -= bytes;
     if (leftBytes < 0)
       throw new Error(`the data exceeds the volume's size of ${formatBytes(capacityBytes)}; pass a larger --size`);

@@ -7,7 +7,7 @@ import * as fs from "node:fs";
 import { basename, dirname, join } from "node:path/posix";
 import { isSystemPath, normalizeHostPath, type PathInspection, pathsOverlap, savedFileName } from "#api/index.ts";
 import { type DiskReserve, errorMessage, isWithin } from "#lib/base/index.ts";
-import { renameDurablySync, syncDirectorySync } from "#lib/base/io.ts";
+import { createDiskGuard, renameDurablySync, syncDirectorySync } from "#lib/base/io.ts";
 import { O } from "#lib/linux/index.ts";
 import { mountPointsBelow, removeTreeSync, syncFileSystem } from "#lib/linux/io.ts";
 import { isEffectivelyEmptyDirectory, restoreStagingName } from "../../storage/host-path-layout.ts";
@@ -19,7 +19,6 @@ import type {
 } from "../../storage/storage-host.ts";
 import { isHostDevice } from "./devices.ts";
 import { withDirectoryFd } from "./directory-calls.ts";
-import { createDiskSpaceCheck } from "./local-disk.ts";
 import { pinPath, pinOrCreatePath, tracePath } from "./symlinks.ts";
 import { readXattrs, writeXattrs } from "./tree/attributes.ts";
 
@@ -73,7 +72,7 @@ export async function beginHostPathRestore(
     ? join(real, restoreStagingName)
     : join(dirname(real), `.${basename(real)}${restoreStagingName}`);
   if (fs.existsSync(dirname(stage))) removeStage(stage);
-  createDiskSpaceCheck(stage, reserves, `the disk of ${path} has too little free space`)(sizeBytes);
+  createDiskGuard(stage, reserves, `the disk of ${path} has too little free space`)(sizeBytes);
   for (const directory of [stage, join(stage, inner)]) {
     using parent = pinOrCreatePath(dirname(directory));
     // Keep other users of the host away from the files until they are checked.

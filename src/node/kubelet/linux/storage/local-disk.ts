@@ -26,7 +26,7 @@ import * as btrfs from "./btrfs.ts";
 import * as projects from "./project-quotas.ts";
 import { type DiskReserve, joinHostPort, streamFromChunks } from "#lib/base/index.ts";
 import {
-  findDiskShortage,
+  createDiskGuard,
   makeDirectorySync,
   removeDurablySync,
   renameDurablySync,
@@ -126,7 +126,7 @@ async function copyFile(
   using files = new DisposableStack();
   const source = files.adopt(openSync(from, constants.O_RDONLY | constants.O_NONBLOCK), closeSync);
   const target = files.adopt(openSync(`${partial}/${savedFileName}`, "wx+", 0o600), closeSync);
-  const onData = createDiskSpaceCheck(partial, reserves, "the disk has too little free space for a copy of the file");
+  const onData = createDiskGuard(partial, reserves, "the disk has too little free space for a copy of the file");
   const freezer = await freezePods(podUids, freezeMsMax, onFreeze);
   try {
     const info = fstatSync(source);
@@ -159,7 +159,7 @@ async function copyDirectories(
     makeEmpty(root, sizeBytes);
     return { from, target: targets.use(new TargetTree({ root, records: siblingPath(to, "records") })) };
   });
-  const onData = createDiskSpaceCheck(
+  const onData = createDiskGuard(
     dirname(directories[0]!.to),
     reserves,
     "the disk has too little free space for a copy of the volume",
@@ -174,7 +174,7 @@ export function beginVolumeRestore(
   if (isStandIn(path)) rmdirSync(path);
   if (existsSync(path)) return undefined;
   discardPartial(path);
-  createDiskSpaceCheck(dirname(path), reserves, "the node's disk has too little free space")(sizeBytes);
+  createDiskGuard(dirname(path), reserves)(sizeBytes);
   const partial = siblingPath(path, "partial");
   mkdirSync(partial, { mode: 0o700 });
   makeEmpty(`${partial}/${inner}`, capacityBytes);
@@ -220,24 +220,6 @@ export async function replaceLocalVolume(
   exchangePaths(setAside?.path ?? partial, path);
   syncDirectorySync(dirname(path));
   markVolume(path);
-}
-
-/** Minimum interval between disk checks, because a copy calls its guard for every file. */
-const guardPeriodMs = 5;
-
-/** Returns a function that throws if writing `bytes` more under `path` would bring the node close to eviction. */
-export function createDiskSpaceCheck(
-  path: string,
-  reserves: readonly DiskReserve[],
-  complaint: string,
-): (bytes?: number) => void {
-  let checkedMs = -Infinity;
-  return (bytes = 0) => {
-    if (bytes === 0 && performance.now() - checkedMs < guardPeriodMs) return;
-    checkedMs = performance.now();
-    const shortage = findDiskShortage(path, reserves, { bytes });
-    if (shortage !== undefined) throw new Error(`${complaint}: ${shortage}`);
-  };
 }
 
 /** Idle timeout for a transfer from another node. */
@@ -286,7 +268,7 @@ export async function receiveLocalVolume(
     if (response.status === 200 && response.body) return streamFromChunks(refreshing(response.body));
     throw new Error(`node ${from.nodeName} responded with status ${response.status}`);
   };
-  const onData = createDiskSpaceCheck(partial, reserves, "the new node's disk has too little free space");
+  const onData = createDiskGuard(dirname(to), reserves, "the new node's disk has too little free space");
   try {
     using target = new TargetTree({ root: partial, records: openRecords });
     const { misses } = await receiveTree(target, { ask, onData, isLive: !isLast });

@@ -92,7 +92,7 @@ export interface EmbeddedRuntimeOptions {
   readonly logFilesMax?: number;
   /** Returns the registry mirrors and settings. Called for every pull. */
   readonly registries?: () => Registries | Promise<Registries>;
-  /** Returns the free space that image replicas must leave. */
+  /** Returns the free space that images must leave. */
   readonly diskReserves?: () => readonly DiskReserve[];
   /** Receives the image files that are repaired. */
   readonly repairs?: RepairLog;
