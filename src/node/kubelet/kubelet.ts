@@ -114,9 +114,7 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
     createPodSubsystem(base, { hostInfo, node, volumes, containers, boundPods, settings: options }),
   );
   node.follow({ stall: () => pods.watchdog.problem?.detail });
-  const eviction = parts.use(
-    createEvictionSubsystem(base, { node, pods, volumes: volumes.volumes, settings: options }),
-  );
+  const eviction = parts.use(createEvictionSubsystem(base, { node, pods, volumes, settings: options }));
 
   node.follow({ hasFences: () => pods.fences.areInUse });
 
@@ -230,14 +228,15 @@ export async function createKubelet(options: KubeletOptions): Promise<Kubelet> {
       }),
       devicePlugins: volumes.devicePlugins.methods,
     },
-    problems: () => [
-      ...[node.problem, node.enforcer.problem, pods.watchdog.problem].filter((each) => each !== undefined),
-      ...eviction.problems(),
-      ...pods.workers.problems,
-      ...pods.statuses.problems(),
-      ...volumes.problems(),
-      ...extensions.flatMap((each) => each.problems?.() ?? []),
-    ],
+    problems: () =>
+      [
+        ...[node.problem, node.enforcer.problem, pods.watchdog.problem].filter((each) => each !== undefined),
+        ...eviction.problems(),
+        ...pods.workers.problems,
+        ...pods.statuses.problems(),
+        ...volumes.problems(),
+        ...extensions.flatMap((each) => each.problems?.() ?? []),
+      ].map(eviction.withDiskConsumers),
     refreshTokens: volumes.refreshTokens,
     localPods: () => pods.offline?.list() ?? [],
     pods: pods.list,

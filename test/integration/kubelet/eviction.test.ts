@@ -35,6 +35,17 @@ describe("eviction", () => {
     expect(node.kubelet.problems()).toEqual([]);
   });
 
+  test("the warning names what fills the disk", async () => {
+    await using node = await startKubelet();
+    await node.createPod("hog", {});
+    await node.world.advance(5_000);
+    node.runtime.setAvailable("imagefs.available", 0.16);
+    await node.world.advance(5_000);
+    node.kubelet.problems();
+    await node.world.advance(5_000);
+    expect(node.kubelet.problems()[0]!.detail).toMatch(/largest: .*image \S*busybox/);
+  });
+
   test("disk pressure removes unused images, then evicts the largest consumer, and rejects new pods", async () => {
     await using node = await startKubelet({ simulation: { images: ["busybox:1.36", "unused:1"] } });
     const { runtime, world } = node;

@@ -5,8 +5,9 @@ import type { KubeletDependencies } from "../base.ts";
 import type { NodeSubsystem } from "../node/subsystem.ts";
 import type { KubeletOptions } from "../options.ts";
 import type { PodSubsystem } from "../pod/subsystem.ts";
-import type { VolumeManager } from "../volumes/volume-manager.ts";
+import type { VolumeSubsystem } from "../volumes/subsystem.ts";
 import { defaultEvictionPolicy, defaultImageGcPolicy } from "./defaults.ts";
+import { DiskConsumers } from "./disk-consumers.ts";
 import { EvictionManager } from "./eviction-manager.ts";
 import { ImageGcManager } from "./image-gc-manager.ts";
 import { createPodUsageMeter } from "./measure-pod.ts";
@@ -21,13 +22,15 @@ export interface EvictionSubsystem extends Disposable {
   /** Starts enforcing ephemeral storage limits. Idempotent. */
   watchStorage(): void;
   removeUnusedImages(): Promise<void>;
+  /** Adds what fills the disk to a problem about disk space. */
+  readonly withDiskConsumers: (problem: ComponentProblem) => ComponentProblem;
   problems(): readonly ComponentProblem[];
 }
 
 export interface EvictionSubsystemOptions {
   readonly node: Pick<NodeSubsystem, "enforcer" | "follow" | "refresh">;
   readonly pods: Pick<PodSubsystem, "workers" | "runtimeCache">;
-  readonly volumes: VolumeManager;
+  readonly volumes: Pick<VolumeSubsystem, "volumes" | "listDirectories">;
   readonly settings: Pick<KubeletOptions, "eviction" | "extensions" | "imageGarbageCollection" | "sharedImages">;
 }
 
@@ -36,7 +39,7 @@ const reclaimMsMax = 60_000;
 
 export function createEvictionSubsystem(
   { world, runtime, host, events, metrics, directory, podDirectory }: KubeletDependencies,
-  { node, pods: { workers, runtimeCache }, volumes, settings }: EvictionSubsystemOptions,
+  { node, pods: { workers, runtimeCache }, volumes: { volumes, listDirectories }, settings }: EvictionSubsystemOptions,
 ): EvictionSubsystem {
   const measurePod = createPodUsageMeter({ runtime, runtimeCache, host, volumes, podDirectory });
   const evictable = () => workers.evictable;
@@ -72,11 +75,25 @@ export function createEvictionSubsystem(
     onConditionsChanged: node.refresh,
     onEviction: (signal) => metrics.countEvictions(signal, 1),
   });
-  node.follow({ pressure: () => eviction.conditions });
+  const consumers = new DiskConsumers({
+    world,
+    runtime,
+    host,
+    directory,
+    measurePod,
+    listDirectories,
+    pods: () => evictable().map(({ pod }) => pod),
+    onChange: node.refresh,
+  });
+  node.follow({ pressure: () => eviction.conditions, explainDiskPressure: (text) => consumers.explain(text) });
   let isStorageWatched = false;
   return {
     watchPressure: () => eviction.start(),
     problems: () => [eviction.problem, imageCollector.problem].filter((each) => each !== undefined),
+    withDiskConsumers: (problem) =>
+      problem.code === "DiskNearlyFull" || problem.code === "DiskFillingUp"
+        ? { ...problem, detail: consumers.explain(problem.detail ?? "") }
+        : problem,
     removeUnusedImages: () => imageCollector.removeUnused(),
     watchImages: () => imageCollector.start(),
     watchStorage() {

@@ -22,6 +22,8 @@ export interface NodeStatusInput {
   readonly kubeletPort: number;
   readonly images: readonly ImageStatus[];
   readonly pressure: ReadonlySet<PressureCondition>;
+  /** Adds what fills the disk to the message of the condition. */
+  readonly explainDiskPressure?: (message: string) => string;
   /** Unique names of the attached volumes that are mounted, or about to be. */
   readonly volumesInUse?: readonly string[];
   /** Why the node cannot run pods, or undefined if it can. */
@@ -114,7 +116,8 @@ function conditionsOf(input: NodeStatusInput, previous: readonly NodeCondition[]
   const pressure = (type: PressureCondition, high: [string, string], low: [string, string]) => {
     const isHigh = input.pressure.has(type);
     const [reason, message] = isHigh ? high : low;
-    return { type, status: isHigh ? "True" : "False", reason, message };
+    const explained = isHigh && type === "DiskPressure" ? input.explainDiskPressure?.(message) : undefined;
+    return { type, status: isHigh ? "True" : "False", reason, message: explained ?? message };
   };
   const own = [
     pressure(

@@ -39,6 +39,7 @@ type HeartbeatListener = NonNullable<NodeAgentOptions["onHeartbeat"]>;
 
 export interface NodeState {
   readonly pressure: () => ReadonlySet<PressureCondition>;
+  readonly explainDiskPressure: (message: string) => string;
   readonly isShuttingDown: () => boolean;
   /** Returns whether any pod has a fence, which only heartbeats can extend. */
   readonly hasFences: () => boolean;
@@ -87,6 +88,7 @@ export function createNodeSubsystem(
   const hostIps = addresses.flatMap(({ type, address }) => (type === "InternalIP" ? [address] : []));
   const state: NodeState = {
     pressure: () => new Set(),
+    explainDiskPressure: (message) => message,
     isShuttingDown: () => false,
     hasFences: () => false,
     stall: () => undefined,
@@ -130,6 +132,7 @@ export function createNodeSubsystem(
       kubeletPort: settings.port,
       images: await listImages(),
       pressure: state.pressure(),
+      explainDiskPressure: state.explainDiskPressure,
       notReady: state.isShuttingDown()
         ? shuttingDownMessage
         : (runtime.problem?.() ?? state.stall() ?? settings.cni?.notReady),

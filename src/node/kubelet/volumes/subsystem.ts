@@ -17,6 +17,7 @@ import { socketPaths } from "../server/socket-paths.ts";
 import { createStorage } from "../storage/create-storage.ts";
 import type { PodFreezeTracker } from "../storage/freezes.ts";
 import type { VolumePathGuard } from "../storage/identity/path-guard.ts";
+import type { VolumeInventory } from "../storage/inventory.ts";
 import type { LocalVolumes, LocalVolumesOptions } from "../storage/local-volumes.ts";
 import type { MountMonitor } from "../storage/mount-monitor.ts";
 import type { PodStorage } from "../storage/pod-storage.ts";
@@ -33,6 +34,7 @@ export interface VolumeSubsystem extends Disposable {
   /** The ConfigMaps and Secrets that pods refer to. */
   readonly references: ConfigMapSecretCache;
   readonly localVolumes: LocalVolumes;
+  readonly listDirectories: VolumeInventory["read"];
   readonly volumeArchives: VolumeArchives;
   readonly paths: VolumePathGuard;
   /** Returns the path of one of the pod's claims or NFS shares, or undefined if it is not set up. */
@@ -165,6 +167,7 @@ export function createVolumeSubsystem(
     devicePlugins,
     references,
     localVolumes: storage.local,
+    listDirectories: () => storage.inventory.read(),
     volumeArchives: storage.archives,
     paths: storage.paths,
     mountPathOf: (pod, volumeName) => storage.pods.get(pod, volumeName)?.path,

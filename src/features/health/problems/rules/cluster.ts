@@ -90,7 +90,8 @@ export function* nodeProblems(
     }
     for (const [type, code] of pressures) {
       const pressure = findCondition(status?.conditions, type);
-      if (pressure?.status === "True") yield { code, ...node, since: pressure.lastTransitionTime };
+      const detail = type === "DiskPressure" ? pressure?.message : undefined;
+      if (pressure?.status === "True") yield { code, ...node, since: pressure.lastTransitionTime, detail };
     }
   }
 }
