@@ -22,6 +22,7 @@ import {
   readSysctl,
   type RouteSocket,
 } from "#lib/netlink/index.ts";
+import { setMetadataClients } from "./metadata-rules.ts";
 import { gatewayOf } from "./ranges.ts";
 import {
   addHostPorts,
@@ -136,11 +137,21 @@ export class IpFamilyNetwork {
       source !== undefined && ipFamilyOf(podCidr) === this.family ? [{ podCidr, source }] : [],
     );
     if (equalJson(directRoutes, this.#rules.directRoutes ?? [])) return;
-    const rules = { ...this.#rules, directRoutes };
-    // Without a table, the next repair creates one with these routes.
+    this.#changeRules({ ...this.#rules, directRoutes }, setDirectRoutes);
+  }
+
+  /** Lets these pod addresses, of either family, reach the cloud's metadata service. */
+  setMetadataClients(addresses: readonly string[]): void {
+    const metadataClients = addresses.filter((each) => ipFamilyOf(each) === this.family);
+    if (equalJson(metadataClients, this.#rules.metadataClients ?? [])) return;
+    this.#changeRules({ ...this.#rules, metadataClients }, setMetadataClients);
+  }
+
+  #changeRules(rules: NetworkRules, write: (batch: NftBatch, rules: NetworkRules) => void): void {
+    // Without a table, the next repair creates one with these rules.
     if (this.hasRules) {
       const batch = new NftBatch(this.family);
-      setDirectRoutes(batch, rules);
+      write(batch, rules);
       this.#nft.commit(batch);
     }
     this.#rules = rules;

@@ -49,7 +49,7 @@ async function pod(
   of: NodePodNetwork = network,
 ): Promise<{ readonly namespace: TestNamespace; readonly ip: string }> {
   const made = namespace();
-  const { ips } = await of.attach({ sandboxId, netnsPath: made.path, portMappings });
+  const { ips } = await of.attach({ sandboxId, netnsPath: made.path, portMappings, pod: { namespace: sandboxId } });
   return { namespace: made, ip: ips[0] ?? "" };
 }
 
@@ -108,6 +108,27 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     expect(reach(a.namespace, "127.0.0.1", 80, a.namespace)).toBe("127.0.0.1");
     expect(reach(a.namespace, network.gateways[0]!, 80, node)).toBe(a.ip);
     expect(reach(node, a.ip, 80, a.namespace)).toBe(network.gateways[0]!);
+  });
+
+  test("only the pods of allowed namespaces reach the cloud's metadata service, but all reach its DNS", async () => {
+    const address = "169.254.169.254";
+    const cloud = namespace();
+    connectMachines(node, cloud, { subnet: "169.254.169.0/24", nodeAddress: "169.254.169.1", machineAddress: address });
+    const reaches = (from: TestNamespace, port = 80) =>
+      thrownErrorCode(() => reach(from, address, port, cloud)) === undefined;
+    const a = await pod("a");
+    expect([reaches(a.namespace), reaches(a.namespace, 53), reaches(node)]).toEqual([false, true, true]);
+
+    network.allowCloudMetadata(new Set(["a", "b"]));
+    const b = await pod("b");
+    expect([reaches(a.namespace), reaches(b.namespace)]).toEqual([true, true]);
+
+    await network.detach("b");
+    const heir = namespace();
+    await network.attach({ sandboxId: "c", netnsPath: heir.path, portMappings: [], preferredIp: b.ip });
+    expect(reaches(heir)).toBe(false);
+    network.allowCloudMetadata(new Set());
+    expect(reaches(a.namespace)).toBe(false);
   });
 
   test("a failed repair is reported until it succeeds, and does not block other pods", async () => {

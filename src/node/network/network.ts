@@ -66,8 +66,10 @@ export interface PodNetworkOptions {
   readonly mustEncrypt?: boolean;
 }
 
+type NodeAttachRequest = Omit<AttachRequest, "pod"> & { readonly pod?: { readonly namespace: string } };
+
 export interface NodePodNetwork extends PodNetwork {
-  attach(request: Omit<AttachRequest, "pod">): Promise<{ readonly ips: readonly string[] }>;
+  attach(request: NodeAttachRequest): Promise<{ readonly ips: readonly string[] }>;
   /** The pods' gateway address in each IP family, such as `10.42.0.1`. They are on `lo` after `start`. */
   readonly gateways: readonly string[];
   readonly podCidrs: readonly string[];
@@ -77,6 +79,8 @@ export interface NodePodNetwork extends PodNetwork {
   readonly wireguardDevice: string;
   /** Replaces the routes to other nodes' pods. If some routes fail, applies the rest and then throws. */
   setPeers(peers: readonly PeerRoute[], probing?: PathProbeConfig): void;
+  /** Sets the namespaces whose pods may reach the cloud's metadata service. If it throws, `repair` retries. */
+  allowCloudMetadata(namespaces: ReadonlySet<string>): void;
   /** Returns whether a pod uses this TCP host port, on any address. */
   hasHostPort(port: number): boolean;
   /**
@@ -144,6 +148,7 @@ class RoutedPodNetwork implements NodePodNetwork {
   /** Set by `start`, and refreshed by each `repair`. */
   #devices: HostDevices | undefined;
   #peerAddresses: ReadonlySet<string> = new Set();
+  #metadataNamespaces: ReadonlySet<string> = new Set();
 
   constructor(options: PodNetworkOptions) {
     const { world, directory, ownPorts = [], routedNetworks = [] } = options;
@@ -194,12 +199,19 @@ class RoutedPodNetwork implements NodePodNetwork {
     }
   }
 
-  async attach(request: Omit<AttachRequest, "pod">): Promise<{ readonly ips: readonly string[] }> {
+  async attach(request: NodeAttachRequest): Promise<{ readonly ips: readonly string[] }> {
     const route = this.#started();
     const existing = this.#pool.get(request.sandboxId);
     const reservation =
-      existing ?? this.#pool.reserve({ ...request, portMappings: this.#admitHostPorts(request.portMappings) });
+      existing ??
+      this.#pool.reserve({
+        ...request,
+        namespace: request.pod?.namespace,
+        portMappings: this.#admitHostPorts(request.portMappings),
+      });
     try {
+      // This comes first, because the address may have belonged to a pod that was allowed.
+      this.#updateMetadataClients();
       const addresses = reservation.addresses.map((address) => ({ address, gateway: this.#gatewayFor(address)! }));
       setUpPodVeth(route, request.netnsPath, { device: this.#device(reservation), addresses, mtu: this.#mtu });
       if (request.dockerDns) redirectDockerDns(request.netnsPath, request.dockerDns.address);
@@ -273,6 +285,7 @@ class RoutedPodNetwork implements NodePodNetwork {
       this.#options.world.log.warn("recreating missing pod network rules", { family: family.family });
       family.setRules(reservations);
     }
+    this.#updateMetadataClients();
     this.#followUplinks(route);
     const links = new Map(route.links().map((link) => [link.name, link]));
     this.#devices = this.#devicesAmong(route, [...links.values()]);
@@ -366,6 +379,16 @@ class RoutedPodNetwork implements NodePodNetwork {
       setUpPodVeth(this.#started(), netnsPath, { device: `${this.#devicePrefix}-${role}`, addresses, mtu: this.#mtu });
     };
     return new PodProbe({ clock: world.clock, wire, mtu: () => this.#mtu, echoAddresses: this.echoAddresses });
+  }
+
+  allowCloudMetadata(namespaces: ReadonlySet<string>): void {
+    this.#metadataNamespaces = namespaces;
+    this.#updateMetadataClients();
+  }
+
+  #updateMetadataClients(): void {
+    const allowed = [...this.#pool.list()].filter(({ namespace = "" }) => this.#metadataNamespaces.has(namespace));
+    for (const family of this.#families) family.setMetadataClients(allowed.flatMap(({ addresses }) => addresses));
   }
 
   hasHostPort(port: number): boolean {

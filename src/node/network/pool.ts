@@ -33,6 +33,8 @@ const ipReservationSchema = v.object({
   /** One address per pod CIDR of the node. */
   addresses: v.array(v.string()),
   portMappings: v.array(opaqueObject<HostPort>()),
+  /** The pod's namespace. */
+  namespace: v.optional(v.string()),
   /** The namespace in which the DNS server resolves this pod's short names. */
   dnsNamespace: v.optional(v.string()),
 });
@@ -95,14 +97,21 @@ export class AddressPool {
 
   /** Idempotent: a sandbox that already has an address keeps it. */
   reserve(
-    request: Pick<IpReservation, "sandboxId" | "portMappings"> & Pick<AttachRequest, "preferredIp" | "dockerDns">,
+    request: Pick<IpReservation, "sandboxId" | "portMappings" | "namespace"> &
+      Pick<AttachRequest, "preferredIp" | "dockerDns">,
   ): IpReservation {
-    const { sandboxId, portMappings, dockerDns } = request;
+    const { sandboxId, portMappings, namespace, dockerDns } = request;
     const existing = this.#bySandbox.get(sandboxId);
     if (existing !== undefined) return existing;
     const index = this.#indexIfFree(request.preferredIp) ?? this.#nextFree();
     const addresses = this.#ranges.map((range) => addressAt(range, firstOffset + index));
-    const reservation = { sandboxId, addresses, portMappings, ...(dockerDns && { dnsNamespace: dockerDns.namespace }) };
+    const reservation = {
+      sandboxId,
+      addresses,
+      portMappings,
+      ...(namespace && { namespace }),
+      ...(dockerDns && { dnsNamespace: dockerDns.namespace }),
+    };
     writeFileSync(this.#path(reservation), encode(reservation), { flag: "wx" });
     writeMirror(this.#path(reservation), encode(reservation));
     this.#next = index + 1;

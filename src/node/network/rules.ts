@@ -15,6 +15,7 @@ import {
   loopbackNetworks,
 } from "#lib/base/index.ts";
 import { nft, NftBatch, type NftElement, type Expression } from "#lib/netlink/index.ts";
+import { addMetadataChains, type MetadataRules } from "./metadata-rules.ts";
 import { podNetworkPorts } from "./overlay-port.ts";
 import type { IpReservation } from "./pool.ts";
 import type { Listener } from "./listeners.ts";
@@ -23,7 +24,7 @@ import { documentationAddresses } from "./uplinks.ts";
 
 type PortMapping = IpReservation["portMappings"][number];
 
-export interface NetworkRules {
+export interface NetworkRules extends Pick<MetadataRules, "metadataClients"> {
   readonly table: string;
   /** Name prefix of the pod interfaces on the host. */
   readonly devicePrefix: string;
@@ -97,6 +98,7 @@ export function podNetworkTableBatch(rules: NetworkRules, reservations: Iterable
     nft.counter(),
     nft.verdict({ type: "drop" }),
   ]);
+  addMetadataChains(batch, rules, isPodDevice("iifname"));
   setDirectRoutes(batch, rules);
   for (const reservation of reservations) addHostPorts(batch, rules, reservation);
   return batch;

@@ -8,7 +8,7 @@ import { hostRepair } from "./host-repair.ts";
 import { sharedImages } from "./images.ts";
 import { kubelet, nodeAgents } from "./kubelet.ts";
 import { localView } from "./local-view.ts";
-import { allNamespaces, allNodes, networkPolicies, peerRoutes } from "./network.ts";
+import { allNamespaces, allNodes, cloudMetadataGrants, networkPolicies, peerRoutes } from "./network.ts";
 import { containerRuntime } from "./runtime.ts";
 import { kubeletSetup, ownPodCidr } from "./setup.ts";
 import { kubeletComposition, type KubeletComposition } from "./environment.ts";
@@ -20,6 +20,7 @@ export const kubeletComponents: ComponentList = [
   offlineCacheComponentFor("kubelet"),
   allNodes,
   allNamespaces,
+  cloudMetadataGrants,
   peerRoutes,
   networkPolicies,
   sharedImages,

@@ -20,6 +20,23 @@ export class EgressDeniedError extends Error {}
  */
 const nodeLocalRanges = cidrsOf("0.0.0.0/8,127.0.0.0/8,169.254.0.0/16,::/96,fe80::/10,fd00:ec2::/32");
 
+/** The services that give out a machine's credentials and user data, which may hold a join token. */
+export const cloudMetadataAddresses: readonly string[] = [
+  "169.254.169.254", // Most clouds
+  "169.254.170.2", // Amazon ECS
+  "169.254.170.23", // Amazon EKS Pod Identity
+  "169.254.42.42", // Scaleway
+  "169.254.0.23", // Tencent
+  "100.100.100.200", // Alibaba
+  "168.63.129.16", // Azure WireServer
+  "192.0.0.192", // Oracle
+  "fd00:ec2::254", // Amazon EC2
+  "fd00:ec2::23", // Amazon EKS Pod Identity
+  "fd20:ce::254", // Google
+  "fd00:c1::a9fe:a9fe", // Oracle
+  "fd00:a9fe:a9fe::1", // Akamai
+];
+
 /** Returns the canonical text of an address, with IPv4-mapped addresses as IPv4. Returns undefined unless `text` is an address. */
 export function canonicalDialAddress(text: string): string | undefined {
   const canonical = canonicalIp(text);
@@ -27,10 +44,11 @@ export function canonicalDialAddress(text: string): string | undefined {
 }
 
 /** Rejects addresses that reach a node's private ports or its cloud metadata service. */
-export const checkNotNodeLocal = (address: string): string | undefined =>
-  nodeLocalRanges.some((range) => cidrContainsIpString(range, address))
-    ? `${address} is a loopback or link-local address`
-    : undefined;
+export function checkNotNodeLocal(address: string): string | undefined {
+  if (nodeLocalRanges.some((range) => cidrContainsIpString(range, address)))
+    return `${address} is a loopback or link-local address`;
+  return cloudMetadataAddresses.includes(address) ? `${address} is a cloud metadata address` : undefined;
+}
 
 /**
  * Resolves `host` once and returns the addresses that pass `check`. The caller must connect to one of these addresses,

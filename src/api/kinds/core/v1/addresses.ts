@@ -2,7 +2,15 @@
  * Validation of endpoint addresses. Loopback and link-local addresses are forbidden, because they refer to a different
  * host on each node.
  */
-import { canonicalDialAddress, formatIp, parseIp, cidrContains, parseCidr, type Cidr } from "#lib/base/index.ts";
+import {
+  canonicalDialAddress,
+  cloudMetadataAddresses,
+  formatIp,
+  parseIp,
+  cidrContains,
+  parseCidr,
+  type Cidr,
+} from "#lib/base/index.ts";
 import { invalidValue } from "#api/meta/status.ts";
 import type { FieldError } from "#api/meta/status.ts";
 
@@ -34,5 +42,8 @@ export function validateNonSpecialIp(text: string, path: string): FieldError[] {
       errors.push(invalidValue(path, text, each.detail));
     }
   }
+  // Unlike upstream. The proxies would connect to such an endpoint from the node, which may reach it.
+  if (errors.length === 0 && cloudMetadataAddresses.includes(formatIp(address)))
+    errors.push(invalidValue(path, text, "may not be a cloud metadata address"));
   return errors;
 }
