@@ -130,6 +130,9 @@ export function createApiServerDependencies(options: ApiServerOptions): ApiServe
   const storeQuota = new StoreQuota({
     bytesMax: limits.storeBytesMax,
     usage: () => Iterator.from(cache.resources()).map((each) => [each.name, each.bytes.objects]),
+    usageIn: (namespace) => Iterator.from(cache.resources()).reduce((sum, each) => sum + each.bytesIn(namespace), 0),
+    annotationsOf: (name) =>
+      objects.get({ group: "", resource: "namespaces" }, { namespace: "", name })?.metadata.annotations,
   });
   const registry: Registry = new Registry({
     world,

@@ -49,3 +49,4 @@ export { QueueMetrics, RequestMetrics } from "./metrics.ts";
 export * from "./loaded-images.ts";
 export { reviewCurrentUser } from "./current-user.ts";
 export { switchVolumeDirectory } from "./switch-volume.ts";
+export { ensureNamespace } from "./ensure-namespace.ts";

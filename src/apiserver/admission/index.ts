@@ -100,6 +100,7 @@ export function allAdmissionPlugins(
 export const admissionCacheDependencies: readonly ResourceName[] = [
   ...["limitranges", "namespaces", "serviceaccounts"].map((resource) => ({ group: "", resource })),
   { group: "node.k8s.io", resource: "runtimeclasses" },
+  { group: "rbac.authorization.k8s.io", resource: "rolebindings" },
   { group: "scheduling.k8s.io", resource: "priorityclasses" },
   ...admissionConfigurations.map((resource) => ({ group: admissionRegistrationGroup, resource })),
 ];

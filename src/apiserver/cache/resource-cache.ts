@@ -37,6 +37,7 @@ export class ResourceCache {
   #window: CacheEvent[] = [];
   #windowBytes = 0;
   #objectBytes = 0;
+  readonly #namespaceBytes = new Map<string, number>();
   /** The window holds every event after this revision. */
   #floor = 0;
   readonly #followers: CacheListener[] = [];
@@ -68,6 +69,18 @@ export class ResourceCache {
     return { objects: this.#objectBytes, window: this.#windowBytes };
   }
 
+  /** Returns the size of a namespace's stored objects. */
+  bytesIn(namespace: string): number {
+    return this.#namespaceBytes.get(namespace) ?? 0;
+  }
+
+  #addBytes({ namespace }: CacheEntry, bytes: number): void {
+    this.#objectBytes += bytes;
+    const sum = this.bytesIn(namespace) + bytes;
+    if (sum === 0) this.#namespaceBytes.delete(namespace);
+    else this.#namespaceBytes.set(namespace, sum);
+  }
+
   get floor(): number {
     return this.#floor;
   }
@@ -84,6 +97,7 @@ export class ResourceCache {
     this.#window = [];
     this.#windowBytes = 0;
     this.#objectBytes = 0;
+    this.#namespaceBytes.clear();
     this.#floor = revision;
     for (const follower of this.#followers) follower.clear();
     for (const watcher of this.watchers()) watcher.end();
@@ -100,7 +114,7 @@ export class ResourceCache {
     if (isUnreadable(kv.value)) return void this.#unreadable.set(kv.key, kv);
     const entry = CacheEntry.of(kv, this.prefix);
     this.#insert(entry);
-    this.#objectBytes += kv.value.length;
+    this.#addBytes(entry, kv.value.length);
     for (const follower of this.#followers) follower.set(entry, undefined);
   }
 
@@ -110,9 +124,9 @@ export class ResourceCache {
     if (this.#unreadable.size > 0) this.#unreadable.delete(kv.key);
     const slot = this.#slots.get(kv.key);
     const previous = slot?.entry;
-    this.#objectBytes += kv.value.length - (previous?.value.length ?? 0);
     if (event.type === "delete") {
       if (previous === undefined) return;
+      this.#addBytes(previous, -previous.value.length);
       this.#slots.delete(kv.key);
       this.#sorted.remove(kv.key);
       for (const follower of this.#followers) follower.delete(previous);
@@ -120,6 +134,7 @@ export class ResourceCache {
       return;
     }
     const entry = previous?.next(kv) ?? CacheEntry.of(kv, this.prefix);
+    this.#addBytes(entry, kv.value.length - (previous?.value.length ?? 0));
     if (slot === undefined) this.#insert(entry);
     else slot.entry = entry;
     for (const follower of this.#followers) follower.set(entry, previous);

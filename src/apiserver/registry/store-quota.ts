@@ -4,6 +4,7 @@
  * allowed.
  */
 import { type ApiError, forbidden, type ResourceDefinition } from "#api/index.ts";
+import { storeQuotaAnnotation } from "#api/kubun/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
 import { resourceName } from "./keys.ts";
 
@@ -11,6 +12,8 @@ export interface StoreQuotaOptions {
   readonly bytesMax: number;
   /** Returns the total object size of each resource, with the resource's name for messages. */
   readonly usage: () => Iterable<readonly [resource: string, bytes: number]>;
+  readonly usageIn: (namespace: string) => number;
+  readonly annotationsOf: (namespace: string) => Readonly<Record<string, string>> | undefined;
 }
 
 export interface StoreQuotaRequest {
@@ -50,6 +53,7 @@ export class StoreQuota {
     const { bytesMax } = this.#options;
     const added = growth.bytes - (growth.formerBytes ?? 0);
     if (added <= 0) return;
+    if (growth.namespace !== "") this.#checkShare(growth, added);
     this.#bytesSinceSum += added;
     if (this.#estimatedBytes + this.#bytesSinceSum <= bytesMax && this.#bytesSinceSum < bytesMax / 100) return;
     this.#bytesSinceSum = 0;
@@ -57,6 +61,22 @@ export class StoreQuota {
     if (this.#estimatedBytes + added > bytesMax * (mayUseReserve(growth, added) ? reserveShare : 1)) {
       throw this.#refusal(growth);
     }
+  }
+
+  /** A share that is not a percentage allows nothing. */
+  #checkShare(growth: StoreQuotaRequest, added: number): void {
+    const { bytesMax, usageIn, annotationsOf } = this.#options;
+    const { definition, namespace, name } = growth;
+    const share = annotationsOf(namespace)?.[storeQuotaAnnotation];
+    if (share === undefined) return;
+    const shareBytes = /^\d+(\.\d+)?%$/.test(share) ? (bytesMax * Number.parseFloat(share)) / 100 : 0;
+    // `agent compose down` takes a Lease before it deletes anything.
+    const hasReserve = mayUseReserve(growth, added) || (definition.plural === "leases" && added <= littleBytes);
+    if (usageIn(namespace) + added <= shareBytes * (hasReserve ? reserveShare : 1)) return;
+    const reason =
+      `the namespace ${namespace} would exceed its share of the store, ${mebibytes(shareBytes)} MiB; delete objects, ` +
+      `or ask an administrator to raise the percentage in the namespace's annotation ${storeQuotaAnnotation}`;
+    throw forbidden(resourceName(definition), name, reason);
   }
 
   /** Returns undefined while the store has enough room. */

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { resourceReferences } from "#api/client/index.ts";
+import { ensureNamespace, resourceReferences } from "#api/client/index.ts";
 import { leaseLifecycle } from "#apiserver/registry/lifecycle/leases.ts";
-import { ensureNamespace, releaseContextOf } from "#features/compose/api/index.ts";
+import { releaseContextOf } from "#features/compose/api/index.ts";
 import { acquireDeploymentLock } from "#features/releases/api/index.ts";
 import { cluster, Project, useCluster } from "./project.ts";
 

@@ -1,12 +1,13 @@
 import { expect, test } from "bun:test";
-import { createClient, resourceReferences } from "#api/client/index.ts";
+import { createClient, ensureNamespace, resourceReferences } from "#api/client/index.ts";
 import { testDirectory } from "#test/support/test-directory.ts";
+import { startServer } from "../apiserver/harness.ts";
 import { agent } from "./agent.ts";
 import { cluster, useCluster } from "./project.ts";
 
 useCluster();
 
-const { namespaces, networkPolicies, roleBindings } = resourceReferences;
+const { configMaps, leases, namespaces, networkPolicies, resourceQuotas, roleBindings, services } = resourceReferences;
 const asTenant = (request: Request) => {
   request.headers.set("impersonate-user", "jane");
   return cluster.fetch(request);
@@ -20,10 +21,10 @@ async function up(name: string, web: object, { isTenant = false, exitCode = 0 } 
   return agent(`compose -f ${path} -p ${name} up -d`, exitCode, isTenant ? { transport: asTenant } : {});
 }
 
-const addTenant = (namespace: string, role = "edit") =>
+const addTenant = (namespace: string) =>
   cluster.client.create(roleBindings, {
     metadata: { namespace, name: "jane" },
-    roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: role },
+    roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "edit" },
     subjects: [{ kind: "User", name: "jane" }],
   });
 
@@ -67,4 +68,61 @@ test("permission to write a namespace does not include its grants", async () => 
   await patch("granted", { team: "a" });
   expect(await labelsOf("granted")).toMatchObject(grant);
   await agent("delete clusterrolebinding previews");
+});
+
+const levelOf = async (name: string) => (await labelsOf(name))!["pod-security.kubernetes.io/enforce"];
+
+test("a new namespace has quotas, and is baseline until an administrator's file needs more", async () => {
+  await up("plain", {});
+  expect(await levelOf("plain")).toBe("baseline");
+  const { status } = await cluster.client.get(resourceQuotas, { namespace: "plain", name: "kubun" });
+  expect(status!.used).toMatchObject({ pods: "1" });
+  await up("plain", { privileged: true });
+  expect(await levelOf("plain")).toBe("privileged");
+
+  await agent("create namespace manual");
+  await up("manual", { privileged: true });
+  expect(await levelOf("manual")).toBeUndefined();
+});
+
+test("a namespace with a tenant gets neither a weaker level nor loopback ports", async () => {
+  const isOnLoopback = async () => {
+    await up("team", { ports: ["8080:80"] });
+    const { metadata } = await cluster.client.get(services, { namespace: "team", name: "web-ports" });
+    return metadata.annotations!["kubun.dev/publish-on-loopback"];
+  };
+  expect(await isOnLoopback()).toBe("true");
+  await addTenant("team");
+  expect(await isOnLoopback()).toBe("false");
+  for (const isTenant of [true, false])
+    expect(await up("team", { privileged: true }, { isTenant, exitCode: 1 })).toContain("agent label namespace team");
+  expect(await levelOf("team")).toBe("baseline");
+});
+
+test("a former user's namespace is not weakened either, because the user may have left workloads", async () => {
+  await up("left", {});
+  // The simulated cluster issues no certificates, so the command binds no role.
+  await agent("user add bob --role edit -n left", "any");
+  await up("left", { privileged: true }, { exitCode: 1 });
+});
+
+test("a namespace cannot exceed its share of the store, but can still take the lock to clean up", async () => {
+  await using api = await startServer({ limits: { storeBytesMax: 1_000_000 } });
+  const { client } = api;
+  await ensureNamespace({ client, namespace: "full", warn: () => undefined });
+  const create = (namespace: string, bytes: number) =>
+    client.create(configMaps, { metadata: { namespace, generateName: "x" }, data: { a: "a".repeat(bytes) } });
+  const fill = async (bytes: number) => {
+    for (let count = 0; count < 60; count++) await create("full", bytes);
+  };
+  const { metadata } = await create("full", 50_000);
+  for (const bytes of [5_000, 0]) await expect(fill(bytes)).rejects.toThrow("its share of the store");
+  await create("default", 200_000);
+
+  await client.create(leases, {
+    metadata: { namespace: "full", name: "lock" },
+    spec: { holderIdentity: "a".repeat(999) },
+  });
+  await client.delete(configMaps, metadata);
+  await create("full", 40_000);
 });

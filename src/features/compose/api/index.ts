@@ -51,16 +51,7 @@ export {
   takeProjectSnapshot,
 } from "./run/observer.ts";
 export { composeApplicationOf, releaseContextOf } from "./run/application.ts";
-export {
-  ensureNamespace,
-  findUpRisks,
-  orphansOf,
-  previewUp,
-  up,
-  type UpOptions,
-  type UpPreview,
-  warnOfOrphans,
-} from "./run/up.ts";
+export { findUpRisks, orphansOf, previewUp, up, type UpOptions, type UpPreview, warnOfOrphans } from "./run/up.ts";
 export { networkGrantsOf } from "./convert/network.ts";
 export { prepareNamespace } from "./run/namespace.ts";
 export { changeStoredVariables, readStoredVariables } from "./run/stored-variables.ts";

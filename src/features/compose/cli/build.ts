@@ -1,9 +1,9 @@
+import { ensureNamespace } from "#api/client/index.ts";
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { type BuildFlags, buildServices } from "./build-image.ts";
 import { projectFlags } from "./flags.ts";
 import { connectToProject, readProject } from "./project.ts";
 import { unsupportedFlags } from "./unsupported.ts";
-import { ensureNamespace } from "../api/index.ts";
 
 const syntax = defineCommand("build [service...]", "build images with Docker or Podman, and load them")
   .inherits(projectFlags)

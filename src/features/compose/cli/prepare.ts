@@ -1,4 +1,5 @@
 /** Turns a loaded project into objects: inspects the cluster, and builds and pulls images as needed. */
+import { ensureNamespace } from "#api/client/index.ts";
 import { findLocalNodeName } from "#cli/connection/index.ts";
 import type { Io } from "#cli/index.ts";
 import type { AcceptedRisks } from "#features/releases/api/index.ts";
@@ -9,7 +10,6 @@ import {
   convertProject,
   findUpRisks,
   type UpOptions,
-  ensureNamespace,
   isWithinDirectory,
   type LoadedProject,
   prepareNamespace,
@@ -84,7 +84,7 @@ export async function prepareProject(
     for (const image of pulled) handle.warn(`${image} would be pulled, and a new image restarts its services`);
     return conversion;
   }
-  const granted = await prepareNamespace(handle, conversion, { isLocal: true });
+  const granted = await prepareNamespace(handle, conversion, { isLocal: true, services: names });
   const digests = await buildServices(io, connection, loaded, built, { quiet: options.quietBuild });
   if (pulled.length > 0) {
     await connection.perform("pulling", (own) => pullProjectImages(quietIf(options.quietPull, own), pulled));

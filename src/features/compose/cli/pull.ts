@@ -1,6 +1,7 @@
+import { ensureNamespace } from "#api/client/index.ts";
 import { defineCommand, type Io, type OptionsOf } from "#cli/index.ts";
 import { ImagePins } from "#features/releases/api/index.ts";
-import { ensureNamespace, pullProjectImages, releaseContextOf, serviceImageOf } from "../api/index.ts";
+import { pullProjectImages, releaseContextOf, serviceImageOf } from "../api/index.ts";
 import { projectFlags } from "./flags.ts";
 import { connectToProject, readProject } from "./project.ts";
 import { unsupportedFlags } from "./unsupported.ts";

@@ -1,10 +1,10 @@
 /** Deploys a pasted Compose file in two steps, so that the user can review an update before anything changes. */
+import { ensureNamespace } from "#api/client/index.ts";
 import { type Risk, withDeploymentLock } from "#features/releases/api/index.ts";
 import {
   ComposeError,
   convertProject,
   findUpRisks,
-  ensureNamespace,
   loadPastedProject,
   orphansOf,
   pastedProjectNameOf,
@@ -92,7 +92,7 @@ export async function planDeployment(
     if (before.stored?.resourceVersion !== opened.stored?.resourceVersion)
       throw new ComposeError("the stored file has changed since the review; review your changes again");
     const orphans = removesOrphans ? "remove" : "warn";
-    await prepareNamespace(handle, conversion, { isLocal: namespace === undefined });
+    await prepareNamespace(handle, conversion, { isLocal: namespace === undefined, services });
     // Another deployment may have run since the review.
     const current = conversion.retarget(await readClusterInventory(handle, project));
     const [outcome] = await Promise.allSettled([

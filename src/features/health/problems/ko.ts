@@ -304,7 +304,8 @@ export const healthProblemsKorean: Readonly<Record<keyof typeof healthProblemDef
   },
   PodSecurityViolated: {
     what: "네임스페이스가 파드 시큐리티 {level} 수준을 강제하므로 파드가 거부됩니다.",
-    remedy: "파드 템플릿에서 메시지에 나온 필드를 고치세요.",
+    remedy:
+      "파드 템플릿에서 메시지에 나온 필드를 고치거나, 관리자에게 네임스페이스의 pod-security.kubernetes.io/enforce 레이블 변경을 요청하세요.",
   },
   ResourcesInsufficient: {
     what: "파드의 요청만큼 {resource} 여유가 있는 노드가 없습니다.",

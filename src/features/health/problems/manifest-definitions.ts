@@ -53,7 +53,8 @@ export const manifestProblemDefinitions = {
   PodSecurityViolated: {
     severity: "critical",
     what: "Its pods are rejected, because their namespace enforces the Pod Security level {level}.",
-    remedy: "Change the fields of the pod template that the message names.",
+    remedy:
+      "Change the fields of the pod template that the message names, or ask an administrator to change the namespace's label pod-security.kubernetes.io/enforce.",
   },
   ResourcesInsufficient: {
     severity: "critical",

@@ -5,7 +5,9 @@
  * @see k8s.io/pod-security-admission/admission
  */
 import { type Draft, forbidden, invalid, type KubeObject, notFound, podTemplateOf } from "#api/index.ts";
+import { isAdministratorsOnly } from "#api/kubun/index.ts";
 import type { Namespace, Pod, PodTemplate } from "#api/types/core.v1.ts";
+import type { RoleBinding } from "#api/types/rbac.v1.ts";
 import { resourceName } from "#apiserver/registry/keys.ts";
 import { type DeepReadonly, equalJson } from "#lib/base/index.ts";
 import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../../plugin.ts";
@@ -44,6 +46,8 @@ export function podSecurity(context: PluginContext): AdmissionPlugin {
       if (restrictions.length === 0) return;
       const { enforce } = (await policyFor(request)).modes;
       if (enforce.level === "privileged" || exemptionOf(exemptions, request, {}) !== undefined) return;
+      const bindings = context.list(roleBindings, request.namespace) as readonly RoleBinding[];
+      if (isAdministratorsOnly((await context.namespace(request.namespace))?.metadata.labels, bindings)) return;
       const annotations = { ...request.object!.metadata.annotations };
       request.object!.metadata.annotations = annotations;
       for (const { restrict } of restrictions) {
@@ -66,6 +70,7 @@ export function podSecurity(context: PluginContext): AdmissionPlugin {
   };
 }
 
+const roleBindings = { group: "rbac.authorization.k8s.io", resource: "rolebindings" };
 const annotationPrefix = "pod-security.kubernetes.io/";
 
 /** Returns the reason that the request is exempt, for the audit annotation. */

@@ -1,6 +1,6 @@
-import { type Client, ignoreAlreadyExists, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
-import { isReason, parseWarningHeader } from "#api/index.ts";
-import { formatRole, type UserRole, userRoles } from "#api/kubun/index.ts";
+import { type Client, ensureNamespace, resourceReferences } from "#api/client/index.ts";
+import { parseWarningHeader } from "#api/index.ts";
+import { formatRole, podSecurityEnforceLabel as enforceLabel, type UserRole, userRoles } from "#api/kubun/index.ts";
 import { openSession } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
@@ -33,7 +33,7 @@ async function addUser(io: Io, name: string, options: Options): Promise<void> {
   if (role === undefined) throw new UsageError(`--role is required; choose one of ${userRoles.join(", ")}`);
   const ttlMs = ttl === undefined ? undefined : parseDays(ttl);
   const session = await openSession(io, options);
-  if (namespace !== undefined) await createMissingNamespace(io, session.client, namespace);
+  if (namespace !== undefined) await createMissingNamespace(io, session.client, namespace, role);
   const issued = await requestKubeconfig(session, { name, role, namespace, ttlMs });
   io.out(isDataFormat(output) ? formatData(issued, output) : issued.kubeconfig);
   io.error(
@@ -49,20 +49,10 @@ async function addUser(io: Io, name: string, options: Options): Promise<void> {
   await warnAboutRoot(io, client, { name, role, namespace });
 }
 
-const enforceLabel = "pod-security.kubernetes.io/enforce";
-
 /** A new namespace has no workloads that Pod Security could break, so it is enforced without a question. */
-async function createMissingNamespace(io: Io, client: Client, name: string): Promise<void> {
-  const { namespaces } = resourceReferences;
-  try {
-    if (await undefinedIfNotFound(client.get(namespaces, { name }))) return;
-  } catch (error) {
-    // Binding a role needs no permission to read the namespace, and fails if it is missing.
-    if (isReason(error, "Forbidden")) return;
-    throw error;
-  }
-  const metadata = { name, labels: { [enforceLabel]: "baseline" } };
-  if (await ignoreAlreadyExists(client.create(namespaces, { metadata })))
+async function createMissingNamespace(io: Io, client: Client, name: string, role: UserRole): Promise<void> {
+  const warn = (text: string) => io.error(`Warning: ${text}.\n`);
+  if (await ensureNamespace({ client, namespace: name, warn, isForTenant: role !== "view" }))
     io.error(
       `Created namespace ${name} with ${enforceLabel}=baseline, which forbids privileged pods, host paths and host ports.\n`,
     );

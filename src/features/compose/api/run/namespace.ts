@@ -1,12 +1,20 @@
 /** Labels a project's namespace with what its files need and only an administrator may allow (decision 0240). */
 import { resourceReferences } from "#api/client/index.ts";
 import { isReason } from "#api/index.ts";
-import { formatLabelCommand, networkLabelPrefix } from "#api/kubun/index.ts";
+import {
+  administratorsOnlyLabel,
+  formatLabelCommand,
+  isAdministratorsOnly,
+  networkLabelPrefix,
+  podSecurityEnforceLabel,
+} from "#api/kubun/index.ts";
 import type { ConvertedProject } from "../convert/convert.ts";
 import { networkGrantsOf } from "../convert/network.ts";
+import { serviceTemplateOf } from "../convert/pod-template.ts";
+import { ComposeError } from "../diagnostics.ts";
 import type { ProjectHandle } from "./observer.ts";
 
-const { namespaces } = resourceReferences;
+const { namespaces, pods, roleBindings } = resourceReferences;
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -15,17 +23,59 @@ type Labels = Readonly<Record<string, string>>;
  *
  * @param isLocal false if the files came from the cluster. A tenant may have written them, so nothing is granted.
  * @returns the project, converted for the namespace's new labels
+ * @throws ComposeError if Pod Security would reject one of `services`
  */
 export async function prepareNamespace(
   handle: ProjectHandle,
   conversion: ConvertedProject,
-  { isLocal }: { readonly isLocal: boolean },
+  { isLocal, services }: { readonly isLocal: boolean; readonly services: readonly string[] },
 ): Promise<ConvertedProject> {
   const labels = await readNamespaceLabels(handle);
+  if ((labels[podSecurityEnforceLabel] ?? "privileged") !== "privileged") {
+    const violations = (await Promise.all(services.map((name) => findViolation(handle, conversion, name)))).flat();
+    if (violations.length > 0 && !(isLocal && (await tryLiftPodSecurity(handle, labels)))) {
+      const command = formatLabelCommand(handle.namespace, podSecurityEnforceLabel, "privileged");
+      const advice = `An administrator can allow this with "${command}". The namespace's users can then become root on every node.`;
+      throw new ComposeError([...violations, advice, "No service was changed."].join("\n"));
+    }
+  }
   const networks = networkGrantsOf(conversion.project).filter((label) => labels[label] !== "true");
   if (networks.length === 0) return conversion;
   for (const label of networks) await joinNetwork(handle, label, isLocal);
   return conversion.retarget({ namespaceLabels: await readNamespaceLabels(handle) });
+}
+
+/** Asks the server with a dry run, because only it knows the exemptions. The deployment reports any other rejection. */
+async function findViolation(
+  { client, namespace }: ProjectHandle,
+  { services }: ConvertedProject,
+  name: string,
+): Promise<readonly string[]> {
+  const { metadata, spec } = serviceTemplateOf(services.get(name)!.workload);
+  try {
+    await client.create(pods, { metadata: { ...metadata, namespace, generateName: "check-" }, spec }, { dryRun: true });
+    return [];
+  } catch (error) {
+    if (!isReason(error, "Forbidden", "Invalid", "BadRequest")) throw error;
+    const [violation] = /violates PodSecurity .*/.exec((error as Error).message) ?? [];
+    return violation === undefined ? [] : [`${name} ${violation}`];
+  }
+}
+
+/** Returns false if the level may confine a tenant, or if the caller may not change it. */
+async function tryLiftPodSecurity(handle: ProjectHandle, labels: Labels): Promise<boolean> {
+  const { client, namespace, report } = handle;
+  try {
+    if (!isAdministratorsOnly(labels, (await client.list(roleBindings, { namespace })).items)) return false;
+  } catch (error) {
+    if (isReason(error, "Forbidden")) return false;
+    throw error;
+  }
+  // Only an administrator may remove the grant, so the server rejects this patch from anyone else.
+  if (!(await tryLabel(handle, { [podSecurityEnforceLabel]: "privileged", [administratorsOnlyLabel]: null })))
+    return false;
+  report(`namespace ${namespace}`, "Privileged");
+  return true;
 }
 
 async function joinNetwork(handle: ProjectHandle, label: string, isLocal: boolean): Promise<void> {
@@ -47,7 +97,10 @@ async function joinNetwork(handle: ProjectHandle, label: string, isLocal: boolea
 }
 
 /** Returns false if the caller may not set the labels. */
-async function tryLabel({ client, namespace: name }: ProjectHandle, labels: Labels): Promise<boolean> {
+async function tryLabel(
+  { client, namespace: name }: ProjectHandle,
+  labels: Record<string, string | null>,
+): Promise<boolean> {
   try {
     await client.patch(namespaces, { name }, { metadata: { labels } }, { type: "merge" });
     return true;

@@ -1,5 +1,5 @@
 /** Keeps a project's variables in a Secret, so that its users need no `.env` (decision 0216). */
-import { ignoreAlreadyExists, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
+import { ensureNamespace, ignoreAlreadyExists, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { decodeSecretText, encodeSecretText } from "#api/application/index.ts";
 import { mapValues } from "#lib/base/index.ts";
@@ -9,7 +9,6 @@ import type { StringMapping } from "../model.ts";
 import { composeLabels, projectLabel } from "../names.ts";
 import type { ProjectHandle } from "./observer.ts";
 import { releaseContextOf } from "./application.ts";
-import { ensureNamespace } from "./up.ts";
 
 const { secrets } = resourceReferences;
 

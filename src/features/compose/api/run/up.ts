@@ -4,8 +4,8 @@
  *     inspect new images ─► declare the objects ─► the release engine checks, records and applies them
  *                        ─► for each service: wait for its dependencies ─► write its workload ─► wait until it has started
  */
-import { ignoreAlreadyExists, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
-import { isReason, type KubeObject, type Manifest } from "#api/index.ts";
+import { ensureNamespace, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
+import { type KubeObject, type Manifest } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import {
@@ -293,17 +293,6 @@ export function warnOfOrphans(
     `the project ${project} has orphan services, which these files do not define: ${orphans.join(", ")}. ` +
       "They were left as they are; to remove them, pass --remove-orphans",
   );
-}
-
-/** Tolerates Forbidden: a user with only namespaced permissions can neither read nor create the namespace. */
-export async function ensureNamespace({ client, namespace: name }: ProjectHandle): Promise<void> {
-  try {
-    if (await undefinedIfNotFound(client.get(resourceReferences.namespaces, { name }))) return;
-  } catch (error) {
-    if (isReason(error, "Forbidden")) return;
-    throw error;
-  }
-  await ignoreAlreadyExists(client.create(resourceReferences.namespaces, { metadata: { name } }));
 }
 
 /** A claim that the user has expanded must not be reset to the default size. */

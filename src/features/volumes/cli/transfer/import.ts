@@ -1,5 +1,5 @@
 import { createReadStream, existsSync, realpathSync, statSync } from "node:fs";
-import { ignoreAlreadyExists, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
+import { ensureNamespace, resourceReferences, undefinedIfNotFound } from "#api/client/index.ts";
 import {
   checkDns1123Subdomain,
   claimUsersOf,
@@ -47,7 +47,7 @@ type Options = OptionsOf<typeof syntax> & Consent;
 
 export const volumeImportCommand = syntax.plans(planImport);
 
-const { persistentVolumeClaims, namespaces, pods } = resourceReferences;
+const { persistentVolumeClaims, pods } = resourceReferences;
 
 async function planImport(io: Io, name: string, source: string, options: Options): Promise<Plan> {
   if (checkDns1123Subdomain(name).length > 0)
@@ -102,7 +102,7 @@ async function importVolume(io: Io, session: Session, request: Import, options: 
   const { namespace } = session;
   await using cleanup = new AsyncDisposableStack();
   const input = await openSource(io, source, cleanup);
-  const claim = found ?? (await createClaim(session, name, options.size));
+  const claim = found ?? (await createClaim(io, session, name, options.size));
   if (found && options.size !== undefined) await expandClaim(io, session, found, options.size);
   const volume = cleanup.use(await mountVolume(io, options, session, { claim, nodeName }));
   try {
@@ -145,7 +145,7 @@ async function openSource(io: Io, source: string, cleanup: AsyncDisposableStack)
 }
 
 /** Creates the namespace too, as the project's first `up` would. */
-async function createClaim({ client, namespace }: Session, name: string, storage = "10Gi") {
+async function createClaim(io: Io, { client, namespace }: Session, name: string, storage = "10Gi") {
   const create = () =>
     client.create(persistentVolumeClaims, {
       metadata: { namespace, name, annotations: { [localVolumeAnnotations.imported]: "true" } },
@@ -153,7 +153,7 @@ async function createClaim({ client, namespace }: Session, name: string, storage
     });
   const claim = await undefinedIfNotFound(create());
   if (claim) return claim;
-  await ignoreAlreadyExists(client.create(namespaces, { metadata: { name: namespace } }));
+  await ensureNamespace({ client, namespace, warn: (text) => io.error(`Warning: ${text}.\n`) });
   return create();
 }
 
