@@ -1,6 +1,6 @@
 /** The profile of every namespace that kubun creates (decision 0240). */
-import { isReason } from "../index.ts";
-import { administratorsOnlyLabel, hasGrant, podSecurityEnforceLabel, storeQuotaAnnotation } from "../kubun/index.ts";
+import { isReason } from "#api/index.ts";
+import { administratorsOnlyLabel, hasGrant, podSecurityEnforceLabel, storeQuotaAnnotation } from "#api/kubun/index.ts";
 import { undefinedIfNotFound } from "./if-found.ts";
 import { ignoreAlreadyExists } from "./ignore-already-exists.ts";
 import { resourceReferences } from "./resources.ts";

@@ -2,7 +2,7 @@
  * Grants: Namespace labels that let a namespace reach beyond itself if their value is `true`. Only administrators may
  * change them (decision 0240).
  */
-import type { KubeObject } from "../index.ts";
+import type { ObjectMeta } from "../types/meta.v1.ts";
 import type { RoleBinding } from "../types/rbac.v1.ts";
 
 /** Followed by the name of a Compose network. The pods on that network have the same label. */
@@ -18,7 +18,7 @@ export const administratorsOnlyLabel = "kubun.dev/administrators-only";
 export const isGrantLabel = (key: string): boolean =>
   key.includes(networkLabelPrefix) || key === cloudMetadataLabel || key === administratorsOnlyLabel;
 
-export const hasGrant = (namespace: Pick<KubeObject, "metadata"> | undefined, label: string): boolean =>
+export const hasGrant = (namespace: { readonly metadata: ObjectMeta } | undefined, label: string): boolean =>
   namespace?.metadata.labels?.[label] === "true";
 
 /**

@@ -13,6 +13,7 @@ import type { EndpointSlice } from "#api/types/discovery.v1.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { MemoryInformer } from "#test/netns/memory-informer.ts";
 import { notReady, service, slice } from "#test/netns/objects.ts";
+import { namespacedMeta } from "#test/support/live-objects.ts";
 import { resolveName, type Zone } from "./answers.ts";
 import { recordTypes } from "./wire.ts";
 import { createClusterDnsZone } from "./zone.ts";
@@ -195,7 +196,7 @@ describe("Docker-compatible service names", () => {
     ),
     namespaces: new MemoryInformer<LiveObject>().put(
       ...["shop", "edge"].map((name) => ({
-        metadata: { name, labels: { "network.compose.kubun.dev/proxy": "true" } },
+        metadata: namespacedMeta({ name, namespace: "", labels: { "network.compose.kubun.dev/proxy": "true" } }),
       })),
     ),
     endpointSlices: new MemoryInformer<EndpointSlice>().put(

@@ -59,7 +59,12 @@ describe.skipIf(cannotRun(noRoot))("an image that would cross the eviction thres
 
   test("does not populate a volume", async () => {
     await importTar(Bun.gzipSync(tarOf("mkdir data; head -c 12M /dev/zero > data/file")));
-    const volume = { hostPath: join(disk, "volume"), containerPath: "/data", readOnly: false };
+    const volume = {
+      hostPath: join(disk, "volume"),
+      containerPath: "/data",
+      readOnly: false,
+      propagation: "private",
+    } as const;
     mkdirSync(volume.hostPath);
     await expect(images.fill(images.find("web:1")!, volume)).rejects.toThrow(refusal);
     await untilEmpty("volume", "tmp");

@@ -4,8 +4,8 @@
  *     inspect new images ─► declare the objects ─► the release engine checks, records and applies them
  *                        ─► for each service: wait for its dependencies ─► write its workload ─► wait until it has started
  */
-import { ensureNamespace, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
-import { type KubeObject, type Manifest } from "#api/index.ts";
+import { ensureNamespace, undefinedIfNotFound } from "#api/client/index.ts";
+import type { KubeObject, Manifest } from "#api/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import {
