@@ -79,7 +79,7 @@ const handlers: readonly Deputy[] = [
     action: "Reads and writes ClusterImages as the caller, with the group kubun:image-delegates added.",
     check:
       "RBAC on images in the namespace, or on pods for a list. Only the namespace's own names are written and its own " +
-      "blobs are read, within its quota.",
+      "blobs are read, within its quota of unpacked bytes and the node's free space.",
   },
   {
     trigger: "A user requests logs, exec, attach, port-forward, nodes/proxy or metrics.k8s.io.",
@@ -274,6 +274,11 @@ const otherComponents: readonly Deputy[] = [
     action: "Adds the ClusterImage for the tag's digest, and deletes untagged digests that nothing refers to.",
     check: "The new entry keeps the tag's repository, node and role. A reference can only delay a deletion.",
     controllers: ["image-collector"],
+  },
+  {
+    trigger: "A tenant annotates a Service with the names of a shared network.",
+    action: "Cluster DNS answers those names in other namespaces.",
+    check: "Both Namespaces have the network's label, which only an administrator can set.",
   },
   {
     trigger: "A worker writes a ClusterImage.",
