@@ -3,6 +3,8 @@ import type { TlsContext } from "./message.ts";
 
 export interface HttpClient {
   readonly address: string;
+  /** True if the peer is a load balancer that uses the PROXY protocol, so `address` is only what it reports. */
+  readonly hasProxyHeader?: boolean;
   readonly isSecure: boolean;
   /** The result of client certificate verification, if the listener requested one. */
   readonly certificate?: ClientCertificate | undefined;

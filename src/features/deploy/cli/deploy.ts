@@ -300,6 +300,10 @@ async function describeAddress(run: Run, host: string): Promise<string> {
   const url = new URL(`https://${host}:${port}/`).href;
   // Elsewhere, a firewall may block the port although the application works for its users.
   const mustAnswer = node !== undefined;
+  const isLocalName = host.endsWith(".localhost");
+  const addHostHint = "For a name that other machines can use, add --host NAME.";
+  if (isLocalName && node === undefined && !isLoopbackIp(address))
+    return `\n${url} answers only on the nodes themselves.\n${addHostHint}\n`;
   const waitMs = options.acmeEmail === undefined ? (mustAnswer ? 30_000 : 10_000) : 60_000;
   const answer = await withProgress(io, `checking ${url}`, () => awaitAnswer(run, { address, port, host }, waitMs));
   if (mustAnswer && !answer.hasAnswered) {
@@ -308,13 +312,12 @@ async function describeAddress(run: Run, host: string): Promise<string> {
         `from kubun's Ingress; "${commandOf(run, "check")}" shows the cause.`,
     );
   }
-  const isLocalName = host.endsWith(".localhost");
   const resolves = isLocalName && isLoopbackIp(address);
   const resolve = resolves
     ? ""
     : ` --resolve ${shellQuoteIfNeeded(`${host}:${port}:${joinHostPort(address, 0).slice(0, -2)}`)}`;
   const naming = isLocalName
-    ? "For a name that other machines can use, add --host NAME."
+    ? addHostHint
     : `Point the DNS record for ${host} to an address from "${commandOf(run, "get ingress")}".`;
   if (answer.isPublic) return `\n${url} ${answer.text}.\n${naming}\n\nNext:\n  curl${resolve} ${url}\n`;
   const trusting =

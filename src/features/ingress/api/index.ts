@@ -4,6 +4,7 @@ import type { CustomResourceDefinition } from "#api/types/apiextensions.v1.ts";
 import { hostClaimDefinition } from "./kinds/host-claim.ts";
 import { routeReportDefinition } from "./kinds/route-report.ts";
 
+export { localhostClientsAnnotation } from "./localhost-clients.ts";
 export * from "./gateway-informers.ts";
 export * from "./kinds/gateway-api.ts";
 export * from "./kinds/host-claim.ts";

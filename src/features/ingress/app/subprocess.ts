@@ -20,7 +20,7 @@ import {
   offlineCacheComponentFor,
   type SubprocessMethods,
 } from "#app/subprocesses/index.ts";
-import { errorMessage, isLoopbackIp, raceTimeout } from "#lib/base/index.ts";
+import { type Clock, errorMessage, isLoopbackIp, raceTimeout } from "#lib/base/index.ts";
 import { ConnectionPool, createClientLimits, loadTlsContext } from "#lib/http/io.ts";
 import { confineProcess, limitReceiveWindow } from "#lib/linux/io.ts";
 import { createCa, createChallengeCertificate, issueCertificate } from "#lib/pki/index.ts";
@@ -29,6 +29,7 @@ import { TrafficReporter } from "#node/proxy/index.ts";
 import type { RouteTraffic } from "../api/route-traffic.ts";
 import { GatewayInformers } from "../api/gateway-informers.ts";
 import { hostClaims } from "../api/kinds/host-claim.ts";
+import { localhostClientsAnnotation } from "../api/localhost-clients.ts";
 import {
   AccessLog,
   watchTlsAlpnChallenge,
@@ -46,6 +47,7 @@ const ingressSetup = defineComponentSlot<IngressSetup>("the setup of the HTTP pr
 /** Time for downloads and WebSockets to finish after a new proxy has taken over. */
 const finishMsMax = 3_600_000;
 const gatewaysMsMax = 5_000;
+const addressesAgeMsMax = 1_000;
 
 export function ingressMethods(runner: ComponentRunner): SubprocessMethods["ingress"] {
   let ingress: IngressProxy | undefined;
@@ -135,6 +137,7 @@ async function startHttpProxy({
     },
     release: (port) => agent.call("closeSocket", socketAt(port)),
   });
+  const egressInput = egressInputOf(config);
   const ingress: IngressProxy = new IngressProxy({
     ...nativeProxyOptions,
     world,
@@ -144,7 +147,7 @@ async function startHttpProxy({
     nodeName: config.nodeName,
     clusterDomain: config.clusterDomain,
     egress: {
-      ...egressInputOf(config),
+      ...egressInput,
       nodes: () => nodes.list(),
       hasNetworkPolicies: (namespace) => !policies.hasSynced || policies.byIndex("namespace", namespace).length > 0,
     },
@@ -169,6 +172,10 @@ async function startHttpProxy({
     ports: [config.httpPort, config.httpsPort],
     userOfPort: (port) => reservedPortPurpose(config, port),
     measured: new ServiceTrafficMeter(informers.informer(serviceTraffic), reporter),
+    isLocalhostClient: cachedAddressCheck(world.clock, () => [
+      ...egressInput.localAddresses(),
+      ...(nodes.get(config.nodeName)?.metadata.annotations?.[localhostClientsAnnotation]?.split(/\s*,\s*/) ?? []),
+    ]),
     proofForProbe: (prober) => computeProbeToken({ secret, client: prober }),
     onPorts(ofGateways, hasIngresses) {
       const wanted = webPorts.filter(([port]) => hasIngresses || ofGateways.has(port));
@@ -192,6 +199,16 @@ async function startHttpProxy({
     await accessLog?.close();
     if (ports.list().length > 0) await agent.finishServing(() => ports.close(finishMsMax));
   });
+}
+
+/** Listing the node's addresses is too slow to repeat for each request. */
+function cachedAddressCheck(clock: Clock, list: () => readonly string[]): (address: string) => boolean {
+  let cached = { atMs: -Infinity, addresses: new Set<string>() };
+  return (address) => {
+    const nowMs = clock.monotonicMs();
+    if (nowMs - cached.atMs > addressesAgeMsMax) cached = { atMs: nowMs, addresses: new Set(list()) };
+    return address !== "" && cached.addresses.has(address);
+  };
 }
 
 function confine(): void {

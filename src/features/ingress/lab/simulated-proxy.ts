@@ -51,6 +51,8 @@ async function startHttpProxy(boot: BootContext, client: Client, informers: Info
       hasNetworkPolicies: () => false,
     },
     ...simulatedNetworkSettings.ingress,
+    // The only client is the program that runs the simulated cluster.
+    isLocalhostClient: () => true,
     onPorts: () => undefined,
     defaultCertificate: {},
     loadTlsContext: () => ({}),

@@ -42,6 +42,7 @@ import {
   matchTooLongMessage,
 } from "./local-replies.ts";
 import { forwardedClientOf, forwardedHeaders, isInCidrs, nginxHeaders } from "./request/forwarded.ts";
+import { isLocalhostName, isLocalRequest, localhostOnlyMessage } from "./request/localhost.ts";
 import { encodePath, hostFromAuthority, parseRequestTarget } from "./request/request-target.ts";
 import type { DownstreamClient, ProxyRequest } from "./request/request.ts";
 import { IngressMetrics } from "./telemetry/metrics.ts";
@@ -58,6 +59,8 @@ export interface IngressOptions
     Pick<RequestFiltersOptions, "hashes" | "createGzipEncoder"> {
   /** Returns the response to the node's own health probe from this address. */
   readonly proofForProbe?: (clientAddress: string) => string;
+  /** Reports whether an address other than loopback may request `*.localhost`. By default, none may. */
+  readonly isLocalhostClient?: (address: string) => boolean;
   /** Ingresses are served on these ports. Gateways can use them, too. */
   readonly ports: readonly number[];
   readonly userOfPort: (port: number) => string | undefined;
@@ -208,7 +211,7 @@ export class IngressProxy {
       const client = trust.isTrusted ? forwardedClientOf(peer, head, this.#settings.trustedProxies) : peer;
       const record = new RecordedStream(head, (client ?? peer).address, stream, this.#recording);
       const found = client
-        ? this.#route(head, client)
+        ? this.#guardLocalhost(peer, head, this.#route(head, client))
         : errorReply(head, 400, "The X-Forwarded-For header is not valid.");
       if ("status" in found) record.handler = sendLocalReply(record, found);
       else {
@@ -220,6 +223,14 @@ export class IngressProxy {
       }
       return record;
     };
+  }
+
+  /** A catch-all route is exempt, because a remote client can reach it under any other name. */
+  #guardLocalhost(peer: DownstreamClient, head: RequestHead, found: ProxyRequest | LocalReply) {
+    const isPublic =
+      !isLocalhostName(hostFromAuthority(head.authority)) || ("route" in found && found.route.host === "");
+    if (isPublic || isLocalRequest(peer, head, this.#options.isLocalhostClient)) return found;
+    return errorReply(head, 403, localhostOnlyMessage);
   }
 
   /** Returns the request with its route, or a local reply if no route matches. */

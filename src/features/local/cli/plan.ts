@@ -3,6 +3,7 @@ import type { ContainerCreateOptions } from "dockerode";
 import { dumpYaml, parseYamlDocuments } from "#api/index.ts";
 import { UsageError } from "#cli/index.ts";
 import { localPortsAnnotation, pathOnNode, sharedDirectoriesAnnotation } from "#features/compose/api/index.ts";
+import { localhostClientsAnnotation } from "#features/ingress/api/index.ts";
 import { isJsonObject, type JsonObject } from "#lib/base/index.ts";
 
 export interface LocalCluster {
@@ -79,10 +80,17 @@ export function nodeContainerOptions(cluster: LocalCluster, number: number, toke
   };
 }
 
-/** Tells `agent compose` which host directories the first node can see, and which of its ports are published. */
-export const firstNodePatch = ({ sharedDirectories, httpPort, httpsPort, otherPorts }: LocalCluster) => ({
+/** Docker Desktop forwards published ports from this address, and Docker Engine from the network's gateway. */
+const dockerDesktopGateway = "192.168.65.1";
+
+/**
+ * Tells `agent compose` which host directories the first node can see and which of its ports are published, and tells
+ * the HTTP proxy where the host's requests come from.
+ */
+export const firstNodePatch = ({ subnet, sharedDirectories, httpPort, httpsPort, otherPorts }: LocalCluster) => ({
   metadata: {
     annotations: {
+      [localhostClientsAnnotation]: [localNodeAddress({ subnet }, 0), dockerDesktopGateway].join(),
       [localPortsAnnotation]: [httpPort, httpsPort, ...otherPorts].join(),
       ...(sharedDirectories.length > 0 && { [sharedDirectoriesAnnotation]: sharedDirectories.join("\n") }),
     },

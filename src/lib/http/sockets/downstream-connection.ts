@@ -70,6 +70,7 @@ export class DownstreamConnection implements LimitedConnection {
   address: string;
   isShared: boolean;
   readonly #options: DownstreamOptions;
+  readonly #hasProxyHeader: boolean;
   #network: string;
   #socket: Socket<DownstreamConnection>;
   #stage: Stage;
@@ -95,9 +96,9 @@ export class DownstreamConnection implements LimitedConnection {
     this.#options = options;
     this.address = clientAddressOf(socket);
     this.#network = clientSubnetOf(this.address);
-    const isBalancer = options.sendsProxyHeader?.(this.address) ?? false;
-    this.isShared = isBalancer || (options.isShared?.(this.address) ?? false);
-    this.#stage = isBalancer ? "proxyHeader" : this.#firstStage;
+    this.#hasProxyHeader = options.sendsProxyHeader?.(this.address) ?? false;
+    this.isShared = this.#hasProxyHeader || (options.isShared?.(this.address) ?? false);
+    this.#stage = this.#hasProxyHeader ? "proxyHeader" : this.#firstStage;
     socket.setNoDelay(true);
     socket.setKeepAlive(true, keepAliveMs);
   }
@@ -280,6 +281,10 @@ export class DownstreamConnection implements LimitedConnection {
 
   // --- The stages
 
+  get #peer(): Pick<HttpClient, "address" | "hasProxyHeader"> {
+    return { address: this.address, hasProxyHeader: this.#hasProxyHeader };
+  }
+
   get #firstStage(): Stage {
     return this.#options.chooseTls ? "hello" : "preface";
   }
@@ -303,7 +308,7 @@ export class DownstreamConnection implements LimitedConnection {
   #readPreface(input: Uint8Array): boolean {
     const start = Buffer.from(input.subarray(0, preface.length)).toString("latin1");
     if (start !== preface && preface.startsWith(start)) return false;
-    this.#beginHttp(start === preface, { address: this.address, isSecure: false });
+    this.#beginHttp(start === preface, { ...this.#peer, isSecure: false });
     return true;
   }
 
@@ -350,7 +355,7 @@ export class DownstreamConnection implements LimitedConnection {
     if (!isComplete || choice.type === "challenge") return void socket.end();
     const certificate = choice.authority === undefined ? undefined : certificateOf(socket, choice.authority);
     if (choice.needsCertificate && certificate?.failure !== undefined) return this.terminate();
-    this.#beginHttp(socket.alpnProtocol === "h2", { address: this.address, isSecure: true, certificate });
+    this.#beginHttp(socket.alpnProtocol === "h2", { ...this.#peer, isSecure: true, certificate });
     this.#read();
   }
 
@@ -373,7 +378,7 @@ export class DownstreamConnection implements LimitedConnection {
   }
 
   #beginTunnel(serverName: string): void {
-    const onRequest = this.#options.onRequest({ address: this.address, isSecure: true }, this);
+    const onRequest = this.#options.onRequest({ ...this.#peer, isSecure: true }, this);
     const codec = new Http1ServerConnection({ onRequest, onChange: () => this.#http!.changed() });
     this.#begin(codec);
     codec.openTunnel({ method: "CONNECT", authority: serverName, target: "/", headers: [], hasBody: false });
