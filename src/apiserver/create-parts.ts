@@ -120,6 +120,7 @@ export function createApiServerDependencies(options: ApiServerOptions): ApiServe
     externalIpRanges: options.externalIpRanges,
     apiAddress: options.apiAddress,
     clusterDns: options.clusterDns,
+    webPorts: options.webPorts,
   });
   const admission = new AdmissionChain(allAdmissionPlugins(pluginContext, options.additions.admissionPlugins));
   const fieldOwners = new FieldOwners(versions, options.fieldTracking ?? "all");

@@ -78,6 +78,8 @@ export interface ApiServerOptions {
   readonly clusterId?: string;
   /** The settings that a DNSConfig is validated against. The domain defaults to `cluster.local`. */
   readonly clusterDns?: ClusterDns;
+  /** The nodes' HTTP and HTTPS ports. Defaults to 80 and 443. */
+  readonly webPorts?: readonly number[];
   /** The client certificate for extension servers. Without it, they cannot trust the headers that identify the user. */
   readonly frontProxy?: FrontProxy;
   /** The RBAC rules of each controller, which become the role of its ServiceAccount. */

@@ -29,6 +29,8 @@ export const thirdPartyKeys = {
     "lbipam.cilium.io/sharing-key",
     "io.cilium/lb-ipam-sharing-key",
   ],
+  /** The other namespaces that a Service shares its address with, separated by commas, or `*`. */
+  sharedAddressNamespaces: "lbipam.cilium.io/sharing-cross-namespace",
   /** Pod annotations that need one of these CNI plugins. Without it, `agent status` reports the pod. */
   needsPlugin: [
     { annotation: "k8s.v1.cni.cncf.io/networks", plugins: multusPlugins },

@@ -27,6 +27,7 @@ export interface PluginContextOptions {
   readonly externalIpRanges: readonly Cidr[] | undefined;
   readonly apiAddress?: (() => string | undefined) | undefined;
   readonly clusterDns?: ClusterDns | undefined;
+  readonly webPorts?: readonly number[] | undefined;
 }
 
 const namespaces = { group: "", resource: "namespaces" };
@@ -82,6 +83,7 @@ export function createPluginContext(options: PluginContextOptions): PluginContex
     externalIpRanges: options.externalIpRanges,
     apiAddress: options.apiAddress,
     clusterDns: options.clusterDns,
+    webPorts: options.webPorts,
     staticDirectories: options.staticDirectories,
     log: world.log,
     webhooks,

@@ -128,6 +128,7 @@ export interface PluginContext {
   readonly externalIpRanges: readonly Cidr[] | undefined;
   readonly apiAddress?: (() => string | undefined) | undefined;
   readonly clusterDns?: ClusterDns | undefined;
+  readonly webPorts?: readonly number[] | undefined;
   readonly staticDirectories: { follow(directory: StaticManifestDirectory): Promise<void> };
   readonly log: Logger;
   readonly webhooks: WebhookClient;

@@ -151,7 +151,12 @@ export interface ControllerOptions {
   readonly followProxyPorts?: (
     context: ControllerContext,
     key: string,
-  ) => { readonly watch: Watch; readonly current: () => ProxyPorts | undefined };
+  ) => {
+    readonly watch: Watch;
+    /** Resolves once `current` knows all routes. */
+    readonly loaded: () => Promise<void>;
+    readonly current: () => ProxyPorts | undefined;
+  };
   /** Enables the VolumeSnapshot API and its controllers. */
   readonly volumeSnapshots?: boolean;
   /** Components turned off with `--disable`. Used to record Events on objects that depend on them. */

@@ -73,6 +73,20 @@ describe.skipIf(cannotRun(skipReason))("a tenant", () => {
     await it.answers(atNode(80), "evil");
   });
 
+  test("keeps port 80 when another namespace creates the first Ingress", async () => {
+    const spec = { defaultBackend: { service: { name: "doors", port: { number: 5002 } } } };
+    await it.apply("default", {
+      apiVersion: "networking.k8s.io/v1",
+      kind: "Ingress",
+      metadata: { name: "late" },
+      spec,
+    });
+    const isReported = async () => (await it.host.agent("status")).stdout.includes("all connections to port 80");
+    await eventually("the conflict is reported", isReported, 120_000);
+    expect(await it.get(atNode(80))).toBe("evil");
+    await it.host.agent("delete", "ingress", "late");
+  });
+
   test("does not take a port from a host process with a NodePort", async () => {
     it.listen(it.host.address, 30600);
     await it.apply(tenantNamespace, webService("high", "evil", "NodePort", { port: 80, nodePort: 30600 }));

@@ -68,3 +68,23 @@ test("no route, Gateway or Ingress update can take over another namespace's host
   expect(await patch(`${ofVictim(gateways)}/blog`, admitting())).toBe(refusal);
   expect(await patch(`${ofVictim(gateways)}/blog`, admitting("blog.test"))).toBe("done");
 });
+
+test("only an administrator adds a catch-all route beside another namespace's", async () => {
+  await using cluster = await startCustomCluster();
+  const post = async (path: string, body: object, headers = {}) =>
+    (await cluster.api.call("POST", path, { metadata: { name: "own" }, ...body }, { headers })).code;
+  const tenant = { "impersonate-user": "tenant" };
+  await post(`${networking}/ingressclasses`, { spec: { controller: "kubun.dev/ingress" } });
+  await post("/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings", {
+    roleRef: { kind: "ClusterRole", name: "cluster-admin" },
+    subjects: [{ kind: "User", name: "tenant" }],
+  });
+  const spec = ingress("mine.test");
+  expect(await post(ingresses, { spec: { ...spec, defaultBackend: undefined } }, tenant)).toBe(201);
+  expect(await post(ofVictim(ingresses), { spec: ingress("shop.test") })).toBe(201);
+  const older = { metadata: { name: "own" }, spec };
+  const { body } = await cluster.api.call("PUT", `${ingresses}/own`, older, { headers: tenant });
+  expect(body.message).toContain("the namespace kube-public already has a route without a host");
+  const newer = { metadata: { name: "new" }, spec };
+  expect([await post(ingresses, newer, tenant), await post(ingresses, newer)]).toEqual([403, 201]);
+});

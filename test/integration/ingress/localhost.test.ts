@@ -27,7 +27,6 @@ test("localhost names answer only the node itself", async () => {
     expect(await Promise.all(clients.map((each) => statusOf(front, each, host)))).toEqual([200, 200, 200, 403]);
   }
   expect(await statusOf(front, "192.0.2.2", "passthrough.localhost")).toBe(0);
-  expect(await statusOf(front, "127.0.0.1", "passthrough.localhost")).not.toBe(0);
   expect(await statusOf(front, "192.0.2.2", "unknown.localhost")).toBe(403);
   expect(await statusOf(front, "192.0.2.2", "notlocalhost")).toBe(200);
   front.route("any", { service: "app" });

@@ -1,6 +1,7 @@
 /** A route's access restrictions must be enforced, or the route must not be served. */
 import { describe, expect, spyOn, test } from "bun:test";
 import { createPrivateKey } from "node:crypto";
+import { loadBalancerCondition } from "#api/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { loadX509 } from "#lib/pki/load-x509.ts";
 import { signingAlgorithm } from "#lib/pki/x509.ts";
@@ -489,4 +490,24 @@ describe("a host claimed by a namespace", () => {
       expect([await ask("/api"), evil.seen]).toMatchObject([{ status: 404, certificate: "default" }, []]);
     },
   );
+});
+
+test("the proxy does not listen on a port that a LoadBalancer Service was granted", async () => {
+  let taken: readonly number[] = [];
+  await using front = await startTestProxy({ onPorts: (_ports, _hasIngresses, held) => (taken = [...held]) });
+  const service = {
+    metadata: { ...liveMeta({ name: "web" }), namespace: "shop" },
+    status: {
+      conditions: [
+        { type: loadBalancerCondition, status: "True" as const, reason: "", message: "", lastTransitionTime: "" },
+      ],
+      loadBalancer: { ingress: [{ ports: [{ port: 80, protocol: "TCP" as const }] }] },
+    },
+  };
+  front.services.put(service);
+  await Promise.resolve();
+  expect(taken).toEqual([80]);
+  front.services.put({ ...service, status: {} });
+  await Promise.resolve();
+  expect(taken).toEqual([]);
 });

@@ -39,6 +39,7 @@ export const apiServer = defineComponent({
       serviceCidr: config.serviceCidr,
       nodePortRange: config.nodePorts,
       externalIpRanges: config.externalIpRanges,
+      webPorts: [config.httpPort, config.httpsPort],
       clusterDns: {
         domain: config.clusterDomain,
         address: config.dnsAddress,

@@ -129,6 +129,7 @@ export const loadBalancerController: ControllerDescriptor = {
         }),
       ],
       async reconcile() {
+        await proxyPorts?.loaded();
         // Planning without our own latest writes could give one port to two Services.
         if (!written.isCaughtUp(all) || !pools.hasSynced) return { requeueAfterMs: staleCacheRequeueMs };
         const usable = await syncPools();

@@ -31,16 +31,15 @@ export interface LoadBalancerInput {
  * Gateway hostnames, in every namespace.
  */
 export interface ProxyPorts {
-  /**
-   * The HTTP and HTTPS ports used by routes. The proxy takes these ports even from a Service that was granted them
-   * earlier.
-   */
+  /** The ports that routes use. A Service that was granted such a port earlier keeps it. */
+  readonly used: readonly number[];
+  /** The HTTP and HTTPS ports, whether or not routes use them. */
   readonly web: readonly number[];
   /**
-   * Other ports that the proxies listen on, for Gateway listeners. A Service that was already granted such a port keeps
-   * it.
+   * The namespaces that have HostClaims. Each closes `web` to all other namespaces, so that a waiting Service cannot
+   * take the ports while the only Ingress is being recreated.
    */
-  readonly ofGateways: readonly number[];
+  readonly hostOwners: readonly string[];
   /** Services that an administrator has allowed to take these ports. */
   readonly yieldsTo: readonly string[];
 }

@@ -125,7 +125,8 @@ const ownerText = (owner: string): string => (/^\S+\/\S+$/.test(owner) ? `the Se
 function proxyOn(port: string, { service, held }: HostPortRequest, proxy: ProxyPorts | undefined): string | undefined {
   if (proxy === undefined || !port.endsWith("/TCP") || proxy.yieldsTo.includes(service)) return undefined;
   const number = parseInt(port, 10);
-  if (!proxy.web.includes(number) && (held.has(port) || !proxy.ofGateways.includes(number))) return undefined;
+  const isClaimed = proxy.web.includes(number) && proxy.hostOwners.some((each) => !service.startsWith(`${each}/`));
+  if (held.has(port) || !(isClaimed || proxy.used.includes(number))) return undefined;
   const overwrite = proxy.yieldsTo.length > 0 ? " --overwrite" : "";
   const command = `kubectl annotate ingressclass kubun kubun.dev/yield-ports-to=${[...proxy.yieldsTo, service].join()}${overwrite}`;
   return `the Ingresses and Gateways; give the Service an Ingress or another port, or cut those off with "${command}"`;

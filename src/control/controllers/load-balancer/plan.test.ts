@@ -46,7 +46,7 @@ function balance(
   const nodesWithEndpoints = () => new Set(withEndpoints);
   const none = { pools: undefined };
   const balances = planLoadBalancers({ services, nodes, nodesWithEndpoints, reserved, ...none, ...input });
-  return services.map(({ metadata }) => balances.get(`default/${metadata.name}`)!);
+  return services.map(({ metadata }) => balances.get(`${metadata.namespace}/${metadata.name}`)!);
 }
 
 const addresses = (...of: Parameters<typeof balance>) => balance(...of)[0]!.ingress.map(({ ip }) => ip);
@@ -207,6 +207,21 @@ describe("status", () => {
   });
 });
 
+describe("a port of the HTTP proxy", () => {
+  const web = balancer("a", [80]);
+  const isGranted = (service: Service, used: number[], hostOwners: string[] = []) =>
+    addresses([service], threeNodes, [], { proxy: { web: [80], used, hostOwners, yieldsTo: [] } }).length > 0;
+
+  test("stays with whichever was granted it first", () => {
+    expect(isGranted(web, [80])).toBe(false);
+    expect(isGranted(planServiceStatus(web, balance([web])[0]!, startMs)!.next, [80], ["other"])).toBe(true);
+  });
+
+  test("does not go to a waiting Service while another namespace recreates its Ingress", () => {
+    expect([isGranted(web, [], ["other"]), isGranted(web, [], ["default"])]).toEqual([false, true]);
+  });
+});
+
 describe("a shared load balancer IP", () => {
   const pools = { ranges: [parseAddressRange("192.0.2.1-192.0.2.9")!], since: "" };
   const selector = { app: "dns" };
@@ -238,6 +253,16 @@ describe("a shared load balancer IP", () => {
     [keyed(udp({ ...local, selector: { app: "other" } })), "must select the same pods"],
   ])("is refused with the reason (%#)", (second, reason) => {
     expect(plan(tcp(), second)[1]).toEqual({ ingress: [], problem: expect.stringContaining(reason) });
+  });
+
+  test("is open to another namespace only if both Services agree", () => {
+    const inNamespace = (namespace: string, { metadata, ...service }: Service, allowed: string): Service => {
+      const annotations = { ...metadata.annotations, "lbipam.cilium.io/sharing-cross-namespace": allowed };
+      return { ...service, metadata: { ...metadata, namespace, annotations } };
+    };
+    const guest = inNamespace("guest", keyed(udp()), "*");
+    expect(plan(tcp(), guest)[1]).toEqual({ ingress: [], problem: expect.stringContaining("sharing-cross-namespace") });
+    expect(plan(inNamespace("default", tcp(), "a, guest"), guest)[1]!.ingress).toHaveLength(1);
   });
 
   test("keeps its announcing nodes, and stays with the older Service when sharing ends", () => {

@@ -16,6 +16,8 @@ export function ipSharingConflict(service: Service, holder: Service): string | u
   const key = ipSharingKeyOf(service);
   if (key === undefined || key !== ipSharingKeyOf(holder))
     return `to share it, both need the same value in the annotation ${thirdPartyKeys.sharedAddress[0]}`;
+  if (!admits(holder, service) || !admits(service, holder))
+    return `to share it, each must list the other's namespace in the annotation ${thirdPartyKeys.sharedAddressNamespaces}`;
   const taken = new Set(holder.spec?.ports?.map(formatServicePort));
   const clash = service.spec?.ports?.map(formatServicePort).find((port) => taken.has(port));
   if (clash !== undefined) return `both have the port ${clash}`;
@@ -24,6 +26,12 @@ export function ipSharingConflict(service: Service, holder: Service): string | u
   return isLocal && podsOf(service) !== podsOf(holder)
     ? "with externalTrafficPolicy Local, both must select the same pods"
     : undefined;
+}
+
+/** A key can be guessed, and an older Service that shares an address can evict the holder by adding one of its ports. */
+function admits({ metadata }: Service, { metadata: { namespace } }: Service): boolean {
+  const listed = metadata.annotations?.[thirdPartyKeys.sharedAddressNamespaces]?.split(",") ?? [];
+  return [metadata.namespace, ...listed].some((each) => ["*", namespace].includes(each.trim()));
 }
 
 /**

@@ -2,13 +2,24 @@
  * The IngressHosts admission plugin. It warns about a host that belongs to another namespace, and rejects an update
  * that adds such a host to an existing object. Until a HostClaim is stored, the oldest object owns a host, so updating
  * an old object could steal the host.
+ *
+ * Routes without a host have no HostClaim, so only an administrator may add one beside those of another namespace.
  */
 import { forbidden, keyOf, type KubeObject } from "#api/index.ts";
 import { gatewayGroup } from "#api/kubun/index.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
-import { type AdmissionPlugin, forResource, type PluginContext, resourceName } from "#apiserver/index.ts";
+import {
+  type AdmissionPlugin,
+  type AdmissionRequest,
+  forResource,
+  type PluginContext,
+  resourceName,
+} from "#apiserver/index.ts";
+import { equalJson } from "#lib/base/index.ts";
+import type { Gateway } from "../api/kinds/gateway-api.ts";
 import { type HostClaim, hostClaims } from "../api/kinds/host-claim.ts";
 import {
+  findGatewayService,
   hostConflictMessage,
   HostOwners,
   type HostnameUsage,
@@ -27,8 +38,17 @@ export const routingResources = {
   tlsroutes: { group: gatewayGroup, resource: "tlsroutes" },
 };
 type Guarded = keyof typeof routingResources;
+const serviceResource = { group: "", resource: "services" };
+const createHostClaims = {
+  type: "resource",
+  verb: "create",
+  group: hostClaims.group,
+  resource: hostClaims.plural,
+  namespace: "",
+  name: "",
+} as const;
 
-export function ingressHosts({ get, list }: PluginContext): AdmissionPlugin {
+export function ingressHosts({ get, list, allows, webPorts = [80, 443] }: PluginContext): AdmissionPlugin {
   const all = (plural: Guarded) => list(routingResources[plural], "") as readonly KubeObject[];
   const byName = (group: string, resource: string) => ({
     get: (name: string) => get({ group, resource }, { namespace: "", name }) as never,
@@ -57,18 +77,48 @@ export function ingressHosts({ get, list }: PluginContext): AdmissionPlugin {
    * Returns the host uses that depend on one object. Routes are evaluated with all Gateways, and a Gateway with all
    * routes.
    */
-  const usesThrough = (plural: Guarded, object: KubeObject | undefined) =>
-    usesAmong((other) => {
+  const usesThrough = (plural: Guarded, object: KubeObject | undefined, usesOf = usesAmong) =>
+    usesOf((other) => {
       if (other === plural) return object === undefined ? [] : [object];
       const isNeeded = plural === "gateways" ? other !== "ingresses" : plural !== "ingresses" && other === "gateways";
       return isNeeded ? all(other) : [];
     });
+  /** Drops the listeners that share no port with the Ingresses. */
+  const onWebPorts = (gateway: Gateway): Gateway => {
+    const { namespace } = gateway.metadata;
+    const services = { get: (key: string) => get(serviceResource, { namespace, name: key.split("/")[1]! }) as never };
+    const listeners = findGatewayService(gateway, services) ? [] : gateway.spec.listeners;
+    return {
+      ...gateway,
+      spec: { ...gateway.spec, listeners: listeners.filter(({ port }) => webPorts.includes(port)) },
+    };
+  };
+  const catchAllsAmong: typeof usesAmong = (objectsOf) =>
+    usesAmong((plural) =>
+      plural === "gateways" ? (objectsOf(plural) as readonly Gateway[]).map(onWebPorts) : objectsOf(plural),
+    ).filter(({ host }) => host === "");
+
+  async function checkCatchAll({ definition, name, object, old, user }: AdmissionRequest): Promise<void> {
+    const plural = definition.plural as Guarded;
+    const own = new Set(usesThrough(plural, object, catchAllsAmong).map(servingNamespaceOf));
+    if (own.size === 0) return;
+    const isUnchanged = usesThrough(plural, old, catchAllsAmong).length > 0 && equalJson(specOf(old), specOf(object));
+    if (isUnchanged || (await allows(user, createHostClaims))) return;
+    const rival = catchAllsAmong(all).find((each) => !own.has(servingNamespaceOf(each)));
+    if (rival === undefined) return;
+    const remedy = "give each rule a host and use no default backend, or ask an administrator to apply this object";
+    const message = `the namespace ${rival.namespace} already has a route without a host; ${remedy}`;
+    throw forbidden(resourceName(definition), name, message);
+  }
+
   const matchers = Object.values(routingResources).map((each) => forResource(each));
   return {
     name: "IngressHosts",
     operations: ["CREATE", "UPDATE"],
     matches: (request) => matchers.some((matches) => matches(request)),
-    validate({ operation, definition, name, object, old, warn }) {
+    async validate(request) {
+      await checkCatchAll(request);
+      const { operation, definition, name, object, old, warn } = request;
       const plural = definition.plural as Guarded;
       const before = new Set(usesThrough(plural, old).map((each) => JSON.stringify(each)));
       const added = usesThrough(plural, object).filter((each) => each.host !== "" && !before.has(JSON.stringify(each)));
@@ -77,8 +127,9 @@ export function ingressHosts({ get, list }: PluginContext): AdmissionPlugin {
       const isYoungest = operation === "CREATE" && plural !== "gateways";
       const claims = list({ group: hostClaims.group, resource: hostClaims.plural }, "") as readonly HostClaim[];
       const owners = new HostOwners(claims, isYoungest ? [] : usesAmong(all));
-      for (const { host, namespace } of added) {
-        const rival = owners.rivalOf(host, namespace);
+      for (const use of added) {
+        const { host } = use;
+        const rival = owners.rivalOfUse(use);
         if (rival === undefined) continue;
         // Do not reject a Gateway because of a tenant's route, unless that route could steal the host.
         const isRefused = !isYoungest && (plural !== "gateways" || rival.claim === undefined);
@@ -88,3 +139,8 @@ export function ingressHosts({ get, list }: PluginContext): AdmissionPlugin {
     },
   };
 }
+
+/** The routes that a Gateway admits share its requests, as the Gateway API intends. */
+const servingNamespaceOf = ({ namespace, gatewayNamespace }: HostnameUsage): string => gatewayNamespace ?? namespace;
+
+const specOf = (object: KubeObject | undefined): unknown => (object as { readonly spec?: unknown } | undefined)?.spec;

@@ -4,6 +4,7 @@
  */
 import { invalid, invalidValue, keyOf } from "#api/index.ts";
 import { builtInIngressClassName } from "#api/kubun/index.ts";
+import type { Service } from "#api/types/core.v1.ts";
 import type { Ingress, IngressClass } from "#api/types/networking.v1.ts";
 import { type AdmissionPlugin, type AdmissionRequest, forResource, type PluginContext } from "#apiserver/index.ts";
 import { shellQuoteIfNeeded } from "#lib/base/index.ts";
@@ -14,6 +15,8 @@ import {
   ingressClassNameOf,
   isManagedIngress,
   planRouting,
+  portHoldersOf,
+  portTakenMessage,
   readProxySettings,
   annotationSupportMessage,
 } from "../api/routing/index.ts";
@@ -27,7 +30,7 @@ const ingressClasses = { ...ingresses, resource: "ingressclasses" };
  */
 const neighboursMax = 10;
 
-export function routeAnnotations({ get, list }: PluginContext): AdmissionPlugin {
+export function routeAnnotations({ get, list, webPorts = [80, 443] }: PluginContext): AdmissionPlugin {
   const classes = { get: (name: string) => get(ingressClasses, { namespace: "", name }) as IngressClass | undefined };
   const matchers = [ingresses, ingressClasses, httproutes, grpcroutes, tlsroutes].map((each) => forResource(each));
   return {
@@ -46,6 +49,7 @@ export function routeAnnotations({ get, list }: PluginContext): AdmissionPlugin 
           isManagedIngress(each, classes),
         );
         warnOfPaths(ingress, others, warn);
+        warnOfPorts(webPorts, list({ group: "", resource: "services" }, "") as readonly Service[], warn);
         return warnOf(annotationsOfIngress(ingress).verdicts, warn);
       }
       const name = ingressClassNameOf(ingress);
@@ -68,6 +72,12 @@ function warnOfPaths(ingress: Ingress, ofNamespace: readonly Ingress[], warn: Ad
   const { problems } = planRouting([...others.slice(0, neighboursMax), ingress], undefined).ingresses;
   for (const each of problems)
     if (each.key === key && /^(InvalidPath|PathConflict)$/.test(each.reason)) warn(each.message);
+}
+
+function warnOfPorts(ports: readonly number[], services: readonly Service[], warn: AdmissionRequest["warn"]): void {
+  const remedy = "its owner or an administrator can move it to another port, or behind an Ingress";
+  for (const [port, service] of portHoldersOf(services))
+    if (ports.includes(port)) warn(`${portTakenMessage(port, service)}, so this Ingress gets none; ${remedy}`);
 }
 
 function warnOf(verdicts: readonly AnnotationSupport[], warn: AdmissionRequest["warn"]): void {

@@ -177,9 +177,9 @@ async function startHttpProxy({
       ...(nodes.get(config.nodeName)?.metadata.annotations?.[localhostClientsAnnotation]?.split(/\s*,\s*/) ?? []),
     ]),
     proofForProbe: (prober) => computeProbeToken({ secret, client: prober }),
-    onPorts(ofGateways, hasIngresses) {
+    onPorts(ofGateways, hasIngresses, held) {
       const wanted = webPorts.filter(([port]) => hasIngresses || ofGateways.has(port));
-      ports.follow(new Map([...ofGateways, ...wanted]));
+      ports.follow(new Map([...ofGateways, ...wanted].filter(([port]) => !held.has(port))));
     },
     onRecord: accessLog && ((record) => accessLog.add(record)),
   });

@@ -62,15 +62,19 @@ export function watchRouting(
 export const watchProxyPorts =
   ({ ingress }: RoutingOptions): NonNullable<ControllerOptions["followProxyPorts"]> =>
   (context, key) => {
-    const { watch, source, gateways, classes } = watchRouting(context, [key]);
+    const { watch, source, gateways, gatewaysKnown, classes, claims } = watchRouting(context, [key]);
     return {
       watch,
+      loaded: async () => ingress && gatewaysKnown(),
       current() {
         if (ingress === undefined) return undefined;
         const ofGateways = gateways.objects ? [...source.plan(ingress).gateways!.ports.keys()] : [];
-        const hasIngresses = source.served.length > 0;
-        const web = ingress.ports.filter((port) => hasIngresses || ofGateways.includes(port));
-        return { web, ofGateways, yieldsTo: proxySettingsOf(classes).yieldsTo };
+        return {
+          used: source.served.length > 0 ? [...ingress.ports, ...ofGateways] : ofGateways,
+          web: ingress.ports,
+          hostOwners: Array.from(claims.list(), ({ spec }) => spec.namespace),
+          yieldsTo: proxySettingsOf(classes).yieldsTo,
+        };
       },
     };
   };

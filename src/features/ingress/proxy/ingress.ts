@@ -19,6 +19,7 @@ import type {
 } from "#lib/http/index.ts";
 import {
   type HostOwners,
+  portHoldersOf,
   probeHost,
   type ProxySettings,
   routeDataReferencesOf,
@@ -64,8 +65,11 @@ export interface IngressOptions
   /** Ingresses are served on these ports. Gateways can use them, too. */
   readonly ports: readonly number[];
   readonly userOfPort: (port: number) => string | undefined;
-  /** Called at startup and on every change, with the ports that Gateways need and whether any Ingresses exist. */
-  readonly onPorts: (ports: ReadonlyMap<number, GatewayPort>, hasIngresses: boolean) => void;
+  /**
+   * Called at startup and on every change, with the ports that Gateways need and whether any Ingresses exist. The ports
+   * in `held` must stay closed: they belong to LoadBalancer Services, which would yield to a listening process.
+   */
+  readonly onPorts: (ports: ReadonlyMap<number, GatewayPort>, hasIngresses: boolean, held: ReadonlySet<number>) => void;
   /** Fallback for hosts that have no certificate. */
   readonly defaultCertificate: TlsMaterial;
   /** Returns the TLS-ALPN-01 challenge certificate for a host while an ACME server is validating it. */
@@ -292,7 +296,7 @@ export class IngressProxy {
   }
 
   #plan(): void {
-    const { world, ports, classes, userOfPort, onPorts } = this.#options;
+    const { world, ports, classes, services, userOfPort, onPorts } = this.#options;
     const startMs = world.clock.monotonicMs();
     // Secrets and ConfigMaps are validated when they are used.
     const { ingresses, gateways, owners } = this.#source.plan({ ports, userOfPort });
@@ -328,7 +332,10 @@ export class IngressProxy {
         ...certificates.map(certificateReferenceOf),
       ]),
     );
-    if (this.#unsubscribe) onPorts(ofGateways, hasIngresses);
+    const held = [...portHoldersOf(services.list())].flatMap(([port, service]) =>
+      ports.includes(port) && this.#settings.yieldsTo.includes(service) ? [] : port,
+    );
+    if (this.#unsubscribe) onPorts(ofGateways, hasIngresses, new Set(held));
     this.#source.pauseAfter(startMs);
   }
 }

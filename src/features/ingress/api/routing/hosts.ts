@@ -2,9 +2,9 @@
  * Determines which namespace owns each host. The host's HostClaim names the owner. Until a HostClaim is stored, the
  * oldest object that uses the host wins. Pure.
  *
- * A wildcard receives the requests for subdomains that have no owner. Other namespaces can still claim those
- * subdomains, unless an administrator created the wildcard's HostClaim. Otherwise the first tenant to use `*.com` would
- * lock out everyone else.
+ * A wildcard keeps the subdomains that it serves: another namespace can claim one only through a Gateway of the
+ * wildcard's owner. A wildcard for a top-level domain keeps none, unless an administrator created its HostClaim.
+ * Otherwise the first tenant to use `*.com` would lock out everyone else.
  */
 import { automaticClaimLabel, type HostClaim } from "../kinds/host-claim.ts";
 import { compareByCreationTime } from "./age.ts";
@@ -15,6 +15,8 @@ export interface HostnameUsage {
   readonly namespace: string;
   /** The object's creation time (RFC 3339). */
   readonly since: string;
+  /** For a route, the namespace of the Gateway that admits it. */
+  readonly gatewayNamespace?: string;
 }
 
 export interface HostOwner {
@@ -31,8 +33,12 @@ export class HostOwners {
   readonly #owners = new Map<string, HostOwner>();
   /** For each host, the namespaces of the Gateways that the host's owner has attached a route to. */
   readonly #trusted = new Map<string, Set<string>>();
+  /** Wildcards that routes use, as `namespace host`. Unlike an Ingress's wildcard, they match any number of labels. */
+  readonly #deepWildcards = new Set<string>();
 
   constructor(claims: Iterable<HostClaim>, uses: readonly HostnameUsage[]) {
+    for (const { host, namespace, gatewayNamespace } of uses)
+      if (gatewayNamespace !== undefined && host.startsWith("*")) this.#deepWildcards.add(`${namespace} ${host}`);
     const byRank = (a: HostClaim, b: HostClaim) =>
       Number(isAutoCreatedClaim(a)) - Number(isAutoCreatedClaim(b)) || compareByCreationTime(a, b);
     for (const claim of claims) {
@@ -43,8 +49,9 @@ export class HostOwners {
     }
     const order = ({ since, namespace }: HostnameUsage): string => `${since} ${namespace}`;
     const unowned = uses.filter(({ host }) => host !== "" && !this.#owners.has(host));
-    for (const { host, namespace } of unowned.toSorted((a, b) => (order(a) < order(b) ? -1 : 1))) {
-      if (this.#owners.has(host) || this.rivalOf(host, namespace) !== undefined) continue;
+    for (const use of unowned.toSorted((a, b) => (order(a) < order(b) ? -1 : 1))) {
+      const { host, namespace } = use;
+      if (this.#owners.has(host) || this.rivalOfUse(use) !== undefined) continue;
       this.#owners.set(host, { host, namespace, sharedWith: [], claim: undefined, isReserved: false });
     }
   }
@@ -55,8 +62,15 @@ export class HostOwners {
 
   /** Returns the owner that prevents the namespace from using the host, or undefined if there is no conflict. */
   rivalOf(host: string, namespace: string): HostOwner | undefined {
-    const owner = this.#owners.get(host) ?? this.#above(host).find(({ isReserved }) => isReserved);
+    const owner = this.#owners.get(host) ?? this.#reservingWildcardOf(host);
     return owner === undefined || admits(owner, namespace) ? undefined : owner;
+  }
+
+  /** Like `rivalOf`, but a wildcard's owner leaves unclaimed subdomains to the routes that its Gateways admit. */
+  rivalOfUse({ host, namespace, gatewayNamespace }: HostnameUsage): HostOwner | undefined {
+    const rival = this.rivalOf(host, namespace);
+    const isInvited = rival && rival.host !== host && !rival.isReserved && rival.namespace === gatewayNamespace;
+    return isInvited ? undefined : rival;
   }
 
   /** Returns the owner of a request's host, falling back to the nearest wildcard. */
@@ -98,6 +112,14 @@ export class HostOwners {
   #below(wildcard: string): readonly HostOwner[] {
     const below = this.#owners.values().filter(({ host }) => host !== wildcard && wildcardOf(host) === wildcard);
     return below.toArray().toSorted((a, b) => (a.host < b.host ? -1 : 1));
+  }
+
+  #reservingWildcardOf(host: string): HostOwner | undefined {
+    const above = this.#above(host);
+    const isServing = ({ host: wildcard, namespace }: HostOwner): boolean =>
+      wildcard === wildcardOf(host) || this.#deepWildcards.has(`${namespace} ${wildcard}`);
+    const isTopLevel = (owner: HostOwner): boolean => parentDomainsOf(owner.host).length === 1;
+    return above.find(({ isReserved }) => isReserved) ?? above.find((each) => isServing(each) && !isTopLevel(each));
   }
 
   /** Returns the owners of the wildcards that cover the host, nearest first. */

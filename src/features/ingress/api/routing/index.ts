@@ -64,3 +64,4 @@ export { type RoutingInformers, RoutingSource } from "./source.ts";
 export { type RoutedRequest, RouteTable } from "./table.ts";
 export { expandTemplate, type NginxTemplate, type NginxVariable } from "./template.ts";
 export { memoizeByObject } from "./reuse.ts";
+export { portHoldersOf, portTakenMessage } from "./port-holders.ts";

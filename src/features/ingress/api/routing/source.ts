@@ -8,6 +8,7 @@ import type { GatewayInformers } from "../gateway-informers.ts";
 import type { HostClaim } from "../kinds/host-claim.ts";
 import type { GatewayInput } from "./gateway/input.ts";
 import { IncrementalPlanner, type RoutingPlan } from "./plan.ts";
+import { heldPortsOf } from "./port-holders.ts";
 import { managedIngresses, proxySettingsOf } from "./settings.ts";
 
 export interface RoutingInformers {
@@ -46,7 +47,7 @@ export class RoutingSource {
   readonly informers: RoutingInformers;
   /** Does not wait for Gateways, because their CRDs may be missing. */
   readonly synced: Promise<void>;
-  /** Keys of the Services looked up since the last plan started. Changes to other Services are ignored. */
+  /** Keys of the Services looked up since the last plan started. Of other Services, only ports matter. */
   readonly #usedServices = new Set<string>();
 
   readonly #pace: ReplanThrottle;
@@ -88,7 +89,9 @@ export class RoutingSource {
       ingresses.subscribe(onChange),
       classes.subscribe(handler),
       claims.subscribe(onChange),
-      services.subscribe(({ object }) => (this.#usedServices.has(keyOf(object)) ? handler() : undefined)),
+      services.subscribe((change) => {
+        if (this.#usedServices.has(keyOf(change.object)) || changesHeldPorts(change)) handler();
+      }),
       gateways?.subscribe(onChange),
     ];
     return () => [...cancels, cancelRest].forEach((cancel) => cancel?.());
@@ -139,6 +142,9 @@ export class RoutingSource {
     return this.informers.services.get(key);
   }
 }
+
+const changesHeldPorts = (change: InformerChange<Service>): boolean =>
+  !equalJson(heldPortsOf(change.object), change.type === "updated" ? heldPortsOf(change.old) : []);
 
 function isOfStatus(change: InformerChange<KubeObject> | undefined): boolean {
   if (change?.type !== "updated" || change.object.metadata.generation === undefined) return false;

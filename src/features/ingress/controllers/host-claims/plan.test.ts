@@ -80,3 +80,16 @@ test("a namespace keeps at most 100 unused HostClaims, and all names are valid a
   const names = new Set(claims.map(({ metadata }) => metadata.name).filter((name) => /^[a-z0-9.]{1,253}$/.test(name)));
   expect([names.size, reconcile(claims, []).length]).toEqual([hosts.length, 100]);
 });
+
+test("a wildcard keeps the hosts that it serves, even against an older object", () => {
+  const isGranted = (wildcard: HostnameUsage, later: HostnameUsage) =>
+    reconcile(reconcile([], [wildcard]), [wildcard, later]).length === 2;
+  const wildcard = use("*.a.test", "shop", 5_000);
+  const ofGateway = { ...wildcard, gatewayNamespace: "shop" };
+  expect(isGranted(wildcard, use("x.a.test", "other"))).toBe(false);
+  expect(isGranted(ofGateway, use("y.x.a.test", "other"))).toBe(false);
+  expect(isGranted(wildcard, use("y.x.a.test", "other"))).toBe(true);
+  expect(isGranted(wildcard, use("x.a.test", "shop"))).toBe(true);
+  expect(isGranted(ofGateway, { ...use("x.a.test", "other"), gatewayNamespace: "shop" })).toBe(true);
+  expect(isGranted(use("*.test", "shop"), use("a.test", "other"))).toBe(true);
+});

@@ -14,6 +14,8 @@ import {
   isManagedIngress,
   isManagedGateway,
   memoizeByObject,
+  portHoldersOf,
+  portTakenMessage,
   formatDataReference,
   findGatewayService,
   routeDataReferencesOf,
@@ -56,7 +58,7 @@ export function requiredDataReferences(object: KubeObject, kind: string): readon
 
 /** Returns the objects that need a report. */
 export function planRouteReports(input: RouteReportInput): readonly RouteReportSubject[] {
-  const takers = takersOfPorts(input.services.list());
+  const takers = portHoldersOf(input.services.list());
   return [...ofIngresses(input, takers), ...ofGateways(input, takers)]
     .filter(({ spec }) => spec.problems?.length || spec.annotations?.length)
     .map(({ spec: { problems = [], annotations = [], ...spec }, ...subject }) => ({
@@ -176,18 +178,6 @@ function problemsOfClass(ingress: Ingress, { classes, nowMs }: RouteReportInput)
   ];
 }
 
-/** Returns the LoadBalancer Service that holds each TCP port on the node addresses. */
-function takersOfPorts(services: Iterable<Service>): ReadonlyMap<number, string> {
-  const balanced = Iterator.from(services).filter(({ status }) => status?.loadBalancer?.ingress);
-  return new Map(
-    balanced.flatMap((service) =>
-      (service.status?.loadBalancer?.ingress?.[0]?.ports ?? [])
-        .filter(({ protocol, error }) => protocol === "TCP" && error === undefined)
-        .map(({ port }) => [port, keyOf(service)] as const),
-    ),
-  );
-}
-
 const problemsOfPorts = (ports: readonly number[], takers: ReadonlyMap<number, string>): readonly ReportedProblem[] =>
   [...new Set(ports)].flatMap((port) => {
     const subject = takers.get(port);
@@ -196,7 +186,7 @@ const problemsOfPorts = (ports: readonly number[], takers: ReadonlyMap<number, s
       : {
           reason: "PortTaken",
           subject,
-          message: `the Service ${subject} receives all connections to port ${port} on the nodes`,
+          message: portTakenMessage(port, subject),
         };
   });
 

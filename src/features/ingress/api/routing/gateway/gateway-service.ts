@@ -90,7 +90,11 @@ export function newGatewayService(
   };
 }
 
-const addressAnnotations: readonly string[] = [...thirdPartyKeys.fixedAddress, ...thirdPartyKeys.sharedAddress];
+const addressAnnotations: readonly string[] = [
+  ...thirdPartyKeys.fixedAddress,
+  ...thirdPartyKeys.sharedAddress,
+  thirdPartyKeys.sharedAddressNamespaces,
+];
 
 /** Returns the annotations with which the Gateway asks MetalLB or Cilium for a particular address. */
 export function addressRequestsOf({ metadata, spec }: Gateway): Readonly<Record<string, string>> {

@@ -30,6 +30,7 @@ export function routeHostnameUsages(route: GatewayRoute, input: HostnameUsageInp
         intersectHostnames(listener.hostname, route.spec.hostnames ?? []).map((host) => ({
           host,
           since,
+          gatewayNamespace: gateway.metadata.namespace,
           namespace: hostClaimantsOf(host, { gateway, listener }, route)[0],
         })),
       );
