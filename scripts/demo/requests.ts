@@ -64,7 +64,7 @@ export async function withBackgroundRequests(url: string, work: () => Promise<vo
 }
 
 /** The host name in examples/site.yaml. */
-const siteHost = "shop.example.com";
+const siteHost = "shop.test";
 
 /** Exposes the application over HTTPS, and verifies its certificate against only the cluster's ingress CA. */
 export async function showSite(agent: AgentCli, httpsPort: number): Promise<void> {

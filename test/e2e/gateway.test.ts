@@ -113,6 +113,7 @@ describe.skipIf(cannotRun(skipReason))("Gateway", () => {
   });
 
   test("an HTTPS listener without a certificate gets a cluster-issued certificate", async () => {
+    await cluster.must(["annotate", "ingressclass", "kubun", "kubun.dev/ca-domains=example.com"]);
     const patch = { spec: { listeners: [{ name: "https", port: 443, protocol: "HTTPS" }] } };
     await cluster.must(["patch", "gateway", "public", "--type=merge", "-p", JSON.stringify(patch)]);
     const secret = ["get", "secret", "-n", "kube-system", "kubun-ingress-ca", "--ignore-not-found"];

@@ -21,6 +21,14 @@ export async function createCa(request: CertificateContent): Promise<KeyPair> {
   return { certificate: (await loadEncoder()).encodeCa(key, request), key };
 }
 
+/**
+ * Returns the CA's certificate with critical name constraints (RFC 5280 §4.2.1.10) that permit only these domains, their
+ * subdomains, and no IP address. The name and key stay the same. A certificate with those constraints is returned unchanged.
+ */
+export async function constrainCa(authority: KeyPair, domains: readonly string[]): Promise<string> {
+  return (await loadEncoder()).encodeConstrainedCa(authority, domains);
+}
+
 /** Signs another CA's certificate. A server that sends the result is also trusted by clients of `authority`. */
 export async function crossSign(authority: KeyPair, certificate: string): Promise<string> {
   return (await loadEncoder()).encodeCrossCertificate(authority, certificate);

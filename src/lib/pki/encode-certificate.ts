@@ -43,6 +43,29 @@ export function encodeCa(key: string, content: CertificateContent): string {
   });
 }
 
+export function encodeConstrainedCa(
+  { certificate, key }: { readonly certificate: string; readonly key: string },
+  domains: readonly string[],
+): string {
+  const subtrees = (names: readonly Partial<asn.GeneralName>[]) =>
+    new asn.GeneralSubtrees(names.map((name) => new asn.GeneralSubtree({ base: new asn.GeneralName(name) })));
+  const constraints = new asn.NameConstraints({
+    permittedSubtrees: subtrees(domains.map((dNSName) => ({ dNSName }))),
+    excludedSubtrees: subtrees([{ iPAddress: "0.0.0.0/0" }, { iPAddress: "::/0" }]),
+  });
+  const wanted = critical(asn.id_ce_nameConstraints, constraints);
+  if (new X509Certificate(certificate).raw.includes(Buffer.from(AsnConvert.serialize(wanted)))) return certificate;
+  const { subject, subjectPublicKeyInfo, validity, extensions = [] } = contentOf(certificate);
+  const others = [...extensions].filter(({ extnID }) => extnID !== wanted.extnID);
+  return signed(key, {
+    subject,
+    issuer: subject,
+    subjectPublicKeyInfo,
+    validity,
+    extensions: new asn.Extensions([...others, wanted]),
+  });
+}
+
 /** Returns the certificate of another CA, issued again by `authority` (a cross-certificate, RFC 5280 §3.2). */
 export function encodeCrossCertificate(
   authority: { readonly certificate: string; readonly key: string },

@@ -1,6 +1,7 @@
 export { type CertificateAuthority, fingerprintOf, parseCa, sha256Hex, splitPem } from "./authority.ts";
 export {
   type CertificateRequest,
+  constrainCa,
   createCa,
   createKey,
   crossSign,

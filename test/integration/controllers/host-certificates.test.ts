@@ -1,11 +1,15 @@
 /** Tests certificates for Ingress hosts against the real API server. A test function replaces the ACME server. */
 import { expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
 import { resourceReferences } from "#api/client/index.ts";
 import type { Draft } from "#api/index.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import { hostCertificateIssuer } from "#features/ingress/app/certificates/host-certificates.ts";
+import { certificatePairOf, encodeSecretData } from "#features/ingress/controllers/ingress/certificate-secrets.ts";
 import type { HostCertificateIssuer } from "#features/ingress/controllers/ingress/host-certificates.ts";
 import { createSystemWorld } from "#lib/base/io.ts";
+import { createCa, issueCertificate } from "#lib/pki/index.ts";
+import { temporaryDirectory } from "#lib/base/io.ts";
 import { startCluster } from "./cluster.ts";
 
 const resources = resourceReferences;
@@ -130,4 +134,43 @@ test("a tenant cannot get a wildcard certificate for another namespace's host by
   await client.create(resources.ingresses, ingress("last", "last.test"));
   await cluster.signed("last.test", "acme");
   expect(signedHosts).toEqual(["shop.example.test", "slow.test", "last.test"]);
+});
+
+test.each(["new", "unconstrained"])("the %s Ingress CA is valid only for private and listed domains", async (age) => {
+  await using cluster = await start(() => Promise.reject(new Error("ACME is off")));
+  using directory = temporaryDirectory("kubun-ingress-ca-");
+  const { client } = cluster;
+  const caName = { namespace: "kube-system", name: "kubun-ingress-ca" };
+  const request = { commonName: "old", nowMs: Date.now(), validDays: 999, usages: ["server"] } as const;
+  if (age === "unconstrained") {
+    const { certificate, key } = await createCa(request);
+    const data = encodeSecretData({ "tls.crt": certificate, "tls.key": key });
+    await client.create(resources.secrets, { metadata: caName, data });
+  }
+  const read = async (name: typeof caName) => certificatePairOf(await client.get(resources.secrets, name));
+  const issued = async (host: string, issuer: string) => {
+    await cluster.signed(host, issuer);
+    return (await read({ namespace: "default", name: `${host}-kubun-tls` })).cert;
+  };
+  const verifies = (ca: string, leaf: string): boolean => {
+    const path = `${directory.path}/ca.crt`;
+    writeFileSync(path, ca);
+    return Bun.spawnSync(["openssl", "verify", "-CAfile", path], { stdin: Buffer.from(leaf) }).success;
+  };
+  const bank = "login.bank.example";
+  await client.create(resources.ingresses, ingress("bank", bank));
+  await client.create(resources.ingresses, ingress("a", "a.localhost"));
+  const local = await issued("a.localhost", "cluster");
+  const { cert: first, key } = await read(caName);
+  for (const names of [{ dnsNames: [bank] }, { ipAddresses: ["192.0.2.1"] }, { ipAddresses: ["2001:db8::1"] }]) {
+    const forged = await issueCertificate({ certificate: first, key }, { ...request, commonName: "thief", ...names });
+    expect(verifies(first, forged.certificate)).toBe(false);
+  }
+  expect([verifies(first, local), verifies(first, await issued(bank, "untrusted"))]).toEqual([true, false]);
+
+  const patch = { metadata: { annotations: { "kubun.dev/ca-domains": "bank.example" } } };
+  await client.patch(resources.ingressClasses, { name: "kubun" }, patch, { type: "merge" });
+  const listed = await issued(bank, "cluster");
+  const { cert: second } = await read(caName);
+  expect([verifies(second, listed), verifies(second, local), verifies(first, listed)]).toEqual([true, true, false]);
 });

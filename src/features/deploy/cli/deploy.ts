@@ -18,6 +18,8 @@ import {
 import { dryRunNote, formatList, formatUserCommand, oneLine } from "#cli/output/index.ts";
 import { readClusterState } from "#features/health/cli/cluster-state.ts";
 import { formatProblem } from "#features/health/cli/format-problem.ts";
+import { readCaDomains } from "#features/ingress/api/read-ca-domains.ts";
+import { caDomainsRemedy, isInDomains } from "#features/ingress/api/routing/ca-domains.ts";
 import { probeHttpsHost, type HttpsTarget, readIngressCa } from "#features/ingress/cli/https.ts";
 import { errorMessage, isLoopbackIp, joinHostPort, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import {
@@ -305,7 +307,12 @@ async function describeAddress(run: Run, host: string): Promise<string> {
   if (isLocalName && node === undefined && !isLoopbackIp(address))
     return `\n${url} answers only on the nodes themselves.\n${addHostHint}\n`;
   const waitMs = options.acmeEmail === undefined ? (mustAnswer ? 30_000 : 10_000) : 60_000;
-  const answer = await withProgress(io, `checking ${url}`, () => awaitAnswer(run, { address, port, host }, waitMs));
+  // Tenants may not read the IngressClass.
+  const domains = await readCaDomains(session.client).catch(() => undefined);
+  const isSignedByCa = domains === undefined || isInDomains(host, domains);
+  const answer = await withProgress(io, `checking ${url}`, () =>
+    awaitAnswer(run, { address, port, host }, { waitMs, isSignedByCa }),
+  );
   if (mustAnswer && !answer.hasAnswered) {
     throw new UsageError(
       `${run.application.name} runs, but ${url} ${answer.text}. Another program or pod may have taken port ${port} ` +
@@ -324,6 +331,12 @@ async function describeAddress(run: Run, host: string): Promise<string> {
     options.acmeEmail === undefined
       ? "For a Let's Encrypt certificate, add --host and --acme-email."
       : `Let's Encrypt has not issued a certificate yet; "${commandOf(run, "status")}" shows why.`;
+  if (!isSignedByCa) {
+    return (
+      `\n${url} ${answer.text}.\n${naming}\nNo client trusts its certificate yet.\n${trusting}\n` +
+      `To use the cluster's CA instead, ${caDomainsRemedy}.\n\nNext:\n  curl --insecure${resolve} ${url}\n`
+    );
+  }
   return (
     `\n${url} ${answer.text}.\n${naming}\n` +
     `The cluster signs the certificate, so clients must trust the cluster.\n${trusting}\n\n` +
@@ -335,7 +348,11 @@ async function describeAddress(run: Run, host: string): Promise<string> {
  * Polls the URL. The proxy starts only when the first Ingress is created, and must then obtain a certificate and the
  * endpoints.
  */
-async function awaitAnswer({ io, session, options }: Run, target: HttpsTarget, waitMs: number) {
+async function awaitAnswer(
+  { io, session, options }: Run,
+  target: HttpsTarget,
+  { waitMs, isSignedByCa }: { readonly waitMs: number; readonly isSignedByCa: boolean },
+) {
   const signal = withOptionalTimeout(io.signal, waitMs);
   let text = "does not answer here yet";
   let hasAnswered = false;
@@ -343,7 +360,11 @@ async function awaitAnswer({ io, session, options }: Run, target: HttpsTarget, w
     try {
       const publicStatus = await probeHttpsHost(target, signal).catch(() => undefined);
       const status =
-        publicStatus ?? (await probeHttpsHost({ ...target, ca: await readIngressCa(session.client) }, signal));
+        publicStatus ??
+        (await probeHttpsHost(
+          { ...target, ca: await readIngressCa(session.client), rejectUnauthorized: isSignedByCa },
+          signal,
+        ));
       const isPublic = publicStatus !== undefined;
       text = `answers with status ${status}`;
       hasAnswered = true;

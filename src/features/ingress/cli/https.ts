@@ -15,13 +15,20 @@ export interface HttpsTarget {
   readonly host: string;
   /** Defaults to the CAs that this machine trusts. */
   readonly ca?: string | undefined;
+  /** If false, any certificate is accepted. */
+  readonly rejectUnauthorized?: boolean;
 }
 
 /** Returns the status code of `HEAD /`. Rejects if the certificate is not valid for the host. */
-export function probeHttpsHost({ address, port, host, ca }: HttpsTarget, signal: AbortSignal): Promise<number> {
+export function probeHttpsHost(
+  { address, port, host, ca, rejectUnauthorized = true }: HttpsTarget,
+  signal: AbortSignal,
+): Promise<number> {
   const options = { host: address, port, servername: host, headers: { host }, method: "HEAD", signal };
   return new Promise((resolve, reject) => {
-    request({ ...options, ...(ca && { ca }), agent: false }, (response) => resolve(response.resume().statusCode ?? 0))
+    request({ ...options, ...(ca && { ca }), rejectUnauthorized, agent: false }, (response) =>
+      resolve(response.resume().statusCode ?? 0),
+    )
       .on("error", reject)
       .end();
   });

@@ -1,6 +1,7 @@
 export { annotationsOfIngress, annotationsOfRoute } from "./annotations/read.ts";
 export { annotationSupportMessage } from "./annotations/reader.ts";
 export { nginxPrefix, routeAnnotations } from "./annotations/tables.ts";
+export { caDomainsOf, caDomainsRemedy, isInDomains } from "./ca-domains.ts";
 export {
   type PlannedCondition,
   plannedCondition,

@@ -26,6 +26,8 @@ export interface ProxySettings {
   readonly yieldsTo: readonly string[];
   /** Ports that all Gateways share. The proxies listen on these ports on every node address, including loopback. */
   readonly gatewayPorts: readonly number[];
+  /** Public domains that the Ingress CA may sign for, with their subdomains. */
+  readonly caDomains: readonly string[];
   /** `hsts` and `compresses` are defaults for all routes. An empty `hsts` disables the header. */
   readonly hsts: string | undefined;
   readonly compresses: boolean;
@@ -56,6 +58,7 @@ export function readProxySettings({ metadata }: Draft<IngressClass>): ProxySetti
     proxyProtocolFrom: given.own("proxy-protocol-trusted-cidrs", values.networks) ?? [],
     yieldsTo: given.own("yield-ports-to", values.listOf(values.objectKey)) ?? [],
     gatewayPorts: given.own("gateway-ports", values.listOf(values.numberFrom(1, 65_535))) ?? [],
+    caDomains: given.own("ca-domains", values.listOf(values.domain)) ?? [],
     hsts: given.own("hsts", values.hsts),
     compresses: given.own("compression", values.flag) ?? false,
   };

@@ -2,7 +2,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
 import type { Clock, World } from "#lib/base/index.ts";
-import { createCa, createSigningRequest, issueCertificate } from "#lib/pki/index.ts";
+import { constrainCa, createCa, createSigningRequest, issueCertificate } from "#lib/pki/index.ts";
 import { type AccountKey, AcmeClient, createAccountKey, thumbprintOf } from "../../acme/index.ts";
 import type {
   AcmeSettings,
@@ -34,12 +34,19 @@ export function hostCertificateIssuer(
 ): HostCertificateIssuer {
   const { clock } = world;
   return {
-    createCa: () => createIngressCa(clock),
-    async sign({ cert: certificate, key }, hosts) {
+    createCa: (domains) => createIngressCa(clock, domains),
+    constrainCa: ({ cert: certificate, key }, domains) => constrainCa({ certificate, key }, domains),
+    async sign(ca, hosts) {
       const request = { commonName: hosts[0]!.slice(0, 64), dnsNames: hosts, usages: ["server"] as const };
-      const authority = { certificate, key };
+      const authority = ca
+        ? { certificate: ca.cert, key: ca.key }
+        : await createCa({
+            commonName: "kubun: domain not in kubun.dev/ca-domains",
+            nowMs: clock.now(),
+            validDays: caValidDays,
+          });
       const made = await issueCertificate(authority, { ...request, nowMs: clock.now(), validDays: certificateDays });
-      return issued(made.certificate + certificate, made.key);
+      return issued(made.certificate + authority.certificate, made.key);
     },
     problemOf({ cert, key }, hosts) {
       try {
@@ -81,10 +88,14 @@ export function hostCertificateIssuer(
 }
 
 /** A replacement has the ID of its rotation in its name, because some clients find an issuer by name alone. */
-export async function createIngressCa(clock: Clock, rotationId = ""): Promise<CertificatePair> {
+export async function createIngressCa(
+  clock: Clock,
+  domains: readonly string[],
+  rotationId = "",
+): Promise<CertificatePair> {
   const commonName = `kubun Ingresses ${rotationId}`.trim();
-  const { certificate, key } = await createCa({ commonName, nowMs: clock.now(), validDays: caValidDays });
-  return { cert: certificate, key };
+  const authority = await createCa({ commonName, nowMs: clock.now(), validDays: caValidDays });
+  return { cert: await constrainCa(authority, domains), key: authority.key };
 }
 
 export function createAcmeClient(

@@ -9,6 +9,7 @@ import { builtInIngressClassName } from "#api/kubun/index.ts";
 import type { Secret } from "#api/types/core.v1.ts";
 import { type Clock, errorMessage } from "#lib/base/index.ts";
 import { crossSign } from "#lib/pki/index.ts";
+import { readCaDomains } from "../../api/read-ca-domains.ts";
 import {
   accountSecretName,
   caSecretName,
@@ -37,7 +38,7 @@ export async function replaceIngressCa(client: Client, clock: Clock, rotationId:
   if (secret === undefined) return false;
   if (secret.metadata.annotations?.[certificateAnnotations.rotation] === rotationId) return true;
   const { cert: certificate, key } = certificatePairOf(secret);
-  const next = await createIngressCa(clock, rotationId);
+  const next = await createIngressCa(clock, await readCaDomains(client), rotationId);
   const data = encodeSecretData({
     ...tlsSecretDataOf(next),
     [crossCertificateKey]: await crossSign({ certificate, key }, next.cert),

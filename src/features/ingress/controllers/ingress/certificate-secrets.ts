@@ -7,8 +7,9 @@ import type { RouteCertificate } from "../../api/routing/index.ts";
 import {
   certificateAnnotations,
   type CertificatePair,
+  type HostCertificateIssuer,
   type IssuedCertificate,
-  type Issuer,
+  type RecordedIssuer,
   renewalTimeMs,
 } from "./host-certificates.ts";
 import type { ExternalAccount } from "../../acme/index.ts";
@@ -41,6 +42,21 @@ export async function getOrCreateSecret(client: Client, name: string, make: () =
   return (await ignoreAlreadyExists(client.create(secrets, fresh))) ?? client.get(secrets, where);
 }
 
+/** Creates the ingress CA, or updates its name constraints. Returns the key, and the certificate for the chain. */
+export async function ensureCa(
+  client: Client,
+  by: HostCertificateIssuer,
+  domains: readonly string[],
+): Promise<CertificatePair> {
+  const secret = await getOrCreateSecret(client, caSecretName, () => by.createCa(domains).then(tlsSecretDataOf));
+  const pair = certificatePairOf(secret);
+  const cert = await by.constrainCa(pair, domains);
+  if (cert !== pair.cert) await client.update(secrets, { ...secret, data: { ...secret.data, "tls.crt": btoa(cert) } });
+  const cross = secret.data?.[crossCertificateKey];
+  // The cross-certificate has the same subject and key, and takes the CA's place in the chain.
+  return { ...pair, cert: cross ? atob(cross) : cert };
+}
+
 /** Returns undefined if the user has not created this Secret. Throws if it is incomplete. */
 export async function readExternalAccount(client: Client): Promise<ExternalAccount | undefined> {
   const name = "kubun-acme-external-account";
@@ -56,7 +72,7 @@ export interface NewCertificate {
   readonly certificate: RouteCertificate;
   /** The Ingress or Gateway. */
   readonly owner: KubeObject;
-  readonly issuer: Issuer;
+  readonly issuer: RecordedIssuer;
   readonly issued: IssuedCertificate;
   readonly nowMs: number;
 }

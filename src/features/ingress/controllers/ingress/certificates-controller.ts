@@ -17,17 +17,15 @@ import {
   watch,
 } from "#control/controllers/public.ts";
 import { backoffMs, errorMessage } from "#lib/base/index.ts";
-import { routeOwnerKey, type RouteCertificate } from "../../api/routing/index.ts";
+import { caDomainsOf, caDomainsRemedy, routeOwnerKey, type RouteCertificate } from "../../api/routing/index.ts";
 import type { RoutingOptions } from "../options.ts";
 import { watchRouting } from "../routing.ts";
 import { orderCertificate } from "./acme-order.ts";
 import {
   caSecretName,
-  crossCertificateKey,
-  getOrCreateSecret,
+  ensureCa,
   ingressSecretNamespace,
   certificatePairOf,
-  tlsSecretDataOf,
   writeCertificate,
 } from "./certificate-secrets.ts";
 import {
@@ -36,10 +34,12 @@ import {
   certificateAnnotations,
   type ChallengeNode,
   challengesFor,
+  clusterIssuerOf,
   type HostCertificateIssuer,
   type IssuedCertificate,
   type Issuer,
   isWildcard,
+  type RecordedIssuer,
   type RequiredCertificate,
   requiredCertificates,
 } from "./host-certificates.ts";
@@ -83,6 +83,8 @@ class Certificates {
   readonly #nodes;
   readonly #secrets;
   readonly #written;
+  /** The domains that the CA was last constrained to. */
+  #caDomains = "";
   /** Keys of the Secrets that routes use. */
   #used: ReadonlySet<string> = new Set();
   /** Keyed by the Secret's `namespace/name`. */
@@ -109,6 +111,7 @@ class Certificates {
     const { source, classes, gateways } = this.#routing;
     const { hostCertificates: by, ingress } = options;
     if (by === undefined || ingress === undefined) return undefined;
+    if (issuer === "cluster") await this.#constrainCa(by);
     if (source.served.length === 0 && gateways.objects === undefined) return undefined;
     await this.#routing.gatewaysKnown();
     // Avoid duplicate orders: ACME servers issue only a few certificates per week for the same hosts.
@@ -151,6 +154,7 @@ class Certificates {
       owner,
       owners,
       hasAcme: acme !== undefined,
+      caDomains: caDomainsOf(this.#routing.classes),
       dnsBlockerOf: (host, namespace) => options.hostCertificates!.dnsBlockerOf(host, namespace),
       nowMs: world.clock.now(),
     });
@@ -169,17 +173,25 @@ class Certificates {
   }
 
   #sign(by: HostCertificateIssuer, need: RequiredCertificate): Promise<void> {
+    const domains = caDomainsOf(this.#routing.classes);
+    const issuer = clusterIssuerOf(need.certificate, domains);
     const sign = async (): Promise<IssuedCertificate> => {
-      const authority = await getOrCreateSecret(this.#context.client, caSecretName, () =>
-        by.createCa().then(tlsSecretDataOf),
-      );
-      const cross = authority.data?.[crossCertificateKey];
-      const pair = certificatePairOf(authority);
-      // The cross-certificate has the same subject and key, and takes the CA's place in the chain.
-      return by.sign(cross ? { ...pair, cert: atob(cross) } : pair, need.certificate.hosts);
+      const authority = await ensureCa(this.#context.client, by, domains);
+      return by.sign(issuer === "cluster" ? authority : undefined, need.certificate.hosts);
     };
-    const remark = `; to trust it, give clients tls.crt from the Secret ${caSecretName} in ${ingressSecretNamespace}`;
-    return this.#issue(need, { issuer: "cluster", signer: "the cluster", remark, sign });
+    const remark =
+      issuer === "cluster"
+        ? `; to trust it, give clients tls.crt from the Secret ${caSecretName} in ${ingressSecretNamespace}`
+        : ` that no client trusts, because the Ingress CA signs only for private and listed domains; ${caDomainsRemedy}`;
+    return this.#issue(need, { issuer, signer: "the cluster", remark, sign });
+  }
+
+  /** Applies a changed list of domains even if no certificate is due. */
+  async #constrainCa(by: HostCertificateIssuer): Promise<void> {
+    const domains = caDomainsOf(this.#routing.classes);
+    if (domains.join() === this.#caDomains || !this.#secrets.get(`${ingressSecretNamespace}/${caSecretName}`)) return;
+    await ensureCa(this.#context.client, by, domains);
+    this.#caDomains = domains.join();
   }
 
   #order(by: HostCertificateIssuer, acme: AcmeSettings, need: RequiredCertificate): Promise<void> {
@@ -204,7 +216,7 @@ class Certificates {
     const owner = this.#ownerOf(certificate);
     const key = secretKey(certificate);
     const names = certificate.hosts.join(", ");
-    const failures = this.#failures[issuer];
+    const failures = this.#failures[issuer === "acme" ? "acme" : "cluster"];
     if (owner === undefined) return;
     try {
       if (blocker !== undefined) throw new Error(blocker);
@@ -266,7 +278,7 @@ interface Failure {
 }
 
 interface Signing {
-  readonly issuer: Issuer;
+  readonly issuer: RecordedIssuer;
   /** The signer's name in Events. */
   readonly signer: string;
   readonly remark: string;

@@ -41,6 +41,7 @@ function needs(certificates: RouteCertificate[], secret?: ObjectMeta, input: Par
     certificates,
     secret: () => secret,
     hasAcme: false,
+    caDomains: ["test"],
     owner: () => ingress,
     nowMs,
     owners: new HostOwners([], []),

@@ -4,6 +4,7 @@ import type { AcmeChallenge, ExternalAccount, TxtRecord } from "../../acme/index
 import {
   challengeAnnotation,
   type HostOwners,
+  isInDomains,
   type RouteCertificate,
   thumbprintAnnotation,
   wildcardOf,
@@ -12,8 +13,11 @@ import {
 /** Issues host certificates. It is implemented in `app/`, because it needs keys, randomness and network access. */
 export interface HostCertificateIssuer {
   /** Creates the ingress CA in PEM, to be stored in a Secret. */
-  createCa(): Promise<CertificatePair>;
-  sign(authority: CertificatePair, hosts: readonly string[]): Promise<IssuedCertificate>;
+  createCa(domains: readonly string[]): Promise<CertificatePair>;
+  /** Returns the CA's certificate, issued again if its name constraints differ from `domains`. */
+  constrainCa(authority: CertificatePair, domains: readonly string[]): Promise<string>;
+  /** Without `authority`, the signer is a new CA whose key is discarded. */
+  sign(authority: CertificatePair | undefined, hosts: readonly string[]): Promise<IssuedCertificate>;
   /** Returns why the certificate is invalid for these hosts, or undefined if it is valid. */
   problemOf(pair: CertificatePair, hosts: readonly string[]): string | undefined;
   /** Returns why the CA bundle or its revocation list (both PEM) is invalid, or undefined if both are valid. */
@@ -89,6 +93,12 @@ export const certificateAnnotations = {
 
 export type Issuer = "cluster" | "acme";
 
+/** The value of the issuer annotation. The cluster issues `untrusted` certificates for hosts that its CA cannot sign. */
+export type RecordedIssuer = Issuer | "untrusted";
+
+export const clusterIssuerOf = ({ hosts }: RouteCertificate, caDomains: readonly string[]): RecordedIssuer =>
+  hosts.every((host) => isInDomains(host, caDomains)) ? "cluster" : "untrusted";
+
 /** Returns undefined if ACME is disabled. */
 export function acmeSettings({ annotations: given = {} }: ObjectMeta): AcmeSettings | undefined {
   const email = given[certificateAnnotations.email];
@@ -107,6 +117,7 @@ export interface HostCertificateInput {
   readonly secret: (key: string) => ObjectMeta | undefined;
   readonly owners: HostOwners;
   readonly hasAcme: boolean;
+  readonly caDomains: readonly string[];
   readonly dnsBlockerOf: HostCertificateIssuer["dnsBlockerOf"];
   /** Returns the metadata of the Ingress or Gateway. */
   readonly owner: (certificate: RouteCertificate) => ObjectMeta | undefined;
@@ -171,7 +182,7 @@ export function requiredCertificates(input: HostCertificateInput): readonly Requ
     seen.add(key);
     const wildcards = hosts.filter(isWildcard);
     const issuer: Issuer = hasAcme ? "acme" : "cluster";
-    if (!isNeeded(certificate, issuer, input)) return [];
+    if (!isNeeded(certificate, hasAcme ? issuer : clusterIssuerOf(certificate, input.caDomains), input)) return [];
     // If the Secret does not exist yet, the ingress CA issues the first certificate.
     const isOrdered = hasAcme && input.secret(key) !== undefined;
     const blockers = isOrdered
@@ -192,7 +203,7 @@ function wildcardBlockerOf(
   return `it would be valid for ${rival.host} in the namespace ${rival.namespace}; an administrator can allow this with a HostClaim for ${host}`;
 }
 
-function isNeeded(certificate: RouteCertificate, issuer: Issuer, input: HostCertificateInput): boolean {
+function isNeeded(certificate: RouteCertificate, issuer: RecordedIssuer, input: HostCertificateInput): boolean {
   const { hosts, isImplicit, namespace, secret } = certificate;
   const { nowMs } = input;
   const metadata = input.secret(`${namespace}/${secret}`);

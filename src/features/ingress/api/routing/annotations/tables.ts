@@ -178,7 +178,7 @@ export const routeAnnotations: AnnotationTables = {
 export const classAnnotations: AnnotationTables = {
   [kubunAnnotationPrefix]: [
     protecting(
-      "class-aliases trusted-proxies proxy-protocol-trusted-cidrs yield-ports-to gateway-ports hsts compression",
+      "class-aliases trusted-proxies proxy-protocol-trusted-cidrs yield-ports-to gateway-ports ca-domains hsts compression",
     ),
     honored("acme-email acme-server acme-thumbprint acme-tls-challenge"),
   ],

@@ -46,6 +46,7 @@ export const token = matching(/^[!#$%&'*+.^_`|~\w-]+$/, "a name without spaces")
 export const objectName = matching(/^[a-z0-9][-.a-z0-9]*$/, "a lowercase name");
 export const objectKey = matching(/^[-a-z0-9]+\/[-a-z0-9]+$/, "NAMESPACE/NAME");
 export const hostName = matching(/^(\*\.)?[a-z0-9]([-.a-z0-9]{0,240}[a-z0-9])?$/, "a lowercase host name");
+export const domain = matching(/^[-a-z0-9]{1,63}(\.[-a-z0-9]{1,63})*$/, "a lowercase domain such as example.com");
 export const authority = matching(/^[-.\w]+(:\d{1,5})?$/, "a host name, with or without a port");
 export const path = matching(/^\/[!"$->@-~]*$/, "a path");
 export const count = numberFrom(0, 1_000_000_000);
