@@ -12,6 +12,7 @@ import { JwtAuthenticator } from "./authn/jwt/authenticator.ts";
 import type { ServiceAccountTokens } from "./authn/service-account-tokens.ts";
 import { UnionTokenAuthenticator } from "./authn/tokens.ts";
 import { webhookTokenAuthenticator } from "./authn/webhook-tokens.ts";
+import { limitAnonymous } from "./authz/anonymous.ts";
 import { type Authorizer, type AuthorizerMode, createAuthorizer } from "./authz/authorizer.ts";
 import { authorizerModesFor, systemUserMatcher } from "./authz/modes.ts";
 import { createWebhookAuthorizer } from "./authz/webhook-authorizer.ts";
@@ -45,14 +46,15 @@ export class AuthChain {
     this.#options = options;
     const isOwnUser = systemUserMatcher(options.controllers);
     const builtIn = [...options.node, options.rbac];
-    this.authorizer = createAuthorizer((user, attributes) =>
+    const authorizer = createAuthorizer((user, attributes) =>
       authorizerModesFor({ builtIn, configured: this.#modes }, isOwnUser, user, attributes),
     );
+    this.authorizer = limitAnonymous(authorizer, () => this.#settings.authentication.anonymous === undefined);
     this.configure(settings);
   }
 
   get anonymous(): AnonymousAccess {
-    return this.#settings.authentication.anonymous;
+    return this.#settings.authentication.anonymous ?? { enabled: true };
   }
 
   configure(settings: AuthSettings): void {

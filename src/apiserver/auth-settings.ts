@@ -4,7 +4,8 @@ import type { JwtIssuer } from "./authn/jwt/issuer.ts";
 
 export interface AuthSettings {
   readonly authentication: {
-    readonly anonymous: AnonymousAccess;
+    /** If unset, anonymous requests reach only the public paths, whatever roles are bound to them. */
+    readonly anonymous?: AnonymousAccess | undefined;
     readonly bootstrapTokens: boolean;
     readonly jwt: {
       readonly issuers: readonly JwtIssuer[];
@@ -61,6 +62,6 @@ export interface AuthWebhookServer {
 }
 
 export const defaultAuthSettings: AuthSettings = {
-  authentication: { anonymous: { enabled: true }, bootstrapTokens: true, jwt: { issuers: [], algorithms: [] } },
+  authentication: { bootstrapTokens: true, jwt: { issuers: [], algorithms: [] } },
   authorization: [{ type: "Node" }, { type: "RBAC" }],
 };

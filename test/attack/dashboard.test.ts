@@ -1,5 +1,6 @@
 /** Attacks by other local users, web pages and tenants on the `agent dashboard` server and on WebSocket tokens. */
 import { afterAll, beforeEach, describe, expect, test } from "bun:test";
+import { defaultAuthSettings } from "#apiserver/auth-settings.ts";
 import { cannotRun, noRoot } from "../support/skip.ts";
 import { tokenProtocol } from "#api/index.ts";
 import { FailoverUpstream } from "#cli/connection/failover.ts";
@@ -134,7 +135,11 @@ describe("a tenant's pod behind pods/proxy", async () => {
       new Response("page", { headers: { "service-worker-allowed": "/", "content-security-policy": "default-src *" } }),
     );
   };
-  const api = await startServer({ transport: { send: hostile, upgrade: hostile } });
+  const authentication = { ...defaultAuthSettings.authentication, anonymous: { enabled: true } };
+  const api = await startServer({
+    transport: { send: hostile, upgrade: hostile },
+    access: { ...defaultAuthSettings, authentication },
+  });
   afterAll(() => api[Symbol.asyncDispose]());
   const core = "/api/v1/namespaces/default";
   const path = `${core}/pods/p/proxy/`;

@@ -34,7 +34,7 @@ describe.skipIf(cannotRun(skipReason, noTool("chromium")))("the dashboard", () =
   let person: DashboardUser;
 
   beforeAll(async () => {
-    cluster = await startShop();
+    cluster = await startShop("--anonymous-auth=true");
     [browser, command] = await Promise.all([launchBrowser(chromium!), startDashboardCommand(cluster.kubeconfig)]);
     admin = await openBrowserPage(browser, command.link);
     page = admin.page;

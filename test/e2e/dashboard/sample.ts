@@ -9,8 +9,8 @@ import { importBusybox } from "../images.ts";
 
 export const serverOrigin = "https://127.0.0.1:6443";
 
-export async function startShop(): Promise<Cluster> {
-  const cluster = new Cluster(["--node-name", "m1"]);
+export async function startShop(...flags: readonly string[]): Promise<Cluster> {
+  const cluster = new Cluster(["--node-name", "m1", ...flags]);
   try {
     await cluster.start();
     await importBusybox(cluster);

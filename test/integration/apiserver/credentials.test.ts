@@ -146,6 +146,19 @@ describe("anonymous requests", () => {
     expect(await codes(api, "/version", "/readyz", "/kubun/v1/ca")).toEqual([401, 401, 200]);
   });
 
+  test.each([
+    [{}, 403],
+    [{ anonymous: { enabled: true } }, 200],
+  ])("get nothing from a binding, unless an administrator has enabled them (%j)", async (settings, code) => {
+    await using api = await startServer({ access: accessWith(settings) });
+    await api.call("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", {
+      metadata: { name: "open" },
+      roleRef: { kind: "ClusterRole", name: "cluster-admin" },
+      subjects: [{ kind: "Group", name: "system:unauthenticated" }],
+    });
+    expect(await codes(api, "/version", "/api/v1/namespaces/default/secrets", "/apis")).toEqual([200, code, code]);
+  });
+
   test("can be restricted to configured paths", async () => {
     const anonymous = { enabled: true, conditions: [{ path: "/readyz" }] };
     await using api = await startServer({ access: accessWith({ anonymous }) });

@@ -38,7 +38,7 @@ export const accessFlags = {
   },
   anonymousAuth: {
     flag: "--anonymous-auth <true|false>",
-    description: "allow requests without credentials (default: true)",
+    description: "allow requests without credentials (default: public paths only)",
     ...yesOrNo,
   },
   bootstrapTokenAuth: {

@@ -27,9 +27,9 @@ function problemsOf(settings: NodeSettings): readonly string[] {
   }
 }
 
-test("the defaults are anonymous authentication and Node,RBAC authorization", () => {
+test("the defaults are no authentication settings and Node,RBAC authorization", () => {
   expect(read({})).toEqual({
-    authentication: { anonymous: { enabled: true } },
+    authentication: {},
     algorithms: [],
     authorization: {
       authorizers: [

@@ -37,13 +37,13 @@ export const serviceAccountIssuer = ({ clusterDomain }: Pick<FlagValues, "cluste
 
 function readAuthentication(flags: FlagValues): Pick<AccessConfig, "authentication" | "algorithms"> {
   const { authenticationConfigFile: path, oidcIssuerUrl, oidcClientId, anonymousAuth } = flags;
-  const enabled = anonymousAuth !== "false";
+  const fromFlag = anonymousAuth === undefined ? {} : { anonymous: { enabled: anonymousAuth === "true" } };
   const foreign = [serviceAccountIssuer(flags)];
   if (path === undefined) {
     if (oidcIssuerUrl === undefined && oidcClientId === undefined) {
-      return { authentication: { anonymous: { enabled } }, algorithms: [] };
+      return { authentication: fromFlag, algorithms: [] };
     }
-    const authentication = { jwt: [issuerOf(flags)], anonymous: { enabled } };
+    const authentication = { jwt: [issuerOf(flags)], ...fromFlag };
     const problems = authenticationProblems(authentication, foreign).map(formatFieldError);
     if (problems.length > 0) throw new ConfigError(`the flags --oidc-…:\n  ${problems.join("\n  ")}`);
     return { authentication, algorithms: algorithmsOf(flags) };
@@ -57,7 +57,7 @@ function readAuthentication(flags: FlagValues): Pick<AccessConfig, "authenticati
   if (read.anonymous && anonymousAuth !== undefined) {
     throw new ConfigError(`--anonymous-auth cannot be given: ${path} already sets the field anonymous`);
   }
-  return { authentication: { anonymous: { enabled }, ...read }, algorithms: jwtAlgorithms };
+  return { authentication: { ...fromFlag, ...read }, algorithms: jwtAlgorithms };
 }
 
 function algorithmsOf({ oidcSigningAlgorithms: given }: FlagValues): readonly string[] {

@@ -20,7 +20,7 @@ export async function loadAccessSettings(config: NodeConfig): Promise<AuthSettin
   const { tokenWebhookConfigFile: webhook, tokenWebhookVersion: version, tokenWebhookCacheMs: cacheMs } = config;
   return {
     authentication: {
-      anonymous: authentication.anonymous ?? { enabled: true },
+      anonymous: authentication.anonymous,
       bootstrapTokens: config.bootstrapTokenAuth === "true",
       jwt: { issuers: authentication.jwt ?? [], algorithms },
       ...(webhook ? { webhook: { server: await loadAuthWebhookConfig(webhook), version, cacheMs } } : {}),
