@@ -4,7 +4,7 @@
 import type { Socket } from "bun";
 import { afterEach, describe, expect, test } from "bun:test";
 import { type Clock, formatVersions, type LogFields, type Logger } from "#lib/base/index.ts";
-import { systemClock, systemRandom } from "#lib/base/io.ts";
+import { createSystemWorld, systemClock, systemRandom } from "#lib/base/io.ts";
 import { createPeerTransport } from "#store/member/index.ts";
 import type { PeerHandler, TlsPeers, TlsPeersOptions } from "#store/member/index.ts";
 import { ManualClock } from "../../conformance/storage/harness.ts";
@@ -518,3 +518,24 @@ async function rawMember(memberId: number): Promise<RawMember> {
     [Symbol.dispose]: () => listener.stop(true),
   };
 }
+
+test.each<[string, (transport: TlsPeers) => void]>([
+  ["it has a peer", (transport) => transport.setPeers(new Map([[2, ""]]))],
+  ["it expects one", (transport) => transport.expectPeers()],
+])("a single member listens only on loopback until %s", async (_name, open) => {
+  const tls = await peerTls({ clusterId, memberId: 1 });
+  const listen = { hostname: "0.0.0.0", port: 0 };
+  const world = createSystemWorld({ level: "error" });
+  const transport = createPeerTransport({ world, clusterId, memberId: 1, listen, tls, startsOnLoopback: true });
+  await using _ = { [Symbol.asyncDispose]: () => transport.close() };
+  const isOpen = () =>
+    Bun.connect({ hostname: "127.0.0.2", port: transport.port, socket: { data() {} } }).then(
+      (socket) => (socket.terminate(), true),
+      () => false,
+    );
+  transport.setPeers(new Map());
+  transport.reload(tls);
+  expect(await isOpen()).toBe(false);
+  open(transport);
+  expect(await isOpen()).toBe(true);
+});

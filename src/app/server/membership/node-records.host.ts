@@ -73,6 +73,8 @@ export const nodeRecords = defineHostComponent({
       world,
       storage: store.storage,
       async onNodes(nodes) {
+        if (nodes.some(({ name, peerAddress }) => name !== config.nodeName && peerAddress !== ""))
+          store.expectPeers?.();
         await rotation.refresh();
         await renewCertificates(renewal, nodes);
         const listed = serverAddresses(nodes, undefined).filter(({ name }) => name !== config.nodeName);

@@ -10,6 +10,8 @@ export interface NodeStore {
   readonly member?: Member;
   readonly syncTimes?: FsyncDurations;
   readonly peerTraffic?: () => Promise<PeerTraffic | undefined>;
+  /** Opens the peer port, which a single server binds only to loopback, to other machines. */
+  readonly expectPeers?: () => void;
   /** Makes the member also try these addresses for the other servers, if they differ from those in the log. */
   useServers(servers: readonly ServerAddress[]): Promise<void>;
   /** Call this before leaving the cluster; otherwise the member's removal exits the process. */

@@ -1,6 +1,6 @@
 /** The disk, the peer connections and the consensus thread of a server's Raft member. */
 import { rejoinAdvice } from "#cluster/membership/index.ts";
-import type { World } from "#lib/base/index.ts";
+import { anyAddress, type World } from "#lib/base/index.ts";
 import { removeTreeDurablySync } from "#lib/linux/io.ts";
 import type { ClusterPki } from "#lib/pki/index.ts";
 import { Quarantine } from "#lib/scrub/io.ts";
@@ -25,6 +25,7 @@ export interface ReplicaIo {
   readonly memberOptions: Omit<MemberOptions, "world" | "directory" | "onLeadership" | "onRemoved">;
   readonly syncTimes?: FsyncDurations;
   readonly peerTraffic?: () => Promise<PeerTraffic | undefined>;
+  readonly expectPeers?: () => void;
   /** Sets additional `host:port` addresses at which the member dials its peers, keyed by member ID. */
   readonly setAlternatives: (addresses: ReadonlyMap<number, string>) => void;
   /** New peer connections use these certificates. */
@@ -70,6 +71,8 @@ export const openReplicaIo = defineHostFunction(async (options: ReplicaOptions):
       memberId,
       listen: { hostname: bindAddress(config), port: config.peerPort },
       tls: peerTls(pki),
+      // A member that has joined must accept its leader before it knows any peer.
+      startsOnLoopback: clusterInit && Object.values<string>(anyAddress).includes(bindAddress(config)),
     },
   });
   return {
@@ -83,6 +86,7 @@ export const openReplicaIo = defineHostFunction(async (options: ReplicaOptions):
     },
     syncTimes,
     peerTraffic: () => consensus.traffic(),
+    expectPeers: () => consensus.expectPeers(),
     setAlternatives: (addresses) => consensus.setAlternatives(addresses),
     reload: (next) => consensus.reload(peerTls(next)),
     exitAsRemoved: () => exitAsRemoved(world, paths),

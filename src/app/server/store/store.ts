@@ -98,6 +98,7 @@ async function openEmbedded(
     member,
     syncTimes: io.syncTimes,
     peerTraffic: io.peerTraffic,
+    expectPeers: io.expectPeers,
     async useServers(servers) {
       const moved = (await readNodeRecords(member.storage, true)).flatMap(({ name, memberId: id, peerAddress }) => {
         const server = servers.find((each) => each.name === name);

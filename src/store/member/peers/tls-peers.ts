@@ -26,6 +26,8 @@ export interface TlsPeersOptions {
   /** With port 0, the kernel chooses a free one. */
   readonly listen: { readonly hostname: string; readonly port: number };
   readonly tls: PeerTls;
+  /** If true, the transport listens on 127.0.0.1 instead of `listen.hostname` until it has or expects a peer. */
+  readonly startsOnLoopback?: boolean;
 }
 
 /** Total message bytes exchanged with all peers, excluding snapshots. */
@@ -39,6 +41,8 @@ export interface TlsPeers extends PeerTransport {
   readonly port: number;
   /** New connections use these certificates. Closes the connections of peers whose CA was dropped. */
   reload(tls: PeerTls): void;
+  /** Ends `startsOnLoopback`. A worker must reach the port before it can be promoted. */
+  expectPeers(): void;
   /**
    * Sets a second `host:port` per member, tried alternately with the address in the Raft configuration. This is needed
    * after most members have changed address: updating the configuration requires a quorum, which cannot form at the old
@@ -52,6 +56,7 @@ const queueMaxBytes = 16 * 1024 * 1024;
 /** Interval between calls to `PeerConnection.beat`. */
 const beatMs = 1_000;
 const backoff = { initialMs: 50, maxMs: 1_000 };
+const rebindMs = 10_000;
 const reasonsMax = 8;
 /**
  * Maximum unauthenticated connections. Above it, the source address with the most connections has its oldest connection
@@ -85,6 +90,8 @@ class Transport implements TlsPeers {
   readonly #options: TlsPeersOptions;
   #tls: PeerTls;
   #listener: TCPSocketListener<PeerConnection>;
+  #hostname: string;
+  #cancelRebind: Cancel | undefined;
   #handler: PeerHandler | undefined;
   readonly #peers = new Map<MemberId, Peer>();
   #alternatives: ReadonlyMap<MemberId, string> = new Map();
@@ -107,7 +114,8 @@ class Transport implements TlsPeers {
       openFilesMax: openFilesMax(),
       filesPerConnection: 1,
     });
-    this.#listener = this.#listen(options.listen);
+    this.#hostname = options.startsOnLoopback ? "127.0.0.1" : options.listen.hostname;
+    this.#listener = this.#listen({ ...options.listen, hostname: this.#hostname });
     this.port = this.#listener.port;
   }
 
@@ -121,7 +129,7 @@ class Transport implements TlsPeers {
     if (this.#isClosed) return;
     const hasSameCas = tls.ca === this.#tls.ca;
     this.#tls = tls;
-    const { hostname } = this.#options.listen;
+    const hostname = this.#hostname;
     this.#listener = reopenListener(this.#listener, { hostname, port: this.port }, (address) => this.#listen(address));
     if (hasSameCas) return;
     // Replace the connections at each step of a rotation, so that none depends on the old CA when it is dropped. Losing
@@ -132,12 +140,29 @@ class Transport implements TlsPeers {
     for (const connection of this.#connections) connection.closeIfUntrusted();
   }
 
+  expectPeers(): void {
+    const { world, listen } = this.#options;
+    if (this.#isClosed || this.#hostname === listen.hostname) return;
+    this.#cancelRebind?.();
+    this.#listener.stop();
+    try {
+      this.#listener = this.#listen({ ...listen, port: this.port });
+      this.#hostname = listen.hostname;
+    } catch (error) {
+      // Outbound connections still work, and the other nodes report the closed port.
+      world.log.error("failed to open the peer port to other servers", { error });
+      this.#listener = this.#listen({ hostname: this.#hostname, port: this.port });
+      this.#cancelRebind = world.clock.after(rebindMs, () => this.expectPeers());
+    }
+  }
+
   setAlternatives(addresses: ReadonlyMap<MemberId, string>): void {
     this.#alternatives = addresses;
   }
 
   setPeers(addresses: ReadonlyMap<MemberId, string>): void {
     if (this.#isClosed) return;
+    if (addresses.size > 0) this.expectPeers();
     for (const peer of this.#peers.values()) {
       if (addresses.get(peer.member) !== peer.address) this.#removePeer(peer);
     }
@@ -166,6 +191,7 @@ class Transport implements TlsPeers {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#cancelBeat?.();
+    this.#cancelRebind?.();
     this.#listener.stop();
     for (const peer of this.#peers.values()) peer.cancelRetry?.();
     this.#peers.clear();

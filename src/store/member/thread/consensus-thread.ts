@@ -33,6 +33,8 @@ export interface ConsensusThread extends ConsensusHost {
   /** Returns undefined for a member without peers. */
   traffic(): Promise<PeerTraffic | undefined>;
   /** See TlsPeers. */
+  expectPeers(): void;
+  /** See TlsPeers. */
   reload(tls: PeerTls): void;
   /** See TlsPeers. */
   setAlternatives(addresses: ReadonlyMap<MemberId, string>): void;

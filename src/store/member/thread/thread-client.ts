@@ -160,6 +160,10 @@ export class ThreadClient implements ConsensusHost {
     this.#post({ type: "reload", tls });
   }
 
+  expectPeers(): void {
+    this.#post({ type: "expectPeers" });
+  }
+
   setAlternatives(addresses: ReadonlyMap<MemberId, string>): void {
     this.#post({ type: "setAlternatives", addresses });
   }

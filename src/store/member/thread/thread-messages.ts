@@ -56,6 +56,7 @@ export type ThreadMessage =
   | { readonly type: "snapshotTaken"; readonly meta: SnapshotMeta }
   | { readonly type: "send"; readonly to: MemberId; readonly message: MemberMessage }
   | { readonly type: "reload"; readonly tls: PeerTls }
+  | { readonly type: "expectPeers" }
   | { readonly type: "setAlternatives"; readonly addresses: ReadonlyMap<MemberId, string> }
   // These messages go to the member.
   | { readonly type: "events"; readonly status: ThreadStatus; readonly events: readonly ThreadEvent[] }

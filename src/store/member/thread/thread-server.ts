@@ -17,7 +17,7 @@ export interface ThreadServerOptions {
   readonly host: ConsensusHost;
   readonly clock: Clock;
   readonly lag: EventLoopLag;
-  readonly peers: Pick<TlsPeers, "reload" | "setAlternatives" | "traffic"> | undefined;
+  readonly peers: Pick<TlsPeers, "reload" | "expectPeers" | "setAlternatives" | "traffic"> | undefined;
   /** Called while the member's thread is unresponsive. For `abort`, it must terminate the process. */
   readonly onHang?: (action: Extract<WatchdogAction, "handOver" | "abort">) => void;
 }
@@ -71,6 +71,9 @@ export class ThreadServer {
         break;
       case "reload":
         this.#options.peers?.reload(message.tls);
+        break;
+      case "expectPeers":
+        this.#options.peers?.expectPeers();
         break;
       case "setAlternatives":
         this.#options.peers?.setAlternatives(message.addresses);
