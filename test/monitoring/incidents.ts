@@ -30,7 +30,7 @@ function projectOf({ isWebBroken = false, isReportBroken = false }) {
         expose: [80],
         depends_on: ["db"],
         deploy: { replicas: 2 },
-        "x-kubun": { host: "shop.localhost" },
+        "x-kubun": { host: "shop.test" },
       },
     ),
     thumbnails: service(
@@ -76,8 +76,8 @@ export async function stageIncidents(servers: Servers) {
   await servers.admin("image", "load", await writeBusyboxImages(directory));
   await deploy({});
   const request = {
-    headers: { host: "shop.localhost" },
-    tls: { rejectUnauthorized: false, serverName: "shop.localhost" },
+    headers: { host: "shop.test" },
+    tls: { rejectUnauthorized: false, serverName: "shop.test" },
   };
   const visit = () => fetch(`https://${servers.address}/`, request).then((response) => response.text());
   await until("the site answers", async () => (await visit()) === "ok");

@@ -3,6 +3,7 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { skipReason } from "../../e2e/harness.ts";
+import { run } from "../../support/cluster.ts";
 import { eventually } from "../../support/eventually.ts";
 import { cannotRun } from "../../support/skip.ts";
 import { startTenantNode, tenantNamespace, type TenantNode, webPod, webService } from "./node-network.ts";
@@ -74,17 +75,25 @@ describe.skipIf(cannotRun(skipReason))("a tenant", () => {
   });
 
   test("keeps port 80 when another namespace creates the first Ingress", async () => {
-    const spec = { defaultBackend: { service: { name: "doors", port: { number: 5002 } } } };
-    await it.apply("default", {
-      apiVersion: "networking.k8s.io/v1",
-      kind: "Ingress",
-      metadata: { name: "late" },
-      spec,
-    });
+    const { stderr } = await it.node.kubectl(["create", "ingress", "late", "--rule=late.localhost/*=doors:5002"]);
+    expect(stderr).toContain("the Service tenant/web receives all connections to port 80");
     const isReported = async () => (await it.host.agent("status")).stdout.includes("all connections to port 80");
     await eventually("the conflict is reported", isReported, 120_000);
     expect(await it.get(atNode(80))).toBe("evil");
-    await it.host.agent("delete", "ingress", "late");
+  });
+
+  test("reaches neither a localhost name nor the Raft port from outside the node", async () => {
+    const { address } = it.host;
+    const request = ["https://late.localhost/", "-k", "--connect-to", `::${address}:`] as const;
+    await eventually("the node itself is served", async () => (await it.get(...request)) === "good");
+    expect((await run(["curl", "-s", "--noproxy", "*", ...request])).stdout).toContain("only on the node itself");
+    expect(await it.host.sh("ss -Hltn 'sport = :2380'")).toContain("127.0.0.1:2380");
+
+    await it.node.must(["-n", tenantNamespace, "delete", "service", "web"]);
+    await it.answers("http://late.localhost/", "good");
+    const script = `wget -O- --header 'Host: late.localhost' ${atNode(80)} 2>&1 || true`;
+    expect(await it.node.must(["-n", tenantNamespace, "exec", "evil", "--", "sh", "-c", script])).toContain("403");
+    await it.node.must(["delete", "ingress", "late"]);
   });
 
   test("does not take a port from a host process with a NodePort", async () => {

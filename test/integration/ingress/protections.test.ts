@@ -497,6 +497,7 @@ test("the proxy does not listen on a port that a LoadBalancer Service was grante
   await using front = await startTestProxy({ onPorts: (_ports, _hasIngresses, held) => (taken = [...held]) });
   const service = {
     metadata: { ...liveMeta({ name: "web" }), namespace: "shop" },
+    spec: {},
     status: {
       conditions: [
         { type: loadBalancerCondition, status: "True" as const, reason: "", message: "", lastTransitionTime: "" },

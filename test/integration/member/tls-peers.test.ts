@@ -530,7 +530,10 @@ test.each<[string, (transport: TlsPeers) => void]>([
   await using _ = { [Symbol.asyncDispose]: () => transport.close() };
   const isOpen = () =>
     Bun.connect({ hostname: "127.0.0.2", port: transport.port, socket: { data() {} } }).then(
-      (socket) => (socket.terminate(), true),
+      (socket) => {
+        socket.terminate();
+        return true;
+      },
       () => false,
     );
   transport.setPeers(new Map());
