@@ -1,5 +1,6 @@
 import { defineCommand, type Io, type OptionsOf, UsageError } from "#cli/index.ts";
 import { formatData, formatUserCommand, isDataFormat } from "#cli/output/index.ts";
+import { caDomainsRemedy, isInDomains, privateDomains } from "#features/ingress/api/routing/ca-domains.ts";
 import {
   explainInterruption,
   formatReleaseChanges,
@@ -153,7 +154,10 @@ const formatPreview = ({ changes, restarts, starts, risks, edits }: UpPreview): 
 function describeAddresses({ services }: ConvertedProject, names: readonly string[]): string {
   const lines = names.flatMap((name) => services.get(name)!.urls.map((url) => `${name} is at ${url}\n`));
   if (lines.length === 0) return "";
-  return `\n${lines.join("")}Unless you have set up Let's Encrypt or your own certificates, clients must trust: ${formatUserCommand("agent certs ingress-ca")}\n`;
+  const hosts = names.flatMap((name) => services.get(name)!.urls).map((url) => URL.parse(url)?.hostname ?? "");
+  const isPrivate = hosts.every((host) => isInDomains(host, privateDomains));
+  const limit = isPrivate ? "" : `For that CA to sign for a public domain, ${caDomainsRemedy}.\n`;
+  return `\n${lines.join("")}Unless you have set up Let's Encrypt or your own certificates, clients must trust: ${formatUserCommand("agent certs ingress-ca")}\n${limit}`;
 }
 
 interface Attachment {

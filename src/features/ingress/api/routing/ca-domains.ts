@@ -2,7 +2,7 @@
 import { type IngressClassLister, proxySettingsOf } from "./settings.ts";
 
 /** Suffixes that no public site has (RFC 6761, RFC 6762 appendix G, RFC 8375). */
-const privateDomains = [
+export const privateDomains = [
   "localhost",
   "test",
   "local",

@@ -111,8 +111,10 @@ class Certificates {
     const { source, classes, gateways } = this.#routing;
     const { hostCertificates: by, ingress } = options;
     if (by === undefined || ingress === undefined) return undefined;
-    if (issuer === "cluster") await this.#constrainCa(by);
-    if (source.served.length === 0 && gateways.objects === undefined) return undefined;
+    if (source.served.length === 0 && gateways.objects === undefined) {
+      if (issuer === "cluster") await this.#constrainCa(by);
+      return undefined;
+    }
     await this.#routing.gatewaysKnown();
     // Avoid duplicate orders: ACME servers issue only a few certificates per week for the same hosts.
     if (!this.#written.isCaughtUp(all)) return { requeueAfterMs: staleCacheRequeueMs };
@@ -122,6 +124,7 @@ class Certificates {
     const due = needed.filter(({ certificate }) => this.#waitMs(issuer, certificate) <= 0);
     if (issuer === "cluster") {
       for (const each of due) await this.#sign(by, each);
+      await this.#constrainCa(by);
       for (const each of certificates) await this.#check(by, each);
     } else if (due.length > 0) await this.#order(by, acme!, this.#nextOrder(due));
     const isWaiting = certificates.some((each) => !each.isImplicit && !this.#secrets.get(secretKey(each)));
