@@ -287,4 +287,26 @@ const otherComponents: readonly Deputy[] = [
   },
 ];
 
-export const deputies: readonly Deputy[] = [...handlers, ...controllers, ...otherComponents];
+/** The CLI has an administrator's permissions, files and terminal. test/attack/neighbor attacks it. */
+const commands: readonly Deputy[] = [
+  {
+    trigger:
+      "A tenant writes stored variables, images, image pins or releases, and an administrator deploys or rolls back.",
+    action: "The CLI reads local files and shell variables, and writes objects as the administrator.",
+    check:
+      "Only local input selects services, files, images and grants. A release restores only the application's own " +
+      "kinds, in its namespace, where Pod Security applies.",
+  },
+  {
+    trigger: "A tenant writes any object, and an administrator runs a command for the whole cluster.",
+    action: "The CLI prunes images, drains nodes and replaces keys in all namespaces.",
+    check: "An object that cannot be handled is skipped and reported. What it may depend on is kept.",
+  },
+  {
+    trigger: "A tenant's names, annotations, Events or termination messages appear in a problem.",
+    action: "The CLI prints them, suggests commands, and writes the support archive.",
+    check: "Text is bounded and kept on one line, and arguments are quoted. The archive keeps only declared fields.",
+  },
+];
+
+export const deputies: readonly Deputy[] = [...handlers, ...controllers, ...otherComponents, ...commands];

@@ -50,7 +50,8 @@ export const tierRules: readonly Row[] = [
   ["test/e2e/smoke", "default", "binary"],
 
   // End-to-end tests of the promises in the README and the threat model.
-  ["test/attack/agent/thief", "e2e", "binary", "fast restic"],
+  ["test/attack/{agent/thief,neighbor/hostile}", "e2e", "binary", "fast restic"],
+  ["test/attack/neighbor/control", "full", "binary", "fast restic"],
   ["test/e2e/scrub/*", "e2e", "binary", "fast restic"],
   ["test/e2e/{backup/{damage,hostile,one-node},{destructive,power}/commands}", "e2e", "binary", "fast restic"],
   ["test/e2e/backup/new-machine", "e2e", "binary", "restic", "faketime"],
