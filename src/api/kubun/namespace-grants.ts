@@ -31,7 +31,11 @@ export const isAdministratorsOnly = (
 ): boolean =>
   labels?.[administratorsOnlyLabel] === "true" &&
   labels[podSecurityEnforceLabel] === "baseline" &&
-  bindings.every(({ roleRef }) => roleRef.kind === "ClusterRole" && roleRef.name === "view");
+  !bindings.some(mayGrantWrites);
+
+/** Any role other than `view` counts. */
+export const mayGrantWrites = ({ roleRef }: Pick<RoleBinding, "roleRef">): boolean =>
+  roleRef.kind !== "ClusterRole" || roleRef.name !== "view";
 
 export const podSecurityEnforceLabel = "pod-security.kubernetes.io/enforce";
 

@@ -10,6 +10,7 @@ import {
   shortCredentialId,
   type UserCredential,
   userRoles,
+  mayGrantWrites,
 } from "#api/kubun/index.ts";
 import type { SelfSubjectAccessReview } from "#api/types/authorization.v1.ts";
 import {
@@ -158,7 +159,7 @@ function writableNamespacesOf(
   const user = { name, groups: credentials.flatMap(({ groups }) => groups) };
   const namespaces = bindings
     .filter((each) => isBindingForUser(name, each) || bindingAppliesTo(user, each))
-    .filter(({ roleRef }) => roleRef.kind !== "ClusterRole" || roleRef.name !== "view")
+    .filter(mayGrantWrites)
     .map(({ metadata }) => metadata.namespace ?? "");
   return namespaces.includes("") ? [""] : [...new Set(namespaces)];
 }

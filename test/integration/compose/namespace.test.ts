@@ -45,11 +45,15 @@ test("a named network admits only the namespaces that an administrator has added
   await up("staging", {});
   await addTenant("staging");
   const command = "label namespace staging network.compose.kubun.dev/backend=true --overwrite";
-  expect(await up("staging", web, { isTenant: true })).toContain(command);
+  for (const isTenant of [true, false]) expect(await up("staging", web, { isTenant })).toContain(command);
   expect(await peersOf("staging")).toEqual([own]);
   await agent(command);
   await up("staging", web, { isTenant: true });
   expect(await peersOf("staging")).toEqual(shared);
+
+  expect(await up("later", web)).toContain("because the users of staging");
+  expect(await peersOf("later")).toEqual([own]);
+  expect(await agent("user add bob --role edit -n first", "any")).toContain("network backend in second, staging");
 });
 
 test("permission to write a namespace does not include its grants", async () => {

@@ -1,6 +1,13 @@
 import { type Client, ensureNamespace, resourceReferences } from "#api/client/index.ts";
-import { parseWarningHeader } from "#api/index.ts";
-import { formatRole, podSecurityEnforceLabel as enforceLabel, type UserRole, userRoles } from "#api/kubun/index.ts";
+import { isReason, parseWarningHeader } from "#api/index.ts";
+import {
+  formatRole,
+  hasGrant,
+  networkLabelPrefix,
+  podSecurityEnforceLabel as enforceLabel,
+  type UserRole,
+  userRoles,
+} from "#api/kubun/index.ts";
 import { openSession } from "#cli/connection/session.ts";
 import { UsageError } from "#cli/errors.ts";
 import { formatData, isDataFormat } from "#cli/output/format.ts";
@@ -34,6 +41,7 @@ async function addUser(io: Io, name: string, options: Options): Promise<void> {
   const ttlMs = ttl === undefined ? undefined : parseDays(ttl);
   const session = await openSession(io, options);
   if (namespace !== undefined) await createMissingNamespace(io, session.client, namespace, role);
+  if (namespace !== undefined && role !== "view") await warnAboutNetworks(io, session.client, name, namespace);
   const issued = await requestKubeconfig(session, { name, role, namespace, ttlMs });
   io.out(isDataFormat(output) ? formatData(issued, output) : issued.kubeconfig);
   io.error(
@@ -56,6 +64,23 @@ async function createMissingNamespace(io: Io, client: Client, name: string, role
     io.error(
       `Created namespace ${name} with ${enforceLabel}=baseline, which forbids privileged pods, host paths and host ports.\n`,
     );
+}
+
+async function warnAboutNetworks(io: Io, client: Client, name: string, namespace: string): Promise<void> {
+  const { items } = await client.list(resourceReferences.namespaces).catch((error: unknown) => {
+    if (isReason(error, "Forbidden")) return { items: [] };
+    throw error;
+  });
+  const own = items.find(({ metadata }) => metadata.name === namespace);
+  for (const label of Object.keys(own?.metadata.labels ?? {})) {
+    if (!label.startsWith(networkLabelPrefix) || !hasGrant(own, label)) continue;
+    const others = items.filter((each) => each !== own && hasGrant(each, label)).map(({ metadata }) => metadata.name);
+    if (others.length === 0) continue;
+    io.error(
+      `Warning: ${name} can reach the services of the network ${label.slice(networkLabelPrefix.length)} in ` +
+        `${others.join(", ")}. To prevent that, run:\n  agent label namespace ${namespace} ${label}-\n`,
+    );
+  }
 }
 
 /** Warns if the role lets its holder run privileged pods, and offers to prevent that. */

@@ -5,6 +5,7 @@ import {
   administratorsOnlyLabel,
   formatLabelCommand,
   isAdministratorsOnly,
+  mayGrantWrites,
   networkLabelPrefix,
   podSecurityEnforceLabel,
 } from "#api/kubun/index.ts";
@@ -78,22 +79,36 @@ async function tryLiftPodSecurity(handle: ProjectHandle, labels: Labels): Promis
   return true;
 }
 
+/** Staging and production often have the same file, so a network's name alone never connects a tenant to others. */
 async function joinNetwork(handle: ProjectHandle, label: string, isLocal: boolean): Promise<void> {
-  const { client, namespace, warn } = handle;
+  const { namespace, warn } = handle;
   const network = label.slice(networkLabelPrefix.length);
-  if (!isLocal || !(await tryLabel(handle, { [label]: "true" }))) {
-    return warn(
-      `the network ${network} is closed to other namespaces; to share it, have an administrator run ` +
-        `"${formatLabelCommand(namespace, label)}", and deploy again`,
-    );
+  const members = isLocal ? await readMembers(handle, label) : undefined;
+  if (members?.withTenants.length === 0 && (await tryLabel(handle, { [label]: "true" }))) {
+    if (members.others.length > 0)
+      warn(`the namespace ${namespace} now shares the network ${network} with ${members.others.join(", ")}`);
+    return;
   }
-  const { items } = await client.list(namespaces, { labelSelector: `${label}=true` });
-  const others = items.map(({ metadata }) => metadata.name).filter((name) => name !== namespace);
-  if (others.length === 0) return;
+  const tenants = members?.withTenants.join(", ");
+  const reason = tenants ? `, because the users of ${tenants} could reach all services on it` : "";
   warn(
-    `the namespace ${namespace} now shares the network ${network} with ${others.join(", ")}; ` +
-      "anyone who may deploy to one of them can reach all services on it",
+    `the network ${network} is closed to other namespaces${reason}; to share it, have an administrator run ` +
+      `"${formatLabelCommand(namespace, label)}", and deploy again`,
   );
+}
+
+/** Returns the network's other namespaces, and whose tenants joining would connect. Undefined if that may not be read. */
+async function readMembers({ client, namespace }: ProjectHandle, label: string) {
+  try {
+    const { items } = await client.list(namespaces, { labelSelector: `${label}=true` });
+    const others = items.map(({ metadata }) => metadata.name);
+    const bindings = others.length > 0 ? (await client.list(roleBindings)).items.filter(mayGrantWrites) : [];
+    const hasTenant = (name: string) => bindings.some(({ metadata }) => metadata.namespace === name);
+    return { others, withTenants: [namespace, ...others].filter(hasTenant) };
+  } catch (error) {
+    if (isReason(error, "Forbidden")) return undefined;
+    throw error;
+  }
 }
 
 /** Returns false if the caller may not set the labels. */
