@@ -62,6 +62,13 @@ test.each<[Record<string, string>, string]>([
   ).toContain(`"${level}"`);
 });
 
+test.each(["privileged", "baseline", "restricted"])("kubun's profile never weakens the default %s", async (enforce) => {
+  const labels = { [`${prefix}enforce`]: "baseline", "kubun.dev/administrators-only": "true" };
+  const write = { definition: kinds.namespaces, object: { metadata: { labels } } };
+  const { object } = await check({ ...write, ...configured({ defaults: { enforce } }) });
+  expect(object!.metadata.labels).toEqual(enforce === "privileged" ? labels : { [`${prefix}enforce`]: enforce });
+});
+
 test("invalid defaults are rejected", async () => {
   await expect(check(configured({ defaults: { warn: "a", "warn-version": "b" } }, "v1alpha1"))).rejects.toThrow(
     'defaults.warn: Invalid value: "a": must be one of privileged, baseline, restricted\ndefaults.warn-version: Invalid value: "b": must be "latest" or "v1.x"',

@@ -5,7 +5,7 @@
  * @see k8s.io/pod-security-admission/admission
  */
 import { type Draft, forbidden, invalid, type KubeObject, notFound, podTemplateOf } from "#api/index.ts";
-import { isAdministratorsOnly } from "#api/kubun/index.ts";
+import { administratorsOnlyLabel, isAdministratorsOnly, podSecurityEnforceLabel } from "#api/kubun/index.ts";
 import type { Namespace, Pod, PodTemplate } from "#api/types/core.v1.ts";
 import type { RoleBinding } from "#api/types/rbac.v1.ts";
 import { resourceName } from "#apiserver/registry/keys.ts";
@@ -42,6 +42,7 @@ export function podSecurity(context: PluginContext): AdmissionPlugin {
       (subresource === "" && withTemplates.has(keyOf(definition))) ||
       (subresource === "" && definition.group === "" && ["pods", "namespaces", "services"].includes(definition.plural)),
     async admit(request) {
+      if (request.definition.plural === "namespaces") return keepConfiguredDefault(request, defaults);
       const restrictions = tenantRestrictions.filter(({ applies }) => applies(request));
       if (restrictions.length === 0) return;
       const { enforce } = (await policyFor(request)).modes;
@@ -72,6 +73,14 @@ export function podSecurity(context: PluginContext): AdmissionPlugin {
 
 const roleBindings = { group: "rbac.authorization.k8s.io", resource: "rolebindings" };
 const annotationPrefix = "pod-security.kubernetes.io/";
+
+/** The level of kubun's namespace profile is only a default, so the administrator's own default replaces it. */
+function keepConfiguredDefault({ operation, object }: AdmissionRequest, { enforce }: PodSecurityModes): void {
+  const { labels = {} } = object!.metadata;
+  if (operation !== "CREATE" || enforce.level === "privileged" || !isAdministratorsOnly(labels, [])) return;
+  labels[podSecurityEnforceLabel] = enforce.level;
+  delete labels[administratorsOnlyLabel];
+}
 
 /** Returns the reason that the request is exempt, for the audit annotation. */
 function exemptionOf(
