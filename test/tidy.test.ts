@@ -243,7 +243,7 @@ const featureImports: Record<string, readonly string[]> = {
   autoscaler: ["backup"],
   registry: ["releases"],
   health: ["backup", "volumes", "ingress", "monitoring"],
-  compose: ["backup", "health", "monitoring", "registry", "releases"],
+  compose: ["backup", "health", "ingress", "monitoring", "registry", "releases"],
   rotation: ["backup", "ingress"],
   deploy: ["health", "ingress", "releases"],
   local: ["compose", "ingress", "registry"],
