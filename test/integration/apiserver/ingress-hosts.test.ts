@@ -88,3 +88,25 @@ test("only an administrator adds a catch-all route beside another namespace's", 
   const newer = { metadata: { name: "new" }, spec };
   expect([await post(ingresses, newer, tenant), await post(ingresses, newer)]).toEqual([403, 201]);
 });
+
+test("an older Gateway cannot take a shared port by changing its protocol", async () => {
+  await using cluster = await startCustomCluster();
+  const { api } = cluster;
+  for (const each of gatewayDefinitions()) await createCrd(cluster, each);
+  await api.call("POST", `${networking}/ingressclasses`, {
+    metadata: { name: "kubun", annotations: { "kubun.dev/gateway-ports": "8443" } },
+    spec: { controller: "kubun.dev/ingress" },
+  });
+  const specOf = (port: number, protocol: string) => ({ ...gateway(), listeners: [{ name: "a", port, protocol }] });
+  const common = { apiVersion: "gateway.networking.k8s.io/v1", kind: "Gateway", metadata: { name: "a" } };
+  await api.call("POST", gateways, { ...common, spec: specOf(80, "HTTP") });
+  await api.call("POST", ofVictim(gateways), { ...common, spec: specOf(8443, "HTTPS") });
+  const accepted = { type: "Accepted", status: "True", reason: "Accepted", message: "" };
+  const conditions = [{ ...accepted, lastTransitionTime: "2027-01-01T00:00:00Z" }];
+  const status = { listeners: [{ name: "a", attachedRoutes: 0, supportedKinds: [], conditions }] };
+  expect((await api.call("PATCH", `${ofVictim(gateways)}/a/status`, { status }, mergePatch)).code).toBe(200);
+
+  const change = (protocol: string) => api.call("PATCH", `${gateways}/a`, { spec: specOf(8443, protocol) }, mergePatch);
+  expect((await change("HTTP")).text).toContain("another namespace uses port 8443 for HTTPS");
+  expect((await change("HTTPS")).code).toBe(200);
+});

@@ -5,7 +5,7 @@
  *
  * Routes without a host have no HostClaim, so only an administrator may add one beside those of another namespace.
  */
-import { forbidden, keyOf, type KubeObject } from "#api/index.ts";
+import { forbidden, isConditionTrue, keyOf, type KubeObject } from "#api/index.ts";
 import { gatewayGroup } from "#api/kubun/index.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import {
@@ -27,6 +27,8 @@ import {
   ingressHostnameUsages,
   allRouteHostnameUsages,
   managedIngresses,
+  portProtocolOf,
+  proxySettingsOf,
 } from "../api/routing/index.ts";
 
 const networking = "networking.k8s.io";
@@ -83,19 +85,21 @@ export function ingressHosts({ get, list, allows, webPorts = [80, 443] }: Plugin
       const isNeeded = plural === "gateways" ? other !== "ingresses" : plural !== "ingresses" && other === "gateways";
       return isNeeded ? all(other) : [];
     });
-  /** Drops the listeners that share no port with the Ingresses. */
-  const onWebPorts = (gateway: Gateway): Gateway => {
-    const { namespace } = gateway.metadata;
-    const services = { get: (key: string) => get(serviceResource, { namespace, name: key.split("/")[1]! }) as never };
-    const listeners = findGatewayService(gateway, services) ? [] : gateway.spec.listeners;
-    return {
-      ...gateway,
-      spec: { ...gateway.spec, listeners: listeners.filter(({ port }) => webPorts.includes(port)) },
+  /** Keeps only the listeners that use one of these ports on the nodes. */
+  const onPorts =
+    (ports: readonly number[]) =>
+    (gateway: Gateway): Gateway => {
+      const { namespace } = gateway.metadata;
+      const services = { get: (key: string) => get(serviceResource, { namespace, name: key.split("/")[1]! }) as never };
+      const listeners = findGatewayService(gateway, services) ? [] : gateway.spec.listeners;
+      return {
+        ...gateway,
+        spec: { ...gateway.spec, listeners: listeners.filter(({ port }) => ports.includes(port)) },
+      };
     };
-  };
   const catchAllsAmong: typeof usesAmong = (objectsOf) =>
     usesAmong((plural) =>
-      plural === "gateways" ? (objectsOf(plural) as readonly Gateway[]).map(onWebPorts) : objectsOf(plural),
+      plural === "gateways" ? (objectsOf(plural) as readonly Gateway[]).map(onPorts(webPorts)) : objectsOf(plural),
     ).filter(({ host }) => host === "");
 
   async function checkCatchAll({ definition, name, object, old, user }: AdmissionRequest): Promise<void> {
@@ -111,6 +115,21 @@ export function ingressHosts({ get, list, allows, webPorts = [80, 443] }: Plugin
     throw forbidden(resourceName(definition), name, message);
   }
 
+  /** The oldest Gateway decides a shared port's protocol, so an update could close another namespace's listener. */
+  function checkSharedPorts({ definition, name, namespace, object, old }: AdmissionRequest): void {
+    if (definition.plural !== "gateways" || old === undefined) return;
+    const onSharedPorts = onPorts(proxySettingsOf(byName(networking, "ingressclasses")).gatewayPorts);
+    const others = (all("gateways") as readonly Gateway[]).filter(({ metadata }) => metadata.namespace !== namespace);
+    const { listeners } = onSharedPorts(object as Gateway).spec;
+    const rival = others
+      .map(onSharedPorts)
+      .flatMap(acceptedListenersOf)
+      .find((each) => listeners.some((own) => own.port === each.port && portProtocolOf(own) !== portProtocolOf(each)));
+    if (rival === undefined || equalJson(specOf(old), specOf(object))) return;
+    const message = `another namespace uses port ${rival.port} for ${portProtocolOf(rival)}; use that protocol, or another port`;
+    throw forbidden(resourceName(definition), name, message);
+  }
+
   const matchers = Object.values(routingResources).map((each) => forResource(each));
   return {
     name: "IngressHosts",
@@ -118,6 +137,7 @@ export function ingressHosts({ get, list, allows, webPorts = [80, 443] }: Plugin
     matches: (request) => matchers.some((matches) => matches(request)),
     async validate(request) {
       await checkCatchAll(request);
+      checkSharedPorts(request);
       const { operation, definition, name, object, old, warn } = request;
       const plural = definition.plural as Guarded;
       const before = new Set(usesThrough(plural, old).map((each) => JSON.stringify(each)));
@@ -144,3 +164,8 @@ export function ingressHosts({ get, list, allows, webPorts = [80, 443] }: Plugin
 const servingNamespaceOf = ({ namespace, gatewayNamespace }: HostnameUsage): string => gatewayNamespace ?? namespace;
 
 const specOf = (object: KubeObject | undefined): unknown => (object as { readonly spec?: unknown } | undefined)?.spec;
+
+const acceptedListenersOf = ({ spec, status }: Gateway) =>
+  spec.listeners.filter(({ name }) =>
+    isConditionTrue(status?.listeners?.find((each) => each.name === name)?.conditions, "Accepted"),
+  );

@@ -34,6 +34,7 @@ export {
   isAutoCreatedClaim,
   wildcardOf,
 } from "./hosts.ts";
+export { portProtocolOf } from "./gateway/listeners.ts";
 export { routeOwnerKey } from "./ingress/plan.ts";
 export { ingressHostnameUsages, ingressDataReferencesOf } from "./ingress/rules.ts";
 export { MatchBudgetError } from "./pattern.ts";
