@@ -385,10 +385,12 @@ export class ObjectStore {
     const { namespace = "", name = "", deletionTimestamp } = claims.object.metadata;
     // Marking an object for deletion makes it larger, but must work in a full store.
     const isMarked = deletionTimestamp !== undefined && of.old?.metadata.deletionTimestamp === undefined;
-    if (!isMarked) this.#storeQuota.check({ definition, namespace, name, bytes: value.length, formerBytes });
+    using _room = isMarked
+      ? undefined
+      : this.#storeQuota.reserve({ definition, namespace, name, bytes: value.length, formerBytes });
     const expiry = await this.#expiry(definition, write.nowMs);
     const isDeferrable = of.old && this.#lifecycle(definition)?.isDeferrable?.(claims.object, of.old);
-    return withReservations(this.#reserves(definition, write, of), ({ guards, ops }) => {
+    return await withReservations(this.#reserves(definition, write, of), ({ guards, ops }) => {
       const txn: TxnRequest = {
         compare: [guard, ...claims.take.map(guardOf), ...guards],
         success: [{ type: "put", key, value, ...expiry }, ...claimOps(claims), ...ops],

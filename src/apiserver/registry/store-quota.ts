@@ -43,17 +43,34 @@ export class StoreQuota {
    */
   #estimatedBytes = Infinity;
   #bytesSinceSum = 0;
+  /** The growth of the writes in flight, by namespace. */
+  readonly #pendingBytes = new Map<string, number>();
 
   constructor(options: StoreQuotaOptions) {
     this.#options = options;
   }
 
-  /** Throws Forbidden if the store has no room for the write. */
-  check(growth: StoreQuotaRequest): void {
-    const { bytesMax } = this.#options;
+  /** Throws Forbidden if the store has no room for the write. Dispose of the result when the write has ended. */
+  reserve(growth: StoreQuotaRequest): Disposable | undefined {
     const added = growth.bytes - (growth.formerBytes ?? 0);
-    if (added <= 0) return;
-    if (growth.namespace !== "") this.#checkShare(growth, added);
+    if (added <= 0) return undefined;
+    const { namespace } = growth;
+    const share = namespace === "" ? undefined : this.#options.annotationsOf(namespace)?.[storeQuotaAnnotation];
+    if (share !== undefined) this.#checkShare(growth, added, share);
+    this.#checkTotal(growth, added);
+    if (share === undefined) return undefined;
+    this.#addPending(namespace, added);
+    return { [Symbol.dispose]: () => this.#addPending(namespace, -added) };
+  }
+
+  #addPending(namespace: string, bytes: number): void {
+    const sum = (this.#pendingBytes.get(namespace) ?? 0) + bytes;
+    if (sum === 0) this.#pendingBytes.delete(namespace);
+    else this.#pendingBytes.set(namespace, sum);
+  }
+
+  #checkTotal(growth: StoreQuotaRequest, added: number): void {
+    const { bytesMax } = this.#options;
     this.#bytesSinceSum += added;
     if (this.#estimatedBytes + this.#bytesSinceSum <= bytesMax && this.#bytesSinceSum < bytesMax / 100) return;
     this.#bytesSinceSum = 0;
@@ -64,15 +81,14 @@ export class StoreQuota {
   }
 
   /** A share that is not a percentage allows nothing. */
-  #checkShare(growth: StoreQuotaRequest, added: number): void {
-    const { bytesMax, usageIn, annotationsOf } = this.#options;
+  #checkShare(growth: StoreQuotaRequest, added: number, share: string): void {
+    const { bytesMax, usageIn } = this.#options;
     const { definition, namespace, name } = growth;
-    const share = annotationsOf(namespace)?.[storeQuotaAnnotation];
-    if (share === undefined) return;
+    const usedBytes = usageIn(namespace) + (this.#pendingBytes.get(namespace) ?? 0);
     const shareBytes = /^\d+(\.\d+)?%$/.test(share) ? (bytesMax * Number.parseFloat(share)) / 100 : 0;
     // `agent compose down` takes a Lease before it deletes anything.
     const hasReserve = mayUseReserve(growth, added) || (definition.plural === "leases" && added <= littleBytes);
-    if (usageIn(namespace) + added <= shareBytes * (hasReserve ? reserveShare : 1)) return;
+    if (usedBytes + added <= shareBytes * (hasReserve ? reserveShare : 1)) return;
     const reason =
       `the namespace ${namespace} would exceed its share of the store, ${mebibytes(shareBytes)} MiB; delete objects, ` +
       `or ask an administrator to raise the percentage in the namespace's annotation ${storeQuotaAnnotation}`;
