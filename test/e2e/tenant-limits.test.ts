@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { resourceReferences } from "#api/client/index.ts";
 import { mustRun } from "#scripts/run.ts";
 import { eventually } from "../support/eventually.ts";
 import { buildImage, tarOf } from "../support/registry.ts";
@@ -78,6 +79,12 @@ describe.skipIf(cannotRun(skipReason))("a namespace on a small server", () => {
     await eventually("the largest volume", isNamed, 90_000);
   });
 
+  test("cannot exceed its share of the store with concurrent writes", async () => {
+    const object = { metadata: { namespace: "preview", generateName: "x" }, data: { a: "a".repeat(900_000) } };
+    const writes = Array.from({ length: 60 }, () => cluster.client.create(resourceReferences.configMaps, object));
+    expect((await Promise.allSettled(writes)).filter(({ status }) => status === "fulfilled").length).toBeWithin(1, 5);
+  });
+
   test("cannot fill the store, and can still be removed", async () => {
     let count = 0;
     for (const bytes of [900_000, 100_000, 10_000, 1_000, 0]) {
@@ -89,5 +96,16 @@ describe.skipIf(cannotRun(skipReason))("a namespace on a small server", () => {
       expect(result.stderr).toContain("its share of the store");
     }
     expect(await compose("preview", "down")).toMatchObject({ code: 0 });
+  });
+
+  test("evicts only its own pods when its volume keeps growing beyond the threshold", async () => {
+    expect(await compose("greedy", "up", "-d")).toMatchObject({ code: 0 });
+    const evictions = () => cluster.must(["get", "events", "-A", "--field-selector", "reason=Evicted"]);
+    const grow = "for n in $(seq 20); do fallocate -l 20M /data/$n; sleep 1; done";
+    await compose("greedy", "exec", "-T", "web", "sh", "-c", `fallocate -l 80M /data/x; ${grow}`);
+    await eventually("the eviction", async () => (await evictions()).includes("greedy"));
+    await eventually("the report", async () => (await cluster.cli(["status"])).stdout.includes("greedy/data"), 120_000);
+    expect(await evictions()).not.toContain("shop");
+    expect(await reaches("shop", "http://127.0.0.1")).toBe(true);
   });
 });

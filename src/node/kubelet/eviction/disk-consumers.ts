@@ -1,11 +1,12 @@
 /** Names what fills a node's disks. Measuring walks directories, so it happens only while a problem asks for it. */
 import { keyOf, type LocalDirectory } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { formatBytes } from "#lib/base/index.ts";
+import { type Cancel, formatBytes, raceTimeout } from "#lib/base/index.ts";
 import type { KubeletDependencies } from "../base.ts";
 import { localDirectories } from "../storage/local-directories.ts";
 import type { MeasurePodUsage } from "./measure-pod.ts";
 import { podUsageForSignal } from "./usage.ts";
+import type { VolumeUsage } from "./volume-pressure.ts";
 
 export interface DiskConsumersOptions extends Pick<KubeletDependencies, "world" | "runtime" | "host" | "directory"> {
   readonly measurePod: MeasurePodUsage;
@@ -22,29 +23,48 @@ interface Consumer {
 const shownMax = 5;
 const nameLengthMax = 110;
 const pauseMs = 10;
+const measureMsMax = 30_000;
 /** The pause between measurements, and its least multiple of their duration. */
 const rest = { msMin: 60_000, factor: 20 };
 
 export class DiskConsumers {
   readonly #options: DiskConsumersOptions;
   #largest: readonly Consumer[] = [];
-  #nextMs = 0;
+  #isDue = true;
+  #isStopped = false;
+  #cancelRest: Cancel | undefined;
 
   constructor(options: DiskConsumersOptions) {
     this.#options = options;
   }
 
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelRest?.();
+  }
+
   /** Appends the result of the last measurement to `text`, and starts the next measurement if it is due. */
   explain(text: string): string {
-    if (this.#options.world.clock.monotonicMs() >= this.#nextMs) void this.#refresh();
+    if (this.#isDue) void this.#refresh();
     const parts = this.#largest.map(({ name, bytes }) => `${name.slice(0, nameLengthMax)} (${formatBytes(bytes)})`);
     return parts.length === 0 ? text : `${text}; largest: ${parts.join(", ")}`;
+  }
+
+  /** A volume that cannot be measured in time counts as very large, so that its owner cannot hide it. */
+  async measureVolumes(): Promise<readonly VolumeUsage[]> {
+    const { world, listDirectories } = this.#options;
+    const late = { bytes: 2 ** 44, inodes: 2 ** 32 };
+    const measure = async (each: LocalDirectory): Promise<VolumeUsage> => {
+      const result = this.#usageOf(each, 1).catch(() => late);
+      return { claim: each.claim ?? each.name, ...(await raceTimeout(world.clock, measureMsMax, { result, late })) };
+    };
+    return Promise.all((await listDirectories()).map(measure));
   }
 
   async #refresh(): Promise<void> {
     const { world, pods, listDirectories, onChange } = this.#options;
     const startMs = world.clock.monotonicMs();
-    this.#nextMs = Infinity;
+    this.#isDue = false;
     const skip = (error: unknown) => {
       world.log.warn("failed to measure what fills the disk", { error });
       return [];
@@ -57,8 +77,15 @@ export class DiskConsumers {
       .filter(({ bytes }) => bytes > 0)
       .sort((a, b) => b.bytes - a.bytes)
       .slice(0, shownMax);
-    const nowMs = world.clock.monotonicMs();
-    this.#nextMs = nowMs + Math.max(rest.msMin, rest.factor * (nowMs - startMs));
+    if (this.#isStopped) return;
+    // The node's status is rarely computed by itself, and would keep naming the old consumers.
+    this.#cancelRest = world.clock.after(
+      Math.max(rest.msMin, rest.factor * (world.clock.monotonicMs() - startMs)),
+      () => {
+        this.#isDue = true;
+        onChange();
+      },
+    );
     onChange();
   }
 
@@ -69,9 +96,13 @@ export class DiskConsumers {
     }));
   }
 
-  async #measureDirectory({ kind, name, claim }: LocalDirectory): Promise<readonly Consumer[]> {
+  #usageOf({ kind, name }: LocalDirectory, pause: number) {
     const { host, directory } = this.#options;
-    const { bytes } = await host.diskUsage(`${directory}/${localDirectories[kind]}/${name}`, { pauseMs });
+    return host.diskUsage(`${directory}/${localDirectories[kind]}/${name}`, { pauseMs: pause });
+  }
+
+  async #measureDirectory({ kind, name, claim }: LocalDirectory): Promise<readonly Consumer[]> {
+    const { bytes } = await this.#usageOf({ kind, name }, pauseMs);
     return [{ name: `${kind === "localVolumes" ? "volume" : "snapshot"} ${claim ?? name}`, bytes }];
   }
 

@@ -23,7 +23,8 @@ import {
 } from "./pressure.ts";
 import { type EvictionCandidate, evictionMessage, rankForEviction } from "./ranking.ts";
 import { isMemorySignal, type Threshold } from "./thresholds.ts";
-import { signalResourceOf } from "./usage.ts";
+import { signalResourceOf, type StarvedResource } from "./usage.ts";
+import { type DiskReading, findSuspects, hasChanged, isEvictionFutile, type VolumeUsage } from "./volume-pressure.ts";
 
 export interface EvictionPolicy extends PressurePolicy {
   /** Maximum termination grace period for a pod evicted by a soft threshold. */
@@ -54,6 +55,8 @@ export interface EvictionManagerOptions {
   readonly directory: string;
   readonly policy: EvictionPolicy;
   readonly measurePod: MeasurePodUsage;
+  /** Measures the local volumes, in bounded time. */
+  readonly measureVolumes?: () => Promise<readonly VolumeUsage[]>;
   /** Returns the pods that may have running containers. */
   readonly pods: () => readonly EvictablePod[];
   /** Frees the disk space of terminal pods, and of pods that are being evicted. */
@@ -89,6 +92,8 @@ export class EvictionManager {
   #isStopped = false;
   #isRelievingDisks = false;
   #stats: NodeStats | undefined;
+  /** By signal: the last reading that led to no eviction, because volumes cause the shortage. */
+  readonly #sparedAt = new Map<Threshold["signal"], DiskReading>();
   #oomKillSeenAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: EvictionManagerOptions) {
@@ -151,7 +156,12 @@ export class EvictionManager {
     try {
       for (let latest = stats; !this.#isStopped; latest = await this.#observe()) {
         const threshold = this.#pressure.due.find(isOfDisk);
-        if (!threshold) return this.#reliefFailure.clear();
+        if (!threshold) {
+          this.#sparedAt.clear();
+          return this.#reliefFailure.clear();
+        }
+        const spared = this.#sparedAt.get(threshold.signal);
+        if (spared && !hasChanged(spared, latest.supplies[threshold.signal]!.available)) return;
         await sleep(clock, await this.#reliefFailure.track(this.#relieve(threshold, latest)));
         if (this.#isStopped) return;
       }
@@ -207,8 +217,13 @@ export class EvictionManager {
     const { supplies } = await this.#observe();
     if (this.#isStopped || !this.#pressure.due.includes(threshold)) return observePeriodMs;
     const deficit = thresholdDeficitOf(threshold, supplies, "withReclaim");
-    const [first] = rankForEviction(candidates, { signal: threshold.signal, hasDedicatedImageFs, deficit });
-    if (!first) return attemptPeriodMs;
+    const shortage = { signal: threshold.signal, hasDedicatedImageFs, deficit };
+    const mayBeOfVolumes = isOfDisk(threshold) && (threshold.signal.startsWith("nodefs") || !hasDedicatedImageFs);
+    const ranked = rankForEviction(candidates, shortage);
+    const [first] = mayBeOfVolumes
+      ? await this.#suspectsAmong(ranked, shortage, supplies[threshold.signal]!.available)
+      : ranked;
+    if (!first) return ranked.length > 0 ? observePeriodMs : attemptPeriodMs;
     const isMemory = isMemorySignal(threshold.signal);
     if (isMemory && this.#waitsForFreedMemory(threshold)) return afterKillMs;
     const message = evictionMessage(first, threshold, supplies);
@@ -219,6 +234,20 @@ export class EvictionManager {
     const ended = first.evict({ message, graceSeconds, isDisruption: true });
     await Promise.race([ended, sleep(world.clock, evictionTimeoutMs + graceSeconds * 1000)]);
     return isMemory ? afterKillMs : 0;
+  }
+
+  async #suspectsAmong<T extends EvictionCandidate>(
+    ranked: readonly T[],
+    shortage: Required<StarvedResource>,
+    available: number,
+  ): Promise<readonly T[]> {
+    if (ranked.length === 0 || !isEvictionFutile(ranked, shortage)) return ranked;
+    const reading = { available, volumes: (await this.#options.measureVolumes?.()) ?? [] };
+    const suspects = findSuspects(ranked, shortage, reading, this.#sparedAt.get(shortage.signal));
+    if (suspects.length === 0) this.#sparedAt.set(shortage.signal, reading);
+    // Without a culprit, see whether one eviction has stopped the growth.
+    else if (suspects === ranked) this.#sparedAt.delete(shortage.signal);
+    return suspects;
   }
 
   #waitsForFreedMemory(threshold: Threshold): boolean {

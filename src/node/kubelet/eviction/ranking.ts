@@ -70,7 +70,7 @@ export function rankForEviction<T extends EvictionCandidate>(
  * Returns the bytes that a pod has written but that were not found. Returns 0 for a pod with persistent storage,
  * because the kernel does not count writes by volume, and a database would otherwise always rank first.
  */
-function hiddenBytesOf({ pod, usage }: EvictionCandidate): number {
+export function hiddenBytesOf({ pod, usage }: EvictionCandidate): number {
   const isPersistent = specOf(pod).volumes?.some(
     (each) => each.persistentVolumeClaim ?? each.ephemeral ?? each.hostPath ?? each.nfs,
   );

@@ -62,6 +62,7 @@ export function createEvictionSubsystem(
     events,
     directory,
     measurePod,
+    measureVolumes: () => consumers.measureVolumes(),
     pods: evictable,
     policy: { ...policy, thresholds: withAllocatableMemory(policy.thresholds) },
     reclaimPods: () => workers.reclaimDisk(),
@@ -101,7 +102,7 @@ export function createEvictionSubsystem(
       isStorageWatched = true;
     },
     [Symbol.dispose]() {
-      for (const each of [eviction, storageWatch, imageCollector]) each.stop();
+      for (const each of [eviction, storageWatch, imageCollector, consumers]) each.stop();
     },
   };
 }
