@@ -110,3 +110,35 @@ test("an older Gateway cannot take a shared port by changing its protocol", asyn
   expect((await change("HTTP")).text).toContain("another namespace uses port 8443 for HTTPS");
   expect((await change("HTTPS")).code).toBe(200);
 });
+
+test("a tenant needs an administrator for a wildcard, for very many hosts, and for a host beside a catch-all", async () => {
+  await using cluster = await startCustomCluster();
+  const { api } = cluster;
+  const post = (path: string, body: object, headers = {}) =>
+    api.call("POST", path, { metadata: { generateName: "x" }, ...body }, { headers });
+  const annotations = { "kubun.dev/store-quota": "25%" };
+  await api.call("PATCH", "/api/v1/namespaces/default", { metadata: { annotations } }, mergePatch);
+  await post(`${networking}/ingressclasses`, { metadata: { name: "own" }, spec: { controller: "kubun.dev/ingress" } });
+  await post("/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings", {
+    roleRef: { kind: "ClusterRole", name: "cluster-admin" },
+    subjects: [{ kind: "User", name: "tenant" }],
+  });
+  const add = async (...hosts: (string | undefined)[]) => {
+    const http = { paths: [{ path: "/", pathType: "Prefix", backend: ingress("").defaultBackend }] };
+    const spec = { ingressClassName: "own", rules: hosts.map((host) => ({ host, http })) };
+    return (await post(ingresses, { spec }, { "impersonate-user": "tenant" })).body.message ?? "done";
+  };
+
+  expect(await add("own.test")).toBe("done");
+  expect(await add("*.a.test")).toContain("an administrator");
+  expect(await add(undefined)).toContain("an administrator");
+  expect(await add(...Array.from({ length: 1000 }, (_, index) => `h${index}.test`))).toContain("1000 hosts");
+
+  await post(ofVictim(ingresses), { spec: ingress("shop.test") });
+  expect(await add("www.a.test")).toContain("kube-public");
+  expect(await add("own.test", "app.localhost")).toBe("done");
+
+  const spec = { host: "*.a.test", namespace: "default" };
+  await post("/apis/kubun.dev/v1alpha1/hostclaims", { apiVersion: "kubun.dev/v1alpha1", kind: "HostClaim", spec });
+  expect(await add("*.a.test", "www.a.test")).toBe("done");
+});

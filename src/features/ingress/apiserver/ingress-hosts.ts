@@ -4,9 +4,10 @@
  * an old object could steal the host.
  *
  * Routes without a host have no HostClaim, so only an administrator may add one beside those of another namespace.
+ * In a namespace with kubun's profile, only an administrator may add a route that could get others' requests.
  */
 import { forbidden, isConditionTrue, keyOf, type KubeObject } from "#api/index.ts";
-import { gatewayGroup } from "#api/kubun/index.ts";
+import { gatewayGroup, storeQuotaAnnotation } from "#api/kubun/index.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import {
   type AdmissionPlugin,
@@ -17,7 +18,7 @@ import {
 } from "#apiserver/index.ts";
 import { equalJson } from "#lib/base/index.ts";
 import type { Gateway } from "../api/kinds/gateway-api.ts";
-import { type HostClaim, hostClaims } from "../api/kinds/host-claim.ts";
+import { type HostClaim, hostClaims, hostsPerNamespaceMax } from "../api/kinds/host-claim.ts";
 import {
   findGatewayService,
   hostConflictMessage,
@@ -56,6 +57,9 @@ export function ingressHosts({ get, list, allows, webPorts = [80, 443] }: Plugin
     get: (name: string) => get({ group, resource }, { namespace: "", name }) as never,
     list: () => [],
   });
+  const hasProfile = (name: string): boolean =>
+    storeQuotaAnnotation in
+    (get({ group: "", resource: "namespaces" }, { namespace: "", name })?.metadata.annotations ?? {});
   const usesAmong = (objectsOf: typeof all): readonly HostnameUsage[] => {
     const collection = (plural: Guarded) => {
       const objects = new Map(objectsOf(plural).map((each) => [keyOf(each), each]));
@@ -102,17 +106,42 @@ export function ingressHosts({ get, list, allows, webPorts = [80, 443] }: Plugin
       plural === "gateways" ? (objectsOf(plural) as readonly Gateway[]).map(onPorts(webPorts)) : objectsOf(plural),
     ).filter(({ host }) => host === "");
 
-  async function checkCatchAll({ definition, name, object, old, user }: AdmissionRequest): Promise<void> {
+  async function checkCatchAll({ definition, name, namespace, object, old, user }: AdmissionRequest): Promise<void> {
     const plural = definition.plural as Guarded;
     const own = new Set(usesThrough(plural, object, catchAllsAmong).map(servingNamespaceOf));
     if (own.size === 0) return;
     const isUnchanged = usesThrough(plural, old, catchAllsAmong).length > 0 && equalJson(specOf(old), specOf(object));
     if (isUnchanged || (await allows(user, createHostClaims))) return;
     const rival = catchAllsAmong(all).find((each) => !own.has(servingNamespaceOf(each)));
-    if (rival === undefined) return;
+    if (rival === undefined && !hasProfile(namespace)) return;
     const remedy = "give each rule a host and use no default backend, or ask an administrator to apply this object";
-    const message = `the namespace ${rival.namespace} already has a route without a host; ${remedy}`;
-    throw forbidden(resourceName(definition), name, message);
+    const cause = rival
+      ? `the namespace ${rival.namespace} already has a route without a host`
+      : "a route without a host would get the requests for all unclaimed hosts";
+    throw forbidden(resourceName(definition), name, `${cause}; ${remedy}`);
+  }
+
+  /** Returns why a tenant may not add these hosts, which would take requests from present or future applications. */
+  function tenantRefusalOf(namespace: string, added: readonly HostnameUsage[], owners: HostOwners): string | undefined {
+    const ownUses = usesAmong(
+      (plural) => list(routingResources[plural], plural === "gateways" ? "" : namespace) as KubeObject[],
+    );
+    const used = new Set(ownUses.map(({ host }) => host));
+    const hosts = new Set(added.flatMap(({ host }) => (used.has(host) ? [] : host)));
+    if (hosts.size > 0 && used.size + hosts.size > hostsPerNamespaceMax)
+      return `the namespace would have more than ${hostsPerNamespaceMax} hosts; ask an administrator to apply this object`;
+
+    const remedy = "ask an administrator to create a HostClaim for it, or to apply this object";
+    const unclaimed = [...hosts].filter((host) => {
+      const owner = owners.ownerOf(host);
+      return owner?.host !== host && !owner?.isReserved;
+    });
+    const wildcard = unclaimed.find((host) => host.startsWith("*"));
+    if (wildcard) return `${wildcard} would get the requests for other applications' future hosts; ${remedy}`;
+    const host = unclaimed.find((each) => !each.endsWith(".localhost"));
+    const own = new Set(added.map(servingNamespaceOf));
+    const rival = host && catchAllsAmong(all).find((each) => !own.has(servingNamespaceOf(each)));
+    return rival && `the namespace ${rival.namespace} serves ${host} with a route without a host; ${remedy}`;
   }
 
   /** The oldest Gateway decides a shared port's protocol, so an update could close another namespace's listener. */
@@ -138,7 +167,7 @@ export function ingressHosts({ get, list, allows, webPorts = [80, 443] }: Plugin
     async validate(request) {
       await checkCatchAll(request);
       checkSharedPorts(request);
-      const { operation, definition, name, object, old, warn } = request;
+      const { operation, definition, name, namespace, object, old, user, warn } = request;
       const plural = definition.plural as Guarded;
       const before = new Set(usesThrough(plural, old).map((each) => JSON.stringify(each)));
       const added = usesThrough(plural, object).filter((each) => each.host !== "" && !before.has(JSON.stringify(each)));
@@ -147,6 +176,9 @@ export function ingressHosts({ get, list, allows, webPorts = [80, 443] }: Plugin
       const isYoungest = operation === "CREATE" && plural !== "gateways";
       const claims = list({ group: hostClaims.group, resource: hostClaims.plural }, "") as readonly HostClaim[];
       const owners = new HostOwners(claims, isYoungest ? [] : usesAmong(all));
+      const isTenant = hasProfile(namespace) && !(await allows(user, createHostClaims));
+      const refusal = isTenant && tenantRefusalOf(namespace, added, owners);
+      if (refusal) throw forbidden(resourceName(definition), name, refusal);
       for (const use of added) {
         const { host } = use;
         const rival = owners.rivalOfUse(use);

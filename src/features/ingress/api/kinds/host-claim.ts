@@ -50,3 +50,6 @@ export const { reference: hostClaims, definition: hostClaimDefinition } = define
     unusedSinceTime: describedStringProperty("The time since which no object has used the host."),
   }),
 });
+
+/** HostClaims are not namespaced, so no quota bounds them. A further host belongs to its oldest object, without a claim. */
+export const hostsPerNamespaceMax = 1000;

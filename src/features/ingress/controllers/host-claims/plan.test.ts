@@ -93,3 +93,10 @@ test("a wildcard keeps the hosts that it serves, even against an older object", 
   expect(isGranted(ofGateway, { ...use("x.a.test", "other"), gatewayNamespace: "shop" })).toBe(true);
   expect(isGranted(use("*.test", "shop"), use("a.test", "other"))).toBe(true);
 });
+
+test("a namespace's claims are bounded, because they do not count toward its share of the store", () => {
+  const uses = [...Array.from({ length: 1200 }, (_, index) => use(`${index}.test`, "evil")), use("shop.test", "shop")];
+  const claims = reconcile(reconcile([], uses), uses);
+  expect(claims).toHaveLength(1001);
+  expect(ownersIn(claims)).toContain("shop.test shop");
+});

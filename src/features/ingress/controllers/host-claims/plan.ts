@@ -3,7 +3,8 @@
  * that an Ingress that is deleted and recreated keeps the host. Pure.
  */
 import { type Draft, fnv1a32, formatTime, type KubeObject } from "#api/index.ts";
-import { automaticClaimLabel, type HostClaim } from "../../api/kinds/host-claim.ts";
+import { PerClientCounter } from "#lib/base/index.ts";
+import { automaticClaimLabel, type HostClaim, hostsPerNamespaceMax } from "../../api/kinds/host-claim.ts";
 import { type HostOwner, isAutoCreatedClaim, type RoutingPlan } from "../../api/routing/index.ts";
 
 export const hostClaimUnusedMsMax = 24 * 3_600_000;
@@ -29,12 +30,15 @@ export interface HostClaimChanges {
 export function planHostClaims({ owners, uses, claims, namespaceOf, nowMs }: HostClaimInput): HostClaimChanges {
   const used = new Set(uses.flatMap(({ host, namespace }) => (owners.rivalOf(host, namespace) ? [] : [host])));
   const names = new Set(claims.map(({ metadata }) => metadata.name));
+  const automatic = claims.filter(isAutoCreatedClaim);
+  const counts = new PerClientCounter();
+  for (const { spec } of automatic) counts.take(spec.namespace, Infinity);
   const create = [...owners.list()].flatMap((owner) => {
     const namespace = namespaceOf(owner.namespace);
     const isLiving = namespace !== undefined && namespace.metadata.deletionTimestamp === undefined;
-    return owner.claim === undefined && isLiving ? [claimOf(owner, namespace, names)] : [];
+    const isDue = owner.claim === undefined && isLiving && counts.take(owner.namespace, hostsPerNamespaceMax);
+    return isDue ? [claimOf(owner, namespace, names)] : [];
   });
-  const automatic = claims.filter(isAutoCreatedClaim);
   const unusedSinceTime = ({ spec, status }: HostClaim) =>
     used.has(spec.host) ? undefined : (status?.unusedSinceTime ?? formatTime(nowMs));
   const leftMs = (claim: HostClaim): number => Date.parse(unusedSinceTime(claim)!) + hostClaimUnusedMsMax - nowMs;

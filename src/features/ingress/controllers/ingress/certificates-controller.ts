@@ -16,7 +16,7 @@ import {
   isLoadBalancerNode,
   watch,
 } from "#control/controllers/public.ts";
-import { backoffMs, errorMessage } from "#lib/base/index.ts";
+import { backoffMs, errorMessage, fairShare } from "#lib/base/index.ts";
 import { caDomainsOf, caDomainsRemedy, routeOwnerKey, type RouteCertificate } from "../../api/routing/index.ts";
 import type { RoutingOptions } from "../options.ts";
 import { watchRouting } from "../routing.ts";
@@ -59,6 +59,8 @@ const askedNodesMax = 100;
  * the DNS entry is too new. Let's Encrypt allows five failures per host and hour.
  */
 const failureMs = [0, 120_000, 480_000, 1_800_000, 3_600_000] as const;
+/** A round is short, so that one namespace's many hosts do not delay another's new one. */
+const signaturesPerRoundMax = 100;
 
 export const hostCertificatesController: ControllerDescriptor<RoutingOptions> = {
   name: "ingress-certificates-controller",
@@ -123,7 +125,8 @@ class Certificates {
     const { certificates, needed } = this.#plan(issuer, acme);
     const due = needed.filter(({ certificate }) => this.#waitMs(issuer, certificate) <= 0);
     if (issuer === "cluster") {
-      for (const each of due) await this.#sign(by, each);
+      for (const each of fairShare(due, signaturesPerRoundMax, ({ certificate }) => certificate.namespace))
+        await this.#sign(by, each);
       await this.#constrainCa(by);
       for (const each of certificates) await this.#check(by, each);
     } else if (due.length > 0) await this.#order(by, acme!, this.#nextOrder(due));
