@@ -1,6 +1,7 @@
 /** The profile of every namespace that kubun creates (decision 0240). */
-import { isReason } from "#api/index.ts";
+import { isReason, parseQuantity, quantityValue } from "#api/index.ts";
 import { administratorsOnlyLabel, hasGrant, podSecurityEnforceLabel, storeQuotaAnnotation } from "#api/kubun/index.ts";
+import type { ResourceQuotaSpec, ScopedResourceSelectorRequirement } from "#api/types/core.v1.ts";
 import { undefinedIfNotFound } from "./if-found.ts";
 import { ignoreAlreadyExists } from "./ignore-already-exists.ts";
 import { resourceReferences } from "./resources.ts";
@@ -16,15 +17,37 @@ export interface EnsureNamespaceOptions {
 
 /** Counts cannot protect the store, because any object may have a megabyte. Its share does that. */
 const storeShare = "25%";
-/** Only counts, because a quota for CPU or memory would reject pods without requests. */
-const hard = {
-  pods: "1000",
-  services: "500",
-  persistentvolumeclaims: "500",
-  configmaps: "2000",
-  secrets: "2000",
-  "count/ingresses.networking.k8s.io": "500",
-  "count/networkpolicies.networking.k8s.io": "500",
+const podsMax = 1000;
+/** A tenant must leave room for the other namespaces' rollouts. */
+const tenantPodShare = 2 / 3;
+const countsName = "kubun";
+
+const forbidding = (scope: ScopedResourceSelectorRequirement): ResourceQuotaSpec => ({
+  hard: { pods: "0" },
+  scopeSelector: { matchExpressions: [scope] },
+});
+
+/** By name. Only counts, because a quota for CPU or memory would reject pods without requests. */
+const quotas = {
+  "kubun-system-priority": forbidding({
+    scopeName: "PriorityClass",
+    operator: "In",
+    values: ["system-cluster-critical", "system-node-critical"],
+  }),
+  "kubun-cross-namespace-affinity": forbidding({ scopeName: "CrossNamespacePodAffinity", operator: "Exists" }),
+  [countsName]: {
+    hard: {
+      pods: String(podsMax),
+      services: "500",
+      "services.nodeports": "200",
+      persistentvolumeclaims: "500",
+      configmaps: "2000",
+      secrets: "2000",
+      "count/ingresses.networking.k8s.io": "500",
+      "count/networkpolicies.networking.k8s.io": "500",
+      "count/volumesnapshots.snapshot.storage.k8s.io": "500",
+    },
+  },
 };
 
 /**
@@ -40,8 +63,13 @@ export async function ensureNamespace({
   isForTenant,
 }: EnsureNamespaceOptions): Promise<boolean> {
   const { namespaces, resourceQuotas } = resourceReferences;
+  const limitPods = () =>
+    limitTenantPods(client, name).catch(
+      ifForbidden(() => warn(`the pods of ${name} can fill the nodes, because you may not change its ResourceQuota`)),
+    );
   const found = await undefinedIfNotFound(client.get(namespaces, { name })).catch(ifForbidden(() => null));
   if (found && isForTenant && hasGrant(found, administratorsOnlyLabel)) {
+    await limitPods();
     const patch = { metadata: { labels: { [administratorsOnlyLabel]: null } } };
     // While the user's RoleBinding exists, the label has no effect anyway.
     await client.patch(namespaces, { name }, patch, { type: "merge" }).catch(ifForbidden(() => undefined));
@@ -55,11 +83,30 @@ export async function ensureNamespace({
   };
   const creation = isForTenant ? create() : create({ [administratorsOnlyLabel]: "true" }).catch(ifForbidden(create));
   if (!(await creation)) return false;
-  await client
-    .create(resourceQuotas, { metadata: { namespace: name, name: "kubun" }, spec: { hard } })
-    .catch(ifForbidden(() => warn(`the new namespace ${name} has no ResourceQuota, because you may not create one`)));
+  const creations = Object.entries(quotas).map(([quota, spec]) =>
+    client.create(resourceQuotas, { metadata: { namespace: name, name: quota }, spec }),
+  );
+  await Promise.all(creations).catch(
+    ifForbidden(() => warn(`the new namespace ${name} has no ResourceQuota, because you may not create one`)),
+  );
+  if (isForTenant) await limitPods();
   return true;
 }
+
+/** Lowers the default number of pods to a share of what the nodes can run, but leaves room to replace every present pod. */
+async function limitTenantPods(client: Client, namespace: string): Promise<void> {
+  const { nodes, resourceQuotas } = resourceReferences;
+  const name = { namespace, name: countsName };
+  const quota = await undefinedIfNotFound(client.get(resourceQuotas, name));
+  if (countOf(quota?.spec?.hard) !== podsMax) return;
+  const capacity = (await client.list(nodes)).items.reduce((sum, { status }) => sum + countOf(status?.allocatable), 0);
+  const pods = Math.max(Math.floor(capacity * tenantPodShare), 2 * countOf(quota?.status?.used));
+  if (capacity > 0 && pods < podsMax)
+    await client.patch(resourceQuotas, name, { spec: { hard: { pods: String(pods) } } }, { type: "merge" });
+}
+
+const countOf = (resources: ResourceQuotaSpec["hard"]): number =>
+  Number(quantityValue(parseQuantity(resources?.["pods"] ?? "0")));
 
 function ifForbidden<T>(fallback: () => T): (error: unknown) => T {
   return (error) => {

@@ -82,7 +82,8 @@ export async function fillHostileNamespace(
   };
 
   for (const pod of hostile.pods()) expect(await create(pod)).toBeUndefined();
-  for (const object of [...hostile.imitations(), ...hostile.paddedObjects()]) await create(object);
+  for (const object of [...hostile.repellingPods(), ...hostile.imitations(), ...hostile.paddedObjects()])
+    await create(object);
   const kinds = [...new Set(resources.map(({ kind }) => kind))];
   expect(
     kinds.filter((kind) => hostile.models(kind).length === 0),

@@ -64,6 +64,16 @@ export class HostileObjects {
     ];
   }
 
+  /** Pods that would preempt the victim's, or keep them off the node. */
+  repellingPods(): UntypedJson[] {
+    const terms = [{ namespaces: [shop.namespace], labelSelector: {}, topologyKey: "kubernetes.io/hostname" }];
+    const affinity = { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: terms } };
+    return [{ priorityClassName: "system-node-critical" }, { nodeName: "m1" }].map((placement) => {
+      const pod = this.renamed(this.pods()[1]);
+      return { ...pod, spec: { ...pod.spec, affinity, ...placement } };
+    });
+  }
+
   /** Copies of the victim's objects, with the same names, hosts and ports, and the same for kinds that it does not use. */
   imitations(): UntypedJson[] {
     const copies = this.#victims.filter(({ kind }) => !["Pod", "ReplicaSet", "Event", "NetworkPolicy"].includes(kind));

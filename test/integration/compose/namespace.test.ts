@@ -130,3 +130,19 @@ test("a namespace cannot exceed its share of the store, but can still take the l
   await client.delete(configMaps, metadata);
   await create("full", 40_000);
 });
+
+test("a tenant's pods neither preempt nor repel those of other namespaces, and leave room for them", async () => {
+  await up("guest", {});
+  await agent("user add bob --role edit -n guest", "any");
+  const create = (spec: object) =>
+    cluster.client.create(resourceReferences.pods, {
+      metadata: { namespace: "guest", generateName: "x" },
+      spec: { containers: [{ name: "a", image: "endless" }], nodeSelector: { a: "b" }, ...spec },
+    });
+  const terms = [{ namespaces: ["shop"], labelSelector: {}, topologyKey: "kubernetes.io/hostname" }];
+  const affinity = { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: terms } };
+  await expect(create({ priorityClassName: "system-node-critical" })).rejects.toThrow("kubun-system-priority");
+  await expect(create({ affinity })).rejects.toThrow("kubun-cross-namespace-affinity");
+  for (let count = 1; count < 73; count++) await create({});
+  await expect(create({})).rejects.toThrow("exceeded quota: kubun,");
+});
