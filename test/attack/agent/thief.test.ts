@@ -262,6 +262,9 @@ describe.skipIf(cannotRun(skipReason))("an attacker with a stolen server", () =>
       const resumed = await run(machineOf("m2").inside(command("m2")), { timeoutMs: 480_000 });
       expect(resumed.code, resumed.stderr).toBe(0);
       report = JSON.parse(resumed.stdout) as RotationReport;
+    } catch (error) {
+      for (const [name, { output }] of Object.entries(nodes)) console.error(`${name}:\n${output.slice(-5000)}`);
+      throw error;
     } finally {
       isOver = true;
       await background;
