@@ -2,6 +2,10 @@ import { describe, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { join, relative } from "node:path";
 import { repairCaFiles } from "#cluster/certificates/index.ts";
+import {
+  isKubeletClientQuarantined,
+  updateKubeletQuarantine,
+} from "#cluster/credential-rotation/kubelet-quarantine.ts";
 import { createSystemWorld, readJsonFile, removeDurablySync, replaceFile, replaceFileSync } from "#lib/base/io.ts";
 import { createKey, loadOrCreateClusterPki, openPkiDirectory, readPkiFiles } from "#lib/pki/index.ts";
 import { Quarantine } from "#lib/scrub/io.ts";
@@ -151,3 +155,16 @@ test("kubun owns its mirrors, but not a user's file with that suffix", async () 
   removeDurablySync(join(paths.root, "debian"));
   expect(scanDataDirectory(paths.root).foreign).toEqual([own]);
 });
+
+test.each(["server", "worker"] as const)(
+  "a %s that restarts early in a rotation keeps its kubelet closed",
+  async (role) => {
+    const { paths, directory, scrub } = await createServer();
+    const kubelet = { closeQuarantinedStreams: async () => {} };
+    await updateKubeletQuarantine({ kubelet, directory } as never, {
+      rotation: { id: "1", phase: "nodeKeys", newCas: "" },
+    });
+    scrubBeforeStart(world, paths, role);
+    expect([scrub(), isKubeletClientQuarantined(directory, directory.read("admin.crt"))]).toEqual([[], true]);
+  },
+);

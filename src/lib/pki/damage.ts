@@ -2,7 +2,7 @@
 import { createPublicKey, X509Certificate } from "node:crypto";
 import { issuerOf, parseCa, splitPem } from "./authority.ts";
 import { proofOfPossession, publicKeyOf } from "./certificate.ts";
-import { caNames, sharedPkiFiles } from "./file-names.ts";
+import { caNames, kubeletQuarantineFile, sharedPkiFiles } from "./file-names.ts";
 
 export interface PkiDamage {
   /** A file name, such as `ca.key`. */
@@ -44,6 +44,7 @@ export function findPkiDamage(files: ReadonlyMap<string, string>): readonly PkiD
  */
 export function isPkiFileValid(name: string, text: string): boolean {
   if (!/\.(crt|key)$/.test(name)) return true;
+  if (name === kubeletQuarantineFile.name && text === kubeletQuarantineFile.none) return true;
   const blocks = splitPem(text);
   const isAuthority = authorities.some((each) => name === `${each}.crt`);
   try {

@@ -17,3 +17,6 @@ export const sharedPkiFiles: readonly string[] = [
   ...Object.keys(caNames).flatMap((name) => [`${name}.crt`, `${name}.key`]),
   `${tokenKeyName}.key`,
 ];
+
+/** Lists the CAs whose clients a kubelet admits during a rotation. An empty file would look truncated, so it says `none`. */
+export const kubeletQuarantineFile = { name: "quarantine.crt", none: "none\n" } as const;

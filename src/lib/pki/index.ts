@@ -44,4 +44,4 @@ export {
 } from "./client-certificate.ts";
 export { type Revocation, revocationSchema } from "./revocation.ts";
 export { findPkiDamage, isPkiFileValid } from "./damage.ts";
-export { type CaName, sharedPkiFiles } from "./file-names.ts";
+export { type CaName, kubeletQuarantineFile, sharedPkiFiles } from "./file-names.ts";
