@@ -24,6 +24,7 @@ import {
   apiErrorResponse,
   thirdPartyCsiSource,
   localVolumeLocation,
+  nodeOf,
   ownedBy,
   podOf,
   terminating,
@@ -339,6 +340,7 @@ describe("the local provisioner", () => {
 
   async function provision({ metadata, spec }: FixtureOverrides = {}, storageClass: object = {}) {
     await addClass("disk", storageClass);
+    await api.add(resourceReferences.nodes, nodeOf("m2"));
     const annotations = { ...requested, [selectedNodeAnnotation]: "m2" };
     const claim = await api.add(
       claims,
@@ -395,6 +397,16 @@ describe("the local provisioner", () => {
       [],
       message ? [`Warning ProvisioningFailed c: ${message}`] : [],
     ]);
+  });
+
+  test("returns a claim to the scheduler if the selected node does not exist", async () => {
+    await provision({ metadata: { annotations: { ...requested, [selectedNodeAnnotation]: "gone" } } });
+    expect([await api.names(volumes), (await api.get(claims, "c")).metadata.annotations]).toEqual([[], requested]);
+  });
+
+  test("copies each access mode once, because no quota limits a volume's size in the store", async () => {
+    const { name } = await provision({ spec: { accessModes: Array(100).fill("ReadWriteOnce") } });
+    expect((await api.get(volumes, name)).spec.accessModes).toEqual(["ReadWriteOnce"]);
   });
 
   test("waits for a data source, and puts the copy on the source's node", async () => {

@@ -138,7 +138,7 @@ export function newLocalVolume(
     kind: "PersistentVolume",
     metadata: { name, annotations: { "pv.kubernetes.io/provisioned-by": localVolumeDriver, ...annotations } },
     spec: {
-      accessModes: spec.accessModes,
+      accessModes: [...new Set(spec.accessModes)],
       capacity: { storage: spec.resources!.requests!["storage"]! },
       claimRef: {
         apiVersion: "v1",

@@ -55,7 +55,7 @@ export const localVolumeProvisioner = defineController({
   concurrency: 2,
   permissions: [
     { apiGroups: [""], resources: ["persistentvolumes"], verbs: ["create", "delete", "get", "patch"] },
-    { apiGroups: [""], resources: ["persistentvolumeclaims"], verbs: ["get"] },
+    { apiGroups: [""], resources: ["persistentvolumeclaims"], verbs: ["get", "patch"] },
     { apiGroups: [snapshotGroup], resources: ["volumesnapshots", "volumesnapshotcontents"], verbs: ["get"] },
     ...localVolumePermissions,
     eventPermission,
@@ -63,6 +63,7 @@ export const localVolumeProvisioner = defineController({
   setUp({ client, informers, recorder }) {
     const classes = informers.informer(classResource);
     const volumes = informers.informer(volumeResource);
+    const nodes = informers.informer(resourceReferences.nodes);
     const refuse = (claim: PersistentVolumeClaim, message: string) =>
       void recorder.event(claim, { type: "Warning", reason: "ProvisioningFailed", message });
     return {
@@ -77,6 +78,13 @@ export const localVolumeProvisioner = defineController({
         if (typeof source === "string") return refuse(claim, source) ?? { requeueAfterMs: sourceRetryMs };
         const nodeName = source?.location.nodeName ?? claim.metadata.annotations?.[selectedNodeAnnotation];
         if (!nodeName) return refuse(claim, "local volumes need a class with volumeBindingMode WaitForFirstConsumer");
+        if (!source && !nodes.get(nodeName)) {
+          // As with upstream's provisioners, the scheduler then selects another node.
+          const { name, namespace, resourceVersion } = claim.metadata;
+          const patch = { metadata: { resourceVersion, annotations: { [selectedNodeAnnotation]: null } } };
+          await client.patch(claimResource, { name, namespace }, patch, { type: "merge" });
+          return refuse(claim, "the selected node does not exist");
+        }
         const { reclaimPolicy = "Delete" } = storageClass;
         const annotations: Record<string, string> = source ? { [copyFromAnnotation]: source.name } : {};
         const volume = newLocalVolume(claim, { name: volumeNameOf(claim), nodeName, reclaimPolicy, annotations });
