@@ -196,47 +196,50 @@ test("retained data is freed before any pod is evicted, and only as much as need
   expect({ evicted, available: disk.available }).toEqual({ evicted: [], available: 10 });
 });
 
-test("while volumes cause the disk pressure, only the pods that make it worse are evicted", async () => {
-  const world = createFakeWorld();
-  const gibibytes = { shop: 60, preview: 35, elsewhere: 0 };
-  const running = new Set(["shop", "preview"]);
-  const capacity = 100 * 2 ** 30;
-  const available = () => capacity - Object.values(gibibytes).reduce((sum, each) => sum + each) * 2 ** 30;
-  const manager = new EvictionManager({
-    world,
-    runtime: {
-      nodeStats: async () => ({
-        supplies: { "nodefs.available": { available: available(), capacity } },
-        hasDedicatedImageFs: false,
-        oomKills: 0,
-      }),
-      usage: async () => [],
-    },
-    events: { node() {} } as unknown as KubeletEvents,
-    directory: "/",
-    policy: defaultEvictionPolicy,
-    measurePod: async () => ({ containers: [], volumes: new Map() }),
-    measureVolumes: async () =>
-      (["shop", "preview"] as const).map((name) => ({
-        claim: `${name}/data`,
-        bytes: gibibytes[name] * 2 ** 30,
-        inodes: 1,
-      })),
-    pods: () =>
-      Array.from(running, (namespace) => ({
-        pod: { metadata: namespacedMeta({ namespace, name: "db" }), spec: { containers: [] } },
-        evict: async () => void running.delete(namespace),
-      })),
-    reclaimPods: async () => {},
-    reclaimImages: async () => undefined,
-    onConditionsChanged() {},
-  });
-  const runningLater = () => world.advance(60_000).then(() => [...running]);
-  await manager.start();
-  expect(await runningLater()).toEqual(["shop", "preview"]);
-  gibibytes.preview += 2;
-  expect(await runningLater()).toEqual(["shop"]);
-  gibibytes.elsewhere += 2;
-  expect(await runningLater()).toEqual([]);
-  manager.stop();
-});
+test.each([5, 1 / 64])(
+  "while volumes cause a shortage of %d GiB, only the pods that make it worse are evicted",
+  async (deficit) => {
+    const world = createFakeWorld();
+    const gibibytes = { shop: 60, preview: 30 + deficit, elsewhere: 0 };
+    const running = new Set(["shop", "preview"]);
+    const capacity = 100 * 2 ** 30;
+    const available = () => capacity - Object.values(gibibytes).reduce((sum, each) => sum + each) * 2 ** 30;
+    const manager = new EvictionManager({
+      world,
+      runtime: {
+        nodeStats: async () => ({
+          supplies: { "nodefs.available": { available: available(), capacity } },
+          hasDedicatedImageFs: false,
+          oomKills: 0,
+        }),
+        usage: async () => [],
+      },
+      events: { node() {} } as unknown as KubeletEvents,
+      directory: "/",
+      policy: defaultEvictionPolicy,
+      measurePod: async () => ({ containers: [], volumes: new Map([["cache", { bytes: 2 ** 26, inodes: 1 }]]) }),
+      measureVolumes: async () =>
+        (["shop", "preview"] as const).map((name) => ({
+          claim: `${name}/data`,
+          bytes: gibibytes[name] * 2 ** 30,
+          inodes: 1,
+        })),
+      pods: () =>
+        Array.from(running, (namespace) => ({
+          pod: { metadata: namespacedMeta({ namespace, name: "db" }), spec: { containers: [] } },
+          evict: async () => void running.delete(namespace),
+        })),
+      reclaimPods: async () => {},
+      reclaimImages: async () => undefined,
+      onConditionsChanged() {},
+    });
+    const runningLater = () => world.advance(60_000).then(() => [...running]);
+    await manager.start();
+    expect(await runningLater()).toEqual(["shop", "preview"]);
+    gibibytes.preview += 2;
+    expect(await runningLater()).toEqual(["shop"]);
+    gibibytes.elsewhere += 2;
+    expect(await runningLater()).toEqual([]);
+    manager.stop();
+  },
+);

@@ -241,7 +241,7 @@ export class EvictionManager {
     shortage: Required<StarvedResource>,
     available: number,
   ): Promise<readonly T[]> {
-    if (ranked.length === 0 || !isEvictionFutile(ranked, shortage)) return ranked;
+    if (ranked.length === 0 || !isEvictionFutile(ranked, shortage, available)) return ranked;
     const reading = { available, volumes: (await this.#options.measureVolumes?.()) ?? [] };
     const suspects = findSuspects(ranked, shortage, reading, this.#sparedAt.get(shortage.signal));
     if (suspects.length === 0) this.#sparedAt.set(shortage.signal, reading);
