@@ -205,6 +205,27 @@ describe("a backup", () => {
     ]);
   });
 
+  test("saves other namespaces after one has timed out, but takes less than twice the timeout", async () => {
+    const { world, context, run } = await start();
+    for (const namespace of ["a", "b", "shop"])
+      await api.add(
+        persistentVolumes,
+        volumeOf(namespace, { spec: { claimRef: { namespace, name: "db", uid: "1" } } }),
+      );
+    const { raw } = context.client;
+    const delaysMs = [40_000, 20_000];
+    context.client.raw = async (path, init) => {
+      if (path.endsWith("/save")) await world.advance(delaysMs.shift() ?? 0);
+      const response = await raw(path, init);
+      init?.signal?.throwIfAborted();
+      return response;
+    };
+    expect(await run({ timeoutSeconds: 40 })).toMatchObject({
+      volumes: [{ claim: "shop/db" }],
+      errors: [expect.stringMatching(/^a\/db .* 40 s/), expect.stringMatching(/^b\/db .* 20 s/)],
+    });
+  });
+
   test("charges hooks and failed jobs to the budget of their namespace", async () => {
     const { world, run, kubelet, requests } = await start();
     await addVolumes("a", "b", "c", "d", "unused");

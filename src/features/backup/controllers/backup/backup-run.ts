@@ -43,7 +43,7 @@ import { restores } from "../../api/kinds/restore.ts";
 import { backupJobRoutes } from "../../api/kubelet-routes.ts";
 import type { OpenRepository, Repository, ResticBackupSummary, ResticBackupOptions } from "../../restic/index.ts";
 import { backupCopyCheckStatusOf } from "../copy-check/plan.ts";
-import { backupTimeoutOf, withDeadline, withSignals } from "../deadline.ts";
+import { NamespaceDeadlines, withSignals } from "../deadline.ts";
 import type { BackupContext, SkippedImage } from "../engine.ts";
 import {
   describeRepository,
@@ -512,11 +512,12 @@ export class BackupRun {
     if (groups.length === 0) return;
     const granted = await this.#grantToNode(repositories, plan);
     const { target } = this.#backup.spec;
-    using context = withDeadline(this.#context, backupTimeoutOf(target, `the node ${nodeName}`));
+    const deadlines = new NamespaceDeadlines(this.#context, target, `the node ${nodeName}`);
     const budgetMs = (target.hookBudgetSeconds ?? backupLimitDefaults.hookBudgetSeconds) * 1000;
     const hookMsByNamespace = new Map<string, number>();
-    // The node has one deadline, so the namespaces take turns.
-    for (const group of fairOrder(groups, ({ sources }) => namespaceIn(sources[0]!.id))) {
+    const ownerOf = ({ sources }: BackupSourceGroup) => namespaceIn(sources[0]!.id) ?? "";
+    for (const group of fairOrder(groups, ownerOf)) {
+      using context = deadlines.start(ownerOf(group));
       const namespace = group.pods[0]?.metadata.namespace ?? "";
       const usedMs = hookMsByNamespace.get(namespace) ?? 0;
       const hookBudgetMs = Math.max(0, budgetMs - usedMs);
