@@ -15,6 +15,7 @@ import {
 import type { BackupEngine } from "#features/backup/controllers/index.ts";
 import { restoreController } from "#features/backup/controllers/restore/controller.ts";
 import { localVolumeProblems } from "#features/volumes/problems/index.ts";
+import { until } from "#test/support/eventually.ts";
 import { asCreated } from "#test/support/live-objects.ts";
 import { newDeployment } from "../controllers/cluster.ts";
 import { SharedApiServer, ControllerStepper } from "../controllers/stepper.ts";
@@ -708,6 +709,22 @@ describe("a namespace restore", () => {
     expect((await api.get(configMaps, "child")).metadata.ownerReferences).toEqual([
       { ...owner("existing"), uid: existing.metadata.uid },
     ]);
+  });
+
+  test("creates no workload until the namespace's quotas are enforced", async () => {
+    const { resourceQuotas } = resourceReferences;
+    const hard = { pods: "1" };
+    const { controller, step } = await startWith("default", [
+      saved("Deployment", { ...newDeployment("web", 50), apiVersion: "apps/v1", metadata: { name: "web" } }),
+      { ...saved("ResourceQuota", { metadata: { name: "limit" } }), spec: { hard } },
+    ]);
+    const restoring = step(2);
+    await until(async () => (await api.names(resourceQuotas)).length > 0);
+    await controller.world.advance(5_000);
+    expect(await api.names(deployments)).toEqual([]);
+    await api.patch(resourceQuotas, "limit", { status: { hard, used: { pods: "0" } } });
+    await until(() => controller.world.advance(100).then(async () => (await api.names(deployments)).length > 0));
+    expect((await restoring).phase).toBe("Succeeded");
   });
 
   test("ignores cluster-scoped objects that are named like the namespace", async () => {

@@ -351,8 +351,8 @@ describe("a namespace restore", () => {
   test("creates pod dependencies first, and skips finished and controller-generated objects", () => {
     const finished = { status: { conditions: [{ type: "Complete", status: "True" }] } };
     const objects = [
+      object("Deployment", { spec: { template: {} } }),
       object("ResourceQuota"),
-      object("Deployment"),
       object("Pod", {}, owned),
       object("Job", finished),
       object("Secret", {}, owned),
@@ -361,8 +361,8 @@ describe("a namespace restore", () => {
     expect(plan(...objects).map(({ wanted }) => wanted.kind)).toEqual([
       "Namespace",
       "Secret",
-      "Deployment",
       "ResourceQuota",
+      "Deployment",
     ]);
   });
 
@@ -518,9 +518,9 @@ describe("a namespace restore", () => {
       'x writes to the host path /srv, which was not restored; use "agent volume restore" to restore its files';
     expect(planned.map(({ warning }) => warning)).toEqual([
       `Pod ${text}`,
+      undefined,
       `Deployment ${text}`,
       `CronJob ${text}`,
-      undefined,
     ]);
   });
 

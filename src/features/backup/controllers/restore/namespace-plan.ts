@@ -1,6 +1,14 @@
 /** Plans which objects a namespace restore creates, in which order and with which changes. Pure. */
 import { composeProjectLabel } from "#api/application/index.ts";
-import { controllerOf, type Draft, hostMountsOf, isMirrorPod, type KubeObject, podSpecOf } from "#api/index.ts";
+import {
+  controllerOf,
+  type Draft,
+  hostMountsOf,
+  isMirrorPod,
+  type KubeObject,
+  podSpecOf,
+  podTemplateOf,
+} from "#api/index.ts";
 import type { Job } from "#api/types/batch.v1.ts";
 import type { PersistentVolumeClaim, Pod, Secret, Service } from "#api/types/core.v1.ts";
 import type { RoleBinding } from "#api/types/rbac.v1.ts";
@@ -26,9 +34,7 @@ export interface PlannedObject {
   readonly warning?: string | undefined;
 }
 
-/**
- * Kinds that pods depend on. ResourceQuotas come last, because they reject all objects until their status is written.
- */
+/** Kinds that pods depend on. */
 const firstKinds = [
   "Namespace",
   "LimitRange",
@@ -49,9 +55,15 @@ export function planNamespaceRestore(input: NamespaceRestoreInput): readonly Pla
   return inCreationOrder(input.objects.filter((each) => isWanted(each, input)).map((each) => planObject(each, input)));
 }
 
+/**
+ * ResourceQuotas come late, because they may have been lowered below the usage. They precede the workloads, which may
+ * ask for pods that only a quota has held back.
+ */
 export function inCreationOrder(planned: readonly PlannedObject[]): readonly PlannedObject[] {
-  const rankOf = ({ wanted: { kind = "" } }: PlannedObject) =>
-    firstKinds.includes(kind) ? firstKinds.indexOf(kind) : firstKinds.length + Number(kind === "ResourceQuota");
+  const rankOf = ({ wanted, wanted: { kind = "" } }: PlannedObject) => {
+    if (firstKinds.includes(kind)) return firstKinds.indexOf(kind);
+    return firstKinds.length + (podTemplateOf(wanted) ? 2 : Number(kind === "ResourceQuota"));
+  };
   return planned.toSorted((a, b) => rankOf(a) - rankOf(b));
 }
 

@@ -15,11 +15,12 @@ import {
   isReason,
   isWriteRejected,
   type KubeObject,
+  podTemplateOf,
 } from "#api/index.ts";
 import { restoredByAnnotation } from "#api/kubun/index.ts";
 import type { PersistentVolumeClaim } from "#api/types/core.v1.ts";
 import { createIfAbsent, PermanentError } from "#control/controllers/public.ts";
-import { errorMessage, linesOf, parseJson } from "#lib/base/index.ts";
+import { errorMessage, linesOf, parseJson, sleep } from "#lib/base/index.ts";
 import { notRestoredWarning, snapshotContents } from "../../api/backups.ts";
 import { backupRules } from "../../api/kinds/backup-rule.ts";
 import type { Backup } from "../../api/kinds/backup.ts";
@@ -35,6 +36,7 @@ import { restoreImages } from "./restore-images.ts";
 /** The API server accepts no larger object. */
 const lineLengthMax = 8 * 2 ** 20;
 const namespaceLengthMax = 256 * 2 ** 20;
+const quotaWait = { pauseMs: 100, attemptsMax: 300 };
 
 export interface NamespaceRestoreResult {
   readonly message: string;
@@ -72,9 +74,11 @@ export async function restoreNamespace(
   const uids = new Map<string, string>();
   const created: PlannedObject[] = [];
   const claims: PlannedObject[] = [];
+  const firstWorkload = planned.find(({ wanted }) => podTemplateOf(wanted));
   for (const each of planned) {
     signal.throwIfAborted();
     const { saved, wanted, volume, warning } = each;
+    if (each === firstWorkload) await waitForQuotas(context, name);
     try {
       const resource = resourceOf(wanted);
       const read = () =>
@@ -126,6 +130,18 @@ export async function restoreNamespace(
     // The most important come first, because the list may be truncated.
     warnings: [...failures, ...created.flatMap(({ wanted }) => describeRestoredAccess(wanted) ?? []), ...warnings],
   };
+}
+
+/** Admission ignores a quota until its controller has written its status. */
+async function waitForQuotas({ engine, world, signal }: BackupContext, namespace: string): Promise<void> {
+  for (let attempt = 0; ; attempt++) {
+    const { items } = await engine.administrator.list(resourceReferences.resourceQuotas, { namespace });
+    const pending = items.find(({ spec, status }) => Object.keys(spec?.hard ?? {}).length > 0 && !status?.hard);
+    if (pending === undefined) return;
+    if (attempt === quotaWait.attemptsMax) throw new Error(`the quota ${pending.metadata.name} is not enforced yet`);
+    await sleep(world.clock, quotaWait.pauseMs);
+    signal.throwIfAborted();
+  }
 }
 
 /** Lets a retry tell the objects of an earlier attempt from those that existed before the restore. */
