@@ -134,6 +134,20 @@ test("a tenant needs an administrator for a wildcard, for very many hosts, and f
   expect(await add(undefined)).toContain("an administrator");
   expect(await add(...Array.from({ length: 1000 }, (_, index) => `h${index}.test`))).toContain("1000 hosts");
 
+  // The Gateway may appear, or lose its own Service, without a request that admission could refuse.
+  for (const each of gatewayDefinitions()) await createCrd(cluster, each);
+  const addUnattached = async (hostnames?: string[]) => {
+    const route = {
+      apiVersion: "gateway.networking.k8s.io/v1",
+      kind: "HTTPRoute",
+      spec: { parentRefs: [{ name: "later" }], hostnames },
+    };
+    return (await post(routes, route, { "impersonate-user": "tenant" })).body.message ?? "done";
+  };
+  expect(await addUnattached(["later.test"])).toBe("done");
+  expect(await addUnattached(["*.a.test"])).toContain("an administrator");
+  expect(await addUnattached()).toContain("an administrator");
+
   await post(ofVictim(ingresses), { spec: ingress("shop.test") });
   expect(await add("www.a.test")).toContain("kube-public");
   expect(await add("own.test", "app.localhost")).toBe("done");

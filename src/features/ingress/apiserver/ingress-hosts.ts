@@ -17,7 +17,7 @@ import {
   resourceName,
 } from "#apiserver/index.ts";
 import { equalJson } from "#lib/base/index.ts";
-import type { Gateway } from "../api/kinds/gateway-api.ts";
+import type { Gateway, GatewayRoute } from "../api/kinds/gateway-api.ts";
 import { type HostClaim, hostClaims, hostsPerNamespaceMax } from "../api/kinds/host-claim.ts";
 import {
   findGatewayService,
@@ -53,6 +53,7 @@ const createHostClaims = {
 
 export function ingressHosts({ get, list, allows, webPorts = [80, 443] }: PluginContext): AdmissionPlugin {
   const all = (plural: Guarded) => list(routingResources[plural], "") as readonly KubeObject[];
+  const allClaims = () => list({ group: hostClaims.group, resource: hostClaims.plural }, "") as readonly HostClaim[];
   const byName = (group: string, resource: string) => ({
     get: (name: string) => get({ group, resource }, { namespace: "", name }) as never,
     list: () => [],
@@ -144,6 +145,19 @@ export function ingressHosts({ get, list, allows, webPorts = [80, 443] }: Plugin
     return rival && `the namespace ${rival.namespace} serves ${host} with a route without a host; ${remedy}`;
   }
 
+  /** A tenant controls when its own Gateway serves a route, so such a route is checked as if it were served. */
+  async function checkRouteOfOwnGateway({ definition, name, namespace, object, old, user }: AdmissionRequest) {
+    if (!definition.plural.endsWith("routes") || !hasProfile(namespace)) return;
+    const before = hostsOnOwnGateway(old as GatewayRoute | undefined, namespace);
+    const hosts = hostsOnOwnGateway(object as GatewayRoute, namespace).filter((host) => !before.includes(host));
+    if (hosts.length === 0 || (await allows(user, createHostClaims))) return;
+    const added = hosts.map((host) => ({ host, namespace, since: "" }));
+    const refusal = hosts.includes("")
+      ? "a route without hostnames could get other applications' requests; set spec.hostnames, or ask an administrator to apply this object"
+      : tenantRefusalOf(namespace, added, new HostOwners(allClaims(), []));
+    if (refusal) throw forbidden(resourceName(definition), name, refusal);
+  }
+
   /** The oldest Gateway decides a shared port's protocol, so an update could close another namespace's listener. */
   function checkSharedPorts({ definition, name, namespace, object, old }: AdmissionRequest): void {
     if (definition.plural !== "gateways" || old === undefined) return;
@@ -166,6 +180,7 @@ export function ingressHosts({ get, list, allows, webPorts = [80, 443] }: Plugin
     matches: (request) => matchers.some((matches) => matches(request)),
     async validate(request) {
       await checkCatchAll(request);
+      await checkRouteOfOwnGateway(request);
       checkSharedPorts(request);
       const { operation, definition, name, namespace, object, old, user, warn } = request;
       const plural = definition.plural as Guarded;
@@ -174,8 +189,7 @@ export function ingressHosts({ get, list, allows, webPorts = [80, 443] }: Plugin
       if (added.length === 0) return;
       // A new Ingress or route is always the newest object, but a new Gateway can pick up old routes.
       const isYoungest = operation === "CREATE" && plural !== "gateways";
-      const claims = list({ group: hostClaims.group, resource: hostClaims.plural }, "") as readonly HostClaim[];
-      const owners = new HostOwners(claims, isYoungest ? [] : usesAmong(all));
+      const owners = new HostOwners(allClaims(), isYoungest ? [] : usesAmong(all));
       const isTenant = hasProfile(namespace) && !(await allows(user, createHostClaims));
       const refusal = isTenant && tenantRefusalOf(namespace, added, owners);
       if (refusal) throw forbidden(resourceName(definition), name, refusal);
@@ -194,6 +208,13 @@ export function ingressHosts({ get, list, allows, webPorts = [80, 443] }: Plugin
 
 /** The routes that a Gateway admits share its requests, as the Gateway API intends. */
 const servingNamespaceOf = ({ namespace, gatewayNamespace }: HostnameUsage): string => gatewayNamespace ?? namespace;
+
+/** The empty string stands for all hosts. */
+function hostsOnOwnGateway(route: GatewayRoute | undefined, namespace: string): readonly string[] {
+  const { parentRefs = [], hostnames = [] } = route?.spec ?? {};
+  if (!parentRefs.some((each) => each.kind !== "Service" && (each.namespace ?? namespace) === namespace)) return [];
+  return hostnames.length === 0 ? [""] : hostnames;
+}
 
 const specOf = (object: KubeObject | undefined): unknown => (object as { readonly spec?: unknown } | undefined)?.spec;
 
