@@ -187,7 +187,7 @@ describe.skipIf(cannotRun(skipReason))("agent compose", () => {
     expect(await attempt("exec -T web id -u", support)).toMatchObject({ stdout: "1000\n" });
     expect((await attempt("exec -T -u root web id", support)).stderr).toContain("permission to create pods");
 
-    await cluster.must(["label", "namespace", "users", "pod-security.kubernetes.io/enforce=restricted"]);
+    await cluster.must(["label", "namespace", "users", "pod-security.kubernetes.io/enforce=restricted", "--overwrite"]);
     expect((await attempt("exec -T -u root web id")).stderr).toContain("violates PodSecurity");
   });
 
