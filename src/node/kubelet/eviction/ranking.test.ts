@@ -163,3 +163,16 @@ describe("ephemeral storage limits", () => {
     expect(hasStorageLimit(pod("web", requesting({ "ephemeral-storage": "1Mi" })))).toBe(false);
   });
 });
+
+test("a storage request does not put a namespace behind those whose files are negligible beside its own", () => {
+  const using = (namespace: string, bytes: number, request = "0") => ({
+    pod: {
+      metadata: namespacedMeta({ namespace, name: "app" }),
+      spec: { containers: [{ name: "app", resources: { requests: { "ephemeral-storage": request } } }] },
+    },
+    usage: { containers: [], volumes: new Map([["cache", { bytes, inodes: 1 }]]) },
+  });
+  const candidates = [using("shop", 2 ** 20), using("preview", 3 * 2 ** 30, "4Gi"), using("logs", 2 ** 28)];
+  const ranked = rankForEviction(candidates, { signal: "nodefs.available", hasDedicatedImageFs: false, deficit: 1 });
+  expect(ranked.map(({ pod }) => pod.metadata.namespace)).toEqual(["logs", "preview", "shop"]);
+});

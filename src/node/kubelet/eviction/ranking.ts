@@ -22,6 +22,8 @@ export interface EvictionCandidate {
 
 /** Metadata and rewritten files account for smaller differences. */
 const hiddenBytesMin = 4 * 2 ** 20;
+/** When one namespace's files make those of another negligible. */
+const dominance = { bytesMin: 64 * 2 ** 20, factor: 20 };
 const systemCriticalPriority = 2_000_000_000;
 
 /** Critical pods are never evicted, and are admitted even under pressure. */
@@ -32,6 +34,7 @@ export const isCriticalPod = (pod: Pod): boolean =>
  * Sorts the candidates in upstream's eviction order: unmeasurable pods first, then pods that exceed their request, then
  * by lowest priority, then by largest excess over the request. Requests are ignored for PIDs. A pod above its storage
  * limit also ranks first, because it is about to be evicted anyway. Pods that may be hiding data come next.
+ * Unlike upstream, namespaces with negligible files come last, so that a storage request cannot sacrifice the neighbors.
  */
 export function rankForEviction<T extends EvictionCandidate>(
   candidates: readonly T[],
@@ -39,8 +42,9 @@ export function rankForEviction<T extends EvictionCandidate>(
 ): readonly T[] {
   const isPids = shortage.signal === "pid.available";
   const evictable = candidates.filter(({ pod }) => !isCriticalPod(pod));
-  const measured = evictable.reduce((sum, { usage }) => sum + (usage ? podUsageForSignal(usage, shortage) : 0), 0);
+  const measured = measuredUsageOf(evictable, shortage);
   const isUnexplained = signalResourceOf(shortage.signal) === "ephemeral-storage" && measured < (shortage.deficit ?? 0);
+  const negligible = negligibleNamespacesOf(evictable, shortage);
   return evictable
     .map((candidate) => {
       const { pod, usage } = candidate;
@@ -54,16 +58,31 @@ export function rankForEviction<T extends EvictionCandidate>(
           : isPids || excess > 0 || hidden > 0
             ? 1
             : 2;
-      return { candidate, excess, group, hidden, priority: specOf(pod).priority ?? 0 };
+      const isLast = group > 0 && hidden === 0 && negligible.has(pod.metadata.namespace);
+      return { candidate, excess, isLast, group, hidden, priority: specOf(pod).priority ?? 0 };
     })
     .sort(
       (a, b) =>
+        Number(a.isLast) - Number(b.isLast) ||
         a.group - b.group ||
         b.hidden - a.hidden ||
         a.priority - b.priority ||
         (a.excess === b.excess ? 0 : b.excess - a.excess),
     )
     .map(({ candidate }) => candidate);
+}
+
+const measuredUsageOf = (candidates: readonly EvictionCandidate[], shortage: StarvedResource): number =>
+  candidates.reduce((sum, { usage }) => sum + (usage ? podUsageForSignal(usage, shortage) : 0), 0);
+
+function negligibleNamespacesOf(candidates: readonly EvictionCandidate[], shortage: StarvedResource) {
+  const groups = Map.groupBy(candidates, ({ pod }) => pod.metadata.namespace);
+  const sizes = Array.from(groups, ([namespace, all]) => ({ namespace, bytes: measuredUsageOf(all, shortage) }));
+  const largest = Math.max(...sizes.map(({ bytes }) => bytes));
+  const applies = signalResourceOf(shortage.signal) === "ephemeral-storage" && largest >= dominance.bytesMin;
+  return new Set(
+    sizes.flatMap(({ namespace, bytes }) => (applies && bytes * dominance.factor < largest ? [namespace] : [])),
+  );
 }
 
 /**
