@@ -316,7 +316,7 @@ export class IngressProxy {
         port,
         {
           routes: new RouteTable(routes, owners),
-          certificates: new CertificateTable(certificates, owners),
+          certificates: new CertificateTable(certificates, owners, routes),
           isOnlyPassthrough,
         },
       ]),

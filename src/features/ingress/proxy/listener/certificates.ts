@@ -3,6 +3,7 @@ import {
   type DataReference,
   parentDomainsOf,
   type HostOwners,
+  type Route,
   type RouteCertificate,
   wildcardOf,
 } from "../../api/routing/index.ts";
@@ -18,8 +19,14 @@ export class CertificateTable {
   /** Keyed by host, wildcard, or the empty string for all hosts. Oldest object first. */
   readonly #byHost: ReadonlyMap<string, readonly RouteCertificate[]>;
   readonly #owners: HostOwners;
+  readonly #catchAllNamespaces: ReadonlySet<string>;
 
-  constructor(certificates: readonly RouteCertificate[], owners: HostOwners) {
+  constructor(
+    certificates: readonly RouteCertificate[],
+    owners: HostOwners,
+    routes: readonly Pick<Route, "host" | "namespace">[],
+  ) {
+    this.#catchAllNamespaces = new Set(routes.flatMap(({ host, namespace }) => (host === "" ? namespace : [])));
     const pairs = certificates.flatMap((certificate) => certificate.hosts.map((host) => ({ host, certificate })));
     const groups = Map.groupBy(pairs, ({ host }) => host);
     this.#byHost = new Map(Array.from(groups, ([host, all]) => [host, all.map(({ certificate }) => certificate)]));
@@ -41,6 +48,10 @@ export class CertificateTable {
       ...wildcards.flatMap((name, depth) => at(name, ({ isOfGateway = false }) => depth === 0 || isOfGateway)),
       ...at(""),
     ];
+    // Any namespace may offer a certificate for an unclaimed host, so prefer the one that will get the request.
+    const rankOf = ({ ownerNamespace, isOfGateway }: RouteCertificate) =>
+      this.#catchAllNamespaces.has(ownerNamespace) ? 0 : 1 + Number(!isOfGateway);
+    if (this.#catchAllNamespaces.size > 0 && !this.#owners.ownerOf(host)) all.sort((a, b) => rankOf(a) - rankOf(b));
     return all.filter(({ ownerNamespace }) => this.#owners.mayServe(host, ownerNamespace)).map(certificateReferenceOf);
   }
 }
