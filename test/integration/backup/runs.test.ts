@@ -17,6 +17,7 @@ import { BackupCopyCheck } from "#features/backup/controllers/copy-check/copy-ch
 import type { BackupEngine } from "#features/backup/controllers/index.ts";
 import { BackupRepositories, NodeUnreachableError, runKubeletJob } from "#features/backup/controllers/repositories.ts";
 import { restoreImages } from "#features/backup/controllers/restore/restore-images.ts";
+import { patchBackupStatus } from "#features/backup/controllers/status.ts";
 import { UnreachableNodes } from "#features/backup/controllers/unreachable-nodes.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
 import { backupOf, liveNode, podSpecMounting } from "../../support/backup-objects.ts";
@@ -224,6 +225,16 @@ describe("a backup", () => {
       volumes: [{ claim: "shop/db" }],
       errors: [expect.stringMatching(/^a\/db .* 40 s/), expect.stringMatching(/^b\/db .* 20 s/)],
     });
+  });
+
+  test("has a valid status whatever the sizes of the volumes", async () => {
+    const { run, kubelet } = await start();
+    for (let index = 0; index < 40; index++)
+      await api.add(persistentVolumes, volumeOf(`v${index}`, { spec: { capacity: { storage: "9Pi" } } }));
+    kubelet["save"] = (job: VolumeBackupJob) => saved(job, { snapshots: [[{ ...summary, sizeBytes: 2 ** 48 - 1 }]] });
+    const status = await run();
+    await patchBackupStatus(api.client, await api.get(backups, "new"), status);
+    expect([status.phase, status.volumes?.length]).toEqual(["Completed", 40]);
   });
 
   test("charges hooks and failed jobs to the budget of their namespace", async () => {

@@ -10,9 +10,9 @@ export function isBoundTo(volume: PersistentVolume, claim: PersistentVolumeClaim
   return claim.spec?.volumeName === volume.metadata.name && volume.spec?.claimRef?.uid === claim.metadata.uid;
 }
 
-/** Returns the `storage` of a capacity or request, or 0 without one. */
+/** Returns the `storage` of a capacity or request, or 0 without one. The result is a safe integer, as statuses require. */
 export const storageBytes = (amounts: Readonly<Record<string, string>> | undefined): number =>
-  Number(quantityValue(parseQuantity(amounts?.["storage"] ?? "0")));
+  Math.min(Number(quantityValue(parseQuantity(amounts?.["storage"] ?? "0"))), Number.MAX_SAFE_INTEGER);
 
 type CsiVolume = Pick<CSIPersistentVolumeSource, "driver" | "volumeHandle">;
 

@@ -22,8 +22,8 @@ export interface RetentionExceptions {
 
 /**
  * Returns the backups to delete. A complete backup can be displaced only by another complete backup. The retention
- * policy is applied separately to the incomplete backups made since the last complete backup. The newest verified
- * backup is always kept.
+ * policy is applied again together with the incomplete backups, because one namespace can make every backup
+ * incomplete. The newest verified backup is always kept.
  *
  * @param ended the result of `finishedBackups`
  */
@@ -51,7 +51,7 @@ export function expiredBackups(
     volumeNames.has(name) || (hostPath !== undefined && volumeNames.has(hostPathId("*", hostPath.path)));
   const kept = new Set([
     ...retain(complete),
-    ...retain(withPhase(sinceComplete, "PartiallyFailed")),
+    ...retain(ended.filter(({ status }) => status!.phase !== "Failed")),
     ...withPhase(sinceComplete, "Failed").slice(0, 1),
     ended.find(isVerified),
     complete.find(isVerified),

@@ -11,7 +11,13 @@ import { nodePoolLabel } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { liveMeta } from "#test/support/live-objects.ts";
 import type { Backup, BackupSchedule, BackedUpVolume } from "../api/kinds/backup.ts";
-import { type BackupInput, groupBackupSources, planBackup, planImageBackup } from "./backup/plan.ts";
+import {
+  type BackupInput,
+  fitVolumesInStatus,
+  groupBackupSources,
+  planBackup,
+  planImageBackup,
+} from "./backup/plan.ts";
 import { planNamespaceRestore } from "./restore/namespace-plan.ts";
 import { planBackupSchedule, type BackupScheduleInput } from "./schedule/plan.ts";
 
@@ -251,11 +257,9 @@ describe("a backup schedule", () => {
     });
   });
 
-  test("deletes the failed and incomplete backups that precede a complete one", () => {
-    expect(discarded([backup(1), backup(2, { phase: "Failed" }), backup(3, { phase: "PartiallyFailed" })])).toEqual([
-      "2h",
-      "3h",
-    ]);
+  test("keeps the history of the days on which one namespace made every backup incomplete", () => {
+    const incomplete = [3, 4, 5, 24, 25, 48].map((hours) => backup(hours, { phase: "PartiallyFailed" }));
+    expect(discarded([backup(1), backup(2, { phase: "Failed" }), ...incomplete])).toEqual(["2h", "5h", "25h"]);
   });
 
   test("keeps an incomplete and a failed backup if none is complete", () => {
@@ -552,4 +556,12 @@ describe("a namespace restore", () => {
     expect(service!.wanted).toHaveProperty("spec", { ports: [{ port: 80 }] });
     expect(binding!.wanted).toHaveProperty("subjects", [{ namespace: "copy" }, { namespace: "monitoring" }]);
   });
+});
+
+test("a namespace with too many volumes loses only its own from a backup", () => {
+  const volume = (claim: string) => ({ name: "v", claim }) as BackedUpVolume;
+  const flood = Array.from({ length: 5_000 }, () => volume(`a/${"x".repeat(253)}`));
+  const { volumes, errors } = fitVolumesInStatus([...flood, volume("shop/db")]);
+  expect(volumes).toContainEqual(volume("shop/db"));
+  expect([volumes.length < 4_000, volumes.length + errors.length]).toEqual([true, 5_001]);
 });

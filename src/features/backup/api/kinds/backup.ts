@@ -22,7 +22,7 @@ export interface BackupTarget {
   readonly copies?: number;
   /** Total time allowed for hooks, per namespace, node and backup. */
   readonly hookBudgetSeconds?: number;
-  /** Timeout for each node and for each repository operation. */
+  /** Timeout for each namespace on a node, and for each repository operation. */
   readonly timeoutSeconds?: number;
 }
 
@@ -232,7 +232,7 @@ export const backupTargetProperty = objectProperty(
       backupLimitDefaults.hookBudgetSeconds,
     ),
     timeoutSeconds: limit(
-      "Timeout for each node and for each repository operation.",
+      "Timeout for each namespace on a node, and for each repository operation.",
       backupLimitDefaults.timeoutSeconds,
     ),
   },

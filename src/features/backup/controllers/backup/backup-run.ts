@@ -67,6 +67,7 @@ import {
   type NodeBackupPlan,
   planBackup,
   planImageBackup,
+  fitVolumesInStatus,
   snapshotsOf,
   type BackupSourceGroup,
   volumeToBackUp,
@@ -305,7 +306,8 @@ export class BackupRun {
   }
 
   #outcome(first: readonly string[] = []): BackupStatus {
-    const all = [...new Set([...first, ...this.#errors])].map((error) => error.slice(0, errorLengthMax));
+    const { volumes, errors: omissions } = fitVolumesInStatus(this.#volumes);
+    const all = [...new Set([...first, ...this.#errors, ...omissions])].map((error) => error.slice(0, errorLengthMax));
     return {
       phase: all.length === 0 ? "Completed" : "PartiallyFailed",
       errors:
@@ -315,14 +317,14 @@ export class BackupRun {
       repositories: [...this.#touched.values()],
       ...(this.#substitution && { keyMismatchError: this.#substitution }),
       ...(this.#repairs.length > 0 && { repairs: this.#repairs.slice(0, errorsMax) }),
-      volumes: this.#volumes.toSorted((a, b) => a.claim.localeCompare(b.claim) || a.name.localeCompare(b.name)),
+      volumes: volumes.toSorted((a, b) => a.claim.localeCompare(b.claim) || a.name.localeCompare(b.name)),
       skipped: fairShare(
         this.#skipped.toSorted((a, b) => a.source.localeCompare(b.source)),
         skippedMax,
         ({ source }) => namespaceIn(source),
       ),
-      sizeBytes: this.#sizeBytes,
-      addedBytes: this.#addedBytes,
+      sizeBytes: Math.min(this.#sizeBytes, Number.MAX_SAFE_INTEGER),
+      addedBytes: Math.min(this.#addedBytes, Number.MAX_SAFE_INTEGER),
       completionTime: formatTime(this.#context.world.clock.now()),
     };
   }

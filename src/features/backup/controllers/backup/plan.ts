@@ -12,7 +12,7 @@ import {
 } from "#api/index.ts";
 import { nodePoolLabel } from "#api/kubun/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
-import { shellQuoteIfNeeded } from "#lib/base/index.ts";
+import { fairOrder, shellQuoteIfNeeded } from "#lib/base/index.ts";
 import {
   type BackupSource,
   claimOfVolume,
@@ -31,7 +31,7 @@ import {
   type StoredSnapshot,
   type VolumeToBackUp,
 } from "../../api/backups.ts";
-import type { Backup, BackupTarget, PinnedRepository, RepositoryName } from "../../api/kinds/backup.ts";
+import type { BackedUpVolume, Backup, BackupTarget, PinnedRepository, RepositoryName } from "../../api/kinds/backup.ts";
 import type { Restore } from "../../api/kinds/restore.ts";
 
 export interface BackupInput extends Omit<BackupSourceInput, "nodeNames"> {
@@ -284,3 +284,21 @@ const mayHaveImage = (node: Node, image: ClusterImage): boolean =>
 
 export const describeImageBackupFailure = ({ metadata, spec }: ClusterImage, reason: string): string =>
   `the image ${spec.reference} was not saved: ${reason}. If you no longer need it, run "agent delete clusterimage ${metadata.name}"`;
+
+/** About 2,500 volumes. The store accepts 1.5 MiB for the whole Backup. */
+const volumesLengthMax = 2 ** 20;
+
+/** Leaves out volumes of the namespaces that have the most, so that they cannot make the whole backup fail. */
+export function fitVolumesInStatus(saved: readonly BackedUpVolume[]) {
+  const lengthOf = (volume: BackedUpVolume) => JSON.stringify(volume).length;
+  const ordered = fairOrder(saved, ({ claim }) => claim.split("/")[0], lengthOf);
+  let length = 0;
+  const volumes = ordered.filter((each) => (length += lengthOf(each)) <= volumesLengthMax);
+  const errors = ordered
+    .slice(volumes.length)
+    .map(
+      ({ claim, name }) =>
+        `${claim || name} was not saved: the backup has too many volumes; use "agent volume exclude"`,
+    );
+  return { volumes, errors };
+}
