@@ -16,6 +16,7 @@ import type { DockerRecord } from "./records.ts";
 import { readLogRecords, hijackedSessionOf } from "./streams.ts";
 
 const execPollMs = 5;
+const execStartMsMax = 5_000;
 
 export async function execInContainer(
   container: Docker.Container,
@@ -47,10 +48,12 @@ export async function execInContainer(
  * the process runs, sends no start event, and reports a missing command as output.
  */
 async function untilStarted(process: Docker.Exec, { readable }: ByteStream, clock: Clock): Promise<void> {
+  const deadlineMs = clock.monotonicMs() + execStartMsMax;
   while (true) {
     const { Pid, Running, ExitCode } = await process.inspect();
     if (Pid > 0) return;
-    if (!Running) {
+    // An exec is not running before its start either, but then it has no exit code.
+    if (!Running && (ExitCode !== null || clock.monotonicMs() > deadlineMs)) {
       const text = (await new Response(readable).text()).replace(/^[\x00-\x08]*/, "").trim();
       throw new RuntimeError("StartFailed", text || `the command cannot be executed (${ExitCode})`);
     }
