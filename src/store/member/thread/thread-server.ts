@@ -35,6 +35,7 @@ export class ThreadServer {
   #snapshotsTaken = 0;
   /** The last follower status sent, as JSON. */
   #toldFollowers = "[]";
+  #toldActiveCount = 0;
   #cancelFollowers: Cancel | undefined;
   #cancelWatchdog: Cancel | undefined;
   /** The member's read IDs, keyed by the ID of the consensus read that confirms them. */
@@ -206,12 +207,17 @@ export class ThreadServer {
     });
   }
 
-  #flush(followers?: readonly FollowerStatus[]): void {
+  #flush(polled?: readonly FollowerStatus[]): void {
     this.#isFlushScheduled = false;
     const { host, port } = this.#options;
     const status = host.status();
     const configuration = status.configuration === this.#toldConfiguration ? undefined : status.configuration;
     this.#toldConfiguration = status.configuration;
+    // A server that has just joined or returned must not appear to be down until the next poll.
+    const activeCount = status.followers.filter(({ isActive }) => isActive).length;
+    const followers = activeCount === this.#toldActiveCount ? polled : status.followers;
+    this.#toldActiveCount = activeCount;
+    if (followers !== polled) this.#toldFollowers = "";
     const { role, term, leader, isRecovering, committed, configurationIndex, isOutOfSpace } = status;
     const { isLeader, isSoleVoter, acceptedWrites, logBytes } = host;
     const events = this.#events;
