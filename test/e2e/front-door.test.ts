@@ -121,12 +121,12 @@ describe.skipIf(cannotRun(skipReason))("the Ingress proxy", () => {
     await isWell();
   });
 
-  test("a wildcard host's owner is notified of another namespace's subdomain claim, and can share the host", async () => {
+  test("a wildcard keeps its subdomains from another namespace, until an administrator shares it", async () => {
     await cluster.must(["create", "ingress", "all", "--rule=*.corp.test/*=web:80"]);
     await answers("login.corp.test", 200);
     await cluster.must(["-n", "kube-public", "create", "ingress", "login", "--rule=login.corp.test/*=none:80"]);
-    await hasEvent("login.corp.test belongs to the namespace kube-public");
-    await problemWith("RouteIncomplete");
+    await problemWith("IngressHostConflict");
+    await answers("login.corp.test", 200);
     const claim = /^(\S+) +\*\.corp/m.exec(await cluster.must(["get", "hostclaims"]))![1]!;
     await cluster.must([
       "patch",
@@ -135,6 +135,7 @@ describe.skipIf(cannotRun(skipReason))("the Ingress proxy", () => {
       "--type=merge",
       '--patch={"spec":{"sharedWith":["kube-public"]}}',
     ]);
+    await answers("login.corp.test", 503);
     await cluster.must(["-n", "kube-public", "delete", "ingress", "login"]);
     await isWell();
     await cluster.must(["delete", "ingress", "all"]);
