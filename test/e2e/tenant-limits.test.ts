@@ -99,12 +99,18 @@ describe.skipIf(cannotRun(skipReason))("a namespace on a small server", () => {
   });
 
   test("evicts only its own pods when its volume keeps growing beyond the threshold", async () => {
-    expect(await compose("greedy", "up", "-d")).toMatchObject({ code: 0 });
+    for (const name of ["greedy", "hiding"]) expect(await compose(name, "up", "-d")).toMatchObject({ code: 0 });
     const evictions = () => cluster.must(["get", "events", "-A", "--field-selector", "reason=Evicted"]);
     const grow = "for n in $(seq 20); do fallocate -l 20M /data/$n; sleep 1; done";
     await compose("greedy", "exec", "-T", "web", "sh", "-c", `fallocate -l 80M /data/x; ${grow}`);
     await eventually("the eviction", async () => (await evictions()).includes("greedy"));
     await eventually("the report", async () => (await cluster.cli(["status"])).stdout.includes("greedy/data"), 120_000);
+
+    await compose("shop", "exec", "-T", "web", "fallocate", "-l", "1M", "/tmp/cache");
+    const hide =
+      "exec 3> /data/x; rm /data/x; for n in $(seq 20); do head -c 10000000 /dev/zero >&3; sleep 1; done; sleep 40";
+    await compose("hiding", "exec", "-T", "web", "sh", "-c", hide);
+    await eventually("the eviction for a deleted file", async () => (await evictions()).includes("hiding"));
     expect(await evictions()).not.toContain("shop");
     expect(await reaches("shop", "http://127.0.0.1")).toBe(true);
   });

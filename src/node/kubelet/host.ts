@@ -34,7 +34,7 @@ export interface KubeletHost {
   /** Returns the disk usage of a tree. Sleeps for `pauseMs` after every few milliseconds of work. */
   diskUsage(path: string, options: { readonly pauseMs: number; readonly entriesMax?: number }): Promise<DiskSpace>;
   /** Returns the deleted files in a pod's ephemeral storage that its processes still hold. Sleeps like `diskUsage`. */
-  deletedFileUsage(podUid: string, options: { readonly pauseMs: number }): Promise<readonly DeletedFile[]>;
+  deletedFileUsage(podUid: string, query: DeletedFileQuery): Promise<readonly DeletedFile[]>;
   /** Returns the bytes that a pod has written to any disk since it started, or 0 if the kernel does not count them. */
   writtenBytes(podUid: string): Promise<number>;
   /** Mounts a tmpfs, or a hugetlbfs if `pageBytes` is given. Returns false if it is already mounted. */
@@ -81,6 +81,12 @@ export interface KubeletHost {
 export interface Listener {
   readonly address: string;
   readonly port: number;
+}
+
+export interface DeletedFileQuery {
+  readonly pauseMs: number;
+  /** Adds the files in persistent volumes on the node's disk. No limit covers them, but an eviction frees them. */
+  readonly includesVolumes?: boolean | undefined;
 }
 
 export interface DeletedFile {

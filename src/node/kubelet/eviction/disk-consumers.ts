@@ -50,12 +50,11 @@ export class DiskConsumers {
     return parts.length === 0 ? text : `${text}; largest: ${parts.join(", ")}`;
   }
 
-  /** A volume that cannot be measured in time counts as very large, so that its owner cannot hide it. */
   async measureVolumes(): Promise<readonly VolumeUsage[]> {
     const { world, listDirectories } = this.#options;
-    const late = { bytes: 2 ** 44, inodes: 2 ** 32 };
+    const late: Omit<VolumeUsage, "claim"> = { bytes: 0, inodes: 0, failure: "Timeout" };
     const measure = async (each: LocalDirectory): Promise<VolumeUsage> => {
-      const result = this.#usageOf(each, 1).catch(() => late);
+      const result = this.#usageOf(each, 1).catch(() => ({ ...late, failure: "Error" as const }));
       return { claim: each.claim ?? each.name, ...(await raceTimeout(world.clock, measureMsMax, { result, late })) };
     };
     return Promise.all((await listDirectories()).map(measure));

@@ -242,7 +242,8 @@ export class EvictionManager {
     available: number,
   ): Promise<readonly T[]> {
     if (ranked.length === 0 || !isEvictionFutile(ranked, shortage, available)) return ranked;
-    const reading = { available, volumes: (await this.#options.measureVolumes?.()) ?? [] };
+    const namespaces = new Set(ranked.map(({ pod }) => pod.metadata.namespace));
+    const reading = { available, namespaces, volumes: (await this.#options.measureVolumes?.()) ?? [] };
     const suspects = findSuspects(ranked, shortage, reading, this.#sparedAt.get(shortage.signal));
     if (suspects.length === 0) this.#sparedAt.set(shortage.signal, reading);
     // Without a culprit, see whether one eviction has stopped the growth.
@@ -257,7 +258,8 @@ export class EvictionManager {
   }
 
   async #whatToMeasure({ signal }: Threshold): Promise<PodUsageQuery> {
-    if (!isMemorySignal(signal) && signal !== "pid.available") return { type: "disks", pauseMs: 1, countsWrites: true };
+    if (!isMemorySignal(signal) && signal !== "pid.available")
+      return { type: "disks", pauseMs: 1, isUnderPressure: true };
     const used = await this.#options.runtime.usage();
     return { type: "memoryAndProcesses", running: new Map(used.flatMap(({ containers }) => [...containers])) };
   }

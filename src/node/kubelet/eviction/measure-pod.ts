@@ -19,7 +19,7 @@ export interface PodUsageMeterOptions {
 
 export type PodUsageQuery =
   /** Disk usage is measured by walking files. See `containerDiskUsage` for `pauseMs`. */
-  | { readonly type: "disks"; readonly pauseMs: number; readonly countsWrites?: boolean }
+  | { readonly type: "disks"; readonly pauseMs: number; readonly isUnderPressure?: boolean }
   /** `running` is keyed by container ID. */
   | { readonly type: "memoryAndProcesses"; readonly running: ReadonlyMap<string, ContainerUsage> };
 
@@ -80,7 +80,8 @@ export function createPodUsageMeter({
     for (const { name, path } of emptyDirs) usage.volumes.set(name, await host.diskUsage(path, walk));
     // The pod will be evicted anyway, and must not be able to delay that with its descriptors.
     if (exceededStorageLimit(pod, usage) !== undefined) return usage;
-    for (const { containerId, mountRoot, bytes } of await host.deletedFileUsage(uid, what)) {
+    const deleted = await host.deletedFileUsage(uid, { pauseMs: what.pauseMs, includesVolumes: what.isUnderPressure });
+    for (const { containerId, mountRoot, bytes } of deleted) {
       const file = { bytes, inodes: 1 };
       const volume = emptyDirs.find(({ path }) => `${mountRoot}/`.includes(`${path.slice(path.indexOf(uid))}/`));
       const use = uses.get(containers.find(({ id }) => id === containerId)?.name ?? "");
@@ -90,7 +91,7 @@ export function createPodUsageMeter({
         chargeInstance(containerId!, use, bytes);
       } else usage.shared = plus(usage.shared, file);
     }
-    return what.countsWrites ? { ...usage, writtenBytes: await host.writtenBytes(uid) } : usage;
+    return what.isUnderPressure ? { ...usage, writtenBytes: await host.writtenBytes(uid) } : usage;
   };
 }
 

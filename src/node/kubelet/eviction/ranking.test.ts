@@ -165,14 +165,19 @@ describe("ephemeral storage limits", () => {
 });
 
 test("a storage request does not put a namespace behind those whose files are negligible beside its own", () => {
-  const using = (namespace: string, bytes: number, request = "0") => ({
+  const using = (namespace: string, bytes: number, request = "0", priority = 0) => ({
     pod: {
       metadata: namespacedMeta({ namespace, name: "app" }),
-      spec: { containers: [{ name: "app", resources: { requests: { "ephemeral-storage": request } } }] },
+      spec: { priority, containers: [{ name: "app", resources: { requests: { "ephemeral-storage": request } } }] },
     },
     usage: { containers: [], volumes: new Map([["cache", { bytes, inodes: 1 }]]) },
   });
-  const candidates = [using("shop", 2 ** 20), using("preview", 3 * 2 ** 30, "4Gi"), using("logs", 2 ** 28)];
+  const candidates = [
+    using("shop", 2 ** 20),
+    using("preview", 3 * 2 ** 30, "4Gi"),
+    using("logs", 2 ** 28),
+    using("batch", 1, "0", -1),
+  ];
   const ranked = rankForEviction(candidates, { signal: "nodefs.available", hasDedicatedImageFs: false, deficit: 1 });
-  expect(ranked.map(({ pod }) => pod.metadata.namespace)).toEqual(["logs", "preview", "shop"]);
+  expect(ranked.map(({ pod }) => pod.metadata.namespace)).toEqual(["batch", "logs", "preview", "shop"]);
 });

@@ -44,7 +44,7 @@ export function rankForEviction<T extends EvictionCandidate>(
   const evictable = candidates.filter(({ pod }) => !isCriticalPod(pod));
   const measured = measuredUsageOf(evictable, shortage);
   const isUnexplained = signalResourceOf(shortage.signal) === "ephemeral-storage" && measured < (shortage.deficit ?? 0);
-  const negligible = negligibleNamespacesOf(evictable, shortage);
+  const negligible = negligibleAmong(evictable, shortage);
   return evictable
     .map((candidate) => {
       const { pod, usage } = candidate;
@@ -58,8 +58,8 @@ export function rankForEviction<T extends EvictionCandidate>(
           : isPids || excess > 0 || hidden > 0
             ? 1
             : 2;
-      const isLast = group > 0 && hidden === 0 && negligible.has(pod.metadata.namespace);
-      return { candidate, excess, isLast, group, hidden, priority: specOf(pod).priority ?? 0 };
+      const isLast = group > 0 && hidden === 0 && negligible.has(candidate);
+      return { candidate, excess, isLast, group, hidden, priority: priorityOf(candidate) };
     })
     .sort(
       (a, b) =>
@@ -75,15 +75,22 @@ export function rankForEviction<T extends EvictionCandidate>(
 const measuredUsageOf = (candidates: readonly EvictionCandidate[], shortage: StarvedResource): number =>
   candidates.reduce((sum, { usage }) => sum + (usage ? podUsageForSignal(usage, shortage) : 0), 0);
 
-function negligibleNamespacesOf(candidates: readonly EvictionCandidate[], shortage: StarvedResource) {
-  const groups = Map.groupBy(candidates, ({ pod }) => pod.metadata.namespace);
-  const sizes = Array.from(groups, ([namespace, all]) => ({ namespace, bytes: measuredUsageOf(all, shortage) }));
-  const largest = Math.max(...sizes.map(({ bytes }) => bytes));
-  const applies = signalResourceOf(shortage.signal) === "ephemeral-storage" && largest >= dominance.bytesMin;
-  return new Set(
-    sizes.flatMap(({ namespace, bytes }) => (applies && bytes * dominance.factor < largest ? [namespace] : [])),
-  );
+/** Returns the candidates whose namespace is dwarfed by the largest one, unless they have a lower priority. */
+function negligibleAmong(
+  candidates: readonly EvictionCandidate[],
+  shortage: StarvedResource,
+): ReadonlySet<EvictionCandidate> {
+  const [largest, ...others] = Array.from(Map.groupBy(candidates, ({ pod }) => pod.metadata.namespace).values())
+    .map((all) => ({ all, bytes: measuredUsageOf(all, shortage) }))
+    .sort((a, b) => b.bytes - a.bytes);
+  if (signalResourceOf(shortage.signal) !== "ephemeral-storage" || !largest || largest.bytes < dominance.bytesMin)
+    return new Set();
+  const priority = Math.max(...largest.all.map(priorityOf));
+  const small = others.flatMap(({ all, bytes }) => (bytes * dominance.factor < largest.bytes ? all : []));
+  return new Set(small.filter((each) => priorityOf(each) >= priority));
 }
+
+const priorityOf = ({ pod }: EvictionCandidate): number => specOf(pod).priority ?? 0;
 
 /**
  * Returns the bytes that a pod has written but that were not found. Returns 0 for a pod with persistent storage,

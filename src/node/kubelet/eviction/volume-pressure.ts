@@ -9,12 +9,16 @@ import { podUsageForSignal, signalResourceOf, type StarvedResource } from "./usa
 export interface VolumeUsage extends DiskSpace {
   /** `namespace/name`, or the directory's name if no pod has mounted it. */
   readonly claim: string;
+  /** Why the size is unknown. A large volume can time out, but an error is usually its owner's doing. */
+  readonly failure?: "Error" | "Timeout" | undefined;
 }
 
 export interface DiskReading {
   /** In the unit of the signal. */
   readonly available: number;
   readonly volumes: readonly VolumeUsage[];
+  /** The namespaces that have evictable pods. */
+  readonly namespaces: ReadonlySet<string>;
 }
 
 /** Logs and databases change the free space a little all the time. */
@@ -46,18 +50,37 @@ export function findSuspects<T extends EvictionCandidate>(
   earlier = now,
 ): readonly T[] {
   const unit = signalResourceOf(shortage.signal) === "inodes" ? "inodes" : "bytes";
-  const sizeOf = ({ volumes }: DiskReading, prefix = "") =>
-    sumOf(volumes.filter(({ claim }) => claim.startsWith(prefix)).map((each) => each[unit]));
-  const growthOf = (prefix?: string) => sizeOf(now, prefix) - sizeOf(earlier, prefix);
-  if (sizeOf(now) <= Math.max(shortage.deficit, ownUsageOf(candidates, shortage))) return candidates;
+  const size = sumOf(now.volumes.map((each) => (each.failure ? Number.MAX_SAFE_INTEGER : each[unit])));
+  if (size <= Math.max(shortage.deficit, ownUsageOf(candidates, shortage))) return candidates;
 
   const lost = earlier.available - now.available;
-  const hiddenBytesMin = Math.max(shortage.deficit, Math.min(sizeOf(now), now.available * lastingShare));
+  const hiddenBytesMin = Math.max(shortage.deficit, Math.min(size, now.available * lastingShare));
   if (lost <= 0 || !hasChanged(earlier, now.available))
     return candidates.filter((each) => unit === "bytes" && hiddenBytesOf(each) >= hiddenBytesMin);
-  if (growthOf() < lost / 2) return candidates;
-  const largestGrowth = Math.max(...now.volumes.map(({ claim }) => growthOf(`${claim.split("/")[0]}/`)));
-  return candidates.filter(({ pod }) => largestGrowth > 0 && growthOf(`${pod.metadata.namespace}/`) === largestGrowth);
+
+  const ownersOf = (volumes: readonly VolumeUsage[]) =>
+    candidates.filter(({ pod }) => volumes.some((each) => namespaceOf(each) === pod.metadata.namespace));
+  const unknown = [...earlier.volumes, ...now.volumes].filter(({ failure }) => failure);
+  const unknownClaims = new Set(unknown.map(({ claim }) => claim));
+  const growths = new Map<string, number>();
+  for (const [{ volumes }, sign] of [
+    [now, 1],
+    [earlier, -1],
+  ] as const) {
+    for (const each of volumes.filter(({ claim }) => !unknownClaims.has(claim)))
+      growths.set(namespaceOf(each), (growths.get(namespaceOf(each)) ?? 0) + sign * each[unit]);
+  }
+  if (sumOf([...growths.values()]) >= lost / 2) {
+    const largest = Math.max(...growths.values());
+    return candidates.filter(({ pod }) => growths.get(pod.metadata.namespace) === largest);
+  }
+  const broken = unknown.filter(({ failure }) => failure === "Error");
+  // A volume cannot have grown if its namespace had no pods.
+  const suspected = [broken, unknown].find((all) => all.some((each) => earlier.namespaces.has(namespaceOf(each))));
+  const mayBeOfPods = suspected === unknown && ownUsageOf(candidates, shortage) >= lost / 2;
+  return suspected && !mayBeOfPods ? ownersOf(suspected) : candidates;
 }
+
+const namespaceOf = ({ claim }: VolumeUsage): string => claim.split("/")[0]!;
 
 const sumOf = (amounts: readonly number[]): number => amounts.reduce((sum, each) => sum + each, 0);

@@ -3,7 +3,7 @@ import { randomInt } from "node:crypto";
 import { closeSync, fstatSync, openSync, readdirSync, readFileSync, readlinkSync, statfsSync, statSync } from "node:fs";
 import { type MountEntry, O, parseMountInfo } from "#lib/linux/index.ts";
 import { mountIdOf, trySystemCall } from "#lib/linux/io.ts";
-import type { DeletedFile } from "../host.ts";
+import type { DeletedFile, DeletedFileQuery } from "../host.ts";
 import { volumePathOf } from "../layout/volume-paths.ts";
 import { threadsOfPod } from "./storage/freezer.ts";
 
@@ -19,12 +19,12 @@ const searchMsMax = 5_000;
 export async function findDeletedFiles(
   kubeletDir: string,
   podUid: string,
-  { pauseMs }: { readonly pauseMs: number },
+  { pauseMs, includesVolumes = false }: DeletedFileQuery,
 ): Promise<readonly DeletedFile[]> {
   const files = new Map<string, DeletedFile>();
   let pauseAtMs = performance.now() + sliceMs;
   const endAtMs = performance.now() + searchMsMax;
-  for (const _ of search(kubeletDir, podUid, files)) {
+  for (const _ of search(kubeletDir, podUid, includesVolumes, files)) {
     if (performance.now() < pauseAtMs) continue;
     if (performance.now() >= endAtMs) break;
     await Bun.sleep(pauseMs);
@@ -34,7 +34,12 @@ export async function findDeletedFiles(
 }
 
 /** Adds to `files`, keyed by device and inode. Yields after each step. */
-function* search(kubeletDir: string, podUid: string, files: Map<string, DeletedFile>): Generator<void> {
+function* search(
+  kubeletDir: string,
+  podUid: string,
+  includesVolumes: boolean,
+  files: Map<string, DeletedFile>,
+): Generator<void> {
   const emptyDirs = `/${podUid}/${volumePathOf({ name: "", emptyDir: {} })}`;
   for (const [cgroup, all] of rotated([...threadsOfPod(podUid)])) {
     // Every runtime names a container's cgroup, and the directories of its image's volumes, after the container's ID.
@@ -51,7 +56,7 @@ function* search(kubeletDir: string, podUid: string, files: Map<string, DeletedF
         const isEphemeral = mount
           ? mount.point === "/" || mount.root.includes(`/${podUid}/volumes/`) || mount.root.includes(`/${containerId}/`)
           : isOnNodeDisk(fd, kubeletDir);
-        if (!isEphemeral) return;
+        if (!isEphemeral && !(includesVolumes && isOnNodeDisk(fd, kubeletDir))) return;
         const info = fstatSync(fd);
         if (info.nlink > 0) return;
         files.set(`${info.dev}:${info.ino}`, { containerId, mountRoot: mount?.root, bytes: info.blocks * 512 });
