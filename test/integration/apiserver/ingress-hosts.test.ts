@@ -45,7 +45,10 @@ test("no route, Gateway or Ingress update can take over another namespace's host
   ];
   expect(new Set(setUp)).toEqual(new Set(["done"]));
 
-  for (const host of ["shop.test", "blog.test"]) {
+  const annotations = { "nginx.ingress.kubernetes.io/from-to-www-redirect": "true" };
+  await api.call("PATCH", `${ofVictim(ingresses)}/shop`, { metadata: { annotations } }, mergePatch);
+
+  for (const host of ["shop.test", "www.shop.test", "blog.test"]) {
     const refusal = `the host ${host} belongs to the namespace kube-public`;
     expect(await patch(`${routes}/named`, { hostnames: [host] })).toBe(refusal);
     expect(await patch(`${gateways}/old`, { listeners: listeners(host) })).toBe(refusal);

@@ -13,5 +13,5 @@ test("a catch-all site keeps its certificate beside another namespace's wildcard
   });
   const certificates = [certificate("preview", "*.example.com"), certificate("shop", "")];
   const table = new CertificateTable(certificates, new HostOwners([], []), [{ host: "", namespace: "shop" }]);
-  expect(table.candidates("www.example.com")[0]?.namespace).toBe("shop");
+  expect(table.candidates("www.example.com").map(({ namespace }) => namespace)).toEqual(["shop"]);
 });

@@ -48,10 +48,13 @@ export class CertificateTable {
       ...wildcards.flatMap((name, depth) => at(name, ({ isOfGateway = false }) => depth === 0 || isOfGateway)),
       ...at(""),
     ];
-    // Any namespace may offer a certificate for an unclaimed host, so prefer the one that will get the request.
-    const rankOf = ({ ownerNamespace, isOfGateway }: RouteCertificate) =>
-      this.#catchAllNamespaces.has(ownerNamespace) ? 0 : 1 + Number(!isOfGateway);
-    if (this.#catchAllNamespaces.size > 0 && !this.#owners.ownerOf(host)) all.sort((a, b) => rankOf(a) - rankOf(b));
-    return all.filter(({ ownerNamespace }) => this.#owners.mayServe(host, ownerNamespace)).map(certificateReferenceOf);
+    if (this.#catchAllNamespaces.size === 0 || this.#owners.ownerOf(host))
+      return all
+        .filter(({ ownerNamespace }) => this.#owners.mayServe(host, ownerNamespace))
+        .map(certificateReferenceOf);
+
+    // Any namespace may offer a certificate for an unclaimed host, so use those that can get the request.
+    const own = all.filter(({ ownerNamespace }) => this.#catchAllNamespaces.has(ownerNamespace));
+    return [...own, ...all.filter(({ isOfGateway }) => isOfGateway)].map(certificateReferenceOf);
   }
 }

@@ -76,7 +76,8 @@ export const certificatesOf = (ingress: Ingress) => desiredCertificatesOf(ingres
 export const ingressHostnameUsages = memoizeByObject((ingress: Ingress): readonly HostnameUsage[] => {
   const { namespace = "", creationTimestamp: since = "" } = ingress.metadata;
   const certified = certificatesOf(ingress).flatMap(({ hosts }) => hosts.filter((host) => !host.startsWith("*")));
-  const hosts = new Set([...ingressRulesOf(ingress).map(({ host }) => host), ...certified]);
+  const redirected = wwwRedirectsOf(ingress).map(([from]) => from);
+  const hosts = new Set([...ingressRulesOf(ingress).map(({ host }) => host), ...redirected, ...certified]);
   return [...hosts].map((host) => ({ host, namespace, since }));
 });
 
