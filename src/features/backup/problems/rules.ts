@@ -152,10 +152,11 @@ function* repositoryProblems({ backups = [], damagedRepositories = [] }: BackupS
     const affected = new Set(
       incompleteSnapshots.map(({ id, backupName }) => backupName || `snapshot ${id.slice(0, 8)}`),
     );
-    const newest = finishedBackups(backups).find(
-      (each) => each.spec.target.location === target.location && each.status?.phase === "Completed",
+    const usable = finishedBackups(backups).filter(
+      (each) => each.spec.target.location === target.location && each.status?.phase !== "Failed",
     );
-    const severity = newest !== undefined && isBackupDamaged(newest) ? "critical" : "warning";
+    const newest = [usable[0], usable.find(({ status }) => status?.phase === "Completed")];
+    const severity = newest.some((each) => each && isBackupDamaged(each)) ? "critical" : "warning";
     if (error === undefined)
       yield { code: "BackupDataLost", severity, ...common, detail: `affected: ${[...affected].join(", ")}` };
     else yield { code: "BackupRepositoryDamaged", ...common, detail: error };
