@@ -58,9 +58,12 @@ export async function fillHostileNamespace(
   hostile: HostileObjects,
 ): Promise<void> {
   const created: KubeObject[] = [];
+  const resourceOf = ({ kind, apiVersion }: UntypedJson) =>
+    resources.find((each) => each.kind === kind && groupVersion(each) === apiVersion);
+  const modelsOf = (kind: string) => hostile.models(kind).filter(resourceOf);
   /** Returns the reason for a refusal. */
   const create = async (object: UntypedJson): Promise<string | undefined> => {
-    const resource = resources.find((each) => each.kind === object.kind && groupVersion(each) === object.apiVersion);
+    const resource = resourceOf(object);
     if (resource === undefined) return "edit may not create this kind";
     object.metadata.namespace = hostileNamespace;
     for (const reference of [object.involvedObject, object.regarding].filter(Boolean))
@@ -86,15 +89,15 @@ export async function fillHostileNamespace(
     await create(object);
   const kinds = [...new Set(resources.map(({ kind }) => kind))];
   expect(
-    kinds.filter((kind) => hostile.models(kind).length === 0),
+    kinds.filter((kind) => modelsOf(kind).length === 0),
     "add these kinds to otherImitations",
   ).toEqual([]);
   for (const kind of kinds) {
-    await createWithKeys(hostile.random.pick(hostile.models(kind)), hostile.keys);
+    await createWithKeys(hostile.random.pick(modelsOf(kind)), hostile.keys);
     for (const object of hostile.withLongList(kind)) await create(object);
   }
   for (const kind of kinds) {
-    const model = hostile.models(kind).at(-1);
+    const model = modelsOf(kind).at(-1);
     for (let count = 0; count < copiesMax; count++) if (await create(hostile.renamed(model))) break;
   }
 
