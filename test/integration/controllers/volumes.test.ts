@@ -62,6 +62,9 @@ test("a default-StorageClass PVC is provisioned as a directory on its pod's node
   const { client } = cluster;
   const claims = cluster.informers.informer(persistentVolumeClaims);
   const volumes = cluster.informers.informer(persistentVolumes);
+  const nodes = cluster.informers.informer(resourceReferences.nodes);
+  await client.create(resourceReferences.nodes, { metadata: { name: "n1" } });
+  await cluster.until(() => nodes.get("n1"), nodes);
   const created = await client.create(persistentVolumeClaims, newClaim("data"));
   expect(created.spec.storageClassName).toBe("local");
   await updateWithRetry(client, persistentVolumeClaims, created, (each) => {
@@ -72,6 +75,7 @@ test("a default-StorageClass PVC is provisioned as a directory on its pod's node
   const volume = volumes.get(claims.get("default/data")!.spec.volumeName!)!;
   expect(volume.spec).toMatchObject({ csi: { driver: "local.kubun.dev" }, persistentVolumeReclaimPolicy: "Delete" });
   // The disk is gone together with the node, so no kubelet has to delete the directory.
+  await client.delete(resourceReferences.nodes, { name: "n1" });
   await client.delete(persistentVolumeClaims, { name: "data", namespace: "default" });
   await cluster.until(() => !volumes.get(volume.metadata.name), volumes);
 });
