@@ -50,6 +50,8 @@ export function createStorageHost(
 ): StorageHost & Pick<KubeletHost, "fileSystem" | "prepareHostPath" | "resolveBelow" | "setGroup"> {
   const run = (agentCommand ? runner(agentCommand) : runHere) as Run;
   const isMounted = async (path: string) => (await mountPointsBelow(path)).length > 0;
+  /** Pods that share a new volume would otherwise publish each other's unfinished directory. */
+  const preparations = new KeyedLock();
 
   /** A remote file system can block any call. A disk can block writes, for example while it is frozen. */
   function onPath<Name extends keyof PathOperations>(name: Name, access: "read" | "write" | "walk") {
@@ -124,7 +126,7 @@ export function createStorageHost(
       const mounts = (await locatePaths(remote)).flatMap(({ mount }) => mount ?? []);
       return run("findBrokenMounts", [remote], { timeoutMs: answerTimeoutMs, mounts });
     },
-    prepareLocal: (path, options) => run("prepareLocal", [path, options]),
+    prepareLocal: (path, options) => preparations.run(path, () => run("prepareLocal", [path, options])),
     copyLocal: (copy, watch) => run("copyLocal", [copy, diskReserves()], watch),
     mountIdleVolumes: (view, signal) => run("mountIdleVolumes", [view], { signal }),
     fingerprintOf: (directories, changedBeforeMs, signal) =>
