@@ -72,7 +72,7 @@ export function rankForEviction<T extends EvictionCandidate>(
     .map(({ candidate }) => candidate);
 }
 
-const measuredUsageOf = (candidates: readonly EvictionCandidate[], shortage: StarvedResource): number =>
+export const measuredUsageOf = (candidates: readonly EvictionCandidate[], shortage: StarvedResource): number =>
   candidates.reduce((sum, { usage }) => sum + (usage ? podUsageForSignal(usage, shortage) : 0), 0);
 
 /** Returns the candidates whose namespace is dwarfed by the largest one, unless they have a lower priority. */

@@ -3,8 +3,8 @@
  * of the node, and the shortage remains. Pure.
  */
 import type { DiskSpace } from "#node/runtime/index.ts";
-import { type EvictionCandidate, hiddenBytesOf } from "./ranking.ts";
-import { podUsageForSignal, signalResourceOf, type StarvedResource } from "./usage.ts";
+import { type EvictionCandidate, hiddenBytesOf, measuredUsageOf } from "./ranking.ts";
+import { signalResourceOf, type StarvedResource } from "./usage.ts";
 
 export interface VolumeUsage extends DiskSpace {
   /** `namespace/name`, or the directory's name if no pod has mounted it. */
@@ -30,7 +30,7 @@ export const hasChanged = (earlier: DiskReading, available: number): boolean =>
   Math.abs(earlier.available - available) > significantShare * earlier.available;
 
 const ownUsageOf = (candidates: readonly EvictionCandidate[], shortage: StarvedResource): number =>
-  sumOf(candidates.map(({ usage }) => (usage ? podUsageForSignal(usage, shortage) : Infinity)));
+  candidates.every(({ usage }) => usage) ? measuredUsageOf(candidates, shortage) : Infinity;
 
 /** Reports whether the candidates' own files are too small to end the shortage for long. */
 export const isEvictionFutile = (
@@ -61,15 +61,7 @@ export function findSuspects<T extends EvictionCandidate>(
   const ownersOf = (volumes: readonly VolumeUsage[]) =>
     candidates.filter(({ pod }) => volumes.some((each) => namespaceOf(each) === pod.metadata.namespace));
   const unknown = [...earlier.volumes, ...now.volumes].filter(({ failure }) => failure);
-  const unknownClaims = new Set(unknown.map(({ claim }) => claim));
-  const growths = new Map<string, number>();
-  for (const [{ volumes }, sign] of [
-    [now, 1],
-    [earlier, -1],
-  ] as const) {
-    for (const each of volumes.filter(({ claim }) => !unknownClaims.has(claim)))
-      growths.set(namespaceOf(each), (growths.get(namespaceOf(each)) ?? 0) + sign * each[unit]);
-  }
+  const growths = growthByNamespace(earlier, now, { unit, skipped: new Set(unknown.map(({ claim }) => claim)) });
   if (sumOf([...growths.values()]) >= lost / 2) {
     const largest = Math.max(...growths.values());
     return candidates.filter(({ pod }) => growths.get(pod.metadata.namespace) === largest);
@@ -79,6 +71,21 @@ export function findSuspects<T extends EvictionCandidate>(
   const suspected = [broken, unknown].find((all) => all.some((each) => earlier.namespaces.has(namespaceOf(each))));
   const mayBeOfPods = suspected === unknown && ownUsageOf(candidates, shortage) >= lost / 2;
   return suspected && !mayBeOfPods ? ownersOf(suspected) : candidates;
+}
+
+function growthByNamespace(
+  earlier: DiskReading,
+  now: DiskReading,
+  { unit, skipped }: { readonly unit: keyof DiskSpace; readonly skipped: ReadonlySet<string> },
+): ReadonlyMap<string, number> {
+  const growths = new Map<string, number>();
+  const add = (volume: VolumeUsage, amount: number): void => {
+    const namespace = namespaceOf(volume);
+    if (!skipped.has(volume.claim)) growths.set(namespace, (growths.get(namespace) ?? 0) + amount);
+  };
+  for (const each of now.volumes) add(each, each[unit]);
+  for (const each of earlier.volumes) add(each, -each[unit]);
+  return growths;
 }
 
 const namespaceOf = ({ claim }: VolumeUsage): string => claim.split("/")[0]!;
