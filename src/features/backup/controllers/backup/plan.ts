@@ -156,7 +156,7 @@ export function groupBackupSources(
     }
     groups.push({ sources: [...members], pods: [...new Set([...members].flatMap(({ pods }) => pods))] });
   }
-  // Groups with hooks go last, so that slow hooks cannot use up the node's timeout before other tenants are backed up.
+  // Groups with hooks go last, so that slow hooks cannot use up a namespace's timeout before its other volumes.
   return groups.sort((a, b) => Number(hasHooks(a)) - Number(hasHooks(b)));
 }
 
