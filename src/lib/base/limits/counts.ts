@@ -15,3 +15,28 @@ export class PerClientCounter {
     else this.#counts.set(client, count);
   }
 }
+
+/**
+ * Shares a number of slots between owners, such as namespaces. An owner gets no more slots than remain free for the
+ * others, so a single owner gets half of them.
+ */
+export class SharedSlots {
+  readonly #byOwner = new PerClientCounter();
+  #freeCount: number;
+
+  constructor(count: number) {
+    this.#freeCount = count;
+  }
+
+  /** Returns false if the owner has its share. */
+  take(owner: string): boolean {
+    const isTaken = this.#byOwner.take(owner, this.#freeCount);
+    if (isTaken) this.#freeCount--;
+    return isTaken;
+  }
+
+  giveBack(owner: string): void {
+    this.#byOwner.giveBack(owner);
+    this.#freeCount++;
+  }
+}
