@@ -20,6 +20,7 @@ import { restoreImages } from "#features/backup/controllers/restore/restore-imag
 import { patchBackupStatus } from "#features/backup/controllers/status.ts";
 import { UnreachableNodes } from "#features/backup/controllers/unreachable-nodes.ts";
 import { createFakeWorld } from "#lib/base/fake-world.ts";
+import { streamFromChunks } from "#lib/base/index.ts";
 import { backupOf, liveNode, podSpecMounting } from "../../support/backup-objects.ts";
 import { until } from "../../support/eventually.ts";
 import { SharedApiServer, startMs } from "../controllers/stepper.ts";
@@ -206,24 +207,45 @@ describe("a backup", () => {
     ]);
   });
 
-  test("saves other namespaces after one has timed out, but takes less than twice the timeout", async () => {
+  /** The first jobs report `progress`, and take `delaysMs`. Each namespace has one volume. */
+  async function runSlowJobs(namespaces: readonly string[], progress: string, delaysMs: number[]) {
     const { world, context, run } = await start();
-    for (const namespace of ["a", "b", "shop"])
+    for (const namespace of namespaces)
       await api.add(
         persistentVolumes,
         volumeOf(namespace, { spec: { claimRef: { namespace, name: "db", uid: "1" } } }),
       );
     const { raw } = context.client;
-    const delaysMs = [40_000, 20_000];
     context.client.raw = async (path, init) => {
-      if (path.endsWith("/save")) await world.advance(delaysMs.shift() ?? 0);
-      const response = await raw(path, init);
       init?.signal?.throwIfAborted();
-      return response;
+      if (!path.endsWith("/save")) return raw(path, init);
+      async function* lines() {
+        for (let leftMs = delaysMs.shift() ?? 0; leftMs > 0; leftMs -= 10_000) {
+          yield Buffer.from(`${JSON.stringify({ progress })}\n`);
+          await world.advance(Math.min(leftMs, 10_000));
+          init?.signal?.throwIfAborted();
+        }
+        yield await (await raw(path, init)).bytes();
+      }
+      return new Response(streamFromChunks(lines()));
     };
-    expect(await run({ timeoutSeconds: 40 })).toMatchObject({
+    return run({ timeoutSeconds: 40 });
+  }
+
+  test("gives a namespace its whole timeout after others have timed out", async () => {
+    expect(await runSlowJobs(["a", "b", "shop"], "0% written", [40_000, 40_000, 39_000])).toMatchObject({
       volumes: [{ claim: "shop/db" }],
-      errors: [expect.stringMatching(/^a\/db .* 40 s/), expect.stringMatching(/^b\/db .* 20 s/)],
+      errors: [expect.stringMatching(/^a\/db .* 40 s/), expect.stringMatching(/^b\/db .* 40 s/)],
+    });
+  });
+
+  test("gives up on a node that does not start a job within the timeout", async () => {
+    expect(await runSlowJobs(["a", "shop"], "", [40_000])).toMatchObject({
+      volumes: [],
+      errors: [
+        expect.stringMatching(/^a\/db .* 40 s/),
+        expect.stringMatching(/^shop\/db .* has started no job for 40 s/),
+      ],
     });
   });
 

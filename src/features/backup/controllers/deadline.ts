@@ -31,37 +31,48 @@ export function backupTimeoutOf(
   };
 }
 
+export interface NamespaceJobContext extends BackupContext, Disposable {
+  /** Call it when the node reports progress. */
+  readonly markStarted: () => void;
+}
+
 /**
- * Gives each namespace its own timeout, because a tenant decides how long its volumes take. Each namespace that runs out
- * halves the others' timeout, so that a hung node costs less than twice the configured time.
+ * Gives each namespace its own timeout, because a tenant decides how long its volumes take. A node that does not even
+ * start a job within a whole timeout is stuck, so its remaining jobs fail at once.
  */
 export class NamespaceDeadlines {
   readonly #context: BackupContext;
   readonly #subject: string;
+  readonly #timeout: Timeout;
   readonly #usedMs = new Map<string, number>();
-  #timeoutSeconds: number;
+  readonly #stuck = new AbortController();
 
-  constructor(context: BackupContext, { timeoutSeconds }: BackupTarget, subject: string) {
-    this.#context = context;
+  constructor(context: BackupContext, target: BackupTarget, subject: string) {
+    this.#context = withSignals(context, this.#stuck.signal);
     this.#subject = subject;
-    this.#timeoutSeconds = timeoutSeconds ?? backupLimitDefaults.timeoutSeconds;
+    this.#timeout = backupTimeoutOf(target, subject);
   }
 
   /** Returns a context for one job. The namespace is charged until the context is disposed. */
-  start(namespace: string): BackupContext & Disposable {
+  start(namespace: string): NamespaceJobContext {
     const { clock } = this.#context.world;
-    const { ms, message } = backupTimeoutOf({ timeoutSeconds: this.#timeoutSeconds }, this.#subject);
+    const { ms, message } = this.#timeout;
     const usedMs = this.#usedMs.get(namespace) ?? 0;
-    if (usedMs >= ms)
-      return { ...withSignals(this.#context, AbortSignal.abort(new Error(message))), [Symbol.dispose]() {} };
-
     const startMs = clock.monotonicMs();
-    const context = withDeadline(this.#context, { ms: ms - usedMs, message });
+    const limited = usedMs < ms ? this.#context : withSignals(this.#context, AbortSignal.abort(new Error(message)));
+    const context = withDeadline(limited, { ms: Math.max(0, ms - usedMs), message });
+    let hasStarted = false;
     const finish = () => {
       context[Symbol.dispose]();
       this.#usedMs.set(namespace, usedMs + clock.monotonicMs() - startMs);
-      if (context.signal.aborted) this.#timeoutSeconds = Math.floor(this.#timeoutSeconds / 2);
+      if (context.signal.aborted && usedMs === 0 && !hasStarted)
+        this.#stuck.abort(
+          new Error(`${this.#subject} has started no job for ${ms / 1000} s; check its disks and mounts`),
+        );
     };
-    return { ...context, [Symbol.dispose]: finish };
+    const markStarted = () => {
+      hasStarted = true;
+    };
+    return { ...context, markStarted, [Symbol.dispose]: finish };
   }
 }

@@ -83,6 +83,7 @@ export class VolumeBackups {
   async #save(job: VolumeBackupJob, control: BackupJobControl): Promise<VolumeBackupResult> {
     await this.#options.started;
     control.signal.throwIfAborted();
+    control.onProgress("reading files");
     const pods = this.#podsOf(job);
     const hooksOf = (phase: "pre" | "post") => pods.flatMap((pod) => backupHookOf(pod, phase) ?? []);
     const hooks = { before: hooksOf("pre"), after: hooksOf("post") };

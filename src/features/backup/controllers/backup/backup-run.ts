@@ -527,7 +527,7 @@ export class BackupRun {
       const titles = group.sources.map(({ id }) => id).join(" and ");
       const onNode = { nodeName, isServer, group, files, granted };
       try {
-        const outcome = await this.#saveGroup(context, onNode, { titles, hookBudgetMs });
+        const outcome = await this.#saveGroup(context, onNode, { titles, hookBudgetMs, onStart: context.markStarted });
         hookMsByNamespace.set(namespace, usedMs + (outcome.hookMs ?? 0));
       } catch (error) {
         // A failed job does not report how long its hooks took, so charge its whole duration to the budget.
@@ -579,7 +579,7 @@ export class BackupRun {
   #askNode(
     context: BackupContext,
     { nodeName, group, files, granted }: GroupOnNode,
-    { titles, hookBudgetMs }: JobOptions,
+    { titles, hookBudgetMs, onStart }: JobOptions,
   ): Promise<VolumeBackupResult> {
     const job: VolumeBackupJob = {
       volumes: group.sources.map((source) => {
@@ -591,9 +591,13 @@ export class BackupRun {
       repositories: granted.map(({ repository }) => repository),
       ...(this.#lacksData.has(nodeName) && { readsAll: true }),
     };
-    const onProgress = (text: string) => this.#progress.set(titles, text.slice(0, errorLengthMax));
+    const show = (text: string) => this.#progress.set(titles, text.slice(0, errorLengthMax));
+    const onProgress = (text: string): void => {
+      if (text !== "") onStart();
+      show(text);
+    };
     const save = () => runKubeletJob(context, { nodeName, route: backupJobRoutes.save, input: job }, onProgress);
-    return this.#unreachableNodes.retry(context, nodeName, save, onProgress);
+    return this.#unreachableNodes.retry(context, nodeName, save, show);
   }
 
   #record(
@@ -683,6 +687,8 @@ interface GroupOnNode {
 interface JobOptions {
   readonly titles: string;
   readonly hookBudgetMs: number;
+  /** Called once the job no longer waits for an earlier job on its node. */
+  readonly onStart: () => void;
 }
 
 interface GrantedRepository {
