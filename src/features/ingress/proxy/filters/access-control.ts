@@ -62,7 +62,7 @@ export class AccessControl {
   }
 
   #checkPassword(
-    { head, client }: ProxyRequest,
+    { head, client, route }: ProxyRequest,
     { users, realm }: NonNullable<AccessPolicy["basicAuth"]>,
   ): RouteAccessDecision | Promise<RouteAccessDecision> {
     const decisionOf = (verdict: PasswordCheckResult): RouteAccessDecision => {
@@ -75,7 +75,7 @@ export class AccessControl {
     const verdict = this.#passwords.check(
       this.#options.data.users(users),
       headerOf(head.headers, "authorization") ?? "",
-      client.address,
+      { namespace: route.namespace, address: client.address },
     );
     return verdict instanceof Promise ? verdict.then(decisionOf) : decisionOf(verdict);
   }

@@ -1,6 +1,6 @@
 /** Forwards a request to an endpoint after it has passed its route's filters. */
 import { keyOf } from "#api/index.ts";
-import type { Cancel, World } from "#lib/base/index.ts";
+import { type Cancel, SharedSlots, type World } from "#lib/base/index.ts";
 import type { BodyEvents, BodyWriter, RequestHead, UpstreamServer, ServerStream } from "#lib/http/index.ts";
 import type { Backend } from "#node/proxy/index.ts";
 import type { Mirror, RouteBackend, HeaderChange, WeightedBackend } from "../../api/routing/index.ts";
@@ -16,7 +16,7 @@ import { affinityCookieFor, endpointFromAffinityCookie, shouldRouteToCanary } fr
 import { type EndpointSources, ServiceEndpoints } from "./endpoints.ts";
 import { ProxyRequestQueue } from "./proxy-request-queue.ts";
 import { chooseEndpoint, chooseEndpointByHash, hashToFraction } from "./load-balancer.ts";
-import { startMirrorRequest, teeToMirrors } from "./mirror.ts";
+import { mirroredRequestsMax, startMirrorRequest, teeToMirrors } from "./mirror.ts";
 import { UpstreamHosts } from "./upstream-hosts.ts";
 
 export interface ForwarderOptions extends EndpointSources {
@@ -50,7 +50,7 @@ export class Forwarder {
   readonly #hosts: UpstreamHosts;
   readonly #held: ProxyRequestQueue;
   readonly #retryBudget = new RetryBudget();
-  readonly #copies = { running: 0 };
+  readonly #mirrorSlots = new SharedSlots(mirroredRequestsMax);
   /** The exchanges with endpoints on other nodes. */
   readonly #remote = new Map<ProxyExchange, RouteBackend>();
   #unsubscribe: readonly (() => void)[] = [];
@@ -211,16 +211,13 @@ export class Forwarder {
   #mirror(mirrors: readonly Mirror[], request: ProxyRequest, head: RequestHead): readonly BodyWriter[] {
     const { world, upstream } = this.#options;
     if (head.upgrade !== undefined) return [];
+    const shared = { world, upstream, slots: this.#mirrorSlots, namespace: request.route.namespace };
     return mirrors.flatMap((mirror) => {
       if (mirror.isInvalid || world.random.float() >= mirror.fraction) return [];
       const endpoint = this.#selectEndpoint(mirror, request, []);
       const server = this.#serverOf(mirror, request);
-      return (
-        (endpoint &&
-          server &&
-          startMirrorRequest(head, { world, upstream, server: { ...endpoint, ...server }, count: this.#copies })) ??
-        []
-      );
+      if (!endpoint || !server) return [];
+      return startMirrorRequest(head, { ...shared, server: { ...endpoint, ...server } }) ?? [];
     });
   }
 

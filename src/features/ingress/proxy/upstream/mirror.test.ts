@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { SharedSlots } from "#lib/base/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import type { BodyEvents, ResponseEvents } from "#lib/http/index.ts";
 import { startMirrorRequest, teeToMirrors } from "./mirror.ts";
@@ -57,7 +58,13 @@ test("a mirrored request without a response is aborted", () => {
       },
     };
     const world = { clock: { ...systemClock, after } };
-    startMirrorRequest(head, { world, upstream, server: { address: "a", port: 1 }, count: { running: 0 } });
+    startMirrorRequest(head, {
+      world,
+      upstream,
+      server: { address: "a", port: 1 },
+      slots: new SharedSlots(1),
+      namespace: "a",
+    });
     return { calls, events: events!, wait: () => atLimit?.() };
   };
   const answered = start();

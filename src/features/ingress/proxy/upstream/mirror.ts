@@ -1,5 +1,5 @@
 /** Request mirroring: sends copies of requests to another Service without affecting the client. */
-import type { World } from "#lib/base/index.ts";
+import type { SharedSlots, World } from "#lib/base/index.ts";
 import type { BodyEvents, BodyWriter, Header, RequestHead, UpstreamServer } from "#lib/http/index.ts";
 import type { Upstream } from "../exchange.ts";
 
@@ -8,26 +8,27 @@ const copyMsMax = 60_000;
 /**
  * Mirrored requests have their own limit, because they can outlive the original request and escape the client's limits.
  */
-const runningMax = 1_000;
+export const mirroredRequestsMax = 2_000;
 
 export interface MirrorRequestOptions {
   readonly world: Pick<World, "clock">;
   readonly upstream: Pick<Upstream, "request">;
   readonly server: UpstreamServer;
   /** Shared by all copies in a proxy. */
-  readonly count: { running: number };
+  readonly slots: SharedSlots;
+  /** The route's namespace. */
+  readonly namespace: string;
 }
 
 /** Sends the request head, and discards the response. Returns undefined if too many copies are running. */
 export function startMirrorRequest(
   head: RequestHead,
-  { world, upstream, server, count }: MirrorRequestOptions,
+  { world, upstream, server, slots, namespace }: MirrorRequestOptions,
 ): BodyWriter | undefined {
-  if (count.running >= runningMax) return undefined;
-  count.running++;
+  if (!slots.take(namespace)) return undefined;
   let isRunning = true;
   const finish = (): void => {
-    if (isRunning) count.running--;
+    if (isRunning) slots.giveBack(namespace);
     isRunning = false;
     cancel();
   };

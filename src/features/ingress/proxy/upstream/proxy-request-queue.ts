@@ -1,5 +1,5 @@
 /** Holds requests while an autoscaler scales their Service up from zero. */
-import { type Clock, PerClientCounter } from "#lib/base/index.ts";
+import { type Clock, SharedSlots } from "#lib/base/index.ts";
 import type { BodyEvents } from "#lib/http/index.ts";
 import { WaitingRequest } from "./waiting-request.ts";
 
@@ -21,8 +21,7 @@ export class ProxyRequestQueue {
   readonly #clock: Clock;
   /** The waiting requests of each Service, each with the function that releases it. */
   readonly #waiting = new Map<string, Map<QueuedProxyRequest, () => void>>();
-  readonly #byNamespace = new PerClientCounter();
-  #count = 0;
+  readonly #slots = new SharedSlots(requestsMax);
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -31,16 +30,13 @@ export class ProxyRequestQueue {
   /** Returns undefined if too many requests are already waiting. */
   hold(request: QueuedProxyRequest): BodyEvents | undefined {
     const waiting = this.#waiting.get(request.service) ?? new Map<QueuedProxyRequest, () => void>();
-    if (this.#count >= requestsMax || waiting.size >= requestsOfServiceMax) return undefined;
-    // A namespace gets no more than remains free for the others.
     const [namespace = ""] = request.service.split("/");
-    if (!this.#byNamespace.take(namespace, requestsMax - this.#count)) return undefined;
+    if (waiting.size >= requestsOfServiceMax || !this.#slots.take(namespace)) return undefined;
     const events = new WaitingRequest();
     const end = (): void => {
       if (!waiting.delete(request)) return;
       if (waiting.size === 0) this.#waiting.delete(request.service);
-      this.#count--;
-      this.#byNamespace.giveBack(namespace);
+      this.#slots.giveBack(namespace);
       cancel();
     };
     const release = (): void => {
@@ -49,7 +45,6 @@ export class ProxyRequestQueue {
     };
     const cancel = this.#clock.after(waitMsMax, release);
     this.#waiting.set(request.service, waiting.set(request, release));
-    this.#count++;
     events.onGone = end;
     return events;
   }
