@@ -81,3 +81,11 @@ test("pods are grouped by the signing key of their most recently used token", ()
     quarantine.admit(attempt("GET /api", caller));
   expect(quarantine.tokenUsers()).toEqual({ old: ["shop/db"], new: ["shop/web"] });
 });
+
+test("one namespace's pods do not keep another's from being tracked", () => {
+  const quarantine = begin();
+  for (let index = 0; index < 2_000; index++)
+    quarantine.admit(attempt("GET /api", token("old", "system:serviceaccount:preview:app", `p${index}`)));
+  quarantine.admit(attempt("GET /api", token("old")));
+  expect(quarantine.tokenUsers().old).toContain("shop/web");
+});

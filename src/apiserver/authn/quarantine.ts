@@ -4,6 +4,7 @@
  * nothing that could reveal or create a new credential.
  */
 import { ApiError, tokenKeyIdOf } from "#api/index.ts";
+import { SharedSlots } from "#lib/base/index.ts";
 import type { RequestContext } from "../context.ts";
 import type { RequestInfo, ResourceRequestInfo } from "../request-info.ts";
 import type { CertificateUser, QuarantineControl, ReplacementKeys, UserInfo } from "../types.ts";
@@ -32,7 +33,7 @@ export function authenticatedRequestOf(context: RequestContext): AuthenticatedRe
   };
 }
 
-const trackedPodsMax = 1_000;
+const trackedPodsMax = 2_000;
 
 export class CredentialQuarantine implements QuarantineControl {
   readonly #onBegin: () => void;
@@ -40,6 +41,7 @@ export class CredentialQuarantine implements QuarantineControl {
   #isOldCertificate = new WeakMap<object, boolean>();
   /** Whether each pod's latest token was old, by `namespace/name`. */
   readonly #pods = new Map<string, boolean>();
+  #podSlots = new SharedSlots(trackedPodsMax);
 
   /** `onBegin` must check the open streams again. */
   constructor(onBegin: () => void) {
@@ -55,6 +57,7 @@ export class CredentialQuarantine implements QuarantineControl {
     this.#keys = keys;
     this.#isOldCertificate = new WeakMap();
     this.#pods.clear();
+    this.#podSlots = new SharedSlots(trackedPodsMax);
     if (keys !== undefined) this.#onBegin();
   }
 
@@ -70,7 +73,7 @@ export class CredentialQuarantine implements QuarantineControl {
   /** Like `allows`, but throws Forbidden, and records the request for `tokenUsers`. */
   admit(attempt: AuthenticatedRequest): void {
     const pod = podOf(attempt.user);
-    const isTracked = pod !== undefined && (this.#pods.has(pod) || this.#pods.size < trackedPodsMax);
+    const isTracked = pod !== undefined && (this.#pods.has(pod) || this.#podSlots.take(pod.split("/")[0]));
     if (isTracked) this.#pods.set(pod, this.#isOld(attempt));
     if (this.allows(attempt)) return;
     const message = 'this credential is restricted, because "agent rotate-credentials" is replacing it';

@@ -1,5 +1,5 @@
 /** Makes a node's kubelet replace its pods' tokens and its pod network keys when a rotation calls for it. */
-import { reportedPodsMax, type RotationNotice } from "#store/cluster/index.ts";
+import { limitReportedPods, type RotationNotice } from "#store/cluster/index.ts";
 
 /** The methods that replace credentials start the work, and are polled until it is done. */
 export interface KubeletCredentials {
@@ -34,6 +34,6 @@ export class KubeletCredentialRenewer {
     if (tokenKeyId === undefined) return undefined;
     const pods = tokenKeyId === this.#tokenKeyId ? [] : await this.#kubelet.refreshTokens(tokenKeyId);
     if (pods.length === 0) this.#tokenKeyId = tokenKeyId;
-    return hasNewKeys ? pods.slice(0, reportedPodsMax) : undefined;
+    return hasNewKeys ? limitReportedPods(pods) : undefined;
   }
 }

@@ -74,3 +74,9 @@ test("reports at most 200 pods, which no server has seen with a new token", () =
 test("the text of a worker's keys does not depend on their order", () => {
   expect(newKeysOf({ role: "worker" }, { workerKeys: Object.assign(keysOf("b"), { other: "a" }) })).toBe("ab");
 });
+
+test("one namespace's stale pods do not displace those of another", () => {
+  const many = Array.from({ length: 200 }, (_, index) => `preview/p${index}`);
+  const { next } = plan("tokens", { nowMs: 0, m1: { unrefreshedPods: many }, w: { unrefreshedPods: ["shop/web"] } });
+  expect(next?.stalePods).toContain("shop/web");
+});

@@ -3,7 +3,7 @@ import {
   type CaName,
   type CredentialRotation,
   type NodeRecord,
-  reportedPodsMax,
+  limitReportedPods,
   type RotationReport,
 } from "#store/cluster/index.ts";
 
@@ -78,5 +78,5 @@ function findStalePods(reports: readonly RotationReport[]): readonly string[] {
     ...unrefreshedPods,
     ...(tokenUsers?.old ?? []).filter((pod) => !switched.has(pod)),
   ]);
-  return [...new Set(stale)].sort().slice(0, reportedPodsMax);
+  return limitReportedPods([...new Set(stale)].sort());
 }

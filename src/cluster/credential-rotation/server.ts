@@ -7,7 +7,7 @@ import {
   readNodeRecord,
   readRotationReports,
   replaceNodeRecord,
-  reportedPodsMax,
+  limitReportedPods,
   type RotationReport,
 } from "#store/cluster/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
@@ -52,7 +52,7 @@ async function report(
   const record = await readNodeRecord(storage, node);
   if (record === undefined || !(await replaceNodeRecord(storage, { record, next: { ...record, nodeKey } }))) return;
   const users = server.tokenUsers();
-  const tokenUsers = { old: users.old.slice(0, reportedPodsMax), new: users.new.slice(0, reportedPodsMax) };
+  const tokenUsers = { old: limitReportedPods(users.old), new: limitReportedPods(users.new) };
   const progress = unrefreshedPods && { unrefreshedPods, tokenUsers };
   const next: RotationReport =
     stored?.nodeKey !== undefined && stored.nodeKey !== nodeKey

@@ -1,5 +1,6 @@
 /** Store records of `agent rotate-credentials`, which cluster/credential-rotation implements. They hold no secrets. */
 import * as v from "valibot";
+import { fairShare } from "#lib/base/index.ts";
 import type { Infer } from "#lib/base/schema/index.ts";
 import type { Storage } from "#store/mvcc/index.ts";
 import { decodeRecord, workerKeysSchema } from "./records.ts";
@@ -13,12 +14,16 @@ import { decodeRecord, workerKeysSchema } from "./records.ts";
  */
 const phaseSchema = v.picklist(["nodeKeys", "authorities", "tokens", "tokenKey", "secrets"]);
 
-export const reportedPodsMax = 200;
+const reportedPodsMax = 200;
 /** Each is `namespace/name`. */
 const podsSchema = v.pipe(
   v.array(v.pipe(v.string(), v.regex(/^[a-z0-9-]{1,63}\/[a-z0-9.-]{1,253}$/))),
   v.maxLength(reportedPodsMax),
 );
+
+/** Shortens a list of pods so that it can be stored. The namespaces with the most pods lose theirs first. */
+export const limitReportedPods = (pods: readonly string[]): readonly string[] =>
+  fairShare(pods, reportedPodsMax, (pod) => pod.split("/")[0]);
 
 export const credentialRotationSchema = v.object({
   /** Eight hex digits. */

@@ -110,7 +110,7 @@ export {
   type CredentialRotation,
   readCredentialRotation,
   readRotationReports,
-  reportedPodsMax,
+  limitReportedPods,
   rotationStoreKey,
   type RotationNotice,
   rotationKeyRange,
