@@ -1,9 +1,11 @@
 /** Tests automatic HTTPS against Pebble, Let's Encrypt's test server, with Knot as the zone's name server. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { X509Certificate } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { Resolver } from "node:dns/promises";
+import { resourceReferences } from "#api/client/index.ts";
 import { AcmeClient } from "#features/ingress/acme/index.ts";
 import { systemClock } from "#lib/base/io.ts";
 import { createCa, issueCertificate } from "#lib/pki/index.ts";
@@ -144,9 +146,18 @@ describe.skipIf(cannotRun(skipReason, !(pebble && knot) && "Pebble or Knot could
       "-o",
       "jsonpath={.data.key}",
     ]);
+    // A tenant's copy of the public certificate must not keep it valid.
+    const chain = await cluster.must(["get", "secrets", "-A", "-o", "jsonpath={.items[*].data.tls\\.crt}"]);
+    const served = chain.split(" ").find((each) => new X509Certificate(atob(each)).checkHost("a.example.com"));
+    await cluster.client.create(resourceReferences.secrets, {
+      metadata: { namespace: "default", name: "copy", annotations: { "kubun.dev/issuer": "cluster" } },
+      type: "kubernetes.io/tls",
+      data: { "tls.crt": served!, "tls.key": "" },
+    });
     const rotate = [agentPath, "rotate-credentials", "--yes", "--data-dir", cluster.dataDirectory];
     const { code, stdout, stderr } = await run(rotate, { timeoutMs: 4 * patienceMs });
-    expect([code, /ACME provider|still have their old keys/.test(stdout)], stdout + stderr).toEqual([0, false]);
+    expect([code, /ACME provider/.test(stdout)], stdout + stderr).toEqual([0, false]);
+    expect(/still have their old keys.*\n((?: +\S+\/\S+\n)+)/.exec(stdout)?.[1]?.trim(), stdout).toBe("default/copy");
     await certified("a.example.com", (serial) => serial !== stolen);
 
     const send = (request: Request) => fetch(request, { tls: { rejectUnauthorized: false } });

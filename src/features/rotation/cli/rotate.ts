@@ -40,7 +40,7 @@ export async function rotate(
   // Printed before the rotation ends, because only a run that continues it can show the new password again.
   if (!isExposed) print(report);
   await callAdminSocket(context.agent, "finishRotation", { id });
-  if (!isExposed) return ingress.skippedCertificates.length > 0 ? 1 : 0;
+  if (!isExposed) return ingress.skippedCertificates.length + ingress.acmeRefusals.length > 0 ? 1 : 0;
 
   context.io.error("A removed server or a restored snapshot has the new keys too, so they are replaced once more.\n");
   return rotate(context, settings, print);

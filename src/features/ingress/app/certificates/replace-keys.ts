@@ -2,7 +2,7 @@
  * Replaces the Ingress's stolen keys, for `agent rotate-credentials`. Call `replaceIngressCa` and
  * `expireHostCertificates`, wait for the certificates controller, and then call `deactivateAcmeAccount`. Each can be repeated.
  */
-import { X509Certificate } from "node:crypto";
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import { type Client, undefinedIfNotFound, resourceReferences } from "#api/client/index.ts";
 import { isReason, isWriteRejected, keyOf } from "#api/index.ts";
 import { builtInIngressClassName } from "#api/kubun/index.ts";
@@ -124,13 +124,13 @@ export async function deactivateAcmeAccount(client: Client, clock: Clock): Promi
     const server = createAcmeClient(clock, { ...acme, externalAccount }, atob(account.data!["key"]!));
     const all = await listHostCertificates(client);
     // A tenant can put any certificate into the annotation, so never revoke one that is being served.
-    const holders = new Map(all.map((secret) => [leafOf(secret.data?.["tls.crt"])?.serialNumber, secret]));
+    const holders = new Map(all.map((secret) => [servableLeafOf(secret)?.fingerprint256, secret]));
     for (const secret of all) {
       const replaced = leafOf(secret.metadata.annotations![certificateAnnotations.replacedCertificate]);
       if (replaced === undefined) continue;
       const task = `revoke the old certificate of ${keyOf(secret)}`;
-      const holder = holders.get(replaced.serialNumber);
-      // A tenant can also copy a stolen certificate into a Secret, which must not silently keep it valid.
+      const holder = holders.get(replaced.fingerprint256);
+      // A tenant can also copy a stolen certificate and its key into a Secret, which must not silently keep it valid.
       if (holder && holder !== secret) refusals.push(`${task}: the Secret ${keyOf(holder)} still contains it`);
       if (holder) continue;
       await attempt(task, server.revoke(replaced.raw));
@@ -150,6 +150,16 @@ export async function deactivateAcmeAccount(client: Client, clock: Clock): Promi
 function leafOf(chain = ""): X509Certificate | undefined {
   try {
     return new X509Certificate(atob(chain));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns undefined unless the Secret has the certificate's key. Anyone can download the certificate alone. */
+function servableLeafOf({ data }: Secret): X509Certificate | undefined {
+  try {
+    const leaf = leafOf(data?.["tls.crt"]);
+    return leaf?.checkPrivateKey(createPrivateKey(atob(data?.["tls.key"] ?? ""))) ? leaf : undefined;
   } catch {
     return undefined;
   }
