@@ -175,7 +175,7 @@ describe("removing images", () => {
       const lock = { metadata: { namespace: "shop", name: "compose-shop.lock" }, spec: { renewTime } };
       return run("image prune --all -n shop", { ...tagged, "GET leases": [...listOf(lock), ...listOf()] });
     };
-    expect(await prune(-600_000)).toEqual(outcome(0, "running deployment of shop/compose-shop"));
+    expect(await prune(-600_000)).toEqual(outcome(1, "running deployment of shop/compose-shop"));
     for (const ageMs of [600_000, -86_400_000])
       expect(await prune(ageMs)).toEqual(outcome(0, "removed 1 image", "DELETE tag", "DELETE digest"));
   });

@@ -35,8 +35,12 @@ async function planPrune(io: Io, options: Options): Promise<Plan> {
   const tryRemove = (image: Manifest<ClusterImage>) => deleteIfUnchanged(session.client, image);
   return {
     interaction: "quiet",
-    describe: async () => reportOf("would remove", await prune(io, session, options, async () => true)),
-    apply: async (print) => print(reportOf("removed", await prune(io, session, options, tryRemove))),
+    describe: async () => reportOf("would remove", (await prune(io, session, options, async () => true)).removed),
+    async apply(print) {
+      const { removed, isComplete } = await prune(io, session, options, tryRemove);
+      print(reportOf("removed", removed));
+      return isComplete ? 0 : 1;
+    },
   };
 }
 
@@ -46,7 +50,7 @@ async function prune(
   session: Session,
   options: Options,
   tryRemove: (image: Manifest<ClusterImage>) => Promise<boolean>,
-): Promise<readonly Manifest<ClusterImage>[]> {
+): Promise<{ readonly removed: readonly Manifest<ClusterImage>[]; readonly isComplete: boolean }> {
   const { images, namespace } = await listVisibleImages(io, session, options.namespace);
   const owned = images.filter(({ spec }) => namespace === undefined || imageNamespaceOf(spec.reference) === namespace);
   const removed: Manifest<ClusterImage>[] = [];
@@ -70,10 +74,12 @@ async function prune(
     );
   });
   for (const each of deployments)
-    io.error(`Warning: kept the images that the ${each} may need; prune again when it has finished\n`);
+    io.error(
+      `Error: kept the images that the ${each} may need; prune again when it has finished, or use "agent image rm --force"\n`,
+    );
   if (removed.length + deployments.size === 0)
     io.error(`No unused images${options.all ? "" : " without a tag; --all includes tagged images"}.\n`);
-  return withoutTaggedDigests(removed);
+  return { removed: withoutTaggedDigests(removed), isComplete: deployments.size === 0 };
 }
 
 function reportOf(verb: string, images: readonly Manifest<ClusterImage>[]): Report {
