@@ -28,3 +28,13 @@ transcript("pods that cannot be evicted do not keep the others from leaving", as
   await run("drain m1 m2 --force");
   expect((await client.list(pods)).items.map(({ metadata }) => metadata.name)).toEqual(["budgets", "finalizer"]);
 });
+
+transcript("a pod with an endless grace period is skipped, and --grace-period ends it", async () => {
+  await add(serviceAccounts, "default/default").catch(() => undefined);
+  await add(nodes, "m1");
+  await addPod("endless", "m1", {}, { terminationGracePeriodSeconds: 1e9 });
+  await client.delete(pods, { namespace: "default", name: "endless" });
+  await run("drain m1 --force");
+  await run("drain m1 --force --grace-period 0");
+  expect((await client.list(pods, { fieldSelector: "metadata.name=endless" })).items).toEqual([]);
+});

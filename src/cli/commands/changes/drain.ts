@@ -90,7 +90,7 @@ async function drain(io: Io, words: readonly string[], options: Options): Promis
     if (dryRun === "server") for (const pod of evicted) await evict(pod);
     const verb = options.disableEviction ? "deleted" : "evicted";
     if (dryRun === "none")
-      await evictAll(io, { node, pods, listPods, evict, endMs, verb }).catch(collectInto(failures));
+      await evictAll(io, { node, pods, listPods, evict, gracePeriodSeconds, endMs, verb }).catch(collectInto(failures));
     if (skipped.length > 0)
       failures.push(`unable to drain node "${node}"; it still has pinned pods: ${skipped.map(keyOf).join(", ")}`);
     if (failures.length > 0) throw new UsageError(failures.join("\n"));
@@ -163,6 +163,7 @@ interface Evictions {
   readonly pods: readonly Pod[];
   readonly listPods: () => Promise<readonly Pod[]>;
   readonly evict: (pod: Pod) => Promise<void>;
+  readonly gracePeriodSeconds: number | undefined;
   readonly endMs: number;
   readonly verb: string;
 }
@@ -170,9 +171,14 @@ interface Evictions {
 const roundMs = 500;
 /** Without --timeout, how long to wait for the finalizers of a pod that has stopped. */
 const finalizerMsMax = 60_000;
+/** Without --timeout or --grace-period, the longest grace period to wait for. */
+const gracePeriodSecondsMax = 3_600;
 
 /** Repeatedly evicts the pods that disruption budgets allow, and reports those that are gone. */
-async function evictAll(io: Io, { node, pods, listPods, evict, endMs, verb }: Evictions): Promise<void> {
+async function evictAll(
+  io: Io,
+  { node, pods, listPods, evict, gracePeriodSeconds, endMs, verb }: Evictions,
+): Promise<void> {
   const left = new Map(pods.map((pod) => [pod.metadata.uid, pod]));
   const blocked = new Set<string | undefined>();
   const skipped: Pod[] = [];
@@ -182,6 +188,11 @@ async function evictAll(io: Io, { node, pods, listPods, evict, endMs, verb }: Ev
     const nowMs = io.clock.monotonicMs();
     return nowMs - heldSinceMs.getOrInsert(uid, nowMs) >= finalizerMsMax;
   };
+  const isEndless = ({ metadata: { deletionGracePeriodSeconds = 0 } }: Pod): boolean =>
+    endMs === Infinity && gracePeriodSeconds === undefined && deletionGracePeriodSeconds > gracePeriodSecondsMax;
+  // Another eviction shortens the grace period of a pod that is already terminating.
+  const needsEviction = ({ metadata: { deletionTimestamp, deletionGracePeriodSeconds = 0 } }: Pod): boolean =>
+    !deletionTimestamp || deletionGracePeriodSeconds > (gracePeriodSeconds ?? Infinity);
   await withProgress(io, `draining ${node}`, async ({ out, error: warn, update }) => {
     const skip = (pod: Pod, cause: string): void => {
       left.delete(pod.metadata.uid);
@@ -196,7 +207,9 @@ async function evictAll(io: Io, { node, pods, listPods, evict, endMs, verb }: Ev
           out(`pod/${pod.metadata.name} ${verb}\n`);
         } else if (isHeld(present.get(uid)!)) {
           skip(pod, "it has stopped, but nothing removes its finalizers");
-        } else if (!present.get(uid)!.metadata.deletionTimestamp) {
+        } else if (isEndless(present.get(uid)!)) {
+          skip(pod, "its grace period is longer than an hour; shorten it with --grace-period, or wait with --timeout");
+        } else if (needsEviction(present.get(uid)!)) {
           await evict(pod).catch((error: unknown) => {
             // A pod with two disruption budgets causes an InternalError.
             if (isWriteRejected(error) || isReason(error, "InternalError")) return skip(pod, error.message);
