@@ -14,11 +14,11 @@ const asTenant = (request: Request) => {
 };
 const tenant = createClient({ transport: asTenant, userAgent: "test" });
 
-async function up(name: string, web: object, { isTenant = false, exitCode = 0 } = {}): Promise<string> {
+async function up(name: string, web: object, { isTenant = false, exitCode = 0, flag = "-d" } = {}): Promise<string> {
   const path = `${testDirectory()}/compose.yaml`;
   const file = { services: { web: { image: "endless", ...web } }, networks: { backend: { name: "backend" } } };
   await Bun.write(path, JSON.stringify(file));
-  return agent(`compose -f ${path} -p ${name} up -d`, exitCode, isTenant ? { transport: asTenant } : {});
+  return agent(`compose -f ${path} -p ${name} up ${flag}`, exitCode, isTenant ? { transport: asTenant } : {});
 }
 
 const addTenant = (namespace: string) =>
@@ -40,6 +40,7 @@ test("a named network admits only the namespaces that an administrator has added
 
   await up("first", web);
   expect(await peersOf("first")).toEqual(shared);
+  expect(await up("second", web, { flag: "--dry-run" })).toContain("would share the network backend with first");
   expect(await up("second", web)).toContain("now shares the network backend with first");
 
   await up("staging", {});
@@ -81,6 +82,7 @@ test("a new namespace has quotas, and is baseline until an administrator's file 
   expect(await levelOf("plain")).toBe("baseline");
   const { status } = await cluster.client.get(resourceQuotas, { namespace: "plain", name: "kubun" });
   expect(status!.used).toMatchObject({ pods: "1" });
+  expect(await up("plain", { privileged: true }, { flag: "--dry-run" })).toContain("would make plain privileged");
   await up("plain", { privileged: true });
   expect(await levelOf("plain")).toBe("privileged");
 

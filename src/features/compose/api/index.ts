@@ -53,6 +53,6 @@ export {
 export { composeApplicationOf, releaseContextOf } from "./run/application.ts";
 export { findUpRisks, orphansOf, previewUp, up, type UpOptions, type UpPreview, warnOfOrphans } from "./run/up.ts";
 export { networkGrantsOf } from "./convert/network.ts";
-export { prepareNamespace } from "./run/namespace.ts";
+export { prepareNamespace, previewNamespace } from "./run/namespace.ts";
 export { changeStoredVariables, readStoredVariables } from "./run/stored-variables.ts";
 export { ComposeError, UnknownServiceError } from "./diagnostics.ts";

@@ -13,6 +13,7 @@ import {
   isWithinDirectory,
   type LoadedProject,
   prepareNamespace,
+  previewNamespace,
   type ProjectHandle,
   pullProjectImages,
   readClusterInventory,
@@ -82,6 +83,7 @@ export async function prepareProject(
   if (options.dryRun) {
     for (const name of built) handle.warn(`the image of ${name} would be built, and a new image restarts ${name}`);
     for (const image of pulled) handle.warn(`${image} would be pulled, and a new image restarts its services`);
+    await previewNamespace(handle, conversion, names);
     return conversion;
   }
   const granted = await prepareNamespace(handle, conversion, { isLocal: true, services: names });

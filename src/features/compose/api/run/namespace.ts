@@ -32,18 +32,50 @@ export async function prepareNamespace(
   { isLocal, services }: { readonly isLocal: boolean; readonly services: readonly string[] },
 ): Promise<ConvertedProject> {
   const labels = await readNamespaceLabels(handle);
-  if ((labels[podSecurityEnforceLabel] ?? "privileged") !== "privileged") {
-    const violations = (await Promise.all(services.map((name) => findViolation(handle, conversion, name)))).flat();
-    if (violations.length > 0 && !(isLocal && (await tryLiftPodSecurity(handle, labels)))) {
-      const command = formatLabelCommand(handle.namespace, podSecurityEnforceLabel, "privileged");
-      const advice = `An administrator can allow this with "${command}". The namespace's users can then become root on every node.`;
-      throw new ComposeError([...violations, advice, "No service was changed."].join("\n"));
-    }
+  const violations = await findViolations(handle, conversion, { labels, services });
+  if (violations.length > 0 && !(isLocal && (await tryLiftPodSecurity(handle, labels)))) {
+    const command = formatLabelCommand(handle.namespace, podSecurityEnforceLabel, "privileged");
+    const advice = `An administrator can allow this with "${command}". The namespace's users can then become root on every node.`;
+    throw new ComposeError([...violations, advice, "No service was changed."].join("\n"));
   }
-  const networks = networkGrantsOf(conversion.project).filter((label) => labels[label] !== "true");
+  const networks = missingGrantsOf(conversion, labels);
   if (networks.length === 0) return conversion;
   for (const label of networks) await joinNetwork(handle, label, isLocal);
   return conversion.retarget({ namespaceLabels: await readNamespaceLabels(handle) });
+}
+
+/** Warns about what `prepareNamespace` would do for local files. */
+export async function previewNamespace(
+  handle: ProjectHandle,
+  conversion: ConvertedProject,
+  services: readonly string[],
+): Promise<void> {
+  const { namespace, warn } = handle;
+  const labels = await readNamespaceLabels(handle);
+  for (const violation of await findViolations(handle, conversion, { labels, services }))
+    warn(`${violation}; "up" would make ${namespace} privileged if it has only administrators, and fail otherwise`);
+  for (const label of missingGrantsOf(conversion, labels)) {
+    const members = await readMembers(handle, label);
+    if (members?.withTenants.length !== 0) warn(describeClosedNetwork(namespace, label, members?.withTenants));
+    else if (members.others.length > 0)
+      warn(
+        `the namespace ${namespace} would share the network ${networkNameOf(label)} with ${members.others.join(", ")}`,
+      );
+  }
+}
+
+const missingGrantsOf = ({ project }: ConvertedProject, labels: Labels): readonly string[] =>
+  networkGrantsOf(project).filter((label) => labels[label] !== "true");
+
+const networkNameOf = (label: string): string => label.slice(networkLabelPrefix.length);
+
+async function findViolations(
+  handle: ProjectHandle,
+  conversion: ConvertedProject,
+  { labels, services }: { readonly labels: Labels; readonly services: readonly string[] },
+): Promise<readonly string[]> {
+  if ((labels[podSecurityEnforceLabel] ?? "privileged") === "privileged") return [];
+  return (await Promise.all(services.map((name) => findViolation(handle, conversion, name)))).flat();
 }
 
 /** Asks the server with a dry run, because only it knows the exemptions. The deployment reports any other rejection. */
@@ -82,18 +114,23 @@ async function tryLiftPodSecurity(handle: ProjectHandle, labels: Labels): Promis
 /** Staging and production often have the same file, so a network's name alone never connects a tenant to others. */
 async function joinNetwork(handle: ProjectHandle, label: string, isLocal: boolean): Promise<void> {
   const { namespace, warn } = handle;
-  const network = label.slice(networkLabelPrefix.length);
   const members = isLocal ? await readMembers(handle, label) : undefined;
   if (members?.withTenants.length === 0 && (await tryLabel(handle, { [label]: "true" }))) {
     if (members.others.length > 0)
-      warn(`the namespace ${namespace} now shares the network ${network} with ${members.others.join(", ")}`);
+      warn(
+        `the namespace ${namespace} now shares the network ${networkNameOf(label)} with ${members.others.join(", ")}`,
+      );
     return;
   }
-  const tenants = members?.withTenants.join(", ");
-  const reason = tenants ? `, because the users of ${tenants} could reach all services on it` : "";
-  warn(
-    `the network ${network} is closed to other namespaces${reason}; to share it, have an administrator run ` +
-      `"${formatLabelCommand(namespace, label)}", and deploy again`,
+  warn(describeClosedNetwork(namespace, label, members?.withTenants));
+}
+
+function describeClosedNetwork(namespace: string, label: string, withTenants: readonly string[] = []): string {
+  const reason =
+    withTenants.length > 0 ? `, because the users of ${withTenants.join(", ")} could reach all services on it` : "";
+  return (
+    `the network ${networkNameOf(label)} is closed to other namespaces${reason}; to share it, have an administrator run ` +
+    `"${formatLabelCommand(namespace, label)}", and deploy again`
   );
 }
 
