@@ -7,6 +7,7 @@ import type { RevocationList } from "#lib/pki/io.ts";
 import type { OfflineCache } from "#node/offline-mode/index.ts";
 import type { Runtime } from "#node/runtime/index.ts";
 import type { SharedImages } from "./containers/images.ts";
+import type { NamedDirectory } from "./eviction/disk-consumers.ts";
 import type { EvictionPolicy } from "./eviction/eviction-manager.ts";
 import type { Reservations } from "./eviction/reserved.ts";
 import type { ImageGcPolicy } from "./eviction/unused-images.ts";
@@ -50,6 +51,8 @@ export interface KubeletOptions extends Reservations {
   /** Defaults to `defaultEvictionPolicy`. */
   readonly eviction?: EvictionPolicy;
   readonly imageGarbageCollection?: ImageGcPolicy;
+  /** The directories of other components, which the kubelet measures when it names what fills the disk. */
+  readonly otherDirectories?: readonly NamedDirectory[];
   readonly labels?: Readonly<Record<string, string>>;
   /** Applied only when the Node is created. */
   readonly taints?: readonly Taint[];

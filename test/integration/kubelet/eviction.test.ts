@@ -36,14 +36,24 @@ describe("eviction", () => {
   });
 
   test("the warning names what fills the disk", async () => {
-    await using node = await startKubelet();
+    const otherDirectories = [
+      { name: "the store", path: "/data/member" },
+      { name: "backups", path: "/data/backups" },
+    ];
+    await using node = await startKubelet({ otherDirectories });
+    const { diskUsage } = node.host;
+    node.host.diskUsage = (path, options) =>
+      path === "/data/backups" ? Promise.reject(new Error("EIO")) : diskUsage(path, options);
+    node.host.setDiskUsage("/data/member", { bytes: 2e9, inodes: 1 });
     await node.createPod("hog", {});
     await node.world.advance(5_000);
     node.runtime.setAvailable("imagefs.available", 0.16);
     await node.world.advance(5_000);
     node.kubelet.problems();
     await node.world.advance(5_000);
-    expect(node.kubelet.problems()[0]!.detail).toMatch(/largest: .*image \S*busybox/);
+    expect(node.kubelet.problems()[0]!.detail).toMatch(
+      /largest: the store \(2.*image \S*busybox.*; failed to measure backups$/,
+    );
   });
 
   test("disk pressure removes unused images, then evicts the largest consumer, and rejects new pods", async () => {

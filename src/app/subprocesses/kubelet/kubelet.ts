@@ -111,6 +111,15 @@ export const kubelet = defineComponent({
       directory: paths.kubelet,
       driverDirectory: config.driverDir,
       logDirectory: config.podLogsDir,
+      otherDirectories: [
+        { name: "the store", path: paths.member },
+        { name: "the object history", path: paths.history },
+        { name: "retained logs", path: paths.logArchive },
+        { name: "backups", path: paths.backups },
+        { name: "the backup cache", path: paths.backupWork },
+        { name: "the registry", path: paths.registry },
+        { name: "quarantined files", path: paths.quarantine },
+      ],
       addresses: [
         ...addresses.internal.map((address) => ({ type: "InternalIP" as const, address })),
         ...config.externalAddresses.map((address) => ({ type: "ExternalIP" as const, address })),

@@ -12,7 +12,14 @@ export interface DiskConsumersOptions extends Pick<KubeletDependencies, "world" 
   readonly measurePod: MeasurePodUsage;
   readonly pods: () => readonly Pod[];
   readonly listDirectories: () => Promise<readonly LocalDirectory[]>;
+  readonly otherDirectories: readonly NamedDirectory[];
   readonly onChange: () => void;
+}
+
+export interface NamedDirectory {
+  /** What `agent status` calls it, such as `the store`. */
+  readonly name: string;
+  readonly path: string;
 }
 
 interface Consumer {
@@ -30,6 +37,7 @@ const rest = { msMin: 60_000, factor: 20 };
 export class DiskConsumers {
   readonly #options: DiskConsumersOptions;
   #largest: readonly Consumer[] = [];
+  #unmeasured: readonly string[] = [];
   #isDue = true;
   #isStopped = false;
   #cancelRest: Cancel | undefined;
@@ -47,31 +55,39 @@ export class DiskConsumers {
   explain(text: string): string {
     if (this.#isDue) void this.#refresh();
     const parts = this.#largest.map(({ name, bytes }) => `${name.slice(0, nameLengthMax)} (${formatBytes(bytes)})`);
-    return parts.length === 0 ? text : `${text}; largest: ${parts.join(", ")}`;
+    const largest = parts.length === 0 ? "" : `; largest: ${parts.join(", ")}`;
+    const unmeasured = this.#unmeasured.map((name) => name.slice(0, nameLengthMax)).join(", ");
+    return text + largest + (unmeasured && `; failed to measure ${unmeasured}`);
   }
 
   async measureVolumes(): Promise<readonly VolumeUsage[]> {
-    const { world, listDirectories } = this.#options;
+    const { world, host, listDirectories } = this.#options;
     const late: Omit<VolumeUsage, "claim"> = { bytes: 0, inodes: 0, failure: "Timeout" };
     const measure = async (each: LocalDirectory): Promise<VolumeUsage> => {
-      const result = this.#usageOf(each, 1).catch(() => ({ ...late, failure: "Error" as const }));
+      const result = host
+        .diskUsage(this.#describe(each).path, { pauseMs: 1 })
+        .catch(() => ({ ...late, failure: "Error" as const }));
       return { claim: each.claim ?? each.name, ...(await raceTimeout(world.clock, measureMsMax, { result, late })) };
     };
     return Promise.all((await listDirectories()).map(measure));
   }
 
   async #refresh(): Promise<void> {
-    const { world, pods, listDirectories, onChange } = this.#options;
+    const { world, pods, listDirectories, otherDirectories, onChange } = this.#options;
     const startMs = world.clock.monotonicMs();
     this.#isDue = false;
-    const skip = (error: unknown) => {
-      world.log.warn("failed to measure what fills the disk", { error });
+    const unmeasured: string[] = [];
+    const skip = (name: string) => (error: unknown) => {
+      world.log.warn("failed to measure what fills the disk", { name, error });
+      unmeasured.push(name);
       return [];
     };
-    const all = [...(await this.#measureImages().catch(skip))];
-    for (const each of await listDirectories().catch(skip))
-      all.push(...(await this.#measureDirectory(each).catch(skip)));
-    for (const pod of pods()) all.push(...(await this.#measurePod(pod).catch(skip)));
+    const all = [...(await this.#measureImages().catch(skip("images")))];
+    const volumes = (await listDirectories().catch(skip("volumes"))).map((each) => this.#describe(each));
+    for (const each of [...otherDirectories, ...volumes])
+      all.push(...(await this.#measureDirectory(each).catch(skip(each.name))));
+    for (const pod of pods()) all.push(...(await this.#measurePod(pod).catch(skip(`pod ${keyOf(pod)}`))));
+    this.#unmeasured = unmeasured.slice(0, shownMax);
     this.#largest = all
       .filter(({ bytes }) => bytes > 0)
       .sort((a, b) => b.bytes - a.bytes)
@@ -95,14 +111,16 @@ export class DiskConsumers {
     }));
   }
 
-  #usageOf({ kind, name }: LocalDirectory, pause: number) {
-    const { host, directory } = this.#options;
-    return host.diskUsage(`${directory}/${localDirectories[kind]}/${name}`, { pauseMs: pause });
+  #describe({ kind, name, claim }: LocalDirectory): NamedDirectory {
+    return {
+      name: `${kind === "localVolumes" ? "volume" : "snapshot"} ${claim ?? name}`,
+      path: `${this.#options.directory}/${localDirectories[kind]}/${name}`,
+    };
   }
 
-  async #measureDirectory({ kind, name, claim }: LocalDirectory): Promise<readonly Consumer[]> {
-    const { bytes } = await this.#usageOf({ kind, name }, pauseMs);
-    return [{ name: `${kind === "localVolumes" ? "volume" : "snapshot"} ${claim ?? name}`, bytes }];
+  async #measureDirectory({ name, path }: NamedDirectory): Promise<readonly Consumer[]> {
+    const { bytes } = await this.#options.host.diskUsage(path, { pauseMs });
+    return [{ name, bytes }];
   }
 
   async #measurePod(pod: Pod): Promise<readonly Consumer[]> {

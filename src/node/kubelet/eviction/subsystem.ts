@@ -31,7 +31,10 @@ export interface EvictionSubsystemOptions {
   readonly node: Pick<NodeSubsystem, "enforcer" | "follow" | "refresh">;
   readonly pods: Pick<PodSubsystem, "workers" | "runtimeCache">;
   readonly volumes: Pick<VolumeSubsystem, "volumes" | "listDirectories">;
-  readonly settings: Pick<KubeletOptions, "eviction" | "extensions" | "imageGarbageCollection" | "sharedImages">;
+  readonly settings: Pick<
+    KubeletOptions,
+    "eviction" | "extensions" | "imageGarbageCollection" | "otherDirectories" | "sharedImages"
+  >;
 }
 
 /** A hung disk must not hold up evictions for memory. */
@@ -83,6 +86,7 @@ export function createEvictionSubsystem(
     directory,
     measurePod,
     listDirectories,
+    otherDirectories: settings.otherDirectories ?? [],
     pods: () => evictable().map(({ pod }) => pod),
     onChange: node.refresh,
   });
