@@ -84,6 +84,10 @@ const manifestBytesMax = 1024 * 1024;
 /** How long to wait for the API before continuing with the local images. */
 const apiWaitMs = 10_000;
 
+export interface FinishedPush extends Pick<PushedImage, "namespace"> {
+  readonly entries: readonly ClusterImage[];
+}
+
 export class ClusterImages {
   readonly scrubber: ImageScrubber;
   readonly #options: ClusterImagesOptions;
@@ -93,7 +97,8 @@ export class ClusterImages {
   /** Error messages by image name. */
   readonly #failedRemovals = new Map<string, string>();
   #replicator: ImageReplicator | undefined;
-  #staged: StagedImage | undefined;
+  /** By namespace. The key is undefined for a cluster-wide push. */
+  readonly #staged = new Map<string | undefined, StagedImage>();
   #isStopped = false;
 
   constructor(options: ClusterImagesOptions) {
@@ -402,17 +407,18 @@ export class ClusterImages {
   }
 
   /**
-   * Stages a push, for which the registry then writes ClusterImages as the pushing user. Only one push is staged at a
-   * time. Returns the unpacked size of each layer.
+   * Stages a push, for which the registry then writes ClusterImages as the pushing user. Each namespace stages one
+   * push at a time. Returns the unpacked size of each layer.
    */
   async stage(image: PushedImage): Promise<readonly number[]> {
-    this.#unstage();
-    this.#staged = await this.#options.images.stage(image);
-    return this.#staged.unpackedBytes;
+    this.#unstage(image.namespace);
+    const staged = await this.#options.images.stage(image);
+    this.#staged.set(image.namespace, staged);
+    return staged.unpackedBytes;
   }
 
   /** Tags the staged image with the names in `entries`, which is empty if the API server rejected the push. */
-  async finishPush(entries: readonly ClusterImage[]): Promise<void> {
+  async finishPush({ entries, namespace }: FinishedPush): Promise<void> {
     try {
       for (const { metadata, spec } of entries) {
         if (!(await this.#untilSeen(metadata.resourceVersion!))) throw new Error("the API server does not answer");
@@ -421,9 +427,10 @@ export class ClusterImages {
           if (entry?.spec.digest === spec.digest) await this.#copy(entry);
         });
       }
-      if (this.#staged) await this.#dropUnusedBlobs(this.#staged.id);
+      const staged = this.#staged.get(namespace);
+      if (staged) await this.#dropUnusedBlobs(staged.id);
     } finally {
-      this.#unstage();
+      this.#unstage(namespace);
       this.#replicator?.check();
     }
   }
@@ -445,9 +452,9 @@ export class ClusterImages {
       .catch((error: unknown) => world.log.warn("failed to remove the unused files of an image", { id, error }));
   }
 
-  #unstage(): void {
-    this.#staged?.[Symbol.dispose]();
-    this.#staged = undefined;
+  #unstage(namespace: string | undefined): void {
+    this.#staged.get(namespace)?.[Symbol.dispose]();
+    this.#staged.delete(namespace);
   }
 
   /**
@@ -650,8 +657,9 @@ export class ClusterImages {
     const local = images.tags().get(entry.spec.reference);
     const wasLoadedHere = local?.id === entry.spec.id && local.isLoaded && !local.isCopy;
     const isOwn = wasLoadedHere || entry.spec.nodeName === nodeName;
-    await images.copy(entry.spec, { sources: this.#sourcesOf(entry), isOwn, ...options });
-    if (local === undefined || imageNamespaceOf(entry.spec.reference) === undefined) return;
+    const namespace = imageNamespaceOf(entry.spec.reference);
+    await images.copy(entry.spec, { sources: this.#sourcesOf(entry), isOwn, namespace, ...options });
+    if (local === undefined || namespace === undefined) return;
     await this.#dropUnusedBlobs(local.id);
     // Without a name, the previous version would have no owner, and any pod could run it by ID.
     const previous = await images.status(local.id);

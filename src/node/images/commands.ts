@@ -1,5 +1,5 @@
 /** Implements the `agent image` commands on the node. Images added to this node are published to the cluster. */
-import type { ClusterImage, ImageSelection } from "#api/index.ts";
+import type { ImageSelection } from "#api/index.ts";
 import {
   normalizeImageName,
   type ImportOptions,
@@ -7,7 +7,7 @@ import {
   type SkippedImage,
 } from "#node/runtime/images/index.ts";
 import type { EmbeddedImages } from "#node/runtime/io.ts";
-import type { ClusterImages } from "./cluster-images.ts";
+import type { ClusterImages, FinishedPush } from "./cluster-images.ts";
 import { restoredNameOf } from "./plan.ts";
 
 /** Writes all of `bytes` to the Unix socket at `path`. */
@@ -54,7 +54,7 @@ export const imageCommands = (images: EmbeddedImages, shared: ClusterImages, sen
   import: (path: string, options: ImportOptions) =>
     shared.publishing((hooks) => images.import(path, { ...options, ...hooks })),
   stage: (image: PushedImage) => shared.stage(image),
-  finishPush: (entries: readonly ClusterImage[]) => shared.finishPush(entries),
+  finishPush: (push: FinishedPush) => shared.finishPush(push),
   removeEnded: (reference: string) => shared.removeEnded(reference),
   pushed: () => shared.pushed(),
   blobPath: async (digest: string, prefix?: string) => images.blobPath(digest, prefix),

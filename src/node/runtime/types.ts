@@ -176,6 +176,8 @@ export interface PullOptions {
    * Whether to verify existing layers and pull damaged layers again. Only the embedded runtime supports this option.
    */
   readonly mustVerify?: boolean;
+  /** The pod's namespace. The embedded runtime keeps one namespace's pulls from delaying those of another. */
+  readonly namespace?: string;
 }
 
 export interface PullGuard {

@@ -66,7 +66,7 @@ describe.skipIf(cannotRun(noRoot))("an image that would cross the eviction thres
       propagation: "private",
     } as const;
     mkdirSync(volume.hostPath);
-    await expect(images.fill(images.find("web:1")!, volume)).rejects.toThrow(refusal);
+    await expect(images.fill(images.find("web:1")!, volume, "shop")).rejects.toThrow(refusal);
     await untilEmpty("volume", "tmp");
   });
 });

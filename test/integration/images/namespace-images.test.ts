@@ -239,6 +239,22 @@ describe.skipIf(cannotRun(noRoot))("namespace images", () => {
     expect(node("w1").textOf("kubun.local/ns/blue/twin:1")).toBe("twin");
   });
 
+  test("a slow push does not hold up the pushes of other namespaces", async () => {
+    const { images } = node("s1");
+    const stage = images.stage.bind(images);
+    const gate = Promise.withResolvers<void>();
+    using spy = spyOn(images, "stage").mockImplementationOnce(async (image) => {
+      const staged = await stage(image);
+      await gate.promise;
+      return staged;
+    });
+    const slow = push("red", "slow", "printf slow");
+    await until(() => spy.mock.calls.length > 0);
+    const quick = await push("blue", "quick", "printf quick");
+    gate.resolve();
+    expect([quick, await slow].map(({ reference }) => node("s1").textOf(reference))).toEqual(["quick", "slow"]);
+  });
+
   test("staged uploads, retained digests and extreme compression count toward the quota", async () => {
     expect(await upload("small", "a".repeat(60_000))).toBe("201");
     expect(await upload("small", "b".repeat(60_000))).toContain("agent image prune");

@@ -11,7 +11,7 @@ import {
   loadedAtAnnotation,
   pushedIndexesAnnotation,
 } from "#api/index.ts";
-import { type Clock, errorMessage, isDiskGuardRefusal, type Semaphore } from "#lib/base/index.ts";
+import { type Clock, errorMessage, isDiskGuardRefusal, Semaphore } from "#lib/base/index.ts";
 import { type ImageCommands, upsertClusterImage } from "#node/images/index.ts";
 import {
   choosePlatform,
@@ -39,8 +39,8 @@ export interface ManifestServiceOptions {
   readonly images: ImageCommands;
   /** This server's architecture, as a GOARCH value. */
   readonly architecture: string;
-  /** Serializes tag changes in all namespaces, because the node stages one image at a time. */
-  readonly turn: Semaphore;
+  /** Undefined for the cluster-wide repositories. */
+  readonly namespace: string | undefined;
 }
 
 export interface ManifestPush {
@@ -65,6 +65,8 @@ interface ChosenImage {
 
 export class ManifestService {
   readonly #of: ManifestServiceOptions;
+  /** Serializes tag changes, because the node stages one image per namespace at a time. */
+  readonly #turn = new Semaphore(1);
 
   constructor(of: ManifestServiceOptions) {
     this.#of = of;
@@ -72,7 +74,7 @@ export class ManifestService {
 
   /** Returns warnings once the nodes can run the image. Rejects with RegistryError or the API server's error. */
   put(push: ManifestPush): Promise<readonly string[]> {
-    return this.#of.turn.run(() => this.#put(push));
+    return this.#turn.run(() => this.#put(push));
   }
 
   async #put(push: ManifestPush): Promise<readonly string[]> {
@@ -118,7 +120,7 @@ export class ManifestService {
     { digest, manifest, indexes }: ChosenImage,
     quota: ImageQuota | undefined,
   ): Promise<void> {
-    const { clock, content, images, nodeName, architecture } = this.#of;
+    const { clock, content, images, nodeName, architecture, namespace } = this.#of;
     const annotations: Record<string, string> = {
       [loadedAtAnnotation]: new Date(clock.now()).toISOString(),
       ...(indexes.length > 0 && { [pushedIndexesAnnotation]: JSON.stringify(indexes) }),
@@ -150,7 +152,7 @@ export class ManifestService {
     for (const entry of entries) await upsertClusterImage(caller, entry, { dryRun: true });
     const unpackedBytesMax = quota?.freeBytesAfter(added);
     const unpacked = await images
-      .stage({ directory: content.blobDir, digest, unpackedBytesMax })
+      .stage({ directory: content.blobDir, digest, unpackedBytesMax, namespace })
       .catch((error: unknown) => {
         if (isDiskGuardRefusal(error)) throw error;
         if (quota && errorMessage(error).includes(unpackLimitMessage)) throw quota.sizeError();
@@ -164,7 +166,7 @@ export class ManifestService {
         await reserveDigests(caller, added, async () => quota.checkAdded([...(await readQuota!()).images, ...added]));
       for (const entry of entries) written.push(await upsertClusterImage(caller, entry));
     } finally {
-      await images.finishPush(written);
+      await images.finishPush({ entries: written, namespace });
     }
   }
 
@@ -243,7 +245,7 @@ export class ManifestService {
   /** Removes the matching tags that were pushed to this server, and their images. Returns false if none matches. */
   remove(caller: Client, matches: (key: string, tag: Tag) => boolean): Promise<boolean> {
     const { content } = this.#of;
-    return this.#of.turn.run(async () => {
+    return this.#turn.run(async () => {
       const found = [...content.tags].filter(([key, tag]) => matches(key, tag));
       for (const [key, tag] of found) {
         await this.#removeImage(caller, tag);
@@ -257,7 +259,7 @@ export class ManifestService {
   /** Removes a manifest that was pushed by digest. Returns false if a tag or a loaded image needs it. */
   removeUntagged(digest: string): Promise<boolean> {
     const { content, images } = this.#of;
-    return this.#of.turn.run(async () => (await images.blobPath(digest)) === undefined && content.removeLoose(digest));
+    return this.#turn.run(async () => (await images.blobPath(digest)) === undefined && content.removeLoose(digest));
   }
 
   async #removeImage(caller: Client, tag: Tag | undefined): Promise<void> {
@@ -272,7 +274,7 @@ export class ManifestService {
   /** Drops tags whose images were removed or replaced, and then unreferenced blobs. */
   collect(): Promise<void> {
     const { content, images } = this.#of;
-    return this.#of.turn.run(async () => {
+    return this.#turn.run(async () => {
       const pushed = new Set((await images.pushed()).map(({ reference, digest }) => `${reference} ${digest}`));
       for (const [key, { image }] of [...content.tags]) {
         if (image && !pushed.has(`${localRegistry}/${key} ${image.digest}`)) await content.setTag(key, undefined);

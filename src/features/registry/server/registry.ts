@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { createClient, resourceReferences, type Transport } from "#api/client/index.ts";
 import { ApiError, clusterImages, imageNamespaceOf } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
-import { repeat, Semaphore } from "#lib/base/index.ts";
+import { repeat } from "#lib/base/index.ts";
 import { removeTreeSync } from "#lib/linux/io.ts";
 import { repeatScrub } from "#lib/scrub/index.ts";
 import { repositoryNamespaceOf } from "../api/index.ts";
@@ -17,7 +17,6 @@ const namedTagsMax = 5;
 
 export class Registry {
   readonly #options: RegistryOptions;
-  readonly #turn = new Semaphore(1);
   readonly #clusterWide: Repositories;
   /** Keyed by `NAME.UID`, so that a recreated namespace starts empty. */
   readonly #namespaces = new Map<string, { readonly repositories: Repositories; requests: number }>();
@@ -28,7 +27,7 @@ export class Registry {
   constructor(options: RegistryOptions) {
     const { world, directory } = options;
     this.#options = options;
-    this.#clusterWide = new Repositories(options, this.#turn);
+    this.#clusterWide = new Repositories(options);
     this.#namespacesDir = join(directory, "namespaces");
     if (existsSync(this.#namespacesDir)) for (const key of readdirSync(this.#namespacesDir)) this.#open(key);
     this.#stopCollecting = repeat(world.clock, collectMs, () =>
@@ -93,7 +92,7 @@ export class Registry {
   #open(key: string) {
     return this.#namespaces.getOrInsertComputed(key, () => {
       const options = { ...this.#options, directory: join(this.#namespacesDir, key) };
-      return { repositories: new Repositories(options, this.#turn, key.split(".")[0]), requests: 0 };
+      return { repositories: new Repositories(options, key.split(".")[0]), requests: 0 };
     });
   }
 

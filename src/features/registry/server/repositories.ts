@@ -6,14 +6,7 @@
 import { readdirSync } from "node:fs";
 import type { Client } from "#api/client/index.ts";
 import { namespaceImagePrefix } from "#api/index.ts";
-import {
-  concatBytes,
-  type DiskReserve,
-  errorMessage,
-  isDiskGuardRefusal,
-  type Semaphore,
-  type World,
-} from "#lib/base/index.ts";
+import { concatBytes, type DiskReserve, errorMessage, isDiskGuardRefusal, type World } from "#lib/base/index.ts";
 import type { ImageCommands } from "#node/images/index.ts";
 import {
   digestOf,
@@ -73,7 +66,7 @@ export class Repositories {
   /** What all image names begin with, for a namespace. */
   readonly #prefix: string | undefined;
 
-  constructor(options: RegistryOptions, turn: Semaphore, namespace?: string) {
+  constructor(options: RegistryOptions, namespace?: string) {
     const { world, directory, diskReserves, nodeName, architecture } = options;
     this.#prefix = namespace && namespaceImagePrefix(namespace);
     const images = { ...options.images, blobPath: (digest: string) => options.images.blobPath(digest, this.#prefix) };
@@ -85,7 +78,7 @@ export class Repositories {
       images,
       nodeName,
       architecture,
-      turn,
+      namespace,
     });
   }
 

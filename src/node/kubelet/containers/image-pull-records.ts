@@ -46,9 +46,14 @@ export class ImagePullRecords {
 
   /**
    * Runs `pull`, which returns the image ID, and records who may use the image. `secretUids` is empty for an anonymous
-   * pull.
+   * pull. `signal` is the one that aborts `pull`.
    */
-  async record(reference: string, secretUids: readonly string[], pull: () => Promise<string>): Promise<void> {
+  async record(
+    reference: string,
+    secretUids: readonly string[],
+    pull: () => Promise<string>,
+    signal?: AbortSignal,
+  ): Promise<void> {
     const { secrets, pulling } = await this.#load();
     if (secretUids.length === 0) {
       const id = await pull();
@@ -64,6 +69,11 @@ export class ImagePullRecords {
       const id = await pull();
       if (wasOpen && id === before.id) return;
       secrets[id] = [...new Set([...secretUids, ...(secrets[id] ?? [])])].slice(0, secretsMax);
+    } catch (error) {
+      // The image may have arrived just as the pull was aborted. The next pod must then pull it again.
+      const after = signal?.aborted ? await this.#options.images.status(reference) : undefined;
+      if (after && after.id !== before?.id) secrets[after.id] ??= [];
+      throw error;
     } finally {
       pulling.splice(pulling.indexOf(reference), 1);
       await this.#save();

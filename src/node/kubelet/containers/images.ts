@@ -5,7 +5,7 @@
  */
 import { imageNamespaceOf, mayUseLoopback, namespaceImagePrefix, parseTime } from "#api/index.ts";
 import type { Container, Pod } from "#api/types/core.v1.ts";
-import { errorMessage, formatDuration, isDiskGuardRefusal, untilAborted, type World } from "#lib/base/index.ts";
+import { errorMessage, formatDuration, isDiskGuardRefusal, SharedCalls, type World } from "#lib/base/index.ts";
 import { type ImageService, type ImageStatus, type Runtime, RuntimeError } from "#node/runtime/index.ts";
 import type { KubeletEvents } from "../events.ts";
 import type { KubeletHost } from "../host.ts";
@@ -81,7 +81,7 @@ export function createImageManager(options: {
     string,
     { backoff: Backoff; failedAtMs: number; error: string; podUid: string; image: string; wasRefused: boolean }
   >();
-  const pulls = new Map<string, Promise<string>>();
+  const pulls = new SharedCalls<string>();
   const backoffKey = (pod: Pod, image: string) => `${pod.metadata.uid}/${image}`;
 
   /** Tries each credential. If all fail, a refusal outranks an outage, which would allow a restart from the local image. */
@@ -101,27 +101,28 @@ export function createImageManager(options: {
     throw errors.find((error) => !isOutage(error)) ?? errors[0];
   }
 
-  /** Containers that need the same image with the same credentials share one pull. */
+  /**
+   * A namespace's containers that need the same image with the same credentials share one pull, which is aborted when
+   * all of their pods terminate.
+   */
   function pullWith(credential: PullCredential | undefined, image: string, request: ImageRequest): Promise<void> {
     const auth = credential?.auth;
-    const { pod } = request;
+    const { pod, signal } = request;
+    const { namespace } = pod.metadata;
     const guard = options.egress && {
-      check: options.egress.checkFor({ namespace: pod.metadata.namespace }),
+      check: options.egress.checkFor({ namespace }),
       trustsRegistry: mayUseLoopback(pod, image),
     };
-    const key = JSON.stringify([image, auth, guard?.trustsRegistry]);
-    const recorded = privateImages.record(image, credential ? [credential.secretUid] : [], () => {
-      let running = pulls.get(key);
-      if (!running) {
-        running = (shared ?? runtime.images)
-          .pull(image, { ...(auth && { auth }), ...(guard && { guard }) })
-          .finally(() => pulls.delete(key));
-        pulls.set(key, running);
-      }
-      return running;
-    });
-    // A terminating pod stops waiting, but the pull continues for other containers.
-    return untilAborted(recorded, request.signal);
+    const key = JSON.stringify([image, auth, guard?.trustsRegistry, namespace]);
+    const start = (ofAll: AbortSignal) =>
+      (shared ?? runtime.images).pull(image, {
+        ...(auth && { auth }),
+        ...(guard && { guard }),
+        namespace,
+        signal: ofAll,
+      });
+    const secretUids = credential ? [credential.secretUid] : [];
+    return privateImages.record(image, secretUids, () => pulls.run(key, signal, start), signal);
   }
 
   async function ensure(request: ImageRequest): Promise<ImageStatus | StartFailure> {

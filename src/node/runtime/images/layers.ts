@@ -5,13 +5,12 @@ import { type Descriptor, digestMismatch, type ImageManifest, parseImageConfig }
 import type { ImageRecord, ImageStore, StoredLayer } from "./store.ts";
 import type { TarSource, Unpacker } from "./unpacker.ts";
 
-export interface ImageInstallRequest {
+export interface ImageInstallRequest extends Pick<TarSource, "origin" | "namespace"> {
   readonly manifest: ImageManifest;
   /** The text whose digest is `manifest.config`. */
   readonly config: string;
   readonly record: Pick<ImageRecord, "repoTags" | "repoDigests" | "blobs" | "copiedTags">;
   readonly open: (layer: Descriptor) => Promise<ReadableStream<Uint8Array>>;
-  readonly origin: string;
   /**
    * Whether to reuse a stored layer only if the image also supplies the layer's content, because the stored layer may
    * belong to a private image.
@@ -52,13 +51,14 @@ export class LayerInstaller {
 
   /** Installs an image and returns its ID. */
   async install(image: ImageInstallRequest): Promise<string> {
-    const { manifest, origin, signal, unpackedBytesMax } = image;
+    const { manifest, origin, namespace, signal, unpackedBytesMax } = image;
     const { diffIds, ...config } = parseImageConfig(image.config);
     if (diffIds.length !== manifest.layers.length) {
       throw new RuntimeError("ImagePullFailed", "malformed image: layers and diff ids do not match");
     }
     const installLayer: InstallLayer = async (layer, index, bytesMax) => {
-      const source = { diffId: diffIds[index]!, digest: layer.digest, origin, bytesMax, open: () => image.open(layer) };
+      const open = () => image.open(layer);
+      const source = { diffId: diffIds[index]!, digest: layer.digest, origin, namespace, bytesMax, open };
       if (image.isPrivate?.(source.diffId)) return this.extract(source, signal);
       const isUnproven =
         image.mustProveLayers === true &&
@@ -83,6 +83,7 @@ export class LayerInstaller {
       }
       throw errors[0];
     }
+    signal?.throwIfAborted();
     const sizeBytes = layers.reduce((sum, { bytes }) => sum + bytes, 0);
     const id = manifest.config.digest;
     // Another installation may have replaced a layer meanwhile.
@@ -92,19 +93,23 @@ export class LayerInstaller {
     return id;
   }
 
-  /** Extracts each layer only once, even if several images need it concurrently. */
+  /**
+   * Extracts each layer only once, even if several images of a namespace need it concurrently. Another namespace's image
+   * could claim the same diff ID and never deliver it.
+   */
   async #findOrExtract(source: LayerSource & { readonly diffId: string }, signal?: AbortSignal): Promise<PinnedLayer> {
-    const { diffId } = source;
+    const { diffId, namespace = "" } = source;
+    const key = `${namespace} ${diffId}`;
     for (;;) {
       if (this.#store.findLayer(diffId)) return this.#pin(diffId);
-      const running = this.#running.get(diffId);
+      const running = this.#running.get(key);
       if (!running) break;
       // If the other pull fails or is aborted, this pull extracts the layer itself.
       await running.catch(() => undefined);
       signal?.throwIfAborted();
     }
-    const made = this.extract(source, signal).finally(() => this.#running.delete(diffId));
-    this.#running.set(diffId, made);
+    const made = this.extract(source, signal).finally(() => this.#running.delete(key));
+    this.#running.set(key, made);
     return made;
   }
 

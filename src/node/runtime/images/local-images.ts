@@ -32,7 +32,7 @@ export interface LocalImageService {
       readonly sources: BlobSource[];
       readonly isOwn: boolean;
       readonly mustVerify?: boolean;
-    },
+    } & Pick<PushedImage, "namespace">,
   ): Promise<void>;
   /**
    * Verifies the layers and blobs of one image or of all images, for at most `timeMsMax` (unlimited by default), and
@@ -106,6 +106,8 @@ export interface PushedImage extends Pick<LocalImage, "digest"> {
   readonly directory: string;
   /** The most disk space that all unpacked layers may take together. */
   readonly unpackedBytesMax?: number | undefined;
+  /** The namespace that owns the image. Absent for a cluster-wide image. */
+  readonly namespace?: string | undefined;
 }
 
 /** Identifies the failure across process boundaries, where only an error's message survives. */

@@ -14,6 +14,8 @@ export interface VolumePopulationSource {
   /** Directories whose attributes differ from those in their topmost layer. */
   readonly directories: readonly DirectoryAttributes[];
   readonly path: string;
+  /** The pod's namespace. */
+  readonly namespace: string;
 }
 
 /** Marks a volume as incomplete, so that a copy interrupted by a crash is repeated. */
@@ -48,7 +50,7 @@ export async function populateVolume(
   }
   await syncDirectory(volume);
   const open = async () => streamFromChunks(writeTar(entriesBelow(source, path, "")));
-  await unpacker.unpack({ open, origin: "volumes" }, volume, undefined);
+  await unpacker.unpack({ open, origin: "volumes", namespace: source.namespace }, volume, undefined);
   await rm(join(volume, marker), { force: true });
   // If the marker reappeared after a power failure, the image would overwrite the container's data.
   await syncDirectory(volume);

@@ -7,7 +7,7 @@ import {
   errorMessage,
   KeyedLock,
   type HostResolver,
-  untilAborted,
+  SharedCalls,
   type World,
 } from "#lib/base/index.ts";
 import { createDiskGuard, lookupAddresses } from "#lib/base/io.ts";
@@ -20,7 +20,6 @@ import {
   type Mount,
   type PullGuard,
   type PullOptions,
-  type RegistryAuth,
   RuntimeError,
 } from "../types.ts";
 import { type ImageToWrite, writeArchive } from "./archive-writer.ts";
@@ -111,18 +110,12 @@ const selfReference = `${localRegistry}/agent:latest`;
 const administratorsGuard: PullGuard = { check: checkNotNodeLocal, trustsRegistry: true };
 const documentBytesMax = 8 * 1024 * 1024;
 
-interface Naming extends Pick<PushedImage, "unpackedBytesMax"> {
+interface Naming extends Pick<PushedImage, "unpackedBytesMax" | "namespace"> {
   readonly repoTags: readonly string[];
   readonly isCopy: boolean;
   /** Whether the layer blobs have yet to be verified by unpacking them. */
   readonly mustProveLayers: boolean;
   readonly mustVerify?: boolean | undefined;
-}
-
-interface SharedPull {
-  readonly result: Promise<string>;
-  readonly controller: AbortController;
-  waiting: number;
 }
 
 export class EmbeddedImageService implements EmbeddedImages {
@@ -134,7 +127,7 @@ export class EmbeddedImageService implements EmbeddedImages {
   readonly #unpacker: Unpacker;
   readonly #verifier: ImageVerifier;
   readonly #volumes = new KeyedLock();
-  readonly #pulls = new Map<string, SharedPull>();
+  readonly #pulls = new SharedCalls<string>();
   #leftoverRemoval: Promise<void> | undefined;
   #leftoverFailure: string | undefined;
 
@@ -175,12 +168,21 @@ export class EmbeddedImageService implements EmbeddedImages {
   }
 
   /** Implements `Mount.isFilledFromImage`. Throws `CreateFailed`. */
-  async fill({ layers, directories = [] }: ResolvedImage, { hostPath, containerPath: path }: Mount): Promise<void> {
+  async fill(
+    { layers, directories = [] }: ResolvedImage,
+    { hostPath, containerPath: path }: Mount,
+    namespace: string,
+  ): Promise<void> {
     const root = new LayeredRootfs(layers.toReversed().map((number) => this.#store.layerPath(number)));
     const unpin = this.#store.pin(layers);
     try {
       await this.#volumes.run(hostPath, () =>
-        populateVolume(hostPath, { root, directories, path }, this.#unpacker, this.#newGuard(dirname(hostPath))),
+        populateVolume(
+          hostPath,
+          { root, directories, path, namespace },
+          this.#unpacker,
+          this.#newGuard(dirname(hostPath)),
+        ),
       );
     } catch (error) {
       const message = `failed to copy the image's files to the volume at ${path}: ${errorMessage(error)}`;
@@ -241,11 +243,11 @@ export class EmbeddedImageService implements EmbeddedImages {
   }
 
   /**
-   * Concurrent pulls of one name share a download. The download is aborted only when all of those pulls are aborted.
+   * Concurrent pulls of one name for one namespace share a download. The download is aborted only when all of those pulls are aborted.
    */
   async pull(text: string, options: PullOptions): Promise<string> {
     const reference = parseReference(text);
-    const { auth, signal, guard = administratorsGuard, mustVerify = false } = options;
+    const { auth, signal, namespace, guard = administratorsGuard, mustVerify = false } = options;
     signal?.throwIfAborted();
     if (reference.registry === localRegistry) return this.#localOnly(reference);
     // A pull would move the tag away from a loaded image, whose blobs would then be removed.
@@ -258,27 +260,9 @@ export class EmbeddedImageService implements EmbeddedImages {
       auth?.password,
       guard.trustsRegistry,
       mustVerify,
+      namespace,
     ]);
-    let shared = this.#pulls.get(key);
-    if (!shared) {
-      const controller = new AbortController();
-      const result = this.#pull(reference, { auth, guard, mustVerify }, controller.signal).finally(() =>
-        this.#pulls.delete(key),
-      );
-      result.catch(() => undefined);
-      shared = { result, controller, waiting: 0 };
-      this.#pulls.set(key, shared);
-    }
-    const pull = shared;
-    pull.waiting++;
-    const leave = () => {
-      if (--pull.waiting === 0) pull.controller.abort(signal?.reason);
-    };
-    try {
-      return await (signal ? untilAborted(pull.result, signal) : pull.result);
-    } finally {
-      leave();
-    }
+    return this.#pulls.run(key, signal, (shared) => this.#pull(reference, { ...options, guard, signal: shared }));
   }
 
   /**
@@ -296,13 +280,9 @@ export class EmbeddedImageService implements EmbeddedImages {
 
   async #pull(
     reference: ImageReference,
-    {
-      auth,
-      guard,
-      mustVerify,
-    }: { readonly auth: RegistryAuth | undefined; readonly guard: PullGuard; readonly mustVerify: boolean },
-    signal: AbortSignal,
+    { auth, guard, ...options }: PullOptions & Required<Pick<PullOptions, "guard" | "signal">>,
   ): Promise<string> {
+    const { signal } = options;
     const { world, pace = defaultMinTransferRate, lookup = lookupAddresses } = this.#options;
     const registries = (await this.#options.registries?.()) ?? noRegistries;
     const tlsOf = (host: string) => registrySettingsOf(registries, host)?.tls;
@@ -315,7 +295,7 @@ export class EmbeddedImageService implements EmbeddedImages {
           isConfiguredRegistry(registries, host) || (guard.trustsRegistry && host === new URL(endpoint.url).host);
         const egress = { lookup, isTrusted, check: guard.check };
         const client = new RegistryClient({ clock: world.clock, endpoint, tlsOf, egress, pace, signal });
-        return await this.#pullFrom(client, reference, { signal, mustVerify });
+        return await this.#pullFrom(client, reference, options);
       } catch (error) {
         signal.throwIfAborted();
         if (!(error instanceof RuntimeError)) throw error;
@@ -332,7 +312,7 @@ export class EmbeddedImageService implements EmbeddedImages {
   async #pullFrom(
     client: RegistryClient,
     reference: ImageReference,
-    options: Pick<PullOptions, "signal" | "mustVerify">,
+    { signal, mustVerify, namespace }: PullOptions,
   ): Promise<string> {
     const top = await client.manifest(reference.digest ?? reference.tag ?? "latest");
     const digest = digestOf(top);
@@ -357,7 +337,9 @@ export class EmbeddedImageService implements EmbeddedImages {
       open: (layer) => client.blob(layer),
       origin: reference.registry,
       isPrivate: (diffId) => this.#isPrivateLayer(diffId),
-      ...options,
+      namespace,
+      mustVerify,
+      signal,
     });
   }
 
@@ -410,7 +392,7 @@ export class EmbeddedImageService implements EmbeddedImages {
     return repoTags.length > 0 ? repoTags : [id];
   }
 
-  async stage({ directory, digest, unpackedBytesMax }: PushedImage): Promise<StagedImage> {
+  async stage({ directory, digest, unpackedBytesMax, namespace }: PushedImage): Promise<StagedImage> {
     using stack = new DisposableStack();
     const lease = stack.use(this.#blobs.lease());
     const link = (blob: string) => lease.link(blob, join(directory, blob.slice("sha256:".length)));
@@ -429,6 +411,7 @@ export class EmbeddedImageService implements EmbeddedImages {
       mustProveLayers: true,
       mustVerify: true,
       unpackedBytesMax,
+      namespace,
     });
     stack.defer(() => {
       const { repoTags = [], repoDigests = [] } = this.#store.get(id) ?? {};
@@ -465,7 +448,11 @@ export class EmbeddedImageService implements EmbeddedImages {
     const repoTags = [verifiedName(options.reference, undefined)];
     using lease = this.#blobs.lease();
     const blob = await lease.add(tar);
-    using layer = await this.#layers.extract({ origin: localRegistry, open: () => this.#openBlob(blob) });
+    using layer = await this.#layers.extract({
+      origin: localRegistry,
+      namespace: undefined,
+      open: () => this.#openBlob(blob),
+    });
     const rootfs = { type: "layers", diff_ids: [layer.diffId] };
     const history = [message === undefined ? {} : { comment: message }];
     const text = JSON.stringify({ ...hostPlatform(), config, rootfs, history });
@@ -493,12 +480,18 @@ export class EmbeddedImageService implements EmbeddedImages {
   }
 
   async copy(
-    ...[{ reference, id, digest }, { sources, isOwn, mustVerify }]: Parameters<LocalImageService["copy"]>
+    ...[{ reference, id, digest }, { sources, isOwn, mustVerify, namespace }]: Parameters<LocalImageService["copy"]>
   ): Promise<void> {
     using lease = this.#blobs.lease();
     const { config } = await this.#fetchBlobs(lease, digest, sources, mustVerify ? new Set() : undefined);
     if (config.digest !== id) throw digestMismatch(id, config.digest);
-    await this.#installBlobs(digest, { repoTags: [reference], isCopy: !isOwn, mustProveLayers: true, mustVerify });
+    await this.#installBlobs(digest, {
+      repoTags: [reference],
+      isCopy: !isOwn,
+      mustProveLayers: true,
+      mustVerify,
+      namespace,
+    });
   }
 
   /**
@@ -592,7 +585,7 @@ export class EmbeddedImageService implements EmbeddedImages {
 
   async #installBlobs(
     digest: string,
-    { repoTags, isCopy, mustProveLayers, mustVerify, unpackedBytesMax }: Naming,
+    { repoTags, isCopy, mustProveLayers, mustVerify, unpackedBytesMax, namespace }: Naming,
   ): Promise<string> {
     const manifest = await this.#manifestOf(digest);
     const blobs = [digest, manifest.config.digest, ...manifest.layers.map((layer) => layer.digest)];
@@ -602,6 +595,7 @@ export class EmbeddedImageService implements EmbeddedImages {
       record: { repoTags, repoDigests: [], blobs, copiedTags: isCopy ? repoTags : [] },
       open: (layer) => this.#openBlob(layer),
       origin: localRegistry,
+      namespace,
       mustProveLayers,
       mustVerify,
       unpackedBytesMax,

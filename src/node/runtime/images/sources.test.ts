@@ -169,4 +169,30 @@ describe.skipIf(cannotRun(noRoot))("image sources", () => {
     stop.abort(new Error("enough"));
     await expect(waiting).rejects.toThrow("enough");
   });
+
+  test("the slow registries of some namespaces do not block another namespace, even with the same layer", async () => {
+    using stack = new DisposableStack();
+    const service = createTestImageService();
+    const stop = new AbortController();
+    const hostile = [1, 2, 3, 4, 5, 6].flatMap((number) => {
+      const own = [1, 2].map((index) => tarOf(`touch ${number}-${index}`));
+      const served = serveImage(buildImage([image.layers[0]!.tar, ...own]));
+      const slow = stack.use(fakeRegistry(served.content));
+      for (const path of [...served.content.keys()].slice(-3)) slow.state.hold.set(path, new Promise(() => undefined));
+      const pull = service.pull(`${slow.host}/x:1`, { signal: stop.signal, namespace: `preview-${number}` });
+      return { slow, pull: pull.catch(() => "aborted") };
+    });
+    await until(() => hostile.every(({ slow }) => slow.state.requests.length > 2));
+
+    using quick = fakeRegistry(content);
+    expect(await service.pull(`${quick.host}/x:1`, { namespace: "shop" })).toBe(id);
+    stop.abort();
+    expect(new Set(await Promise.all(hostile.map(({ pull }) => pull)))).toEqual(new Set(["aborted"]));
+  });
+
+  test("a layer cannot keep the unpacker busy with data that is never written", async () => {
+    using registry = fakeRegistry(serveImage(buildImage([new Uint8Array(100 * 2 ** 20)])).content);
+    const { message } = await expectImageError(createTestImageService().pull(`${registry.host}/x:1`, {}));
+    expect(message).toContain("far more data than its files");
+  });
 });

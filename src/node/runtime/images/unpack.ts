@@ -52,8 +52,14 @@ async function unpack(
   const fd = openSync(directory, "r");
   enter(directory);
   const outer = new HashingSource(Bun.stdin.stream());
-  const inner = new HashingSource(decompress(outer));
-  const content = await untar(inner, "", limits);
+  let allowedBytes = unwrittenBytesMax;
+  const inner = new HashingSource(limitBytes(decompress(outer), () => allowedBytes));
+  const guard = (bytes = 0): void => {
+    // Each entry has headers as well.
+    allowedBytes += 2 * bytes;
+    limits.guard(bytes);
+  };
+  const content = await untar(inner, "", { ...limits, guard });
   // Both digests cover bytes that follow the end of the archive, too.
   for await (const _ of inner);
   for await (const _ of outer);
@@ -69,6 +75,17 @@ async function unpack(
 }
 
 const prSetParentDeathSignal = 1;
+/** Padding, headers and skipped entries count toward no quota, and a few kilobytes can inflate to gigabytes of them. */
+const unwrittenBytesMax = 64 * 2 ** 20;
+
+async function* limitBytes(source: AsyncIterable<Uint8Array>, bytesMax: () => number): AsyncIterable<Uint8Array> {
+  let length = 0;
+  for await (const chunk of source) {
+    if (length > bytesMax()) throw new RangeError("the layer contains far more data than its files");
+    length += chunk.byteLength;
+    yield chunk;
+  }
+}
 
 class HashingSource implements AsyncIterable<Uint8Array> {
   readonly #iterator: AsyncIterator<Uint8Array>;

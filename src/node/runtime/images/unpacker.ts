@@ -1,6 +1,6 @@
 /** Runs `agent init unpack` and `agent init checksum`, a few at a time. */
 import { resolve } from "node:path";
-import { type DiskReserve, errorMessage, Semaphore } from "#lib/base/index.ts";
+import { type DiskReserve, errorMessage, FairSemaphore, Semaphore } from "#lib/base/index.ts";
 import { reservesOn, runProgram, statFileSystem } from "#lib/base/io.ts";
 import { tryDecodeJson } from "#lib/base/schema/index.ts";
 import { RuntimeError } from "../types.ts";
@@ -13,19 +13,21 @@ export interface TarSource {
   readonly open: () => Promise<ReadableStream<Uint8Array>>;
   /** Concurrency is limited per origin, so that a slow registry does not hold up other registries. */
   readonly origin: string;
+  /** The namespace that the work is for, if any. A tenant chooses its origins, so namespaces share the processes. */
+  readonly namespace: string | undefined;
   /** Whether to compute the directory's checksum. No other process may write to the directory concurrently. */
   readonly hasChecksum?: boolean;
   /** The most bytes to write. Unlimited by default. */
   readonly bytesMax?: number | undefined;
 }
 
-const parallelMax = { ofOrigin: 3, ofAll: 12 };
+const parallelMax = { ofOrigin: 3, ofAll: 16 };
 const checksumStallMs = 5 * 60_000;
 
 export class Unpacker {
   readonly #command: readonly string[];
   readonly #diskReserves: () => readonly DiskReserve[];
-  readonly #all = new Semaphore(parallelMax.ofAll);
+  readonly #all = new FairSemaphore(parallelMax.ofAll);
   readonly #origins = new Map<string, { readonly turns: Semaphore; users: number }>();
 
   constructor(agentCommand: readonly string[], diskReserves: () => readonly DiskReserve[]) {
@@ -35,12 +37,13 @@ export class Unpacker {
 
   /** Throws `ImagePullFailed`, or the source's error. */
   async unpack(
-    { open, origin, hasChecksum, bytesMax }: TarSource,
+    { open, origin, namespace = "", hasChecksum, bytesMax }: TarSource,
     directory: string,
     signal: AbortSignal | undefined,
   ): Promise<UnpackSuccess> {
-    const own = this.#origins.get(origin) ?? { turns: new Semaphore(parallelMax.ofOrigin), users: 0 };
-    this.#origins.set(origin, own);
+    const key = `${namespace} ${origin}`;
+    const own = this.#origins.get(key) ?? { turns: new Semaphore(parallelMax.ofOrigin), users: 0 };
+    this.#origins.set(key, own);
     own.users++;
     const work = async () => {
       signal?.throwIfAborted();
@@ -52,15 +55,15 @@ export class Unpacker {
       return this.#run(await open(), [resolve(directory), ...flags], signal);
     };
     try {
-      return await own.turns.run(() => this.#all.run(work));
+      return await own.turns.run(() => this.#all.run(namespace, work));
     } finally {
-      if (--own.users === 0) this.#origins.delete(origin);
+      if (--own.users === 0) this.#origins.delete(key);
     }
   }
 
   /** Returns undefined if the directory is missing or unreadable. Throws if the process was killed. */
   checksum(directory: string, signal: AbortSignal | undefined): Promise<string | undefined> {
-    return this.#all.run(async () => {
+    return this.#all.run("", async () => {
       const { exitCode, stdout } = await runProgram([...this.#command, "init", "checksum", resolve(directory)], {
         timeoutMs: Infinity,
         stallMs: checksumStallMs,

@@ -292,8 +292,9 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
     return this.#locks.run(sandboxId, async () => {
       const profile = await readSeccompProfile(config.security);
       const appArmorProfile = await this.#appArmor.profileFor(config.security);
+      const { podNamespace } = this.#sandbox(sandboxId).record.config;
       for (const mount of config.mounts) {
-        if (mount.isFilledFromImage) await this.images.fill(this.#image(config.image), mount);
+        if (mount.isFilledFromImage) await this.images.fill(this.#image(config.image), mount, podNamespace);
       }
       const host = this.#started();
       const sandbox = this.#sandbox(sandboxId);
@@ -335,7 +336,7 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
       };
       for (const name of ["", "upper", "work", "root"])
         mkdirSync(join(own, name), { mode: name === "" ? 0o700 : 0o755 });
-      if (volumes.length > 0) await this.#fillVolumes(image, volumes, own);
+      if (volumes.length > 0) await this.#fillVolumes(image, volumes, { directory: own, podNamespace });
       writeJson(containerRecordPath(host, record.id), record);
       sandbox.containers.set(record.id, { record, state: createdState });
       this.#changed(sandboxId);
@@ -344,10 +345,14 @@ class EmbeddedRuntimeDriver implements EmbeddedRuntime {
   }
 
   /** Populates the image's volumes. On failure, it removes `directory`, the directory of the new container. */
-  async #fillVolumes(image: ResolvedImage, volumes: readonly Mount[], directory: string): Promise<void> {
+  async #fillVolumes(
+    image: ResolvedImage,
+    volumes: readonly Mount[],
+    { directory, podNamespace }: { readonly directory: string; readonly podNamespace: string },
+  ): Promise<void> {
     try {
       for (const { hostPath } of volumes) mkdirSync(hostPath, { recursive: true, mode: 0o755 });
-      for (const volume of volumes) await this.images.fill(image, volume);
+      for (const volume of volumes) await this.images.fill(image, volume, podNamespace);
       // No container references the image yet, so the image may have been removed in the meantime.
       this.#image(image.id);
     } catch (error) {
