@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
 import packet, { type Answer, type DecodedPacket, type Packet } from "dns-packet";
 import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
 import { join } from "node:path";
 import type { DNSConfig, DNSConfigSpec } from "#api/index.ts";
 import type { Node, Service } from "#api/types/core.v1.ts";
@@ -20,6 +21,7 @@ const address = "127.0.0.1";
 /** A fake upstream that answers over UDP and TCP on one port, according to `behaviour`. */
 class NameServer {
   readonly asked: string[] = [];
+  readonly queries: DecodedPacket[] = [];
   behaviour: (name: string, transport: "udp" | "tcp") => Partial<Packet> | Promise<Partial<Packet>> = () => ({});
   #udp: Bun.udp.Socket<"buffer"> | undefined;
   #tcp: Bun.TCPSocketListener | undefined;
@@ -69,6 +71,7 @@ class NameServer {
     const query = packet.decode(message);
     const name = query.questions?.[0]?.name ?? "";
     this.asked.push(`${transport} ${name}`);
+    this.queries.push(query);
     const answer = await this.behaviour(name, transport);
     return packet.encode({
       type: "response",
@@ -262,6 +265,35 @@ describe("DNS server", () => {
     release.resolve({ answers: [a("slow.example", "192.0.2.8")] });
     for (const answer of await Promise.all(both)) expect(addresses(answer)).toEqual(["192.0.2.8"]);
     expect(upstream.asked).toEqual(["udp slow.example"]);
+  });
+
+  test("a client's flags and extra records do not reach the upstream query that others share", async () => {
+    await start();
+    const opt = { type: "OPT", name: ".", udpPayloadSize: 512, flags: packet.DNSSEC_OK } as packet.OptAnswer;
+    const additionals = [opt, { type: "NULL", name: "extra", data: Buffer.alloc(5) } as const];
+    await askUdp({ ...question("example.com"), flags: packet.CHECKING_DISABLED, additionals });
+    await askUdp(question("example.com"));
+    expect(upstream.queries).toMatchObject([
+      { flag_rd: true, flag_cd: true, additionals: [{ type: "OPT", udpPayloadSize: 1232, flag_do: true }] },
+      { flag_rd: true, flag_cd: false, additionals: [] },
+    ]);
+  });
+
+  test("the pods of one namespace cannot take all connections", async () => {
+    await start({ ownerOf: (client) => (client === address ? "shop" : "preview") });
+    let closed = 0;
+    for (let index = 0; index < 600; index++) {
+      const socket = connect({ host: address, port: dns.port, localAddress: `127.0.1.${1 + (index % 30)}` });
+      socket.on("error", () => undefined).on("close", () => closed++);
+      cleanUp.push(() => socket.destroy());
+      await new Promise((resolve) => socket.once("connect", resolve).once("close", resolve));
+    }
+    await until(() => closed === 600 - 256);
+    const query = packet.streamEncode({ type: "query", ...question("web.default.svc.cluster.local") });
+    const socket = connect({ host: address, port: dns.port }).on("error", () => undefined);
+    cleanUp.push(() => socket.destroy());
+    socket.write(query);
+    expect(await new Promise((resolve) => socket.once("data", resolve).once("close", resolve))).toBeInstanceOf(Buffer);
   });
 
   test("an oversized question is not forwarded", async () => {

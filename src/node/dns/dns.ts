@@ -55,6 +55,8 @@ export interface DnsOptions {
   readonly hasVirtualIps?: boolean;
   /** See `DnsServerOptions`. */
   readonly namespaceOf?: (client: string) => string | undefined;
+  /** See `ClientLimitOptions`. */
+  readonly ownerOf?: (client: string) => string | undefined;
   /** Defaults to /etc/resolv.conf. */
   readonly resolvConf?: string;
   /** Port of the servers listed in `resolvConf`. Defaults to 53. */
@@ -159,6 +161,7 @@ class NodeDns implements Dns {
       upstream: this.#forwarders,
       names: () => this.#current(),
       namespaceOf: options.namespaceOf,
+      ownerOf: options.ownerOf,
     });
     this.#unsubscribe = options.configs?.subscribe(({ type, object }) => {
       if (object.metadata.name !== dnsConfigName) return;
@@ -303,7 +306,7 @@ class NodeDns implements Dns {
     const waitMs = udp.isServed ? syncMsMax.besideEarlier : syncMsMax.alone;
     void raceTimeout(world.clock, waitMs, { result: synced, late: undefined }).then(async () => {
       if (this.#isStopped) return [udp, tcp].forEach(({ fd }) => sockets.close(fd));
-      const options = { server: this.#server, log: this.#log };
+      const options = { server: this.#server, log: this.#log, ownerOf: this.#options.ownerOf };
       this.#tcp = new DnsTcpListener({ ...options, at: { fd: tcp.fd } });
       this.#udp = await DnsUdpListener.open({ ...options, at: { fd: udp.fd } });
       // Ignore a failure, because the agent may have exited in the meantime. The next agent then stops the previous DNS
@@ -314,7 +317,7 @@ class NodeDns implements Dns {
 
   /** With port 0, the port that the kernel picks for UDP may be in use for TCP, so this retries with another port. */
   async #listen(port: number): Promise<void> {
-    const options = { server: this.#server, log: this.#log };
+    const options = { server: this.#server, log: this.#log, ownerOf: this.#options.ownerOf };
     const hostname = this.#options.address;
     for (let attempt = 1; ; attempt++) {
       try {

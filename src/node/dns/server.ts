@@ -6,6 +6,7 @@ import { cidrContainsIpString, type World } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import { type NameAndType, resolveName, addressFromPtrName } from "./answers.ts";
 import { AnswerCache } from "./cache.ts";
+import { type ClientLimitOptions, ClientLimits } from "./client-limits.ts";
 import { nxdomainAnswer, type CustomDnsRecords, type CustomResolution, renameRecords } from "./custom-dns-records.ts";
 import {
   AnswerEncoder,
@@ -43,7 +44,7 @@ export interface DnsUpstream {
   noteFailure(name: string): void;
 }
 
-export interface DnsServerOptions {
+export interface DnsServerOptions extends Pick<ClientLimitOptions, "ownerOf"> {
   readonly world: World;
   readonly zone: ClusterDnsZone;
   readonly upstream: DnsUpstream;
@@ -63,12 +64,8 @@ export interface DnsServerStats {
   shed: number;
 }
 
-/**
- * Limits on forwarded queries in flight, beyond which clients get SERVFAIL. The per-client limit keeps one busy pod
- * from starving the others.
- */
-const forwardsMax = 2000;
-const forwardsPerSourceMax = 200;
+/** Limits on forwarded queries in flight, beyond which clients get SERVFAIL. */
+const forwardLimits = { total: 4000, perClient: 200 };
 /** A forwarded query stays in memory until it is answered. Real queries are a few hundred bytes at most. */
 const queryBytesMax = 4096;
 const aliasesMax = 8;
@@ -85,13 +82,13 @@ export class DnsServer {
   readonly #repeats = new Repeats();
   /** Upstream queries in flight. Identical queries share one answer. */
   readonly #asked = new Map<string, Promise<Uint8Array | undefined>>();
-  readonly #perSource = new Map<string, number>();
-  #forwards = 0;
+  readonly #forwards: ClientLimits;
   #turn = 0;
   #metrics: DnsMetrics | undefined;
 
   constructor(options: DnsServerOptions) {
     this.#options = options;
+    this.#forwards = new ClientLimits({ ...forwardLimits, ownerOf: options.ownerOf });
   }
 
   /** Flushes the caches. Answers to queries in flight will not be cached either. */
@@ -186,28 +183,22 @@ export class DnsServer {
 
   /** Number of queries waiting for an upstream server. */
   get forwards(): number {
-    return this.#forwards;
+    return this.#forwards.count;
   }
 
   /** Runs `body` within the in-flight limits. Returns `refusal` (SERVFAIL) if a limit is reached or `body` throws. */
   async #bounded(source: string, refusal: Uint8Array, body: () => Promise<Uint8Array>): Promise<Uint8Array> {
-    const ofSource = this.#perSource.get(source) ?? 0;
-    if (this.#forwards >= forwardsMax || ofSource >= forwardsPerSourceMax) {
+    if (!this.#forwards.take(source)) {
       this.stats.shed++;
       return refusal;
     }
-    this.#forwards++;
-    this.#perSource.set(source, ofSource + 1);
     try {
       return await body();
     } catch (error) {
       this.#options.world.log.debug("failed to answer a DNS query", { error });
       return refusal;
     } finally {
-      this.#forwards--;
-      const left = (this.#perSource.get(source) ?? 1) - 1;
-      if (left === 0) this.#perSource.delete(source);
-      else this.#perSource.set(source, left);
+      this.#forwards.giveBack(source);
     }
   }
 
@@ -243,8 +234,13 @@ export class DnsServer {
     let asked = this.#asked.get(askKey);
     if (asked === undefined) {
       this.stats.forwarded++;
+      // Other clients share the answer, so nothing but the cache key may affect it.
       asked = upstream
-        .query(query.name, message, transport)
+        .query(
+          query.name,
+          encodeQuery({ ...query, hasEdns: query.edns !== undefined, dnssecOk: query.edns?.dnssecOk }),
+          transport,
+        )
         .catch((error: unknown) => void world.log.debug("failed to query an upstream DNS server", { error }));
       this.#asked.set(askKey, asked);
     }

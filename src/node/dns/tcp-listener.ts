@@ -6,18 +6,19 @@ import type { Socket, TCPSocketListener } from "bun";
 import type { Logger } from "#lib/base/index.ts";
 import type { ListenAddress } from "#lib/base/io.ts";
 import { BufferedWriter } from "#lib/socket/io.ts";
+import { type ClientLimitOptions, ClientLimits } from "./client-limits.ts";
 import type { DnsServer } from "./server.ts";
 import { messageBytesMax, u16 } from "./wire.ts";
 
 /** Connections beyond these limits are closed immediately. */
-const connectionsMax = 256;
-const connectionsPerSourceMax = 32;
+const connectionLimits = { total: 512, perClient: 32 };
 const idleSeconds = 10;
 /** A client that does not read its answers is disconnected once this many bytes are queued. */
 const unsentBytesMax = 256 << 10;
 
 interface Connection {
-  source: string;
+  readonly source: string;
+  readonly isAdmitted: boolean;
   received: Uint8Array;
   readonly writer: BufferedWriter;
 }
@@ -25,16 +26,17 @@ interface Connection {
 export class DnsTcpListener {
   readonly #server: DnsServer;
   readonly #listener: TCPSocketListener<Connection>;
-  readonly #perSource = new Map<string, number>();
-  #connections = 0;
+  readonly #limits: ClientLimits;
 
   /** Throws if the port is in use. */
   constructor(options: {
     readonly server: DnsServer;
     readonly log: Logger;
+    readonly ownerOf?: ClientLimitOptions["ownerOf"];
     readonly at: ListenAddress | { readonly fd: number };
   }) {
     this.#server = options.server;
+    this.#limits = new ClientLimits({ ...connectionLimits, ownerOf: options.ownerOf });
     this.#listener = Bun.listen<Connection>({
       // Bun's type declarations lack the `fd` option.
       ...(options.at as ListenAddress),
@@ -46,7 +48,7 @@ export class DnsTcpListener {
         end: (socket) => void socket.end(),
         close: ({ data }) => {
           data.writer.closed();
-          this.#count(data.source, -1);
+          if (data.isAdmitted) this.#limits.giveBack(data.source);
         },
         error: (_socket, error) => options.log.debug("TCP error", { error }),
       },
@@ -54,7 +56,7 @@ export class DnsTcpListener {
   }
 
   get connections(): number {
-    return this.#connections;
+    return this.#limits.count;
   }
 
   stopAccepting(): void {
@@ -67,18 +69,10 @@ export class DnsTcpListener {
 
   #open(socket: Socket<Connection>): void {
     const source = socket.remoteAddress;
-    socket.data = { source, received: new Uint8Array(0), writer: new BufferedWriter(socket) };
-    const ofSource = this.#count(source, 1);
-    if (this.#connections > connectionsMax || ofSource > connectionsPerSourceMax) socket.terminate();
-    else socket.timeout(idleSeconds);
-  }
-
-  #count(source: string, step: 1 | -1): number {
-    this.#connections += step;
-    const ofSource = (this.#perSource.get(source) ?? 0) + step;
-    if (ofSource === 0) this.#perSource.delete(source);
-    else this.#perSource.set(source, ofSource);
-    return ofSource;
+    const isAdmitted = this.#limits.take(source);
+    socket.data = { source, isAdmitted, received: new Uint8Array(0), writer: new BufferedWriter(socket) };
+    if (isAdmitted) socket.timeout(idleSeconds);
+    else socket.terminate();
   }
 
   #receive(socket: Socket<Connection>, bytes: Uint8Array): void {

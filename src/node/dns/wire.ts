@@ -381,15 +381,48 @@ export function encodeQuery(options: {
   readonly id: number;
   readonly name: string;
   readonly type: number;
+  /** Defaults to true. */
+  readonly hasEdns?: boolean;
+  /** The DO flag, which needs EDNS. */
+  readonly dnssecOk?: boolean | undefined;
+  /** The CD flag. */
+  readonly checkingDisabled?: boolean;
 }): Uint8Array {
+  const { hasEdns = true, dnssecOk, checkingDisabled } = options;
   const labels = options.name === "" ? [] : options.name.split(".");
-  const bytes = [options.id >> 8, options.id & 255, 1, 0, 0, 1, 0, 0, 0, 0, 0, 1];
+  const bytes = [
+    options.id >> 8,
+    options.id & 255,
+    1,
+    checkingDisabled ? 0x10 : 0,
+    0,
+    1,
+    0,
+    0,
+    0,
+    0,
+    0,
+    Number(hasEdns),
+  ];
   for (const label of labels) {
     bytes.push(label.length);
     for (let index = 0; index < label.length; index++) bytes.push(label.charCodeAt(index));
   }
   bytes.push(0, options.type >> 8, options.type & 255, 0, dnsClassIn);
-  bytes.push(0, 0, recordTypes.OPT, datagramBytesMax >> 8, datagramBytesMax & 255, 0, 0, 0, 0, 0, 0);
+  if (hasEdns)
+    bytes.push(
+      0,
+      0,
+      recordTypes.OPT,
+      datagramBytesMax >> 8,
+      datagramBytesMax & 255,
+      0,
+      0,
+      dnssecOk ? 0x80 : 0,
+      0,
+      0,
+      0,
+    );
   return Uint8Array.from(bytes);
 }
 

@@ -3,9 +3,10 @@ export type { NodePodNetwork, PodNetworkOptions } from "./network.ts";
 export { findBlockingFirewalls } from "./firewall/host-firewalls.ts";
 export type { PodProbe } from "./probe.ts";
 export { type AppliedPath, Mesh } from "./paths/mesh.ts";
-export { readDnsNamespace, recordDnsNamespace } from "./pool.ts";
+export { readDnsClient, recordDnsClient } from "./pool.ts";
 export { CniNetwork, releasePodNamespaces } from "./cni/cni-network.ts";
 export type { CniDirectories } from "./cni/directories.ts";
+export { MetadataTable } from "./cni/metadata-table.ts";
 export { CniConfigMonitor } from "./cni/monitor.ts";
 export {
   installLoopbackStub,

@@ -123,6 +123,11 @@ describe.skipIf(cannotRun(noRoot))("pod network", () => {
     const b = await pod("b");
     expect([reaches(a.namespace), reaches(b.namespace)]).toEqual([true, true]);
 
+    network = newNetwork();
+    await network.start();
+    network.allowCloudMetadata(new Set(["a", "b"]));
+    expect(reaches(a.namespace)).toBe(true);
+
     await network.detach("b");
     const heir = namespace();
     await network.attach({ sandboxId: "c", netnsPath: heir.path, portMappings: [], preferredIp: b.ip });

@@ -165,33 +165,41 @@ export class AddressPool {
 export const poolDirectoryOf = (networkDirectory: string): string => join(networkDirectory, "addresses");
 
 /**
- * Returns the `dnsNamespace` of the pod with this first address. Another process may call this. The file exists before
+ * Returns the namespaces of the pod with this first address. Another process may call this. The file exists before
  * the pod can send a packet, and a pod can send only from its own address.
  */
-export function readDnsNamespace(networkDirectory: string, address: string): string | undefined {
+export function readDnsClient(
+  networkDirectory: string,
+  address: string,
+): Pick<IpReservation, "namespace" | "dnsNamespace"> {
   try {
-    return readReservation(join(poolDirectoryOf(networkDirectory), address), address).dnsNamespace;
+    return readReservation(join(poolDirectoryOf(networkDirectory), address), address);
   } catch {
     // The client is not a pod of this node, or the file is from a newer version.
-    return undefined;
+    return {};
   }
 }
 
 /**
- * Tells `readDnsNamespace` about a pod whose address a CNI plugin has assigned. Call it for every such pod: a record
- * outlives its pod, until the next pod with that address replaces or removes it.
+ * Tells `readDnsClient` about a pod whose address a CNI plugin has assigned. Call it for every such pod: a record
+ * outlives its pod, until the next pod with that address replaces it.
  */
-export function recordDnsNamespace(
+export function recordDnsClient(
   networkDirectory: string,
-  { sandboxId, dockerDns }: Pick<AttachRequest, "sandboxId" | "dockerDns">,
+  { sandboxId, namespace, dockerDns }: Pick<AttachRequest, "sandboxId" | "dockerDns"> & { readonly namespace: string },
   addresses: readonly string[],
 ): void {
   const [address] = addresses;
   if (address === undefined) return;
   const directory = poolDirectoryOf(networkDirectory);
   discardMirror(join(directory, address));
-  if (dockerDns === undefined) return rmSync(join(directory, address), { force: true });
-  const reservation: IpReservation = { sandboxId, addresses, portMappings: [], dnsNamespace: dockerDns.namespace };
+  const reservation: IpReservation = {
+    sandboxId,
+    addresses,
+    portMappings: [],
+    namespace,
+    ...(dockerDns && { dnsNamespace: dockerDns.namespace }),
+  };
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   writeFileSync(join(directory, address), encode(reservation));
 }
@@ -201,13 +209,19 @@ const encode = (reservation: IpReservation): string =>
 
 function readReservation(path: string, address: string): IpReservation {
   try {
-    const { sandboxId, addresses, portMappings, dnsNamespace } = decodeVersionedJson(
+    const { sandboxId, addresses, portMappings, namespace, dnsNamespace } = decodeVersionedJson(
       "addressRecord",
       ipReservationSchema,
       readMirroredFile(path) ?? "",
       path,
     );
-    return { sandboxId, addresses, portMappings, ...(dnsNamespace && { dnsNamespace }) };
+    return {
+      sandboxId,
+      addresses,
+      portMappings,
+      ...(namespace && { namespace }),
+      ...(dnsNamespace && { dnsNamespace }),
+    };
   } catch (error) {
     if (!(error instanceof SchemaError)) throw error;
     // An empty file left by a crash. See the file header.

@@ -3,7 +3,7 @@ import { closeSync } from "node:fs";
 import { createInformerSet, resourceReferences } from "#api/client/index.ts";
 import { dnsConfigs, type LiveObject } from "#api/index.ts";
 import { createDns } from "#node/dns/index.ts";
-import { readDnsNamespace } from "#node/network/io.ts";
+import { readDnsClient } from "#node/network/io.ts";
 import { withCache } from "#node/offline-mode/index.ts";
 import { defineComponent, defineComponentSlot, startedComponent } from "../../components/component.ts";
 import { hasDns, hasVirtualIps } from "../../config/features.ts";
@@ -36,7 +36,8 @@ export const clusterDns = defineComponent({
       domain,
       networks: [config.podCidr, config.serviceCidr].flatMap((ranges) => ranges.split(",")),
       hasVirtualIps: hasVirtualIps(config),
-      namespaceOf: (client) => readDnsNamespace(paths.network, client),
+      namespaceOf: (client) => readDnsClient(paths.network, client).dnsNamespace,
+      ownerOf: (client) => readDnsClient(paths.network, client).namespace,
       sockets: {
         open: (at) => agent.openSocket(at),
         close: closeSync,

@@ -14,7 +14,7 @@ import {
 import { removeTreeSync } from "#lib/linux/io.ts";
 import { redirectDockerDns } from "../docker-dns.ts";
 import { ownerIdOf } from "../network.ts";
-import { recordDnsNamespace } from "../pool.ts";
+import { recordDnsClient } from "../pool.ts";
 import type { AttachRequest, PodNetwork } from "../types.ts";
 import { type CniAttachment, CniAttachments } from "./attachments.ts";
 import type { ConfigList, PluginConfig } from "./config-list.ts";
@@ -160,7 +160,7 @@ export class CniNetwork implements PodNetwork {
       );
     }
     if (builtIn) routeRepliesThroughNode(netnsPath, ips);
-    else recordDnsNamespace(this.#options.directory, request, ips);
+    else recordDnsClient(this.#options.directory, { ...request, namespace: pod.namespace }, ips);
     await this.#attachments.save({ list, request, result, ...(pair && { device: pair.host.name }) });
     return { ips };
   }

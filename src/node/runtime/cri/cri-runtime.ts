@@ -10,7 +10,7 @@ import {
   type CniDirectories,
   installLoopbackStub,
   installBuiltInPlugin,
-  recordDnsNamespace,
+  recordDnsClient,
   redirectDockerDns,
   removeBuiltInPlugin,
   serveBuiltInPlugin,
@@ -246,9 +246,9 @@ class CriRuntime implements Runtime {
     if (this.#options.network) await this.#attach(status.id, netnsPath, config);
     else {
       if (config.dockerDns) redirectDockerDns(netnsPath, config.dockerDns.address);
-      recordDnsNamespace(
+      recordDnsClient(
         this.#options.networkDirectory,
-        { sandboxId: status.id, dockerDns: config.dockerDns },
+        { sandboxId: status.id, namespace: config.podNamespace, dockerDns: config.dockerDns },
         status.ips,
       );
       this.#ips.set(status.id, status.ips);
