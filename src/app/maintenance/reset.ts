@@ -9,7 +9,7 @@ import { createSystemWorld, readJsonFile, removeDurablySync, replaceFileSync } f
 import { removeTreeExceptMounts } from "#lib/linux/io.ts";
 import { destroyDns } from "#node/dns/index.ts";
 import { destroyPodLogs, destroySockets } from "#node/kubelet/io.ts";
-import { RecentDestinations } from "#node/network/io.ts";
+import { MetadataTable, RecentDestinations } from "#node/network/io.ts";
 import { NftPolicyTable } from "#node/policy/io.ts";
 import { createDataplanes, NftPacketCounters, restoreConntrackSettings } from "#node/proxy/io.ts";
 import { removeShutdownUnit } from "../common/shutdown-unit.host.ts";
@@ -192,6 +192,7 @@ async function removeDataplane(paths: DataPaths, node: NodeFile, cleanup: Featur
     await createCniNetwork(options, createNetwork(options)).destroy();
     await destroyDns({ address: dnsAddress });
     for (const family of clusterIpFamilies(config)) new NftPolicyTable({ family, dnsAddress: undefined }).destroy();
+    for (const cidr of cidrsOf(podCidr)) new MetadataTable(cidr).destroy();
   }
   const dataplanes = await createDataplanes({ world, mode: "auto", clusterCidr: podCidr, serviceCidr });
   for (const dataplane of dataplanes) {

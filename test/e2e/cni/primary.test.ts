@@ -111,6 +111,19 @@ describe.skipIf(cannotRun(skipReason, noTool("cni-plugins"), noTool("containerd"
       await untilHealthy(cluster);
     });
 
+    test("pods reach the cloud's metadata service only if their namespace is allowed", async () => {
+      const hostname = "169.254.169.254";
+      await mustRun(["ip", "address", "replace", `${hostname}/32`, "dev", "lo"]);
+      await using server = Bun.serve({ hostname, port: 0, fetch: () => new Response("token") });
+      const read = () =>
+        cluster.must(["exec", "client", "--", "sh", "-c", `timeout 2 wget -qO- ${server.url} || echo -n blocked`]);
+      expect(await read()).toBe("blocked");
+      await cluster.must(["label", "namespace", "default", "kubun.dev/allow-cloud-metadata=true"]);
+      await eventually("the pod is allowed", async () => (await read()) === "token");
+      await cluster.must(["label", "namespace", "default", "kubun.dev/allow-cloud-metadata-"]);
+      await eventually("the pod is blocked again", async () => (await read()) === "blocked");
+    });
+
     test("a pod that was written for Docker resolves short names at 127.0.0.11", async () => {
       await apply(cluster, webPod("composed", { annotations: { [dockerDnsAnnotation]: "true" } }));
       await untilReady(cluster, "pod composed");

@@ -3,12 +3,13 @@ import { type ComponentList, whileRunning } from "../../components/component.ts"
 import type { ComponentRunner } from "../../components/runner.ts";
 import { offlineCacheComponentFor } from "../offline-cache.ts";
 import type { KubeletMethods } from "../protocol.ts";
+import { cloudMetadataGrants } from "./cloud-metadata.ts";
 import { cniConfiguration } from "./cni.ts";
 import { hostRepair } from "./host-repair.ts";
 import { sharedImages } from "./images.ts";
 import { kubelet, nodeAgents } from "./kubelet.ts";
 import { localView } from "./local-view.ts";
-import { allNamespaces, allNodes, cloudMetadataGrants, networkPolicies, peerRoutes } from "./network.ts";
+import { allNamespaces, allNodes, networkPolicies, peerRoutes } from "./network.ts";
 import { containerRuntime } from "./runtime.ts";
 import { kubeletSetup, ownPodCidr } from "./setup.ts";
 import { kubeletComposition, type KubeletComposition } from "./environment.ts";

@@ -6,7 +6,6 @@ import {
   type Informer,
   resourceReferences,
 } from "#api/client/index.ts";
-import { cloudMetadataLabel, hasGrant } from "#api/kubun/index.ts";
 import type { Node } from "#api/types/core.v1.ts";
 import { cidrsOf } from "#lib/base/index.ts";
 import { Mesh } from "#node/network/io.ts";
@@ -19,7 +18,7 @@ import {
   type StartedComponent,
   startedComponent,
 } from "../../components/component.ts";
-import { hasBuiltInNetwork, hasRealPods } from "../../config/features.ts";
+import { hasBuiltInNetwork } from "../../config/features.ts";
 import { clusterIpFamilies } from "../../config/network/addresses.ts";
 import { connectToApi } from "../api-access.host.ts";
 import { offlineCache } from "../offline-cache.ts";
@@ -52,31 +51,6 @@ export const allNamespaces = defineComponent({
     const namespaces = createInformer({ world, client, resource: resourceReferences.namespaces, metadataOnly: true });
     namespaces.start();
     return startedComponent(namespaces, () => namespaces.stop());
-  },
-});
-
-/** Tells the pod network which namespaces may reach the cloud's metadata service. Until then, none may. */
-export const cloudMetadataGrants = defineComponent({
-  name: "cloud-metadata",
-  runsIn: "kubelet",
-  isEnabled: hasRealPods,
-  needs: { runtime: containerRuntime, namespaces: allNamespaces },
-  start({ world, runtime: { network }, namespaces }) {
-    if (network === undefined) {
-      world.log.warn("pods can reach cloud metadata addresses with --pod-network cni; block them in the CNI plugin");
-      return completedOneShot;
-    }
-    const allowed = new Set<string>();
-    const unsubscribe = namespaces.subscribe(({ type, object }) => {
-      if (type !== "deleted" && hasGrant(object, cloudMetadataLabel)) allowed.add(object.metadata.name);
-      else if (!allowed.delete(object.metadata.name)) return;
-      try {
-        network.allowCloudMetadata(allowed);
-      } catch (error) {
-        world.log.warn("failed to update the cloud metadata rules; will retry", { error });
-      }
-    });
-    return startedComponent(undefined, unsubscribe);
   },
 });
 
