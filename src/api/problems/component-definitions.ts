@@ -362,6 +362,11 @@ export const componentProblemDefinitions = {
     what: "Node {name} cannot update its Service rules, so connections may reach outdated endpoints.",
     remedy: "Fix the cause given in the message. The node retries automatically.",
   },
+  TooManyPacketRules: {
+    severity: "warning",
+    what: "Node {name} drops some traffic of a namespace that needs too many packet rules.",
+    remedy: "Use fewer peers and ports in that namespace's NetworkPolicies and Services, or split the namespace.",
+  },
   PortUnavailable: {
     severity: "critical",
     what: "Node {name} cannot listen on a port.",

@@ -215,6 +215,10 @@ export const componentProblemsKorean: Readonly<Record<ComponentProblemCode, Prob
     what: "{name} 노드가 서비스 규칙을 갱신할 수 없어 연결이 오래된 엔드포인트로 갈 수 있습니다.",
     remedy: "메시지에 나온 원인을 해결하세요. 노드가 자동으로 다시 시도합니다.",
   },
+  TooManyPacketRules: {
+    what: "패킷 규칙이 너무 많이 필요한 네임스페이스가 있어 {name} 노드가 그 트래픽의 일부를 차단합니다.",
+    remedy: "해당 네임스페이스의 NetworkPolicy와 서비스에서 피어와 포트를 줄이거나 네임스페이스를 나누세요.",
+  },
   PortUnavailable: {
     what: "{name} 노드가 포트를 제공할 수 없습니다.",
     remedy: "그 포트를 쓰는 프로그램을 중지하거나 다른 포트를 선택하세요.",

@@ -104,6 +104,10 @@ export class PolicyEnforcer {
       .map(({ metadata }) => metadata.namespace);
   }
 
+  namespacesOverBudget(): readonly string[] {
+    return [...new Set(this.#planners.flatMap((planner) => planner.namespacesOverBudget()))];
+  }
+
   get problem(): string | undefined {
     return this.#loop.problem;
   }

@@ -74,7 +74,10 @@ export class NetworkPolicies {
     if (any !== undefined && this.#unsupportedReason !== undefined) return { code, detail: this.#unsupportedReason };
     const detail = this.#enforcer?.problem;
     const remedy = "Fix the cause that the message names. The node retries automatically.";
-    return detail === undefined ? undefined : { code, detail, remedy };
+    if (detail !== undefined) return { code, detail, remedy };
+    const namespaces = this.#enforcer?.namespacesOverBudget().slice(0, 5).join(", ");
+    if (!namespaces) return undefined;
+    return { code: "TooManyPacketRules", detail: `the NetworkPolicies in ${namespaces} allow some pods no traffic` };
   }
 
   /** Returns whether the namespace has a policy. Returns true while the policies are unknown. */

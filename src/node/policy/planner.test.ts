@@ -345,3 +345,44 @@ describe("a node's NetworkPolicy rules", () => {
     );
   });
 });
+
+describe("a namespace that needs too many rules", () => {
+  const count = <T>(length: number, make: (index: number) => T) => Array.from({ length }, (_, index) => make(index));
+  const manyPorts = (id: number) => ({
+    from: count(40, (peer) => ({ podSelector: { matchLabels: { peer: `${peer}` } } })),
+    ports: count(50, (port) => ({ port: `p${id}-${port}` })),
+  });
+  const manyPeers = (id: number) => ({
+    from: count(500, (peer) => ({ podSelector: { matchLabels: { peer: `${id}-${peer}` } } })),
+  });
+
+  test.each([
+    ["ports", manyPorts],
+    ["peers", manyPeers],
+  ])("for its %s is closed until it has fewer, and affects no other namespace", (_, ruleOf) => {
+    const planner = new PolicyPlanner("IPv4");
+    const setPolicy = (namespace: string, id: number, rule: object | undefined) => {
+      const spec = { podSelector: { matchLabels: { id: `${id}` } }, policyTypes: ["Ingress"], ingress: [rule] };
+      planner.setPolicy(namespace, `${id}`, rule && ({ metadata: { namespace }, spec } as unknown as NetworkPolicy));
+    };
+    const add = (namespace: string, id: number) => {
+      const pod = { key: `${namespace}/${id}`, namespace, labels: { id: `${id}` }, ports: [], isLocal: true };
+      planner.setPod({ ...pod, addresses: [`10.42.0.${id}`] });
+      setPolicy(namespace, id, ruleOf(id));
+    };
+    const openPods = () => planner.takeAll().pods.filter(({ after }) => after!.ingress!.rules.length > 0);
+    for (let id = 1; id <= 30; id++) add("preview", id);
+    add("shop", 99);
+    expect(openPods().length).toBeLessThanOrEqual(11);
+    expect(openPods().map(({ address }) => address)).toContain("10.42.0.99");
+    expect(planner.namespacesOverBudget()).toEqual(["preview"]);
+
+    for (let id = 1; id < 30; id++) setPolicy("preview", id, undefined);
+    expect(
+      openPods()
+        .map(({ address }) => address)
+        .sort(),
+    ).toEqual(["10.42.0.30", "10.42.0.99"]);
+    expect(planner.namespacesOverBudget()).toEqual([]);
+  });
+});

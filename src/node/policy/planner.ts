@@ -6,7 +6,8 @@
  * ```
  *
  * Pods selected by the same policies share a chain, and rules with the same peers or ports share a set. Chains are
- * immutable, so a changed policy gets new chains.
+ * immutable, so a changed policy gets new chains. A pod whose chain would exceed its namespace's budget gets a chain
+ * that allows nothing.
  */
 import { type Labels, selectorMatches } from "#api/index.ts";
 import type { NetworkPolicy } from "#api/types/networking.v1.ts";
@@ -71,10 +72,16 @@ export interface RuleChange {
 /** A set that every table has. Its members can reach all pods. */
 export const nodesSet = "nodes";
 
-interface KnownPolicy extends CompiledPolicy {
+/** For one namespace on one node. Each combination of policies has its own chain, so small policies can multiply. */
+const budget = { rules: 20_000, podSets: 2_000 };
+
+/** Compiled only for a chain, because the compiled form can be a thousand times larger. */
+interface KnownPolicy extends Pick<CompiledPolicy, "podSelector"> {
   /** Changes whenever the policy does. */
   readonly id: number;
-  readonly spec: NetworkPolicy["spec"];
+  readonly policy: NetworkPolicy;
+  /** A direction is absent if the policy does not restrict it. */
+  readonly ruleCounts: Readonly<Record<Direction, number | undefined>>;
 }
 
 interface SetState extends NamedSet {
@@ -87,6 +94,8 @@ interface SetState extends NamedSet {
 }
 
 interface ChainState extends PlannedChain {
+  /** Undefined for the shared chains that allow nothing. */
+  readonly namespace: string | undefined;
   readonly sets: readonly SetState[];
   /** Number of addresses that point to the chain. */
   uses: number;
@@ -106,6 +115,8 @@ export class PolicyPlanner {
   readonly #localPods = new Set<PodInfo>();
   /** Local pods whose chains must be recomputed. */
   readonly #unsettled = new Set<PodInfo>();
+  /** Local pods that got no chain of their own for lack of budget. */
+  readonly #overBudget = new Set<PodInfo>();
   /** The local pod that most recently got each address. */
   readonly #owners = new Map<string, PodInfo>();
   readonly #isolated = new ChangeMap<IsolationState>(isSameIsolation);
@@ -126,8 +137,8 @@ export class PolicyPlanner {
   setPolicy(namespace: string, name: string, policy: NetworkPolicy | undefined): void {
     const siblings = entryOf(this.#policies, namespace);
     const old = siblings.get(name);
-    if (old && policy && equalJson(old.spec, policy.spec)) return;
-    const next = policy && { ...compilePolicy(policy, this.family), id: ++this.#lastId, spec: policy.spec };
+    if (old && policy && equalJson(old.policy.spec, policy.spec)) return;
+    const next = policy && this.#describe(policy);
     if (next) siblings.set(name, next);
     else siblings.delete(name);
     if (siblings.size === 0) this.#policies.delete(namespace);
@@ -135,6 +146,12 @@ export class PolicyPlanner {
       if (pod.namespace !== namespace) continue;
       if ([old, next].some((each) => each && selectorMatches(each.podSelector, pod.labels))) this.#unsettled.add(pod);
     }
+  }
+
+  #describe(policy: NetworkPolicy): KnownPolicy {
+    const { podSelector, allows } = compilePolicy(policy, this.family);
+    const ruleCounts = { ingress: allows.ingress?.length, egress: allows.egress?.length };
+    return { id: ++this.#lastId, policy, podSelector, ruleCounts };
   }
 
   setNamespace(name: string, labels: Labels): void {
@@ -180,8 +197,15 @@ export class PolicyPlanner {
     return this.#pods.get(namespace)?.get(key);
   }
 
+  /** Returns the namespaces in which some pods are cut off, as of the last change. */
+  namespacesOverBudget(): readonly string[] {
+    return [...new Set(Array.from(this.#overBudget, ({ namespace }) => namespace))];
+  }
+
   /** Returns what has changed since the last call. */
   takeChange(): RuleChange {
+    // Release the old chains first, so that they do not count toward the budget.
+    for (const pod of this.#unsettled) this.#release(pod);
     for (const pod of this.#unsettled) this.#settle(pod);
     this.#unsettled.clear();
     const oldChains = this.#dropUnused(this.#chains, (chain) =>
@@ -224,11 +248,18 @@ export class PolicyPlanner {
     this.#count(pod, -1);
     if (!pod.isLocal) return;
     this.#localPods.delete(pod);
+    this.#release(pod);
     this.#unsettled.delete(pod);
-    for (const address of pod.addresses) {
-      if (this.#owners.get(address) !== pod) continue;
-      this.#owners.delete(address);
-      this.#isolate(address, undefined);
+    for (const address of pod.addresses) if (this.#owners.get(address) === pod) this.#owners.delete(address);
+  }
+
+  /** Takes the pod's chains away, and lets the pods that were waiting for that budget try again. */
+  #release(pod: PodInfo): void {
+    for (const address of pod.addresses) if (this.#owners.get(address) === pod) this.#isolate(address, undefined);
+    for (const other of this.#overBudget) {
+      if (other.namespace !== pod.namespace) continue;
+      this.#overBudget.delete(other);
+      this.#unsettled.add(other);
     }
   }
 
@@ -237,8 +268,8 @@ export class PolicyPlanner {
     const policies = [...(this.#policies.get(pod.namespace)?.values() ?? [])].filter(({ podSelector }) =>
       selectorMatches(podSelector, pod.labels),
     );
-    const ingress = this.#chainFor("ingress", policies);
-    const egress = this.#chainFor("egress", policies);
+    const ingress = this.#chainFor(pod, "ingress", policies);
+    const egress = this.#chainFor(pod, "egress", policies);
     const isolation = { ...(ingress && { ingress }), ...(egress && { egress }) };
     for (const address of pod.addresses) {
       if (this.#owners.get(address) === pod) this.#isolate(address, ingress || egress ? isolation : undefined);
@@ -252,21 +283,45 @@ export class PolicyPlanner {
   }
 
   /** Returns undefined if the policies allow everything. */
-  #chainFor(direction: Direction, selecting: readonly KnownPolicy[]): ChainState | undefined {
-    const policies = selecting.filter(({ allows }) => allows[direction]);
+  #chainFor(pod: PodInfo, direction: Direction, selecting: readonly KnownPolicy[]): ChainState | undefined {
+    const policies = selecting.filter(({ ruleCounts }) => ruleCounts[direction] !== undefined);
     if (policies.length === 0) return undefined;
     const key = `${direction} ${policies.map(({ id }) => id).join()}`;
     const known = this.#chains.get(key);
-    if (known) return known;
+    if (known?.uses) return known;
+
+    const { namespace } = pod;
+    const inUse = [...this.#chains.values()].filter((chain) => chain.namespace === namespace && chain.uses > 0);
+    const counts = [...inUse.map(({ rules }) => rules.length), ...policies.map((each) => each.ruleCounts[direction]!)];
+    if (counts.reduce((sum, each) => sum + each) > budget.rules) return this.#cutOff(pod, direction);
+    const all = this.#distinctRules(policies, direction);
+    if (all.some(({ peers, ports }) => !peers && !ports)) return undefined;
+    if (countPodSets(inUse, all) > budget.podSets) return this.#cutOff(pod, direction);
+    return known ?? this.#addChain(key, { direction, namespace }, all);
+  }
+
+  #cutOff(pod: PodInfo, direction: Direction): ChainState {
+    this.#overBudget.add(pod);
+    return this.#chains.get(direction) ?? this.#addChain(direction, { direction, namespace: undefined }, []);
+  }
+
+  #distinctRules(policies: readonly KnownPolicy[], direction: Direction): readonly AllowRule[] {
     const allowances = new Map<string, AllowRule>();
     // A set's key can be a megabyte long, so use short IDs instead of copying the key into every pair.
     const ids = new Map<string | undefined, number>();
     const idOf = (set: SetDefinition | undefined): number => ids.getOrInsertComputed(set?.key, () => ids.size);
-    for (const { allows } of policies) {
-      for (const each of allows[direction]!) allowances.set(`${idOf(each.peers)} ${idOf(each.ports)}`, each);
+    for (const { policy } of policies) {
+      for (const each of compilePolicy(policy, this.family).allows[direction]!)
+        allowances.set(`${idOf(each.peers)} ${idOf(each.ports)}`, each);
     }
-    const all = [...allowances.values()];
-    if (all.some(({ peers, ports }) => !peers && !ports)) return undefined;
+    return [...allowances.values()];
+  }
+
+  #addChain(
+    key: string,
+    { direction, namespace }: Pick<ChainState, "direction" | "namespace">,
+    all: readonly AllowRule[],
+  ): ChainState {
     const sets: SetState[] = [];
     const use = (definition: SetDefinition): NamedSet => {
       const set = this.#setFor(definition);
@@ -279,7 +334,7 @@ export class PolicyPlanner {
       ...(ports && { ports: use(ports) }),
     }));
     const name = `${direction}-${++this.#lastId}`;
-    const chain: ChainState = { name, direction, rules, sets, uses: 0, isNew: true };
+    const chain: ChainState = { name, direction, namespace, rules, sets, uses: 0, isNew: true };
     this.#chains.set(key, chain);
     return chain;
   }
@@ -339,6 +394,15 @@ const isSameElement = (): boolean => true;
 
 const hasMembers = (definition: SetDefinition): definition is PodAddresses | NamedPorts =>
   definition.type === "pods" || definition.type === "namedPorts";
+
+/** Counts the distinct sets that can have an element for every pod in the cluster. */
+function countPodSets(chains: readonly ChainState[], added: readonly AllowRule[]): number {
+  const definitions = [
+    ...chains.flatMap(({ sets }) => sets.map(({ definition }) => definition)),
+    ...added.flatMap(({ peers }) => peers ?? []),
+  ];
+  return new Set(definitions.flatMap(({ type, key }) => (type === "pods" ? key : []))).size;
+}
 
 function mayHavePodsOf(definition: SetDefinition, namespace: string, labels: Labels): boolean {
   if (definition.type !== "pods") return definition.type === "namedPorts";

@@ -169,6 +169,14 @@ export function planService(
   return [...ofPorts, ...clusterIps.map((address) => ({ ...common, key: `${address}/ALL/0`, address }))];
 }
 
+/** Estimates the rules for each of the Service's addresses, without the cost of planning them. */
+export function estimateRuleCount(service: Service, slices: readonly EndpointSlice[]): number {
+  const { ports = [], clusterIP } = service.spec ?? {};
+  if (clusterIP === "None") return 0;
+  const endpointCount = slices.reduce((sum, { endpoints }) => sum + (endpoints?.length ?? 0), 0);
+  return ports.length * (1 + sourceRangesOf(service).length) + Math.min(endpointsMax, ports.length * endpointCount);
+}
+
 /**
  * Falls back to unready endpoints, because an unhealthy container is still reachable in Docker, and the members of a
  * clustered application become healthy only after they have reached each other.
@@ -347,8 +355,10 @@ function endpointsOf(
 function candidatesOf(sources: readonly Source[], nodeName: string, countMax: number): readonly Candidate[] {
   const candidates = new Map<string, Candidate>();
   let readyCount = 0;
+  let unreadyCount = 0;
   for (const { endpoints, port } of sources) {
     for (const endpoint of endpoints) {
+      if (endpoint.conditions?.ready === false && ++unreadyCount > countMax) continue;
       const candidate = toCandidate(endpoint, port, nodeName);
       if (candidate === undefined) continue;
       const key = `${candidate.address}:${candidate.port}`;

@@ -95,3 +95,37 @@ test("a Service cannot take over node-to-node ports", async () => {
   expect(external()).toEqual(["192.0.2.1/TCP/2380", "192.0.2.1/TCP/80", "192.0.2.2/TCP/80"]);
   await proxy.stop();
 });
+
+test("a namespace's large Services share a budget, which leaves small Services and other namespaces alone", async () => {
+  const { dataplane, external } = recordingDataplane();
+  const services = new MemoryInformer<Service>();
+  const endpointSlices = new MemoryInformer<EndpointSlice>();
+  const addresses = Array.from({ length: 99 }, (_, index) => `10.42.0.${index + 2}`);
+  const add = (namespace: string, id: number, portCount: number) => {
+    const ports = Array.from({ length: portCount }, (_, index) => ({ name: `p${index}`, port: index + 1 }));
+    const objects = [service(`s${id}`, `192.0.2.${id}`, ports), slice(`s${id}`, addresses, ports)] as const;
+    for (const { metadata } of objects) metadata.namespace = namespace;
+    services.put(objects[0]);
+    endpointSlices.put(objects[1]);
+  };
+  for (let id = 1; id <= 11; id++) add("preview", id, 100);
+  add("preview", 20, 1);
+  add("shop", 30, 100);
+  const world = createFakeWorld();
+  const proxy = createProxy({ world, services, endpointSlices, nodeName: testNode, dataplanes: [dataplane] });
+  proxy.start();
+  const served = async () => {
+    await world.advance(1_000);
+    await proxy.settled();
+    return [11, 20, 30].filter((id) => external().includes(`192.0.2.${id}/TCP/1`));
+  };
+  expect(await served()).toEqual([20, 30]);
+  expect(proxy.problems).toMatchObject([
+    { code: "TooManyPacketRules", detail: expect.stringContaining("preview/s11") },
+  ]);
+
+  add("preview", 1, 1);
+  expect(await served()).toEqual([11, 20, 30]);
+  expect(proxy.problems).toEqual([]);
+  await proxy.stop();
+});

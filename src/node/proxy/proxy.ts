@@ -20,7 +20,8 @@ import type { Dataplane } from "./dataplane.ts";
 import { healthCheckOf, type HealthCheckServer } from "./health-check.ts";
 import { HostListeners, type ListHostListeners } from "./host-listeners.ts";
 import { ProxyMetrics } from "./metrics.ts";
-import { planService } from "./plan.ts";
+import { estimateRuleCount, planService } from "./plan.ts";
+import { RuleBudget } from "./rule-budget.ts";
 import { RuleTable } from "./rule-table.ts";
 import { StaleConntrackCleaner } from "./stale-conntrack.ts";
 
@@ -123,6 +124,7 @@ class ServiceProxy implements Proxy {
   readonly #tables: ReadonlyMap<Dataplane, RuleTable>;
   /** Keys of the Services whose rules must be replanned. */
   readonly #dirty = new Set<string>();
+  readonly #budget = new RuleBudget();
   readonly #synced = Promise.withResolvers<void>();
   readonly #attempts: StaleConntrackCleaner;
   readonly #programs: HostListeners;
@@ -166,7 +168,7 @@ class ServiceProxy implements Proxy {
   get problems(): readonly ComponentProblem[] {
     const { dataplanes, healthChecks } = this.#options;
     const taken = [healthChecks, ...dataplanes].flatMap((each) => each?.takenPorts?.problems ?? []);
-    const ofPorts = [...taken, ...this.#programs.problems];
+    const ofPorts = [...taken, ...this.#programs.problems, ...this.#budget.problems];
     const detail = this.#loop.problem;
     return detail === undefined ? ofPorts : [{ code: "ServiceRulesFailed", detail }, ...ofPorts];
   }
@@ -328,15 +330,17 @@ class ServiceProxy implements Proxy {
       const holdsConnections = traffic?.spec.holdRequests === true;
       const yieldedPorts = this.#yieldsTo.has(key) ? this.#options.httpProxy!.ports : [];
       const ofService = { ...options, holdsConnections, yieldedPorts };
+      const ruleCount = service ? estimateRuleCount(service, slices) : 0;
+      const fits = this.#budget.admit(key, ruleCount, (other) => this.#dirty.add(other));
       for (const [{ family }, table] of this.#tables) {
-        const planned = service ? planService(service, slices, { ...ofService, family }) : [];
+        const planned = service && fits ? planService(service, slices, { ...ofService, family }) : [];
         const frontends = this.#programs.admit(key, family, planned);
         table.set(key, frontends);
         measured?.meters.get(family)?.set(key, traffic ? frontends.filter(({ protocol }) => protocol !== "ALL") : []);
       }
       healthChecks?.set(key, service && healthCheckOf(service, slices, nodeName));
+      this.#dirty.delete(key);
     }
-    this.#dirty.clear();
   }
 }
 
