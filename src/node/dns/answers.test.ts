@@ -230,3 +230,19 @@ describe("Docker-compatible service names", () => {
     expect(addressesOf("app.shop", { ...withProxy, hasVirtualIps: false })).toEqual(["10.42.0.5", "10.42.0.6"]);
   });
 });
+
+test("the SRV answer for a Service with very many ports is bounded", () => {
+  const ports = Array.from({ length: 3_000 }, (_, index) => ({ name: `p${index}`, port: index + 1 }));
+  const large = createClusterDnsZone({
+    clock: systemClock,
+    services: new MemoryInformer<Service>().put(service("ip", "10.43.0.7", ports), service("headless", "None", ports)),
+    endpointSlices: new MemoryInformer<EndpointSlice>().put(slice("headless", ["10.42.0.5", "10.42.0.6"], ports)),
+    domain: "cluster.local",
+    address: "10.43.0.10",
+    networks: [],
+  });
+  for (const name of ["ip", "headless"]) {
+    const answer = resolveName({ name: `${name}.default.svc.cluster.local`, type: recordTypes.SRV }, large);
+    expect(answer.type === "answer" && answer.answers.length).toBe(1_000);
+  }
+});

@@ -181,11 +181,12 @@ interface Owner {
 
 function wholeService(owner: Owner): Resolution {
   const { service, question, zone } = owner;
-  if (question.type === recordTypes.SRV) {
-    const ports = isHeadless(service) ? slicePorts(owner) : (service.spec?.ports ?? []);
-    const parts = ports.map((port) => portRecords(owner, port.name ?? "", port.protocol ?? "TCP"));
-    return withTargets(parts.flat(), question, zone);
-  }
+  if (question.type === recordTypes.SRV)
+    return withTargets(
+      portRecords(owner, () => true),
+      question,
+      zone,
+    );
   return withAddresses(virtualIpsOf(service, zone) ?? addressesOf(service, owner.slices), question, zone);
 }
 
@@ -223,43 +224,58 @@ function oneHost(owner: Owner, host: string): Resolution {
 
 function onePort(owner: Owner, port: string, protocol: string): Resolution {
   if (!port.startsWith("_") || !protocol.startsWith("_")) return absent(owner.zone);
-  const records = portRecords(owner, port.slice(1), protocol.slice(1));
+  const records = portRecords(
+    owner,
+    (each) => `_${each.name ?? ""}` === port && `_${each.protocol ?? "TCP"}`.toLowerCase() === protocol,
+  );
   if (records.length === 0) return absent(owner.zone);
   return withTargets(records, owner.question, owner.zone);
 }
 
 type ServiceRecord = DnsRecord & { readonly type: "SRV" };
 
-/** Returns the SRV records of one named port, each with the address of its target. */
-function portRecords(owner: Owner, port: string, protocol: string): { record: ServiceRecord; address: string }[] {
-  const { service, zone, question } = owner;
+interface NamedPort {
+  readonly name?: string;
+  readonly protocol?: string;
+}
+
+/** About what fits in a message. A Service can have far more ports times endpoints. */
+const serviceRecordsMax = 1_000;
+
+/** Returns the SRV records of the matching ports, each with the address of its target. */
+function portRecords(
+  owner: Owner,
+  matches: (port: NamedPort) => boolean,
+): { record: ServiceRecord; address: string }[] {
+  const { zone, question } = owner;
   const common = { name: question.name, ttl: zone.ttl, type: "SRV", priority: 0 } as const;
-  const matches = (each: { readonly name?: string; readonly protocol?: string }): boolean =>
-    (each.name ?? "") === port && (each.protocol ?? "TCP").toLowerCase() === protocol.toLowerCase();
+  const found = portTargets(owner, matches).take(serviceRecordsMax).toArray();
+  const byPort = Map.groupBy(found, ({ port }) => `${port.name ?? ""}/${port.protocol ?? "TCP"}`);
+  return [...byPort.values()].flatMap((targets) => {
+    // Weights are percentages, with a minimum of 1.
+    const weight = isHeadless(owner.service) ? Math.max(1, Math.floor(100 / targets.length)) : 100;
+    return targets.map(({ port, target, address }) => ({
+      record: { ...common, weight, port: port.port ?? 0, target },
+      address,
+    }));
+  });
+}
+
+function* portTargets({ service, slices, zone }: Owner, matches: (port: NamedPort) => boolean) {
   const base = serviceHost(service, zone);
   if (!isHeadless(service)) {
-    return (service.spec?.ports ?? []).filter(matches).flatMap((each) =>
-      clusterIps(service).map((address) => ({
-        record: { ...common, weight: 100, port: each.port, target: base },
-        address,
-      })),
-    );
+    const addresses = clusterIps(service);
+    for (const port of service.spec?.ports ?? [])
+      if (matches(port)) for (const address of addresses) yield { port, target: base, address };
+    return;
   }
-  const found = owner.slices.flatMap((slice) =>
-    (slice.ports ?? []).filter(matches).flatMap((each) =>
-      readyEndpoints([slice]).map((endpoint) => ({
-        target: `${hostNameOf(endpoint)}.${base}`,
-        port: each.port ?? 0,
-        address: endpoint.addresses[0] ?? "",
-      })),
-    ),
-  );
-  // Weights are percentages, with a minimum of 1.
-  const weight = Math.max(1, Math.floor(100 / Math.max(found.length, 1)));
-  return found.map(({ target, port: number, address }) => ({
-    record: { ...common, weight, port: number, target },
-    address,
-  }));
+  for (const slice of slices) {
+    const endpoints = readyEndpoints([slice]);
+    for (const port of (slice.ports ?? []).filter(matches)) {
+      for (const endpoint of endpoints)
+        yield { port, target: `${hostNameOf(endpoint)}.${base}`, address: endpoint.addresses[0] ?? "" };
+    }
+  }
 }
 
 function withTargets(
@@ -325,12 +341,6 @@ function isHeadless(service: Service): boolean {
 export function clusterIps(service: Service): string[] {
   const { clusterIP = "", clusterIPs = [] } = service.spec ?? {};
   return (clusterIPs.length > 0 ? clusterIPs : [clusterIP]).filter(isIp);
-}
-
-function slicePorts(owner: Owner): { name: string; protocol: string }[] {
-  const ports = owner.slices.flatMap((slice) => slice.ports ?? []);
-  const unique = new Map(ports.map((port) => [`${port.name ?? ""}/${port.protocol ?? "TCP"}`, port]));
-  return [...unique.values()].map((port) => ({ name: port.name ?? "", protocol: port.protocol ?? "TCP" }));
 }
 
 function readyEndpoints(slices: readonly EndpointSlice[]): Endpoint[] {

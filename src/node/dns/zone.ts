@@ -62,11 +62,19 @@ export function createClusterDnsZone(options: ClusterDnsZoneOptions): ClusterDns
     joinedNetworksOf(service).map((network) => `${service.metadata.namespace}/${network}`),
   );
   services.addIndex("networkName", (service) => networkNamesOf(service).map(({ name }) => name));
+  services.addIndex("nameOnNetwork", (service) =>
+    networkNamesOf(service).map(({ network, name }) => `${network}/${name}`),
+  );
   services.addIndex("shortName", (service) => [service.metadata.name, ...serviceAliasesOf(service)]);
   const isGranted = (namespace: string, network: string) =>
     hasGrant(options.namespaces?.get(namespace), networkLabelPrefix + network);
-  const isOnNetwork = (namespace: string, network: string) =>
-    isGranted(namespace, network) && services.byIndex("network", `${namespace}/${network}`).length > 0;
+  // The grants come first, because only administrators control them.
+  const networksOf = (namespace: string) =>
+    Object.keys(options.namespaces?.get(namespace)?.metadata.labels ?? {})
+      .flatMap((label) => (label.startsWith(networkLabelPrefix) ? label.slice(networkLabelPrefix.length) : []))
+      .filter(
+        (network) => isGranted(namespace, network) && services.byIndex("network", `${namespace}/${network}`).length > 0,
+      );
   const perNamespace = new Map<string, number>();
   function count(service: Service, step: 1 | -1): void {
     const namespace = service.metadata.namespace ?? "";
@@ -108,16 +116,11 @@ export function createClusterDnsZone(options: ClusterDnsZoneOptions): ClusterDns
     service: (key) => services.get(key),
     servicesWithAlias: (key) => services.byIndex("alias", key),
     servicesOnNetworks: (namespace, name) =>
-      services
-        .byIndex("networkName", name)
-        .filter((service) =>
-          networkNamesOf(service).some(
-            (each) =>
-              each.name === name &&
-              isOnNetwork(namespace, each.network) &&
-              isGranted(service.metadata.namespace, each.network),
-          ),
-        ),
+      networksOf(namespace).flatMap((network) =>
+        services
+          .byIndex("nameOnNetwork", `${network}/${name}`)
+          .filter(({ metadata }) => isGranted(metadata.namespace, network)),
+      ),
     mayBeShortName: (name) =>
       name.startsWith(tasksPrefix) || ["shortName", "networkName"].some((by) => services.byIndex(by, name).length > 0),
     slices: (key) => endpointSlices.byIndex("service", key),
