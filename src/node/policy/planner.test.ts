@@ -356,7 +356,16 @@ describe("a namespace that needs too many rules", () => {
     from: count(500, (peer) => ({ podSelector: { matchLabels: { peer: `${id}-${peer}` } } })),
   });
 
+  const manyNames = (id: number) => ({ ports: count(500, (port) => ({ port: `p${id}-${port}` })) });
+  const longSelector = (id: number) => ({
+    from: [
+      { podSelector: { matchExpressions: [{ key: `k${id}`, operator: "NotIn", values: count(10_000, String) }] } },
+    ],
+  });
+
   test.each([
+    ["port names", manyNames],
+    ["selectors", longSelector],
     ["ports", manyPorts],
     ["peers", manyPeers],
   ])("for its %s is closed until it has fewer, and affects no other namespace", (_, ruleOf) => {

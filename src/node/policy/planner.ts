@@ -73,7 +73,7 @@ export interface RuleChange {
 export const nodesSet = "nodes";
 
 /** For one namespace on one node. Each combination of policies has its own chain, so small policies can multiply. */
-const budget = { rules: 20_000, podSets: 2_000 };
+const budget = { rules: 20_000, setWeight: 4_000 };
 
 /** Compiled only for a chain, because the compiled form can be a thousand times larger. */
 interface KnownPolicy extends Pick<CompiledPolicy, "podSelector"> {
@@ -296,7 +296,7 @@ export class PolicyPlanner {
     if (counts.reduce((sum, each) => sum + each) > budget.rules) return this.#cutOff(pod, direction);
     const all = this.#distinctRules(policies, direction);
     if (all.some(({ peers, ports }) => !peers && !ports)) return undefined;
-    if (countPodSets(inUse, all) > budget.podSets) return this.#cutOff(pod, direction);
+    if (weighSets(inUse, all) > budget.setWeight) return this.#cutOff(pod, direction);
     return known ?? this.#addChain(key, { direction, namespace }, all);
   }
 
@@ -395,14 +395,17 @@ const isSameElement = (): boolean => true;
 const hasMembers = (definition: SetDefinition): definition is PodAddresses | NamedPorts =>
   definition.type === "pods" || definition.type === "namedPorts";
 
-/** Counts the distinct sets that can have an element for every pod in the cluster. */
-function countPodSets(chains: readonly ChainState[], added: readonly AllowRule[]): number {
+/** Every change to a pod is matched against each set that has members. A long selector counts as several sets. */
+function weighSets(chains: readonly ChainState[], added: readonly AllowRule[]): number {
   const definitions = [
     ...chains.flatMap(({ sets }) => sets.map(({ definition }) => definition)),
-    ...added.flatMap(({ peers }) => peers ?? []),
+    ...added.flatMap(({ peers, ports }) => [peers, ports].filter((each) => each !== undefined)),
   ];
-  return new Set(definitions.flatMap(({ type, key }) => (type === "pods" ? key : []))).size;
+  const keys = new Set(definitions.filter(hasMembers).map(({ key }) => key));
+  return keys.values().reduce((sum, key) => sum + Math.ceil(key.length / keyLengthPerWeight), 0);
 }
+
+const keyLengthPerWeight = 100;
 
 function mayHavePodsOf(definition: SetDefinition, namespace: string, labels: Labels): boolean {
   if (definition.type !== "pods") return definition.type === "namedPorts";
@@ -426,10 +429,14 @@ function membersOf(definition: PodAddresses | NamedPorts, pod: PodInfo): readonl
   }
   if (definition.isLocal && !pod.isLocal) return [];
   const { name, protocol } = definition;
-  return pod.ports
-    .filter((port) => port.name === name && port.protocol === protocol)
+  const ports = portsByName.getOrInsertComputed(pod, () => Map.groupBy(pod.ports, (port) => port.name)).get(name) ?? [];
+  return ports
+    .filter((port) => port.protocol === protocol)
     .flatMap(({ port: number }) => pod.addresses.map((address) => ({ address, port: { protocol, number } })));
 }
+
+/** A pod can have thousands of ports, and is matched against thousands of sets. */
+const portsByName = new WeakMap<PodInfo, ReadonlyMap<string, PodInfo["ports"]>>();
 
 const plannedSet = ({ name, definition, members }: SetState): PlannedSet => ({
   name,
