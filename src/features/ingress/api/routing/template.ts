@@ -31,13 +31,19 @@ export type RequestVariable = (typeof requestVariables)[keyof typeof requestVari
 
 const prefixes = { http_: "header", cookie_: "cookie", arg_: "parameter" } as const;
 
-/** Returns undefined if the text contains an unknown variable, or a character that is not allowed in a header. */
+/** A variable can be as long as a request, and all namespaces share the proxy that expands it. */
+export const variablesMax = 16;
+/** More than any server accepts in a header. */
+const expandedLengthMax = 65_536;
+
+/** Returns undefined if the text contains too many variables, an unknown one, or a character that no header may have. */
 export function parseTemplate(text: string): NginxTemplate | undefined {
   if (!/^[ -~]*$/.test(text)) return undefined;
   // The parts at odd indexes are variables.
   const parts = text
     .split(/(\$\{\w+\}|\$\d|\$\w*)/)
     .map((part, index) => (index % 2 === 0 ? part : variableOf(part.replace(/[${}]/g, ""))));
+  if (parts.length > 2 * variablesMax + 1) return undefined;
   return parts.every((part) => part !== undefined) ? parts.filter((part) => part !== "") : undefined;
 }
 
@@ -52,12 +58,15 @@ function variableOf(name: string): NginxVariable | undefined {
   return { type, name: type === "header" ? rest.toLowerCase().replaceAll("_", "-") : rest };
 }
 
-/** `valueOf` also receives the text expanded so far, as `before`. */
+/** `valueOf` also receives the text expanded so far, as `before`. An overlong result is truncated. */
 export function expandTemplate(
   template: NginxTemplate,
   valueOf: (variable: NginxVariable, before: string) => string,
 ): string {
   let text = "";
-  for (const part of template) text += typeof part === "string" ? part : valueOf(part, text);
+  for (const part of template) {
+    text += typeof part === "string" ? part : valueOf(part, text);
+    if (text.length > expandedLengthMax) return text.slice(0, expandedLengthMax);
+  }
   return text;
 }

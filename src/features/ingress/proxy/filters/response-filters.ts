@@ -35,7 +35,7 @@ export class FilteredStream implements ServerStream {
     const { cors, replacements, access } = request.route.filters ?? {};
     const { hsts, createEncoder, extraHeaders } = this.#filters;
     let { headers } = head;
-    if (replacements) headers = headers.map((each) => replace(each, replacements, request));
+    if (replacements) headers = replaceAll(headers, replacements, request);
     if (cors)
       headers = [
         ...headers.filter(([name]) => !name.startsWith("access-control-")),
@@ -76,20 +76,32 @@ export class FilteredStream implements ServerStream {
   }
 }
 
+/** A response can have thousands of headers. Browsers ignore longer cookie attributes. */
+const replacementLengthMax = 1024;
+
+function replaceAll(headers: readonly Header[], rewrites: ResponseRewrites, request: ProxyRequest): Header[] {
+  const expanded = new Map<NginxTemplate, string>();
+  const expand = (template: NginxTemplate) =>
+    expanded.getOrInsertComputed(template, () =>
+      expandRequestTemplate(template, request).slice(0, replacementLengthMax),
+    );
+  return headers.map((each) => replace(each, rewrites, expand));
+}
+
 function replace(
   header: Header,
   { location, cookieDomain, cookiePath }: ResponseRewrites,
-  request: ProxyRequest,
+  expand: (template: NginxTemplate) => string,
 ): Header {
   const [name, value] = header;
   const atStart = (text: string, pair: readonly [string, NginxTemplate] | undefined): string =>
-    pair && text.startsWith(pair[0]) ? expandRequestTemplate(pair[1], request) + text.slice(pair[0].length) : text;
+    pair && text.startsWith(pair[0]) ? expand(pair[1]) + text.slice(pair[0].length) : text;
   if (name === "location") return [name, atStart(value, location)];
   if (name === "refresh") return [name, value.replace(/(?<=url=).*/i, (url) => atStart(url, location))];
   if (name !== "set-cookie") return header;
   const bare = (domain: string): string => domain.replace(/^\./, "").toLowerCase();
   const inDomain = (domain: string): string =>
-    cookieDomain && bare(domain) === bare(cookieDomain[0]) ? expandRequestTemplate(cookieDomain[1], request) : domain;
+    cookieDomain && bare(domain) === bare(cookieDomain[0]) ? expand(cookieDomain[1]) : domain;
   const changed = value
     .replace(/(; *domain=)([^;]*)/i, (_, key: string, domain: string) => key + inDomain(domain))
     .replace(/(; *path=)([^;]*)/i, (_, key: string, path: string) => key + atStart(path, cookiePath));

@@ -1,7 +1,7 @@
 /** Parsers for annotation values. Pure. */
 import { quantityValue, tryParseQuantity } from "#api/index.ts";
 import { type Cidr, hostCidr, isIp, maskedCidr, parseCidr, parseDuration } from "#lib/base/index.ts";
-import { parseTemplate, type NginxTemplate } from "../template.ts";
+import { parseTemplate, type NginxTemplate, variablesMax } from "../template.ts";
 import type { HeaderChange } from "../route.ts";
 
 export interface ValueType<T> {
@@ -96,7 +96,7 @@ export const nginxSize: ValueType<number> = {
 
 /** Parses a value that matches `pattern` and may contain nginx variables. */
 export const templateLike = (pattern: RegExp, expected: string): ValueType<NginxTemplate> => ({
-  expected: `${expected}, using only the variables listed in docs/guides/ingress.md`,
+  expected: `${expected}, with at most ${variablesMax} of the variables listed in docs/guides/ingress.md`,
   parse: (given) => (pattern.test(given) ? parseTemplate(given) : undefined),
 });
 
