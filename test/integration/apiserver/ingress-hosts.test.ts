@@ -159,3 +159,51 @@ test("a tenant needs an administrator for a wildcard, for very many hosts, and f
   await post("/apis/kubun.dev/v1alpha1/hostclaims", { apiVersion: "kubun.dev/v1alpha1", kind: "HostClaim", spec });
   expect(await add("*.a.test", "www.a.test")).toBe("done");
 });
+
+test("a tenant's small objects cannot expand to very many routes or watched Secrets", async () => {
+  await using cluster = await startCustomCluster();
+  const { api } = cluster;
+  for (const each of gatewayDefinitions()) await createCrd(cluster, each);
+  const annotations = { "kubun.dev/store-quota": "25%" };
+  await api.call("PATCH", "/api/v1/namespaces/default", { metadata: { annotations } }, mergePatch);
+  const create = async (path: string, kind: string, name: string, body: object, headers = {}) => {
+    const object = { apiVersion: path.split("/").slice(2, 4).join("/"), kind, metadata: { name }, ...body };
+    const response = await api.call("POST", path, object, { headers });
+    return response.code < 300 ? "done" : response.body.message;
+  };
+  await create(`${networking}/ingressclasses`, "IngressClass", "own", { spec: { controller: "kubun.dev/ingress" } });
+  await create(`${gatewayApi}/gatewayclasses`, "GatewayClass", "own", {
+    spec: { controllerName: "kubun.dev/gateway" },
+  });
+  await create("/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings", "RoleBinding", "tenant", {
+    roleRef: { kind: "ClusterRole", name: "cluster-admin" },
+    subjects: [{ kind: "User", name: "tenant" }],
+  });
+  const tenant = { "impersonate-user": "tenant" };
+  const count = <T>(length: number, make: (index: number) => T) => Array.from({ length }, (_, index) => make(index));
+
+  const paths = count(60, (index) => ({ path: `/${index}`, pathType: "Prefix", backend: ingress("").defaultBackend }));
+  const spec = { ingressClassName: "own", rules: [{ host: "own.test", http: { paths } }] };
+  const aliases = { "nginx.ingress.kubernetes.io/server-alias": count(200, (index) => `h${index}.test`).join() };
+  const aliased = { metadata: { name: "aliased", annotations: aliases }, spec };
+  expect(await create(ingresses, "Ingress", "", aliased, tenant)).toContain("more than 10000 routes");
+  expect(await create(`${ingresses}?dryRun=All`, "Ingress", "", aliased)).toBe("done");
+
+  const matches = count(64, (index) => ({ path: { value: `/${index}` } }));
+  const route = {
+    parentRefs: [{ name: "later" }],
+    hostnames: count(16, (index) => `r${index}.test`),
+    rules: [{ matches }],
+  };
+  expect(await create(routes, "HTTPRoute", "early", { spec: route }, tenant)).toBe("done");
+  const many = count(20, (index) => ({ name: `l${index}`, port: 2000 + index, protocol: "HTTP" }));
+  expect(await create(gateways, "Gateway", "later", { spec: { ...gateway(), listeners: many } }, tenant)).toContain(
+    "more than 10000 routes",
+  );
+
+  const outcomes = await Array.fromAsync(
+    count(8, (id) => ({ id, tls: count(200, (index) => ({ secretName: `s${id}-${index}` })) })),
+    ({ id, tls }) => create(ingresses, "Ingress", `tls-${id}`, { spec: { ...spec, tls } }, tenant),
+  );
+  expect(outcomes).toEqual([...count(7, () => "done"), expect.stringContaining("more than 1500 Secrets")]);
+});

@@ -30,7 +30,9 @@ import {
   managedIngresses,
   portProtocolOf,
   proxySettingsOf,
+  type RoutingObjects,
 } from "../api/routing/index.ts";
+import { findSizeRefusal } from "./routing-size.ts";
 
 const networking = "networking.k8s.io";
 export const routingResources = {
@@ -107,6 +109,34 @@ export function ingressHosts({ get, list, allows, webPorts = [80, 443] }: Plugin
       plural === "gateways" ? (objectsOf(plural) as readonly Gateway[]).map(onPorts(webPorts)) : objectsOf(plural),
     ).filter(({ host }) => host === "");
 
+  /** Runs first, because the other checks expand the object. */
+  async function checkSize({ definition, name, namespace, object, old, user }: AdmissionRequest): Promise<void> {
+    const objectsWith = (own: KubeObject | undefined): RoutingObjects => {
+      const of = (plural: Guarded): readonly KubeObject[] => {
+        const stored = list(routingResources[plural], plural === "gateways" ? "" : namespace) as readonly KubeObject[];
+        if (plural !== definition.plural) return stored;
+        const others = stored.filter(({ metadata }) => metadata.name !== name || metadata.namespace !== namespace);
+        return own ? [...others, own] : others;
+      };
+      return {
+        ingresses: managedIngresses(
+          { list: () => of("ingresses") as readonly Ingress[] },
+          byName(networking, "ingressclasses"),
+        ),
+        gateways: of("gateways") as readonly Gateway[],
+        routes: (["httproutes", "grpcroutes", "tlsroutes"] as const).flatMap(of) as GatewayRoute[],
+      };
+    };
+    const isByTenant = async () => hasProfile(namespace) && !(await allows(user, createHostClaims));
+    const refusal = await findSizeRefusal({
+      namespace,
+      before: objectsWith(old),
+      after: objectsWith(object),
+      isByTenant,
+    });
+    if (refusal) throw forbidden(resourceName(definition), name, refusal);
+  }
+
   async function checkCatchAll({ definition, name, namespace, object, old, user }: AdmissionRequest): Promise<void> {
     const plural = definition.plural as Guarded;
     const own = new Set(usesThrough(plural, object, catchAllsAmong).map(servingNamespaceOf));
@@ -179,6 +209,7 @@ export function ingressHosts({ get, list, allows, webPorts = [80, 443] }: Plugin
     operations: ["CREATE", "UPDATE"],
     matches: (request) => matchers.some((matches) => matches(request)),
     async validate(request) {
+      await checkSize(request);
       await checkCatchAll(request);
       await checkRouteOfOwnGateway(request);
       checkSharedPorts(request);

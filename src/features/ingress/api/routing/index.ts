@@ -64,6 +64,7 @@ export {
 } from "./settings.ts";
 export { type RoutingInformers, RoutingSource } from "./source.ts";
 export { type RoutedRequest, RouteTable } from "./table.ts";
+export { countRoutes, type RoutingObjects, routesPerNamespaceMax } from "./route-counts.ts";
 export { expandTemplate, type NginxTemplate, type NginxVariable } from "./template.ts";
 export { memoizeByObject } from "./reuse.ts";
 export { portHoldersOf, portTakenMessage } from "./port-holders.ts";

@@ -1,15 +1,17 @@
 /** Plans Ingresses and Gateways together, because they share host ownership. Pure. */
+import { keyOf } from "#api/index.ts";
 import type { Service } from "#api/types/core.v1.ts";
 import type { Ingress } from "#api/types/networking.v1.ts";
 import type { HostClaim } from "../kinds/host-claim.ts";
 import { AttachmentCache } from "./gateway/attachments.ts";
-import type { GatewayInput } from "./gateway/input.ts";
+import { type GatewayInput, gatewayRoutesOf } from "./gateway/input.ts";
 import { type GatewayPlan, GatewayPlanner } from "./gateway/plan.ts";
 import { HostOwners, type HostnameUsage } from "./hosts.ts";
 import { planIngresses } from "./ingress/plan.ts";
 import { ingressHostnameUsages } from "./ingress/rules.ts";
 import { areIdentical, RecordedLookups } from "./reuse.ts";
-import type { DataReference, Routes } from "./route.ts";
+import { countRoutes, routesPerNamespaceMax, tooManyRoutesMessage } from "./route-counts.ts";
+import type { DataReference, RouteProblem, Routes } from "./route.ts";
 
 export interface RoutingPlan {
   readonly ingresses: Routes;
@@ -27,11 +29,27 @@ export function planRouting(
   claims: Iterable<HostClaim> = [],
   attachments = new AttachmentCache(),
 ): RoutingPlan {
-  const gateways = input && new GatewayPlanner(input, attachments);
-  const uses = [...ingresses.flatMap(ingressHostnameUsages), ...(gateways?.uses ?? [])];
+  const routes = input ? gatewayRoutesOf(input).map(({ route }) => route) : [];
+  const counts = countRoutes({ ingresses, gateways: input?.gateways.list() ?? [], routes });
+  const oversized = [...counts].flatMap(([namespace, count]) => (count > routesPerNamespaceMax ? namespace : []));
+  const { served = [], refused = [] } = Object.groupBy(ingresses, ({ metadata }) =>
+    oversized.includes(metadata.namespace) ? "refused" : "served",
+  );
+
+  const gateways = input && new GatewayPlanner(input, attachments, oversized);
+  const uses = [...served.flatMap(ingressHostnameUsages), ...(gateways?.uses ?? [])];
   const owners = new HostOwners(claims, uses);
-  return { ingresses: planIngresses(ingresses, owners), gateways: gateways?.finish(owners), owners, uses };
+  const planned = planIngresses(served, owners);
+  const problems = [...planned.problems, ...refused.map(tooManyRoutes)];
+  return { ingresses: { ...planned, problems }, gateways: gateways?.finish(owners), owners, uses };
 }
+
+const tooManyRoutes = (ingress: Ingress): RouteProblem => ({
+  key: keyOf(ingress),
+  reason: "TooManyRoutes",
+  message: tooManyRoutesMessage,
+  subject: ingress.metadata.namespace,
+});
 
 interface LastPlan {
   readonly plan: RoutingPlan;

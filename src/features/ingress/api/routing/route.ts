@@ -289,6 +289,7 @@ export interface RouteProblem {
     | "InvalidPath"
     | "PathConflict"
     | "TooManyCertificates"
+    | "TooManyRoutes"
     | "UnsupportedBackend";
   readonly message: string;
   readonly subject: string;

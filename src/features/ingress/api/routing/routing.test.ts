@@ -4,6 +4,7 @@ import { namespacedMeta } from "#test/support/live-objects.ts";
 import { planRouting } from "./plan.ts";
 import type { Route } from "./route.ts";
 import { isManagedIngress } from "./settings.ts";
+import { expandTemplate, parseTemplate } from "./template.ts";
 import { type RoutedRequest, RouteTable } from "./table.ts";
 
 const planIngresses = (ingresses: readonly Ingress[]) => planRouting(ingresses, undefined).ingresses;
@@ -169,4 +170,31 @@ test("an Ingress with thousands of hosts is served, but its certificates are cap
   const { routes, certificates, problems } = planIngresses([ingress("a/x", spec)]);
   expect([routes.length, certificates.length]).toEqual([5_000, 200]);
   expect(problems).toMatchObject([{ reason: "TooManyCertificates", subject: "h200.test" }]);
+});
+
+test("a namespace whose Ingresses expand to too many routes is not served, and that is reported", () => {
+  const count = (length: number, make: (index: number) => string) => Array.from({ length }, (_, index) => make(index));
+  const withAliases = (key: string, aliases: readonly string[]): Ingress => {
+    const paths = count(300, (index) => `/${index}`).map((each) => path(each, "web"));
+    const { metadata, spec } = ingress(key, { rules: [rule(`${key[0]}.test`, ...paths)] });
+    const annotations = { "nginx.ingress.kubernetes.io/server-alias": aliases.join() };
+    return { metadata: { ...metadata, annotations }, spec };
+  };
+  const { routes, problems } = planIngresses([
+    withAliases(
+      "a/many",
+      count(200, (index) => `h${index}.test`),
+    ),
+    withAliases(
+      "b/same",
+      count(1_000, () => "alias.test"),
+    ),
+  ]);
+  expect(routes.length).toBe(600);
+  expect(problems).toMatchObject([{ key: "a/many", reason: "TooManyRoutes" }]);
+});
+
+test("a template has few variables, and expands to a bounded text", () => {
+  expect(parseTemplate("$uri".repeat(17))).toBeUndefined();
+  expect(expandTemplate(parseTemplate("$uri".repeat(16))!, () => "x".repeat(30_000)).length).toBe(65_536);
 });

@@ -4,7 +4,7 @@
  */
 import { type Client, createInformer, resourceReferences } from "#api/client/index.ts";
 import type { ConfigMap, Secret } from "#api/types/core.v1.ts";
-import type { World } from "#lib/base/index.ts";
+import { fairShare, type World } from "#lib/base/index.ts";
 import { Cache } from "#lib/cache/index.ts";
 import type { TlsContext, TlsMaterial } from "#lib/http/index.ts";
 import {
@@ -61,6 +61,8 @@ interface Followed {
   version?: Version | undefined;
 }
 
+/** Each is a request, and the watches of the routes themselves need requests too. Further objects count as missing. */
+const watchesMax = 20_000;
 /** Approximate size of a TLS context with a key and a chain. */
 const contextBytes = 16 * 1024;
 
@@ -82,7 +84,9 @@ export class ReferencedData {
   }
 
   follow(references: Iterable<DataReference>): void {
-    const wanted = new Map(Array.from(references, (each) => [formatDataReference(each), each]));
+    const all = new Map(Array.from(references, (each) => [formatDataReference(each), each]));
+    const wanted =
+      all.size <= watchesMax ? all : new Map(fairShare([...all], watchesMax, ([, { namespace }]) => namespace));
     for (const [name, { watch }] of this.#followed) {
       if (wanted.has(name)) continue;
       watch?.stop();

@@ -74,7 +74,7 @@ export const annotationsOfIngress = (ingress: Ingress): IngressAnnotations =>
       protocol: traffic.readBackendProtocol(given),
       isPassthrough: readPassthrough(given, filters),
       canary: traffic.readCanary(given),
-      aliases: given.nginx("server-alias", values.listOf(values.hostName)) ?? [],
+      aliases: [...new Set(given.nginx("server-alias", values.listOf(values.hostName)))],
       redirectsWww: given.nginx("from-to-www-redirect", values.flag) ?? false,
     };
     if (settings.hasPatterns && changes.rewrite?.path?.type === "prefix") {

@@ -4,6 +4,7 @@ import type { Service } from "#api/types/core.v1.ts";
 import type { GatewayRoute, ParentReference } from "../../kinds/gateway-api.ts";
 import type { HostnameUsage } from "../hosts.ts";
 import { areIdentical, RecordedLookups } from "../reuse.ts";
+import { tooManyRoutesMessage } from "../route-counts.ts";
 import type { Route } from "../route.ts";
 import { type GatewayInput, type PlannedCondition, plannedCondition, type RouteKindName } from "./input.ts";
 import { ThirdPartyPolicies } from "./third-party-policies.ts";
@@ -52,6 +53,8 @@ interface Context {
   readonly input: GatewayInput;
   readonly listeners: Listeners;
   readonly foreignPolicies: ThirdPartyPolicies;
+  /** The namespaces that have too many routes. */
+  readonly oversized: readonly string[];
 }
 
 /** Remembers each route's attachments until the route, its Services or something that affects all routes changes. */
@@ -64,11 +67,10 @@ export class AttachmentCache {
 
   attachAll(
     routes: readonly Pick<AttachedRoute, "kind" | "route">[],
-    input: GatewayInput,
-    listeners: Listeners,
+    { input, listeners, oversized }: Omit<Context, "foreignPolicies">,
   ): readonly AttachedRoute[] {
     const policies = [...input.foreignPolicies.list()];
-    const inputs = [describe(listeners), ...policies, ...input.grants.list(), ...input.namespaces.list()];
+    const inputs = [describe(listeners), ...oversized, ...policies, ...input.grants.list(), ...input.namespaces.list()];
     if (!areIdentical(inputs, this.#inputs)) this.#entries = new WeakMap();
     this.#inputs = inputs;
     const foreignPolicies = new ThirdPartyPolicies(policies);
@@ -78,7 +80,7 @@ export class AttachmentCache {
       if (known?.services.holdFor(findService)) return known.attached;
       const services = new RecordedLookups<string, Service | undefined>();
       const recording = { ...input, services: { get: services.record(findService) } };
-      const attached = attachRoute(kind, route, { input: recording, listeners, foreignPolicies });
+      const attached = attachRoute(kind, route, { input: recording, listeners, foreignPolicies, oversized });
       this.#entries.set(route, { attached, services });
       return attached;
     });
@@ -97,7 +99,8 @@ const describe = (listeners: Listeners): string =>
 function attachRoute(kind: RouteKindName, route: GatewayRoute, context: Context): AttachedRoute {
   const subject = { kind, route, rules: compileRouteRules(kind, route, context.input) };
   const parents = (route.spec.parentRefs ?? []).flatMap((parentRef) => attach(subject, parentRef, context) ?? []);
-  return { kind, route, parents, uses: routeHostnameUsages(route, context.input) };
+  const uses = context.oversized.includes(route.metadata.namespace) ? [] : routeHostnameUsages(route, context.input);
+  return { kind, route, parents, uses };
 }
 
 interface Subject extends Pick<AttachedRoute, "kind" | "route"> {
@@ -118,6 +121,7 @@ function attach(subject: Subject, parentRef: ParentReference, context: Context):
     listeners,
   });
   const refuse = (reason: string, message: string) => result(plannedCondition("Accepted", false, reason, message), []);
+  if (context.oversized.includes(route.metadata.namespace)) return refuse("TooManyRoutes", tooManyRoutesMessage);
   const named = all.filter(({ listener }) => matchesParentRef(listener, parentRef));
   if (named.length === 0) return refuse("NoMatchingParent", "the Gateway has no such listener");
   const allowed = named.filter((each) => each.isAccepted && isAllowed(each, kind, route, context.input));

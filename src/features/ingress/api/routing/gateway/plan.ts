@@ -94,7 +94,8 @@ export class GatewayPlanner {
   /** The first route for each combination of port, host and match. */
   readonly #matches = new Map<string, string>();
 
-  constructor(input: GatewayInput, cache: AttachmentCache) {
+  /** @param oversized the namespaces that have too many routes */
+  constructor(input: GatewayInput, cache: AttachmentCache, oversized: readonly string[]) {
     this.#input = input;
     this.#policies = new BackendTlsPolicies(input);
     this.#gateways = [...input.gateways.list()]
@@ -102,7 +103,7 @@ export class GatewayPlanner {
       .toSorted(compareByCreationTime);
     for (const gateway of this.#gateways) this.#addGateway(gateway);
     const routes = gatewayRoutesOf(input).toSorted((a, b) => compareByCreationTime(a.route, b.route));
-    this.#routes = cache.attachAll(routes, input, this.#listeners);
+    this.#routes = cache.attachAll(routes, { input, listeners: this.#listeners, oversized });
     this.uses = this.#routes.flatMap(({ uses }) => uses);
   }
 
