@@ -116,6 +116,18 @@ describe("logs", () => {
     aborter.abort();
   });
 
+  test("can be followed by hundreds of clients without holding up other requests", async () => {
+    const aborter = new AbortController();
+    const follow = async () => {
+      const response = await get("/containerLogs/default/web/app?follow=true&tailLines=1", aborter.signal);
+      response.text().catch(() => undefined);
+      return response;
+    };
+    const followed = await Array.fromAsync({ length: 300 }, follow);
+    expect([followed.at(-1)!.status, await text("/healthz")]).toEqual([200, "ok"]);
+    aborter.abort();
+  });
+
   test("return a descriptive error if missing", async () => {
     const missing = await get("/containerLogs/default/nope/app");
     expect([missing.status, await missing.text()]).toEqual([404, 'pod "nope" not found in namespace "default"\n']);
