@@ -85,7 +85,8 @@ export class Subprocess<Methods> {
       // the default kubelet directory.
       ...(name === "kubelet" && config.driverDir === standardKubeletDirectory && { argv0: "agent/kubelet" }),
       stdio: ["ignore", "inherit", "inherit", ...ends.slice(1)],
-      ...(environment && { env: environment }),
+      // The kubelet and the HTTP proxy have a watch for each Secret, and by default Bun allows only 256 requests at once.
+      env: { ...(environment ?? process.env), BUN_CONFIG_MAX_HTTP_REQUESTS: "65000" },
       // Use a separate process group. When an upgrade's test run (probation) ends, the agent's whole process group is
       // killed, and this process must survive that.
       detached: this.#isDetached,

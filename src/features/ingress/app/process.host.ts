@@ -40,8 +40,7 @@ export const ingressProcess = defineHostComponent({
     stack.defer(() => accessLog?.close());
     const subprocess = subprocesses.open("ingress", {
       config: configOfProxy(config),
-      // The proxy has one watch per certificate, and by default Bun allows only 256 concurrent requests.
-      environment: { BUN_CONFIG_MAX_HTTP_REQUESTS: "65000", ...pick(process.env, inheritedVariables) },
+      environment: pick(process.env, inheritedVariables),
       methods: ({ openSocket }) => ({
         openSocket: (address) => openPort(config, address, openSocket),
         writeAccessLog: async (lines) => accessLog?.write(lines),

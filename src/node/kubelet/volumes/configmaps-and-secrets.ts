@@ -4,7 +4,7 @@ import type { ConfigMap, PersistentVolumeClaim, Pod, Secret } from "#api/types/c
 import type { World } from "#lib/base/index.ts";
 import { type Client, createInformer, resourceReferences, type RunningInformer } from "#api/client/index.ts";
 import type { ConfigSourceLookup } from "../containers/environment.ts";
-import { claimNameOf, containersOf, specOf } from "../pod/pod-spec.ts";
+import { claimNameOf, containersOf, isTerminalPhase, specOf } from "../pod/pod-spec.ts";
 
 const watchedKinds = {
   ConfigMap: resourceReferences.configMaps,
@@ -46,13 +46,18 @@ export function referencedObjectsOf(pod: Pod): readonly ObjectReferenceKey[] {
   const keys = (kind: ObjectReferenceKey["kind"], names: Iterable<string | undefined>) =>
     [...names].flatMap((name) => (name ? [{ kind, namespace, name }] : []));
   const claims = (spec.volumes ?? []).map((volume) => claimNameOf(pod, volume));
+  // A finished pod can stay for days, and only its volumes remain to be cleaned up.
+  if (isTerminalPhase(pod.status?.phase)) return keys("PersistentVolumeClaim", claims);
   return [...keys("ConfigMap", configMaps), ...keys("Secret", secrets), ...keys("PersistentVolumeClaim", claims)];
 }
 
 export interface ConfigMapSecretCache {
   /** Sets the objects to watch for the pod. An empty list stops watching. */
   follow(podUid: string, keys: readonly ObjectReferenceKey[]): void;
-  /** Resolves once each of the pod's objects has been fetched or found missing. Rejects after 10 seconds. */
+  /**
+   * Resolves once each of the pod's objects has been fetched or found missing. Rejects after 10 seconds, or if
+   * the namespace has too many watches on this node.
+   */
   synced(podUid: string): Promise<void>;
   in(namespace: string): ConfigSourceLookup;
   claim(namespace: string, name: string): PersistentVolumeClaim | undefined;
@@ -60,12 +65,14 @@ export interface ConfigMapSecretCache {
 }
 
 interface WatchedObject {
+  readonly namespace: string;
   readonly informer: RunningInformer<KubeObject>;
   /** UIDs of the pods that refer to the object. */
   readonly pods: Set<string>;
 }
 
 const syncTimeoutMs = 10_000;
+const watchesPerNamespaceMax = 2_000;
 
 /** Uses one watch per object, shared by all pods, because a node may only read the objects that its pods refer to. */
 export function createConfigMapSecretCache(options: {
@@ -77,6 +84,8 @@ export function createConfigMapSecretCache(options: {
   const { world, client } = options;
   const watched = new Map<string, WatchedObject>();
   const ofPod = new Map<string, ReadonlySet<string>>();
+  /** The objects of the pods that do not fit within their namespace's limit. */
+  const refused = new Map<string, readonly ObjectReferenceKey[]>();
   const keyText = ({ kind, namespace, name }: ObjectReferenceKey) => `${kind}/${namespace}/${name}`;
 
   function begin(key: ObjectReferenceKey): WatchedObject {
@@ -84,7 +93,7 @@ export function createConfigMapSecretCache(options: {
     const fieldSelector = `metadata.name=${escapeFieldValue(key.name)}`;
     const selection = { world, client, namespace: key.namespace, fieldSelector };
     const informer = createInformer<KubeObject>({ ...selection, resource: watchedKinds[key.kind] });
-    const entry: WatchedObject = { informer, pods: new Set() };
+    const entry: WatchedObject = { namespace: key.namespace, informer, pods: new Set() };
     informer.subscribe(() => {
       for (const podUid of entry.pods) options.onChange(podUid);
     });
@@ -104,19 +113,35 @@ export function createConfigMapSecretCache(options: {
   const find = <T>(kind: ObjectReferenceKey["kind"], namespace: string, name: string): T | undefined =>
     watched.get(keyText({ kind, namespace, name }))?.informer.get(`${namespace}/${name}`) as T | undefined;
 
+  function follow(podUid: string, keys: readonly ObjectReferenceKey[]): void {
+    const wanted = new Map(keys.map((key) => [keyText(key), key]));
+    refused.delete(podUid);
+    if (exceedsLimit(wanted)) {
+      refused.set(podUid, keys);
+      wanted.clear();
+    }
+    for (const text of ofPod.get(podUid) ?? []) if (!wanted.has(text)) release(podUid, text);
+    for (const [text, key] of wanted) watched.getOrInsertComputed(text, () => begin(key)).pods.add(podUid);
+    if (wanted.size > 0) ofPod.set(podUid, new Set(wanted.keys()));
+    else ofPod.delete(podUid);
+  }
+
+  function exceedsLimit(wanted: ReadonlyMap<string, ObjectReferenceKey>): boolean {
+    const added = [...wanted].flatMap(([text, key]) => (watched.has(text) ? [] : key));
+    if (added[0] === undefined) return false;
+    const own = [...watched.values()].filter(({ namespace }) => namespace === added[0]!.namespace);
+    return own.length + added.length > watchesPerNamespaceMax;
+  }
+
   return {
-    follow(podUid, keys) {
-      const wanted = new Map(keys.map((key) => [keyText(key), key]));
-      for (const text of ofPod.get(podUid) ?? []) if (!wanted.has(text)) release(podUid, text);
-      for (const [text, key] of wanted) {
-        let entry = watched.get(text);
-        if (!entry) watched.set(text, (entry = begin(key)));
-        entry.pods.add(podUid);
-      }
-      if (wanted.size > 0) ofPod.set(podUid, new Set(wanted.keys()));
-      else ofPod.delete(podUid);
-    },
+    follow,
     async synced(podUid) {
+      if (refused.has(podUid)) follow(podUid, refused.get(podUid)!);
+      if (refused.has(podUid)) {
+        throw new Error(
+          `the namespace's pods on this node refer to more than ${watchesPerNamespaceMax} ConfigMaps, Secrets and claims; use fewer, or spread the pods over more nodes`,
+        );
+      }
       const entries = [...(ofPod.get(podUid) ?? [])].flatMap((text) => watched.get(text) ?? []);
       if (entries.every(({ informer }) => informer.hasSynced)) return;
       const late = Promise.withResolvers<never>();
@@ -137,6 +162,7 @@ export function createConfigMapSecretCache(options: {
       for (const { informer } of watched.values()) informer.stop();
       watched.clear();
       ofPod.clear();
+      refused.clear();
     },
   };
 }
