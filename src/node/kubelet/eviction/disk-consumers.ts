@@ -124,7 +124,7 @@ export class DiskConsumers {
   }
 
   async #measurePod(pod: Pod): Promise<readonly Consumer[]> {
-    const usage = await this.#options.measurePod(pod, { type: "disks", pauseMs });
+    const usage = await this.#options.measurePod(pod, { type: "disks", pauseMs, isUnderPressure: true });
     const bytes = podUsageForSignal(usage, { signal: "nodefs.available", hasDedicatedImageFs: false });
     const logBytes = usage.containers.reduce((sum, { logs }) => sum + logs.bytes, 0);
     return [

@@ -14,7 +14,7 @@ export interface PodUsageMeterOptions {
   readonly runtimeCache: RuntimeCache;
   readonly host: Pick<KubeletHost, "diskUsage" | "deletedFileUsage" | "writtenBytes">;
   readonly podDirectory: (podUid: string) => string;
-  readonly volumes: Pick<VolumeManager, "emptyDirsOnDisk">;
+  readonly volumes: Pick<VolumeManager, "emptyDirsOnDisk" | "contentDirectoriesOf">;
 }
 
 export type PodUsageQuery =
@@ -59,7 +59,8 @@ export function createPodUsageMeter({
 
     const walk = { pauseMs: what.pauseMs, entriesMax };
     const generated = generatedPathsOf(podDirectory(uid));
-    const sharedPaths = new Set([generated.hosts]);
+    // The kubelet writes content volumes, so they count toward no limit, but evicting the pod frees them.
+    const sharedPaths = new Set([generated.hosts, ...(what.isUnderPressure ? volumes.contentDirectoriesOf(pod) : [])]);
     const instanceBytes = new Map<string, number>();
     const chargeInstance = (id: string, use: { largestInstanceBytes: number }, bytes: number): void => {
       instanceBytes.set(id, (instanceBytes.get(id) ?? 0) + bytes);

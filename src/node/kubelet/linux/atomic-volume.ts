@@ -27,21 +27,28 @@ import {
   writeFile,
 } from "node:fs/promises";
 import { dirname, join } from "node:path/posix";
+import type { DiskGuard } from "#lib/base/index.ts";
+import { diskBlockBytes } from "#lib/base/io.ts";
 import type { VolumeFile, VolumeOwner } from "../host.ts";
 
 const dataLink = "..data";
 const setgid = 0o2000;
+/** Tokens and small configurations must stay current on a nearly full disk too. */
+const unguardedBytesMax = 256 * 1024;
 
 export async function writeAtomicVolume(
   directory: string,
   files: readonly VolumeFile[],
   owner: VolumeOwner,
+  guard: DiskGuard,
 ): Promise<void> {
   await mkdir(directory, { recursive: true });
   await giveDirectory(directory, owner, 0o777);
   const wanted = files.map((file) => ({ ...file, path: checkedPath(file.path) }));
   const current = await readlink(join(directory, dataLink)).catch(() => undefined);
   const isUnchanged = current !== undefined && (await isCurrent(join(directory, current), wanted));
+  const bytes = wanted.reduce((sum, { content }) => sum + content.length + diskBlockBytes, 0);
+  if (!isUnchanged && bytes > unguardedBytesMax) guard(bytes);
   const fresh = isUnchanged ? join(directory, current) : await replaceData(directory, wanted, owner);
 
   // The links are checked even if the data is unchanged, because a crash may have interrupted this step.

@@ -18,7 +18,7 @@ import {
 import { arch, cpus, release } from "node:os";
 import { dirname, join } from "node:path/posix";
 import type { DnsConfig } from "#node/runtime/index.ts";
-import { makeDirectorySync, replaceFile } from "#lib/base/io.ts";
+import { createDiskGuard, makeDirectorySync, replaceFile } from "#lib/base/io.ts";
 import type { KubeletHost, MachineInfo } from "../host.ts";
 import { writeAtomicVolume } from "./atomic-volume.ts";
 import { findDeletedFiles } from "./deleted-files.ts";
@@ -116,7 +116,10 @@ export function createLinuxHost(options: {
       await chmod(path, pageBytes ? 0o777 : 0o1777);
       return true;
     },
-    writeVolume: writeAtomicVolume,
+    writeVolume: (directory, files, owner) =>
+      writeAtomicVolume(directory, files, owner, (bytes) =>
+        createDiskGuard(directory, options.diskReserves?.() ?? [])(bytes),
+      ),
     setGroup: storage.setGroup,
     resolveBelow: storage.resolveBelow,
     prepareHostPath: storage.prepareHostPath,

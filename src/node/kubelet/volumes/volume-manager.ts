@@ -42,6 +42,8 @@ export interface VolumeManager {
   /** Unmounts and removes all of the pod's volumes. Idempotent. */
   tearDown(podUid: string): Promise<void>;
   emptyDirsOnDisk(pod: Pod): readonly { readonly name: string; readonly path: string }[];
+  /** Returns the directories of the ConfigMap, Secret, downward API and projected volumes. */
+  contentDirectoriesOf(pod: Pod): readonly string[];
   mountsOf(
     pod: Pod,
     container: Container,
@@ -259,6 +261,10 @@ export function createVolumeManager(options: VolumeManagerOptions): VolumeManage
       usedVolumesOf(pod)
         .filter(({ emptyDir }) => isEmptyDirOnDisk(emptyDir))
         .map((volume) => ({ name: volume.name, path: directoryOf(pod, volume) })),
+    contentDirectoriesOf: (pod) =>
+      usedVolumesOf(pod)
+        .filter(isContentVolume)
+        .map((volume) => directoryOf(pod, volume)),
     directoryOf: (pod, name) =>
       directoryOf(
         pod,
