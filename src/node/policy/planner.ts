@@ -81,7 +81,13 @@ interface KnownPolicy extends Pick<CompiledPolicy, "podSelector"> {
   readonly id: number;
   readonly policy: NetworkPolicy;
   /** A direction is absent if the policy does not restrict it. */
-  readonly ruleCounts: Readonly<Record<Direction, number | undefined>>;
+  readonly costs: Readonly<Record<Direction, PolicyCost | undefined>>;
+}
+
+interface PolicyCost {
+  readonly ruleCount: number;
+  readonly setWeight: number;
+  readonly allowsAll: boolean;
 }
 
 interface SetState extends NamedSet {
@@ -94,8 +100,8 @@ interface SetState extends NamedSet {
 }
 
 interface ChainState extends PlannedChain {
-  /** Undefined for the shared chains that allow nothing. */
-  readonly namespace: string | undefined;
+  /** Empty for the shared chains that allow nothing. */
+  readonly policies: readonly KnownPolicy[];
   readonly sets: readonly SetState[];
   /** Number of addresses that point to the chain. */
   uses: number;
@@ -150,8 +156,8 @@ export class PolicyPlanner {
 
   #describe(policy: NetworkPolicy): KnownPolicy {
     const { podSelector, allows } = compilePolicy(policy, this.family);
-    const ruleCounts = { ingress: allows.ingress?.length, egress: allows.egress?.length };
-    return { id: ++this.#lastId, policy, podSelector, ruleCounts };
+    const costs = { ingress: allows.ingress && costOf(allows.ingress), egress: allows.egress && costOf(allows.egress) };
+    return { id: ++this.#lastId, policy, podSelector, costs };
   }
 
   setNamespace(name: string, labels: Labels): void {
@@ -284,25 +290,23 @@ export class PolicyPlanner {
 
   /** Returns undefined if the policies allow everything. */
   #chainFor(pod: PodInfo, direction: Direction, selecting: readonly KnownPolicy[]): ChainState | undefined {
-    const policies = selecting.filter(({ ruleCounts }) => ruleCounts[direction] !== undefined);
-    if (policies.length === 0) return undefined;
+    const policies = selecting.filter(({ costs }) => costs[direction]);
+    if (policies.length === 0 || policies.some(({ costs }) => costs[direction]!.allowsAll)) return undefined;
     const key = `${direction} ${policies.map(({ id }) => id).join()}`;
     const known = this.#chains.get(key);
     if (known?.uses) return known;
 
-    const { namespace } = pod;
-    const inUse = [...this.#chains.values()].filter((chain) => chain.namespace === namespace && chain.uses > 0);
-    const counts = [...inUse.map(({ rules }) => rules.length), ...policies.map((each) => each.ruleCounts[direction]!)];
-    if (counts.reduce((sum, each) => sum + each) > budget.rules) return this.#cutOff(pod, direction);
-    const all = this.#distinctRules(policies, direction);
-    if (all.some(({ peers, ports }) => !peers && !ports)) return undefined;
-    if (weighSets(inUse, all) > budget.setWeight) return this.#cutOff(pod, direction);
-    return known ?? this.#addChain(key, { direction, namespace }, all);
+    // Decided without compiling, because a pod that is cut off tries again after every change in its namespace.
+    const inUse = [...this.#chains.values()].filter(
+      (chain) => chain.uses > 0 && chain.policies[0]?.policy.metadata.namespace === pod.namespace,
+    );
+    if (!fitsBudget([...inUse, { direction, policies }])) return this.#cutOff(pod, direction);
+    return known ?? this.#addChain(key, direction, policies);
   }
 
   #cutOff(pod: PodInfo, direction: Direction): ChainState {
     this.#overBudget.add(pod);
-    return this.#chains.get(direction) ?? this.#addChain(direction, { direction, namespace: undefined }, []);
+    return this.#chains.get(direction) ?? this.#addChain(direction, direction, []);
   }
 
   #distinctRules(policies: readonly KnownPolicy[], direction: Direction): readonly AllowRule[] {
@@ -317,11 +321,7 @@ export class PolicyPlanner {
     return [...allowances.values()];
   }
 
-  #addChain(
-    key: string,
-    { direction, namespace }: Pick<ChainState, "direction" | "namespace">,
-    all: readonly AllowRule[],
-  ): ChainState {
+  #addChain(key: string, direction: Direction, policies: readonly KnownPolicy[]): ChainState {
     const sets: SetState[] = [];
     const use = (definition: SetDefinition): NamedSet => {
       const set = this.#setFor(definition);
@@ -329,12 +329,12 @@ export class PolicyPlanner {
       sets.push(set);
       return set;
     };
-    const rules = all.map(({ peers, ports }) => ({
+    const rules = this.#distinctRules(policies, direction).map(({ peers, ports }) => ({
       ...(peers && { peers: use(peers) }),
       ...(ports && { ports: use(ports) }),
     }));
     const name = `${direction}-${++this.#lastId}`;
-    const chain: ChainState = { name, direction, namespace, rules, sets, uses: 0, isNew: true };
+    const chain: ChainState = { name, direction, policies, rules, sets, uses: 0, isNew: true };
     this.#chains.set(key, chain);
     return chain;
   }
@@ -395,14 +395,23 @@ const isSameElement = (): boolean => true;
 const hasMembers = (definition: SetDefinition): definition is PodAddresses | NamedPorts =>
   definition.type === "pods" || definition.type === "namedPorts";
 
+/** Each chain has its own rules, but a policy's sets exist only once. */
+function fitsBudget(chains: readonly Pick<ChainState, "direction" | "policies">[]): boolean {
+  const costs = chains.flatMap(({ direction, policies }) => policies.map((policy) => policy.costs[direction]!));
+  const ruleCount = costs.reduce((sum, cost) => sum + cost.ruleCount, 0);
+  const setWeight = [...new Set(costs)].reduce((sum, cost) => sum + cost.setWeight, 0);
+  return ruleCount <= budget.rules && setWeight <= budget.setWeight;
+}
+
 /** Every change to a pod is matched against each set that has members. A long selector counts as several sets. */
-function weighSets(chains: readonly ChainState[], added: readonly AllowRule[]): number {
-  const definitions = [
-    ...chains.flatMap(({ sets }) => sets.map(({ definition }) => definition)),
-    ...added.flatMap(({ peers, ports }) => [peers, ports].filter((each) => each !== undefined)),
-  ];
+function costOf(rules: readonly AllowRule[]): PolicyCost {
+  const definitions = rules.flatMap(({ peers, ports }) => [peers, ports].filter((each) => each !== undefined));
   const keys = new Set(definitions.filter(hasMembers).map(({ key }) => key));
-  return keys.values().reduce((sum, key) => sum + Math.ceil(key.length / keyLengthPerWeight), 0);
+  return {
+    ruleCount: rules.length,
+    setWeight: keys.values().reduce((sum, key) => sum + Math.ceil(key.length / keyLengthPerWeight), 0),
+    allowsAll: rules.some(({ peers, ports }) => !peers && !ports),
+  };
 }
 
 const keyLengthPerWeight = 100;
