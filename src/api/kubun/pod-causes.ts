@@ -41,9 +41,23 @@ export function tcpTargetPortsOf({ metadata, spec }: Service, pod: Pod): readonl
   return (spec?.ports ?? []).flatMap(({ protocol = "TCP", port, targetPort = port }) => {
     if (protocol !== "TCP") return [];
     if (typeof targetPort === "number") return targetPort;
-    return declaredPortsOf(pod).find(({ name }) => name === targetPort)?.containerPort ?? [];
+    return portNumbersByNameOf(pod).get(targetPort) ?? [];
   });
 }
 
 export const declaredPortsOf = ({ spec }: Pod): readonly ContainerPort[] =>
   [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])].flatMap(({ ports = [] }) => ports);
+
+const portsOfPods = new WeakMap<Pod, ReadonlyMap<string | undefined, number>>();
+
+/** If a name appears twice, the first port counts. Cached, because every Service that selects the pod asks. */
+export const portNumbersByNameOf = (pod: Pod): ReadonlyMap<string | undefined, number> =>
+  portsOfPods.getOrInsertComputed(
+    pod,
+    () =>
+      new Map(
+        declaredPortsOf(pod)
+          .map(({ name, containerPort }) => [name, containerPort] as const)
+          .reverse(),
+      ),
+  );

@@ -70,7 +70,9 @@ export class ProblemScanner {
     const startMs = clock.monotonicMs();
     const timeMs = clock.now();
     const problems = catalog.find(state, { nowMs: timeMs });
-    this.#notBeforeMs = startMs + Math.min(backoff.maxMs, (clock.monotonicMs() - startMs) * backoff.factor);
+    const tookMs = clock.monotonicMs() - startMs;
+    // However slow a scan is, it leaves the API server half of the time.
+    this.#notBeforeMs = startMs + Math.max(2 * tookMs, Math.min(backoff.maxMs, tookMs * backoff.factor));
     return { timeMs, state, problems, unread };
   }
 }

@@ -3,6 +3,7 @@ import { backendsOf, isConditionTrue, podTemplateOf } from "#api/index.ts";
 import {
   closedPortsOf,
   declaredPortsOf,
+  portNumbersByNameOf,
   scrapeTargetOf,
   tcpTargetPortsOf,
   uncheckedServerPathsOf,
@@ -69,10 +70,8 @@ export function* serviceProblems(state: CoreClusterState, context: RuleContext):
         parameters: { pod: hidden.metadata.name, node: hidden.spec.nodeName! },
       };
     }
-    for (const { targetPort: port } of selected.length === 0 ? [] : (spec.ports ?? [])) {
-      if (typeof port !== "string" || selected.some((pod) => hasPort(pod, port))) continue;
+    for (const port of selected.length === 0 ? [] : unknownPortNamesOf(service, selected))
       yield { code: "ServicePortUnknown", ...common, part: port, parameters: { port } };
-    }
     // The HTTP proxy reports its own backends.
     if (!ofIngresses.has(keyOf(service))) yield* closedPortProblems(service, selected, context);
   }
@@ -135,7 +134,18 @@ function nodesBehindNat(nodes: readonly Node[]): ReadonlyMap<string | undefined,
 
 const workloadKeyOf = (pod: Pod): string => problemObjectKeyOf(workloadOf(pod));
 
-const hasPort = (pod: Pod, name: string): boolean => declaredPortsOf(pod).some((port) => port.name === name);
+/** A Service and its pods can each have thousands of ports. */
+const unknownPortsMax = 5;
+
+function unknownPortNamesOf({ spec }: Service, pods: readonly Pod[]): readonly string[] {
+  let names = (spec?.ports ?? []).flatMap(({ targetPort }) => (typeof targetPort === "string" ? targetPort : []));
+  for (const pod of pods) {
+    if (names.length === 0) break;
+    const declared = portNumbersByNameOf(pod);
+    names = names.filter((name) => !declared.has(name));
+  }
+  return [...new Set(names)].slice(0, unknownPortsMax);
+}
 
 /** Returns a function that finds the objects of a namespace with all given labels. It starts from the rarest label. */
 export function labelIndex<T extends { readonly metadata: ObjectMeta }>(
