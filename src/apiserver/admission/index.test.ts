@@ -52,6 +52,7 @@ test.each([
     "CREATE UPDATE",
     "deviceclasses devicetaintrules resourceclaims resourceclaimtemplates resourceslices",
   ],
+  ["TenantListLimits", "CREATE UPDATE", "networkpolicies pods pods/ephemeralcontainers services"],
   ["ClaimStatusAuthors", "UPDATE", "resourceclaims/status"],
   ["DNSPolicyPeers", "CREATE UPDATE", "networkpolicies"],
 ])("the %s plugin handles %s of %s, but not custom resources with the same names", (name, operations, expected) => {

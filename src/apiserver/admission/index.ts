@@ -36,6 +36,7 @@ import { runtimeClassAdmission } from "./plugins/runtime-class.ts";
 import { serviceAccountAdmission } from "./plugins/service-account.ts";
 import { storageObjectInUseProtection } from "./plugins/storage-object-in-use-protection.ts";
 import { taintNodesByCondition } from "./plugins/taint-nodes-by-condition.ts";
+import { tenantListLimits } from "./plugins/tenant-list-limits.ts";
 import { trafficReportRestriction } from "./plugins/traffic-report-authors.ts";
 import { mutatingPolicies } from "./policies/mutating.ts";
 import { policyParamAccess } from "./policies/param-access.ts";
@@ -79,6 +80,7 @@ export function allAdmissionPlugins(
     rbacEscalation(context),
     policyParamAccess(context),
     namespaceGrants(context),
+    tenantListLimits(context),
     deviceRequests(context),
     claimStatusRestriction(context),
     trafficReportRestriction,

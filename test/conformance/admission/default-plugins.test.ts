@@ -18,6 +18,7 @@ const additional: Readonly<Record<string, string>> = {
   ReplaceBeforeEviction: "it acts only on Deployments with the annotation kubun.dev/replace-before-eviction",
   ClaimStatusAuthors: "upstream checks it in the strategy of ResourceClaims",
   NamespaceGrants: "protects Namespace labels that only kubun has",
+  TenantListLimits: "applies only to namespaces that kubun has created",
   DeviceRequests: "upstream checks it in the validation of ResourceClaims and DeviceClasses",
   NodeRestriction: "upstream has it off by default, and its installers switch it on",
   PodCertificateChecks: "upstream checks it in the strategy of PodCertificateRequests",
