@@ -1100,3 +1100,25 @@ test("an object that makes a rule throw hides no problem of another namespace", 
     { code: "CheckIncomplete", object: { kind: "Namespace", name: "preview" } },
   ]);
 });
+
+test("a namespace with too many problems or label comparisons is cut short, and hides no other's problem", () => {
+  const count = <T>(length: number, make: (index: number) => T) => Array.from({ length }, (_, index) => make(index));
+  const labels = Object.fromEntries(count(250, (index) => [`k${index}`, "v"]));
+  const inPreview = (name: string, spec: object) => ({ ...meta(name, { namespace: "preview" }), spec });
+  const victim = { pods: [pod("a", crashing)], deployments: [], statefulSets: [] };
+  const selectors = {
+    services: count(100, (index) => inPreview(`s${index}`, { selector: labels })),
+    replicaSets: count(100, (index) => inPreview(`r${index}`, { replicas: 0, template: { metadata: { labels } } })),
+  };
+  const secrets = {
+    secrets: [],
+    ingresses: [inPreview("i", { tls: count(5_000, (index) => ({ secretName: `s${index}` })) })],
+  };
+  for (const hostile of [selectors, secrets]) {
+    const problems = find({ ...victim, ...hostile });
+    expect(problems.length).toBeLessThan(1_010);
+    expect(problems.map(({ code, object }) => `${code} ${object.namespace}`)).toEqual(
+      expect.arrayContaining(["PodCrashing shop", "CheckIncomplete preview"]),
+    );
+  }
+});

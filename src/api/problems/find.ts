@@ -38,6 +38,8 @@ const partLengthMax = 300;
 const parameterLengthMax = 1_000;
 /** More than a termination message. */
 const detailLengthMax = 5_000;
+/** For each rule. One object can have tens of thousands of faulty entries. */
+const reportsPerNamespaceMax = 1_000;
 
 /** Runs all rules and returns a flat list, critical problems first. Use `groupByRootCause` to group it. */
 export function runProblemRules<State extends CoreClusterState, Code extends string>(
@@ -57,9 +59,19 @@ export function runProblemRules<State extends CoreClusterState, Code extends str
   for (const rule of rules) {
     const found = isolation.run((visible, isVisible) => {
       const hasNamespace = (name: string) => isVisible(name) && context.hasNamespace(name);
-      return Array.from(rule(visible, { ...context, hasNamespace }), problemOf).filter(({ object }) =>
-        isVisible(object.namespace),
-      );
+      const reports = Iterator.from(rule(visible, { ...context, hasNamespace }));
+      const counts = new Map<string | undefined, number>();
+      const fits = ({ object: { namespace } }: ProblemReport<Code>): boolean => {
+        const count = (counts.get(namespace) ?? 0) + 1;
+        counts.set(namespace, count);
+        if (namespace === undefined || count <= reportsPerNamespaceMax) return true;
+        isolation.failures.set(namespace, `it found more than ${reportsPerNamespaceMax} problems, and omits the rest`);
+        return false;
+      };
+      return reports
+        .filter((report) => isVisible(report.object.namespace) && fits(report))
+        .map(problemOf)
+        .toArray();
     });
     for (const problem of found?.sort(byAge) ?? []) problems.set(problem.id, problem);
   }
@@ -71,7 +83,7 @@ export function runProblemRules<State extends CoreClusterState, Code extends str
       code: failureCode,
       object: namespace ? { kind: "Namespace", name: namespace, namespace } : { kind: "Cluster", name: "objects" },
       parameters: { sources: namespace ?? "cluster" },
-      detail: `a check failed on a malformed object: ${detail}`,
+      detail: `a check could not be completed: ${detail}`,
     }),
   );
   return [...explained, ...failures];

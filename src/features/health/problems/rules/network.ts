@@ -147,7 +147,13 @@ function unknownPortNamesOf({ spec }: Service, pods: readonly Pod[]): readonly s
   return [...new Set(names)].slice(0, unknownPortsMax);
 }
 
-/** Returns a function that finds the objects of a namespace with all given labels. It starts from the rarest label. */
+/** For each namespace. Selectors, objects and labels multiply, and the leader scans beside its API server. */
+const comparisonsMax = 2_000_000;
+
+/**
+ * Returns a function that finds the objects of a namespace with all given labels. It starts from the rarest label, and
+ * throws once the namespace has needed too many comparisons.
+ */
 export function labelIndex<T extends { readonly metadata: ObjectMeta }>(
   objects: readonly T[],
   labelsOf: (object: T) => Labels | undefined,
@@ -164,11 +170,16 @@ export function labelIndex<T extends { readonly metadata: ObjectMeta }>(
         () => [],
       ).push(object);
   }
-  return (namespace: string | undefined, pairs: readonly (readonly [string, string])[]): readonly T[] =>
-    pairs
+  const comparisons = new Map<string | undefined, number>();
+  return (namespace: string | undefined, pairs: readonly (readonly [string, string])[]): readonly T[] => {
+    const candidates = pairs
       .map(([name, value]) => index.get(namespace)?.get(name)?.get(value) ?? [])
-      .reduce((a, b) => (b.length < a.length ? b : a))
-      .filter((object) => pairs.every(([name, value]) => labelsOf(object)?.[name] === value));
+      .reduce((a, b) => (b.length < a.length ? b : a));
+    const count = (comparisons.get(namespace) ?? 0) + candidates.length * pairs.length;
+    if (count > comparisonsMax) throw new RangeError("its Services select too many objects by too many labels");
+    comparisons.set(namespace, count);
+    return candidates.filter((object) => pairs.every(([name, value]) => labelsOf(object)?.[name] === value));
+  };
 }
 
 function entryOf<K, V>(map: Map<K, V>, key: K, create: () => NoInfer<V>): V {

@@ -178,12 +178,18 @@ export function* blockedCronJobProblems(
   { jobs = [] }: CoreClusterState,
   context: RuleContext,
 ): Iterable<HealthFinding> {
+  const stuckNames = new Map<readonly object[], ReadonlySet<string | undefined>>();
   for (const job of jobs) {
     const owner = controllerOf(job);
     if (owner?.kind !== "CronJob" || endOf(job) || job.metadata.deletionTimestamp) continue;
     const own = problemObjectOf("Job", job.metadata);
     const warnings = context.warningsOf({ namespace: own.namespace, uid: owner.uid });
-    if (!warnings.some(({ reason, message }) => reason === "JobStuck" && message?.endsWith(` ${own.name}`))) continue;
+    const names = stuckNames.getOrInsertComputed(
+      warnings,
+      () =>
+        new Set(warnings.flatMap(({ reason, message }) => (reason === "JobStuck" ? message?.split(" ").at(-1) : []))),
+    );
+    if (!names.has(own.name)) continue;
     yield {
       code: "CronJobBlocked",
       object: { ...own, kind: "CronJob", name: owner.name ?? "" },
