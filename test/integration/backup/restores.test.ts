@@ -136,6 +136,15 @@ describe("a restore", () => {
       metadata: { name: "web" },
       spec: { containers, volumes: [{ name: "v", hostPath: { path: "/srv/public" } }] },
     });
+    // No pod of this template can ever start.
+    const enforcing = { "pod-security.kubernetes.io/enforce": "baseline" };
+    await api.client.create(resourceReferences.namespaces, { metadata: { name: "preview", labels: enforcing } });
+    const labels = { app: "a" };
+    const spec = { containers, volumes: [{ name: "v", hostPath: { path: "/srv/guessed" } }] };
+    await api.add(resourceReferences.deployments, {
+      metadata: { namespace: "preview", name: "tenant" },
+      spec: { selector: { matchLabels: labels }, template: { metadata: { labels }, spec } },
+    });
     const { step, kubelet } = await start({ hostPath: { source: "m1:/srv", path: "/srv" }, node: "m2" });
     await step(2);
     expect(kubelet.jobs).toMatchObject([{ mountPoints: ["public"] }]);

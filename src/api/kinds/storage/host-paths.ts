@@ -48,9 +48,15 @@ const agentTrees = [
 export const isNodeAgentPath = (path: string): boolean =>
   systemRoots.test(path) || systemDirectories.includes(path) || agentTrees.some((tree) => tree.test(path));
 
+/** PATH_MAX. No container can mount a longer path, but a template can repeat one for thousands of mounts. */
+const pathLengthMax = 4096;
+
 /** Returns the host paths that the containers mount, without sockets, devices and system paths. */
 export function hostMountsOf(spec: PodSpec | undefined): readonly HostMount[] {
-  const volumes = spec?.volumes?.filter(({ hostPath }) => hostPath && !specialTypes.has(hostPath.type ?? "")) ?? [];
+  const volumes =
+    spec?.volumes?.filter(
+      ({ hostPath }) => hostPath && !specialTypes.has(hostPath.type ?? "") && hostPath.path.length <= pathLengthMax,
+    ) ?? [];
   if (volumes.length === 0) return [];
   const roots = new Map(volumes.map(({ name, hostPath }) => [name, hostPath!.path]));
   return containersOf(spec)

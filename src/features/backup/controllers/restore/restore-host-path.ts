@@ -19,7 +19,7 @@ import {
   pathsOverlap,
   usesVolume,
 } from "#api/index.ts";
-import { restoredByAnnotation } from "#api/kubun/index.ts";
+import { podSecurityEnforceLabel, restoredByAnnotation } from "#api/kubun/index.ts";
 import type { Deployment } from "#api/types/apps.v1.ts";
 import type { PersistentVolume, PodSpec } from "#api/types/core.v1.ts";
 import { createIfAbsent, deleteObject, PermanentError } from "#control/controllers/public.ts";
@@ -158,14 +158,25 @@ export class HostPathRestore {
   async #mountPoints(): Promise<readonly string[]> {
     const { client } = this.#context;
     const specs: (PodSpec | undefined)[] = (await client.list(pods, {})).items.map(({ spec }) => spec);
-    for (const resource of workloadResources)
-      for (const workload of (await client.list(resource, {})).items) specs.push(podSpecOf(workload));
+    for (const { workload } of await this.#workloads()) specs.push(podSpecOf(workload));
     const paths = new Set([
       ...[...(await this.#rulesOfPath()), ...specs.flatMap(hostMountsOf)].map(({ path }) => path),
       ...(await client.list(persistentVolumes, {})).items.flatMap((volume) => hostPathOfVolume(volume) ?? []),
     ]);
     const prefix = `${this.#path}/`;
     return [...paths].filter((path) => path.startsWith(prefix)).map((path) => path.slice(prefix.length));
+  }
+
+  /** Leaves out the namespaces that may not mount host paths, because Pod Security does not reject their templates. */
+  async #workloads() {
+    const { client, engine } = this.#context;
+    const labelSelector = `${podSecurityEnforceLabel} in (baseline,restricted)`;
+    const { items } = await engine.administrator.list(resourceReferences.namespaces, { labelSelector });
+    const confined = new Set(items.map(({ metadata }) => metadata.name));
+    const lists = await Array.fromAsync(workloadResources, async (resource) =>
+      (await client.list(resource, {})).items.map((workload) => ({ resource, workload })),
+    );
+    return lists.flat().filter(({ workload }) => !confined.has(workload.metadata.namespace));
   }
 
   /** Returns the original node's BackupRules for the backed-up path and the paths below it. */
@@ -195,16 +206,14 @@ export class HostPathRestore {
     const isCompanion = ({ metadata }: Workload, spec: PodSpec) =>
       projects.has(metadata.namespace) && hostMountsOf(spec).length === 0;
     const errors: string[] = [];
-    for (const resource of workloadResources) {
-      for (const workload of (await client.list(resource, {})).items) {
-        const spec = repinPodSpec(podSpecOf(workload)!, { from: this.#saved.node, to });
-        if (spec === undefined || !(this.#mountsPath(spec) || isCompanion(workload, spec))) continue;
-        const moved = structuredClone(workload);
-        podTemplateOf(moved)!.spec = spec;
-        await client
-          .update(resource, moved)
-          .catch((error: unknown) => errors.push(`failed to move ${keyOf(workload)} to ${to}: ${errorMessage(error)}`));
-      }
+    for (const { resource, workload } of await this.#workloads()) {
+      const spec = repinPodSpec(podSpecOf(workload)!, { from: this.#saved.node, to });
+      if (spec === undefined || !(this.#mountsPath(spec) || isCompanion(workload, spec))) continue;
+      const moved = structuredClone(workload);
+      podTemplateOf(moved)!.spec = spec;
+      await client
+        .update(resource, moved)
+        .catch((error: unknown) => errors.push(`failed to move ${keyOf(workload)} to ${to}: ${errorMessage(error)}`));
     }
     if (errors.length > 0) throw new Error(errors[0]);
     for (const { rule, path } of rules) {
