@@ -142,8 +142,10 @@ function serviceEnvironment({ pod, services }: EnvironmentInput): ReadonlyMap<st
     if (wantsLinks && namespace === pod.metadata.namespace) chosen.set(name, service);
   }
   const result = new Map<string, string>();
+  // Stops at the kernel's limit, because Services times ports can be hundreds of thousands of variables.
+  const limit = new VariableExpander();
   for (const service of [...chosen.values()].sort((a, b) => (a.metadata.name < b.metadata.name ? -1 : 1))) {
-    for (const [name, value] of variablesOf(service)) result.set(name, value);
+    for (const [name, value] of variablesOf(service)) result.set(limit.take(name), limit.take(value));
   }
   return result;
 }

@@ -8,9 +8,10 @@ test("a nearly full disk refuses a large volume, but still takes a new token", a
   const guard = () => {
     throw new Error("too little free space");
   };
-  const write = (content: Uint8Array) =>
-    writeAtomicVolume(directory, [{ path: "file", content, mode: 0o644 }], {}, guard);
+  const write = (content: Uint8Array, path = "file") =>
+    writeAtomicVolume(directory, [{ path, content, mode: 0o644 }], {}, guard);
   await write(Buffer.from("token"));
   await expect(write(new Uint8Array(2 ** 20))).rejects.toThrow("too little free space");
+  await expect(write(Buffer.from("x"), `${"a/".repeat(100)}file`)).rejects.toThrow("too little free space");
   expect(readFileSync(`${directory}/file`, "utf8")).toBe("token");
 });

@@ -47,7 +47,10 @@ export async function writeAtomicVolume(
   const wanted = files.map((file) => ({ ...file, path: checkedPath(file.path) }));
   const current = await readlink(join(directory, dataLink)).catch(() => undefined);
   const isUnchanged = current !== undefined && (await isCurrent(join(directory, current), wanted));
-  const bytes = wanted.reduce((sum, { content }) => sum + content.length + diskBlockBytes, 0);
+  const bytes = wanted.reduce(
+    (sum, { path, content }) => sum + content.length + path.split("/").length * diskBlockBytes,
+    0,
+  );
   if (!isUnchanged && bytes > unguardedBytesMax) guard(bytes);
   const fresh = isUnchanged ? join(directory, current) : await replaceData(directory, wanted, owner);
 
