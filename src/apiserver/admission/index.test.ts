@@ -52,7 +52,11 @@ test.each([
     "CREATE UPDATE",
     "deviceclasses devicetaintrules resourceclaims resourceclaimtemplates resourceslices",
   ],
-  ["TenantListLimits", "CREATE UPDATE", "networkpolicies pods pods/ephemeralcontainers services"],
+  [
+    "TenantListLimits",
+    "CREATE UPDATE",
+    "cronjobs daemonsets deployments jobs networkpolicies pods pods/ephemeralcontainers replicasets replicationcontrollers services statefulsets",
+  ],
   ["ClaimStatusAuthors", "UPDATE", "resourceclaims/status"],
   ["DNSPolicyPeers", "CREATE UPDATE", "networkpolicies"],
 ])("the %s plugin handles %s of %s, but not custom resources with the same names", (name, operations, expected) => {

@@ -20,6 +20,10 @@ test.each<[string, AdmissionTestRequest]>([
   ["spec.containers.env", { object: podWith({ env: listOf(1_251) }) }],
   ["spec.imagePullSecrets", { object: { spec: { imagePullSecrets: listOf(251) } } }],
   ["metadata.labels", { object: { metadata: { labels: mapOf(251) } } }],
+  [
+    "spec.template.spec.volumes",
+    { definition: kinds.deployments, object: { spec: { template: { spec: { volumes: listOf(251) } } } } },
+  ],
   ["spec.ports", { definition: kinds.services, object: { spec: { ports: listOf(251) } } }],
   [
     "spec.podSelector.matchLabels",

@@ -14,7 +14,11 @@ const pods = { group: "", resource: "pods" };
 const matchers = [
   forResource(pods),
   forResource(pods, "ephemeralcontainers"),
-  forResource({ group: "", resource: "services" }),
+  ...["replicationcontrollers", "services"].map((resource) => forResource({ group: "", resource })),
+  ...["daemonsets", "deployments", "replicasets", "statefulsets"].map((resource) =>
+    forResource({ group: "apps", resource }),
+  ),
+  ...["cronjobs", "jobs"].map((resource) => forResource({ group: "batch", resource })),
   forResource({ group: "networking.k8s.io", resource: "networkpolicies" }),
 ];
 const roleBindings = { group: "rbac.authorization.k8s.io", resource: "rolebindings" };
