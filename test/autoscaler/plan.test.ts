@@ -50,6 +50,14 @@ describe("scale-up", () => {
     expect(added({ pools: [pool("a")], daemonSets, pods: pods(4, "1") })).toEqual(["a:3", "a:1"]);
   });
 
+  test("ignores a DaemonSet's anti-affinity, which a quota may keep from ever reaching a node", () => {
+    const term = { labelSelector: {}, namespaceSelector: {}, topologyKey: "kubernetes.io/hostname" };
+    const affinity = { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [term] } };
+    const spec = { selector: {}, template: { spec: pod("d", "1", { affinity }).spec } };
+    const daemonSets: DaemonSet[] = [{ metadata: { name: "d", namespace: "preview", uid: "d" }, spec }];
+    expect(added({ pools: [pool("a")], daemonSets, pods: pods(1, "1") })).toEqual(["a:1"]);
+  });
+
   test("counts the capacity of machines that are starting", () => {
     expect(added({ pools: [pool("a", {}, [machine("m", "Starting")])], pods: pods(5, "1") })).toEqual(["a:1"]);
   });

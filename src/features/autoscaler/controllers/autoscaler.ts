@@ -14,7 +14,7 @@ import {
 } from "#api/client/index.ts";
 import { findCondition, isReason, semanticallyEqual } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
-import { equalJson, untilAborted } from "#lib/base/index.ts";
+import { equalJson, fairShare, untilAborted } from "#lib/base/index.ts";
 import { type NodePool, nodePools } from "../api/node-pool.ts";
 import { ClusterView, type ClusterViewOptions } from "./cluster-view.ts";
 import { type MachineTransition, machinesOf, poolMachinesOf, type ScalingInput } from "./input.ts";
@@ -98,7 +98,8 @@ export class NodeAutoscaler {
     await this.#updateNodes(pools, input);
     for (const pod of plan.evictions) await this.#evict(pod);
     const message = `No pool can add a node for this pod. ${plan.blockers.join("; ")}`;
-    for (const pod of plan.unhelped.slice(0, podEventsMax)) this.#tellPod(pod, "NotTriggerScaleUp", message);
+    for (const pod of fairShare(plan.unhelped, podEventsMax, ({ metadata }) => metadata.namespace))
+      this.#tellPod(pod, "NotTriggerScaleUp", message);
     return { requeueAfterMs: periodMs };
   }
 

@@ -18,7 +18,9 @@ export function addUpcomingNode({ whatIf, daemonSets, nodes }: ScalingInput, poo
   for (const { metadata, spec } of daemonSets) {
     const { template } = spec;
     const own = { ...template.metadata, namespace: metadata.namespace, uid: `${metadata.uid} on ${name}` };
-    whatIf.placeOn({ metadata: { ...own, name: metadata.name }, spec: template.spec }, name);
+    // No quota has checked the template, and its anti-affinity could rule the node out for every namespace.
+    const affinity = { nodeAffinity: template.spec.affinity?.nodeAffinity };
+    whatIf.placeOn({ metadata: { ...own, name: metadata.name }, spec: { ...template.spec, affinity } }, name);
   }
 }
 
