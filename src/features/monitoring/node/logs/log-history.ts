@@ -2,7 +2,7 @@
 import type { Informer } from "#api/client/index.ts";
 import type { KubeObject } from "#api/index.ts";
 import type { ComponentProblem } from "#api/problems/index.ts";
-import { errorMessage, formatDuration, raceTimeout, repeat, Semaphore, untilAborted } from "#lib/base/index.ts";
+import { errorMessage, FairSemaphore, formatDuration, raceTimeout, repeat, untilAborted } from "#lib/base/index.ts";
 import type { ContainerRun, KubeletExtensionContext } from "#node/kubelet/public.ts";
 import type { NodeLogQuery } from "../../api/index.ts";
 import { NamespaceUids } from "../namespaces.ts";
@@ -31,7 +31,7 @@ export class LogHistory {
   readonly #namespaces: NamespaceUids;
   readonly #archive: LogArchive;
   readonly #searches: SearchProcesses;
-  readonly #writers = new Semaphore(2);
+  readonly #writers = new FairSemaphore(4);
   readonly #background = new DisposableStack();
   /** Keyed by container ID. */
   readonly #pending = new Map<string, { readonly source: ContainerRun; readonly done: Promise<void> }>();
@@ -98,7 +98,7 @@ export class LogHistory {
       await this.#options.namespaces.synced;
       const uid = this.#namespaceUidOf(source);
       if (uid === undefined) return;
-      await this.#writers.run(() => this.#archive.add(uid, log));
+      await this.#writers.run(uid, () => this.#archive.add(uid, log));
       this.#archived = [...this.#archived.slice(-rememberedRunsMax), log.run.id];
       // The namespace may have been deleted meanwhile.
       if (this.#namespaceUidOf(source) !== uid) await this.#prune();
