@@ -38,6 +38,8 @@ const quotas = {
   [countsName]: {
     hard: {
       pods: String(podsMax),
+      // Includes finished pods, which controllers still match against their selectors.
+      "count/pods": "3000",
       services: "500",
       "services.nodeports": "200",
       persistentvolumeclaims: "500",

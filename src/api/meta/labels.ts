@@ -124,6 +124,12 @@ export function selectorFromLabelSelector(selector: LabelSelector | undefined): 
   ]);
 }
 
+const storedSelectors = new WeakMap<LabelSelector, Selector>();
+
+/** Like `selectorFromLabelSelector`, but cached by identity. The selector must belong to an object that never changes. */
+export const cachedSelectorOf = (selector: LabelSelector | undefined): Selector =>
+  selector ? storedSelectors.getOrInsertComputed(selector, selectorFromLabelSelector) : selectNothing;
+
 const expressionOperators = lookupTable<SelectorOperator>({
   In: "in",
   NotIn: "notin",

@@ -55,7 +55,7 @@ test.each([
   [
     "TenantListLimits",
     "CREATE UPDATE",
-    "cronjobs daemonsets deployments jobs networkpolicies pods pods/ephemeralcontainers replicasets replicationcontrollers services statefulsets",
+    "cronjobs daemonsets deployments horizontalpodautoscalers horizontalpodautoscalers jobs networkpolicies poddisruptionbudgets pods pods/ephemeralcontainers replicasets replicationcontrollers services statefulsets",
   ],
   ["ClaimStatusAuthors", "UPDATE", "resourceclaims/status"],
   ["DNSPolicyPeers", "CREATE UPDATE", "networkpolicies"],

@@ -1,6 +1,12 @@
 import { expect, test } from "bun:test";
 import { kinds } from "#api/index.ts";
-import { admissionResultOf, type AdmissionTestRequest, rbacObjectsGranting, type SeededObject } from "./harness.ts";
+import {
+  admissionResultOf,
+  type AdmissionTestRequest,
+  rbacObjectsGranting,
+  rule,
+  type SeededObject,
+} from "./harness.ts";
 
 const profile: SeededObject = [
   kinds.namespaces,
@@ -24,6 +30,10 @@ test.each<[string, AdmissionTestRequest]>([
     "spec.template.spec.volumes",
     { definition: kinds.deployments, object: { spec: { template: { spec: { volumes: listOf(251) } } } } },
   ],
+  [
+    "spec.selector.matchExpressions",
+    { definition: kinds.podDisruptionBudgets, object: { spec: { selector: { matchExpressions: listOf(33) } } } },
+  ],
   ["spec.ports", { definition: kinds.services, object: { spec: { ports: listOf(251) } } }],
   [
     "spec.podSelector.matchLabels",
@@ -42,4 +52,20 @@ test("long lists are admitted within the limit, without a tenant or a profile, a
     await resultOf({ object, old: object }),
   ];
   expect(new Set(results)).toEqual(new Set(["admitted"]));
+});
+
+test("a controller can replace the pod of a workload that predates the tenant, and an administrator has no limit", async () => {
+  const object = podWith({ ports: listOf(200) });
+  const controller = { username: "system:serviceaccount:kube-system:replicaset-controller", groups: [] };
+  expect(await resultOf({ object, user: controller })).toBe("admitted");
+  expect(await resultOf({ object }, [profile, ...tenant, ...rbacObjectsGranting("cluster", rule("*", "*", "*"))])).toBe(
+    "admitted",
+  );
+});
+
+test("a tenant can have only so many workloads of a kind", async () => {
+  const existing = listOf(200).map(({ name }): SeededObject => [kinds.deployments, name]);
+  const request = { definition: kinds.deployments, object: {} };
+  expect(await resultOf(request, [profile, ...tenant, ...existing])).toContain("allows 200 deployments");
+  expect(await resultOf({ ...request, old: {} }, [profile, ...tenant, ...existing])).toBe("admitted");
 });

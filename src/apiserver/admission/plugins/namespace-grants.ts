@@ -3,7 +3,8 @@ import { forbidden } from "#api/index.ts";
 import { isGrantLabel } from "#api/kubun/index.ts";
 import type { AdmissionPlugin, PluginContext } from "../plugin.ts";
 
-const everything = { type: "resource", verb: "*", group: "*", resource: "*", namespace: "", name: "" } as const;
+/** Only `cluster-admin` is allowed this. */
+export const everything = { type: "resource", verb: "*", group: "*", resource: "*", namespace: "", name: "" } as const;
 
 export function namespaceGrants(context: PluginContext): AdmissionPlugin {
   return {

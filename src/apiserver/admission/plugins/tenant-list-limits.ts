@@ -1,50 +1,77 @@
 /**
- * TenantListLimits: bounds the lists and maps of the objects that every node and controller interprets. Their work is
- * often a product of such lengths, and Kubernetes limits few of them. The limit covers every field, so that it needs no
- * knowledge of which product is expensive.
+ * TenantListLimits: bounds the objects that every node and controller interprets, and the lists and maps in them. Their
+ * work is often a product of such lengths, and Kubernetes limits few of them. The limit covers every field, so that it
+ * needs no knowledge of which product is expensive.
  */
 import { forbidden, type KubeObject } from "#api/index.ts";
 import { mayGrantWrites, storeQuotaAnnotation } from "#api/kubun/index.ts";
 import type { RoleBinding } from "#api/types/rbac.v1.ts";
 import { resourceName } from "#apiserver/registry/keys.ts";
 import type { DeepReadonly } from "#lib/base/index.ts";
-import { type AdmissionPlugin, forResource, type PluginContext } from "../plugin.ts";
+import type { AdmissionPlugin, AdmissionRequest, PluginContext } from "../plugin.ts";
+import { everything } from "./namespace-grants.ts";
 
-const pods = { group: "", resource: "pods" };
-const matchers = [
-  forResource(pods),
-  forResource(pods, "ephemeralcontainers"),
-  ...["replicationcontrollers", "services"].map((resource) => forResource({ group: "", resource })),
-  ...["daemonsets", "deployments", "replicasets", "statefulsets"].map((resource) =>
-    forResource({ group: "apps", resource }),
-  ),
-  ...["cronjobs", "jobs"].map((resource) => forResource({ group: "batch", resource })),
-  forResource({ group: "networking.k8s.io", resource: "networkpolicies" }),
-];
+/** The most objects in a namespace, by `group/resource`. The profile's ResourceQuota counts the unlimited ones. */
+const objectsMax = new Map([
+  ["/pods", Infinity],
+  ["/replicationcontrollers", 200],
+  ["/services", Infinity],
+  ["apps/daemonsets", 200],
+  ["apps/deployments", 200],
+  ["apps/replicasets", 2_500],
+  ["apps/statefulsets", 200],
+  ["autoscaling/horizontalpodautoscalers", 200],
+  ["batch/cronjobs", 200],
+  ["batch/jobs", 2_000],
+  ["networking.k8s.io/networkpolicies", Infinity],
+  ["policy/poddisruptionbudgets", 200],
+]);
+
+function entriesMaxOf(field: string): number {
+  // Every object's selector is matched against every pod without an owner.
+  if (field.startsWith("spec.selector")) return 32;
+  return /\.(env|args|command|items)$/.test(field) ? 2_500 : 250;
+}
+
 const roleBindings = { group: "rbac.authorization.k8s.io", resource: "rolebindings" };
-
-const entriesMaxOf = (field: string): number => (/\.(env|args|command)$/.test(field) ? 2_500 : 250);
+const resourceKeyOf = ({ definition }: AdmissionRequest): string => `${definition.group}/${definition.plural}`;
 
 export function tenantListLimits(context: PluginContext): AdmissionPlugin {
+  function findTooManyObjects(request: AdmissionRequest): string | undefined {
+    const { operation, definition, namespace } = request;
+    const countMax = objectsMax.get(resourceKeyOf(request))!;
+    if (operation !== "CREATE" || countMax === Infinity) return undefined;
+    if (context.list(resourceName(definition), namespace).length < countMax) return undefined;
+    return `a namespace with users allows ${countMax} ${definition.plural}; delete some, or ask an administrator to apply this object`;
+  }
+
   return {
     name: "TenantListLimits",
     operations: ["CREATE", "UPDATE"],
     isReusable: true,
-    matches: (request) => matchers.some((matches) => matches(request)),
-    async validate({ definition, namespace, name, object, old }) {
+    matches: (request) =>
+      objectsMax.has(resourceKeyOf(request)) && ["", "ephemeralcontainers"].includes(request.subresource),
+    async validate(request) {
+      const { definition, namespace, name, user } = request;
       const { annotations = {} } = (await context.namespace(namespace))?.metadata ?? {};
       if (!(storeQuotaAnnotation in annotations)) return;
       if (!(context.list(roleBindings, namespace) as readonly RoleBinding[]).some(mayGrantWrites)) return;
 
-      for (const [field, count] of countEntries(object)) {
-        if (count <= entriesMaxOf(field) || count <= (countEntries(old).get(field) ?? 0)) continue;
-        const reason =
-          `${field} has ${count} entries in all, and a namespace with users allows ${entriesMaxOf(field)}; an administrator ` +
-          `can lift this limit and the namespace's share of the store with "agent annotate namespace ${namespace} ${storeQuotaAnnotation}-"`;
+      const reason = findTooManyObjects(request) ?? findLongList(request);
+      if (reason !== undefined && !(await context.allows(user, everything)))
         throw forbidden(resourceName(definition), name, reason);
-      }
     },
   };
+}
+
+function findLongList({ object, old, user }: AdmissionRequest): string | undefined {
+  // A controller copies a template that was checked, or that an administrator applied.
+  if (user.username.startsWith("system:serviceaccount:kube-system:")) return undefined;
+  for (const [field, count] of countEntries(object)) {
+    if (count <= entriesMaxOf(field) || count <= (countEntries(old).get(field) ?? 0)) continue;
+    return `${field} has ${count} entries in all, and a namespace with users allows ${entriesMaxOf(field)}; ask an administrator to apply this object`;
+  }
+  return undefined;
 }
 
 /** Returns the total length of each list and map, by its path without indexes. */

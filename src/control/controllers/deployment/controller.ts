@@ -3,7 +3,7 @@
  *
  * @see k8s.io/kubernetes/pkg/controller/deployment
  */
-import { controllerOf, isControlledBy, keyOf, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
+import { controllerOf, isControlledBy, keyOf, cachedSelectorOf, selectorMatches } from "#api/index.ts";
 import type { Deployment, ReplicaSet } from "#api/types/apps.v1.ts";
 import type { Pod } from "#api/types/core.v1.ts";
 import { createWriteTracker, resourceReferences } from "#api/client/index.ts";
@@ -56,7 +56,7 @@ export const deploymentController = defineController({
     /** Adopts the orphans that the selector matches, and releases the ReplicaSets that it no longer matches. */
     async function replicaSetsOf(key: string, deployment: Deployment): Promise<readonly ReplicaSet[]> {
       const { uid, namespace } = deployment.metadata;
-      const claim = claimChildren(deployment, selectorFromLabelSelector(deployment.spec?.selector), [
+      const claim = claimChildren(deployment, cachedSelectorOf(deployment.spec?.selector), [
         ...childrenOf(replicaSets, { namespace, uid }),
         ...replicaSets.byIndex(orphansByNamespace, namespace),
       ]);
@@ -85,7 +85,7 @@ export const deploymentController = defineController({
       if (controller) return controller.kind === "Deployment" ? [`${namespace}/${controller.name}`] : [];
       return deployments
         .byIndex(byNamespace, namespace)
-        .filter((each) => selectorMatches(selectorFromLabelSelector(each.spec?.selector), replicaSet.metadata.labels))
+        .filter((each) => selectorMatches(cachedSelectorOf(each.spec?.selector), replicaSet.metadata.labels))
         .map(keyOf);
     }
 

@@ -4,7 +4,7 @@ import {
   isControlledBy,
   keyOf,
   type NamespacedObject,
-  selectorFromLabelSelector,
+  cachedSelectorOf,
   selectorMatches,
 } from "#api/index.ts";
 import type { Pod } from "#api/types/core.v1.ts";
@@ -48,7 +48,7 @@ export function createOwnedPods<T extends NamespacedObject>(options: {
   const claimOf = (owner: T, candidates: readonly Pod[]) =>
     claimChildren(
       owner,
-      selectorFromLabelSelector(selectorOf(owner)),
+      cachedSelectorOf(selectorOf(owner)),
       candidates.filter((pod) => !ignores?.(pod)),
       (pod) => accepts(owner, pod),
     );
@@ -79,7 +79,7 @@ export function createOwnedPods<T extends NamespacedObject>(options: {
       return owners
         .byIndex(byNamespace, namespace)
         .filter((each) => accepts(each, pod))
-        .filter((each) => selectorMatches(selectorFromLabelSelector(selectorOf(each)), pod.metadata.labels))
+        .filter((each) => selectorMatches(cachedSelectorOf(selectorOf(each)), pod.metadata.labels))
         .map(keyOf);
     },
   };

@@ -2,7 +2,7 @@
  * DefaultPreemption's rules: which pods to evict from a node so that a higher-priority pod fits, and on which node that
  * does the least harm. The caller tests whether the pod fits. Pure.
  */
-import { findCondition, selectorFromLabelSelector, selectorMatches } from "#api/index.ts";
+import { findCondition, cachedSelectorOf, selectorMatches } from "#api/index.ts";
 import type { PodDisruptionBudget } from "#api/types/policy.v1.ts";
 import { getKey } from "#lib/base/index.ts";
 import { hashName, tieBreakRank } from "../decision/tie-break.ts";
@@ -119,7 +119,7 @@ function splitByBudgets(
  * them.
  */
 export function pdbCoversPod({ spec, status }: PodDisruptionBudget, { pod, template }: PodInfo): boolean {
-  const selector = selectorFromLabelSelector(spec?.selector);
+  const selector = cachedSelectorOf(spec?.selector);
   if (selector.length === 0 || Object.keys(template.labels ?? {}).length === 0) return false;
   return (
     selectorMatches(selector, template.labels) && getKey(status?.disruptedPods, pod.metadata.name ?? "") === undefined

@@ -5,7 +5,7 @@ import {
   isNodeReady,
   keyOf,
   parseQuantity,
-  selectorFromLabelSelector,
+  cachedSelectorOf,
   selectorMatches,
 } from "#api/index.ts";
 import type { Node, Pod } from "#api/types/core.v1.ts";
@@ -173,8 +173,7 @@ function whyPinned(pod: Pod): string | undefined {
 function budgetAgainst({ metadata }: Pod, { budgetsOf }: ScalingInput): string | undefined {
   const exhausted = [...budgetsOf(metadata.namespace)].find(
     ({ spec, status }) =>
-      (status?.disruptionsAllowed ?? 0) === 0 &&
-      selectorMatches(selectorFromLabelSelector(spec?.selector), metadata.labels),
+      (status?.disruptionsAllowed ?? 0) === 0 && selectorMatches(cachedSelectorOf(spec?.selector), metadata.labels),
   );
   return exhausted && `is protected by the disruption budget ${exhausted.metadata.name}`;
 }
