@@ -306,6 +306,14 @@ describe("a backup", () => {
     expect(unmount).toHaveBeenCalledTimes(2);
   });
 
+  test("does not wait for snapshots that never finish", async () => {
+    const { captures, running, ask } = start();
+    for (const handle of ["a", "b", "c", "d", "e"]) await ask(handle);
+    void captures.stage(origins, [], signal);
+    await ask("a");
+    expect([...running.keys()]).toEqual(["a", "b", "volume"]);
+  });
+
   test("replaces a leftover copy, and afterwards removes only its own copies", async () => {
     const { host, captures } = start();
     const paths = ["data", "site"].map((name) => `/kubelet/snapshots/.backup-${name}.partial/volume`);

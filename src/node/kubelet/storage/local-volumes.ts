@@ -115,7 +115,7 @@ export class LocalVolumes implements VolumePlugin {
       await this.#options.paths.check(to);
       await this.#copy([{ from: source, to, sizeBytes, mayBeMissing }], signal);
     };
-    return this.#published(await this.#copies.ask(to, { id: source, sources: [source], run }));
+    return this.#published(await this.#copies.ask(to, { id: source, queue: "snapshots", sources: [source], run }));
   }
 
   /**
@@ -132,14 +132,19 @@ export class LocalVolumes implements VolumePlugin {
       await this.#options.paths.check(to);
       await host.storage.receiveLocal({ ...transfer, ...(await reachPeer(from)) }, signal);
     };
-    return this.#published(await this.#copies.ask(to, { id: `pass ${pass}`, run }));
+    return this.#published(await this.#copies.ask(to, { id: `pass ${pass}`, queue: "moves", run }));
   }
 
   /** Copies several directories as of one point in time. Freezes `writers` along with the pods that mount them. */
-  copyTogether(copies: readonly LocalCopyPaths[], writers: readonly Pod[], signal: AbortSignal): Promise<void> {
+  copyTogether(
+    copies: readonly LocalCopyPaths[],
+    writers: readonly Pod[],
+    signal: AbortSignal,
+    queue: "backups" | "exports" = "backups",
+  ): Promise<void> {
     const sources = copies.map(({ from }) => from);
     const run = (until: AbortSignal) => this.#copy(copies, until, writers);
-    return this.#copies.run(copies[0]!.to, { id: "group", sources, run }, signal);
+    return this.#copies.run(copies[0]!.to, { id: "group", queue, sources, run }, signal);
   }
 
   /**
@@ -163,7 +168,7 @@ export class LocalVolumes implements VolumePlugin {
         throw error;
       }
     };
-    await this.#copies.run(path, { id: "fill", run }, signal);
+    await this.#copies.run(path, { id: "fill", queue: "restores", run }, signal);
     await inventory.publish();
   }
 

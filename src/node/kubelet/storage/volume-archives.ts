@@ -78,7 +78,12 @@ export class VolumeArchives {
     const copy = user && local.temporaryPathOf(`export-${world.random.uuid()}`);
     if (copy) {
       cleanup.defer(() => this.#discard(copy));
-      await local.copyTogether([{ from: path, to: copy, sizeBytes: 0, mayBeMissing: false }], [], abort.signal);
+      await local.copyTogether(
+        [{ from: path, to: copy, sizeBytes: 0, mayBeMissing: false }],
+        [],
+        abort.signal,
+        "exports",
+      );
     } else cleanup.use(local.lock(request));
     const replacesFiles = action !== "export" && !(await this.isEmpty(pod));
     if (replacesFiles && action === "import") throw new Error("the volume is no longer empty");

@@ -1,12 +1,14 @@
 /**
  * Runs the copies that populate this node's volume directories. A controller polls for each copy until it is complete.
  */
-import { Semaphore, raceTimeout, type World } from "#lib/base/index.ts";
+import { FairSemaphore, raceTimeout, type World } from "#lib/base/index.ts";
 import { InconsistentCopyError } from "./storage-host.ts";
 
 export interface VolumeCopyTask {
   /** A request with a different `id` for the same target starts a new copy, once the current copy has finished. */
   readonly id: string;
+  /** Copies wait only for others in the same queue. A tenant can stall a copy of its volume with a file lease. */
+  readonly queue: "snapshots" | "exports" | "backups" | "restores" | "moves";
   /** The local directories that the copy reads. */
   readonly sources?: readonly string[];
   readonly run: (signal: AbortSignal) => Promise<void>;
@@ -21,11 +23,8 @@ interface Copy {
 
 /** How long a request waits for the copy. Most copies finish within this time. */
 const waitMs = 2_000;
-/**
- * Maximum concurrent copies, since each copy is a process. Further copies queue, however many snapshots a tenant
- * requests.
- */
-const copiesAtOnce = 2;
+/** Each copy is a process. A queue gets at most half of these, however many snapshots a tenant requests. */
+const copiesAtOnce = 4;
 /**
  * How long a result is remembered. A copy that could not be made consistent is not retried during that time, because
  * every attempt freezes the pods.
@@ -36,7 +35,7 @@ export class VolumeCopyTasks {
   readonly #world: World;
   /** Keyed by target path. */
   readonly #copies = new Map<string, Copy>();
-  readonly #turns = new Semaphore(copiesAtOnce);
+  readonly #turns = new FairSemaphore(copiesAtOnce);
 
   constructor(world: World) {
     this.#world = world;
@@ -93,7 +92,7 @@ export class VolumeCopyTasks {
         this.#world.clock.after(outcomeMs, () => this.#forget(target, copy));
       }
     };
-    resolve(this.#turns.run(run));
+    resolve(this.#turns.run(work.queue, run));
     this.#copies.set(target, copy);
     return copy;
   }
