@@ -34,6 +34,11 @@ test.each<[string, AdmissionTestRequest]>([
     "spec.selector.matchExpressions",
     { definition: kinds.podDisruptionBudgets, object: { spec: { selector: { matchExpressions: listOf(33) } } } },
   ],
+  [
+    "spec.template.metadata.annotations",
+    { definition: kinds.jobs, object: { spec: { template: { metadata: { annotations: mapOf(251) } } } } },
+  ],
+  ["the object", { object: { spec: { volumes: [{ flexVolume: { options: mapOf(10_000) } }] } } }],
   ["spec.ports", { definition: kinds.services, object: { spec: { ports: listOf(251) } } }],
   [
     "spec.podSelector.matchLabels",

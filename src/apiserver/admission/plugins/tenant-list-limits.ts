@@ -27,7 +27,11 @@ const objectsMax = new Map([
   ["policy/poddisruptionbudgets", 200],
 ]);
 
+/** Stands for all lists, maps and fields together. */
+const wholeObject = "the object";
+
 function entriesMaxOf(field: string): number {
+  if (field === wholeObject) return 10_000;
   // Every object's selector is matched against every pod without an owner.
   if (field.startsWith("spec.selector")) return 32;
   return /\.(env|args|command|items)$/.test(field) ? 2_500 : 250;
@@ -78,16 +82,18 @@ function findLongList({ object, old, user }: AdmissionRequest): string | undefin
 function countEntries(object: DeepReadonly<KubeObject> | undefined): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
   const add = (field: string, count: number) => counts.set(field, (counts.get(field) ?? 0) + count);
+  let total = 0;
   const visit = (value: unknown, field: string): void => {
     if (typeof value !== "object" || value === null) return;
-    if (Array.isArray(value)) add(field, value.length);
-    else if (mapPattern.test(field)) add(field, Object.keys(value).length);
-    for (const [key, child] of Object.entries(value)) visit(child, Array.isArray(value) ? field : `${field}.${key}`);
+    const entries = Object.entries(value);
+    if (Array.isArray(value) || mapPattern.test(field)) add(field, entries.length);
+    total += entries.length;
+    for (const [key, child] of entries) visit(child, Array.isArray(value) ? field : `${field}.${key}`);
   };
   visit(object?.metadata.labels, "metadata.labels");
   visit((object as { readonly spec?: unknown } | undefined)?.spec, "spec");
-  return counts;
+  return counts.set(wholeObject, total);
 }
 
 /** The maps with free keys. JSON does not distinguish them from objects with fixed fields. */
-const mapPattern = /\.(labels|matchLabels|selector|nodeSelector|limits|requests|volumeAttributes)$/;
+const mapPattern = /\.(labels|annotations|matchLabels|selector|nodeSelector|limits|requests|volumeAttributes)$/;
