@@ -70,6 +70,7 @@ test("a private key is recognized even if its first line also occurs in a Secret
 test.each([
   "-----BEGIN EC PRIVATE KEY-----\nPLANTED\n-----END EC PRIVATE KEY-----",
   "eyJhbGciOiJSUzI1NiJ9.PLANTED.PLANTED",
+  "a truncated token eyJhbGciOiJPLANTED",
   "agent join 10.0.0.5 --token kubun1.PLANTED.PLANTED",
   "Authorization: Bearer PLANTED-PLANTED",
   "    client-key-data: PLANTED",

@@ -33,8 +33,8 @@ const pieceLength = 32;
 /** The first capture group of a match is kept. */
 const credentials: readonly RegExp[] = [
   /()-----BEGIN [A-Z ]*PRIVATE KEY-----[^]*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)/g,
-  // JSON Web Tokens, join tokens, and bootstrap tokens.
-  /()\b(?:eyJ[\w-]{8,}\.[\w.-]*|kubun1\.[\w.-]+|[a-z0-9]{6}\.[a-z0-9]{16}\b)/g,
+  // JSON Web Tokens, join tokens, and bootstrap tokens. Requiring the dot of a JWT would take quadratic time.
+  /()\b(?:eyJ[\w-]{8}[\w.-]*|kubun1\.[\w.-]+|[a-z0-9]{6}\.[a-z0-9]{16}\b)/g,
   /\b(Bearer |Basic )[\w.~+/=-]{8,}/g,
   // The user info and query of a URL.
   /(:\/\/)[^\s/@"]+(?=@)/g,
