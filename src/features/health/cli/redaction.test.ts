@@ -60,6 +60,14 @@ test("object values are redacted from logs: encoded, decoded, line by line, and 
   );
 });
 
+test("values that are prefixes of each other are redacted as the longest one", () => {
+  const redaction = new Redactor();
+  redaction.withoutValues({ args: ["secret", "secret-and-more", "a".repeat(6), "a".repeat(32)] });
+  expect(redaction.text(`secret-and-more secret ${"a".repeat(100)} secretsecret`)).toBe(
+    "[removed] [removed] [removed] [removed][removed]",
+  );
+});
+
 test("a private key is recognized even if its first line also occurs in a Secret", () => {
   const redaction = new Redactor();
   const key = (body: string) => `-----BEGIN PRIVATE KEY-----\n${body}\n-----END PRIVATE KEY-----`;

@@ -54,8 +54,8 @@ interface Position {
 
 export class Redactor {
   readonly #pieces = new Set<string>();
-  /** The lengths of the pieces, by prefix. */
-  readonly #lengths = new Map<string, Set<number>>();
+  /** The lengths of the pieces, by prefix, longest first. */
+  readonly #lengths = new Map<string, number[]>();
   /** Equal label values get the same alias, so that selectors still match. */
   readonly #aliases = new Map<string, string>();
 
@@ -79,13 +79,16 @@ export class Redactor {
    * hide an overlapping match.
    */
   text(text: string): string {
-    const spans = credentialsIn(text);
+    const spans: [start: number, end: number][] = [];
     for (let at = 0; at <= text.length - valueLengthMin; at += 1) {
-      for (const length of this.#lengths.get(text.slice(at, at + valueLengthMin)) ?? []) {
-        if (this.#pieces.has(text.slice(at, at + length))) spans.push([at, at + length]);
-      }
+      const lengths = this.#lengths.get(text.slice(at, at + valueLengthMin));
+      const length = lengths?.find((each) => this.#pieces.has(text.slice(at, at + each)));
+      if (length === undefined) continue;
+      const last = spans.at(-1);
+      if (last && at < last[1]) last[1] = Math.max(last[1], at + length);
+      else spans.push([at, at + length]);
     }
-    return withoutSpans(text, spans);
+    return withoutSpans(text, [...credentialsIn(text), ...spans]);
   }
 
   #walk(value: unknown, position: Position): unknown {
@@ -135,7 +138,10 @@ export class Redactor {
     for (let at = 0; at < text.length; at += pieceLength - 1) {
       const piece = text.slice(0, at + pieceLength).slice(-pieceLength);
       this.#pieces.add(piece);
-      this.#lengths.getOrInsert(piece.slice(0, valueLengthMin), new Set()).add(piece.length);
+      const lengths = this.#lengths.getOrInsert(piece.slice(0, valueLengthMin), []);
+      if (lengths.includes(piece.length)) continue;
+      lengths.push(piece.length);
+      lengths.sort((a, b) => b - a);
     }
   }
 }

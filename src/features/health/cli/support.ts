@@ -22,6 +22,7 @@ import { collectCheckResults } from "./check.ts";
 import { formatMemoryBreakdown } from "./memory-breakdown.ts";
 import { Redactor, withoutCredentials } from "./redaction.ts";
 import { collectStatus } from "./status.ts";
+import { withinNamespaceBudget } from "./support-budget.ts";
 import { supportLogSources, supportMachineSources, supportObjectSources } from "./support-files.ts";
 
 const syntax = defineCommand(
@@ -106,7 +107,13 @@ async function collectCluster(io: Io, bundle: Bundle, client: Client, isReady: b
   const addList = async (key: string, path: string) => {
     const file = `objects/${key.toLowerCase()}.json`;
     const list = await bundle.attempt(file, async () => parseJson(await read(path)) as KubeList);
-    if (list) bundle.addData(file, (state[key] = bundle.redaction.withoutValues(list.items)));
+    if (!list) return;
+    const { kept, omitted } = withinNamespaceBudget(list.items);
+    for (const [namespace, count] of omitted) {
+      const reason = "it has too much data. Their values were not searched for in messages and logs";
+      bundle.missing.push(`${file}: omitted the ${count} largest in the namespace ${namespace}, because ${reason}\n`);
+    }
+    bundle.addData(file, (state[key] = bundle.redaction.withoutValues(kept)));
   };
   await Promise.all(Object.entries(supportObjectSources).map(([key, path]) => lists.run(() => addList(key, path))));
   const nodes = (state["nodes"] ?? []).slice(0, nodesMax).flatMap(({ metadata }) => metadata.name ?? []);
